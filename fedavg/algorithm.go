@@ -1,6 +1,7 @@
 package fedavg
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -25,7 +26,9 @@ type Algorithm struct {
 	Clip       float64 // largest L2 norm of each vector of an update; 0 for no bound
 	WeightCap  int64   // largest weight of an update, in [1, MaxWeight]
 	// unlabelled inputs for a strategy that needs them on the server; nil on nodes
-	Public []float32
+	Public  []float32
+	Sparse  bool   // whether updates are sent without their zeros
+	Recount uint64 // rounds after which a model's counts are made anew; 0: never
 }
 
 // maxEpochs bounds a node's work in a round. A larger number is a typing error, or a coordinator
@@ -38,6 +41,9 @@ func (a *Algorithm) Check() error {
 		return fmt.Errorf("weight cap %d, want 1 to %d", a.WeightCap, MaxWeight)
 	}
 	if err := a.Strategy.Needs().check(); err != nil {
+		return err
+	}
+	if err := a.checkCounts(); err != nil {
 		return err
 	}
 	if a.Trusts() && a.Strategy.Needs().Memory > 0 {
@@ -58,6 +64,11 @@ func (a *Algorithm) Check() error {
 	if a.Local.LogitAdjustment {
 		if err := a.Network.CheckLogitAdjustment(); err != nil {
 			return setting.At("local.logit_adjustment", fmt.Errorf("local: %w", err))
+		}
+	}
+	if a.Local.Negatives > 0 {
+		if err := a.trained().CheckNegatives(); err != nil {
+			return setting.At("local.negatives", fmt.Errorf("local: %w", err))
 		}
 	}
 	if a.Local.Epochs > maxEpochs {
@@ -94,9 +105,9 @@ func (a *Algorithm) Each() bool { return a.Rule != nil || a.Strategy.Needs().Eac
 // Shape describes the updates of this algorithm, without their evaluations.
 func (a *Algorithm) Shape() Shape {
 	needs := a.Strategy.Needs()
-	s := Shape{Scalars: scalarDigits * needs.Scalars, WeightCap: a.maxWeight()}
+	s := Shape{Scalars: scalarDigits * needs.Scalars, WeightCap: a.maxWeight(), Sparse: a.Sparse}
 	for range 1 + needs.Vectors {
-		s.Vectors = append(s.Vectors, a.Network.Size())
+		s.Vectors = append(s.Vectors, a.Size())
 	}
 	if a.Clip > 0 {
 		s.ClipSquared = a.Grid.ClipSquared(a.Clip)
@@ -116,7 +127,7 @@ func (a *Algorithm) maxWeight() int64 {
 func (a *Algorithm) zeros(n int) [][]float32 {
 	vs := make([][]float32, n)
 	for i := range vs {
-		vs[i] = make([]float32, a.Network.Size())
+		vs[i] = make([]float32, a.Size())
 	}
 	return vs
 }
@@ -156,3 +167,15 @@ func (a *Algorithm) Shared(state [][]float32) [][]float32 {
 
 // FirstMemory is what a node remembers before its first round: zeros.
 func (a *Algorithm) FirstMemory() [][]float32 { return a.zeros(a.Strategy.Needs().Memory) }
+
+// trained is the network that strategies see.
+func (a *Algorithm) trained() *model.Network {
+	if a.Network == nil {
+		return nil
+	}
+	return cmp.Or(a.Network.Trained(), a.Network)
+}
+
+// Size is the length of a delta, and of the vectors that a strategy keeps. They cover the model's
+// first parameters; training does not change the others.
+func (a *Algorithm) Size() int { return a.trained().Size() }

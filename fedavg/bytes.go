@@ -12,7 +12,12 @@ import (
 func (u *Update) Bytes() int {
 	n := intLen(u.Weight) + uintLen(len(u.Vectors)) + intsLen(u.Scalars)
 	for _, v := range u.Vectors {
-		n += intsLen(v)
+		if u.Sparse {
+			runs, values := runsOf(v)
+			n += uintLen(len(v)) + intsLen(runs) + intsLen(values)
+		} else {
+			n += intsLen(v)
+		}
 	}
 	return n
 }
@@ -32,7 +37,7 @@ func intLen(n int64) int { return len(binary.AppendVarint(nil, n)) }
 // ModelBytes is the number of bytes that a node downloads in a round: four for each parameter of
 // the model and of the vectors that the strategy shares with it.
 func (a *Algorithm) ModelBytes() int64 {
-	return 4 * int64(a.Network.Size()) * int64(1+a.Strategy.Needs().Shared)
+	return 4 * (int64(a.Network.Size()) + int64(a.Size())*int64(a.Strategy.Needs().Shared))
 }
 
 // UpdateBytes estimates Update.Bytes before there is an update. It assumes that coordinates need
@@ -40,5 +45,5 @@ func (a *Algorithm) ModelBytes() int64 {
 func (a *Algorithm) UpdateBytes() int64 {
 	needs := a.Strategy.Needs()
 	width := int64(cmp.Or(a.Grid.Bits, 24)+7) / 8
-	return int64(1+needs.Vectors)*width*int64(a.Network.Size()) + 8*int64(needs.Scalars)
+	return int64(1+needs.Vectors)*width*int64(a.Size()) + 8*int64(needs.Scalars)
 }

@@ -29,14 +29,14 @@ func NewClient(a *Algorithm) (*Client, error) {
 	if err := a.Check(); err != nil {
 		return nil, fmt.Errorf("client: %w", err)
 	}
-	trainer, err := model.NewTrainer(a.Network, a.Batch)
+	trainer, err := model.NewTrainer(a.trained(), a.Batch)
 	if err != nil {
 		return nil, fmt.Errorf("client: %w", err)
 	}
-	needs, size := a.Strategy.Needs(), a.Network.Size()
+	needs, size := a.Strategy.Needs(), a.Size()
 	c := &Client{a: a, trainer: trainer, scalars: make([]int64, scalarDigits*needs.Scalars)}
 	c.local = Local{
-		Network: a.Network, Params: make([]float32, size), Memory: a.FirstMemory(),
+		Network: a.trained(), Params: make([]float32, size), Memory: a.FirstMemory(),
 		Vectors: a.zeros(needs.Vectors), Scalars: make([]float64, needs.Scalars),
 		client: c,
 	}
@@ -54,6 +54,7 @@ type Work struct {
 	Memory [][]float32
 	X, Y   []float32 // the node's examples
 	Seed   uint64    // of this node in this round
+	Round  uint64    // number of the training round, from 1
 	Epochs int       // in place of the algorithm's; 0 for the algorithm's
 	Pause  func()    // called before each step
 }
@@ -64,6 +65,9 @@ type Work struct {
 func (c *Client) Update(ctx context.Context, w Work) (*Update, error) {
 	if err := c.begin(ctx, &w); err != nil {
 		return nil, err
+	}
+	if c.a.Counts(w.Round) {
+		return c.count(&w)
 	}
 	if err := c.a.Strategy.Local(&c.local); err != nil {
 		return nil, err
@@ -85,7 +89,12 @@ func (c *Client) Saturated() int { return c.saturated }
 // Changed returns the parts of the last Update's vectors that may differ from zero, for
 // Sum.AddWithin: everything except the embedding rows that no example of the node reads. They
 // belong to the client and are valid until the next call.
-func (c *Client) Changed() []model.Range { return c.changed }
+func (c *Client) Changed() []model.Range {
+	if w := c.local.work; w != nil && c.a.Counts(w.Round) {
+		return []model.Range{{To: c.a.Network.Pairs()}}
+	}
+	return c.changed
+}
 
 // Personal returns the model that the node predicts with: the global model, adapted if the strategy
 // is a Personal, and then trained for some epochs on the node's examples. It belongs to the client
@@ -107,17 +116,17 @@ func (c *Client) Personal(ctx context.Context, w Work, epochs int) ([]float32, e
 			return nil, err
 		}
 	}
-	return l.Params, nil
+	return append(l.Params, w.Global[len(l.Params):]...), nil
 }
 
 // begin checks a node's input and prepares the strategy's view of it.
 func (c *Client) begin(ctx context.Context, w *Work) error {
 	l, needs := &c.local, c.a.Strategy.Needs()
-	if len(w.Global) != len(l.Params) || len(w.Shared) != needs.Shared || w.Memory != nil &&
+	if len(w.Global) != c.a.Network.Size() || len(w.Shared) != needs.Shared || w.Memory != nil &&
 		len(w.Memory) != needs.Memory {
 		return fmt.Errorf("%d parameters, %d shared vectors and %d of memory, want %d, %d and %d",
 			len(w.Global), len(w.Shared), len(w.Memory),
-			len(l.Params), needs.Shared, needs.Memory)
+			c.a.Network.Size(), needs.Shared, needs.Memory)
 	}
 	for _, v := range slices.Concat(w.Shared, w.Memory) {
 		if len(v) != len(l.Params) {
@@ -136,7 +145,7 @@ func (c *Client) begin(ctx context.Context, w *Work) error {
 		clear(v)
 	}
 	clear(l.Scalars)
-	l.Global, l.Shared, l.work = w.Global, w.Shared, w
+	l.Global, l.Shared, l.work = w.Global[:len(l.Params)], w.Shared, w
 	l.Scale, l.Examples, l.Epochs, l.Config = 1, len(w.X)/c.a.Network.Inputs(), c.a.Local.Epochs,
 		c.a.Local
 	l.Cap = c.a.maxWeight()
@@ -181,7 +190,8 @@ func (c *Client) encode(seed uint64) (*Update, error) {
 				k, i, v[k], model.ErrDiverged)
 		}
 	}
-	u := &Update{Vectors: c.q, Scalars: c.scalars, Weight: min(max(l.Weight, 1), l.Cap)}
+	u := &Update{Vectors: c.q, Scalars: c.scalars, Weight: min(max(l.Weight, 1), l.Cap),
+		Sparse: a.Sparse}
 	for i, s := range l.Scalars {
 		var err error
 		if u.Scalars[2*i], u.Scalars[2*i+1], err = scalarParts(s, u.Weight); err != nil {

@@ -65,7 +65,7 @@ func (f FedPer) Check(a *Algorithm) error {
 		return setting.Errorf("local.logit_adjustment",
 			" is not for fedper, whose nodes predict with layers of their own")
 	}
-	_, err := f.layers(a.Network)
+	_, err := f.layers(a.trained())
 	return err
 }
 

@@ -15,12 +15,29 @@ type Counted struct {
 	Fleet   int     // nodes in the federation
 	Seed    uint64  // of the round, for rules that draw
 	Trusted *Update // the server's own update; needed if Algorithm.Trusts reports true
+	Round   uint64  // number of the training round, from 1
 }
 
 // Combine is the server's half of a round: it turns the cohort's updates into the next model, a new
 // slice. It only reads global, and changes state, which starts as FirstState, in place.
 // ErrServerDiverged is returned if a result is not finite.
 func (a *Algorithm) Combine(global []float32, state [][]float32, c Counted) ([]float32, error) {
+	if a.Network == nil { // most strategies need none on the server
+		return a.step(global, state, c)
+	}
+	if a.Counts(c.Round) {
+		return a.combineCounts(global, c.Sum)
+	}
+	size := min(a.Size(), len(global))
+	next, err := a.step(global[:size], state, c)
+	if err != nil {
+		return nil, err
+	}
+	return append(next, global[size:]...), nil
+}
+
+// step is Combine for the parameters that are trained.
+func (a *Algorithm) step(global []float32, state [][]float32, c Counted) ([]float32, error) {
 	needs, s := a.Strategy.Needs(), c.Sum
 	if err := a.checkRound(global, state, &c); err != nil {
 		return nil, fmt.Errorf("combine: %w", err)
@@ -28,7 +45,7 @@ func (a *Algorithm) Combine(global []float32, state [][]float32, c Counted) ([]f
 	each := slices.SortedFunc(slices.Values(c.Each),
 		func(x, y Named) int { return strings.Compare(x.Node, y.Node) })
 	r := &Round{
-		Network: a.Network, Global: global, Next: append([]float32(nil), global...),
+		Network: a.trained(), Global: global, Next: append([]float32(nil), global...),
 		State: state[:needs.State],
 		Count: int(s.Count), Fleet: c.Fleet, Public: a.Public,
 	}

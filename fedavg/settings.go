@@ -19,6 +19,7 @@ type Settings struct {
 	Robust       RobustSettings     `json:"robust" yaml:"robust"`
 	Compression  Compression        `json:"compression" yaml:"compression"`
 	Privacy      Privacy            `json:"privacy" yaml:"privacy"`
+	model.Head
 }
 
 // LocalSettings say how a node trains.
@@ -35,6 +36,8 @@ type LocalSettings struct {
 	Clip float64 `json:"clip,omitempty" yaml:"clip"`
 	// see model.TrainConfig; for nodes that see few of many classes
 	LogitAdjustment bool `json:"logit_adjustment,omitempty" yaml:"logit_adjustment"`
+	// items or classes that a step draws beside those of its batch; 0 compares with all
+	Negatives int `json:"negatives,omitempty" yaml:"negatives"`
 }
 
 // Usual returns s with usual values in place of missing ones.
@@ -77,6 +80,8 @@ type Compression struct {
 	Bits int `json:"bits,omitempty" yaml:"bits" usual:"24"`
 	// nearest, the usual, or stochastic
 	Rounding string `json:"rounding,omitempty" yaml:"rounding"`
+	// whether updates leave out their zeros. Their size then tells how much a node touched
+	Sparse bool `json:"sparse,omitempty" yaml:"sparse"`
 }
 
 // Usual returns c with usual values in place of missing ones.
@@ -132,17 +137,18 @@ func sorted[V any](table map[string]V) []string {
 // Algorithm returns the algorithm for examples with the input's shape and a number of outputs. For
 // ids see model.Named. Errors name the field as files write it.
 func (s *Settings) Algorithm(input []int, outputs int, ids ...int) (*Algorithm, error) {
-	spec, err := s.Architecture.Spec(input, outputs, ids...)
+	spec, err := s.Head.Spec(s.Architecture, input, outputs, ids...)
 	if err != nil {
 		return nil, err
 	}
 	local := s.Local.Usual()
 	a := &Algorithm{
 		Batch: local.Batch, Stochastic: s.Compression.Rounding == "stochastic", Clip: s.Privacy.Clip,
-		WeightCap: MaxWeight,
+		WeightCap: MaxWeight, Sparse: s.Compression.Sparse,
 		Local: model.TrainConfig{
 			Epochs: local.Epochs, Rate: local.LearningRate, Optimiser: local.Optimiser,
 			Schedule: local.Schedule, Clip: local.Clip, LogitAdjustment: local.LogitAdjustment,
+			Negatives: local.Negatives,
 		},
 	}
 	if a.Network, err = spec.Compile(); err != nil {

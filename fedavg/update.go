@@ -18,8 +18,10 @@
 package fedavg
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -67,7 +69,8 @@ type Update struct {
 	Weight  int64   // in [1, cap]: the number of examples behind Vectors and Scalars
 	// of the received model in training rounds, of each candidate in order in evaluation rounds
 	Evaluations []model.Evaluation
-	Cut         Cut // of Vectors; Updates is 1 if it was counted
+	Cut         Cut  // of Vectors; Updates is 1 if it was counted
+	Sparse      bool // whether the encoding leaves out the zeros of Vectors
 }
 
 // Cut counts the coordinates that lay outside the grid's range and were sent as its limit. If
@@ -115,6 +118,7 @@ type Shape struct {
 	// classes of the evaluated model; with more than one, evaluations have no histograms
 	Classes     int
 	WeightCap   int64 // largest weight of an update, in [1, MaxWeight]
+	Sparse      bool  // whether updates may be sparse
 	ClipSquared int64 // largest squared L2 norm of each vector on the grid; 0 for no bound
 }
 
@@ -123,6 +127,9 @@ type Shape struct {
 func (u *Update) Check(s Shape) error {
 	if u.Weight <= 0 || u.Weight > s.WeightCap || u.Weight > MaxWeight {
 		return fmt.Errorf("weight %d is outside [1, %d]", u.Weight, min(s.WeightCap, MaxWeight))
+	}
+	if u.Sparse && !s.Sparse {
+		return errors.New("sparse vectors, which the job does not ask for")
 	}
 	if len(u.Vectors) != len(s.Vectors) {
 		return fmt.Errorf("%d vectors, want %d", len(u.Vectors), len(s.Vectors))
@@ -201,6 +208,8 @@ const (
 	versionPlain = 3
 	versionCut   = 4 // ends with Cut
 	versionSums  = 5 // ends with Cut, which may be zero, and with the further sums of each evaluation
+	// payloads only: the vectors are sparse, and one of the versions above follows
+	versionSparse = 6
 )
 
 func versionFor(c Cut, es []model.Evaluation) uint64 {
@@ -256,6 +265,11 @@ func readVersion(r *canon.Reader) (uint64, error) {
 // belongs to the caller.
 func (p *Payload) Encode() []byte {
 	w := canon.Writer{Buf: make([]byte, 0, roomBefore)}
+	vectors := writeVectors[int32]
+	if p.Sparse {
+		w.Uint(versionSparse)
+		vectors = writeSparse
+	}
 	w.Uint(versionFor(p.Cut, p.Evaluations))
 	w.String(p.Cluster)
 	w.String(p.Job)
@@ -265,7 +279,7 @@ func (p *Payload) Encode() []byte {
 	w.Fixed(p.Plan[:])
 	w.Fixed(p.Model[:])
 	w.Int(p.Weight)
-	writeVectors(&w, p.Vectors)
+	vectors(&w, p.Vectors)
 	writeInts(&w, p.Scalars)
 	writeEvaluations(&w, p.Evaluations)
 	writeEnd(&w, p.Cut, p.Evaluations)
@@ -274,7 +288,20 @@ func (p *Payload) Encode() []byte {
 
 // DecodePayload decodes what Encode wrote, and nothing else. The result shares no memory with b.
 // Counts larger than b can hold are an error. It does not know the shape: call Check on the result.
-func DecodePayload(b []byte) (*Payload, error) {
+func DecodePayload(b []byte) (*Payload, error) { return decodePayload(b, maxCoordinates) }
+
+// Decode is DecodePayload for bytes from somebody else. Sparse vectors get no more memory than the
+// shape's need.
+func (s Shape) Decode(b []byte) (*Payload, error) {
+	most := 0
+	for _, n := range s.Vectors {
+		most += n
+	}
+	return decodePayload(b, most)
+}
+
+func decodePayload(b []byte, most int) (*Payload, error) {
+	b, sparse := bytes.CutPrefix(b, []byte{versionSparse})
 	r := canon.NewReader(b)
 	version, err := readVersion(r)
 	if err != nil {
@@ -289,7 +316,11 @@ func DecodePayload(b []byte) (*Payload, error) {
 	copy(p.Plan[:], r.Fixed(32))
 	copy(p.Model[:], r.Fixed(32))
 	p.Weight = r.Int()
-	p.Vectors = readVectors[int32](r)
+	if p.Sparse = sparse; sparse {
+		p.Vectors = readSparse(r, most)
+	} else {
+		p.Vectors = readVectors[int32](r)
+	}
 	p.Scalars = readInts[int64](r)
 	p.Evaluations = readEvaluations(r)
 	p.Cut = readEnd(r, version, p.Evaluations)

@@ -107,6 +107,9 @@ func (a Architecture) Spec(input []int, outputs int, ids ...int) (Spec, error) {
 	case a.Name == "" && a.Layers == nil:
 		return spec, setting.Errorf("architecture", ": want a name or layers")
 	}
+	if _, ok := windowOf(a.Loss); ok {
+		outputs = WindowOutputs
+	}
 	if a.Hidden != nil && a.Name == "mlp" { // Named rejects unknown names below
 		spec.Layers, spec.Loss = hiddenLayers(len(input) > 1, a.Hidden, outputs)
 	} else if a.Name != "" {

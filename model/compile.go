@@ -17,6 +17,9 @@ type Network struct {
 	nodes []node
 	size  int
 	loss  loss
+
+	counts  *counts  // the last layer, if it is one of counts
+	trained *Network // see Trained
 }
 
 // node is a layer in its network.
@@ -92,7 +95,7 @@ func (s Spec) compile() (*Network, error) {
 	if n.loss, err = newLoss(s.Loss, n.OutputShape()); err != nil {
 		return nil, specError("loss", "loss: %w", err)
 	}
-	return n, nil
+	return n, n.findCounts()
 }
 
 // compiler lays out one network.

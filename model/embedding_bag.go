@@ -2,6 +2,7 @@ package model
 
 import (
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 
@@ -10,13 +11,14 @@ import (
 )
 
 // embeddingBag is the mean or the sum of the rows that a bag of ids names. Id 0 is padding and is
-// ignored. An empty bag gives zeros.
+// ignored. An empty bag gives zeros. With a recency, later places weigh more.
 type embeddingBag struct {
 	shape []int
 	bag   int // number of ids, with padding
 	count int // number of rows in the table
 	dim   int
 	mean  bool
+	votes []float32 // weight of each place
 }
 
 func newEmbeddingBag(l LayerSpec, in [][]int) (layer, error) {
@@ -32,9 +34,23 @@ func newEmbeddingBag(l LayerSpec, in [][]int) (layer, error) {
 		return nil, setting.Errorf("pool", " %.40q, want mean or sum", l.Pool)
 	}
 	var err error
+	if b.votes, err = recencyVotes(b.bag, l.Recency); err != nil {
+		return nil, err
+	}
 	b.count, err = countRows(l.Rows, l.Dim)
 	b.shape = append(slices.Clone(in[0][:last]), l.Dim)
 	return b, err
+}
+
+// maxRecency is so large that only the newest place matters.
+const maxRecency = 8
+
+// recencyVotes returns the weights of a history's places: 1/n^recency for the n-th newest.
+func recencyVotes(places int, recency float64) (votes []float32, err error) {
+	for place := range places {
+		votes = append(votes, float32(math.Pow(float64(places-place), -recency)))
+	}
+	return votes, setting.Within("recency", recency, 0, maxRecency)
 }
 
 func (b *embeddingBag) output() []int            { return b.shape }
@@ -77,9 +93,9 @@ func (b *embeddingBag) forward(p *pass) {
 	for i := range p.n * values(b.shape) / b.dim {
 		bag, out := p.in[0][i*b.bag:][:b.bag], p.out[i*b.dim:][:b.dim]
 		clear(out)
-		for _, v := range bag {
+		for place, v := range bag {
 			if r := id(v, b.count); r > 0 {
-				kernel.Add(out, out, p.params[r*b.dim:][:b.dim])
+				kernel.Axpy(out, b.votes[place], p.params[r*b.dim:][:b.dim])
 			}
 		}
 		if s := b.scale(bag); s != 1 {
@@ -88,18 +104,18 @@ func (b *embeddingBag) forward(p *pass) {
 	}
 }
 
-// scale is the weight of each row in the bag.
+// scale is the factor of the sum over the bag.
 func (b *embeddingBag) scale(bag []float32) float32 {
-	n := 0
-	for _, v := range bag {
+	n := float32(0)
+	for place, v := range bag {
 		if id(v, b.count) > 0 {
-			n++
+			n += b.votes[place]
 		}
 	}
 	if n == 0 || !b.mean {
 		return 1
 	}
-	return 1 / float32(n)
+	return 1 / n
 }
 
 func (b *embeddingBag) backward(p *pass) {
@@ -109,9 +125,9 @@ func (b *embeddingBag) backward(p *pass) {
 	for i := range p.n * values(b.shape) / b.dim {
 		bag, dout := p.in[0][i*b.bag:][:b.bag], p.dout[i*b.dim:][:b.dim]
 		scale := b.scale(bag)
-		for _, v := range bag {
+		for place, v := range bag {
 			if r := id(v, b.count); r > 0 {
-				p.addToRow(r, dout, scale)
+				p.addToRow(r, dout, scale*b.votes[place])
 			}
 		}
 	}

@@ -66,9 +66,9 @@ func (b *embeddingBagInt8) forward(p *pass) {
 		bag, out := p.in[0][i*b.bag:][:b.bag], p.out[i*b.table.dim:][:b.table.dim]
 		clear(out)
 		share := b.scale(bag)
-		for _, v := range bag {
+		for place, v := range bag {
 			if r := id(v, b.count); r > 0 {
-				b.table.add(out, r, share)
+				b.table.add(out, r, share*b.votes[place])
 			}
 		}
 	}

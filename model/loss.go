@@ -38,6 +38,9 @@ var losses = map[string]func(shape []int) (loss, error){
 func Losses() []string { return sortedNames(losses) }
 
 func newLoss(name string, shape []int) (loss, error) {
+	if l, ok := windowOf(name); ok {
+		return l, l.check(shape)
+	}
 	build, ok := losses[name]
 	if !ok {
 		return nil, &nearest.Unknown{Word: name, Known: Losses()}

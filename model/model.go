@@ -58,7 +58,7 @@ func (m *Model) Predictor() *Predictor {
 	return NewPredictor(m.Network, m.Params)
 }
 
-// Evaluate measures the model on rows of its schema.
+// Evaluate measures a classifier on rows of its schema. Package task measures any model.
 func (m *Model) Evaluate(rows []data.Row) Evaluation {
 	x, y := m.Statistics.Matrix(rows)
 	return EvaluateClasses(m.Predictor(), m.Network.Outputs(), x, y)
@@ -199,10 +199,18 @@ func (m *Model) checkShape() error {
 		return fmt.Errorf("%s inputs for %s features", strings.Trim(fmt.Sprint(shape), "[]"),
 			strings.Trim(fmt.Sprint(want), "[]"))
 	}
-	if n, want := m.Network.Outputs(), m.Schema.Classes(); n != want {
+	if n, want := m.Network.Outputs(), m.Network.outputsFor(m.Schema); n != want {
 		return fmt.Errorf("%d outputs for label %s, want %d", n, m.Schema.Label, want)
 	}
 	return m.Network.checkTables(m.Schema)
+}
+
+// outputsFor is the number of outputs that the network needs for a schema's label.
+func (n *Network) outputsFor(s *data.Schema) int {
+	if n.HasWindow() && s.LabelColumn().Kind == data.Numeric {
+		return WindowOutputs
+	}
+	return s.Classes()
 }
 
 // metadata returns the text beside the tensors.

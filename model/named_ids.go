@@ -59,14 +59,11 @@ func Text(bag, rows, dim int, hidden []int, classes int) Spec {
 }
 
 // NextItem predicts which of several items comes next after a history, in which id 0 is padding. It
-// adds the embedding of the newest item to the mean of all.
+// scores them by the mean of the history's embeddings, in which newer items weigh more.
 func NextItem(history, rows, dim, items int) Spec {
 	return Spec{[]int{history}, []LayerSpec{
-		{Name: "newest", Kind: "embedding", From: []string{"input"}, Rows: []int{rows},
-			Columns: []int{history - 1}, Dim: dim},
-		{Name: "flat", Kind: "flatten"},
-		{Name: "all", Kind: "embedding-bag", From: []string{"input"}, Rows: []int{rows}, Dim: dim},
-		{Name: "sum", Kind: "add", From: []string{"flat", "all"}},
+		{Name: "history", Kind: "embedding-bag", Rows: []int{rows}, Dim: dim, Recency: usualRecency},
+		{Kind: "dropout", Rate: .3},
 		{Name: "out", Kind: "dense", Units: items},
 	}, "softmax"}
 }

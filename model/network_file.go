@@ -24,7 +24,7 @@ func EncodeInt8Network(network *Network, tensors []Int8Tensor) ([]byte, error) {
 func EncodeTrained(network *Network, params []float32, schema *data.Schema,
 	stats *data.Statistics) ([]byte, error) {
 	m := Model{Network: network, Params: params}
-	if schema != nil && network.Outputs() == schema.Classes() {
+	if schema != nil && network.Outputs() == network.outputsFor(schema) {
 		m.Name, m.Variant, m.Schema, m.Statistics = schema.Name, "float32", schema, stats
 	}
 	return m.Encode()

@@ -97,6 +97,6 @@ func (n *Network) onnxInt8s(tensors []Int8Tensor) []onnxWeight {
 // readsIDs reports whether only layers that look up ids read the input.
 func (n *Network) readsIDs() bool {
 	return !slices.ContainsFunc(n.nodes, func(at node) bool {
-		return at.table == nil && slices.ContainsFunc(at.from, func(from int) bool { return from < 0 })
+		return !at.readsIDs() && slices.ContainsFunc(at.from, func(from int) bool { return from < 0 })
 	})
 }

@@ -55,10 +55,7 @@ func (g *onnxGraph) predict(m *Model, input string) {
 	}
 	switch m.Network.spec.Loss {
 	case "logistic":
-		p := g.unary("Sigmoid", g.reshape(out.name))
-		g.operators = append(g.operators,
-			onnxOperator("Identity", "", []string{p}, []string{probability}, nil))
-		g.outputs = append(g.outputs, onnxInfo(probability, onnxFloat, nil))
+		g.output(probability, g.unary("Sigmoid", g.reshape(out.name)))
 	case "softmax":
 		g.operators = append(g.operators, onnxOperator("Softmax", "", []string{out.name},
 			[]string{probability}, []onnxAttribute{intAttribute("axis", -1)}))
@@ -66,18 +63,27 @@ func (g *onnxGraph) predict(m *Model, input string) {
 	}
 }
 
-// value adds the output "value": the label in its own unit.
+// value adds the output "value", the label in its own unit, and "window" if the model has one.
 func (g *onnxGraph) value(m *Model, output string) {
-	c, name := m.Schema.LabelColumn(), g.unique("value")
+	c, value, window := m.Schema.LabelColumn(), g.unique("value"), g.unique("window")
 	shift, scale := m.Statistics.TargetScale()
-	x := g.binary("Add", g.binary("Mul", g.reshape(output), g.scalar(float32(scale))),
-		g.scalar(float32(shift)))
+	x := g.binary("Add", g.binary("Mul", output, g.scalar(float32(scale))), g.scalar(float32(shift)))
 	if c.LongTail {
 		x = g.binary("Sub", g.unary("Exp", x), g.scalar(1))
 	}
 	x = g.binary("Min", g.binary("Max", x, g.scalar(float32(c.Min))), g.scalar(float32(c.Max)))
+	g.output(value, g.reshape(g.gather(x, g.ints(0), 1)))
+	if m.Network.HasWindow() {
+		a, b := g.gather(x, g.ints(1), 1), g.gather(x, g.ints(2), 1)
+		ends := []string{g.binary("Min", a, b), g.binary("Max", a, b)}
+		g.output(window, g.op("Concat", ends, intAttribute("axis", 1)), 2)
+	}
+}
+
+// output makes a value an output of the graph.
+func (g *onnxGraph) output(name, x string, shape ...int) {
 	g.operators = append(g.operators, onnxOperator("Identity", "", []string{x}, []string{name}, nil))
-	g.outputs = append(g.outputs, onnxInfo(name, onnxFloat, nil))
+	g.outputs = append(g.outputs, onnxInfo(name, onnxFloat, shape))
 }
 
 func (m *Model) onnxWeights() []onnxWeight {

@@ -62,18 +62,18 @@ func (e *embedding) onnx(g *onnxGraph, in []onnxValue) onnxValue {
 	return onnxValue{name: g.op("Concat", parts, intAttribute("axis", last)), shape: e.shape}
 }
 
-// onnx sums the rows of a bag by a product with a vector that is 1 for ids and 0 for padding.
+// onnx sums the rows of a bag by a product with a vector of votes that is 0 for padding.
 func (b *embeddingBag) onnx(g *onnxGraph, in []onnxValue) onnxValue {
 	ids := g.reshape(g.ids(in[0]), b.bag)
 	rows := g.lookUp(g.table(g.own[0]), ids, b.bag)
 	counts := g.op("Cast",
 		[]string{g.binary("Greater", ids, g.constant(g.inner("zero"), onnxInt64, nil, make([]byte, 8)))},
 		intAttribute("to", int(onnxFloat)))
-	counts = g.reshape(counts, 1, b.bag)
+	counts = g.binary("Mul", g.reshape(counts, 1, b.bag), g.floats("votes", []int{b.bag}, b.votes))
 	sum := g.binary("MatMul", counts, rows)
 	if b.mean {
 		n := g.op("ReduceSum", []string{counts, g.ints(2)}, intAttribute("keepdims", 1))
-		sum = g.binary("Div", sum, g.binary("Max", n, g.scalar(1)))
+		sum = g.binary("Div", sum, g.binary("Max", n, g.scalar(b.votes[0])))
 	}
 	return onnxValue{name: g.reshape(sum, b.shape...), shape: b.shape}
 }
@@ -94,4 +94,32 @@ func (g *onnxGraph) split(x string, left, right int) (string, string) {
 	g.operators = append(g.operators,
 		onnxOperator("Split", "", in, out, []onnxAttribute{intAttribute("axis", -1)}))
 	return out[0], out[1]
+}
+
+// onnx spreads the neighbours of each place of the history over all items, and adds up the places
+// by a product with their votes.
+func (c *counts) onnx(g *onnxGraph, in []onnxValue) onnxValue {
+	places := len(c.votes)
+	ids := g.ids(in[0])
+	there := g.float(g.binary("Greater", ids, g.ints(0)))
+	zeros := g.binary("Mul", g.reshape(there, places, 1),
+		g.floats("zeros", c.output(), make([]float32, c.items)))
+	neighbours := g.ids(onnxValue{name: g.gather(g.put(g.own[1]), ids, 0)})
+	spread := g.op("ScatterElements",
+		[]string{zeros, neighbours, g.lookUp(g.table(g.own[0]), ids, places)}, intAttribute("axis", 2))
+	sum := func(x string) string {
+		return g.op("ReduceSum", []string{x, g.ints(1)}, intAttribute("keepdims", 1))
+	}
+	votes := g.binary("Mul", there, g.floats("votes", []int{places}, c.votes))
+	votes = g.binary("Div", g.binary("Mul", votes, g.scalar(c.share())),
+		g.binary("Add", sum(votes), g.scalar(rarest)))
+	voted := g.reshape(g.binary("MatMul", g.reshape(votes, 1, places), spread), c.items)
+	var base string
+	if c.mixed {
+		base = g.op("Softmax", []string{in[1].name}, intAttribute("axis", -1))
+	} else {
+		base = g.put(g.own[2])
+	}
+	all := g.binary("Add", voted, g.binary("Mul", g.binary("Sub", g.scalar(1), sum(voted)), base))
+	return onnxValue{name: g.unary("Log", g.binary("Max", all, g.scalar(rarest))), shape: c.output()}
 }

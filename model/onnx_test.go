@@ -55,6 +55,8 @@ func onnxCases(t *testing.T) []onnxCase {
 	cases := []onnxCase{
 		{name: "perceptron", spec: MLP(30, 16, 8)},
 		{name: "dense over positions", spec: deep},
+		{name: "counts", spec: recommender(t, RecommendCounts).spec},
+		{name: "counts and a network", spec: recommender(t, RecommendBoth).spec},
 	}
 	for _, name := range Architectures() {
 		spec, err := Named(name, nil, 0)
@@ -130,6 +132,9 @@ func (c onnxCase) input(rng *rand.Rand, n *Network, examples int) ([]float32, on
 			below = min(cmp.Or(below, rows), rows)
 		}
 	}
+	if n.counts != nil {
+		below = n.counts.items
+	}
 	if below == 0 {
 		return x, floatFeed(x, dims...)
 	}
@@ -158,6 +163,13 @@ func TestONNX(t *testing.T) {
 		params := n.Initial(3)
 		for i := range params {
 			params[i] += float32(rng.NormFloat64() * .05) // also the biases
+		}
+		if n.counts != nil {
+			table := make([]int32, n.Pairs())
+			for i := range table {
+				table[i] = rng.Int32N(200)
+			}
+			SetCounts(n, params, table)
 		}
 		tensors, err := Quantise(n, params)
 		if err != nil {

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 )
@@ -61,9 +62,10 @@ func (n *Network) prune(params []float32, share float64) {
 	}
 }
 
-// weights returns the parts of the parameters that become int8.
+// weights returns the parts of the parameters that become int8. Counts beside a network stay:
+// their magnitudes do not compare with its weights.
 func (n *Network) weights(params []float32) (parts [][]float32) {
-	for _, t := range n.Tensors() {
+	for _, t := range cmp.Or(n.trained, n).Tensors() {
 		if t.scales() > 0 {
 			parts = append(parts, params[t.Offset:][:t.Len()])
 		}

@@ -112,7 +112,7 @@ func (n *Network) CheckColumns(s *data.Schema) error {
 	ids, _ := s.IDColumn()
 	for i := range n.nodes {
 		at := &n.nodes[i]
-		numbers := at.table == nil && at.root >= 0 &&
+		numbers := !at.readsIDs() && at.root >= 0 &&
 			slices.ContainsFunc(at.from, func(from int) bool { return n.root(from) < 0 })
 		if numbers && ids >= 0 {
 			return fmt.Errorf("layer %s reads column %s as numbers, which are ids; want an embedding",
@@ -123,10 +123,21 @@ func (n *Network) CheckColumns(s *data.Schema) error {
 	return nil
 }
 
+// readsIDs reports whether the layer takes the network's input for ids.
+func (n *node) readsIDs() bool {
+	_, counted := n.layer.(*counts)
+	return counted || n.table != nil
+}
+
 // checkTables returns an error if an embedding has no row for an id that the schema allows, or if
 // it reads a column without ids.
 func (n *Network) checkTables(s *data.Schema) (err error) {
 	columns := s.FeatureColumns()
+	for _, c := range columns {
+		if n.counts != nil && (c.Of != s.Label || c.Name != columns[0].Name) {
+			return fmt.Errorf("counts read one history of label %s, and not column %s", s.Label, c.Name)
+		}
+	}
 	for i := range n.nodes {
 		l := n.nodes[i].table
 		if l == nil {

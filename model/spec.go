@@ -47,7 +47,7 @@ type LayerSpec struct {
 	Rows []int `json:"rows,omitempty" yaml:"rows"`
 	// columns of the input that an embedding reads; default all
 	Columns []int `json:"columns,omitempty" yaml:"columns"`
-	// length of an embedding
+	// length of an embedding; for counts, the neighbours of an item
 	Dim int `json:"dim,omitempty" yaml:"dim"`
 	// for an embedding bag: mean, the default, or sum
 	Pool string `json:"pool,omitempty" yaml:"pool"`
@@ -55,6 +55,8 @@ type LayerSpec struct {
 	Depth int `json:"depth,omitempty" yaml:"depth"`
 	// whether a recurrent layer returns every step instead of only the last
 	Sequence bool `json:"sequence,omitempty" yaml:"sequence"`
+	// for counts and embedding bags: the n-th place from the end weighs 1/n^recency
+	Recency float64 `json:"recency,omitempty" yaml:"recency"`
 }
 
 // Limits for architectures from untrusted sources, against excessive allocations.
@@ -92,8 +94,10 @@ var kinds = map[string]kind{
 	"maxpool":    {"kernel stride", 1, newMaxPool},
 	"shuffle":    {"groups", 1, newShuffle},
 
+	"counts":        {"units dim recency", 1, newCounts},
+	"mix-counts":    {"units dim recency", 2, newCounts},
 	"embedding":     {"rows columns dim", 1, newEmbedding},
-	"embedding-bag": {"rows dim pool", 1, newEmbeddingBag},
+	"embedding-bag": {"rows dim pool recency", 1, newEmbeddingBag},
 	"factorisation": {"", 2, newFactorisation},
 	"gru":           {"units depth sequence", 1, newGRU},
 	"lstm":          {"units depth sequence", 1, newLSTM},

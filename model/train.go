@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+
+	"choir.example/internal/setting"
 )
 
 // TrainConfig says how to train.
@@ -21,6 +23,9 @@ type TrainConfig struct {
 	// the loss. The model then answers as if all classes were equally frequent. It needs the loss
 	// softmax.
 	LogitAdjustment bool
+	// Negatives is the number of classes that each step draws beside the targets of its batch. The
+	// step computes only their outputs. 0 computes all. See Network.CheckNegatives.
+	Negatives int
 	// Adjust may change the mean gradient of a batch before it is clipped, for example by FedProx's
 	// term or SCAFFOLD's correction. It is called for ranges of the flat parameters that begin at at.
 	Adjust func(at int, params, grad []float32)
@@ -40,6 +45,10 @@ func (cfg *TrainConfig) Validate() error {
 		return fmt.Errorf("learning rate %v, want a finite number of at least 0", cfg.Rate)
 	case cfg.Epochs < 0:
 		return fmt.Errorf("%d epochs, want at least 0", cfg.Epochs)
+	case cfg.Negatives < 0 || cfg.Negatives > maxWidth:
+		return setting.Errorf("negatives", " is %d, want 0 to %d", cfg.Negatives, maxWidth)
+	case cfg.Negatives > 0 && cfg.LogitAdjustment:
+		return setting.Errorf("negatives", " and logit_adjustment exclude each other")
 	case !(cfg.Clip >= 0) || math.IsInf(cfg.Clip, 0):
 		return fmt.Errorf("clip %v, want a finite norm of at least 0", cfg.Clip)
 	}
@@ -61,7 +70,9 @@ type Training struct {
 // Trainer trains a network on batches. It owns its buffers and allocates nothing during steps. It
 // is not for concurrent use: run one Trainer in each goroutine, and one goroutine on each core.
 type Trainer struct {
-	network *Network
+	network *Network // without counts; nil if there is nothing else
+	whole   *Network
+	sampled *sampledOutput // nil unless this training draws negatives
 	batch   int
 	loss    loss      // the network's, or adjusted to the examples of a training
 	passes  []pass    // one for each node
@@ -82,7 +93,12 @@ func NewTrainer(network *Network, batch int) (*Trainer, error) {
 	if err := network.CheckBatch(batch); err != nil {
 		return nil, fmt.Errorf("trainer: %w", err)
 	}
+	whole, network := network, network.trained
+	if network == nil {
+		return &Trainer{whole: whole}, nil
+	}
 	t := &Trainer{
+		whole:   whole,
 		network: network, batch: batch, loss: network.loss, passes: make([]pass, len(network.nodes)),
 		x: make([]float32, batch*network.Inputs()), y: make([]float32, batch*network.Targets()),
 		before: make([]float32, network.Size()), tables: make([]*tables, len(network.nodes)),
@@ -128,8 +144,28 @@ func (t *Trainer) connect(i int) {
 // other, and y their targets. The last, smaller batch of an epoch is used as well. On any error
 // params are unchanged. An error names the first example or target that the network cannot use. It
 // wraps ErrDiverged if the loss or a parameter becomes NaN or infinite. If ctx ends, Train stops
-// before the next step and returns ctx's error.
+// before the next step and returns ctx's error. A layer of counts gets those of these examples.
 func (t *Trainer) Train(
+	ctx context.Context, params, x, y []float32, cfg TrainConfig,
+) (done Training, err error) {
+	if len(params) != t.whole.Size() {
+		return done, fmt.Errorf("train: %d parameters, want %d", len(params), t.whole.Size())
+	}
+	if t.whole.counts == nil {
+		return t.descend(ctx, params, x, y, cfg)
+	}
+	table, err := t.whole.CountPairs(x, y)
+	if err == nil && t.network != nil {
+		done, err = t.descend(ctx, params[:t.network.Size()], x, y, cfg)
+	}
+	if err == nil {
+		SetCounts(t.whole, params, table)
+	}
+	return done, err
+}
+
+// descend is Train for the layers that learn by gradients.
+func (t *Trainer) descend(
 	ctx context.Context, params, x, y []float32, cfg TrainConfig,
 ) (Training, error) {
 	examples, err := t.check(params, x, y, &cfg)
@@ -196,6 +232,9 @@ func (t *Trainer) begin(params, y []float32, cfg *TrainConfig) {
 	if l, ok := t.loss.(softmax); ok && cfg.LogitAdjustment {
 		t.loss = l.adjust(y)
 	}
+	if t.sampled = nil; cfg.Negatives > 0 {
+		t.sampled = newSampledOutput(t.network.last().layer.(*dense), cfg.Negatives, t.batch, y)
+	}
 	if !cfg.fused() {
 		t.state.begin(len(params), t.touched, cfg.Optimiser)
 	}
@@ -248,8 +287,16 @@ func (t *Trainer) step(
 
 // propagate runs the n loaded examples forward, and the gradient of their mean loss backward.
 func (t *Trainer) propagate(n int) (loss float64) {
-	loss = t.forward(n)
-	for i := len(t.passes) - 1; i >= 0; i-- {
+	below := len(t.passes)
+	if t.sampled == nil {
+		loss = t.forward(n)
+	} else {
+		below--
+		t.forwardTo(below, n)
+		t.passes[below].n = n
+		loss = t.sampled.propagate(&t.passes[below], t.y[:n])
+	}
+	for i := below - 1; i >= 0; i-- {
 		if node := &t.network.nodes[i]; node.learns {
 			node.backward(&t.passes[i])
 		}

@@ -48,6 +48,11 @@ func (t *Trainer) check(params, x, y []float32, cfg *TrainConfig) (examples int,
 			return 0, err
 		}
 	}
+	if cfg.Negatives > 0 {
+		if err := n.CheckNegatives(); err != nil {
+			return 0, err
+		}
+	}
 	for i, v := range y {
 		if !n.loss.accepts(v) {
 			return 0, fmt.Errorf("example %d: target %v, want %s: %w",

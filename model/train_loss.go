@@ -1,10 +1,16 @@
 package model
 
-import "fmt"
+import (
+	"errors"
+	"fmt"
+)
 
 // Loss is the mean loss of params on examples, without dropout and without a step. It changes
 // neither, and returns the same errors as Train for invalid input.
 func (t *Trainer) Loss(params, x, y []float32) (float64, error) {
+	if t.whole.counts != nil {
+		return 0, errors.New("loss: counts are not trained; use a trainer of Network.Trained")
+	}
 	examples, err := t.check(params, x, y, &TrainConfig{})
 	if err != nil {
 		return 0, fmt.Errorf("loss: %w", err)
@@ -30,11 +36,16 @@ func (t *Trainer) Loss(params, x, y []float32) (float64, error) {
 // forward returns the mean loss of the n loaded examples, and leaves its gradient at the last
 // layer.
 func (t *Trainer) forward(n int) (loss float64) {
-	for i := range t.passes {
-		t.passes[i].n = n
-		t.network.nodes[i].forward(&t.passes[i])
-	}
+	t.forwardTo(len(t.passes), n)
 	top := &t.passes[len(t.passes)-1]
 	k := n * t.network.Outputs()
 	return t.loss.gradient(n, top.out[:k], t.y[:n*t.network.Targets()], top.dout[:k])
+}
+
+// forwardTo runs the n loaded examples through a number of layers.
+func (t *Trainer) forwardTo(layers, n int) {
+	for i := range layers {
+		t.passes[i].n = n
+		t.network.nodes[i].forward(&t.passes[i])
+	}
 }

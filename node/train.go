@@ -65,7 +65,10 @@ func (w *trainer) parseJob(job *choirv1.JobSpec) (*parsedJob, error) {
 }
 
 // examples are rows of features, one after the other, and their labels.
-type examples struct{ x, y []float32 }
+type examples struct {
+	x, y []float32
+	has  [][]int32 // see task.LeaveOut
+}
 
 // work computes the update for a task and calls use with it. The update is valid until use returns.
 // It returns an error instead if coordinators would refuse the update.
@@ -100,7 +103,7 @@ func (w *trainer) work(
 	shape := fedavg.Shape{Scalars: len(u.Scalars), Evaluations: len(u.Evaluations), Task: s.Task,
 		WeightCap: s.WeightCap}
 	if t.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN {
-		shape = s.Shape()
+		shape = s.ShapeIn(t.Key.GetRound())
 		shape.Evaluations, shape.Task = 1, s.Task
 	}
 	if err := u.Check(shape); err != nil {
@@ -209,7 +212,7 @@ func (w *trainer) train(
 	ctx context.Context, t *choirv1.Task, s *parsedJob,
 ) (*fedavg.Update, error) {
 	w.epochTimes.begin()
-	work := fedavg.Work{Seed: nodeSeed(t, w.name), Pause: w.pause}
+	work := fedavg.Work{Seed: nodeSeed(t, w.name), Round: t.Key.Round, Pause: w.pause}
 	begin := w.fromRows
 	if s.Schema == nil {
 		begin = w.fromTensors
@@ -224,7 +227,7 @@ func (w *trainer) train(
 	needs := s.Strategy.Needs()
 	if needs.Memory > 0 {
 		if work.Memory, err = w.strategyState.load(t.Job.Name, needs.Memory,
-			s.Network.Size()); err != nil {
+			s.Size()); err != nil {
 			return nil, err
 		}
 	}
@@ -281,11 +284,11 @@ func (w *trainer) measure(
 	if err != nil {
 		return e, err
 	}
-	judge, err := task.For(s.Schema, m.Statistics)
+	judge, err := task.OfModel(&model.Model{Network: m.Network, Schema: s.Schema, Statistics: m.Statistics})
 	if err != nil {
 		return e, err
 	}
-	e = task.Evaluate(judge, m.Predictor(), m.Network.Outputs(), set.x, set.y)
+	e = task.Evaluate(judge, m.Predictor(), m.Network.Outputs(), set.x, set.y, set.has...)
 	if t.Protocol < protocol.V2 {
 		e.Sums = nil // an older coordinator cannot read them
 	}
@@ -349,7 +352,7 @@ func (w *trainer) shared(ctx context.Context, t *choirv1.Task, s *parsedJob) ([]
 	if err != nil {
 		return nil, err
 	}
-	state, err := fedavg.DecodeState(body, len(s.FirstState()), s.Network.Size())
+	state, err := fedavg.DecodeState(body, len(s.FirstState()), s.Size())
 	if err != nil {
 		return nil, fmt.Errorf("state %x of the strategy: %w", t.StrategyState, err)
 	}
@@ -422,7 +425,13 @@ func (w *trainer) examples(part store.Part, t *data.Statistics) (examples, error
 	if part == store.Train && len(rows) == 0 {
 		return examples{}, errNoExamples
 	}
+	var owned *data.Holdings
+	if part == store.Validation {
+		if owned, err = w.store.Holdings(t.Schema()); err != nil {
+			return examples{}, unreadable(err)
+		}
+	}
 	x, y := t.Matrix(rows)
-	w.sets[part] = examples{x, y}
+	w.sets[part] = examples{x, y, owned.Before(rows)}
 	return w.sets[part], nil
 }

@@ -1,15 +1,17 @@
 package simulate
 
 import (
+	"fmt"
+
 	"choir.example/fedavg"
 	"choir.example/model"
 	"choir.example/simulate/dataset"
 	"choir.example/simulate/partition"
 )
 
-// shopBuiltins are the experiments behind the demos risk and delivery.
+// shopBuiltins are the experiments behind the demos risk, delivery and recommend.
 func shopBuiltins() []Builtin {
-	return []Builtin{{
+	return append([]Builtin{{
 		Experiment: Experiment{
 			Name:         "risk-by-state",
 			Source:       "Li, Mickel and Taylor 2018, built in: loans to small firms, a node for each of fifty states; settings chosen on a part of the training rows",
@@ -30,8 +32,40 @@ func shopBuiltins() []Builtin {
 			Architecture: model.Architecture{Name: "mlp", Hidden: []int{64}},
 			Strategy:     fedavg.StrategySettings{Name: "scaffold"},
 			Local:        fedavg.LocalSettings{Epochs: 1, Batch: 32, LearningRate: .1},
+			Head:         model.Head{Quantiles: []float64{.1, .9}},
 			Rounds:       100, Evaluation: EvaluationSettings{Every: 20}, Seeds: []uint64{0, 1, 2},
 		},
 		Expected: []Expected{claim("RMSE 3.85 minutes with all data in one place, 4.04 with each zone alone (numpy)")},
-	}}
+	}}, recommendBuiltins()...)
+}
+
+// recommendBuiltins predict what the customers of a web shop buy next.
+func recommendBuiltins() []Builtin {
+	const source = "Chen, Sain and Guo 2012, built in: purchases in a web shop, %s; settings chosen on the validation part"
+	item := Experiment{
+		Name: "next-item", Source: fmt.Sprintf(source, "customers dealt to nine nodes"),
+		Data:         dataset.DataSettings{Name: "purchases"},
+		Partition:    partition.Settings{Kind: "natural", Nodes: 9},
+		Architecture: model.Architecture{Name: "next-item"},
+		Head:         model.Head{Recommend: model.RecommendCounts}, Rounds: 1, Seeds: []uint64{0, 1, 2},
+	}
+	both, visit, customers := item, item, item
+
+	both.Name, both.Recommend = "next-item-both", model.RecommendBoth
+	both.Local = fedavg.LocalSettings{Batch: 256, Negatives: 256}
+	both.Rounds, both.Evaluation.Every = 12, 4
+
+	visit.Name, visit.Data.Next, visit.Data.Length, visit.Recency = "next-visit", "visit", 100, .5
+
+	customers.Name = "next-item-by-customer"
+	customers.Source = fmt.Sprintf(source, "a node for each of 4,076 customers")
+	customers.Recommend, customers.Partition.Nodes, customers.Cohort.Nodes = model.RecommendNeural, 0, 100
+	customers.Local = fedavg.LocalSettings{Batch: 2048, Negatives: 256, LearningRate: 1}
+	customers.Strategy = fedavg.StrategySettings{Name: "fedadam", ServerRate: .02, Tau: 1e-5}
+	customers.Rounds, customers.Evaluation.Every = 400, 50
+
+	pooled := []Expected{claim("HR@10 .2856 by counts and .2785 to .2848 by a network with all data in one place; .0358 by popularity")}
+	return []Builtin{{Experiment: item, Expected: pooled}, {Experiment: both, Expected: pooled},
+		{Experiment: customers, Expected: pooled}, {Experiment: visit,
+			Expected: []Expected{claim("HR@10 .0424 by counts with all data in one place; .0154 by popularity")}}}
 }

@@ -27,6 +27,7 @@ type Experiment struct {
 	Robust       fedavg.RobustSettings   `json:"robust" yaml:"robust"`
 	Compression  fedavg.Compression      `json:"compression" yaml:"compression"`
 	Privacy      fedavg.Privacy          `json:"privacy" yaml:"privacy"`
+	model.Head
 
 	// the most rounds to run; usually 20
 	Rounds     int                `json:"rounds,omitempty" yaml:"rounds" usual:"20"`
@@ -82,6 +83,7 @@ func (x *Experiment) settings() *fedavg.Settings {
 	return &fedavg.Settings{
 		Architecture: x.Architecture, Local: x.Local.UsualFor(x.Architecture, x.Strategy.Name),
 		Strategy: x.Strategy, Robust: x.Robust, Compression: x.Compression, Privacy: x.Privacy,
+		Head: x.Head,
 	}
 }
 

@@ -28,6 +28,9 @@ func (t *trial) setUpAttack() (err error) {
 	if t.attack == nil {
 		return nil
 	}
+	if t.algorithm.Network.Pairs() > 0 {
+		return setting.Errorf("fleet.liars", ": attacks forge deltas, not counts; want recommend: neural")
+	}
 	if _, marks := t.attack.(attack.Triggered); marks && set.Targets != 1 {
 		return setting.Errorf("fleet.liars",
 			": the attack needs examples with one label each, and these have %d", set.Targets)

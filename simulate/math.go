@@ -122,7 +122,8 @@ func (m *mathRound) run(
 			return nil, err
 		}
 	}
-	c := fedavg.Counted{Sum: sums[0], Each: m.each, Fleet: len(t.parts), Seed: m.seed}
+	c := fedavg.Counted{Sum: sums[0], Each: m.each, Fleet: len(t.parts), Seed: m.seed,
+		Round: uint64(m.number)}
 	if t.attack != nil { // no update has been added yet
 		if err := m.forge(t, c.Sum); err != nil {
 			return nil, err
@@ -186,7 +187,7 @@ type worker struct {
 // starts no further node. All nodes before the failed one have started by then, so the first
 // failure is the same for any number of workers.
 func (w *worker) train(ctx context.Context, m *mathRound) *fedavg.Sum {
-	w.sum = fedavg.NewSum(w.trial.algorithm.Shape())
+	w.sum = fedavg.NewSum(w.trial.algorithm.ShapeIn(uint64(m.number)))
 	for {
 		i := int(m.next.Add(1)) - 1
 		if i >= len(m.drawn) {
@@ -196,8 +197,8 @@ func (w *worker) train(ctx context.Context, m *mathRound) *fedavg.Sum {
 		w.gather("train", p.node, w.trial.parts[p.node])
 		u, err := w.client.Update(ctx, fedavg.Work{
 			Global: m.global, Shared: m.shared, Memory: m.memories.of(p.node), X: w.x, Y: w.y,
-			Epochs: p.epochs,
-			Seed:   seeds.Derive("choir/node/v1", m.seed, p.name, uint64(m.number)),
+			Epochs: p.epochs, Round: uint64(m.number),
+			Seed: seeds.Derive("choir/node/v1", m.seed, p.name, uint64(m.number)),
 		})
 		if err == nil && w.trial.attack == nil { // otherwise the liars must see all updates first
 			w.trial.sent.Add(int64(u.Bytes()))

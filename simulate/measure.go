@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"choir.example/model"
+	"choir.example/model/data"
 	"choir.example/model/task"
 	"choir.example/simulate/attack"
 
@@ -39,7 +40,7 @@ func (t *trial) measure(params []float32) Measured {
 	t.inChunks(n, func(i, from, to int) {
 		mine := out[from*network.Outputs() : to*network.Outputs()]
 		p.Predict(set.X[from*set.Values():to*set.Values()], mine)
-		parts[i] = scoreAll(mine, classes, set.Y[from*set.Targets:to*set.Targets])
+		parts[i] = t.score(mine, classes, set.Y[from*set.Targets:to*set.Targets])
 	})
 	var sum Measured
 	for _, m := range parts {
@@ -48,9 +49,10 @@ func (t *trial) measure(params []float32) Measured {
 	}
 	targets := float64(len(set.Y))
 	m := Measured{Accuracy: sum.Accuracy / targets, Loss: sum.Loss / targets}
-	if scores := model.Scores(out, classes); scores != nil && set.Targets == 1 {
+	if scores := model.Scores(out, classes); scores != nil && set.Targets == 1 &&
+		t.data.LabelKind() != data.Numeric {
 		if auc, err := model.AUC(scores, set.Y); err == nil {
-			// otherwise the label is a number, or a class is missing
+			// otherwise a class is missing
 			m.AUC = &auc
 		}
 	}
@@ -61,23 +63,30 @@ func (t *trial) measure(params []float32) Measured {
 	return m
 }
 
-// figures returns what the label's task says about the last model on the test set, by name. Models
-// of sequences and of numbers have none.
-func (t *trial) figures() map[string]float64 {
-	set, network := &t.data.Test, t.algorithm.Network
-	asked := task.ForClasses(network.Outputs())
+// task returns what the model is asked; nil for sequences, and for scores without a schema.
+func (t *trial) task() task.Task {
+	network := t.algorithm.Network
 	if t.data.Schema != nil {
-		if own, err := task.For(t.data.Schema, t.data.Statistics); err == nil {
-			asked = own
+		m := &model.Model{Network: network, Schema: t.data.Schema, Statistics: t.data.Statistics}
+		if own, err := task.OfModel(m); err == nil {
+			return own
 		}
-	} else if loss := network.Spec().Loss; loss != "logistic" && loss != "softmax" {
+	} else if loss := network.Spec().Loss; loss != "logistic" && loss != "softmax" ||
+		t.data.Test.Targets != 1 {
 		return nil
 	}
-	if t.lastModel == nil || set.Targets != 1 {
+	return task.ForClasses(network.Outputs())
+}
+
+// figures returns what the label's task says about the last model on the test set, by name.
+func (t *trial) figures() map[string]float64 {
+	set, network, asked := &t.data.Test, t.algorithm.Network, t.task()
+	if t.lastModel == nil || asked == nil {
 		return nil
 	}
 	out := make([]float32, set.Len()*network.Outputs())
 	task.Outputs(asked, model.NewPredictor(network, t.lastModel)).Predict(set.X, out)
+	task.LeaveOut(out, t.data.TestHas)
 	values, err := asked.Score(out, set.Y)
 	if err != nil {
 		return nil // the outputs are not finite, which the rounds before have reported
@@ -86,7 +95,28 @@ func (t *trial) figures() map[string]float64 {
 	for _, v := range values {
 		all[v.Key] = v.Value
 	}
+	if mean, ok := meanOverOwners(asked, out, set.Y, t.data.TestOwners); ok {
+		all[asked.Figures()[0].Key+"_mean_over_owners"] = mean
+	}
 	return all
+}
+
+// meanOverOwners is the mean of the task's first figure over the owners of examples, in which small
+// owners count as much as large ones. It leaves out owners whose examples do not tell.
+func meanOverOwners(asked task.Task, out, y []float32, owners []int32) (mean float64, ok bool) {
+	width := len(out) / len(y)
+	outs, ys := map[int32][]float32{}, map[int32][]float32{}
+	for i, o := range owners {
+		outs[o], ys[o] = append(outs[o], out[i*width:][:width]...), append(ys[o], y[i])
+	}
+	var sum, n int64
+	for o := range ys {
+		e := asked.Measure(outs[o], ys[o])
+		if values := task.Values(asked, &e); values != nil && values[0] != task.Unknown {
+			sum, n = sum+values[0], n+1
+		}
+	}
+	return float64(sum) / float64(n) / 1e6, n > 0
 }
 
 // guesses reports whether the last measured model is no better than guessing by the frequency of
@@ -129,6 +159,15 @@ func (t *trial) backdoorSuccess(p *model.Predictor, a attack.Triggered, classes 
 		hit, all = hit+part[0], all+part[1]
 	}
 	return float64(hit) / float64(max(all, 1))
+}
+
+// score is scoreAll for any label. A number has no classes: its task says what is correct.
+func (t *trial) score(out []float32, width int, y []float32) Measured {
+	if t.data.LabelKind() != data.Numeric {
+		return scoreAll(out, width, y)
+	}
+	e := t.task().Measure(out, y)
+	return Measured{Accuracy: float64(e.Correct), Loss: e.MeanLoss() * float64(e.Examples)}
 }
 
 // scoreAll counts the correct predictions among some examples, and adds up their cross entropies in

@@ -111,7 +111,7 @@ func (w *worker) personal(
 		classes := n.Outputs() / max(t.data.Train.Targets, 1)
 		out := make([]float32, len(w.y)*classes)
 		model.NewPredictor(n, params).Predict(w.x, out)
-		return scoreAll(out, classes, w.y).Accuracy / float64(len(w.y))
+		return t.score(out, classes, w.y).Accuracy / float64(len(w.y))
 	}
 	return accuracy(e.global), accuracy(params), nil
 }

@@ -184,7 +184,7 @@ func (t *trial) countUpdates() error {
 
 // job returns the trial as a job. Its rounds have no deadline that matters.
 func (t *trial) job() (*choirv1.JobSpec, error) {
-	algorithm, err := jobspec.Encode(t.x.settings())
+	algorithm, err := jobspec.Encode(t.settings())
 	if err != nil {
 		return nil, err
 	}
@@ -196,8 +196,8 @@ func (t *trial) job() (*choirv1.JobSpec, error) {
 		examples.Ids = append(examples.Ids, uint32(n))
 	}
 	needs := uint32(0)
-	if t.x.Local.LogitAdjustment {
-		needs = protocol.V2
+	if n := jobspec.Needs(t.settings()); n > protocol.V1 {
+		needs = n
 	}
 	return &choirv1.JobSpec{
 		Name: jobName, Protocol: needs, Model: jobName, Algorithm: algorithm, Examples: examples,

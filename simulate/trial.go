@@ -11,6 +11,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/seeds"
 	"choir.example/internal/setting"
+	"choir.example/model"
 	"choir.example/simulate/attack"
 	"choir.example/simulate/dataset"
 	"choir.example/simulate/federation"
@@ -90,11 +91,23 @@ func (t *trial) load() (err error) {
 	return err
 }
 
+// settings returns the sections of the algorithm, with the loss that suits the data.
+func (t *trial) settings() *fedavg.Settings {
+	x := *t.x
+	if x.Recommend != "" && x.Architecture.Name == "" && x.Architecture.Layers == nil {
+		x.Architecture.Name = model.UsualFor(t.data.Schema).Name
+	}
+	s := x.settings()
+	s.Architecture = s.Architecture.For(t.data.Schema)
+	return s
+}
+
 // buildAlgorithm makes the algorithm from the settings and the experiment's own parts.
 func (t *trial) buildAlgorithm() (err error) {
-	settings := t.x.settings()
-	settings.Architecture = settings.Architecture.For(t.data.Schema)
-	if t.algorithm, err = settings.Algorithm(t.data.Train.Input, t.data.Train.Classes,
+	if err := t.x.CheckLabel(t.data.LabelKind()); err != nil {
+		return err
+	}
+	if t.algorithm, err = t.settings().Algorithm(t.data.Train.Input, t.data.Train.Classes,
 		t.data.Tables...); err != nil {
 		return err
 	}

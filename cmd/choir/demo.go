@@ -165,6 +165,9 @@ func (c *demoCommand) directories() (dir, report string, cleanup func(made bool)
 func printDemo(w io.Writer, r *demo.DemoResult, keep string) error {
 	fmt.Fprintf(w, "%s, %s, %s, seed %d: %.1f s\n", cli.Count(r.Coordinators, "coordinator"),
 		cli.Count(r.Nodes, "node"), cli.Count(int(r.Rounds), "round"), r.Seed, r.Seconds)
+	if r.About != nil && r.About.Smaller != "" {
+		fmt.Fprintf(w, "to end soon, the demo has %s\n", r.About.Smaller)
+	}
 	f := r.Failover
 	if f.Victim != "" {
 		fmt.Fprintf(w, "leader %s killed in round %d: the next batch was committed after %.2f s\n",
@@ -187,7 +190,7 @@ func printDemo(w io.Writer, r *demo.DemoResult, keep string) error {
 			r.HTTP.P50, r.HTTP.P99, r.HTTPVariant)
 	}
 	fmt.Fprintf(w, "uplink: %d bytes for each node and round, including TLS; %s\n", r.Uplink, r.SumsGap())
-	fmt.Fprintf(w, "prediction of a node: %s\n\n", r.Answer)
+	fmt.Fprintf(w, "prediction of a node: %s\nin words: %s\n\n", r.Answer, r.Said())
 	if keep != "" {
 		fmt.Fprintf(w, "check it yourself: choir audit verify %s --root %s\n",
 			filepath.Join(keep, "audit", "run.bundle"),

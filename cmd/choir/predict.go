@@ -396,7 +396,7 @@ func (c *predictCommand) fromFile(t *cli.Terminal) error {
 // predictRow returns the model's answer for a row of KEY=VALUE. It warns about values that the
 // schema does not know.
 func (c *predictCommand) predictRow(t *cli.Terminal, m *model.Model) ([]tensorView, error) {
-	asked, err := task.For(m.Schema, m.Statistics)
+	asked, err := task.OfModel(m)
 	if err != nil {
 		return nil, err
 	}

@@ -103,18 +103,13 @@ func SpecNeeds(s *choirv1.JobSpec) uint32 {
 	return max(SchemaNeeds(s.GetSchema()), algorithmNeeds(s.GetAlgorithm()))
 }
 
-// algorithmNeeds returns the oldest protocol version that supports a job's algorithm. V1 has no
-// logit adjustment.
+// algorithmNeeds returns the oldest protocol version that supports a job's algorithm.
 func algorithmNeeds(settings []byte) uint32 {
-	var s struct {
-		Local struct {
-			Adjusted bool `json:"logit_adjustment"`
-		}
+	var s fedavg.Settings
+	if len(settings) == 0 || json.Unmarshal(settings, &s) != nil {
+		return protocol.V1 // malformed settings are refused elsewhere
 	}
-	if len(settings) > 0 && json.Unmarshal(settings, &s) == nil && s.Local.Adjusted {
-		return protocol.V2
-	}
-	return protocol.V1 // malformed settings are refused elsewhere
+	return jobspec.Needs(&s)
 }
 
 // SchemaNeeds returns the oldest protocol version that supports a job's schema. V1 has no columns

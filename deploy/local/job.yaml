@@ -27,6 +27,10 @@ robust: {rule: mean}
 compression: {range: 4}   # a change of a parameter lies in [-range, range]
 privacy: {mechanism: none} # clip: 0, the L2 norm that a node's change is clipped to; 0: none
 
+# quantiles: [0.1, 0.9]   # a numeric label: answers also have the window between these quantiles. Left out: none
+# recommend: ""           # a label of kind id: neural, the usual, counts or both; see docs/recommend.md
+# recency: 1.5            # counts: how much more a history's newer items weigh
+#
 # stop_early: {patience: 0} # end training when so many rounds in a row were no better than the best before them; 0: never
 #
 # every: 0s               # train again so long after the release, such as 24h, with the data that nodes have by then; 0: once

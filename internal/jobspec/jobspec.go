@@ -8,11 +8,13 @@ package jobspec
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 
 	"choir.example/fedavg"
+	"choir.example/internal/protocol"
 	"choir.example/internal/setting"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
@@ -25,6 +27,15 @@ func Encode(s *fedavg.Settings) ([]byte, error) {
 		return nil, fmt.Errorf("encode algorithm: %w", err)
 	}
 	return b, nil
+}
+
+// Needs returns the oldest protocol version that has all keys of an algorithm's settings.
+func Needs(s *fedavg.Settings) uint32 {
+	if s.Local.LogitAdjustment || s.Local.Negatives != 0 || s.Compression.Sparse ||
+		len(s.Quantiles) > 0 || s.Recommend != "" {
+		return protocol.V2
+	}
+	return protocol.V1
 }
 
 // Settings returns a job's algorithm settings. It refuses any encoding but Encode's.
@@ -60,7 +71,7 @@ func Algorithm(spec *choirv1.JobSpec) (*fedavg.Algorithm, error) {
 	}
 	schema, err := Schema(spec)
 	if err == nil && schema != nil {
-		err = s.Architecture.CheckColumns(schema)
+		err = cmp.Or(s.CheckLabel(schema.LabelColumn().Kind), s.Architecture.CheckColumns(schema))
 		s.Architecture = s.Architecture.For(schema)
 	}
 	if err != nil {
@@ -71,7 +82,7 @@ func Algorithm(spec *choirv1.JobSpec) (*fedavg.Algorithm, error) {
 		err = asItStands(a, spec)
 	}
 	if err == nil {
-		a.WeightCap = spec.WeightCap
+		a.WeightCap, a.Recount = spec.WeightCap, spec.EveryRounds
 		err = a.Check()
 	}
 	if err == nil && schema != nil {

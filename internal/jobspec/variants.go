@@ -44,7 +44,11 @@ func (j Job) Student(spec *choirv1.JobSpec) (*model.Spec, error) {
 	if j.Schema == nil || IsPlain(j.Schema) {
 		return nil, nil
 	}
-	s := j.Network.Spec().Half()
+	if j.Network.Trained() == nil { // only counts
+		s, err := model.UsualFor(j.Schema).Spec(j.Schema.Input(), j.Schema.Classes(), j.Schema.Tables()...)
+		return &s, asStudent(err)
+	}
+	s := j.Network.Trained().Spec().Half()
 	_, err := s.Compile()
 	return &s, setting.In("student", err)
 }
@@ -60,7 +64,7 @@ func (j Job) namedStudent(spec *choirv1.JobSpec) (s model.Spec, err error) {
 	if err != nil || j.Schema == nil {
 		return s, err
 	}
-	if a.Layers != nil && a.Loss == "" {
+	if a.Layers != nil && a.Loss == "" || j.Network.HasWindow() {
 		a.Loss = j.Network.Spec().Loss // that of the model, whatever the student's is
 	}
 	if err := a.CheckColumns(j.Schema); err != nil {

@@ -240,3 +240,16 @@ func TestWriteCSVPassesErrors(t *testing.T) {
 type fullDisk struct{ err error }
 
 func (d fullDisk) Write([]byte) (int, error) { return 0, d.err }
+
+// A file without any positive row is read, and named.
+func TestOneLabelIsNamed(t *testing.T) {
+	s := &Schema{Name: "s", Unit: "loan", Label: "lost",
+		Columns: []Column{{Name: "new", Kind: Boolean}, {Name: "lost", Kind: Boolean}}}
+	for last, want := range map[string]string{"1,0": "f.csv: label lost is false in all 61 rows", "1,1": ""} {
+		file := strings.NewReader("new,lost\n" + strings.Repeat("0,0\n", 60) + last + "\n")
+		got, err := FormatCSV.Read(file, "f.csv", s, CSV{}, func(int, Row) error { return nil })
+		if err != nil || got.OneLabel != want {
+			t.Errorf("%q, %v, want %q", got.OneLabel, err, want)
+		}
+	}
+}

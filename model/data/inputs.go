@@ -95,6 +95,10 @@ func (s *Schema) ReadInputs(
 		if given[i] = true; name == s.Label {
 			continue
 		}
+		column, err := s.numbered(&s.Columns[i], column, unseen)
+		if err != nil {
+			return nil, err
+		}
 		for k := s.Columns[i].plain(column, rows, places[i]); k < min(n, column.Len()); k++ {
 			if err := s.Columns[i].fromValues(column, k, rows[k][places[i]:places[i+1]],
 				unseen); err != nil {

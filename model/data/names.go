@@ -5,6 +5,7 @@ import (
 	"math"
 	"math/bits"
 	"slices"
+	"strings"
 )
 
 // Ids may be texts, such as u247 or SKU-12. Either the schema lists them, and the position is the
@@ -21,7 +22,7 @@ func (c *Column) named() bool { return c.Kind == ID && (c.Hashed || len(c.Catego
 // are.
 func (c *Column) idOf(text string) (float64, error) {
 	if !c.Hashed {
-		i := slices.IndexFunc(c.Categories, func(word string) bool { return sameWord(word, text) })
+		i := c.listed(text)
 		if i < 0 {
 			return 0, &unseenError{fmt.Sprintf("%s is not one of its %d ids", quoted(text),
 				len(c.Categories)), []float64{math.NaN()}}
@@ -34,6 +35,15 @@ func (c *Column) idOf(text string) (float64, error) {
 	}
 	high, _ := bits.Mul64(mix(h), uint64(c.Max-c.Min)+1)
 	return c.Min + float64(high), nil
+}
+
+// listed returns the place of a text among the categories, or -1.
+func (c *Column) listed(text string) int {
+	i := slices.Index(c.Categories, text)
+	if i < 0 && !plainText(text) {
+		i = slices.IndexFunc(c.Categories, func(word string) bool { return sameWord(word, text) })
+	}
+	return i
 }
 
 func (c *Column) validateNamed() error {
@@ -60,4 +70,42 @@ func (c *Column) checkWords() error {
 		return fmt.Errorf("category %d: %q is empty or padded", i+1, c.Categories[i])
 	}
 	return nil
+}
+
+// numbered replaces the names in histories by their numbers, if column c is a history of ids that
+// are texts. Otherwise it returns v. For unseen see ReadInputs.
+func (s *Schema) numbered(c *Column, v *Values, unseen Unseen) (*Values, error) {
+	if !c.gathered() || !s.Columns[s.column(c.Of)].named() {
+		return v, nil
+	}
+	of, out := &s.Columns[s.column(c.Of)], &Values{}
+	for k := range v.Len() {
+		var ids []any
+		for _, name := range v.names(k) {
+			id, err := of.idOf(composed(name))
+			switch {
+			case err == nil:
+				ids = append(ids, id)
+			case unseen == nil:
+				return nil, fmt.Errorf("row %d: input %s: %w", k+1, c.Name, err)
+			default:
+				unseen(c.Name, k, err.Error(), c.taken(nil))
+			}
+		}
+		out.Mixed = append(out.Mixed, ids)
+	}
+	return out, nil
+}
+
+// names returns the names in value k: a list, or a text with blanks between them.
+func (v *Values) names(k int) (names []string) {
+	if v.Mixed != nil {
+		if list, ok := v.Mixed[k].([]any); ok {
+			for i := range list {
+				names = append(names, (&Values{Mixed: list}).text(i))
+			}
+			return names
+		}
+	}
+	return strings.Fields(v.text(k))
 }

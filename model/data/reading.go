@@ -59,7 +59,12 @@ type Skipped struct {
 
 	// columns whose numbers may mean a thousand times as much
 	Doubts []string `json:"doubts,omitempty"`
+	// says that a boolean label has the same value in many rows, and never the other
+	OneLabel string `json:"one_label,omitempty"`
 }
+
+// manyRows is the number of rows from which a label that never changes is worth a warning.
+const manyRows = 50
 
 // firstBad is the number of bad rows that are described.
 const firstBad = 5
@@ -74,7 +79,7 @@ type reading struct {
 	fields  fields
 	faults  []Fault // in the present row, if how.Bad receives all faults
 	first   error   // error of the first bad row that how.Bad received
-	answers [2]bool // whether a boolean label was ever false, and true
+	answers [2]int  // how often a boolean label was false, and true
 	word    error   // about its first word that is neither
 	skipped Skipped
 }
@@ -154,7 +159,7 @@ func (f *reading) set(row Row, k int, read func(c *Column, into []float64) error
 // answer notes the value of a boolean label.
 func (f *reading) answer(value float64, err error) error {
 	if err == nil {
-		f.answers[int(value)] = true
+		f.answers[int(value)]++
 	} else if errors.Is(err, errNotBoolean) {
 		err = kind.Of(err, ErrLabelWords)
 		f.word = cmp.Or(f.word, err)
@@ -182,7 +187,13 @@ func (f *reading) doubt() error {
 		return fmt.Errorf("%s: no row has the label %s, which was to count as true",
 			f.name, quoted(how.Positive))
 	}
-	if f.word != nil && f.answers[0] != f.answers[1] { // otherwise a whole class would be left out
+	no, yes := f.answers[0], f.answers[1]
+	oneLabel := (no == 0) != (yes == 0)
+	if oneLabel && no+yes >= manyRows {
+		f.skipped.OneLabel = fmt.Sprintf("%s: label %s is %v in all %d rows", f.name, f.schema.Label,
+			yes > 0, no+yes)
+	}
+	if f.word != nil && oneLabel { // otherwise a whole class would be left out
 		return fmt.Errorf("%s: column %s: %w; without such rows all have the same label",
 			f.name, f.schema.Label, f.word)
 	}

@@ -539,10 +539,7 @@ func (c *Column) number(x float64) (float64, error) {
 }
 
 func (c *Column) category(text string) (float64, error) {
-	i := slices.Index(c.Categories, text)
-	if i < 0 && !plainText(text) {
-		i = slices.IndexFunc(c.Categories, func(word string) bool { return sameWord(word, text) })
-	}
+	i := c.listed(text)
 	if i < 0 {
 		return 0, &unseenError{fmt.Sprintf("%s is not one of its %d categories", quoted(text),
 			len(c.Categories)), []float64{math.NaN()}}

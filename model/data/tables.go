@@ -74,17 +74,9 @@ func byLength(a, b string) int {
 
 // part reads the rows of a file with the names of their owners.
 func (t *Table) part(path string) (rows []Row, owners []string, err error) {
-	packed, err := tables.ReadFile("tables/" + path)
+	text, err := unpackTable(path)
 	if err != nil {
 		return nil, nil, err
-	}
-	zr, err := gzip.NewReader(bytes.NewReader(packed))
-	if err != nil {
-		return nil, nil, fmt.Errorf("open %s: %w", path, err)
-	}
-	text, err := io.ReadAll(zr)
-	if err != nil {
-		return nil, nil, fmt.Errorf("read %s: %w", path, err)
 	}
 	records, err := csv.NewReader(bytes.NewReader(text)).ReadAll()
 	if err != nil {
@@ -99,6 +91,19 @@ func (t *Table) part(path string) (rows []Row, owners []string, err error) {
 		return nil
 	})
 	return rows, owners, err
+}
+
+// unpackTable returns the text of a built-in file.
+func unpackTable(path string) ([]byte, error) {
+	packed, err := tables.ReadFile("tables/" + path)
+	if err != nil {
+		return nil, err
+	}
+	zr, err := gzip.NewReader(bytes.NewReader(packed))
+	if err != nil {
+		return nil, fmt.Errorf("open %s: %w", path, err)
+	}
+	return io.ReadAll(zr)
 }
 
 // WriteCSV writes rows of the table as published, with the texts that a Row has only as hashes.

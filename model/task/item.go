@@ -10,6 +10,7 @@ import (
 
 	"choir.example/model"
 	"choir.example/model/data"
+	"choir.example/model/kernel"
 )
 
 // item is the task of a label of kind id: which item comes next for somebody with a history. A
@@ -39,6 +40,15 @@ func itemOf(s *data.Schema, _ *data.Statistics) (Task, error) {
 		return nil, fmt.Errorf("label %s is predicted from the history %s, which needs an order; want a column of kind time",
 			label.Name, features[from].Name)
 	}
+	for _, c := range s.Columns {
+		switch by := c.Name == features[from].By; {
+		case by && !c.Owner:
+			return nil, fmt.Errorf("column %s says whose history it is, and must stay on the node; want owner: true", c.Name)
+		case (by || c.Kind == data.Time) && !c.Required:
+			return nil, fmt.Errorf("history %s needs column %s in every row; want required: true",
+				features[from].Name, c.Name)
+		}
+	}
 	return item{label, from, from + features[from].Length}, nil
 }
 
@@ -49,13 +59,15 @@ func (item) Measure(outputs, y []float32) (e model.Evaluation) {
 		return e
 	}
 	items, ranks := len(outputs)/len(y), make([]int64, most)
+	shares := make([]float32, items)
 	for i, next := range y {
 		scores := outputs[i*items : (i+1)*items]
 		target := scores[int(next)]
 		if target == leftOut {
 			continue
 		}
-		e.Add(model.Measure(scores, items, y[i:i+1]))
+		e.Examples++
+		e.Loss += int64(bounded(max(0, float64(kernel.Softmax(shares, scores)-target))) * errorGrid)
 		rank := -1 // without the target itself
 		for _, z := range scores {
 			if !(z < target) { // also if one of them is no number
@@ -66,7 +78,9 @@ func (item) Measure(outputs, y []float32) (e model.Evaluation) {
 			ranks[rank]++
 		}
 	}
-	e.Correct, e.Sums = ranks[0], ranks
+	if e.Examples > 0 {
+		e.Correct, e.Sums = ranks[0], ranks
+	}
 	return e
 }
 
@@ -78,7 +92,7 @@ func (item) Check(e *model.Evaluation, most int64) error {
 	switch {
 	case len(e.Positives) > 0 || len(e.Negatives) > 0:
 		return errors.New("histograms of scores, which a label of kind id does not have")
-	case e.Examples == 0 && len(e.Sums) == 0:
+	case e.Correct == 0 && len(e.Sums) == 0: // a sum over nodes drops counts that are all 0
 		return nil
 	case len(e.Sums) != len(gains):
 		return fmt.Errorf("%d further sums, want one for each rank up to %d", len(e.Sums), len(gains))
@@ -94,15 +108,12 @@ func (item) Check(e *model.Evaluation, most int64) error {
 func (item) Figures() []Figure {
 	return []Figure{
 		{"ndcg@10", "NDCG@10", false, func(e *model.Evaluation) int64 {
-			if len(e.Sums) != most || e.Examples == 0 {
+			if len(e.Sums) > most || e.Examples == 0 {
 				return Unknown
 			}
 			return (gain(e) + e.Examples/2) / e.Examples
 		}},
 		{"hr@10", "HR@10", false, func(e *model.Evaluation) int64 {
-			if len(e.Sums) != most {
-				return Unknown
-			}
 			return ratio(all(e.Sums), e.Examples)
 		}}, loss}
 }
@@ -120,8 +131,8 @@ func (t item) Score(outputs, y []float32) ([]Value, error) { return fromSums(t, 
 
 // Within compares NDCG@10.
 func (item) Within(reference, variant *model.Evaluation, ppm int64) bool {
-	if reference.Examples == 0 || variant.Examples == 0 || len(reference.Sums) != most ||
-		len(variant.Sums) != most {
+	if reference.Examples == 0 || variant.Examples == 0 || len(reference.Sums) > most ||
+		len(variant.Sums) > most {
 		return false
 	}
 	// a/n - b/m ≤ ppm  ⇔  a·m - b·n ≤ ppm·n·m, where a and b are in millionths
@@ -181,6 +192,17 @@ func highest(scores []float32, n int) []int {
 
 // leftOut is the score of an item that is no possible answer.
 var leftOut = float32(math.Inf(-1))
+
+// LeaveOut rules out more items than a history holds. has is empty, or lists for each row of outputs
+// all items that its owner has.
+func LeaveOut(outputs []float32, has [][]int32) {
+	for i, items := range has {
+		ids := len(outputs) / len(has)
+		for _, id := range items {
+			outputs[i*ids+int(id)] = leftOut
+		}
+	}
+}
 
 // leaving is a predictor that leaves out the items of each row's history.
 type leaving struct {

@@ -12,7 +12,8 @@ import (
 
 // basket has five items, and histories of up to two.
 const basket = `{"name":"s","unit":"purchase","label":"item","columns":[` +
-	`{"name":"customer","kind":"id","min":1,"max":9,"owner":true},{"name":"at","kind":"time"},` +
+	`{"name":"customer","kind":"id","min":1,"max":9,"owner":true,"required":true},` +
+	`{"name":"at","kind":"time","required":true},` +
 	`{"name":"history","kind":"sequence","length":2,"max":5,"of":"item","by":"customer"},` +
 	`{"name":"item","kind":"id","min":1,"max":5}]}`
 
@@ -118,6 +119,10 @@ func TestGateOfItems(t *testing.T) {
 // Sums that no model gives are refused.
 func TestSumsOfItems(t *testing.T) {
 	asked := ByKind(data.ID)
+	noHit := &model.Evaluation{Examples: 2}
+	if err := asked.Check(noHit, 2); err != nil || Values(asked, noHit)[0] != 0 {
+		t.Errorf("without a hit: %v, %v", Values(asked, noHit), err)
+	}
 	for _, e := range []model.Evaluation{
 		{Examples: 2, Sums: []int64{1}},
 		{Examples: 2, Correct: 1, Sums: make([]int64, 10)},
@@ -135,7 +140,10 @@ func TestSumsOfItems(t *testing.T) {
 // A label of kind id needs a history with an owner and a time.
 func TestHistoryIsNamed(t *testing.T) {
 	for _, c := range []struct{ old, new, want string }{
-		{`{"name":"at","kind":"time"},`, ``, "want a column of kind time"},
+		{`"owner":true,`, ``, "want owner: true"},
+		{`"owner":true,"required":true`, `"owner":true`, "column customer in every row"},
+		{`"time","required":true`, `"time"`, "column at in every row"},
+		{`{"name":"at","kind":"time","required":true},`, ``, "want a column of kind time"},
 		{`,"of":"item","by":"customer"`, ``, "of: item"},
 	} {
 		if _, err := Of(baskets(t, strings.Replace(basket, c.old, c.new, 1))); err == nil ||

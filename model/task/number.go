@@ -12,21 +12,39 @@ import (
 // number is the task of a numeric label. A model's output is the label, standardised by the
 // federated statistics.
 type number struct {
-	stats *data.Statistics // nil if only sums are judged
+	stats  *data.Statistics // nil if only sums are judged
+	window bool             // whether the ends of a window follow each value
 }
 
-func numberOf(_ *data.Schema, stats *data.Statistics) (Task, error) { return number{stats}, nil }
+func numberOf(_ *data.Schema, stats *data.Statistics) (Task, error) { return number{stats: stats}, nil }
+
+// width is the number of outputs for a row.
+func (n number) width() int {
+	if n.window {
+		return model.WindowOutputs
+	}
+	return 1
+}
+
+// ends returns the window of a row's outputs. Its ends are learnt apart, so they may cross.
+func (n number) ends(row []float32) (low, high float64) {
+	return n.stats.Value(min(row[1], row[2])), n.stats.Value(max(row[1], row[2]))
+}
 
 // The sums of a number are, over all examples: errors without their sign, squared errors, labels,
 // squared labels, and the exponent of the unit. All but the last are in units of the label's
 // deviation, rounded up to a power of two, which the exponent tells: so they suit cents and
-// millions alike. Labels are counted from the mean.
+// millions alike. Labels are counted from the mean. Then come the number of windows, those that hold
+// their label, and their widths.
 const (
 	sumErrors = iota
 	sumSquares
 	sumLabels
 	sumLabelSquares
 	sumExponents
+	sumWindows
+	sumInside
+	sumWidths
 	numberSums
 )
 
@@ -35,9 +53,11 @@ const (
 	squareGrid = 1 << 14 // squares in units of 2^-14
 	farthest   = 1 << 6  // the largest error that counts, in deviations
 	noExponent = 1 << 10 // added to exponents, so that they are positive
+	near       = .2      // a value is correct if it misses the label by at most this share
 )
 
-// Measure sums up errors in the label's own unit.
+// Measure sums up errors in the label's own unit. The loss is the squared error of standardised
+// labels.
 func (n number) Measure(outputs, y []float32) (e model.Evaluation) {
 	if len(y) == 0 {
 		return e
@@ -47,19 +67,37 @@ func (n number) Measure(outputs, y []float32) (e model.Evaluation) {
 	e.Examples, e.Sums = int64(len(y)), make([]int64, numberSums)
 	add := func(at int, x, grid float64) { e.Sums[at] += int64(math.RoundToEven(x * grid)) }
 	for i, truth := range y {
-		label := n.stats.Value(truth)
-		off := math.Abs(n.stats.Value(outputs[i])-label) / unit
-		if !(off < farthest) { // also if the output is no number
-			off = farthest
+		label, row := n.stats.Value(truth), outputs[i*n.width():]
+		off := math.Abs(n.stats.Value(row[0]) - label)
+		if off <= near*math.Abs(label) {
+			e.Correct++
 		}
+		off = bounded(off / unit)
+		e.Loss += int64(bounded(float64(row[0]-truth)*float64(row[0]-truth)) * errorGrid)
 		far := min(max((label-mean)/unit, -farthest), farthest)
 		add(sumErrors, off, errorGrid)
 		add(sumSquares, off*off, squareGrid)
 		add(sumLabels, far, errorGrid)
 		add(sumLabelSquares, far*far, squareGrid)
 		e.Sums[sumExponents] += int64(exponent + noExponent)
+		if n.window {
+			low, high := n.ends(row)
+			e.Sums[sumWindows]++
+			if low <= label && label <= high {
+				e.Sums[sumInside]++
+			}
+			add(sumWidths, bounded((high-low)/unit), errorGrid)
+		}
 	}
 	return e
+}
+
+// bounded returns at most farthest, also for NaN.
+func bounded(x float64) float64 {
+	if x < farthest {
+		return x
+	}
+	return farthest
 }
 
 // unit returns the exponent of the power of two that the label's deviation is rounded up to, and
@@ -85,6 +123,11 @@ func (number) Check(e *model.Evaluation, most int64) error {
 		return fmt.Errorf("%d further sums, want %d", len(e.Sums), numberSums)
 	case e.Sums[sumErrors] < 0 || e.Sums[sumSquares] < 0 || e.Sums[sumLabelSquares] < 0:
 		return fmt.Errorf("errors or squares below 0")
+	case n == 0:
+		return fmt.Errorf("further sums without examples")
+	case e.Sums[sumInside] < 0 || e.Sums[sumInside] > e.Sums[sumWindows] || e.Sums[sumWindows] > n ||
+		e.Sums[sumWidths] < 0:
+		return fmt.Errorf("windows that do not fit %d examples", n)
 	case e.Sums[sumExponents]%n != 0 || e.Sums[sumExponents]/n > 2*noExponent ||
 		e.Sums[sumExponents] < 0:
 		return fmt.Errorf("nodes measured in different units")
@@ -101,11 +144,26 @@ func (number) Figures() []Figure {
 		{"mae", "MAE", true, func(e *model.Evaluation) int64 {
 			return inUnit(e, meanOf(e, sumErrors)/errorGrid)
 		}},
+		{"in_window", "in the window", false, func(e *model.Evaluation) int64 {
+			if len(e.Sums) != numberSums {
+				return Unknown
+			}
+			return ratio(e.Sums[sumInside], e.Sums[sumWindows])
+		}},
+		{"window_width", "window width", true, func(e *model.Evaluation) int64 {
+			if meanOf(e, sumWindows) == 0 {
+				return Unknown
+			}
+			return inUnit(e, meanOf(e, sumWidths)/errorGrid)
+		}},
 		{"r2", "R²", false, explained},
 	}
 }
 
 func meanOf(e *model.Evaluation, sum int) float64 {
+	if len(e.Sums) != numberSums {
+		return 0
+	}
 	return float64(e.Sums[sum]) / float64(e.Examples)
 }
 
@@ -157,11 +215,19 @@ func (number) Within(reference, variant *model.Evaluation, ppm int64) bool {
 		product(1e6+ppm, 1e6+ppm, reference.Sums[sumSquares], variant.Examples)) <= 0
 }
 
-// Answer returns the label in its own unit.
+// Answer returns the label in its own unit, and its window if the model has one.
 func (n number) Answer(_ model.Thresholds, outputs []float32) []Tensor {
-	value := Tensor{Name: "value", Numbers: make([]float64, len(outputs))}
-	for i, z := range outputs {
-		value.Numbers[i] = n.stats.Value(z)
+	rows := len(outputs) / n.width()
+	value := Tensor{Name: "value", Numbers: make([]float64, rows)}
+	for i := range rows {
+		value.Numbers[i] = n.stats.Value(outputs[i*n.width()])
 	}
-	return []Tensor{value}
+	if !n.window {
+		return []Tensor{value}
+	}
+	window := Tensor{Name: "window", Width: 2, Numbers: make([]float64, 2*rows)}
+	for i := range rows {
+		window.Numbers[2*i], window.Numbers[2*i+1] = n.ends(outputs[i*n.width():])
+	}
+	return []Tensor{value, window}
 }

@@ -16,13 +16,13 @@ const ReasonsShown = 3
 // logit, or the logarithm of its probability, falls when the column's value is missing. Rows with
 // fewer such columns have empty names at the end.
 func Reasons(p Predictor, s *data.Schema, outputs int, x []float32) Tensor {
-	width := s.Features()
+	width, classes := s.Features(), s.Classes() // a window may follow the classes
 	rows := len(x) / width
 	out, without := make([]float32, rows*outputs), make([]float32, rows*outputs)
 	p.Predict(x, out)
 	answers, whole := make([]int, rows), make([]float64, rows)
 	for i := range rows {
-		row := out[i*outputs : (i+1)*outputs]
+		row := out[i*outputs:][:classes]
 		answers[i] = slices.Index(row, slices.Max(row))
 		whole[i] = evidence(row, answers[i])
 	}
@@ -45,7 +45,7 @@ func Reasons(p Predictor, s *data.Schema, outputs int, x []float32) Tensor {
 		}
 		p.Predict(x, without)
 		for i := range rows {
-			fall := whole[i] - evidence(without[i*outputs:(i+1)*outputs], answers[i])
+			fall := whole[i] - evidence(without[i*outputs:][:classes], answers[i])
 			if fall > 0 {
 				found[i] = append(found[i], reason{features[from].Name, fall})
 			}

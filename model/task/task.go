@@ -2,7 +2,7 @@
 // task knows how good a model is, whether a smaller variant is good enough, and what the prediction
 // server answers:
 //
-//	t, err := task.For(schema, statistics)
+//	t, err := task.OfModel(m)
 //	sums := task.Evaluate(t, predictor, x, y)      // on nodes; the sums of all nodes add up exactly
 //	ok := t.Within(&whole, &small, 2000)           // on coordinators: may the small variant be released?
 //	answer := t.Answer(thresholds, outputs)        // in the prediction server
@@ -66,6 +66,17 @@ func For(s *data.Schema, stats *data.Statistics) (Task, error) {
 	return k.of(s, stats)
 }
 
+// OfModel returns the task of a model with a schema. Unlike For it knows how the network ends. It
+// does not read the parameters.
+func OfModel(m *model.Model) (Task, error) {
+	t, err := For(m.Schema, m.Statistics)
+	if n, ok := t.(number); ok {
+		n.window = m.Network.HasWindow()
+		return n, nil
+	}
+	return t, err
+}
+
 // Of returns the task of a schema before there are statistics. It judges sums.
 func Of(s *data.Schema) (Task, error) { return For(s, nil) }
 
@@ -125,7 +136,8 @@ func Outputs(t Task, p Predictor) Predictor {
 const evaluated = 1 << 22
 
 // Evaluate returns the sums of a model with a number of outputs, over the examples x with labels y.
-func Evaluate(t Task, p Predictor, outputs int, x, y []float32) (sum model.Evaluation) {
+// For has see LeaveOut.
+func Evaluate(t Task, p Predictor, outputs int, x, y []float32, has ...[]int32) (sum model.Evaluation) {
 	if len(y) == 0 {
 		return sum
 	}
@@ -135,10 +147,22 @@ func Evaluate(t Task, p Predictor, outputs int, x, y []float32) (sum model.Evalu
 	for len(y) > 0 {
 		n := min(len(y), rows)
 		p.Predict(x[:n*width], out[:n*outputs])
+		LeaveOut(out[:n*outputs], has[:min(n, len(has))])
+		has = has[min(n, len(has)):]
 		sum.Add(t.Measure(out[:n*outputs], y[:n]))
 		x, y = x[n*width:], y[n:]
 	}
 	return sum
+}
+
+// EvaluateRows returns the sums of a model over rows of its schema. owned may be nil.
+func EvaluateRows(m *model.Model, rows []data.Row, owned *data.Holdings) (model.Evaluation, error) {
+	t, err := OfModel(m)
+	if err != nil {
+		return model.Evaluation{}, err
+	}
+	x, y := m.Statistics.Matrix(rows)
+	return Evaluate(t, m.Predictor(), m.Network.Outputs(), x, y, owned.Before(rows)...), nil
 }
 
 var errSums = errors.New("further sums, which the label does not have")

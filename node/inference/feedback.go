@@ -69,16 +69,22 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 				own.Name)
 		}
 	}
+	current := s.models()[m.Name]
+	inUse := current != nil && current.model == m
 	for i, row := range examples {
 		key := f.PredictionID
 		if i > 0 {
 			key = fmt.Sprintf("%s/%d", f.PredictionID, i+1)
 		}
+		before := s.deps.Store.Revision()
 		if err := s.deps.Store.AddExample(key, row, now); err != nil {
 			return nil, err
 		}
+		if inUse {
+			current.histories.stored(judged[i], before)
+		}
 	}
-	if current := s.models()[m.Name]; current != nil && current.model == m {
+	if inUse {
 		s.servings.judged(current, judged)
 	}
 	return &FeedbackTaken{PredictionID: f.PredictionID, Model: m.Name, Examples: len(rows)}, nil
@@ -103,6 +109,9 @@ func (s *Server) predictedRows(
 		return nil, nil, fmt.Errorf("model %q is not here: %w", f.Model, errNoModel)
 	}
 	rows, err := rowsOf(m.model, inputs{tensors: f.Inputs}, &warnings{}, new(scratch))
+	if err == nil {
+		_, err = m.histories.complete(rows, now, &warnings{})
+	}
 	return m.model, rows, err
 }
 

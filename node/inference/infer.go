@@ -157,7 +157,7 @@ func (s *Server) answer(m *release, req *inferRequest) (*inferReply, error) {
 	var odd warnings
 	space := scratches.Get().(*scratch)
 	defer space.free()
-	x, rows, n, err := features(m.model, inputs{req.Inputs, req.packed}, &odd, space)
+	x, rows, n, err := m.features(inputs{req.Inputs, req.packed}, p.at, &odd, space)
 	if err != nil {
 		return nil, failed(failedInputs, err)
 	}
@@ -202,14 +202,18 @@ func (in *inputs) values(i int, into *data.Values) (err error) {
 
 // features converts inputs to the features of n rows. Inputs are tensors named after columns, or
 // one tensor "features", for which rows is nil. Both results are in scratch memory.
-func features(
-	m *model.Model, in inputs, odd *warnings, space *scratch,
+func (r *release) features(
+	in inputs, now time.Time, odd *warnings, space *scratch,
 ) (x []float32, rows []data.Row, n int, err error) {
-	if isMatrix(m, in.tensors) {
+	m := r.model
+	if space.has = nil; isMatrix(m, in.tensors) {
 		x, n, err = matrix(m, in, space)
 		return x, nil, n, err
 	}
 	if rows, err = rowsOf(m, in, odd, space); err != nil {
+		return nil, nil, 0, err
+	}
+	if space.has, err = r.histories.complete(rows, now, odd); err != nil {
 		return nil, nil, 0, err
 	}
 	space.x = sized(space.x, len(rows)*m.Network.Inputs())

@@ -83,6 +83,7 @@ func (m *release) outputs(x []float32, n int, chosen []choice, space *scratch) (
 	width := m.model.Network.Outputs()
 	space.logits = sized(space.logits, n*width)
 	m.predictor.Predict(x, space.logits)
+	task.LeaveOut(space.logits, space.has)
 	answer := m.replies.add(m.task.Answer(m.model.Thresholds, space.logits))
 	m.countAlerts(answer)
 	out := make([]output, 0, len(chosen))

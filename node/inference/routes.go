@@ -187,7 +187,7 @@ func (m *release) inputs() (inputs []Tensor) {
 			continue
 		}
 		in := Tensor{Name: c.Name, Datatype: datatypes[c.Kind], Shape: []int{-1}}
-		if parts && c.Kind == data.Time {
+		if parts && c.Kind == data.Time || c.Hashed || len(c.Categories) > 0 { // ids may be texts
 			in.Datatype = "BYTES"
 		}
 		inputs = append(inputs, in)

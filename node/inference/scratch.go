@@ -10,6 +10,7 @@ import (
 // scratch is reusable memory for a prediction. For large requests, allocating it would take as long
 // as predicting.
 type scratch struct {
+	has     [][]int32 // for a recommender, all items of each row's owner
 	numbers []float64 // from binary data
 	columns []data.Values
 	rows    data.RowBuffer

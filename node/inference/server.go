@@ -57,6 +57,7 @@ type release struct {
 	predictor task.Predictor
 	task      task.Task
 	replies   Replies
+	histories *histories
 	known     []task.Tensor      // its outputs, without data
 	alerts    prometheus.Counter // rows whose answer was an alert
 }
@@ -227,8 +228,8 @@ func (s *Server) InUse() []ModelInUse {
 // Swap makes a release the one in use for its model. The release must have passed SelfTest.
 func (s *Server) Swap(m *model.Model, version uint64, id [32]byte) {
 	release := &release{model: m, version: version, digest: hex.EncodeToString(id[:]),
-		replies: s.deps.Replies}
-	release.task, _ = task.For(m.Schema, m.Statistics)
+		replies: s.deps.Replies, histories: newHistories(m.Schema, s.deps.Store)}
+	release.task, _ = task.OfModel(m)
 	release.predictor = task.Outputs(release.task, m.Predictor())
 	release.known = s.deps.Replies.add(release.task.Answer(m.Thresholds, nil))
 	s.mu.Lock()

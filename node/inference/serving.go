@@ -9,6 +9,7 @@ import (
 	"choir.example/internal/latency"
 	"choir.example/model"
 	"choir.example/model/data"
+	"choir.example/model/task"
 )
 
 // Serving says how the release in use of a model does. The numbers are sums since the node heard
@@ -118,7 +119,8 @@ func (v *servings) judged(r *release, rows []data.Row) {
 	if !wanted {
 		return
 	}
-	e := r.model.Evaluate(rows)
+	x, y := r.model.Statistics.Matrix(rows)
+	e := task.Evaluate(r.task, r.predictor, r.model.Network.Outputs(), x, y)
 	v.count(r, func(c *counted) {
 		c.recent.Add(e)
 		if c.recent.Examples < feedbackStep {

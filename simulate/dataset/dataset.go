@@ -37,7 +37,7 @@ type DataSettings struct {
 	Read data.Options `json:"read,omitzero" yaml:"read"`
 
 	// length of an example; usually 80 characters (tinyshakespeare), 192 n-grams (banking77) or 20
-	// products (online-retail)
+	// products (online-retail, purchases)
 	Length int `json:"length,omitempty" yaml:"length" usual:"the data set's"`
 	// banking77: number of ids that n-grams are hashed to, usually 65,536; the longest n-gram of
 	// words, usually 2; and that of characters, usually 4. They are as in a text column of a schema
@@ -46,6 +46,11 @@ type DataSettings struct {
 	Characters int `json:"characters,omitempty" yaml:"characters" usual:"4"`
 	// online-retail: steps, the usual, of customer and product; or items
 	Form string `json:"form,omitempty" yaml:"form"`
+	// purchases: item, the usual, predicts the next line of an invoice; visit the first of the next one
+	Next string `json:"next,omitempty" yaml:"next"`
+	// purchases, questions, loans, trips: measure on the validation part, to choose settings without
+	// seeing the test part
+	Validate bool `json:"validate,omitempty" yaml:"validate"`
 
 	// fedprox-synthetic: how much the devices' models differ; with a path, alpha, beta and iid only
 	// describe the file
@@ -81,10 +86,21 @@ type Dataset struct {
 	Natural     string             // column that names the examples' owners; empty if unknown
 	// number of ids of each kind, for architectures that read ids
 	Tables []int
+	// for each test example all items that its owner has, which no recommender offers; may be nil
+	TestHas    [][]int32
+	TestOwners []int32 // each test example's group in the natural column; nil if unknown
 
 	Schema     *data.Schema     // of rows; nil for other data
 	Statistics *data.Statistics // of rows: standardised the features
 	names      []string         // of the natural column's groups; nil if unknown or in the schema
+}
+
+// LabelKind is the kind of the label's column; empty if the examples are not rows.
+func (d *Dataset) LabelKind() data.Kind {
+	if d.Schema == nil {
+		return ""
+	}
+	return d.Schema.LabelColumn().Kind
 }
 
 // GroupName returns a group's value in a column, or "" if it has no name.
@@ -119,9 +135,10 @@ func madeUp(s DataSettings) bool { return s.Path == "" }
 // dataSets has all data sets by name.
 var dataSets = map[string]entry{
 	"shoppers":      {nil, nil, always, shoppers},
-	"questions":     {nil, nil, always, table},
-	"loans":         {nil, nil, always, table},
-	"trips":         {nil, nil, always, table},
+	"questions":     {[]string{"validate"}, nil, always, table},
+	"loans":         {[]string{"validate"}, nil, always, table},
+	"trips":         {[]string{"validate"}, nil, always, table},
+	"purchases":     {[]string{"length", "next", "validate"}, nil, never, purchases},
 	"fashion-mnist": {[]string{"path"}, mnistFiles, never, images},
 	"mnist":         {[]string{"path"}, mnistFiles, never, images},
 	"banking77": {[]string{"path", "length", "buckets", "words", "characters"},
@@ -155,7 +172,7 @@ func (s *DataSettings) find() (entry, error) {
 		{"path", s.Path != ""}, {"schema", s.Schema != ""}, {"test", s.Test != ""}, {"by", s.By != ""},
 		{"read", s.Read != data.Options{}}, {"length", s.Length != 0}, {"form", s.Form != ""},
 		{"buckets", s.Buckets != 0}, {"words", s.Words != 0}, {"characters", s.Characters != 0},
-		{"alpha", s.Alpha != 0},
+		{"next", s.Next != ""}, {"validate", s.Validate}, {"alpha", s.Alpha != 0},
 		{"beta", s.Beta != 0}, {"iid", s.IID}, {"examples", s.Examples != 0},
 		{"features", s.Features != 0}, {"classes", s.Classes != 0}, {"users", s.Users != 0},
 	} {
@@ -212,7 +229,7 @@ func exists(path string) bool {
 func (d *Dataset) Examples() partition.Examples {
 	x := partition.Examples{Labels: make([]int32, d.Train.Len()), Classes: 1, Columns: d.Columns,
 		Natural: d.Natural}
-	if d.Train.Targets == 1 && (d.Schema == nil || d.Schema.LabelColumn().Kind != data.Numeric) {
+	if d.Train.Targets == 1 && d.LabelKind() != data.Numeric {
 		x.Classes = max(d.Train.Classes, 2)
 		for i, y := range d.Train.Y {
 			x.Labels[i] = int32(y)

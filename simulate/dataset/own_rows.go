@@ -65,7 +65,8 @@ func (o *rowReader) read(l *Loader, key, path string) (all []data.Row, lines []i
 			all, lines = append(all, row), append(lines, line)
 			return nil
 		})
-		if err == nil && l.Doubtful != nil && (skipped.Rows > 0 || len(skipped.Doubts) > 0) {
+		if err == nil && l.Doubtful != nil && (skipped.Rows > 0 || len(skipped.Doubts) > 0 ||
+			skipped.OneLabel != "") {
 			l.Doubtful(path, skipped)
 		}
 		return err

@@ -56,20 +56,12 @@ func retail(_ *Loader, s DataSettings, _ uint64) (*Dataset, error) {
 	if err != nil {
 		return nil, err
 	}
-	var customers, countries []int32 // of each example
-	for u, items := range h.Train {
-		for range len(items) - 1 {
-			customers = append(customers, h.User[u])
-			if h.Country != nil {
-				countries = append(countries, h.Country[u])
-			}
-		}
-	}
+	customers := perWindow(h, h.User)
 	d := &Dataset{Train: h.Windows(length), Columns: map[string][]int32{"customer": customers},
 		Natural: "customer", Tables: []int{h.MaxItem + 1}}
 	d.Test, _ = h.Queries(length, true)
 	if h.Country != nil {
-		d.Columns["country"] = countries
+		d.Columns["country"] = perWindow(h, h.Country)
 	}
 	if s.Form != "items" {
 		d.Tables = []int{h.MaxUser + 1, h.MaxItem + 1}

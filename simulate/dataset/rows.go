@@ -3,6 +3,7 @@ package dataset
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"choir.example/internal/setting"
 	"choir.example/model/data"
@@ -27,12 +28,12 @@ func table(_ *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 	if err != nil {
 		return nil, err
 	}
-	of := make([]int32, len(t.Train))
-	for i, owner := range t.TrainOwners {
-		of[i] = int32(owner)
+	var of []int32
+	for _, owner := range slices.Concat(t.TrainOwners, t.TestOwners) {
+		of = append(of, int32(owner))
 	}
 	return (&rowsWithOwners{schema: t.Schema, all: t.Train, test: t.Test, natural: t.By, owners: of,
-		names: t.Owners}).divide(seed)
+		names: t.Owners, validate: s.Validate}).divide(seed)
 }
 
 // shop generates a web shop whose sessions belong to users.
@@ -68,14 +69,22 @@ type rowsWithOwners struct {
 	schema    *data.Schema
 	all, test []data.Row // test is nil if a part of all is for testing
 	natural   string     // column that names the owners; empty if there are none
-	owners    []int32    // owner's group for each row in all
+	owners    []int32    // owner's group for each row in all, and perhaps for each in test
+	validate  bool       // whether the validation part replaces the test part
 	names     []string   // of the groups; nil if they have none
 }
 
 // divide splits the rows as nodes do, and computes statistics from the training part. Partitions
 // can use the natural column and all columns of the schema with few values.
 func (r *rowsWithOwners) divide(seed uint64) (*Dataset, error) {
+	if r.test != nil {
+		r.schema.Gather(slices.Concat(r.all, r.test)) // histories reach over both files
+	}
 	parts := data.SplitFor(r.schema, r.all, r.test, seed)
+	if r.validate {
+		parts.Held = parts.Validation
+	}
+	rows := slices.Concat(r.all, r.test)
 	train, _, test, stats, err := parts.Sets(r.schema)
 	if err != nil {
 		return nil, err
@@ -83,13 +92,17 @@ func (r *rowsWithOwners) divide(seed uint64) (*Dataset, error) {
 	d := &Dataset{
 		Train: train, Test: test, Columns: r.schema.Groups(parts.Train), Natural: r.natural,
 		Tables: r.schema.Tables(), Schema: r.schema, Statistics: stats, names: r.names,
+		TestHas: data.NewHoldings(r.schema, rows).Before(parts.Held),
 	}
 	if r.natural != "" {
 		if d.Columns[r.natural], err = ownersOf(r.all, r.owners, parts.Train); err != nil {
 			return nil, err
 		}
 	}
-	return d, nil
+	if len(r.owners) == len(rows) {
+		d.TestOwners, err = ownersOf(rows, r.owners, parts.Held)
+	}
+	return d, err
 }
 
 // ownersOf returns the owners of a part's rows. It relies on Split not copying rows.

@@ -116,7 +116,7 @@ func newDemo(cfg DemoConfig) (*demo, error) {
 		received: make(chan struct{}, 1),
 		spec:     about.job(from.schema, cfg.Nodes, cfg.Rounds, cfg.Seed),
 		result: &DemoResult{Seed: cfg.Seed, Coordinators: cfg.Coordinators, Nodes: cfg.Nodes,
-			Report: cfg.Report, About: about},
+			Report: cfg.Report, About: about, names: from.names},
 	}
 	d.cfg.Log = d.warned.Watch(cfg.Log)
 	for _, p := range partition.Rows(from.rows, from.owners, cfg.Nodes, cfg.Seed) {

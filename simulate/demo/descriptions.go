@@ -3,6 +3,7 @@ package demo
 import (
 	"fmt"
 	"io"
+	"strconv"
 	"strings"
 
 	"choir.example/fedavg"
@@ -31,6 +32,7 @@ type Description struct {
 	Rows, Owner  string // in words: "the web-shop sessions", "region"
 	Explained    string // what the charted figures mean
 	Source       string // of the data, with its licence
+	Smaller      string // what the demo leaves out to end soon, and what does not; may be empty
 	sums         string // what the first figure of a round follows from
 	answer, unit string // what the prediction says, and its unit
 }
@@ -53,6 +55,24 @@ var descriptions = []*Description{
 		Source:    "Online Shoppers Purchasing Intention, 12,330 web-shop sessions, Sakar et al. 2019, CC BY 4.0",
 	},
 	{
+		Name: "recommend", About: "Which of 3,659 gifts does a customer buy next? Nine shops.",
+		Nodes: 9, Rounds: 4, read: purchases,
+		job: job("recommend", fedavg.Settings{
+			Architecture: model.Architecture{Name: "next-item"},
+			Head:         model.Head{Recommend: model.RecommendBoth},
+			Local: fedavg.LocalSettings{Batch: 128, Negatives: 256, LearningRate: .003,
+				Optimiser: model.Optimiser{Kind: "adam"}},
+		}, func(*choirv1.JobSpec) {}),
+		figures: []Figure{{Key: "ndcg@10", Title: "NDCG@10"}, {Key: "hr@10", Title: "HR@10"}},
+		atHome:  true,
+		request: `{"inputs":[{"name":"history","datatype":"BYTES","shape":[1],"data":["622"]}]}`,
+		Rows:    "the purchases", Owner: "shop", sums: "sums",
+		answer:    "after a green teacup, the shop offers",
+		Smaller:   "a quarter of the customers; choir simulate run next-item has all",
+		Explained: "HR@10 is the share of purchases that were among the ten offered items. NDCG@10 counts them more the higher they stood. Cross entropy is how far the answers are from the truth, in nat.",
+		Source:    "Online Retail, Chen et al. 2012, CC BY 4.0; a quarter of the customers, dealt to shops by chance",
+	},
+	{
 		Name: "questions", About: "What does a customer of a bank ask about? 77 intents, twenty desks.",
 		Nodes: 20, Rounds: 7, read: table("questions"),
 		job: job("questions", fedavg.Settings{
@@ -68,6 +88,7 @@ var descriptions = []*Description{
 		request: `{"inputs":[{"name":"text","datatype":"BYTES","shape":[1],"data":["My new card has not come yet. Where is it?"]}]}`,
 		Rows:    "the questions of customers", Owner: "desk", sums: "sums",
 		answer:    "the customer asks about",
+		Smaller:   "few rounds and a small table; the experiment banking77-questions has more",
 		Explained: "Accuracy is the share of questions whose intent the model names. Cross entropy is how far its answers are from the truth, in nat.",
 		Source:    "BANKING77, 13,083 questions to a bank, Casanueva et al. 2020, CC BY 4.0; dealt to desks by chance",
 	},
@@ -82,6 +103,7 @@ var descriptions = []*Description{
 		atHome:  true,
 		Rows:    "the loans", Owner: "state", sums: "summed histograms",
 		answer: "this loan is lost with a probability of", unit: "%",
+		Smaller:   "few rounds; choir simulate run risk-by-state has 60",
 		Explained: "AUC is the chance that the model rates a lost loan above one that was paid back: .5 is guessing, 1 is perfect. Cross entropy is how far its answers are from the truth, in nat.",
 		Source:    "17,491 loans with a guarantee of the U.S. Small Business Administration, 1989 to 2010, Li et al. 2018, public domain",
 	},
@@ -92,14 +114,16 @@ var descriptions = []*Description{
 			Architecture: model.Architecture{Name: "mlp", Hidden: []int{64}},
 			Local:        fedavg.LocalSettings{Epochs: 2},
 			Strategy:     fedavg.StrategySettings{Name: "scaffold"},
+			Head:         model.Head{Quantiles: []float64{.1, .9}},
 		}, anyStudent),
 		figures: []Figure{{Key: "rmse", Title: "RMSE"}, {Key: "mae", Title: "MAE"},
-			{Key: "r2", Title: "R²"}},
+			{Key: "r2", Title: "R²"}, {Key: "in_window", Title: "in the window", Percent: true}},
 		atHome:  true,
 		request: `{"inputs":[{"name":"pickup","datatype":"BYTES","shape":[1],"data":["Central Harlem"]},{"name":"dropoff","datatype":"BYTES","shape":[1],"data":["JFK Airport"]},{"name":"start","datatype":"BYTES","shape":[1],"data":["2024-03-29 17:30"]},{"name":"miles","datatype":"FP64","shape":[1],"data":[17.5]}]}`,
 		Rows:    "the taxi trips", Owner: "zone", sums: "sums",
 		answer: "this trip takes", unit: "minutes",
-		Explained: "RMSE is how far predictions are from the truth, in minutes, where large errors count more. R² is the part of the differences between trips that the model explains.",
+		Smaller:   "few rounds; choir simulate run delivery-by-zone has 100",
+		Explained: "RMSE is how far predictions are from the truth, in minutes, where large errors count more. R² is the part of the differences between trips that the model explains. The window is meant to hold 80 % of the trips.",
 		Source:    "50,255 trips with green taxis, NYC Taxi & Limousine Commission, March 2024, open data",
 	},
 }
@@ -141,11 +165,25 @@ type source struct {
 	rows     []data.Row
 	owners   []int                             // the number of each row's owner
 	writeCSV func(io.Writer, []data.Row) error // see federation.FederationConfig
+	names    map[any]string                    // of answers that are only numbers; may be nil
 }
 
 func shoppers() (*source, error) {
 	schema, rows, regions, err := data.Shoppers()
 	return &source{schema: schema, rows: rows, owners: regions}, err
+}
+
+func purchases() (*source, error) {
+	p, err := data.ReadPurchases()
+	if err != nil {
+		return nil, err
+	}
+	s := &source{schema: p.Schema(20), writeCSV: p.WriteCSV, names: map[any]string{}}
+	s.rows, s.owners = p.Rows(s.schema, 4)
+	for i, name := range p.Items {
+		s.names[strconv.Itoa(i+1)] = name
+	}
+	return s, nil
 }
 
 // table reads a built-in table.
@@ -156,6 +194,6 @@ func table(name string) func() (*source, error) {
 			return nil, err
 		}
 		return &source{t.Schema, append(t.Train, t.Test...), append(t.TrainOwners, t.TestOwners...),
-			t.WriteCSV}, nil
+			t.WriteCSV, nil}, nil
 	}
 }

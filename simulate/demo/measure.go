@@ -36,16 +36,23 @@ func predict(m *model.Model, rows []data.Row) (outputs, y []float32) {
 
 // judge measures models, each on its own parts, as if they were one. They share their statistics.
 func (d *Description) judge(models []*model.Model, parts []data.Parts) (t Training, err error) {
-	asked, err := task.For(models[0].Schema, models[0].Statistics)
+	asked, err := task.OfModel(models[0])
 	if err != nil {
 		return t, err
 	}
 	var outputs, y []float32
 	var sum model.Evaluation
 	for i, m := range models {
-		out, labels := predict(m, parts[i].Held)
+		p := parts[i]
+		owned := data.NewHoldings(m.Schema, slices.Concat(p.Train, p.Validation, p.Held))
+		out, labels := predict(m, p.Held)
+		task.LeaveOut(out, owned.Before(p.Held))
 		outputs, y = append(outputs, out...), append(y, labels...)
-		sum.Add(asked.Measure(predict(m, parts[i].Validation)))
+		e, err := task.EvaluateRows(m, p.Validation, owned)
+		if err != nil {
+			return t, err
+		}
+		sum.Add(e)
 	}
 	values, err := asked.Score(outputs, y)
 	if err != nil {
@@ -147,7 +154,7 @@ func (d *demo) measure(ctx context.Context) error {
 
 // sumsGap is the difference between a model's exact first figure and the one from sums, on rows.
 func sumsGap(m *model.Model, rows []data.Row) (float64, error) {
-	asked, err := task.For(m.Schema, m.Statistics)
+	asked, err := task.OfModel(m)
 	if err != nil {
 		return 0, err
 	}

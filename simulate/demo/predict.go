@@ -49,8 +49,10 @@ func (d *demo) predict(ctx context.Context) error {
 		return fmt.Errorf("unexpected answer to the prediction request: %s", answer)
 	}
 	for _, o := range reply.Outputs {
-		if len(o.Data) == 1 { // the others have a value for each class
+		if len(o.Data) == 1 {
 			d.result.Outputs = append(d.result.Outputs, Output{o.Name, o.Data[0]})
+		} else if len(o.Data) > 0 && len(o.Data) != d.schema.Classes() { // not a value for each class
+			d.result.Outputs = append(d.result.Outputs, Output{o.Name, o.Data})
 		}
 	}
 	if len(d.result.Outputs) == 0 {

@@ -66,7 +66,7 @@ func WriteReport(w io.Writer, r *DemoResult) error {
 		"R": r, "F": r.Failover, "About": r.about(), "Style": template.CSS(plot.Style),
 		"Untrained": untrained, "Smallest": smallest(r.Released),
 		"Request": laidOut(r.Request), "Answer": laidOut(r.Answer),
-		"Charts": charts, "Said": r.said(),
+		"Charts": charts, "Said": r.Said(),
 		"Bytes": draw(plot.Chart{Title: "KiB sent by each node, including TLS", XLabel: "round",
 			Lines: []plot.Line{{X: x, Y: sent}}}, killed),
 	})
@@ -79,11 +79,14 @@ func WriteReport(w io.Writer, r *DemoResult) error {
 // capital makes the first letter of a title large.
 func capital(title string) string { return strings.ToUpper(title[:1]) + title[1:] }
 
-// said is what the prediction says, in words.
-func (r *DemoResult) said() string {
+// Said is what the prediction says, in words.
+func (r *DemoResult) Said() string {
 	a := r.about()
 	if len(r.Outputs) == 0 {
 		return a.answer
+	}
+	if list, ok := r.Outputs[0].Value.([]any); ok {
+		return fmt.Sprintf("%s first the %s", a.answer, r.names[list[0]])
 	}
 	value, number := r.Outputs[0].Value.(float64)
 	switch {

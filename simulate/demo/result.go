@@ -42,6 +42,8 @@ type DemoResult struct {
 	Answer       string   `json:"-"` // the node's answer to the prediction request
 	Request      string   `json:"-"`
 	Problems     []string `json:"-"` // everything wrong; empty if all is well
+
+	names map[any]string // see source
 }
 
 // Alone describes the models that saw one node's data each.
@@ -121,7 +123,7 @@ type Learnt struct {
 // Output is a part of a node's answer.
 type Output struct {
 	Name  string
-	Value any // a number, a text or a boolean
+	Value any // a number, a text, a boolean, or a list of them
 }
 
 // DemoModel names the released model.

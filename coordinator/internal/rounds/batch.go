@@ -227,7 +227,7 @@ func (f *batchFold) add(p *fedavg.Payload, digest state.Digest) error {
 
 func (rs *Rounds) foldEnvelopes(s *state.State, rd *canon.Reader, fold *batchFold) error {
 	for n := rd.Len(1); n > 0 && rd.Err() == nil; n-- {
-		u, err := rs.openEnvelope(s, rd.Bytes())
+		u, err := rs.openEnvelope(s, fold.shape, rd.Bytes())
 		if err != nil {
 			return err
 		}
@@ -252,7 +252,7 @@ func (rs *Rounds) foldPayloads(sealed []byte, fold *batchFold) error {
 		if rd.Err() != nil {
 			break
 		}
-		p, err := fedavg.DecodePayload(body)
+		p, err := fold.shape.Decode(body)
 		if err == nil {
 			err = fold.add(p, seal.UpdateDigest(body))
 		}

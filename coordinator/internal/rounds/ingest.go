@@ -41,13 +41,15 @@ func refuse(reason, format string, args ...any) error {
 }
 
 // openEnvelope decrypts an envelope and verifies both signatures of the node that it names.
-func (rs *Rounds) openEnvelope(s *state.State, envelope []byte) (*VerifiedUpdate, error) {
+func (rs *Rounds) openEnvelope(
+	s *state.State, shape fedavg.Shape, envelope []byte,
+) (*VerifiedUpdate, error) {
 	signed, err := openBy(rs.epochs,
 		func(k *seal.EpochKey) (*seal.SignedUpdate, error) { return seal.DecryptUpdate(envelope, k) })
 	if err != nil {
 		return nil, refuse(audit.ReasonDecrypt, "open envelope: %w", err)
 	}
-	p, err := fedavg.DecodePayload(signed.Payload)
+	p, err := shape.Decode(signed.Payload)
 	if err != nil {
 		return nil, refuse(audit.ReasonEncoding, "%w", err)
 	}
@@ -69,7 +71,11 @@ func (rs *Rounds) verify(
 	s *state.State, j *state.Job, r *state.Round, node string, h *choirv1.UploadHeader,
 	envelope []byte,
 ) (*VerifiedUpdate, error) {
-	u, err := rs.openEnvelope(s, envelope)
+	shape, err := rs.Shape(j, r)
+	if err != nil {
+		return nil, err
+	}
+	u, err := rs.openEnvelope(s, shape, envelope)
 	if err != nil {
 		return nil, err
 	}
@@ -90,10 +96,6 @@ func (rs *Rounds) verify(
 		return nil, refuse(audit.ReasonReplay, "the update answers another plan of the round")
 	case p.Model != r.Model:
 		return nil, refuse(audit.ReasonReplay, "the update started from another model than the round's")
-	}
-	shape, err := rs.Shape(j, r)
-	if err != nil {
-		return nil, err
 	}
 	if err := p.Check(shape); err != nil {
 		return nil, refuse(audit.ReasonShape, "%w", err)

@@ -100,6 +100,9 @@ func (rs *Rounds) envelopeLimit(shape fedavg.Shape) int64 {
 	n := int64(64<<10) + int64(shape.Scalars)*9 + int64(shape.Evaluations)*(20<<10)
 	for _, length := range shape.Vectors {
 		n += int64(length) * 4
+		if shape.Sparse { // at worst a run for each coordinate, and half as many values
+			n += int64(length) * 2
+		}
 	}
 	return min(n+n/256, rs.Config.MaxUpdateBytes)
 }

@@ -104,7 +104,7 @@ func (p *ParsedJob) RoundShape(r *state.Round) fedavg.Shape {
 	case choirv1.RoundKind_ROUND_KIND_STATISTICS:
 		return fedavg.Shape{WeightCap: p.WeightCap, Scalars: p.Schema.StatLen()}
 	case choirv1.RoundKind_ROUND_KIND_TRAIN:
-		shape := p.Shape()
+		shape := p.ShapeIn(r.Number)
 		shape.Evaluations, shape.Task = 1, p.Task
 		return shape
 	}
@@ -174,7 +174,8 @@ func (rs *Rounds) next(
 	if a.Strategy.Needs().Public && len(a.Public) == 0 {
 		a.Public = x
 	}
-	counted := fedavg.Counted{Sum: all.sum, Each: all.each, Fleet: int(r.Fleet), Seed: r.Seed}
+	counted := fedavg.Counted{Sum: all.sum, Each: all.each, Fleet: int(r.Fleet), Seed: r.Seed,
+		Round: r.Number}
 	if a.Trusts() {
 		x, y = p.rootOf(x, y)
 		counted.Trusted, err = rs.trusted(ctx, &a, fedavg.Work{
@@ -224,7 +225,7 @@ func (rs *Rounds) kept(ctx context.Context, p *ParsedJob, id state.Digest) ([][]
 	if err != nil {
 		return nil, &abandonError{fmt.Sprintf("state %v of the strategy is lost: %v", id, err)}
 	}
-	kept, err := fedavg.DecodeState(body, len(p.FirstState()), p.Network.Size())
+	kept, err := fedavg.DecodeState(body, len(p.FirstState()), p.Size())
 	if err != nil {
 		return nil, &abandonError{fmt.Sprintf("state %v of the strategy: %v", id, err)}
 	}

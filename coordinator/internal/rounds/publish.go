@@ -113,13 +113,11 @@ func (rs *Rounds) evaluatePublic(
 		if m.Schema == nil {
 			return &abandonError{fmt.Sprintf("variant %s has no schema", v.Name)}
 		}
-		judge, err := task.For(m.Schema, m.Statistics)
+		e, err := task.EvaluateRows(m, rows, data.NewHoldings(schema, rows))
 		if err != nil {
 			return &abandonError{err.Error()}
 		}
-		x, y := m.Statistics.Matrix(rows)
-		v.Evaluation = evaluationSum(0,
-			task.Evaluate(judge, m.Predictor(), m.Network.Outputs(), x, y))
+		v.Evaluation = evaluationSum(0, e)
 	}
 	if i := slices.IndexFunc(vs,
 		func(v *choirv1.Variant) bool { return bytes.Equal(v.Blob, j.Served[:]) }); i >= 0 {

@@ -33,7 +33,7 @@ func Alone(
 	if err != nil {
 		return nil, err
 	}
-	judge, err := task.For(job.Schema, own)
+	judge, err := task.OfModel(&model.Model{Network: job.Network, Schema: job.Schema, Statistics: own})
 	if err != nil {
 		return nil, err
 	}

@@ -35,7 +35,7 @@ type Measured struct {
 
 // Measure measures a model on rows of its schema.
 func Measure(m *model.Model, rows []data.Row) Measured {
-	judge, _ := task.For(m.Schema, m.Statistics) // a model in use passed this
+	judge, _ := task.OfModel(m) // a model in use passed this
 	r, p := Measured{task: judge}, m.Predictor()
 	for i := range groups {
 		x, y := m.Statistics.Matrix(rows[i*len(rows)/groups : (i+1)*len(rows)/groups])

@@ -149,6 +149,12 @@ func Read(path string, given Overrides, talk io.Writer) (*choirv1.SubmitJobReque
 	if reflect.DeepEqual(j.Architecture, model.Architecture{}) {
 		j.Architecture = model.UsualFor(schema)
 	}
+	if j.Recommend == model.RecommendCounts && j.Rounds > 1 {
+		if j.Rounds != defaults().Rounds {
+			fmt.Fprintf(talk, "%s: counts need one round, so the job has 1 and not %d\n", path, j.Rounds)
+		}
+		j.Rounds = 1
+	}
 	spec, err := j.spec()
 	if err != nil {
 		return nil, yamlfile.Locate(path, err)

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -51,7 +52,7 @@ func TestJobFileErrors(t *testing.T) {
 		{"unseen for nothing", job + "publish: none\nunseen: refuse\n", schema,
 			"job.yaml:4: unseen is refuse, and publish is none"},
 		{"gate", job + "gate_int8: 2\n", schema,
-			"job.yaml:3: gate_int8 is 2, want the AUC that a variant may lose, 0 to 1"},
+			"job.yaml:3: gate_int8 is 2, want how much a variant may lose, 0 to 1"},
 		{"where", job + "where: region is 1\n", schema,
 			`job.yaml:3: where: "region is 1", want LABEL in`},
 		{"where twice", job + "where: a = 1 and a = 2\n", schema,
@@ -171,6 +172,7 @@ func TestJobFileShowsItsDefaults(t *testing.T) {
 		t.Fatal(err)
 	}
 	explained := map[string]bool{}
+	examples := []string{"where", "validation", "public", "quantiles", "recency"} // no defaults
 	var switched []string
 	for line := range strings.Lines(string(text)) {
 		key, _, ok := strings.Cut(strings.TrimPrefix(line, "# "), ":")
@@ -178,7 +180,7 @@ func TestJobFileShowsItsDefaults(t *testing.T) {
 			continue
 		}
 		explained[key] = true
-		if strings.HasPrefix(line, "# ") && key != "where" && key != "validation" && key != "public" {
+		if strings.HasPrefix(line, "# ") && !slices.Contains(examples, key) {
 			switched = append(switched, strings.TrimPrefix(line, "# "))
 		}
 	}

@@ -46,7 +46,7 @@ func (v *variants) into(spec *choirv1.JobSpec, schema *data.Schema) error {
 	}{{"gate_int8", v.GateInt8, &spec.GateInt8Ppm}, {"gate_pruned", v.GatePruned, &spec.GatePrunedPpm},
 		{"gate_student", v.GateStudent, &spec.GateStudentPpm}} {
 		if g.value < 0 || g.value > 1 {
-			return setting.Errorf(g.key, " is %v, want the AUC that a variant may lose, 0 to 1", g.value)
+			return setting.Errorf(g.key, " is %v, want how much a variant may lose, 0 to 1", g.value)
 		}
 		*g.into = int64(g.value*1e6 + 0.5)
 	}

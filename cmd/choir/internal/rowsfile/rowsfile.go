@@ -108,6 +108,10 @@ func PrintDoubtful(t *cli.Terminal, skipped data.Skipped, numbers string) {
 	if more := skipped.Rows - len(skipped.First); more > 0 {
 		fmt.Fprintf(t.Err, "left out: %d more\n", more)
 	}
+	if skipped.OneLabel != "" {
+		fmt.Fprintf(t.Err, "warning: %s; a model needs both answers, from other files or nodes\n",
+			skipped.OneLabel)
+	}
 	for _, doubt := range skipped.Doubts {
 		fmt.Fprintf(t.Err,
 			"warning: %s; if points or commas separate thousands, read the file again with %s\n", doubt,

@@ -1,0 +1,75 @@
+package fedavg
+
+import (
+	"slices"
+
+	"choir.example/internal/canon"
+)
+
+// A sparse vector is encoded as its length, the lengths of its runs, and its values without the
+// zeros. Runs of zeros and of other values take turns, zeros first. Only the first run may be empty,
+// and zeros at the end have no run. So each vector has one encoding.
+
+// maxCoordinates bounds the sparse vectors of a payload whose shape is not known.
+const maxCoordinates = 1 << 28
+
+// runsOf returns the lengths of a vector's runs, and its values without the zeros.
+func runsOf(v []int32) (runs, values []int32) {
+	for {
+		zeros := slices.IndexFunc(v, func(q int32) bool { return q != 0 })
+		if zeros < 0 {
+			return runs, values
+		}
+		v = v[zeros:]
+		n := slices.Index(v, 0)
+		if n < 0 {
+			n = len(v)
+		}
+		runs, values, v = append(runs, int32(zeros), int32(n)), append(values, v[:n]...), v[n:]
+	}
+}
+
+func writeSparse(w *canon.Writer, vs [][]int32) {
+	w.Uint(uint64(len(vs)))
+	for _, v := range vs {
+		runs, values := runsOf(v)
+		w.Uint(uint64(len(v)))
+		writeInts(w, runs)
+		writeInts(w, values)
+	}
+}
+
+// readSparse reads what writeSparse wrote, up to most coordinates in all.
+func readSparse(r *canon.Reader, most int) (vs [][]int32) {
+	for n := readParts(r); len(vs) < n && r.Err() == nil; {
+		length, runs, values := r.Uint(), readInts[int32](r), readInts[int32](r)
+		if length > uint64(most) {
+			r.Fail("a sparse vector of %d coordinates, want at most %d", length, most)
+		} else if !runsFit(int64(length), runs, values) {
+			r.Fail("the runs of a sparse vector do not fit its length and values")
+		}
+		if r.Err() != nil {
+			return nil
+		}
+		v := make([]int32, length)
+		for rest := v; len(runs) > 0; runs = runs[2:] {
+			copy(rest[runs[0]:], values[:runs[1]])
+			rest, values = rest[runs[0]+runs[1]:], values[runs[1]:]
+		}
+		vs, most = append(vs, v), most-len(v)
+	}
+	return vs
+}
+
+// runsFit reports whether runsOf returns these runs and values for a vector of the length.
+func runsFit(length int64, runs, values []int32) bool {
+	var sums [2]int64
+	for i, n := range runs {
+		if n < 0 || n == 0 && i > 0 {
+			return false
+		}
+		sums[i%2] += int64(n)
+	}
+	return len(runs)%2 == 0 && sums[0]+sums[1] <= length && sums[1] == int64(len(values)) &&
+		!slices.Contains(values, 0)
+}

@@ -1,0 +1,87 @@
+package model
+
+import (
+	"cmp"
+	"slices"
+
+	"choir.example/internal/setting"
+	"choir.example/model/data"
+)
+
+// Head says how a network ends, for labels that leave a choice. The zero value leaves the
+// architecture as it is.
+type Head struct {
+	// numeric label: the lower and the upper quantile of a window around each value
+	Quantiles []float64 `json:"quantiles,omitempty" yaml:"quantiles"`
+	// label of kind id: neural, the usual; counts of items that follow each other; or both
+	Recommend string `json:"recommend,omitempty" yaml:"recommend"`
+	// counts: the n-th newest item of a history has a vote of 1/n^recency; usually 1.5
+	Recency float64 `json:"recency,omitempty" yaml:"recency" usual:"1.5"`
+}
+
+// Values of Head.Recommend.
+const (
+	RecommendNeural = "neural"
+	RecommendCounts = "counts"
+	RecommendBoth   = "both"
+)
+
+const (
+	usualRecency = 1.5
+	// keptNeighbours is how many neighbours of an item a model of counts keeps.
+	keptNeighbours = 64
+)
+
+// CheckLabel returns an error for settings that do not suit a kind of label.
+func (h Head) CheckLabel(kind data.Kind) error {
+	switch {
+	case len(h.Quantiles) > 0 && kind != data.Numeric:
+		return setting.Errorf("quantiles", " are for a numeric label")
+	case h.Recommend != "" && kind != data.ID:
+		return setting.Errorf("recommend", " is for a label of kind id with a history")
+	}
+	return nil
+}
+
+// Spec is Architecture.Spec for an architecture with this head.
+func (h Head) Spec(a Architecture, input []int, outputs int, ids ...int) (Spec, error) {
+	if len(h.Quantiles) > 0 {
+		if err := checkQuantiles(h.Quantiles); err != nil {
+			return Spec{}, setting.Errorf("quantiles", " %w", err)
+		}
+		a.Loss = WindowLoss(h.Quantiles[0], h.Quantiles[1])
+	}
+	spec, err := a.Spec(input, outputs, ids...)
+	switch {
+	case err != nil:
+		return spec, err
+	case h.Recommend == RecommendCounts || h.Recommend == RecommendBoth:
+		return h.withCounts(spec, outputs)
+	case h.Recommend != "" && h.Recommend != RecommendNeural:
+		return spec, setting.Errorf("recommend", " is %.40q, want neural, counts or both", h.Recommend)
+	case h.Recency != 0:
+		return spec, setting.Errorf("recency", " is for recommend: counts or both")
+	}
+	return spec, nil
+}
+
+// withCounts puts counts behind the layers, or in their place.
+func (h Head) withCounts(spec Spec, items int) (Spec, error) {
+	if err := setting.Within("recency", h.Recency, 0, maxRecency); err != nil {
+		return spec, err
+	}
+	last := LayerSpec{Name: "counts", Kind: "counts", Units: items, Dim: min(keptNeighbours, items),
+		Recency: cmp.Or(h.Recency, usualRecency)}
+	var layers []LayerSpec
+	if h.Recommend == RecommendBoth {
+		layers = slices.Clone(spec.Layers)
+		scores := &layers[len(layers)-1]
+		scores.Name = cmp.Or(scores.Name, "scores")
+		last.Kind, last.From = "mix-counts", []string{"input", scores.Name}
+	}
+	spec.Layers = append(layers, last)
+	if _, err := spec.compile(); err != nil {
+		return spec, setting.Errorf("recommend", " is %s: %v", h.Recommend, err)
+	}
+	return spec, nil
+}

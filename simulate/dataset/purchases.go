@@ -1,0 +1,43 @@
+package dataset
+
+import (
+	"cmp"
+	"slices"
+
+	"choir.example/internal/setting"
+	"choir.example/model/data"
+)
+
+// purchases predicts from the built-in purchases of a web shop what each customer buys next.
+func purchases(_ *Loader, s DataSettings, _ uint64) (*Dataset, error) {
+	length := cmp.Or(s.Length, 20)
+	if err := setting.Within("length", float64(length), 1, 1024); err != nil {
+		return nil, err
+	}
+	p, err := data.ReadPurchases()
+	if err != nil {
+		return nil, err
+	}
+	var h *data.Histories
+	switch s.Next {
+	case "", "item":
+		h = p.NextItem()
+	case "visit":
+		h = p.NextVisit()
+	default:
+		return nil, setting.Errorf("next", " is %.40q, want item or visit", s.Next)
+	}
+	d := &Dataset{Train: h.Windows(length), Schema: p.Schema(length), Natural: "customer",
+		Columns: map[string][]int32{"customer": perWindow(h, h.User)}, Tables: []int{h.MaxItem + 1}}
+	d.Test, d.TestHas = h.Queries(length, !s.Validate)
+	d.Statistics, err = data.NewStatistics(d.Schema, []int64{int64(d.Train.Len())})
+	return d, err
+}
+
+// perWindow repeats each customer's value for each of the customer's training examples.
+func perWindow(h *data.Histories, values []int32) (all []int32) {
+	for u, items := range h.Train {
+		all = append(all, slices.Repeat(values[u:u+1], len(items)-1)...)
+	}
+	return all
+}
