@@ -19,7 +19,8 @@ var request = regexp.MustCompile("(?ms)^(choir predict [^\n]*|curl .*?)\n```$")
 // questions of its page. Only the number of rounds is smaller.
 func TestShopExamples(t *testing.T) {
 	for name, answer := range map[string]string{"purchase": "probability", "questions": "label",
-		"risk": "alert", "delivery": `"shape":[2]`} {
+		"risk": "alert", "delivery": `"window","datatype":"FP64","shape":[2,2]`,
+		"recommend": "22699"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := newSite(t)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"choir.example/internal/freeport"
+	"choir.example/model/data"
 )
 
 // A shop's customers buy things in a fixed order. Three nodes learn it together, each from its own
@@ -28,9 +29,11 @@ columns:
 	write(t, s.path("job.yaml"), `name: next
 schema: purchases.yaml
 rounds: 6
+recommend: both
+compression: {sparse: true}
 minimum_cohort: 3
 duration: 20s
-local: {epochs: 5}
+local: {epochs: 5, negatives: 4}
 `)
 	write(t, s.path("pass"), passphrase+"\n")
 	s.start("c1", "coordinator", "--bootstrap", "--config", "c1.yaml", "--root-key", "root.key",
@@ -80,4 +83,41 @@ func purchases(part string, from int) string {
 		}
 	}
 	return b.String()
+}
+
+// At 500 requests a second, p99 is at most 2 ms for a table, and 5 ms for ten items of 3,659. The
+// node looks up the customer's history.
+func TestLatencyOfShop(t *testing.T) {
+	s, url, body := served(t)
+	within := func(limit time.Duration) {
+		if a := vegeta(t, url, body, 500, *load)(); a.Success < 1 || a.Latencies.P99 > limit {
+			t.Errorf("p99 is %v, %.4f %% succeeded; want %v, all", a.Latencies.P99, 100*a.Success, limit)
+		}
+	}
+	within(2 * time.Millisecond)
+
+	p, err := data.ReadPurchases()
+	if err != nil {
+		t.Fatal(err)
+	}
+	rows, _ := p.Rows(p.Schema(20), 9)
+	var file strings.Builder
+	if err := p.WriteCSV(&file, rows); err != nil {
+		t.Fatal(err)
+	}
+	port := freeport.Port(t)
+	write(t, s.path("purchases.csv"), file.String())
+	write(t, s.path("purchases.json"), string(p.Schema(20).Encode()))
+	write(t, s.path("shop1.yaml"), fmt.Sprintf("name: shop1\ndir: shop1\nhttp: 127.0.0.1:%s\nhealth: 127.0.0.1:%s\n",
+		port, freeport.Port(t)))
+	write(t, s.path("next.yaml"), "name: next\nschema: purchases.json\nrecommend: both\nrounds: 2\n"+
+		"minimum_cohort: 1\nlocal: {batch: 256, negatives: 256}\n")
+	s.enrol("shop1")
+	s.choir("data", "import", "--config", "shop1.yaml", "--schema", "purchases.json", "purchases.csv")
+	s.choir("job", "submit", "next.yaml")
+	s.ended("next", time.Minute)
+	s.choir("predict", "--config", "shop1.yaml", "next", "customer=1")
+	url = "http://127.0.0.1:" + port + "/v2/models/next/infer"
+	body = `{"inputs":[{"name":"customer","datatype":"INT64","shape":[1],"data":[1]}]}`
+	within(5 * time.Millisecond)
 }
