@@ -84,6 +84,14 @@ func TestMetrics(t *testing.T) {
 	})
 	all["choir_coordinator_job_round"] = 1
 	all["choir_node_predictions_total"] = 1 // by model, of which there is none yet
+	s.ended("purchase", 60*time.Second)
+	eventually(t, 20*time.Second, "alerts are counted from the release on", func() error {
+		if m := s.metrics("n1"); !m.has("choir_node_alerts_total", `model="purchase"`) {
+			return fmt.Errorf("%d series", len(m))
+		}
+		return nil
+	})
+	all["choir_node_alerts_total"] = 1
 	for _, expr := range expressions(t) {
 		for _, m := range selector.FindAllStringSubmatch(expr, -1) {
 			if !all.has(m[1], m[2]) {
@@ -91,7 +99,6 @@ func TestMetrics(t *testing.T) {
 			}
 		}
 	}
-	s.ended("purchase", 60*time.Second)
 	s.nothingWaits("purchase")
 	s.addUp()
 	if code := s.procs["c2"].stop(t); code != 0 {
