@@ -7,7 +7,9 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
+	"choir.example/coordinator/internal/fixture"
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
@@ -255,28 +257,56 @@ func TestLateUpdateIsRefused(t *testing.T) {
 // the last attempt the job has failed.
 func TestTooFewUpdatesAbandon(t *testing.T) {
 	t.Parallel()
+	// Rounds end by the real clock. Only a machine that is too busy for short ones gets longer ones.
+	for _, duration := range []time.Duration{300 * time.Millisecond, 2 * time.Second, 8 * time.Second} {
+		if abandonTwice(t, duration) {
+			return
+		}
+	}
+	t.Fatal("no round was long enough for one update")
+}
+
+// abandonTwice lets one of two nodes answer both attempts at a round, and checks how they end. It
+// returns false if an update came too late.
+func abandonTwice(t *testing.T, duration time.Duration) bool {
 	f := startFederation(t, 1, nil, Observer{})
 	nodes := f.enrol("a", "b")
 	spec := testJob(t, 1)
-	spec.MinimumCohort, spec.DurationMs, spec.MaxAttempts = 2, 300, 2
+	spec.MinimumCohort, spec.DurationMs, spec.MaxAttempts = 2, uint64(duration.Milliseconds()), 2
 	f.submit(spec)
-	tasks := f.tasks(nodes)
-	nodes[0].answer("c1", tasks[0], 0)
-	f.wait("c1", "abandoned", func(s *state.State) bool { return s.Jobs["job"].Active() == nil })
-	if status := f.jobStatus("job"); status.State != state.JobRunning ||
-		!strings.Contains(status.Reason, "waits for nodes: 1 of the 2") {
-		t.Errorf("while one is at its old task, the job is %s (%s)", status.State, status.Reason)
+	inTime := func(attempt uint32) bool {
+		n, task := nodes[0], f.tasks(nodes)[0]
+		envelope, digest := n.sealed(task, n.payload(task, 0))
+		out, err := n.upload(f.ctx(), "c1", task.Key, envelope, digest)
+		if out.GetReceipt() == nil {
+			t.Logf("attempt %d of %v: %v, %v", attempt, duration, out, err)
+			return false
+		}
+		return task.Key.Attempt == attempt
 	}
-	nodes[0].answer("c1", f.tasks(nodes)[0], 0)
+	if !inTime(1) {
+		return false
+	}
+	f.wait("c1", "abandoned", func(s *state.State) bool { return s.Jobs["job"].Active() == nil })
+	fixture.Eventually(t, "the job waits for the node that is at its old task", func() bool {
+		status := f.jobStatus("job")
+		return status.State == state.JobRunning &&
+			strings.Contains(status.Reason, "waits for nodes: 1 of the 2")
+	})
+	if !inTime(2) {
+		return false
+	}
 	s := f.wait("c1", "job failed",
 		func(s *state.State) bool { return s.Jobs["job"].State == state.JobFailed })
 	j := s.Jobs["job"]
 	if len(j.Rounds) != 2 || j.Rounds[1].Attempt != 2 || j.Rounds[0].Phase != state.PhaseAbandoned {
 		t.Fatalf("rounds %+v", j.Rounds)
 	}
-	if want := "1 of 2 updates in 300ms, the minimum cohort is 2"; j.Rounds[0].Reason != want {
+	want := "1 of 2 updates in " + duration.String() + ", the minimum cohort is 2"
+	if j.Rounds[0].Reason != want {
 		t.Fatalf("reason %q, want %q", j.Rounds[0].Reason, want)
 	}
+	return true
 }
 
 // A blob that an entry names and nobody has any more ends its round as abandoned, not in a hang.
