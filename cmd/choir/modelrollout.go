@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"io"
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
@@ -74,6 +75,7 @@ func (modelPromote) Help() string {
 	return `Gives the newest release to all nodes after a canary. Nodes report failed requests, latency, and how
 often they were right where the outcome is known. The command refuses a release that does worse than
 the one before, or about which too little is known. choir model show NAME prints these figures.
+Without any feedback it compares only failures and latency, and says so.
 
 Example: choir model promote purchase`
 }
@@ -87,6 +89,9 @@ func (c *modelPromote) Run(ctx context.Context, t *cli.Terminal) error {
 	r, err := f.Rollouts().Promote(ctx, &choirv1.PromoteRequest{Model: c.Name, Force: c.Force})
 	if err != nil {
 		return c.explain(ctx, f, err)
+	}
+	if r.Canary != nil {
+		newCanaryView(r.Canary).noteNoOutcomes(t.Err)
 	}
 	return c.Tell(t, t.Out, map[string]any{"model": r.Model, "version": r.Version},
 		"%s, release %d: all nodes fetch it", r.Model, r.Version)
@@ -163,9 +168,17 @@ func (c *canaryView) print(t *cli.Terminal, r releaseView) error {
 	if err := tab.Print(t.Out, "no reports"); err != nil {
 		return err
 	}
+	c.noteNoOutcomes(t.Out)
 	if c.Objection != "" {
 		fmt.Fprintln(t.Out, "not to be promoted yet:", c.Objection)
 	}
 	fmt.Fprintln(t.Out)
 	return nil
+}
+
+// noteNoOutcomes says so if the canary is judged without its accuracy.
+func (c *canaryView) noteNoOutcomes(w io.Writer) {
+	if c.Own != nil && c.Own.Outcomes == 0 && c.Before.Outcomes == 0 {
+		fmt.Fprintln(w, "accuracy was not compared: neither release has feedback on two or more nodes")
+	}
 }

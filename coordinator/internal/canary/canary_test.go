@@ -109,6 +109,10 @@ func TestCompare(t *testing.T) {
 			"80% of its predictions were right, and 90%", ""},
 		"outcomes come later": {sum(1000, 1, 1024, 49, 49), before, "",
 			"49 outcomes of its predictions are known"},
+		"few outcomes before": {sum(1000, 1, 1024, 1000, 0), sum(1000, 1, 1024, 49, 49), "",
+			"49 outcomes of the release before"},
+		"few outcomes of both": {sum(1000, 1, 1024, 40, 0), sum(1000, 1, 1024, 40, 40), "",
+			"40 outcomes of its predictions"},
 		"no outcomes at all": {sum(1000, 1, 1024, 0, 0), sum(10_000, 10, 1024, 0, 0), "", ""},
 		"all failed before":  {sum(1000, 1, 1024, 0, 0), sum(1000, 1000, 0, 0, 0), "", ""},
 	} {

@@ -29,7 +29,8 @@ type Verdict struct {
 	Unknown string // why it cannot be told yet; empty if it can
 }
 
-// Compare compares the sums of a canary with those of the release before, over the same time.
+// Compare compares the sums of a canary with those of the release before, over the same time. If
+// neither has any outcome, it leaves accuracy out: many applications never send feedback.
 func Compare(canary, before *choirv1.ServingSum) Verdict {
 	switch {
 	case canary.Requests < leastRequests:
@@ -50,9 +51,14 @@ func Compare(canary, before *choirv1.ServingSum) Verdict {
 		micros(canary.LatencyUs) > fastEnough:
 		return worse("%d%% of its answers took up to %v, and %v with the release before",
 			latencyShare, micros(canary.LatencyUs), micros(before.LatencyUs))
-	case canary.Examples < leastExamples && before.Examples >= leastExamples:
+	case canary.Examples == 0 && before.Examples == 0:
+		return Verdict{}
+	case canary.Examples < leastExamples:
 		return unknown("%d outcomes of its predictions are known on %d or more nodes, and %d are needed to tell",
 			canary.Examples, leastKnowing, leastExamples)
+	case before.Examples < leastExamples:
+		return unknown("%d outcomes of the release before are known on %d or more nodes, and %d are needed to compare",
+			before.Examples, leastKnowing, leastExamples)
 	}
 	return Verdict{}
 }
