@@ -64,14 +64,8 @@ func (s *State) drawCanary(model, job string, percent uint32) Canary {
 		return Canary{}
 	}
 	var tickets []Digest
-	names := s.trained(job)
-	if len(names) <= leastCanary {
-		names = s.NodeNames()
-	}
-	for _, name := range names {
-		if !s.Nodes[name].Revoked {
-			tickets = append(tickets, canaryTicket(model, before.Version, name))
-		}
+	for _, name := range s.users(model, job) {
+		tickets = append(tickets, canaryTicket(model, before.Version, name))
 	}
 	slices.SortFunc(tickets, func(a, b Digest) int { return bytes.Compare(a[:], b[:]) })
 	c := Canary{Percent: percent, After: before.Version}
@@ -80,6 +74,25 @@ func (s *State) drawCanary(model, job string, percent uint32) Canary {
 		c.Last = tickets[max(1, min(share, len(tickets)-1))-1]
 	}
 	return c
+}
+
+// users returns the nodes that a canary is drawn from: those that took part in its job. A pushed
+// model's job may have none, so the jobs of earlier releases add theirs, newest first, until there
+// are enough. Failing that, it returns all nodes. It leaves out revoked ones.
+func (s *State) users(model, job string) (names []string) {
+	revoked := func(name string) bool { return s.Nodes[name].Revoked }
+	jobs := []string{job}
+	for _, r := range slices.Backward(s.Releases[model]) {
+		jobs = append(jobs, r.Job)
+	}
+	for _, job := range slices.Compact(jobs) {
+		names = append(names, slices.DeleteFunc(s.trained(job), revoked)...)
+		slices.Sort(names)
+		if names = slices.Compact(names); len(names) > leastCanary {
+			return names
+		}
+	}
+	return slices.DeleteFunc(s.NodeNames(), revoked)
 }
 
 // trained returns the nodes whose updates counted in the job's last rounds. They have rows that a model

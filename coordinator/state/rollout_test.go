@@ -80,3 +80,19 @@ func TestCanariesInARow(t *testing.T) {
 		t.Errorf("after a release for all, the canary goes to %v again", next)
 	}
 }
+
+// The job of a pushed model has no rounds. Its canary still reaches nodes that use the model.
+func TestCanaryOfAPushedModel(t *testing.T) {
+	s, round := fleetOf(200), &state.Round{}
+	users := s.NodeNames()[:4]
+	round.Accepted = map[string]state.Acceptance{}
+	for _, name := range users {
+		round.Accepted[name] = state.Acceptance{}
+	}
+	s.Jobs["j"] = &state.Job{Name: "j", Rounds: []*state.Round{round}}
+	s.Releases["m"][0].Job = "push"
+	r, _ := rollsBack(t, s, 1, 1).Newest("m")
+	if keep := slices.DeleteFunc(users, r.Gets); len(keep) != 2 {
+		t.Errorf("%v keep the release before, want two of the four nodes that trained it", keep)
+	}
+}
