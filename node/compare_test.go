@@ -116,8 +116,9 @@ func TestAWorseReleaseIsNotServed(t *testing.T) {
 			if v, _ := n.server.Version("toy"); v != 1 || n.releaseVersions()["toy"] != 2 {
 				t.Errorf("serves release %d, holds %v", v, n.releaseVersions())
 			}
-			for canary, reports := range map[uint64]int{2: 0, 3: 1} {
-				if n.measure(ref("toy", canary)); len(n.serving()) != reports {
+			for _, canary := range []uint64{2, 3} { // neither silence nor release 1 gives it away
+				n.measure(ref("toy", canary))
+				if told := n.serving(); len(told) != 1 || told[0].Version != 2 || told[0].Canary != canary {
 					t.Errorf("coordinators hear about canary %d: %v", canary, n.serving())
 				}
 			}

@@ -16,6 +16,7 @@ import (
 
 	"choir.example/internal/blob"
 	"choir.example/model"
+	"choir.example/node/inference"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -285,17 +286,14 @@ func (n *Node) loadRelease(path string) error {
 	return nil
 }
 
-// measure counts how the releases do whose models have a canary. Coordinators do not hear of a
-// canary that did worse here, because that says something about the node's rows.
+// measure counts how the releases do whose models have a canary.
 func (n *Node) measure(canaries []*choirv1.ReleaseRef) {
 	if n.server == nil {
 		return
 	}
 	versions := map[string]uint64{}
 	for _, c := range canaries {
-		if r := n.worths.of(c.Model).Refused; r == nil || r.Release != c.Version {
-			versions[c.Model] = c.Version
-		}
+		versions[c.Model] = c.Version
 	}
 	n.server.Measure(versions)
 }
@@ -305,10 +303,24 @@ func (n *Node) serving() (out []*choirv1.Serving) {
 	if n.server == nil {
 		return nil
 	}
-	for _, s := range n.server.Servings() {
+	for _, s := range n.reports() {
 		out = append(out, &choirv1.Serving{Model: s.Model, Canary: s.Canary, Version: s.Version,
 			Requests: s.Requests, Failed: s.Failed, Latency: s.Latency, Examples: s.Examples,
 			Correct: s.Correct, Loss: s.Loss})
 	}
 	return out
+}
+
+// reports returns the sums that may leave the node. That a release did worse here says something
+// about the node's rows. So a node that refused one reports like a node that serves it and gets no
+// requests.
+func (n *Node) reports() []inference.Serving {
+	all := n.server.Servings()
+	for i, s := range all {
+		if r := n.worths.of(s.Model).Refused; r != nil && r.Release > s.Version {
+			all[i] = inference.Serving{Model: s.Model, Canary: s.Canary, Version: r.Release,
+				Latency: make([]int64, len(s.Latency))}
+		}
+	}
+	return all
 }

@@ -114,7 +114,7 @@ func (n *Node) Status() (*Status, error) {
 	s.Waiting = len(waiting)
 	errs = append(errs, err)
 	if n.server != nil {
-		s.Models, s.Serving = n.server.InUse(), n.server.Servings()
+		s.Models, s.Serving = n.server.InUse(), n.reports()
 	}
 	s.Jobs = jobParts(s.Sent)
 	n.progress.mu.Lock()
