@@ -55,6 +55,7 @@ func (c *jobModel) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := cli.WriteNew(path, body, c.Force); err != nil {
 		return err
 	}
+	warnNotONNX(t, path)
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, map[string]any{"file": path, "job": s.Name, "round": r.Round,
 			"bytes": len(body), "digest": hex.EncodeToString(r.Model)})

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"path/filepath"
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
@@ -97,7 +98,7 @@ type modelExport struct {
 	Version uint64      `help:"The release's version; 0 is the newest." default:"0"`
 	Variant string      `help:"The variant: float32, int8, pruned-int8, student or student-int8. Default: float32 for a release, and the file's own for a file. int8 rounds a file's float32 weights, and pruned-int8 drops some of them, too." enum:"float32,int8,pruned-int8,student,student-int8," default:""`
 	Prune   cli.Percent `help:"Share of a file's weights that pruned-int8 drops." default:"50%"`
-	Format  string      `help:"File format: ${enum}." enum:"safetensors,onnx" default:"safetensors"`
+	Format  string      `help:"File format: safetensors or onnx. Default: onnx if --to ends in .onnx, else safetensors." enum:"safetensors,onnx," default:""`
 	To      string      `help:"File to write." placeholder:"FILE" type:"path" required:""`
 	Force   bool        `help:"Overwrite an existing file."`
 }
@@ -140,6 +141,7 @@ func (c *modelExport) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
+	c.Format = cmp.Or(c.Format, formatOf(c.To))
 	write := m.Encode
 	if c.Format == "onnx" {
 		write = m.ONNX
@@ -150,6 +152,9 @@ func (c *modelExport) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	if err := cli.WriteNew(c.To, out, c.Force); err != nil {
 		return err
+	}
+	if c.Format != "onnx" {
+		warnNotONNX(t, c.To)
 	}
 	done := exported{c.To, c.Name, version, m.Variant, len(out), c.Format}
 	if c.JSON() {
@@ -162,6 +167,21 @@ func (c *modelExport) Run(ctx context.Context, t *cli.Terminal) error {
 	_, err = fmt.Fprintf(t.Out, "%s: %s%s, %s, %d bytes\n", done.File, done.Model, release,
 		done.Variant, done.Bytes)
 	return err
+}
+
+// formatOf returns the format that the name of a model file stands for.
+func formatOf(path string) string {
+	if strings.EqualFold(filepath.Ext(path), ".onnx") {
+		return "onnx"
+	}
+	return "safetensors"
+}
+
+// warnNotONNX warns if a safetensors file is named like an ONNX file.
+func warnNotONNX(t *cli.Terminal, path string) {
+	if formatOf(path) == "onnx" {
+		fmt.Fprintf(t.Err, "warning: %s is a safetensors file; choir model export --format onnx writes ONNX\n", path)
+	}
 }
 
 // model reads the file or fetches the release. It returns the release's version.

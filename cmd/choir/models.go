@@ -209,6 +209,7 @@ func (c *modelPull) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := cli.WriteNew(path, body, c.Force); err != nil {
 		return err
 	}
+	warnNotONNX(t, path)
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, map[string]any{"file": path, "model": r.Model, "version": r.Version,
 			"variant": v.Name, "bytes": len(body), "digest": hex.EncodeToString(v.Blob)})

@@ -138,6 +138,7 @@ func (c *trainCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.Out != "" {
 		body, err := model.EncodeTrained(network, params, set.Schema, set.Statistics)
 		if err == nil {
+			warnNotONNX(t, c.Out)
 			err = cli.WriteNew(c.Out, body, c.Force)
 		}
 		if err != nil {
