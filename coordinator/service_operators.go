@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"choir.example/coordinator/internal/blobs"
@@ -100,6 +101,10 @@ func rpcError(doing string, err error) error {
 		code = codes.FailedPrecondition
 	case cluster.IsRefusal(err):
 		code = codes.InvalidArgument
+	}
+	if errors.Is(err, state.ErrState) || strings.HasPrefix(err.Error(), doing) {
+		// It names the action itself. If it gives a reason too, the words of ErrState add nothing.
+		return status.Error(code, strings.Replace(err.Error(), state.ErrState.Error()+": ", "", 1))
 	}
 	return status.Errorf(code, "%s: %v", doing, err)
 }

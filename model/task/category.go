@@ -132,7 +132,7 @@ func (category) Check(e *model.Evaluation, most int64) error {
 func (category) Figures() []Figure {
 	return []Figure{accuracy,
 		{"surest_80", "accuracy of the surest 80 %", false, counted(surestRight)},
-		{"unsure_80", "probability that 80 % reach", false, counted(surestBound)},
+		{"unsure_80", "unsure threshold to answer 80 %", false, counted(surestBound)},
 		{"f1", "macro F1", false, counted(macroF1)},
 		{"calibration_error", "calibration error", true, counted(calibration)}, loss}
 }
