@@ -195,6 +195,9 @@ func (c *Coordinator) release(req *choirv1.ReleaseRequest) (*choirv1.Release, er
 	if rel.IsCanary() {
 		out.Canary = &choirv1.Canary{Percent: rel.Canary.Percent, After: rel.Canary.After}
 	}
+	if j := c.replica.State().Jobs[rel.Job]; j != nil {
+		out.PrunePercent = j.MustSpec().PrunePercent
+	}
 	out.Variants = variantStatuses(rel)
 	return out, nil
 }

@@ -9,8 +9,10 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/jobfile"
+	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/model"
+	choirv1 "choir.example/proto/choir/v1"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 )
@@ -19,11 +21,14 @@ import (
 type modelPush struct {
 	client.ContextFlag
 	cli.OutputFlag
-	File       string      `arg:"" help:"A float32 model: a .safetensors file of choir train --out, or of another program with --like." type:"path"`
-	Name       string      `help:"Name to release it under. Default: that of --like, or of the file's schema." placeholder:"MODEL"`
-	Like       string      `help:"The release that says what the file's tensors are: its architecture, schema and statistics." placeholder:"RELEASE"`
-	Validation string      `help:"Public rows to measure the variants on. Default: nodes measure them on their own rows." placeholder:"FILE" type:"path"`
-	Canary     cli.Percent `help:"Give it to this share of the nodes first, such as 10%. Default: all nodes." placeholder:"SHARE"`
+	File       string       `arg:"" help:"A float32 model: a .safetensors file of choir train --out, or of another program with --like." type:"path"`
+	Name       string       `help:"Name to release it under. Default: that of --like, or of the file's schema." placeholder:"MODEL"`
+	Like       string       `help:"The release that says what the file's tensors are: its architecture, schema and statistics." placeholder:"RELEASE"`
+	Validation string       `help:"Public rows to measure the variants on. Default: nodes measure them on their own rows." placeholder:"FILE" type:"path"`
+	Canary     cli.Percent  `help:"Give it to this share of the nodes first, such as 10%. Default: all nodes." placeholder:"SHARE"`
+	Alert      *float64     `help:"Probability from which an answer is an alert; 0 for none. Default: that of the file, or of the served release." placeholder:"P"`
+	Unsure     *float64     `help:"Probability below which an answer names no class; 0 for none. Default: that of the file, or of the served release." placeholder:"P"`
+	Prune      *cli.Percent `help:"Also release pruned-int8, without this share of the weights; 0% for none. Default: as in the served release." placeholder:"SHARE"`
 	rowsfile.Flags
 }
 
@@ -31,6 +36,7 @@ type modelPush struct {
 func (modelPush) Help() string {
 	return `Coordinators make the variants, measure them, and release those within the usual gates. This runs
 as a job of no rounds, which the command follows to its end. The audit log names the operator.
+A model that measures worse than the served release is published too, with a warning.
 
 PyTorch and others write their tensors with safetensors. Such a file needs --like purchase, or
 purchase@3 for a version. It has that model's tensors in float32, with their names or in shapes that
@@ -53,6 +59,13 @@ func (c *modelPush) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	p.Name = cmp.Or(c.Name, p.Model.Name)
+	served, err := servedRelease(ctx, f, p.Name)
+	if err != nil {
+		return err
+	}
+	if err := c.settings(ctx, t, f, &p, served); err != nil {
+		return err
+	}
 	req, file, err := p.Job()
 	if cure := rowsfile.Hint(err); cure != "" {
 		return cli.WithHint(err, cure)
@@ -63,12 +76,75 @@ func (c *modelPush) Run(ctx context.Context, t *cli.Terminal) error {
 	switch {
 	case status.Code(err) == codes.AlreadyExists:
 		return cli.WithHint(fmt.Errorf("%s was pushed before, by job %s", c.File, req.Spec.Name),
-			"choir model list shows its release; choir model rollback brings it back")
+			pushedHint(ctx, f, req.Spec, served))
 	case err != nil:
 		return client.Explain(err)
 	}
-	return (&jobWatch{ContextFlag: c.ContextFlag, OutputFlag: c.OutputFlag, Name: reply.Name}).Run(ctx,
-		t)
+	watch := jobWatch{ContextFlag: c.ContextFlag, OutputFlag: c.OutputFlag, Name: reply.Name}
+	if err := watch.Run(ctx, t); err != nil {
+		return err
+	}
+	_, r, err := pushedRelease(ctx, f, req.Spec)
+	if r != nil {
+		c.tellRollout(t.Err, r)
+		warnOfLosses(t.Err, r, served)
+	}
+	return err
+}
+
+// servedRelease returns the newest release of a model that went to all nodes, nil if there is none.
+func servedRelease(
+	ctx context.Context, f *client.Federation, name string,
+) (served *choirv1.Release, err error) {
+	all, err := f.Releases(ctx)
+	for _, r := range all {
+		if r.Model == name && r.Canary == nil && r.Version > served.GetVersion() &&
+			anyPublished(newVariantViews(r.Variants)) {
+			served = r
+		}
+	}
+	return served, client.Explain(err)
+}
+
+// settings takes thresholds and pruning from the flags, or else from the file, or else from the
+// served release, which may be nil.
+func (c *modelPush) settings(
+	ctx context.Context, t *cli.Terminal, f *client.Federation, p *jobfile.Pushed,
+	served *choirv1.Release,
+) error {
+	m := p.Model
+	if served.GetDeleted() {
+		fmt.Fprintf(t.Err, "warning: the files of release %d are deleted, so its alert, unsure and unseen are not kept\n",
+			served.Version)
+	} else if served != nil {
+		old, err := fetchFloat32(ctx, t, f, served)
+		if err != nil {
+			return err
+		}
+		m.Alert, m.Unsure = cmp.Or(m.Alert, old.Alert), cmp.Or(m.Unsure, old.Unsure)
+		m.Unseen = cmp.Or(m.Unseen, old.Unseen)
+	}
+	prune := cli.Percent(served.GetPrunePercent())
+	m.Alert, m.Unsure = *cmp.Or(c.Alert, &m.Alert), *cmp.Or(c.Unsure, &m.Unsure)
+	p.Prune = *cmp.Or(c.Prune, &prune)
+	if err := m.Thresholds.Check(); err != nil {
+		return cli.Usage("--"+err.Error(), "")
+	}
+	return nil
+}
+
+func fetchFloat32(
+	ctx context.Context, t *cli.Terminal, f *client.Federation, r *choirv1.Release,
+) (*model.Model, error) {
+	body, _, err := fetchVariant(ctx, t, f, r, model.VariantFloat32)
+	if err != nil {
+		return nil, err
+	}
+	m, err := model.Decode(body)
+	if err != nil {
+		return nil, fmt.Errorf("release %d of %s: %w", r.Version, r.Model, err)
+	}
+	return m, nil
 }
 
 // model reads the file. With --like it takes everything but the parameters from a release.
@@ -87,6 +163,8 @@ func (c *modelPush) model(ctx context.Context, t *cli.Terminal) (*model.Model, e
 			c.File), "")
 	case err == nil && m.Schema != nil:
 		return m, nil
+	case c.Like == "" && err != nil && !modelfile.IsForeign(body):
+		return nil, fmt.Errorf("%s: %w", c.File, err)
 	case c.Like == "":
 		return nil, cli.WithHint(fmt.Errorf("%s does not say which columns the model reads", c.File),
 			"name a release with the same architecture and schema, such as --like purchase")
@@ -99,12 +177,8 @@ func (c *modelPush) model(ctx context.Context, t *cli.Terminal) (*model.Model, e
 	if err != nil {
 		return nil, err
 	}
-	like, _, err := fetchVariant(ctx, t, f, r, "float32")
-	if err != nil {
+	if m, err = fetchFloat32(ctx, t, f, r); err != nil {
 		return nil, err
-	}
-	if m, err = model.Decode(like); err != nil {
-		return nil, fmt.Errorf("release %d of %s: %w", r.Version, r.Model, err)
 	}
 	if m.Params, err = m.Network.ReadTensors(body); err != nil {
 		return nil, fmt.Errorf("%s: %w", c.File, err)

@@ -2825,11 +2825,13 @@ type Release struct {
 	Signatures []*Signature           `protobuf:"bytes,6,rep,name=signatures,proto3" json:"signatures,omitempty"` // empty; proof holds the signatures
 	// for nodes: proof that a majority of the voters has the release in its log (canonical,
 	// privacy/audit)
-	Proof         []byte  `protobuf:"bytes,7,opt,name=proof,proto3" json:"proof,omitempty"`
-	Deleted       bool    `protobuf:"varint,8,opt,name=deleted,proto3" json:"deleted,omitempty"` // its files are deleted
-	From          uint64  `protobuf:"varint,20,opt,name=from,proto3" json:"from,omitempty"`      // earlier release whose model it has; 0: it has a model of its own
-	By            string  `protobuf:"bytes,21,opt,name=by,proto3" json:"by,omitempty"`           // operator who ordered it; empty: the job made it
-	Canary        *Canary `protobuf:"bytes,22,opt,name=canary,proto3" json:"canary,omitempty"`   // which nodes get it; absent if all do
+	Proof   []byte  `protobuf:"bytes,7,opt,name=proof,proto3" json:"proof,omitempty"`
+	Deleted bool    `protobuf:"varint,8,opt,name=deleted,proto3" json:"deleted,omitempty"` // its files are deleted
+	From    uint64  `protobuf:"varint,20,opt,name=from,proto3" json:"from,omitempty"`      // earlier release whose model it has; 0: it has a model of its own
+	By      string  `protobuf:"bytes,21,opt,name=by,proto3" json:"by,omitempty"`           // operator who ordered it; empty: the job made it
+	Canary  *Canary `protobuf:"bytes,22,opt,name=canary,proto3" json:"canary,omitempty"`   // which nodes get it; absent if all do
+	// share of the weights that pruned-int8 drops; 0 without that variant, or if the job is deleted
+	PrunePercent  uint32 `protobuf:"varint,23,opt,name=prune_percent,json=prunePercent,proto3" json:"prune_percent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2939,6 +2941,13 @@ func (x *Release) GetCanary() *Canary {
 		return x.Canary
 	}
 	return nil
+}
+
+func (x *Release) GetPrunePercent() uint32 {
+	if x != nil {
+		return x.PrunePercent
+	}
+	return 0
 }
 
 // Canary says which nodes get a release, until an operator promotes it, and how it does there.
@@ -10422,7 +10431,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\fPutBlobReply\"@\n" +
 	"\x0eReleaseRequest\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\x04R\aversion\"\xc3\x02\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\"\xe8\x02\n" +
 	"\aRelease\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x10\n" +
@@ -10436,7 +10445,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\adeleted\x18\b \x01(\bR\adeleted\x12\x12\n" +
 	"\x04from\x18\x14 \x01(\x04R\x04from\x12\x0e\n" +
 	"\x02by\x18\x15 \x01(\tR\x02by\x12(\n" +
-	"\x06canary\x18\x16 \x01(\v2\x10.choir.v1.CanaryR\x06canary\"\xac\x01\n" +
+	"\x06canary\x18\x16 \x01(\v2\x10.choir.v1.CanaryR\x06canary\x12#\n" +
+	"\rprune_percent\x18\x17 \x01(\rR\fprunePercent\"\xac\x01\n" +
 	"\x06Canary\x12\x18\n" +
 	"\apercent\x18\x01 \x01(\rR\apercent\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\x04R\x05after\x12&\n" +

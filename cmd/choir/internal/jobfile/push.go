@@ -17,6 +17,7 @@ type Pushed struct {
 	Model      *model.Model
 	Name       string      // under which it is released
 	Canary     cli.Percent // share of the nodes that get it first
+	Prune      cli.Percent // share of the weights that pruned-int8 drops; 0: no such variant
 	Validation string      // file of rows to measure variants on; empty: nodes measure them
 	Format     data.Format // of that file
 	How        data.CSV
@@ -29,7 +30,7 @@ func (p *Pushed) Job() (req *choirv1.SubmitJobRequest, file []byte, err error) {
 		return nil, nil, err
 	}
 	j, network := defaults(), p.Model.Network.Spec()
-	j.Model, j.Rounds, j.Canary = p.Name, 0, p.Canary
+	j.Model, j.Rounds, j.Canary, j.Prune = p.Name, 0, p.Canary, p.Prune
 	j.Architecture = model.Architecture{Layers: network.Layers, Loss: network.Loss}
 	j.Unseen, j.Alert, j.Unsure = p.Model.Unseen, p.Model.Alert, p.Model.Unsure
 	req = &choirv1.SubmitJobRequest{}
@@ -39,7 +40,8 @@ func (p *Pushed) Job() (req *choirv1.SubmitJobRequest, file []byte, err error) {
 			return nil, nil, err
 		}
 	}
-	j.Name = fmt.Sprintf("push-%.6x", sha256.Sum256(fmt.Append(file, p.Name, string(req.Validation))))
+	j.Name = fmt.Sprintf("push-%.6x",
+		sha256.Sum256(fmt.Appendf(file, "%q %d %s", p.Name, p.Prune, req.Validation)))
 	if req.Spec, err = j.spec(); err != nil {
 		return nil, nil, err
 	}

@@ -1,0 +1,16 @@
+package modelfile
+
+import (
+	"bytes"
+	"encoding/json"
+)
+
+// IsForeign reports whether a file begins like a safetensors file of another program: eight bytes
+// of length, and a JSON header without choir's metadata.
+func IsForeign(file []byte) bool {
+	var header struct {
+		Metadata map[string]string `json:"__metadata__"`
+	}
+	return len(file) > 8 && json.NewDecoder(bytes.NewReader(file[8:])).Decode(&header) == nil &&
+		header.Metadata["choir"] == ""
+}
