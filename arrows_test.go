@@ -105,7 +105,7 @@ var arrows = map[string][]string{
 		"cmd/choir/internal/rowsfile", "cmd/choir/internal/yamlfile"},
 	"cmd/choir/internal/sweep": {"internal", "privacy/seal", "simulate", "simulate/partition",
 		"simulate/report", "cmd/choir/internal/cli", "cmd/choir/internal/experimentfile",
-		"cmd/choir/internal/yamlfile", "simulate/dataset", "simulate/federation"},
+		"cmd/choir/internal/yamlfile", "simulate/dataset", "simulate/federation", "model/task"},
 	"cmd/choir/internal/central": {"internal", "model", "cmd/choir/internal/cli",
 		"cmd/choir/internal/modelfile", "cmd/choir/internal/rowsfile", "simulate/dataset"},
 	"cmd/choir/internal/client": {"internal", "privacy", "proto", "cmd/choir/internal/cli",

@@ -91,14 +91,30 @@ func setupsFound(r *report.Report) []setupFound {
 	return out
 }
 
+// setupsTable has the accuracy of each setup, or the task's figures where that means nothing.
+func setupsTable(r *report.Report) *cli.Table {
+	if r.Classifies() {
+		tab := cli.NewTable("SETUP", "SEEDS", "ACCURACY", "LEAST", "MOST")
+		for _, s := range r.Setups {
+			a := s.Accuracy()
+			tab.Add(s.Label, len(s.Runs), formatShare(a.Mean), formatShare(a.Least), formatShare(a.Most))
+		}
+		return tab
+	}
+	tab := cli.NewTable("SETUP", "SEEDS", "FIGURE", "MEAN", "LEAST", "MOST")
+	for _, s := range r.Setups {
+		for _, name := range r.Others() {
+			f := s.Other(name)
+			tab.Add(s.Label, len(s.Runs), name, formatShare(f.Mean), formatShare(f.Least),
+				formatShare(f.Most))
+		}
+	}
+	return tab
+}
+
 // printSetups prints the figures of each setup, beside published ones.
 func printSetups(w io.Writer, r *report.Report) error {
-	tab := cli.NewTable("SETUP", "SEEDS", "ACCURACY", "LEAST", "MOST")
-	for _, s := range r.Setups {
-		a := s.Accuracy()
-		tab.Add(s.Label, len(s.Runs), formatShare(a.Mean), formatShare(a.Least), formatShare(a.Most))
-	}
-	if err := tab.Print(w, "nothing was run"); err != nil {
+	if err := setupsTable(r).Print(w, "nothing was run"); err != nil {
 		return err
 	}
 	if n := r.Averages(); n != "" {

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/experimentfile"
@@ -81,7 +82,7 @@ func (c *simulateRun) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	one.Progress = func(first int, p simulate.Point) {
 		early.End()
-		m.Rounds(first, p.Round, experimentfile.Rounds(&x), sweep.PointText(p))
+		m.Rounds(first, p.Round, experimentfile.Rounds(&x), one.PointText(p))
 	}
 	r, err := one.Do(ctx, t.Err)
 	early.End()
@@ -191,18 +192,21 @@ func printResult(w io.Writer, o *sweep.Run, r *simulate.Result) error {
 	return err
 }
 
-// roundsTable shows about ten of the measured rounds, with the AUC if there is one.
+// roundsTable shows about ten of the measured rounds.
 func roundsTable(series []simulate.Measurement) *cli.Table {
-	head, ranked := []string{"ROUND", "ACCURACY", "LOSS"},
-		slices.ContainsFunc(series, func(m simulate.Measurement) bool { return m.AUC != nil })
-	if ranked {
-		head = append(head, "AUC")
+	head := []string{"ROUND"}
+	if len(series) > 0 {
+		titles, _ := report.OfRound(series[0].Measured)
+		for _, title := range titles {
+			head = append(head, strings.ToUpper(title))
+		}
 	}
 	tab := cli.NewTable(head...)
 	for _, m := range sampleRounds(series) {
-		row := []any{m.Round, fmt.Sprintf("%.4f", m.Accuracy), fmt.Sprintf("%.4f", m.Loss)}
-		if m.AUC != nil {
-			row = append(row, fmt.Sprintf("%.4f", *m.AUC))
+		row := []any{m.Round}
+		_, values := report.OfRound(m.Measured)
+		for _, v := range values {
+			row = append(row, fmt.Sprintf("%.4f", v))
 		}
 		tab.Add(row...)
 	}

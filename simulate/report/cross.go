@@ -27,8 +27,11 @@ type Cell struct {
 	Share     int    // position within the table's range, from 0 to 100, for the shade
 }
 
-// Crosses returns the tables that the setups form.
+// Crosses returns the tables of accuracies that the setups form.
 func (r *Report) Crosses() (all []*Cross) {
+	if !r.Classifies() {
+		return nil
+	}
 	tables := map[string]*Cross{}
 	for _, group := range r.groups() {
 		if keys := varyingKeys(group); len(keys) == 2 {

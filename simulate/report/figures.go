@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"choir.example/simulate"
 )
 
 // Other figures than accuracy, AUC and loss are those of the last model, by the names that the label's
@@ -49,3 +51,12 @@ func (s *Setup) Other(name string) Spread {
 
 // titled turns the name of a figure into words.
 func titled(name string) string { return strings.ReplaceAll(name, "_", " ") }
+
+// OfRound returns the figures that were measured after a round, and their titles.
+func OfRound(m simulate.Measured) (titles []string, values []float64) {
+	titles, values = []string{"accuracy", "loss"}, []float64{m.Accuracy, m.Loss}
+	if m.AUC != nil {
+		titles, values = append(titles, "AUC"), append(values, *m.AUC)
+	}
+	return titles, values
+}

@@ -8,9 +8,12 @@ import (
 	"io"
 	"math"
 	"os"
+	"slices"
+	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/experimentfile"
+	"choir.example/model/task"
 	"choir.example/simulate"
 	"choir.example/simulate/dataset"
 	"choir.example/simulate/federation"
@@ -126,13 +129,26 @@ func (o *Run) KeepPage(r *simulate.Result) error {
 }
 
 // PointText formats the figures of a round.
-func PointText(p simulate.Point) string {
+func (o *Run) PointText(p simulate.Point) string {
+	if !o.classifies() {
+		return "figures at the end"
+	}
 	if math.IsNaN(p.Accuracy) {
 		return "not measured"
 	}
-	text := fmt.Sprintf("accuracy %.4f, loss %.4f", p.Accuracy, p.Loss)
-	if p.AUC != nil {
-		text += fmt.Sprintf(", AUC %.4f", *p.AUC)
+	each, values := report.OfRound(simulate.Measured{Accuracy: p.Accuracy, Loss: p.Loss, AUC: p.AUC})
+	for i, v := range values {
+		each[i] += fmt.Sprintf(" %.4f", v)
 	}
-	return text
+	return strings.Join(each, ", ")
+}
+
+// classifies reports whether the label's task has an accuracy, which is what rounds measure.
+func (o *Run) classifies() bool {
+	set, err := o.Loader.Load(o.Experiment.Data, o.Experiment.Seeds[0]) // the run has loaded it
+	if err != nil || set.Schema == nil {
+		return true
+	}
+	return slices.ContainsFunc(task.ByKind(set.Schema.LabelColumn().Kind).Figures(),
+		func(f task.Figure) bool { return f.Key == "accuracy" })
 }

@@ -1,0 +1,21 @@
+package sweep
+
+import (
+	"testing"
+
+	"choir.example/simulate"
+	"choir.example/simulate/dataset"
+)
+
+func TestProgressHasAnAccuracyOnlyForClasses(t *testing.T) {
+	for name, want := range map[string]string{
+		"quick": "accuracy 0.5000, loss 0.2500", "delivery-by-zone": "figures at the end",
+	} {
+		b, _ := simulate.BuiltinNamed(name)
+		o := Run{Experiment: b.Experiment, Loader: &dataset.Loader{}}
+		o.Experiment.Seeds = []uint64{0}
+		if got := o.PointText(simulate.Point{Accuracy: .5, Loss: .25}); got != want {
+			t.Errorf("%s: %q, want %q", name, got, want)
+		}
+	}
+}
