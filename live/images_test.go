@@ -117,7 +117,7 @@ func (p *pictures) learnt(t testing.TB, path string) (images []int) {
 }
 
 // Nodes that train on images of their own give the same model as an experiment with the same
-// images, to the last bit. Its release is served by every node.
+// images, to the last bit.
 func TestImages(t *testing.T) {
 	t.Parallel()
 	p := stripes()
