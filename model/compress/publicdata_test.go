@@ -114,7 +114,7 @@ func (c publicCase) run(t *testing.T) {
 	for _, v := range []struct {
 		m           *model.Model
 		share, lost float64
-	}{{small, .3, .002}, {half, .2, .006}, {student, 1, .02}, {smallStudent, .3, .02}} {
+	}{{small, .3, .002}, {half, .2, .005}, {student, 1, .01}, {smallStudent, .3, .01}} {
 		b, a := c.measure(t, v.m)
 		share := float64(b) / float64(bytes)
 		t.Logf("%-13s %9d bytes  %.3f  accuracy %.4f", v.m.Variant, b, share, a)
