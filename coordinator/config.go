@@ -47,7 +47,7 @@ type Config struct {
 	Uploads    int // uploads received at once; more wait, in [1, 1024]; default 16
 	// age at which the newest epoch key is replaced, in [1 min, 30 d]; default 24 h
 	EpochLife time.Duration
-	MaxUpdate int64 // largest envelope in bytes, in [1 KiB, 1 GiB]; default 256 MiB
+	MaxUpdate int64 // largest envelope in bytes, in [1 KiB, 1 GiB]; default 1 GiB
 }
 
 // Voter is a founding coordinator.
@@ -57,7 +57,7 @@ type Voter = cluster.Voter
 func DefaultConfig() Config {
 	return Config{
 		Heartbeat: 500 * time.Millisecond, BatchUpdates: 8, BatchDelay: 500 * time.Millisecond,
-		Uploads: 16, EpochLife: 24 * time.Hour, MaxUpdate: 256 << 20,
+		Uploads: 16, EpochLife: 24 * time.Hour, MaxUpdate: 1 << 30,
 	}
 }
 

@@ -43,7 +43,7 @@ func (a *Algorithm) Check() error {
 	if err := a.Strategy.Needs().check(); err != nil {
 		return err
 	}
-	if err := a.checkCounts(); err != nil {
+	if err := cmp.Or(a.checkCounts(), a.checkExternal()); err != nil {
 		return err
 	}
 	if a.Trusts() && a.Strategy.Needs().Memory > 0 {

@@ -16,7 +16,8 @@ import (
 // nodes in turn.
 type Client struct {
 	a         *Algorithm
-	trainer   *model.Trainer
+	trainer   *model.Trainer // nil for an external model
+	inPlace   bool           // whether training leaves the delta in local.Params, see beginExternal
 	local     Local
 	q         [][]int32     // the update's vectors
 	changed   []model.Range // the last update's vectors are zero outside of these
@@ -29,17 +30,20 @@ func NewClient(a *Algorithm) (*Client, error) {
 	if err := a.Check(); err != nil {
 		return nil, fmt.Errorf("client: %w", err)
 	}
-	trainer, err := model.NewTrainer(a.trained(), a.Batch)
-	if err != nil {
+	needs, size := a.Strategy.Needs(), a.Size()
+	c := &Client{a: a, scalars: make([]int64, scalarDigits*needs.Scalars)}
+	c.local = Local{
+		Network: a.trained(), Memory: a.FirstMemory(), Vectors: a.zeros(needs.Vectors),
+		Scalars: make([]float64, needs.Scalars), client: c,
+	}
+	if a.Network.IsExternal() {
+		return c, nil
+	}
+	var err error
+	if c.trainer, err = model.NewTrainer(a.trained(), a.Batch); err != nil {
 		return nil, fmt.Errorf("client: %w", err)
 	}
-	needs, size := a.Strategy.Needs(), a.Size()
-	c := &Client{a: a, trainer: trainer, scalars: make([]int64, scalarDigits*needs.Scalars)}
-	c.local = Local{
-		Network: a.trained(), Params: make([]float32, size), Memory: a.FirstMemory(),
-		Vectors: a.zeros(needs.Vectors), Scalars: make([]float64, needs.Scalars),
-		client: c,
-	}
+	c.local.Params = make([]float32, size)
 	for range 1 + needs.Vectors {
 		c.q = append(c.q, make([]int32, size))
 	}
@@ -57,6 +61,11 @@ type Work struct {
 	Round  uint64    // number of the training round, from 1
 	Epochs int       // in place of the algorithm's; 0 for the algorithm's
 	Pause  func()    // called before each step
+
+	Trainer Trainer // of an external model, in place of X and Y
+	// whether the client may overwrite Global of an external model, which saves as much memory. A
+	// strategy without further vectors, scalars or memory must then not read it or Params after Train
+	Spend bool
 }
 
 // Update trains and encodes the result. The update belongs to the client and is valid until the
@@ -122,6 +131,11 @@ func (c *Client) Personal(ctx context.Context, w Work, epochs int) ([]float32, e
 // begin checks a node's input and prepares the strategy's view of it.
 func (c *Client) begin(ctx context.Context, w *Work) error {
 	l, needs := &c.local, c.a.Strategy.Needs()
+	if c.trainer == nil {
+		if err := c.beginExternal(w); err != nil {
+			return err
+		}
+	}
 	if len(w.Global) != c.a.Network.Size() || len(w.Shared) != needs.Shared || w.Memory != nil &&
 		len(w.Memory) != needs.Memory {
 		return fmt.Errorf("%d parameters, %d shared vectors and %d of memory, want %d, %d and %d",
@@ -155,7 +169,16 @@ func (c *Client) begin(ctx context.Context, w *Work) error {
 		l.Config.Epochs = w.Epochs
 	}
 	l.train = func(cfg model.TrainConfig) (model.Training, error) {
+		if c.trainer == nil {
+			return c.trainExternal(ctx, cfg)
+		}
 		return c.trainer.Train(ctx, l.Params, w.X, w.Y, cfg)
+	}
+	l.loss = func() (float64, error) {
+		if c.trainer == nil {
+			return w.Trainer.Loss(ctx)
+		}
+		return c.trainer.Loss(l.Global, w.X, w.Y)
 	}
 	return nil
 }
@@ -163,10 +186,14 @@ func (c *Client) begin(ctx context.Context, w *Work) error {
 // encode makes an update from what the strategy left in local.
 func (c *Client) encode(seed uint64) (*Update, error) {
 	l, a := &c.local, c.a
-	c.findChanged()
+	if c.trainer != nil {
+		c.findChanged()
+	}
 	for _, r := range c.changed {
 		delta := l.Params[r.From:r.To]
-		kernel.Axpy(delta, -1, l.Global[r.From:r.To])
+		if !c.inPlace {
+			kernel.Axpy(delta, -1, l.Global[r.From:r.To])
+		}
 		if l.Scale != 1 {
 			kernel.Scale(delta, float32(l.Scale))
 		}
@@ -238,13 +265,19 @@ func (c *Client) changedElsewhere() bool {
 // quantise puts the i-th vector on the grid, where it changed; q is zero elsewhere.
 func (c *Client) quantise(v []float32, q []int32, seed uint64, i int) error {
 	random := rand.NewPCG(seed, 0x726f756e64+uint64(i))
+	var apart []float32
 	for _, r := range c.changed {
+		part := v[r.From:r.To]
+		if c.trainer == nil { // q is the memory of v
+			apart = append(apart[:0], part...)
+			part = apart
+		}
 		var saturated int
 		var err error
 		if c.a.Stochastic {
-			saturated, err = c.a.Grid.QuantiseRandomly(v[r.From:r.To], q[r.From:r.To], random)
+			saturated, err = c.a.Grid.QuantiseRandomly(part, q[r.From:r.To], random)
 		} else {
-			saturated, err = c.a.Grid.Quantise(v[r.From:r.To], q[r.From:r.To])
+			saturated, err = c.a.Grid.Quantise(part, q[r.From:r.To])
 		}
 		if err != nil {
 			// the lengths are the same

@@ -2,8 +2,6 @@ package fedavg
 
 import (
 	"cmp"
-
-	"choir.example/model"
 )
 
 // FedNova averages directions instead of deltas, so that a node which takes more steps than others
@@ -30,7 +28,7 @@ func (f FedNova) Needs() Needs { return Needs{Uniform: f.Uniform, Partial: true,
 // Local implements Strategy.
 func (f FedNova) Local(l *Local) error {
 	if f.Mu > 0 {
-		l.Config.Adjust = model.Proximal(l.Global, f.Mu)
+		l.pull(f.Mu)
 	}
 	done, err := l.Train()
 	if err != nil || done.Steps == 0 || l.Config.Rate == 0 {

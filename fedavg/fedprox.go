@@ -1,7 +1,5 @@
 package fedavg
 
-import "choir.example/model"
-
 // FedProx is FedAvg with a term that keeps nodes close to the global model: each minimises its own
 // loss plus μ/2·‖w − w_global‖² (Li et al. 2020, "Federated Optimization in Heterogeneous
 // Networks", Algorithm 2). Nodes may therefore take fewer steps than others.
@@ -15,6 +13,6 @@ func (f FedProx) Needs() Needs { return Needs{Uniform: f.Uniform, Partial: true}
 
 // Local implements Strategy.
 func (f FedProx) Local(l *Local) error {
-	l.Config.Adjust = model.Proximal(l.Global, f.Mu)
+	l.pull(f.Mu)
 	return f.FedAvg.Local(l)
 }

@@ -31,6 +31,7 @@ func (s Scaffold) Local(l *Local) error {
 		kernel.Axpy(grad, -1, ci[at:][:len(grad)])
 		kernel.Axpy(grad, 1, c[at:][:len(grad)])
 	}
+	l.correction = &correction{shifted: true}
 	done, err := l.Train()
 	if err != nil {
 		return err

@@ -62,23 +62,28 @@ type Local struct {
 	// the job's local training; the strategy may change it before it calls Train
 	Config model.TrainConfig
 
-	client *Client
-	work   *Work
-	train  func(cfg model.TrainConfig) (model.Training, error)
+	client     *Client
+	work       *Work
+	train      func(cfg model.TrainConfig) (model.Training, error)
+	loss       func() (float64, error)
+	correction *correction // what Config.Adjust does; nil if unknown
 }
 
 // Train trains Params by Config on the node's examples.
 func (l *Local) Train() (model.Training, error) { return l.train(l.Config) }
 
 // Loss is the mean loss of Global on the node's examples.
-func (l *Local) Loss() (float64, error) {
-	return l.client.trainer.Loss(l.Global, l.work.X, l.work.Y)
-}
+func (l *Local) Loss() (float64, error) { return l.loss() }
 
 // Touched returns the parts of Params that Train may have changed: everything except the embedding
 // rows that no example of the node reads. A strategy that only touches these parts of its vectors
 // and memory costs no more than what is learnt.
-func (l *Local) Touched() []model.Range { return l.client.trainer.Touched() }
+func (l *Local) Touched() []model.Range {
+	if l.client.trainer == nil {
+		return l.client.changed
+	}
+	return l.client.trainer.Touched()
+}
 
 // Round is a cohort's combined updates, as the strategy's method Server sees them.
 type Round struct {

@@ -281,10 +281,21 @@ func (s *site) submit(name string, keys map[string]string) {
 	s.choir("job", "submit", name+".job.yaml")
 }
 
+// nodes lists the enrolled nodes n1, n2, ….
+func (s *site) nodes() (names []string) {
+	for {
+		name := fmt.Sprint("n", len(names)+1)
+		if _, err := os.Stat(s.path(name, "spool")); err != nil {
+			return names
+		}
+		names = append(names, name)
+	}
+}
+
 // spooled returns the newest round whose update a node has sent, or is sending, without an answer
 // yet.
 func (s *site) spooled(job string) (newest uint64) {
-	for _, n := range []string{"n1", "n2", "n3"} {
+	for _, n := range s.nodes() {
 		files, _ := os.ReadDir(s.path(n, "spool")) // it may not be there yet
 		for _, f := range files {
 			var round, attempt uint64
@@ -305,7 +316,7 @@ func (s *site) recounted() tally {
 		s.path(".config", "choir", "context.yaml"))))[1]
 	s.choir("audit", "verify", "run.bundle", "--root", root)
 	nodes := map[string][]sent{}
-	for _, n := range []string{"n1", "n2", "n3"} {
+	for _, n := range s.nodes() {
 		nodes[n] = s.sent(n)
 	}
 	return recount(records(s.t, s.path("run.bundle")), nodes)

@@ -122,18 +122,10 @@ func TestImages(t *testing.T) {
 	t.Parallel()
 	p := stripes()
 	if *fashion != "" {
-		p = pictures{shape: []int{28, 28}, classes: 10, nodes: 10}
-		var err error
-		if p.train, p.test, err = data.FashionMNIST(*fashion); err != nil {
-			t.Fatal(err)
-		}
-		n := min(*images, len(p.train.Y))
-		p.train.X, p.train.Y = p.train.X[:n*28*28], p.train.Y[:n]
+		p = fashionPictures(t)
 	}
 	s := newSite(t)
-	write(t, s.path("images.yaml"),
-		fmt.Sprintf("name: images\nunit: image\nlabel: kind\nignore: [node]\nimage: [%d, %d]\ncolumns:\n  - {name: kind, kind: category, categories: [%s]}\n",
-			p.shape[0], p.shape[1], strings.Join(p.kinds(), ", ")))
+	p.writeSchema(s)
 	p.csv(t, s.path("all.csv"), &p.train, all(&p.train))
 	p.csv(t, s.path("test.csv"), &p.test, all(&p.test))
 	write(t, s.path("experiment.yaml"),
@@ -184,13 +176,7 @@ func (s *site) imageFederation(p *pictures) {
 				name, freeport.Port(s.t)))
 		s.start(name, "node", "--join-file", "nodes.token", "--config", name+".yaml")
 		s.ready(name)
-		others := func(image int) bool { return p.owner(image) != i }
-		p.csv(s.t, s.path("train.csv"), &p.train, slices.DeleteFunc(slices.Clone(learnt), others))
-		p.csv(s.t, s.path("validation.csv"), &p.test, slices.DeleteFunc(all(&p.test), others))
-		for _, part := range []string{"train", "validation"} {
-			s.choir("data", "import", "--config", name+".yaml", "--schema", "images.yaml", "--part", part,
-				part+".csv")
-		}
+		p.importAt(s, name, i, learnt)
 	}
 	eventually(s.t, 30*time.Second, "all nodes are there", func() error {
 		if out := s.choir("cluster", "nodes"); strings.Count(out, "present") < p.nodes {
@@ -198,4 +184,33 @@ func (s *site) imageFederation(p *pictures) {
 		}
 		return nil
 	})
+}
+
+// fashionPictures returns Fashion-MNIST for ten nodes.
+func fashionPictures(t *testing.T) (p pictures) {
+	p = pictures{shape: []int{28, 28}, classes: 10, nodes: 10}
+	var err error
+	if p.train, p.test, err = data.FashionMNIST(*fashion); err != nil {
+		t.Fatal(err)
+	}
+	n := min(*images, len(p.train.Y))
+	p.train.X, p.train.Y = p.train.X[:n*28*28], p.train.Y[:n]
+	return p
+}
+
+func (p *pictures) writeSchema(s *site) {
+	write(s.t, s.path("images.yaml"),
+		fmt.Sprintf("name: images\nunit: image\nlabel: kind\nignore: [node]\nimage: [%d, %d]\ncolumns:\n  - {name: kind, kind: category, categories: [%s]}\n",
+			p.shape[0], p.shape[1], strings.Join(p.kinds(), ", ")))
+}
+
+// importAt gives the i-th node its part of the learnt images, and of the test images.
+func (p *pictures) importAt(s *site, name string, i int, learnt []int) {
+	others := func(image int) bool { return p.owner(image) != i }
+	p.csv(s.t, s.path("train.csv"), &p.train, slices.DeleteFunc(slices.Clone(learnt), others))
+	p.csv(s.t, s.path("validation.csv"), &p.test, slices.DeleteFunc(all(&p.test), others))
+	for _, part := range []string{"train", "validation"} {
+		s.choir("data", "import", "--config", name+".yaml", "--schema", "images.yaml", "--part", part,
+			part+".csv")
+	}
 }

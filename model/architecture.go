@@ -17,6 +17,12 @@ type Architecture struct {
 	Layers []LayerSpec `json:"layers,omitempty" yaml:"layers"` // in place of a name
 	// loss of the layers, or a loss in place of the named architecture's usual one
 	Loss string `json:"loss,omitempty" yaml:"loss"`
+
+	// Of the architecture external: the safetensors file that training starts from, and patterns such
+	// as head.* for tensors that each node trains for itself, and that nobody trains or sends.
+	Model    string   `json:"model,omitempty" yaml:"model"`
+	Personal []string `json:"personal,omitempty" yaml:"personal"`
+	Frozen   []string `json:"frozen,omitempty" yaml:"frozen"`
 }
 
 // UsualOptimiser returns the optimiser that suits the architecture, with its learning rate, or ""
@@ -99,6 +105,10 @@ func readerOf(s *data.Schema) string {
 func (a Architecture) Spec(input []int, outputs int, ids ...int) (Spec, error) {
 	spec := Spec{Input: input, Layers: a.Layers}
 	switch {
+	case a.Name == ExternalName:
+		return spec, setting.Errorf("architecture.name", " is external, which only jobs and experiments train")
+	case a.Model != "" || a.Personal != nil || a.Frozen != nil:
+		return spec, setting.Errorf("architecture", ": model, personal and frozen are for name: external")
 	case a.Name != "" && a.Layers != nil:
 		return spec, setting.At("architecture.name",
 			errors.New("architecture: both a name and layers, want one"))

@@ -117,6 +117,9 @@ func (c *compiler) layer(l LayerSpec) error {
 	if err := l.checkFields(); err != nil {
 		return err
 	}
+	if l.Kind == ExternalName && len(n.spec.Layers) > 1 {
+		return errors.New("an external model has no other layers")
+	}
 	at := node{name: l.Name, kind: l.Kind, at: n.size}
 	shapes, err := c.inputs(l, &at)
 	if err != nil {

@@ -74,6 +74,12 @@ func Measure(logits []float32, classes int, y []float32) (e Evaluation) {
 	return e
 }
 
+// Reported returns the sums of examples that another program measured, with their mean loss.
+func Reported(examples, correct int, loss float64) Evaluation {
+	return Evaluation{Examples: int64(examples), Correct: int64(correct),
+		Loss: int64(min(loss, maxLoss) * lossUnit * float64(examples))}
+}
+
 // count adds one row.
 func (e *Evaluation) count(logits []float32, target float32) {
 	e.Examples++

@@ -24,6 +24,9 @@ var errNoFloats = errors.New("it has no finite float parameters")
 
 // Quantise rounds a network's finite weights to int8.
 func Quantise(n *Network, params []float32) ([]Int8Tensor, error) {
+	if n.IsExternal() {
+		return nil, ErrExternal
+	}
 	if len(params) != n.Size() || !Finite(params) {
 		return nil, errNoFloats
 	}

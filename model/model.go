@@ -1,6 +1,7 @@
 package model
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -32,6 +33,7 @@ type Model struct {
 	// anyway
 	Unseen string
 	Thresholds
+	External *External // nil unless another program trains the model
 }
 
 // Thresholds say when an answer says more or less than probabilities. They are probabilities from 0
@@ -52,6 +54,9 @@ const UnseenRefuse = "refuse"
 
 // Predictor returns a new predictor that reads the model.
 func (m *Model) Predictor() *Predictor {
+	if m.External != nil {
+		return &Predictor{network: m.Network, external: m.External.Predict}
+	}
 	if m.Quantised != nil {
 		return NewInt8Predictor(m.Network, m.Quantised)
 	}
@@ -111,6 +116,10 @@ func (f fileSpec) compile() (*Network, error) {
 //
 // The file of a model without a schema has only the architecture beside the tensors.
 func (m *Model) Encode() ([]byte, error) {
+	if m.External != nil {
+		parts, err := m.ExternalFile()
+		return bytes.Join(parts, nil), err
+	}
 	if m.Schema == nil && m.Statistics == nil && m.Name == "" {
 		return m.encodeNetwork()
 	}
@@ -230,7 +239,8 @@ func Decode(b []byte) (*Model, error) {
 	return m, err
 }
 
-// DecodeAny is Decode for any file of a model, also one without a schema.
+// DecodeAny is Decode for any file of a model, also one without a schema. The parameters of an
+// external model share the memory of b.
 func DecodeAny(b []byte) (*Model, error) {
 	m, err := decode(b)
 	if err != nil {
@@ -240,23 +250,32 @@ func DecodeAny(b []byte) (*Model, error) {
 }
 
 func decode(b []byte) (m *Model, err error) {
+	if isExternalFile(b) {
+		return decodeExternal(b)
+	}
 	meta, tensors, err := decodeSafetensors(b)
 	if err != nil {
 		return nil, err
 	}
-	if isNetwork(meta) {
-		m = &Model{}
-		m.Network, err = networkFromMetadata(meta)
-	} else {
-		m, err = fromMetadata(meta)
-	}
-	if err != nil {
+	if m, err = describedBy(meta); err != nil {
 		return nil, err
+	}
+	if m.Network.IsExternal() {
+		return nil, errors.New("an external model without the names of its tensors")
 	}
 	if m.Params, m.Quantised, err = m.Network.fromFile(tensors); err == nil && m.Schema != nil {
 		err = checkVariant(m.Variant, m.Quantised != nil)
 	}
 	return m, err
+}
+
+// describedBy returns the model that a file's metadata describe, without parameters.
+func describedBy(meta string) (*Model, error) {
+	if !isNetwork(meta) {
+		return fromMetadata(meta)
+	}
+	network, err := networkFromMetadata(meta)
+	return &Model{Network: network}, err
 }
 
 func fromMetadata(text string) (*Model, error) {

@@ -67,6 +67,10 @@ func DecodeNetwork(
 // CheckFile returns an error if b is not the file of a model or a network. It does not check the
 // content.
 func CheckFile(b []byte) error {
+	if isExternalFile(b) {
+		_, err := DecodeAny(b)
+		return err
+	}
 	meta, _, err := decodeSafetensors(b)
 	if err == nil {
 		err = strictJSON([]byte(meta), new(json.RawMessage))

@@ -34,6 +34,9 @@ func (n *Network) ONNXInt8(tensors []Int8Tensor) ([]byte, error) {
 }
 
 func (n *Network) onnxFile(weights []onnxWeight, int8 bool) ([]byte, error) {
+	if n.IsExternal() {
+		return nil, ErrExternal
+	}
 	g := &onnxGraph{names: map[string]bool{}, int8: int8, layer: "input"}
 	input, kind := onnxValue{name: g.unique("input"), shape: n.spec.Input, ids: n.readsIDs()},
 		onnxFloat

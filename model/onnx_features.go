@@ -22,6 +22,8 @@ import (
 // their range.
 func (m *Model) ONNX() ([]byte, error) {
 	switch {
+	case m.External != nil:
+		return m.externalONNX()
 	case (m.Schema == nil || m.Schema.Image != nil) && m.Quantised != nil:
 		return m.Network.ONNXInt8(m.Quantised)
 	case m.Schema == nil || m.Schema.Image != nil:

@@ -450,7 +450,7 @@ func TestONNXCoversLayers(t *testing.T) {
 		}
 	}
 	for kind := range kinds {
-		if !seen[kind] {
+		if !seen[kind] && kind != ExternalName {
 			t.Errorf("no case exports a %s layer", kind)
 		}
 	}

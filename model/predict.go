@@ -15,6 +15,8 @@ type Predictor struct {
 	steps   []forwarder               // for each node its layer, or the layer's int8 form
 	kept    atomic.Pointer[workspace] // nil while it is in use
 	free    sync.Pool                 // of *workspace: the others
+	// asks the trainer of an external model; nil for other models
+	external func(x, out []float32) error
 }
 
 // Number of examples that a Predictor handles at once: as many as fit a core's cache, but no more
@@ -96,7 +98,14 @@ func (p *Predictor) buffers(batch int) (work []float32, bytes []int8, words []in
 
 // Predict writes the outputs of each example of x to out: logits, scores or real numbers. The
 // length of out determines the number of examples. It does not change x and keeps neither slice.
+// The outputs of an external model are NaN unless its trainer answers.
 func (p *Predictor) Predict(x, out []float32) {
+	if p.network.IsExternal() {
+		if p.external == nil || p.external(x, out) != nil {
+			fillNaN(out)
+		}
+		return
+	}
 	w := p.take()
 	n := p.network
 	inputs, outputs := n.Inputs(), n.Outputs()

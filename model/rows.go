@@ -126,7 +126,7 @@ func (n *Network) CheckColumns(s *data.Schema) error {
 // readsIDs reports whether the layer takes the network's input for ids.
 func (n *node) readsIDs() bool {
 	_, counted := n.layer.(*counts)
-	return counted || n.table != nil
+	return counted || n.kind == ExternalName || n.table != nil
 }
 
 // checkTables returns an error if an embedding has no row for an id that the schema allows, or if

@@ -57,7 +57,12 @@ func safetensorsHeader(meta string, ts []tensor) (h []byte, size int, err error)
 	slices.SortFunc(ts, func(a, b tensor) int {
 		return cmp.Or(sizes[b.dtype]-sizes[a.dtype], strings.Compare(a.name, b.name))
 	})
-	header := map[string]any{"__metadata__": map[string]string{"choir": meta, "format": "pt"}}
+	return headerInOrder(map[string]string{"choir": meta, "format": "pt"}, ts)
+}
+
+// headerInOrder is safetensorsHeader for tensors in any order.
+func headerInOrder(metadata map[string]string, ts []tensor) (h []byte, size int, err error) {
+	header := map[string]any{"__metadata__": metadata}
 	at := 0
 	for _, t := range ts {
 		header[t.name] = tensorHeader{t.dtype, t.shape, [2]int{at, at + len(t.body)}}

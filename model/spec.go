@@ -87,6 +87,7 @@ var kinds = map[string]kind{
 	"conv":       {"filters kernel stride padding groups activation", 1, newConv},
 	"dense":      {"units activation", 1, newDense},
 	"dropout":    {"rate", 1, newDropout},
+	"external":   {"units dim", 1, newExternal},
 	"flatten":    {"", 1, newFlatten},
 	"globalpool": {"", 1, newGlobalPool},
 	"groupnorm":  {"groups", 1, newGroupNorm},
@@ -107,7 +108,7 @@ var kinds = map[string]kind{
 // Kinds lists the kinds of layers, each with the fields that it takes beside name, kind and from,
 // as in "dense (units, activation)".
 func Kinds() []string {
-	names := sortedNames(kinds)
+	names := slices.DeleteFunc(sortedNames(kinds), func(k string) bool { return k == ExternalName })
 	for i, name := range names {
 		if fields := kinds[name].fields; fields != "" {
 			names[i] += " (" + listed(fields) + ")"

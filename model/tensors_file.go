@@ -2,7 +2,6 @@ package model
 
 import (
 	"cmp"
-	"encoding/binary"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -29,15 +28,12 @@ func (n *Network) ReadTensors(file []byte) ([]float32, error) {
 
 // readTensors reads a safetensors file whose tensors may lie in any order.
 func readTensors(file []byte) (map[string]tensor, error) {
-	if len(file) < 8 {
-		return nil, fmt.Errorf("%d bytes", len(file))
-	}
-	n := binary.LittleEndian.Uint64(file)
-	if n > min(maxHeader, uint64(len(file)-8)) {
-		return nil, fmt.Errorf("header of %d bytes in a file of %d", n, len(file))
+	text, body, err := splitFile(file)
+	if err != nil {
+		return nil, err
 	}
 	var header map[string]json.RawMessage
-	if err := json.Unmarshal(file[8:8+n], &header); err != nil {
+	if err := json.Unmarshal(text, &header); err != nil {
 		return nil, fmt.Errorf("header: %w", err)
 	}
 	delete(header, "__metadata__")
@@ -47,7 +43,7 @@ func readTensors(file []byte) (map[string]tensor, error) {
 		if json.Unmarshal(header[name], &head) == nil && head.DType != "F32" {
 			return nil, fmt.Errorf("tensor %.40q is of type %.20q, want F32: float32", name, head.DType)
 		}
-		t, _, err := readTensor(name, header[name], file[8+n:])
+		t, _, err := readTensor(name, header[name], body)
 		if err != nil {
 			return nil, fmt.Errorf("tensor %.40q: %w", name, err)
 		}

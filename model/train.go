@@ -93,6 +93,9 @@ func NewTrainer(network *Network, batch int) (*Trainer, error) {
 	if err := network.CheckBatch(batch); err != nil {
 		return nil, fmt.Errorf("trainer: %w", err)
 	}
+	if network.IsExternal() {
+		return nil, ErrExternal
+	}
 	whole, network := network, network.trained
 	if network == nil {
 		return &Trainer{whole: whole}, nil

@@ -49,3 +49,8 @@ func (t *Trainer) forwardTo(layers, n int) {
 		t.network.nodes[i].forward(&t.passes[i])
 	}
 }
+
+// LossOf is the mean loss of outputs that were computed elsewhere, for valid targets y.
+func (n *Network) LossOf(out, y []float32) float64 {
+	return n.loss.gradient(len(out)/n.Outputs(), out, y, make([]float32, len(out)))
+}

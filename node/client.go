@@ -295,14 +295,19 @@ func fetchFrom(ctx context.Context, n choirv1.NodesClient, id []byte) ([]byte, e
 			if total = m.Total; total > maxBlob {
 				return nil, fmt.Errorf("blob of %d bytes is too large", total)
 			}
-			body = make([]byte, 0, min(total, 64<<20))
+			body = make([]byte, 0, min(total, large))
 		}
 		if len(m.Data) == 0 || uint64(len(body)+len(m.Data)) > total {
 			return nil, fmt.Errorf("chunk of %d bytes after %d of %d", len(m.Data), len(body), total)
 		}
+		freeIfLarge(len(body)%large + len(m.Data)) // the chunks so far
+		if len(body)+len(m.Data) > cap(body) {     // so much has come that the size is believed
+			body = append(make([]byte, 0, total), body...)
+		}
 		body = append(body, m.Data...)
 		timer.Reset(stallTimeout)
 	}
+	freeIfLarge(len(body))
 	if got := blob.ID(body); string(got[:]) != string(id) {
 		return nil, fmt.Errorf("the coordinator sent another blob than requested")
 	}

@@ -89,7 +89,7 @@ func (n *Node) changeWorth(model string, how func(*savedWorth)) {
 // keepJob remembers the job that trains a model, to train one alone by it.
 func (n *Node) keepJob(spec *choirv1.JobSpec) {
 	if n.server == nil || !n.cfg.Alone || len(spec.Schema) == 0 || !jobspec.Publishes(spec) ||
-		spec.Rounds == 0 { // a pushed model; nobody knows how it was trained
+		jobspec.IsExternal(spec) || spec.Rounds == 0 { // only others know how such a model is trained
 		return
 	}
 	body, err := proto.MarshalOptions{Deterministic: true}.Marshal(spec)

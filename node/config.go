@@ -124,7 +124,8 @@ type Deps struct {
 	Keys func(dir string) (*seal.Box, error)
 	// the zero value ignores all events
 	Observe Observer
-	Version string // of the program, for display
+	Version string        // of the program, for display
+	Trainer TrainerConfig // of external models; the zero value for none
 
 	// For experiments, whose nodes have no data of their own and may use algorithms from outside
 	// choir; nil in a deployment.

@@ -138,6 +138,9 @@ func (n *Node) open(box *seal.Box) (err error) {
 		box.Sub("carry")); err != nil {
 		return err
 	}
+	if n.trainer.programs, err = openPrograms(n.deps.Trainer, n.cfg.Dir); err != nil {
+		return err
+	}
 	n.metrics = newMetrics()
 	if n.cfg.Health != "" || n.cfg.Metrics != (scrape.Config{}) {
 		n.metrics.observe(n)
@@ -183,6 +186,9 @@ func (n *Node) Close() error {
 	var errs []error
 	if n.client != nil {
 		n.client.close()
+	}
+	if n.trainer != nil {
+		errs = append(errs, n.trainer.programs.close())
 	}
 	if n.journal != nil {
 		errs = append(errs, n.journal.close())
@@ -382,6 +388,7 @@ func (n *Node) perform(ctx context.Context, t *choirv1.Task) error {
 		n.declineBecause(ctx, t, err)
 		return err
 	}
+	defer freeIfLarge(len(payload))
 	got, err := n.deliver(ctx, t, h, payload, to)
 	if err != nil {
 		n.unanswered = true
@@ -413,6 +420,8 @@ func (n *Node) payload(ctx context.Context, t *choirv1.Task, h fedavg.Header) ([
 	if err != nil {
 		return nil, err
 	}
+	freeIfLarge(len(payload))
+	defer freeIfLarge(len(payload))
 	return payload, n.spool.put(h, payload)
 }
 

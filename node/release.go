@@ -124,7 +124,7 @@ func (n *Node) adopt(ctx context.Context, ref *choirv1.ReleaseRef) error {
 	if err != nil {
 		return err
 	}
-	if v.Name != n.cfg.Variant {
+	if v.Name != n.cfg.Variant && len(rel.Variants) > 1 {
 		n.complain(ref, "the release was not published in the configured variant", "variant",
 			n.cfg.Variant, "instead", v.Name)
 	}
@@ -189,12 +189,23 @@ func (id *identity) committed(
 func (n *Node) install(
 	ref *choirv1.ReleaseRef, body []byte, variant string, rollback bool,
 ) error {
-	m, err := model.Decode(body)
-	if err != nil {
+	defer freeIfLarge(len(body))
+	m, err := model.DecodeAny(body)
+	switch {
+	case err != nil:
 		return &finalError{err}
+	case m.Schema == nil && m.External != nil:
+		n.deps.Log.Info("release not served: without a schema nobody knows its inputs", "model", ref.Model)
+		n.server.Skip(ref.Model, ref.Version)
+		return nil
 	}
 	if m.Name != ref.Model || m.Variant != variant {
 		return &finalError{fmt.Errorf("the file holds variant %s of model %q", m.Variant, m.Name)}
+	}
+	if m, err = n.runnable(m); errors.Is(err, errNoTrainer) {
+		return &finalError{err}
+	} else if err != nil {
+		return err
 	}
 	if err := n.server.SelfTest(m); err != nil {
 		return &finalError{fmt.Errorf("its self-test: %w", err)}
@@ -205,8 +216,8 @@ func (n *Node) install(
 		}
 	}
 	id := blob.ID(body)
-	file := append(append(binary.BigEndian.AppendUint64(nil, ref.Version), id[:]...), body...)
-	if err := seal.WriteFile(n.savedPath(m.Name, variant), file); err != nil {
+	version := binary.BigEndian.AppendUint64(nil, ref.Version)
+	if err := seal.WriteParts(n.savedPath(m.Name, variant), version, id[:], body); err != nil {
 		return err
 	}
 	for _, path := range []string{n.releasePath(m.Name), n.replacementPath(m.Name)} {
@@ -278,6 +289,9 @@ func (n *Node) loadRelease(path string) error {
 	}
 	if path != n.savedPath(m.Name, m.Variant) {
 		return fmt.Errorf("it holds variant %s of model %q", m.Variant, m.Name)
+	}
+	if m, err = n.runnable(m); err != nil {
+		return err
 	}
 	if err := n.server.SelfTest(m); err != nil {
 		return fmt.Errorf("its self-test: %w", err)

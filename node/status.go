@@ -32,6 +32,7 @@ type Status struct {
 	Resting string                 `json:"resting,omitempty"` // why the node takes no tasks now
 	Doing   string                 `json:"doing,omitempty"`   // the task under way
 	Models  []inference.ModelInUse `json:"models"`            // releases in use
+	Trainer string                 `json:"trainer,omitempty"` // what the trainer can reach; empty without one
 	// what the federation's models are worth to this node; stays on this machine
 	Worth []Worth `json:"worth,omitempty"`
 	// what the node tells coordinators about its predictions, while they try out a release on some
@@ -98,7 +99,7 @@ func (n *Node) Status() (*Status, error) {
 		Name: n.id.name, Federation: n.id.root.Subject.CommonName,
 		Coordinators:       n.client.addressesInOrder(),
 		CertificateExpires: n.client.leaf().NotAfter, Rows: map[store.Part]int{},
-		Damaged: n.store.Damage(),
+		Damaged: n.store.Damage(), Trainer: n.trainer.programs.describe(),
 		Resting: n.rests(), Sent: n.journal.all(), Worth: n.worths.all(),
 	}
 	if schema := n.store.Schema(); schema != nil {

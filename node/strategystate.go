@@ -84,9 +84,6 @@ func (c *strategyState) load(job string, n, length int) ([][]float32, error) {
 
 // savePending saves new state from an attempt's update until the attempt is settled.
 func (c *strategyState) savePending(k *choirv1.RoundKey, vectors [][]float32) error {
-	if err := os.MkdirAll(c.dir, 0o700); err != nil {
-		return fmt.Errorf("keep for the strategy: %w", err)
-	}
 	if err := c.discard(k.Job); err != nil {
 		return err
 	}
@@ -133,6 +130,9 @@ func (c *strategyState) discard(job string) error {
 }
 
 func (c *strategyState) write(name string, body []byte) error {
+	if err := os.MkdirAll(c.dir, 0o700); err != nil {
+		return fmt.Errorf("keep for the strategy: %w", err)
+	}
 	return seal.WriteFile(filepath.Join(c.dir, name), c.box.Seal([]byte("carry|"+name), body))
 }
 

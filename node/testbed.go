@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"choir.example/fedavg"
+	outside "choir.example/internal/trainer"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -30,7 +31,8 @@ type Lab interface {
 // The zero value has no examples.
 type Place struct {
 	// training examples, one after the other, and their targets; read-only while a node has the slot
-	X, Y []float32
+	X, Y    []float32
+	Trainer *outside.Program // of an external model; nil for other models
 
 	client    *fedavg.Client
 	algorithm string // algorithm of client

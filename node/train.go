@@ -11,6 +11,7 @@ import (
 	"choir.example/internal/jobspec"
 	"choir.example/internal/protocol"
 	"choir.example/internal/seeds"
+	outside "choir.example/internal/trainer"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"
@@ -34,6 +35,8 @@ type trainer struct {
 	testbed       Lab             // nil except in an experiment
 	algorithm     jobspec.Builder // nil: use the job's algorithm
 	lastJob       *parsedJob      // job of the last task
+	programs      programs
+	handed        *outside.Session // the model that the trainer has for the present task; may be nil
 	ownSlot       Place
 	slot          *Place                  // slot of the present task
 	setsKey       string                  // schema and statistics of sets
@@ -84,6 +87,7 @@ func (w *trainer) work(
 		return err
 	}
 	defer func() { leave() }()
+	defer w.takeBack()
 	var u *fedavg.Update
 	do := inBackground
 	if w.testbed != nil { // an experiment needs no background thread
@@ -139,7 +143,12 @@ func (w *trainer) check(t *choirv1.Task) (*parsedJob, error) {
 // checkData explains why the node's data do not suit a job. schema is the job's, nil if it needs
 // tensors.
 func (w *trainer) checkData(job *choirv1.JobSpec, schema *data.Schema) error {
+	external := jobspec.IsExternal(job)
 	switch own := w.store.Schema(); {
+	case external && w.programs.rounds == nil:
+		return errNoTrainer
+	case external && schema == nil:
+		return nil // the trainer has data of its own
 	case schema == nil:
 		return &unfitError{fmt.Sprintf("job %s trains on tensors, but this node has rows", job.Name),
 			"it has no tensors"}
@@ -173,6 +182,11 @@ func (w *trainer) countRows(schema *data.Schema, part store.Part) (int, error) {
 func (w *trainer) compute(
 	ctx context.Context, t *choirv1.Task, s *parsedJob,
 ) (*fedavg.Update, error) {
+	if s.Network.IsExternal() {
+		var cancel context.CancelFunc
+		ctx, cancel = untilRoundEnds(ctx, t)
+		defer cancel()
+	}
 	switch t.Kind {
 	case choirv1.RoundKind_ROUND_KIND_STATISTICS:
 		return w.statistics(t.Job, s.Schema)
@@ -238,7 +252,7 @@ func (w *trainer) train(
 	if w.testbed == nil { // the testbed decides the number of epochs
 		work.Epochs = w.epochTimes.plan(t, s)
 	}
-	u, err := client.Update(ctx, work)
+	u, err := w.update(ctx, client, work)
 	if err != nil {
 		return nil, err
 	}
@@ -273,13 +287,20 @@ func (w *trainer) fromRows(
 		return before, err
 	}
 	work.Global, work.X, work.Y = m.Params, set.x, set.y
-	return w.measure(t, s, m)
+	return w.measure(ctx, t, s, m)
 }
 
-// measure evaluates a model on the validation part.
+// measure evaluates a model on the validation part, or on the trainer's own data. The trainer
+// keeps an external model afterwards.
 func (w *trainer) measure(
-	t *choirv1.Task, s *parsedJob, m *model.Model,
+	ctx context.Context, t *choirv1.Task, s *parsedJob, m *model.Model,
 ) (e model.Evaluation, err error) {
+	if err := w.handOver(t, m); err != nil {
+		return e, err
+	}
+	if s.Schema == nil {
+		return w.handed.Evaluate(ctx)
+	}
 	set, err := w.examples(store.Validation, m.Statistics)
 	if err != nil {
 		return e, err
@@ -287,6 +308,11 @@ func (w *trainer) measure(
 	judge, err := task.OfModel(&model.Model{Network: m.Network, Schema: s.Schema, Statistics: m.Statistics})
 	if err != nil {
 		return e, err
+	}
+	if w.handed != nil {
+		p := &task.Asking{Ask: func(x, out []float32) error { return w.handed.Predict(ctx, x, out) }}
+		e = task.Evaluate(judge, p, m.Network.Outputs(), set.x, set.y, set.has...)
+		return e, p.Err()
 	}
 	e = task.Evaluate(judge, m.Predictor(), m.Network.Outputs(), set.x, set.y, set.has...)
 	if t.Protocol < protocol.V2 {
@@ -318,7 +344,8 @@ func (w *trainer) globalModel(
 	return m, s.fits(t.Model, m.Network)
 }
 
-// fromTensors prepares training on the examples of an experiment, which has no validation part.
+// fromTensors prepares training on the examples of an experiment, which has no validation part, or on
+// a trainer's own data.
 func (w *trainer) fromTensors(
 	ctx context.Context, t *choirv1.Task, s *parsedJob, work *fedavg.Work,
 ) (none model.Evaluation, err error) {
@@ -327,8 +354,11 @@ func (w *trainer) fromTensors(
 		return none, err
 	}
 	work.Global, work.X, work.Y = m.Params, w.slot.X, w.slot.Y
+	if w.testbed == nil {
+		return w.measure(ctx, t, s, m)
+	}
 	work.Epochs, _ = w.testbed.Part(w.name, t.Job.Name, t.Key.Round)
-	return none, nil
+	return none, w.handOver(t, m)
 }
 
 // fits refuses a model with another architecture than the job's.
@@ -369,13 +399,13 @@ func (w *trainer) evaluate(
 	u := &fedavg.Update{}
 	for _, id := range t.Candidates {
 		m, err := w.model(ctx, id, s.Schema)
-		if err == nil && m.Schema == nil {
+		if err == nil && m.Schema == nil && (s.Schema != nil || m.External == nil) {
 			err = fmt.Errorf("model %x has no schema", id)
 		}
 		if err != nil {
 			return nil, err
 		}
-		e, err := w.measure(t, s, m)
+		e, err := w.measure(ctx, t, s, m)
 		if err != nil {
 			return nil, err
 		}

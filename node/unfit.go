@@ -48,7 +48,7 @@ func (n *Node) checkUnfitJobs() (unmet []dataNeeds, told []*choirv1.Unfit) {
 // checkExamples explains why the node cannot work for a job with its present data. Validation rows
 // alone are enough for evaluations; such a node declines the other rounds one by one.
 func (w *trainer) checkExamples(of dataNeeds) error {
-	if err := w.checkData(of.job, of.schema); err != nil {
+	if err := w.checkData(of.job, of.schema); err != nil || of.schema == nil {
 		return err
 	}
 	for _, part := range []store.Part{store.Train, store.Validation} {

@@ -150,7 +150,7 @@ func (t *trial) asynchronous(ctx context.Context, strategy fedavg.Asynchronous) 
 			continue
 		}
 		e.global = a.global
-		reached, err := t.finishRound(a.version, int(a.buffer.Count), a.global)
+		reached, err := t.finishRound(ctx, a.version, int(a.buffer.Count), a.global)
 		if err != nil {
 			return err
 		}
@@ -317,7 +317,7 @@ func (a *asyncEngine) trainNext(ctx context.Context) error {
 func (w *worker) trainTask(ctx context.Context, f *asyncTask) error {
 	t := w.trial
 	w.gather("train", f.node, t.parts[f.node])
-	u, err := w.client.Update(ctx, fedavg.Work{
+	u, err := w.update(ctx, f.node, fedavg.Work{
 		Global: f.model, X: w.x, Y: w.y, Epochs: f.epochs,
 		Seed: seeds.Derive("choir/node/v1", t.cfg.Seed, f.name, f.number),
 	})

@@ -28,6 +28,7 @@ type Experiment struct {
 	Compression  fedavg.Compression      `json:"compression" yaml:"compression"`
 	Privacy      fedavg.Privacy          `json:"privacy" yaml:"privacy"`
 	model.Head
+	Trainer TrainerSettings `json:"trainer,omitzero" yaml:"trainer"`
 
 	// the most rounds to run; usually 20
 	Rounds     int                `json:"rounds,omitempty" yaml:"rounds" usual:"20"`

@@ -58,7 +58,7 @@ func TestFootprint(t *testing.T) {
 		if _, err := e.round(t.Context(), round+1); err != nil {
 			t.Fatal(err)
 		}
-		trial.finishRound(round+1, 50, e.global)
+		trial.finishRound(t.Context(), round+1, 50, e.global)
 	}
 	peak := resident(t, "VmHWM") - before
 	t.Logf("begins after %v, %.0f MB beyond the data at most", began, peak)

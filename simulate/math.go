@@ -8,6 +8,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/seeds"
+	"choir.example/internal/trainer"
 )
 
 // math runs the trial by calling the functions that nodes and coordinators call.
@@ -31,7 +32,7 @@ func (t *trial) math(ctx context.Context) error {
 		if err != nil {
 			return &roundError{round, err}
 		}
-		reached, err := t.finishRound(round, counted, e.global)
+		reached, err := t.finishRound(ctx, round, counted, e.global)
 		if err != nil {
 			return err
 		}
@@ -55,14 +56,14 @@ type engine struct {
 }
 
 func newEngine(t *trial) (*engine, error) {
-	e := &engine{trial: t, global: t.algorithm.Network.Initial(t.cfg.Seed),
+	e := &engine{trial: t, global: t.firstParams(),
 		state: t.algorithm.FirstState(), memories: &memories{byNode: map[int][][]float32{}}}
-	for range t.cfg.Workers {
+	for i := range t.cfg.Workers {
 		c, err := fedavg.NewClient(t.algorithm)
 		if err != nil {
 			return nil, err
 		}
-		e.workers = append(e.workers, &worker{trial: t, client: c})
+		e.workers = append(e.workers, &worker{trial: t, client: c, program: t.trainers.program(i)})
 	}
 	return e, nil
 }
@@ -177,10 +178,11 @@ func (w *worker) trusted(ctx context.Context, work fedavg.Work) (*fedavg.Update,
 
 // worker trains one node after another, in a goroutine of its own.
 type worker struct {
-	trial  *trial
-	client *fedavg.Client
-	sum    *fedavg.Sum
-	x, y   []float32
+	trial   *trial
+	client  *fedavg.Client
+	program *trainer.Program // of an external model; nil for other models
+	sum     *fedavg.Sum
+	x, y    []float32
 }
 
 // train takes nodes until none is left, and returns the sum of their updates. After a failure it
@@ -195,7 +197,7 @@ func (w *worker) train(ctx context.Context, m *mathRound) *fedavg.Sum {
 		}
 		p := m.drawn[i]
 		w.gather("train", p.node, w.trial.parts[p.node])
-		u, err := w.client.Update(ctx, fedavg.Work{
+		u, err := w.update(ctx, p.node, fedavg.Work{
 			Global: m.global, Shared: m.shared, Memory: m.memories.of(p.node), X: w.x, Y: w.y,
 			Epochs: p.epochs, Round: uint64(m.number),
 			Seed: seeds.Derive("choir/node/v1", m.seed, p.name, uint64(m.number)),
@@ -219,6 +221,9 @@ func (w *worker) train(ctx context.Context, m *mathRound) *fedavg.Sum {
 
 // gather copies examples of a node, as the node sees them, into the worker's x and y.
 func (w *worker) gather(part string, node int, examples []int32) {
+	if w.trial.x.ownData() {
+		return
+	}
 	w.x, w.y = w.trial.appendExamples(part, node, examples, w.x[:0], w.y[:0])
 }
 

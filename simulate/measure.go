@@ -1,6 +1,7 @@
 package simulate
 
 import (
+	"context"
 	"slices"
 
 	"choir.example/model"
@@ -32,9 +33,12 @@ func (t *trial) inChunks(n int, do func(chunk, from, to int)) {
 func chunks(n int) int { return (n + chunk - 1) / chunk }
 
 // measure tests a model on the test set, on all cores.
-func (t *trial) measure(params []float32) Measured {
+func (t *trial) measure(ctx context.Context, params []float32) (Measured, error) {
+	if t.x.ownData() {
+		return t.measureOwnData(ctx, params)
+	}
 	set, network := &t.data.Test, t.algorithm.Network
-	p := model.NewPredictor(network, params)
+	p := t.predictor(ctx, params, nobody)
 	n, classes := set.Len(), network.Outputs()/max(set.Targets, 1)
 	parts, out := make([]Measured, chunks(n)), make([]float32, len(set.Y)*classes)
 	t.inChunks(n, func(i, from, to int) {
@@ -60,7 +64,7 @@ func (t *trial) measure(params []float32) Measured {
 		success := t.backdoorSuccess(p, a, classes)
 		m.Backdoor = &success
 	}
-	return m
+	return m, p.Err()
 }
 
 // task returns what the model is asked; nil for sequences, and for scores without a schema.
@@ -79,17 +83,18 @@ func (t *trial) task() task.Task {
 }
 
 // figures returns what the label's task says about the last model on the test set, by name.
-func (t *trial) figures() map[string]float64 {
+func (t *trial) figures(ctx context.Context) (map[string]float64, error) {
 	set, network, asked := &t.data.Test, t.algorithm.Network, t.task()
 	if t.lastModel == nil || asked == nil {
-		return nil
+		return nil, nil
 	}
 	out := make([]float32, set.Len()*network.Outputs())
-	task.Outputs(asked, model.NewPredictor(network, t.lastModel)).Predict(set.X, out)
+	p := t.predictor(ctx, t.lastModel, nobody)
+	task.Outputs(asked, p).Predict(set.X, out)
 	task.LeaveOut(out, t.data.TestHas)
 	values, err := asked.Score(out, set.Y)
-	if err != nil {
-		return nil // the outputs are not finite, which the rounds before have reported
+	if err != nil || p.Err() != nil {
+		return nil, p.Err() // or the outputs are not finite, which the rounds before have reported
 	}
 	all := map[string]float64{}
 	for _, v := range values {
@@ -98,7 +103,7 @@ func (t *trial) figures() map[string]float64 {
 	if mean, ok := meanOverOwners(asked, out, set.Y, t.data.TestOwners); ok {
 		all[asked.Figures()[0].Key+"_mean_over_owners"] = mean
 	}
-	return all
+	return all, nil
 }
 
 // meanOverOwners is the mean of the task's first figure over the owners of examples, in which small
@@ -133,7 +138,7 @@ func (t *trial) guesses() bool {
 
 // backdoorSuccess is the share of test examples of other classes that the model assigns to the
 // attack's class if they bear its mark.
-func (t *trial) backdoorSuccess(p *model.Predictor, a attack.Triggered, classes int) float64 {
+func (t *trial) backdoorSuccess(p task.Predictor, a attack.Triggered, classes int) float64 {
 	set, target := &t.data.Test, a.Target()
 	n := set.Len()
 	parts := make([][2]int, chunks(n)) // successes, and examples of other classes

@@ -1,6 +1,7 @@
 package simulate
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -8,7 +9,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/seeds"
-	"choir.example/model"
+	"choir.example/model/task"
 	"choir.example/simulate/federation"
 
 	"golang.org/x/sync/errgroup"
@@ -97,21 +98,23 @@ func (w *worker) personal(
 		return 0, 0, nil
 	}
 	w.gather("train", node, t.parts[node])
-	params, err := w.client.Personal(ctx, fedavg.Work{
-		Global: e.global, Shared: t.algorithm.Shared(e.state), Memory: e.memories.of(node), X: w.x,
-		Y:    w.y,
-		Seed: seeds.Derive("choir/personal/v1", t.cfg.Seed, federation.NodeName(node), 0),
-	}, t.x.Evaluation.Personal.Epochs)
-	if err != nil {
-		return 0, 0, err
+	params := e.global // a trainer gets the node's personal tensors beside it
+	if w.program == nil {
+		if params, err = w.client.Personal(ctx, fedavg.Work{
+			Global: e.global, Shared: t.algorithm.Shared(e.state), Memory: e.memories.of(node), X: w.x,
+			Y:    w.y,
+			Seed: seeds.Derive("choir/personal/v1", t.cfg.Seed, federation.NodeName(node), 0),
+		}, t.x.Evaluation.Personal.Epochs); err != nil {
+			return 0, 0, err
+		}
 	}
 	w.gather("held", node, t.held[node])
-	accuracy := func(params []float32) float64 {
-		n := t.algorithm.Network
-		classes := n.Outputs() / max(t.data.Train.Targets, 1)
+	accuracy := func(p task.Predictor) float64 {
+		classes := t.algorithm.Network.Outputs() / max(t.data.Train.Targets, 1)
 		out := make([]float32, len(w.y)*classes)
-		model.NewPredictor(n, params).Predict(w.x, out)
+		p.Predict(w.x, out)
 		return t.score(out, classes, w.y).Accuracy / float64(len(w.y))
 	}
-	return accuracy(e.global), accuracy(params), nil
+	shared, mine := t.predictor(ctx, e.global, nobody), t.predictor(ctx, params, node)
+	return accuracy(shared), accuracy(mine), cmp.Or(shared.Err(), mine.Err())
 }

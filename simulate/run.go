@@ -22,7 +22,6 @@ import (
 	"strconv"
 	"time"
 
-	"choir.example/model"
 	"choir.example/simulate/dataset"
 )
 
@@ -191,6 +190,7 @@ func Run(ctx context.Context, x Experiment, cfg RunConfig) (*Result, error) {
 	if err != nil {
 		return nil, fmt.Errorf("experiment %s: %w", x.Name, err)
 	}
+	defer t.trainers.close()
 	t.start = time.Now()
 	t.cfg.Stage("training")
 	rounds := t.math
@@ -202,8 +202,11 @@ func Run(ctx context.Context, x Experiment, cfg RunConfig) (*Result, error) {
 		return t.timedResult(), fmt.Errorf("experiment %s: %w", x.Name, err)
 	}
 	r := t.timedResult()
-	r.Chance, r.Figures = t.guesses(), t.figures()
-	if err := t.keepModel(); err != nil {
+	if !x.ownData() {
+		r.Chance = t.guesses()
+		r.Figures, err = t.figures(ctx)
+	}
+	if err := cmp.Or(err, t.keepModel()); err != nil {
 		return r, fmt.Errorf("experiment %s: %w", x.Name, err)
 	}
 	return r, nil
@@ -214,8 +217,7 @@ func (t *trial) keepModel() error {
 	if t.cfg.Model == nil || t.lastModel == nil {
 		return nil
 	}
-	body, err := model.EncodeTrained(t.algorithm.Network, t.lastModel, t.data.Schema,
-		t.data.Statistics)
+	body, err := t.encodeModel(t.lastModel)
 	if err == nil {
 		err = t.cfg.Model(body)
 	}
@@ -239,13 +241,15 @@ func (t *trial) timedResult() *Result {
 
 // finishRound takes in a round's model and reports whether it reached the target, which ends the
 // run. It refuses a model that diverged.
-func (t *trial) finishRound(round, counted int, params []float32) (reached bool, err error) {
+func (t *trial) finishRound(
+	ctx context.Context, round, counted int, params []float32,
+) (reached bool, err error) {
 	p := t.point(round, counted, params)
 	every := cmp.Or(t.x.Evaluation.Every, 1)
 	measured, m := round%every == 0 || round == t.rounds, Measured{}
 	if measured {
-		m = t.measure(params)
-		if err := checkLoss(m); err != nil {
+		m, err = t.measure(ctx, params)
+		if err := cmp.Or(err, checkLoss(m)); err != nil {
 			return false, &roundError{round, err}
 		}
 	}

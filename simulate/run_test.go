@@ -105,7 +105,10 @@ func TestChunksMeasureTheWholeTestSet(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got := trial.measure(params)
+		got, err := trial.measure(t.Context(), params)
+		if err != nil {
+			t.Fatal(err)
+		}
 		if math.Abs(got.Accuracy-accuracy) > 1e-12 || math.Abs(got.Loss-loss) > 1e-6 {
 			t.Errorf("%d classes: %+v, want accuracy %v and loss %v", classes, got, accuracy, loss)
 		}

@@ -13,6 +13,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/jobspec"
 	"choir.example/internal/protocol"
+	"choir.example/internal/rpc"
 	"choir.example/model"
 	"choir.example/node"
 	"choir.example/privacy/audit"
@@ -114,7 +115,15 @@ func (s *systemRun) train(ctx context.Context, spec *choirv1.JobSpec) error {
 // submit submits the job, unless the coordinators have it already.
 func (s *systemRun) submit(ctx context.Context, spec *choirv1.JobSpec) error {
 	err := s.f.Retry(ctx, func(ctx context.Context) error {
-		_, err := s.f.Operator().SubmitJob(ctx, &choirv1.SubmitJobRequest{Spec: spec})
+		req := &choirv1.SubmitJobRequest{Spec: spec}
+		if s.trial.trainers == nil {
+			_, err := s.f.Operator().SubmitJob(ctx, req)
+			return err
+		}
+		first, err := s.trial.trainers.first.Encode()
+		if err == nil {
+			_, err = rpc.Push(ctx, s.f.Rollouts(), req, first)
+		}
 		return err
 	})
 	if err != nil && status.Code(err) != codes.AlreadyExists {
@@ -351,7 +360,7 @@ func (s *systemRun) roundClosed(ctx context.Context, r *choirv1.RoundStatus) err
 	round := int(r.Round)
 	t.sent.Store(sent)
 	t.saturated.Store(saturated)
-	reached, err := t.finishRound(round, int(r.Accepted), params)
+	reached, err := t.finishRound(ctx, round, int(r.Accepted), params)
 	if err != nil {
 		return err
 	}

@@ -56,8 +56,8 @@ func newTestbed(t *trial, dir string) (*testbed, error) {
 	if b.sent, err = openSentLog(sent, t.resumedRound()); err != nil {
 		return nil, err
 	}
-	for range t.cfg.Workers {
-		b.slots <- &slot{worker: worker{trial: t}}
+	for i := range t.cfg.Workers {
+		b.slots <- &slot{Place: node.Place{Trainer: t.trainers.program(i)}, worker: worker{trial: t}}
 	}
 	return b, nil
 }

@@ -34,6 +34,7 @@ type trial struct {
 	names     []string // of nodes, by index
 	nodeIndex map[string]int
 	algorithm *fedavg.Algorithm
+	trainers  *trainers     // nil unless the model is external
 	attack    attack.Attack // of the liars; nil if there are none
 	liars     []bool        // by node index
 	// the server's own examples, for a rule that needs a trusted update
@@ -63,7 +64,7 @@ func newTrial(x Experiment, cfg RunConfig) (*trial, error) {
 	if t.cfg.Workers == 0 {
 		t.cfg.Workers = runtime.GOMAXPROCS(0)
 	}
-	for _, step := range []func() error{t.check, t.load, t.deal, t.buildAlgorithm, t.setAside,
+	for _, step := range []func() error{t.check, t.load, t.deal, t.setUpTrainers, t.buildAlgorithm, t.setAside,
 		t.setUpAttack,
 		t.setCohortSize, t.setUpSampler, t.countUpdates} {
 		if err := step(); err != nil {
@@ -86,6 +87,10 @@ func (t *trial) load() (err error) {
 	if t.data != nil {
 		return t.data.Check()
 	}
+	if t.x.ownData() {
+		t.data, err = t.x.placeholders()
+		return err
+	}
 	t.cfg.Stage("reading data")
 	t.data, err = cmp.Or(t.cfg.Loader, &dataset.Loader{}).Load(t.x.Data, t.cfg.Seed)
 	return err
@@ -96,6 +101,9 @@ func (t *trial) settings() *fedavg.Settings {
 	x := *t.x
 	if x.Recommend != "" && x.Architecture.Name == "" && x.Architecture.Layers == nil {
 		x.Architecture.Name = model.UsualFor(t.data.Schema).Name
+	}
+	if t.trainers != nil {
+		x.Architecture = t.trainers.first.Network.Architecture()
 	}
 	s := x.settings()
 	s.Architecture = s.Architecture.For(t.data.Schema)

@@ -60,7 +60,12 @@ func (c *jobSubmit) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	reply, err := f.Operators().SubmitJob(ctx, req)
+	var reply *choirv1.SubmitJobReply
+	if req.Model == nil {
+		reply, err = f.Operators().SubmitJob(ctx, req.SubmitJobRequest)
+	} else {
+		reply, err = f.Push(ctx, req.SubmitJobRequest, req.Model)
+	}
 	if err != nil {
 		return jobError(req.Spec.Name, err)
 	}

@@ -142,7 +142,7 @@ func (c *modelExport) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	c.Format = cmp.Or(c.Format, formatOf(c.To))
-	write := m.Encode
+	write := m.Export
 	if c.Format == "onnx" {
 		write = m.ONNX
 	}
@@ -210,7 +210,7 @@ func (c *modelExport) release(
 	if err != nil {
 		return nil, 0, err
 	}
-	m, err := model.Decode(body)
+	m, err := model.DecodeAny(body)
 	if err != nil {
 		return nil, 0, fmt.Errorf("release %d of %s: %w", r.Version, r.Model, err)
 	}

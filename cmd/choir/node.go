@@ -17,6 +17,7 @@ import (
 	"choir.example/cmd/choir/internal/daemon"
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/internal/scrape"
+	"choir.example/internal/setting"
 	"choir.example/node"
 	"choir.example/privacy/seal"
 )
@@ -67,6 +68,7 @@ type nodeFile struct {
 	Health      string             `yaml:"health"`
 	Poll        time.Duration      `yaml:"poll"`
 	Metrics     daemon.MetricsKeys `yaml:"metrics"`
+	Trainer     node.TrainerConfig `yaml:"trainer"`
 
 	daemon.LogKeys
 	daemon.UnsealKeys
@@ -81,6 +83,11 @@ func readNode(path string) (nodeFile, error) {
 	if path != "" {
 		if err := yamlfile.Read(path, &f); err != nil {
 			return f, cli.FileError("configuration", err)
+		}
+		if f.Trainer.IsSet() { // systemd names the directory that its trainers can reach
+			f.Trainer.Dir = cmp.Or(f.Trainer.Dir, ".")
+			f.Trainer.Files = cmp.Or(f.Trainer.Files, os.Getenv("CHOIR_TRAINER_FILES"))
+			yamlfile.ResolvePaths(path, &f.Trainer.Dir, &f.Trainer.Socket, &f.Trainer.Files)
 		}
 		yamlfile.ResolvePaths(path,
 			append(f.Metrics.Files(), &f.Dir, &f.Certificate, &f.Key, &f.Replies, &f.PassphraseFile)...)
@@ -103,7 +110,17 @@ func readNode(path string) (nodeFile, error) {
 			"choir", "node")
 	}
 	return f, daemon.InFile(path, f,
-		cmp.Or(f.LogKeys.Check(), f.UnsealKeys.Check(), f.config().Validate()))
+		cmp.Or(f.LogKeys.Check(), f.UnsealKeys.Check(), f.checkTrainer(), f.config().Validate()))
+}
+
+// checkTrainer refuses a command under the systemd unit, which promises to keep trainers from the
+// node's keys.
+func (f nodeFile) checkTrainer() error {
+	if socket := os.Getenv("CHOIR_TRAINER_SOCKET"); socket != "" && len(f.Trainer.Command) > 0 {
+		return setting.Errorf("trainer", " has a command, which could read the node's keys; "+
+			"name it in choir-trainer@.service, and write trainer: {socket: %s}", socket)
+	}
+	return f.Trainer.Check()
 }
 
 func (f nodeFile) config() node.Config {
@@ -140,7 +157,7 @@ func (c *nodeRun) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		return err
 	}
 	cfg, deps := file.config(),
-		node.Deps{Replies: replies, Log: log, Dial: daemon.DialOut, Now: clock.Now,
+		node.Deps{Replies: replies, Trainer: file.Trainer, Log: log, Dial: daemon.DialOut, Now: clock.Now,
 			Rand: rand.Reader, Keys: daemon.NewKeyring(t, file.UnsealKeys).Open, Version: version}
 	if c.Join != "" {
 		if err := c.enrol(ctx, cfg, deps); err != nil {

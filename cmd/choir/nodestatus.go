@@ -72,7 +72,7 @@ func openStopped(t *cli.Terminal, file nodeFile) (*node.Node, error) {
 	cfg := file.config()
 	cfg.HTTP, cfg.Health = "", ""
 	n, err := node.New(cfg, node.Deps{Log: log, Dial: daemon.DialOut, Now: clock.Now,
-		Rand: rand.Reader, Keys: daemon.NewKeyring(t, file.UnsealKeys).Open})
+		Rand: rand.Reader, Keys: daemon.NewKeyring(t, file.UnsealKeys).Open, Trainer: file.Trainer})
 	if cure := (*cli.Hinted)(nil); errors.As(err, &cure) {
 		return nil, err
 	}
@@ -105,6 +105,9 @@ func printNode(t *cli.Terminal, s *node.Status) error {
 	fmt.Fprintln(t.Out)
 	if s.Damaged != "" {
 		fmt.Fprintln(t.Out, "damaged:", s.Damaged)
+	}
+	if s.Trainer != "" {
+		fmt.Fprintln(t.Out, "the trainer", s.Trainer)
 	}
 	for _, m := range s.Models {
 		fmt.Fprintf(t.Out, "answers with model %s, release %d, %s, digest %s\n", m.Name, m.Version,

@@ -381,6 +381,9 @@ func (c *predictCommand) fromFile(t *cli.Terminal) error {
 		return cli.WithHint(fmt.Errorf("%s has no schema, which says what the inputs mean", c.Name),
 			"choir train writes the schema for models of rows")
 	}
+	if m, err = m.Native(); err != nil {
+		return cli.WithHint(fmt.Errorf("%s: %w", c.Name, err), "ask a node that has the trainer")
+	}
 	answer := prediction{ModelName: m.Name, Parameters: map[string]string{"variant": m.Variant}}
 	if answer.Outputs, err = c.predictRow(t, m); err != nil {
 		return err

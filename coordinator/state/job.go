@@ -53,7 +53,10 @@ func checkMakeable(s *choirv1.JobSpec) error {
 	case !jobspec.Publishes(s) && (s.PrunePercent > 0 || len(s.Student) > 0):
 		return fieldError(s, "publish", " is %s, and prune and student are for a release",
 			jobspec.PublishNone)
-	case !jobspec.Publishes(s):
+	case j.Network.IsExternal() && (s.PrunePercent > 0 || len(s.Student)+len(s.Validation)+len(s.Public) > 0):
+		return fieldError(s, "architecture",
+			" is external, which coordinators cannot run; want no prune, student, validation or public")
+	case !jobspec.Publishes(s) || j.Network.IsExternal():
 		return nil
 	case s.StudentRows < 1 && jobspec.MakesUpRows(s):
 		return fieldError(s, "student_rows",
@@ -283,7 +286,7 @@ func checkExamples(s *choirv1.JobSpec) error {
 	switch x := s.Examples; {
 	case x == nil || len(x.Input) < 1 || len(x.Input) > 8 || len(x.Ids) > 64:
 		return fmt.Errorf("job %s: want a schema, or examples with 1 to 8 sides and at most 64 kinds of ids", s.Name)
-	case jobspec.Publishes(s):
+	case jobspec.Publishes(s) && !jobspec.IsExternal(s):
 		return fmt.Errorf("job %s: a release needs a schema; want publish %s",
 			s.Name, jobspec.PublishNone)
 	case s.MinimumExamples > 0:
@@ -344,7 +347,7 @@ func (t *transition) submitJob(c *choirv1.SubmitJob) error {
 		Past: uint32(audit.NumbersAfter(t.Restored.number())), Model: model, Statistics: statistics,
 	}
 	t.record(&audit.JobSubmitted{Job: c.Spec.Name, Spec: sha256.Sum256(spec)})
-	if !model.IsZero() {
+	if !statistics.IsZero() { // otherwise the first round names the model
 		t.record(&audit.StartModel{Job: c.Spec.Name, Blob: model, Model: c.Spec.Start.GetModel(),
 			Version: c.Spec.Start.GetVersion(), By: c.By})
 	}
@@ -353,7 +356,7 @@ func (t *transition) submitJob(c *choirv1.SubmitJob) error {
 
 // fewestRounds is 0 for a job that starts from a model: it may release that as it is.
 func fewestRounds(s *choirv1.JobSpec) float64 {
-	if s.Start != nil || len(s.StartModel) > 0 {
+	if s.Start != nil || len(s.StartStatistics) > 0 {
 		return 0
 	}
 	return 1
@@ -371,6 +374,9 @@ func start(c *choirv1.SubmitJob) (model, statistics Digest, err error) {
 	}
 	if model, err = digest("start_model", spec.StartModel); err != nil {
 		return model, statistics, err
+	}
+	if jobspec.IsExternal(spec) && spec.Start == nil && len(spec.StartStatistics) == 0 {
+		return model, statistics, nil // the statistics are still to be gathered, if there are rows
 	}
 	statistics, err = digest("start_statistics", spec.StartStatistics)
 	if err == nil && (spec.Start != nil && spec.Start.Version == 0 || len(spec.Schema) == 0) {

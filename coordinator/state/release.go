@@ -78,6 +78,9 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 	if label := task.LabelKind(spec.Schema); label != data.Boolean {
 		rel.Label = label
 	}
+	if spec.Examples.GetOutputs() > 1 { // as jobspec.Task has it
+		rel.Label = data.Category
+	}
 	for i, v := range c.Variants {
 		w, err := t.applyGate(spec, v, measured[0], measured[i])
 		if err != nil {

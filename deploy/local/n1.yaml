@@ -47,3 +47,6 @@ level: info
 # unseal: file                         # keys/unseal.key in dir; also systemd-credential or passphrase
 # passphrase_file: /run/choir/pass     # unseal: passphrase; first line of a file of mode 0600. Left out: asked on the terminal
 # unseal_credential: choir-unseal      # unseal: systemd-credential; its name, as the unit loads it
+
+# A program of your own that trains external models; see docs/trainer.md. Left out: none.
+# trainer: {command: [python3, train.py]}

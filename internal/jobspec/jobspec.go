@@ -16,6 +16,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/protocol"
 	"choir.example/internal/setting"
+	"choir.example/model"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -32,7 +33,7 @@ func Encode(s *fedavg.Settings) ([]byte, error) {
 // Needs returns the oldest protocol version that has all keys of an algorithm's settings.
 func Needs(s *fedavg.Settings) uint32 {
 	if s.Local.LogitAdjustment || s.Local.Negatives != 0 || s.Compression.Sparse ||
-		len(s.Quantiles) > 0 || s.Recommend != "" {
+		len(s.Quantiles) > 0 || s.Recommend != "" || s.Architecture.IsExternal() {
 		return protocol.V2
 	}
 	return protocol.V1
@@ -127,6 +128,13 @@ func Shape(spec *choirv1.JobSpec) (input []int, outputs int, ids []int, err erro
 		ids = append(ids, int(min(n, 1<<30)))
 	}
 	return input, int(min(spec.Examples.Outputs, 1<<30)), ids, nil
+}
+
+// IsExternal reports whether other programs train a job's model. It also reads settings of other
+// versions.
+func IsExternal(spec *choirv1.JobSpec) bool {
+	var s struct{ Architecture model.Architecture }
+	return json.Unmarshal(spec.GetAlgorithm(), &s) == nil && s.Architecture.IsExternal()
 }
 
 // Publishes reports whether the job makes a release after its last round.

@@ -16,6 +16,9 @@ import (
 // Variants returns the variants of a job's release, in the order in which they are evaluated and
 // published.
 func Variants(spec *choirv1.JobSpec) []string {
+	if IsExternal(spec) { // only a trainer knows what its tensors mean
+		return []string{model.VariantFloat32}
+	}
 	names := []string{model.VariantFloat32, model.VariantInt8}
 	if spec.PrunePercent > 0 {
 		names = append(names, model.VariantPrunedInt8)

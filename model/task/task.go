@@ -14,6 +14,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"sync/atomic"
 
 	"choir.example/model"
 	"choir.example/model/data"
@@ -121,6 +122,32 @@ func ForClasses(classes int) Task {
 // A Predictor writes the outputs of each row, as model.Predictor does.
 type Predictor interface {
 	Predict(x, outputs []float32)
+}
+
+// Asking is a Predictor that may fail, such as a trainer. After the first error it asks no more, and
+// its outputs mean nothing. It is safe for concurrent use if Ask is.
+type Asking struct {
+	Ask func(x, outputs []float32) error
+	err atomic.Pointer[error]
+}
+
+// Predict implements Predictor.
+func (a *Asking) Predict(x, outputs []float32) {
+	if a.Err() != nil {
+		return
+	}
+	if err := a.Ask(x, outputs); err != nil {
+		clear(outputs)
+		a.err.CompareAndSwap(nil, &err)
+	}
+}
+
+// Err returns the first error.
+func (a *Asking) Err() error {
+	if err := a.err.Load(); err != nil {
+		return *err
+	}
+	return nil
 }
 
 // Outputs returns a model's predictor for a task: it leaves out answers that a row rules out, such

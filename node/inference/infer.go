@@ -167,7 +167,7 @@ func (s *Server) answer(m *release, req *inferRequest) (*inferReply, error) {
 	}
 	answer.prediction, answer.rows = p.id, n
 	if answer.outputs, err = m.outputs(x, n, chosen, space); err != nil {
-		return nil, failed(failedOutputs, err)
+		return nil, err
 	}
 	s.recent.remember(&p)
 	return answer, nil

@@ -1,6 +1,7 @@
 package inference
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"math"
@@ -80,9 +81,21 @@ func named(known []task.Tensor) string {
 
 // outputs predicts n rows of features and returns the chosen outputs.
 func (m *release) outputs(x []float32, n int, chosen []choice, space *scratch) ([]output, error) {
+	if m.model.External == nil {
+		out, err := m.outputsBy(m.predictor, x, n, chosen, space)
+		return out, failed(failedOutputs, err)
+	}
+	trainer := &task.Asking{Ask: m.model.External.Predict}
+	out, err := m.outputsBy(task.Outputs(m.task, trainer), x, n, chosen, space)
+	return out, cmp.Or(trainer.Err(), failed(failedOutputs, err))
+}
+
+func (m *release) outputsBy(
+	p task.Predictor, x []float32, n int, chosen []choice, space *scratch,
+) ([]output, error) {
 	width := m.model.Network.Outputs()
 	space.logits = sized(space.logits, n*width)
-	m.predictor.Predict(x, space.logits)
+	p.Predict(x, space.logits)
 	task.LeaveOut(space.logits, space.has)
 	answer := m.replies.add(m.task.Answer(m.model.Thresholds, space.logits))
 	m.countAlerts(answer)
@@ -92,7 +105,7 @@ func (m *release) outputs(x []float32, n int, chosen []choice, space *scratch) (
 			if n > maxReasons {
 				return nil, fmt.Errorf("output %s: %d rows, want at most %d", reasonsOutput, n, maxReasons)
 			}
-			out = append(out, output{task.Reasons(m.predictor, m.model.Schema, width, x), c.packed})
+			out = append(out, output{task.Reasons(p, m.model.Schema, width, x), c.packed})
 			continue
 		}
 		i := slices.IndexFunc(answer, func(t task.Tensor) bool { return t.Name == c.name })

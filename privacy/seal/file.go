@@ -9,13 +9,20 @@ import (
 
 // WriteFile writes a file of mode 0600 atomically, even in case of a power failure: by a temporary
 // name, sync, rename, and sync of the directory.
-func WriteFile(path string, body []byte) error {
+func WriteFile(path string, body []byte) error { return WriteParts(path, body) }
+
+// WriteParts is WriteFile for a body in parts.
+func WriteParts(path string, parts ...[]byte) error {
 	f, err := os.CreateTemp(filepath.Dir(path), ".new-*") // mode 0600
 	if err != nil {
 		return fmt.Errorf("write %s: %w", path, err)
 	}
 	defer os.Remove(f.Name()) // no effect after the rename
-	_, err = f.Write(body)
+	for _, part := range parts {
+		if err == nil {
+			_, err = f.Write(part)
+		}
+	}
 	if err == nil {
 		err = f.Sync()
 	}

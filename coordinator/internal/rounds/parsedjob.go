@@ -113,8 +113,14 @@ func (p *ParsedJob) RoundShape(r *state.Round) fedavg.Shape {
 
 // firstModel returns the model that a job starts from, with the federated statistics if its
 // examples are rows. Nodes of protocol V1 read a model of several classes only without its schema.
-func (p *ParsedJob) firstModel(t *data.Statistics) *model.Model {
-	m := &model.Model{Network: p.Network, Params: p.Network.Initial(p.spec.Seed)}
+// It has the parameters of given, or new ones if that is nil.
+func (p *ParsedJob) firstModel(t *data.Statistics, given *model.Model) *model.Model {
+	m := &model.Model{Network: p.Network}
+	if given == nil {
+		m.Params = p.Network.Initial(p.spec.Seed)
+	} else {
+		m.Params, m.External = given.Params, given.External
+	}
 	if t == nil || p.Schema.Classes() > 1 && protocol.Of(p.spec.Protocol) < protocol.V2 {
 		return m
 	}
@@ -145,7 +151,7 @@ func (rs *Rounds) initial(ctx context.Context, j *state.Job) (state.Digest, erro
 	if err != nil {
 		return state.Digest{}, &abandonError{err.Error()}
 	}
-	return rs.storeModel(ctx, p.firstModel(nil))
+	return rs.storeModel(ctx, p.firstModel(nil, nil))
 }
 
 // storeModel encodes a model and stores it on a quorum.

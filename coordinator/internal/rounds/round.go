@@ -183,7 +183,13 @@ func (rs *Rounds) storeStatistics(
 	if m.statistics, err = rs.StoreBlob(ctx, t.Encode()); err != nil {
 		return m, err
 	}
-	m.model, err = rs.storeModel(ctx, p.firstModel(t))
+	var given *model.Model
+	if len(p.spec.StartModel) > 0 {
+		if given, err = rs.LoadModel(ctx, state.Digest(p.spec.StartModel)); err != nil {
+			return m, err
+		}
+	}
+	m.model, err = rs.storeModel(ctx, p.firstModel(t, given))
 	return m, err
 }
 

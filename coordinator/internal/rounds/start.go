@@ -22,6 +22,9 @@ func (rs *Rounds) StartFromRelease(ctx context.Context, spec *choirv1.JobSpec) e
 	if len(spec.GetStartModel())+len(spec.GetStartStatistics()) > 0 {
 		return errors.New("start_model and start_statistics are filled in by the coordinator; name a release in start")
 	}
+	if spec.GetStart() == nil && jobspec.IsExternal(spec) {
+		return errors.New("architecture: an external model needs the file that it starts from; want {name: external, model: FILE}")
+	}
 	if spec.GetStart() == nil {
 		return nil
 	}
@@ -45,7 +48,10 @@ func (rs *Rounds) StartFromFile(ctx context.Context, spec *choirv1.JobSpec, file
 	if spec == nil || spec.Start != nil || len(spec.StartModel)+len(spec.StartStatistics) > 0 {
 		return errors.New("a job that starts from a file names no other model in its specification")
 	}
-	m, err := model.Decode(file)
+	m, err := model.DecodeAny(file)
+	if err == nil && m.Schema == nil {
+		return rs.startExternal(ctx, spec, m)
+	}
 	if err != nil {
 		return fmt.Errorf("model file: %w", err)
 	}
@@ -66,6 +72,24 @@ func (rs *Rounds) StartFromFile(ctx context.Context, spec *choirv1.JobSpec, file
 	return rs.startFrom(ctx, spec, m, "the model file", "")
 }
 
+// startExternal stores the tensors that an external model starts from. It has no statistics yet.
+func (rs *Rounds) startExternal(ctx context.Context, spec *choirv1.JobSpec, m *model.Model) error {
+	if m.External == nil {
+		return fmt.Errorf("model file: %w: it has no schema", model.ErrFormat)
+	}
+	p, err := ParseJob(spec, &rs.Config)
+	if err != nil {
+		return err
+	}
+	if encoded(p.Network.Spec()) != encoded(m.Network.Spec()) {
+		return errors.New("the model file has another architecture than the job")
+	}
+	m.External.Job = spec.Name
+	start, err := rs.storeModel(ctx, m)
+	spec.StartModel = start[:]
+	return err
+}
+
 // startFrom stores a model as a job's first one. architecture says what would do for the job's, and
 // may be empty.
 func (rs *Rounds) startFrom(
@@ -81,9 +105,7 @@ func (rs *Rounds) startFrom(
 	if encoded(p.Network.Spec()) != encoded(m.Network.Spec()) {
 		return fmt.Errorf("%s has another architecture than the job%s", named, architecture)
 	}
-	first := p.firstModel(m.Statistics)
-	first.Params = m.Params
-	start, err := rs.storeModel(ctx, first)
+	start, err := rs.storeModel(ctx, p.firstModel(m.Statistics, m))
 	if err != nil {
 		return err
 	}

@@ -52,22 +52,7 @@ func (f *Federation) Push(
 ) (reply *choirv1.SubmitJobReply, err error) {
 	err = (&anyCoordinator{f}).tryAll(ctx, func(conn *grpc.ClientConn) error {
 		defer conn.Close()
-		stream, err := choirv1.NewRolloutsClient(conn).Push(ctx)
-		if err != nil {
-			return err
-		}
-		err = stream.Send(&choirv1.PushRequest{Body: &choirv1.PushRequest_Job{Job: job}})
-		part := &choirv1.BlobChunk{Total: uint64(len(model))}
-		for rest := model; err == nil && len(rest) > 0; {
-			n := min(len(rest), rpc.ChunkBytes)
-			part.Data, rest = rest[:n], rest[n:]
-			err = stream.Send(&choirv1.PushRequest{Body: &choirv1.PushRequest_Model{Model: part}})
-			part = &choirv1.BlobChunk{}
-		}
-		if err != nil && !errors.Is(err, io.EOF) { // CloseAndRecv returns the reason for io.EOF
-			return err
-		}
-		reply, err = stream.CloseAndRecv()
+		reply, err = rpc.Push(ctx, choirv1.NewRolloutsClient(conn), job, model)
 		return err
 	})
 	return reply, err

@@ -122,7 +122,11 @@ func ReadFile(path string) (x simulate.Experiment, err error) {
 
 // paths are the files and directories that an experiment names.
 func paths(x *simulate.Experiment) (all []*string) {
-	for _, p := range []*string{&x.Data.Path, &x.Data.Test, &x.Data.Schema} {
+	if len(x.Trainer.Command) > 0 {
+		x.Trainer.Dir = cmp.Or(x.Trainer.Dir, ".")
+	}
+	for _, p := range []*string{&x.Data.Path, &x.Data.Test, &x.Data.Schema, &x.Architecture.Model,
+		&x.Trainer.Dir, &x.Trainer.Socket, &x.Trainer.Files} {
 		if *p != "" {
 			all = append(all, p)
 		}

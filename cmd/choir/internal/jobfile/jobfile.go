@@ -118,9 +118,15 @@ func withSectionHint(err error) error {
 	return err
 }
 
+// Submission is a job with what coordinators need beside it.
+type Submission struct {
+	*choirv1.SubmitJobRequest
+	Model []byte // file that an external model starts from; nil if there is none
+}
+
 // Read reads a job's file or an experiment's, and the files that it names. Their paths are relative
 // to it, except for given, which replaces them. It prints notes to talk.
-func Read(path string, given Overrides, talk io.Writer) (*choirv1.SubmitJobRequest, error) {
+func Read(path string, given Overrides, talk io.Writer) (*Submission, error) {
 	j := defaults()
 	err := yamlfile.Read(path, &j)
 	key := experimentKey(err)
@@ -135,16 +141,31 @@ func Read(path string, given Overrides, talk io.Writer) (*choirv1.SubmitJobReque
 		return nil, cli.WithHint(fmt.Errorf("%s: name is missing", path),
 			"give the job a name: letters, digits, ., _ and -")
 	}
-	if j.Schema == "" {
+	if j.Schema == "" && (!j.Architecture.IsExternal() || j.Validation+j.Public != "") {
 		return nil, cli.WithHint(fmt.Errorf("%s: schema is missing", path),
 			"name the file that describes the columns, such as schema: shop.yaml, or --schema shop.yaml")
 	}
 	if j.Model == "" {
 		j.Model = j.Name
 	}
-	schema, err := rowsfile.ReadSchema(yamlfile.Beside(path, j.Schema))
+	s, err := j.submission(path, talk)
+	if key != "" {
+		err = withExperimentKeys(err)
+	}
+	return s, err
+}
+
+// submission reads the files that a job names, and checks the whole.
+func (j *File) submission(path string, talk io.Writer) (_ *Submission, err error) {
+	var schema *data.Schema
+	if j.Schema != "" {
+		if schema, err = rowsfile.ReadSchema(yamlfile.Beside(path, j.Schema)); err != nil {
+			return nil, fmt.Errorf("%s: schema: %w", yamlfile.Position(path, "schema"), err)
+		}
+	}
+	start, err := j.readExternal(path, schema)
 	if err != nil {
-		return nil, fmt.Errorf("%s: schema: %w", yamlfile.Position(path, "schema"), err)
+		return nil, yamlfile.Locate(path, err)
 	}
 	if reflect.DeepEqual(j.Architecture, model.Architecture{}) {
 		j.Architecture = model.UsualFor(schema)
@@ -159,7 +180,11 @@ func Read(path string, given Overrides, talk io.Writer) (*choirv1.SubmitJobReque
 	if err != nil {
 		return nil, yamlfile.Locate(path, err)
 	}
-	spec.Schema = schema.Encode()
+	if schema == nil {
+		spec.Examples = ownData()
+	} else {
+		spec.Schema = schema.Encode()
+	}
 	if err := j.variants.into(spec, schema); err != nil {
 		return nil, yamlfile.Locate(path, err)
 	}
@@ -170,13 +195,10 @@ func Read(path string, given Overrides, talk io.Writer) (*choirv1.SubmitJobReque
 		if about := (*setting.Error)(nil); errors.As(err, &about) {
 			err = about // leave out the job's name
 		}
-		if err = yamlfile.Locate(path, err); key != "" {
-			err = withExperimentKeys(err)
-		}
-		return nil, err
+		return nil, yamlfile.Locate(path, err)
 	}
 	req := &choirv1.SubmitJobRequest{Spec: spec}
-	return req, j.readSets(path, schema, req)
+	return &Submission{req, start}, j.readSets(path, schema, req)
 }
 
 func (j *File) spec() (*choirv1.JobSpec, error) {

@@ -57,7 +57,7 @@ func (v *variants) into(spec *choirv1.JobSpec, schema *data.Schema) error {
 		v.StudentEpochs
 	spec.StudentTemperature = v.StudentTemperature
 	spec.StudentRate = v.StudentRate
-	if !jobspec.IsPlain(schema) && v.StudentRate == usualStudentRate {
+	if schema != nil && !jobspec.IsPlain(schema) && v.StudentRate == usualStudentRate {
 		spec.StudentRate = 0
 	}
 	if reflect.DeepEqual(v.Student, model.Architecture{}) {

@@ -55,7 +55,12 @@ func As(m *model.Model, variant string, prune cli.Percent) (*model.Model, error)
 			", or --variant ")
 		return nil, cli.WithHint(
 			fmt.Errorf("a model in %s cannot be exported as %s", m.Variant, variant), hint)
-	case variant == model.VariantPrunedInt8:
+	}
+	m, err := m.Native()
+	if err != nil {
+		return nil, fmt.Errorf("make %s: %w", variant, err)
+	}
+	if variant == model.VariantPrunedInt8 {
 		return compress.Prune(m, float64(prune)/100, nil)
 	}
 	return compress.Int8(m)

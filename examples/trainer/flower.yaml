@@ -1,0 +1,6 @@
+# python3 flower.py --save flower.safetensors && choir simulate run flower.yaml
+name: flower
+trainer: {command: [python3, flower.py]}
+architecture: {name: external, model: flower.safetensors}
+partition: {nodes: 4}  # and no data: the client has its own
+rounds: 5

@@ -1,0 +1,116 @@
+package fedavg
+
+import (
+	"context"
+	"errors"
+
+	"choir.example/internal/raw"
+	"choir.example/internal/setting"
+	"choir.example/model"
+	"choir.example/model/kernel"
+)
+
+// A Trainer is another program that has Work.Global and a node's examples. A Client calls it in
+// place of choir's own training, one call at a time.
+type Trainer interface {
+	// Train trains the model. It then calls take with all trained parameters, part after part. They
+	// are finite, and take does not keep them.
+	Train(ctx context.Context, l Lesson, take func(at int, params []float32)) (steps, examples int, err error)
+	// Loss is the mean loss of the model on the training examples. It is called before Train.
+	Loss(ctx context.Context) (float64, error)
+}
+
+// Lesson says how a Trainer trains. To each gradient it adds Mu·(parameters − start) + Shift.
+type Lesson struct {
+	Epochs int
+	Batch  int // 0: all examples
+	Rate   float64
+	Seed   uint64
+	Mu     float64
+	Shift  []float32 // nil for none
+}
+
+// correction describes a strategy's TrainConfig.Adjust for trainers, which cannot call it.
+type correction struct {
+	mu      float64
+	shifted bool // whether it changes the gradient at the global model, too
+}
+
+// pull adds FedProx's term to the node's loss.
+func (l *Local) pull(mu float64) {
+	l.Config.Adjust, l.correction = model.Proximal(l.Global, mu), &correction{mu: mu}
+}
+
+// checkExternal refuses settings that nobody would follow for an external model.
+func (a *Algorithm) checkExternal() error {
+	_, personal := a.Strategy.(Personal)
+	const onServer = " trains on the coordinators, which run no trainer; want another for an external model"
+	switch l := a.Local; {
+	case !a.Network.IsExternal():
+	case personal:
+		return setting.Errorf("strategy.name",
+			" is not needed: name the tensors that stay on each node in architecture.personal")
+	case a.Strategy.Needs().Public:
+		return setting.Errorf("strategy.name", onServer)
+	case a.Trusts():
+		return setting.Errorf("robust.rule", onServer)
+	case l.Clip > 0 || l.LogitAdjustment || l.Negatives > 0 || l.Schedule != model.Schedule{} ||
+		l.Optimiser != model.Optimiser{}:
+		return setting.Errorf("local",
+			": a trainer gets epochs, batch and learning_rate; the rest belongs in its own loop")
+	}
+	return nil
+}
+
+// beginExternal gives the client its buffers for one update. Such models may be large, so there is
+// only one if the work allows it and the strategy needs nothing but the delta: the global model
+// becomes the delta, and then its integers.
+func (c *Client) beginExternal(w *Work) error {
+	if w.Trainer == nil {
+		return model.ErrExternal
+	}
+	needs := c.a.Strategy.Needs()
+	c.inPlace = w.Spend && needs.Vectors+needs.Memory+needs.Scalars == 0
+	if c.local.Params = w.Global; !c.inPlace {
+		c.local.Params = make([]float32, c.a.Size())
+	}
+	c.q = [][]int32{raw.Ints(c.local.Params)}
+	for _, v := range c.local.Vectors {
+		c.q = append(c.q, raw.Ints(v))
+	}
+	c.changed = c.changed[:0]
+	for at := 0; at < c.a.Size(); at += externalPart {
+		c.changed = append(c.changed, model.Range{From: at, To: min(at+externalPart, c.a.Size())})
+	}
+	return nil
+}
+
+// externalPart is how many parameters are turned into integers at a time, through a copy.
+const externalPart = 1 << 16
+
+// trainExternal lets the work's trainer train.
+func (c *Client) trainExternal(ctx context.Context, cfg model.TrainConfig) (done model.Training, err error) {
+	l := &c.local
+	lesson := Lesson{Epochs: cfg.Epochs, Batch: c.a.Batch, Rate: cfg.Rate, Seed: cfg.Seed}
+	if cfg.Optimiser.Kind == "gd" {
+		lesson.Batch = 0
+	}
+	if cfg.Adjust != nil {
+		if l.correction == nil {
+			return done, errors.New("the strategy adjusts gradients in a way that no trainer can be told")
+		}
+		if lesson.Mu = l.correction.mu; l.correction.shifted {
+			lesson.Shift = make([]float32, len(l.Global))
+			cfg.Adjust(0, l.Global, lesson.Shift)
+		}
+	}
+	done.Steps, l.Examples, err = l.work.Trainer.Train(ctx, lesson, func(at int, trained []float32) {
+		if part := l.Params[at:][:len(trained)]; c.inPlace {
+			kernel.Axpby(part, 1, trained, -1)
+		} else {
+			copy(part, trained)
+		}
+	})
+	l.Weight = min(int64(l.Examples), l.Cap)
+	return done, err
+}

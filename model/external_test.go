@@ -1,0 +1,106 @@
+package model
+
+import (
+	"bytes"
+	"math"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"choir.example/internal/python"
+)
+
+// startFile has a weight in bf16, a head, and a counter.
+func startFile(t testing.TB) string {
+	parts, err := fileParts(nil, []tensor{{"w", "BF16", []int{2}, []byte{0x80, 0x3f, 0, 0xc0}},
+		{"head/bias", "F32", []int{1}, packFloats([]float32{5})}, {"n", "I64", []int{}, make([]byte, 8)}})
+	path := filepath.Join(t.TempDir(), "start")
+	if err != nil || os.WriteFile(path, bytes.Join(parts, nil), 0o600) != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+// An external model has one file, and exports the types that it began with.
+func FuzzExternalFile(f *testing.F) {
+	m, err := Architecture{Model: startFile(f), Personal: []string{"head*"}}.ReadExternal(Head{}, []int{2}, 1, nil)
+	if err != nil {
+		f.Fatal(err)
+	}
+	file, _ := m.Encode()
+	if m, err = DecodeAny(file); err != nil || !slices.Equal(m.Params, []float32{1, -2}) {
+		f.Fatalf("%+v, %v", m, err)
+	}
+	exported, _ := m.Export()
+	if _, _, all, err := readAnyTensors(exported); err != nil || len(all) != 3 || all[2].dtype != "BF16" ||
+		!bytes.Equal(all[2].body, []byte{0x80, 0x3f, 0, 0xc0}) {
+		f.Fatalf("exported %v, %v", all, err)
+	}
+	f.Add(file)
+	f.Fuzz(func(t *testing.T, b []byte) {
+		if m, err := DecodeAny(b); err == nil {
+			if again, err := m.Encode(); err != nil || !bytes.Equal(again, b) {
+				t.Errorf("encoded again as %q, %v", again, err)
+			}
+		}
+	})
+}
+
+func TestBadExternalModels(t *testing.T) {
+	start := startFile(t)
+	for want, a := range map[string]Architecture{
+		"external needs model":          {},
+		"not a safetensors file":        {Model: "external.go"},
+		`"haed*", which names no`:       {Model: start, Personal: []string{"haed*"}},
+		"and frozen both name tensor w": {Model: start, Personal: []string{"w"}, Frozen: []string{"w"}},
+		"leaves no tensor":              {Model: start, Frozen: []string{"*"}},
+	} {
+		if _, err := a.ReadExternal(Head{}, []int{2}, 1, nil); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%v, want %q", err, want)
+		}
+	}
+}
+
+func TestHalves(t *testing.T) {
+	for h, want := range map[uint16]float32{0x3c00: 1, 0xc100: -2.5, 1: 0x1p-24, 0x7bff: 65504} {
+		if fromHalf(h) != want {
+			t.Errorf("%x is %v, want %v", h, fromHalf(h), want)
+		}
+	}
+	for h := range uint16(math.MaxUint16) {
+		if v := fromHalf(h); v == v && (toHalf(v) != h || toHalf(v*.9999) != h) {
+			t.Fatalf("%x comes back as %x", h, toHalf(v))
+		}
+	}
+}
+
+// PyTorch's own graph with a release's tensors gives the same outputs in onnxruntime as choir's layers
+// do.
+func TestONNXOfTrainer(t *testing.T) {
+	_, start := python.Trainer(t, t.TempDir(), "torch", `
+import choir, torch
+from torch.nn import *
+choir.serve(Sequential(Conv2d(3, 4, 3, padding=1), ReLU(), MaxPool2d(2), Conv2d(4, 5, 2), Flatten(),
+    Tanh(), Dropout(), Linear(30, 7), Sigmoid(), Linear(7, 2)), example=torch.zeros(1, 3, 6, 8))`)
+	m, err := Architecture{Model: start}.ReadExternal(Head{}, []int{6, 8, 3}, 2, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	rng := rand.New(rand.NewPCG(1, 2))
+	m.Params = random(rng, len(m.Params), .3)
+	native, err := m.Native()
+	if err != nil {
+		t.Fatal(err)
+	}
+	x, want := random(rng, 2*6*8*3, 1), make([]float32, 4)
+	native.Predictor().Predict(x, want)
+	file, err := m.ONNX()
+	feed := floatFeed(permuted(x, []int{2, 6, 8, 3}, []int{0, 3, 1, 2}), 2, 3, 6, 8)
+	ran := runONNX(t, []onnxRun{newRun(t, file, err, map[string]onnxFeed{"input": feed})})[0]
+	if got := ran.Outputs["output"].Data; len(got) != 4 || distance(got, want) > onnxFloatTolerance {
+		t.Errorf("%s %v, want %v", ran.Error, got, want)
+	}
+}

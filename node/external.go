@@ -1,0 +1,165 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
+	"runtime/debug"
+	"time"
+
+	"choir.example/fedavg"
+	outside "choir.example/internal/trainer"
+	"choir.example/model"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// TrainerConfig names the program that trains and runs external models; see docs/trainer.md.
+type TrainerConfig = outside.Config
+
+// programs are the processes of a node's trainer. Predictions have their own, so that they do not
+// wait for a round. Both are nil without a trainer.
+type programs struct{ rounds, predictions *outside.Program }
+
+func openPrograms(cfg TrainerConfig, dir string) (programs, error) {
+	if !cfg.IsSet() {
+		return programs{}, cfg.Check()
+	}
+	cfg.Files = cmp.Or(cfg.Files, filepath.Join(dir, "trainer"))
+	return programs{outside.New(cfg), outside.New(cfg)}, cmp.Or(cfg.Check(), outside.Sweep(cfg.Files))
+}
+
+func (p programs) close() error {
+	if p.rounds == nil {
+		return nil
+	}
+	return errors.Join(p.rounds.Close(), p.predictions.Close())
+}
+
+// describe tells the owner what the trainer can reach.
+func (p programs) describe() string {
+	if p.rounds == nil {
+		return ""
+	}
+	user, known := p.rounds.User()
+	if !known {
+		user, known = p.predictions.User()
+	}
+	switch {
+	case !known:
+		return "has not said yet as which user it runs"
+	case user == os.Getuid():
+		return "runs as the node's user, and can read its keys"
+	case user == 0:
+		return "runs as root, and can read the node's keys"
+	}
+	return fmt.Sprintf("runs as user %d, apart from the node", user)
+}
+
+var errNoTrainer = &unfitError{"the model is external, and the node's configuration names no trainer",
+	"it has no trainer"}
+
+// personalFile is where a node keeps its personal tensors of a job.
+func personalFile(job string) string { return "personal-" + jobFile(job) }
+
+// session hands an external model to a program, with the node's personal tensors.
+func (w *trainer) session(p *outside.Program, m *model.Model, round uint64) (*outside.Session, error) {
+	if p == nil {
+		return nil, errNoTrainer
+	}
+	personal, err := w.strategyState.read(personalFile(m.External.Job))
+	if err != nil {
+		return nil, err
+	}
+	s, err := p.Open(m, outside.Who{Node: w.name, Job: m.External.Job, Round: round})
+	s.Personal = personal
+	return s, err
+}
+
+// untilRoundEnds bounds the time of a trainer. A little is left to tell the coordinators of a hang.
+func untilRoundEnds(ctx context.Context, t *choirv1.Task) (context.Context, context.CancelFunc) {
+	left := time.Duration(min(cmp.Or(t.RemainingMs, maxRoundMs), maxRoundMs)) * time.Millisecond
+	return context.WithTimeout(ctx, left-left/20)
+}
+
+// handOver gives the trainer the model of a task. It does nothing for a model of choir's own.
+func (w *trainer) handOver(t *choirv1.Task, m *model.Model) (err error) {
+	if w.takeBack(); m.External == nil {
+		return nil
+	}
+	s, err := w.session(cmp.Or(w.slot.Trainer, w.programs.rounds), m, t.Key.GetRound())
+	if err == nil {
+		w.handed = s
+	}
+	return err
+}
+
+// takeBack removes the model that the trainer has, and drops the client that holds its memory.
+func (w *trainer) takeBack() {
+	if w.handed != nil {
+		w.handed.Close()
+		if w.handed = nil; w.testbed == nil {
+			w.ownSlot.client = nil
+		}
+	}
+}
+
+// update trains, by the trainer if that has the model.
+func (w *trainer) update(
+	ctx context.Context, client *fedavg.Client, work fedavg.Work,
+) (*fedavg.Update, error) {
+	s := w.handed
+	if s == nil {
+		return client.Update(ctx, work)
+	}
+	s.X, s.Y, work.Trainer, work.Spend = work.X, work.Y, s, w.algorithm == nil
+	u, err := client.Update(ctx, work)
+	if err != nil || len(s.Personal) == 0 {
+		return u, err
+	}
+	return u, w.strategyState.write(personalFile(s.Job()), s.Personal)
+}
+
+// predictionTimeout is how long a trainer may take for a prediction. It may have to start first.
+const predictionTimeout = 30 * time.Second
+
+// runnable returns a released model in a form that predicts: in choir's own layers if it can be,
+// otherwise through the trainer.
+func (n *Node) runnable(m *model.Model) (*model.Model, error) {
+	if native, err := m.Native(); err == nil {
+		return native, nil
+	}
+	s, err := n.trainer.session(n.trainer.programs.predictions, m, 0)
+	if err != nil {
+		return nil, err
+	}
+	name, served, external := m.Name, *m, *m.External
+	served.Params, served.External = nil, &external
+	external.Predict = func(x, out []float32) error {
+		defer runtime.KeepAlive(&external)
+		ctx, cancel := context.WithTimeout(context.Background(), predictionTimeout)
+		defer cancel()
+		if err := s.Predict(ctx, x, out); err != nil { // its lines may show rows, so callers get none
+			n.deps.Log.Warn("prediction failed", "model", name, "error", err)
+			return errors.New("the trainer failed; the node's log says why")
+		}
+		return nil
+	}
+	// requests may still use a release that was replaced
+	runtime.AddCleanup(&external, (*outside.Session).Close, s)
+	return &served, nil
+}
+
+// large is the size in bytes from which copies of a model are not left to the garbage collector,
+// which would let them double the node's memory.
+const large = 64 << 20
+
+// freeIfLarge returns unused memory to the system, after work on a model of that many bytes.
+func freeIfLarge(bytes int) {
+	if bytes >= large {
+		debug.FreeOSMemory()
+	}
+}

@@ -1,0 +1,183 @@
+package simulate
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"choir.example/fedavg"
+	"choir.example/internal/setting"
+	"choir.example/internal/trainer"
+	"choir.example/model"
+	"choir.example/model/data"
+	"choir.example/model/task"
+	"choir.example/node"
+	"choir.example/simulate/dataset"
+)
+
+// TrainerSettings name the program that trains an external model, as in a node's configuration.
+type TrainerSettings = node.TrainerConfig
+
+// trainers is the pool of processes that trains an external model. There is one for each worker,
+// and each works for any node in turn.
+type trainers struct {
+	first    *model.Model
+	programs []*trainer.Program
+	personal sync.Map // each node's personal tensors, by index
+}
+
+// ownData reports whether the trainer has the data, because the experiment names none.
+func (x *Experiment) ownData() bool {
+	return x.Architecture.IsExternal() && x.Own.Data == nil && x.Data == dataset.DataSettings{}
+}
+
+// placeholders stands in for the trainer's own data with one empty example for each node, so that
+// nodes are counted and drawn as always.
+func (x *Experiment) placeholders() (*dataset.Dataset, error) {
+	n := x.Partition.Nodes
+	if n < 1 || n > fedavg.MaxUpdates || x.Partition.Kind != "" {
+		return nil, setting.Errorf("partition",
+			": without data the trainer has its own; want only the number of nodes, such as {nodes: 10}")
+	}
+	set := data.Set{X: make([]float32, n), Y: make([]float32, n), Input: []int{1}, Targets: 1, Classes: 2}
+	return &dataset.Dataset{Train: set, Test: set}, nil
+}
+
+// setUpTrainers reads the model that an external architecture starts from. It starts no process.
+func (t *trial) setUpTrainers() error {
+	a, cfg := t.x.Architecture, t.x.Trainer
+	switch {
+	case a.IsExternal() != cfg.IsSet():
+		return setting.Errorf("trainer", " and an external architecture need each other, such as "+
+			"trainer: {command: [python3, train.py]} and architecture: {name: external, model: start.safetensors}")
+	case !cfg.IsSet():
+		return cfg.Check()
+	case t.data.Train.Targets != 1:
+		return setting.Errorf("data", ": a trainer gets examples with one label each")
+	case t.x.Evaluation.Personal.Epochs > 0:
+		return setting.Errorf("evaluation.personal.epochs", " are not for an external model")
+	case t.cfg.Start != nil && len(a.Personal) > 0 && t.result.Fidelity == Math:
+		return errors.New("a run with personal tensors cannot be resumed; start it anew")
+	}
+	first, err := a.ReadExternal(t.x.Head, t.data.Train.Input, t.data.Train.Classes, t.data.Schema)
+	if err != nil {
+		return err
+	}
+	first.External.Job = jobName
+	t.trainers = &trainers{first: first}
+	// the pool fills the cores, so libraries must not do that, too
+	cfg.Env = append([]string{"OMP_NUM_THREADS=1", "OPENBLAS_NUM_THREADS=1"}, cfg.Env...)
+	for range t.cfg.Workers {
+		t.trainers.programs = append(t.trainers.programs, trainer.New(cfg))
+	}
+	return cfg.Check()
+}
+
+// program returns the process of a worker; nil for a model of choir's own.
+func (p *trainers) program(worker int) *trainer.Program {
+	if p == nil {
+		return nil
+	}
+	return p.programs[worker]
+}
+
+func (p *trainers) close() {
+	if p != nil {
+		for _, program := range p.programs {
+			_ = program.Close() // only temporary files can stay
+		}
+	}
+}
+
+// firstParams returns the parameters that the run starts from.
+func (t *trial) firstParams() []float32 {
+	if t.trainers != nil {
+		return t.trainers.first.Params
+	}
+	return t.algorithm.Network.Initial(t.cfg.Seed)
+}
+
+// nobody stands for the server where a node's index is wanted.
+const nobody = -1
+
+// withSession hands a model to a process for a node, and calls use.
+func (t *trial) withSession(
+	p *trainer.Program, params []float32, node int, round uint64, use func(*trainer.Session) error,
+) error {
+	m, who := *t.trainers.first, trainer.Who{Job: jobName, Round: round}
+	if m.Params = params; node != nobody {
+		who.Node = t.names[node]
+	}
+	s, err := p.Open(&m, who)
+	if err != nil {
+		return err
+	}
+	defer s.Close()
+	if own, ok := t.trainers.personal.Load(node); ok {
+		s.Personal = own.([]byte)
+	}
+	return use(s)
+}
+
+// trainerPatience is how long a trainer may work for one node in one round.
+const trainerPatience = time.Hour
+
+// update makes a node's update, by the worker's process if the model is external.
+func (w *worker) update(ctx context.Context, node int, work fedavg.Work) (u *fedavg.Update, err error) {
+	if w.program == nil {
+		return w.client.Update(ctx, work)
+	}
+	ctx, cancel := context.WithTimeout(ctx, trainerPatience)
+	defer cancel()
+	err = w.trial.withSession(w.program, work.Global, node, work.Round, func(s *trainer.Session) error {
+		s.X, s.Y, work.Trainer = work.X, work.Y, s
+		u, err = w.client.Update(ctx, work)
+		w.trial.trainers.personal.Store(node, s.Personal)
+		return err
+	})
+	return u, err
+}
+
+// predictor runs a model as a node has it. It is safe for concurrent use.
+func (t *trial) predictor(ctx context.Context, params []float32, node int) *task.Asking {
+	if t.trainers == nil {
+		p := model.NewPredictor(t.algorithm.Network, params)
+		return &task.Asking{Ask: func(x, out []float32) error { p.Predict(x, out); return nil }}
+	}
+	var turn atomic.Int32
+	return &task.Asking{Ask: func(x, out []float32) error {
+		program := t.trainers.program(int(turn.Add(1)) % t.cfg.Workers)
+		return t.withSession(program, params, node, 0,
+			func(s *trainer.Session) error { return s.Predict(ctx, x, out) })
+	}}
+}
+
+// measureOwnData adds up how the trainer says that a model does on each node's data.
+func (t *trial) measureOwnData(ctx context.Context, params []float32) (Measured, error) {
+	var sum model.Evaluation
+	for node := range t.names {
+		if err := t.withSession(t.trainers.program(0), params, node, 0, func(s *trainer.Session) error {
+			e, err := s.Evaluate(ctx)
+			sum.Add(e)
+			return err
+		}); err != nil {
+			return Measured{}, err
+		}
+	}
+	return Measured{Accuracy: sum.Accuracy(), Loss: sum.MeanLoss()}, nil
+}
+
+// encodeModel returns the file of a model.
+func (t *trial) encodeModel(params []float32) ([]byte, error) {
+	if t.trainers == nil {
+		return model.EncodeTrained(t.algorithm.Network, params, t.data.Schema, t.data.Statistics)
+	}
+	m := *t.trainers.first
+	if m.Params = params; t.data.Schema != nil {
+		m.Name, m.Variant = t.data.Schema.Name, model.VariantFloat32
+		m.Schema, m.Statistics = t.data.Schema, t.data.Statistics
+	}
+	return m.Encode()
+}

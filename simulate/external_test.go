@@ -1,0 +1,100 @@
+package simulate
+
+import (
+	"encoding/json"
+	"math"
+	"strings"
+	"testing"
+
+	"choir.example/fedavg"
+	"choir.example/internal/python"
+	"choir.example/model"
+	"choir.example/simulate/dataset"
+	"choir.example/simulate/partition"
+)
+
+// withTrainer lets a script train in place of the experiment's architecture.
+func withTrainer(t *testing.T, x Experiment, needs, script string) Experiment {
+	x.Architecture = model.Architecture{Name: model.ExternalName}
+	x.Trainer.Command, x.Architecture.Model = python.Trainer(t, t.TempDir(), needs, script)
+	return x
+}
+
+// logisticPair returns an experiment with choir's logistic regression, and the same with the example
+// in plain Python. Both begin with the same weights. A batch has all rows, so their order does not
+// matter.
+func logisticPair(t *testing.T) (own, external Experiment) {
+	own = Experiment{Name: t.Name(), Data: dataset.DataSettings{Name: "shop", Examples: 400, Users: 20},
+		Partition: partition.Settings{Kind: "natural", Nodes: 4}, Rounds: 3,
+		Architecture: model.Architecture{Name: "logistic"},
+		Local:        fedavg.LocalSettings{Epochs: 3, Batch: 400, LearningRate: .5}}
+	trial, err := newTrial(own, RunConfig{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	first := trial.firstParams()
+	weights, _ := json.Marshal(first[:len(first)-1])
+	return own, withTrainer(t, own, "json",
+		strings.Replace(python.Example(t, "plain.py"), "[0] * FEATURES", string(weights), 1))
+}
+
+func resultOf(t *testing.T, x Experiment, cfg RunConfig) *Result {
+	t.Helper()
+	r, err := Run(t.Context(), x, cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return r
+}
+
+// Strategies, rules, clipping and compression do to a trainer's model what they do to choir's own.
+func TestTrainerLearnsAsChoirDoes(t *testing.T) {
+	own, external := logisticPair(t)
+	for name, change := range map[string]func(*Experiment){
+		"fedavg":   func(x *Experiment) {},
+		"fedprox":  func(x *Experiment) { x.Strategy.Name, x.Strategy.Mu = "fedprox", 1 },
+		"scaffold": func(x *Experiment) { x.Strategy.Name = "scaffold" },
+		"feddyn":   func(x *Experiment) { x.Strategy.Name, x.Strategy.Alpha = "feddyn", .3 },
+		"fednova":  func(x *Experiment) { x.Strategy.Name, x.Strategy.Mu = "fednova", .2 },
+		"q-fedavg": func(x *Experiment) { x.Strategy.Name, x.Strategy.Q = "q-fedavg", 1 },
+		"fedadam":  func(x *Experiment) { x.Strategy.Name = "fedadam" },
+		"fedsgd":   func(x *Experiment) { x.Strategy.Name, x.Local.Epochs, x.Local.Batch = "fedsgd", 1, 4 },
+		"fedasync": func(x *Experiment) { x.Strategy.Name, x.Strategy.Mu, x.Fleet.Speed.Examples = "fedasync", 1, 9 },
+		"median":   func(x *Experiment) { x.Robust.Rule = "median" },
+		"clip":     func(x *Experiment) { x.Privacy.Clip = .1 },
+		"6 bits":   func(x *Experiment) { x.Compression.Bits = 6 },
+	} {
+		a, b := own, external
+		change(&a)
+		change(&b)
+		want, got := resultOf(t, a, RunConfig{}).Final, resultOf(t, b, RunConfig{Workers: 1}).Final
+		if math.Abs(got.Loss-want.Loss) > 1e-5 {
+			t.Errorf("%s: the loss is %v, want %v", name, got.Loss, want.Loss)
+		}
+	}
+}
+
+// One seed gives one model, by any number of processes, and through real coordinators and nodes. That
+// holds with personal tensors, too.
+func TestTrainerInBothFidelities(t *testing.T) {
+	_, x := logisticPair(t)
+	x.Local.Batch, x.Architecture.Personal = 16, []string{"bias"}
+	want := resultOf(t, x, RunConfig{Workers: 1}).ModelDigest
+	for _, f := range []Fidelity{Math, System} {
+		if got := resultOf(t, x, RunConfig{Workers: 2, Fidelity: f}).ModelDigest; got != want {
+			t.Errorf("%s: model %s, want %s", f, got, want)
+		}
+	}
+}
+
+func TestTrainerWithOwnData(t *testing.T) {
+	x := withTrainer(t, Experiment{Partition: partition.Settings{Nodes: 3}, Rounds: 5}, "numpy",
+		python.Example(t, "flower.py"))
+	if got := resultOf(t, x, RunConfig{}).Final; got.Accuracy < .8 || got.Loss > .5 {
+		t.Errorf("%+v", got)
+	}
+	x.Strategy.Name, x.Strategy.Mu = "fedprox", 1
+	if _, err := Run(t.Context(), x, RunConfig{}); err == nil || !strings.Contains(err.Error(), "did not apply") {
+		t.Errorf("a client that ignores μ: %v", err)
+	}
+}
