@@ -42,6 +42,8 @@ func (d dropout) forward(p *pass) {
 
 func (d dropout) backward(p *pass) {
 	size := p.n * values(d.shape)
-	kernel.Multiply(p.dout[:size], p.dout[:size], p.scratch[:size])
+	if p.train {
+		kernel.Multiply(p.dout[:size], p.dout[:size], p.scratch[:size])
+	}
 	p.give(0, p.dout[:size])
 }

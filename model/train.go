@@ -36,6 +36,8 @@ type TrainConfig struct {
 	// other ids to x, see DrawNegatives. As these ids are not known in advance, every embedding row
 	// then counts as touched.
 	Redraw func(epoch int)
+	// Private trains with differential privacy, unless it is nil.
+	Private *Private
 }
 
 // Validate returns an error that names the first setting out of range.
@@ -52,7 +54,7 @@ func (cfg *TrainConfig) Validate() error {
 	case !(cfg.Clip >= 0) || math.IsInf(cfg.Clip, 0):
 		return fmt.Errorf("clip %v, want a finite norm of at least 0", cfg.Clip)
 	}
-	return cmp.Or(cfg.Optimiser.Validate(), cfg.Schedule.Validate())
+	return cmp.Or(cfg.Optimiser.Validate(), cfg.Schedule.Validate(), cfg.Private.validate(cfg))
 }
 
 // fused reports whether steps can be taken during the backward pass.
@@ -86,6 +88,8 @@ type Trainer struct {
 	pcg    rand.PCG
 	rng    *rand.Rand
 	state  // for everything but plain SGD
+
+	clipper *clipper // nil before the first private training
 }
 
 // NewTrainer returns a trainer for batches of the given size.
@@ -100,11 +104,17 @@ func NewTrainer(network *Network, batch int) (*Trainer, error) {
 	if network == nil {
 		return &Trainer{whole: whole}, nil
 	}
+	t := allocateTrainer(network, batch)
+	t.whole, t.before = whole, make([]float32, network.Size())
+	return t, nil
+}
+
+// allocateTrainer returns a trainer with the buffers of the forward and the backward pass.
+func allocateTrainer(network *Network, batch int) *Trainer {
 	t := &Trainer{
-		whole:   whole,
 		network: network, batch: batch, loss: network.loss, passes: make([]pass, len(network.nodes)),
 		x: make([]float32, batch*network.Inputs()), y: make([]float32, batch*network.Targets()),
-		before: make([]float32, network.Size()), tables: make([]*tables, len(network.nodes)),
+		tables: make([]*tables, len(network.nodes)),
 	}
 	t.rng = rand.New(&t.pcg)
 	work := make([]float32, network.work(batch))
@@ -115,7 +125,7 @@ func NewTrainer(network *Network, batch int) (*Trainer, error) {
 		}
 		t.connect(i)
 	}
-	return t, nil
+	return t
 }
 
 // connect allocates a node's buffers and connects them to those of the nodes before it.
@@ -148,11 +158,18 @@ func (t *Trainer) connect(i int) {
 // params are unchanged. An error names the first example or target that the network cannot use. It
 // wraps ErrDiverged if the loss or a parameter becomes NaN or infinite. If ctx ends, Train stops
 // before the next step and returns ctx's error. A layer of counts gets those of these examples.
+// Private says what differs in private training.
 func (t *Trainer) Train(
 	ctx context.Context, params, x, y []float32, cfg TrainConfig,
 ) (done Training, err error) {
 	if len(params) != t.whole.Size() {
 		return done, fmt.Errorf("train: %d parameters, want %d", len(params), t.whole.Size())
+	}
+	if cfg.Private != nil {
+		if done, err = t.trainPrivately(ctx, params, x, y, &cfg); err != nil {
+			err = fmt.Errorf("train: %w", err)
+		}
+		return done, err
 	}
 	if t.whole.counts == nil {
 		return t.descend(ctx, params, x, y, cfg)

@@ -28,17 +28,11 @@ func (e *DivergedError) Unwrap() error { return ErrDiverged }
 // finite.
 func (t *Trainer) check(params, x, y []float32, cfg *TrainConfig) (examples int, err error) {
 	n := t.network
-	examples = len(x) / n.Inputs()
-	switch {
-	case len(params) != n.Size():
-		return 0, fmt.Errorf("%d parameters, want %d", len(params), n.Size())
-	case len(x) != examples*n.Inputs() || len(y) != examples*n.Targets():
-		return 0, fmt.Errorf("%d values and %d targets, want %d and %d an example",
-			len(x), len(y), n.Inputs(), n.Targets())
-	case examples == 0:
+	if examples, err = t.checkShapes(params, x, y); err != nil {
+		return 0, err
+	}
+	if examples == 0 {
 		return 0, ErrEmpty
-	case examples > math.MaxInt32:
-		return 0, fmt.Errorf("%d examples, at most 2^31-1", examples)
 	}
 	if err := cfg.Validate(); err != nil {
 		return 0, err
@@ -60,6 +54,22 @@ func (t *Trainer) check(params, x, y []float32, cfg *TrainConfig) (examples int,
 		}
 	}
 	return examples, t.checkIDs(x)
+}
+
+// checkShapes returns the number of examples, or an error if a length does not fit the network.
+func (t *Trainer) checkShapes(params, x, y []float32) (examples int, err error) {
+	n := t.network
+	examples = len(x) / n.Inputs()
+	switch {
+	case len(params) != n.Size():
+		return 0, fmt.Errorf("%d parameters, want %d", len(params), n.Size())
+	case len(x) != examples*n.Inputs() || len(y) != examples*n.Targets():
+		return 0, fmt.Errorf("%d values and %d targets, want %d and %d an example",
+			len(x), len(y), n.Inputs(), n.Targets())
+	case examples > math.MaxInt32:
+		return 0, fmt.Errorf("%d examples, at most 2^31-1", examples)
+	}
+	return examples, nil
 }
 
 // explain returns the reason why training failed with err, or ended with parameters that are not
