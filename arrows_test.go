@@ -48,6 +48,7 @@ var arrows = map[string][]string{
 	"proto/inference":              {},
 	"fedavg":                       {"internal", "model", "model/codec", "model/kernel", "model/task"},
 	"privacy/seal":                 {"internal"},
+	"privacy/dp":                   {},
 	"privacy/audit":                {"internal", "privacy/seal"},
 	"coordinator/state":            {"internal", "model", "fedavg", "privacy", "proto"},
 	"coordinator/internal/disk":    {"internal"},

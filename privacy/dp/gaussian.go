@@ -1,0 +1,137 @@
+package dp
+
+import (
+	"encoding/binary"
+	"fmt"
+	"math/bits"
+)
+
+// MaxDeviation is the largest deviation that AddGaussian takes.
+const MaxDeviation int64 = 1 << 31
+
+// AddGaussian adds independent noise to each element of v. The probability of the integer x is
+// exactly proportional to exp(-x²/(2 deviation²)), with no cut in the tails: the discrete Gaussian
+// of Canonne, Kamath and Steinke (2020). The algorithm is not theirs; see cover.
+//
+// The draws do not depend on v. Their time depends on their values, so do not let anybody time
+// single draws. The caller must keep the deviation from 1 to MaxDeviation: AddGaussian panics
+// rather than add other noise than was paid for.
+func (s *Source) AddGaussian(v []int64, deviation int64) {
+	if deviation < 1 || deviation > MaxDeviation {
+		panic(fmt.Sprintf("dp: deviation %d is not from 1 to 2^31", deviation))
+	}
+	if s.cover == nil || s.cover.curve != bell(deviation) {
+		s.cover = newCover(bell(deviation))
+	}
+	for len(v) > 0 {
+		if x, ok := s.cover.try(s); ok {
+			v[0] += x
+			n := s.cover.addInner(v[1:], s.unread)
+			v, s.unread = v[1+n:], s.unread[8*n:]
+		}
+	}
+}
+
+const (
+	cellBits  = 15
+	cells     = 1 << cellBits
+	blockBits = 7 // a block of 2^7 columns is wider than one deviation
+	tailStart = 6 // deviations
+)
+
+// A cover is a set of disjoint cells of equal area that contains everything under the right half
+// of a bell. Rejection sampling picks a uniform point in a uniform cell and keeps its x if the
+// point is under the curve. The probability of x is then proportional to the curve's height.
+//
+// Cells are stacked in columns, and numbered in this order:
+//
+//   - Inner cells, about 97 %, lie wholly under the curve and need no test.
+//   - Edge cells may be crossed by the curve.
+//   - One tail cell covers everything right of the columns. It is an endless row of blocks, each
+//     half as high as the one before. The first is at least 2^-(cellBits+blockBits+1) = 2^-23
+//     high, where the curve is below exp(-18) < 2^-25, and the curve falls faster than the blocks.
+//   - The remaining numbers are rejected.
+type cover struct {
+	curve     bell
+	widthBits int           // a column holds 2^widthBits integers
+	columns   uint64        // number of columns
+	levels    uint64        // a cell is 1/levels high; fewer than cells
+	inner     uint64        // number of inner cells
+	column    [cells]uint16 // of each inner and edge cell
+	level     []uint16      // of each edge cell, from the bottom
+}
+
+func newCover(curve bell) *cover {
+	c := &cover{curve: curve, widthBits: max(bits.Len64(uint64(curve))-blockBits, 0)}
+	c.columns = tailStart*uint64(curve)>>c.widthBits + 1
+	low, high := make([]uint64, c.columns), make([]uint64, c.columns)
+	var area uint64
+	for i := range c.columns {
+		_, high[i] = curve.bounds(i << c.widthBits)
+		low[i], _ = curve.bounds((i+1)<<c.widthBits - 1)
+		area += high[i]
+	}
+	// Rounding up costs each column at most one cell, and the tail needs one.
+	c.levels = (cells - c.columns - 1) << heightBits / area
+	for i := range c.columns {
+		for range low[i] * c.levels >> heightBits {
+			c.column[c.inner] = uint16(i)
+			c.inner++
+		}
+	}
+	for i := range c.columns {
+		for l := low[i] * c.levels >> heightBits; l <= high[i]*c.levels>>heightBits; l++ {
+			c.column[int(c.inner)+len(c.level)] = uint16(i)
+			c.level = append(c.level, uint16(l))
+		}
+	}
+	return c
+}
+
+// try makes one attempt. A word gives the cell in its lowest bits, the position in the column in
+// the next, and the sign in its highest.
+func (c *cover) try(s *Source) (noise int64, ok bool) {
+	w := s.word()
+	cell, tail := w%cells, c.inner+uint64(len(c.level))
+	offset := w >> cellBits & (1<<c.widthBits - 1)
+	x := uint64(c.column[cell])<<c.widthBits | offset
+	switch {
+	case cell < c.inner:
+		ok = true
+	case cell < tail:
+		ok = c.curve.above(x, s.height(uint64(c.level[cell-c.inner]), c.levels, 0), s)
+	case cell == tail:
+		x, ok = c.tryTail(offset, s)
+	}
+	if int64(w) < 0 {
+		return -int64(x), ok && x != 0 // zero belongs to only one half
+	}
+	return int64(x), ok
+}
+
+func (c *cover) tryTail(offset uint64, s *Source) (x uint64, ok bool) {
+	var block uint64
+	for s.word()&1 == 1 {
+		block++
+	}
+	column := c.columns + block<<blockBits + s.word()%(1<<blockBits)
+	x = column<<c.widthBits | offset
+	return x, c.curve.above(x, s.height(0, c.levels, uint(block)+blockBits+1), s)
+}
+
+// addInner is the fast path of try. It adds one draw for each word of random until a word needs a
+// test, and returns the number of draws.
+func (c *cover) addInner(v []int64, random []byte) int {
+	v = v[:min(len(v), len(random)/8)]
+	inner, width := c.inner, uint64(1)<<c.widthBits
+	for i := range v {
+		w := binary.LittleEndian.Uint64(random[8*i : 8*i+8])
+		x := int64(uint64(c.column[w%cells])*width | w>>cellBits&(width-1))
+		if w%cells >= inner || x == 0 {
+			return i
+		}
+		sign := int64(w) >> 63
+		v[i] += (x ^ sign) - sign
+	}
+	return len(v)
+}

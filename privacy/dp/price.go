@@ -1,0 +1,118 @@
+package dp
+
+import "math"
+
+const (
+	// Orders is the number of Rényi orders: 1.1 to 10.9 in steps of .1, then 12 to 63.
+	Orders = 151
+	// Infinite is a divergence without a bound. No budget allows it.
+	Infinite int64 = math.MaxInt64
+
+	unit = 0x1p-32
+)
+
+// A Price bounds the Rényi divergence of a release at each order, in units of 2^-32. Prices of
+// several releases add up (Mironov 2017, "Rényi Differential Privacy", Proposition 1). A negative
+// entry is invalid and counts as Infinite, so that it cannot refund anything.
+//
+// Add, Times and Within use only integers. Gaussian, Budget and Epsilon use floats, whose last
+// bits differ between processors: replicas must be given their results.
+type Price [Orders]int64
+
+// Gaussian returns the price, rounded up, of one step that samples each unit with probability
+// rate and adds Gaussian noise. It is Infinite unless the multiplier is positive and finite and
+// the rate is in (0, 1].
+func Gaussian(multiplier, rate float64) Price {
+	valid := Event{multiplier, rate, 1}.check() == nil
+	var p Price
+	for i := range p {
+		p[i] = Infinite
+		if !valid {
+			continue
+		}
+		if units := math.Ceil(divergence(multiplier, rate, order(i)) / unit); units < 0x1p63 {
+			p[i] = int64(units)
+		}
+	}
+	return p
+}
+
+// Budget returns the largest divergence at each order that keeps (epsilon, delta), rounded down.
+// It is negative at orders that cannot keep it, and at all orders if an argument is invalid.
+func Budget(epsilon, delta float64) Price {
+	valid := epsilon > 0 && checkDelta(delta) == nil
+	var budget Price
+	for i := range budget {
+		budget[i] = -1
+		if valid {
+			room := epsilon*(1-roundOff) - conversion(order(i), delta)
+			budget[i] = int64(min(math.Floor(room/unit), 0x1p62))
+		}
+	}
+	return budget
+}
+
+// Add returns the price of both releases. It saturates at Infinite.
+func (p Price) Add(q Price) Price {
+	for i := range p {
+		if p[i] < 0 || q[i] < 0 || p[i] > Infinite-q[i] {
+			p[i] = Infinite
+		} else {
+			p[i] += q[i]
+		}
+	}
+	return p
+}
+
+// Times returns the price of n such releases. It saturates at Infinite, also for a negative n.
+func (p Price) Times(n int64) Price {
+	if n == 0 {
+		return Price{}
+	}
+	for i := range p {
+		if n < 0 || p[i] < 0 || p[i] > Infinite/n {
+			p[i] = Infinite
+		} else {
+			p[i] *= n
+		}
+	}
+	return p
+}
+
+// Within reports whether the price keeps the budget at some order.
+func (p Price) Within(budget Price) bool {
+	for i := range p {
+		if bounded(p[i]) && p[i] <= budget[i] {
+			return true
+		}
+	}
+	return false
+}
+
+// Epsilon returns the least epsilon that any order proves. It is 0 for the zero price, and +Inf
+// for an Infinite price or a delta outside (0, 1).
+func (p Price) Epsilon(delta float64) float64 {
+	if p == (Price{}) {
+		return 0
+	}
+	epsilon := math.Inf(1)
+	if checkDelta(delta) != nil {
+		return epsilon
+	}
+	for i := range p {
+		if bounded(p[i]) {
+			epsilon = min(epsilon, float64(p[i])*unit+conversion(order(i), delta))
+		}
+	}
+	return max(epsilon, 0)
+}
+
+func bounded(units int64) bool { return units >= 0 && units != Infinite }
+
+func order(i int) float64 {
+	const tenths = 99
+	if i < tenths {
+		return float64(11+i) / 10
+	}
+	return float64(12 + i - tenths)
+}

@@ -1,0 +1,109 @@
+package dp
+
+import (
+	"errors"
+	"math"
+)
+
+// roundOff is a relative allowance for the error of a few hundred float64 operations.
+const roundOff = 1e-13
+
+// RDP returns the epsilon of all events together by the Rényi accountant. It uses the orders of a
+// Price but does not round to its units, so a ledger shows up to 2^-32 more for each step.
+func RDP(delta float64, events ...Event) (float64, error) {
+	if err := checkDelta(delta); err != nil || len(events) == 0 {
+		return 0, err
+	}
+	for _, e := range events {
+		if err := e.check(); err != nil {
+			return 0, err
+		}
+	}
+	epsilon := math.Inf(1)
+	for i := range Orders {
+		sum := conversion(order(i), delta)
+		for _, e := range events {
+			sum += float64(e.Steps) * divergence(e.Multiplier, e.Rate, order(i))
+		}
+		epsilon = min(epsilon, sum)
+	}
+	if math.IsInf(epsilon, 1) {
+		return 0, errors.New("noise multiplier is too small for a finite epsilon")
+	}
+	return max(epsilon, 0), nil
+}
+
+// conversion returns what epsilon exceeds the divergence of order alpha by (Balle et al. 2020,
+// "Hypothesis Testing Interpretations and Rényi Differential Privacy", Theorem 21).
+func conversion(alpha, delta float64) float64 {
+	c := math.Log1p(-1/alpha) - (log(delta)+math.Log(alpha))/(alpha-1)
+	return c + roundOff*(1+math.Abs(c))
+}
+
+// divergence bounds the Rényi divergence of order alpha of one step with multiplier sigma and
+// rate q (Mironov, Talwar and Zhang 2019, "Rényi Differential Privacy of the Sampled Gaussian
+// Mechanism", §3.3). The moment is the paper's A.
+func divergence(sigma, q, alpha float64) float64 {
+	sigma = min(sigma, maxMultiplier)
+	unsampled := alpha / (2 * sigma * sigma) * (1 + roundOff)
+	var logMoment float64
+	switch {
+	case q == 1 || sigma < 1/maxMultiplier:
+		return unsampled
+	case alpha == math.Floor(alpha):
+		logMoment = logMomentInteger(sigma, q, alpha)
+	default:
+		logMoment = logMomentFraction(sigma, q, alpha)
+	}
+	// The moment is often close to 1, where its logarithm has an absolute error.
+	logMoment = max(logMoment, 0)*(1+roundOff) + alpha*4e-15
+	return min(logMoment/(alpha-1), unsampled)
+}
+
+func logMomentInteger(sigma, q, alpha float64) float64 {
+	in, out := log(q), math.Log1p(-q)
+	sum, binomial := math.Inf(-1), 1.0
+	for k := 0.0; k <= alpha; k++ {
+		sum = logAdd(sum, math.Log(binomial)+k*in+(alpha-k)*out+k*(k-1)/(2*sigma*sigma))
+		binomial *= (alpha - k) / (k + 1)
+	}
+	return sum
+}
+
+// logMomentFraction sums the paper's two binomial series, one on each side of the point where
+// both parts of the mixture have the same density.
+//
+// Beyond alpha the terms alternate and may shrink slowly. Their sizes are completely monotone, so
+// Algorithm 1 of Cohen, Rodriguez Villegas and Zagier (2000, "Convergence Acceleration of
+// Alternating Series") sums them from n terms with a relative error of 2/5.8^n.
+func logMomentFraction(sigma, q, alpha float64) float64 {
+	in, out := log(q), math.Log1p(-q)
+	split := sigma*sigma*(out-in) + .5
+	side := func(k, z float64) float64 {
+		if z < -farTail { // cancel the two large exponents by hand
+			return alpha*out - split*split/(2*sigma*sigma) + logScaledTail(-z)
+		}
+		return k*in + (alpha-k)*out + k*(k-1)/(2*sigma*sigma) + math.Log(normalTail(-z))
+	}
+	k, binomial := 0.0, 1.0
+	nextTerm := func() float64 {
+		term := math.Log(binomial) +
+			logAdd(side(k, (split-k)/sigma), side(alpha-k, (alpha-k-split)/sigma))
+		binomial *= math.Abs(alpha-k) / (k + 1)
+		k++
+		return term
+	}
+	head := math.Inf(-1)
+	for k < alpha {
+		head = logAdd(head, nextTerm())
+	}
+	const n = 22
+	d := math.Cosh(n * math.Acosh(3))
+	b, c, tail := -1.0, -d, 0.0
+	for j := 0.0; j < n; j++ {
+		c = b - c
+		tail += c * math.Exp(nextTerm()-head)
+		b *= (j + n) * (j - n) / ((j + .5) * (j + 1))
+	}
+	return head + math.Log1p(tail/d)
+}
