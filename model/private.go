@@ -15,10 +15,10 @@ import (
 // Adjust, TrainConfig.Clip and the optimiser see this sum only after Noise.
 //
 // No error depends on the examples, and there may be none. A unit adds nothing if one of its
-// targets or ids is out of range, or if an input, a loss or its gradient is not finite.
+// targets or ids is out of range, or if an input, a loss or its squared norm is not finite.
 //
-// Dropout is off, Epochs and Seed are ignored, and Training.Loss stays 0. A schedule counts each
-// step as an epoch.
+// Dropout is off, and Training.Loss stays 0. Epochs, Seed and the trainer's batch size are ignored.
+// A schedule counts each step as an epoch.
 type Private struct {
 	Steps int
 	Clip  float64 // largest L2 norm of a unit's gradient, which is the sum over its examples
@@ -120,7 +120,7 @@ func (t *Trainer) privateSteps(
 		if !t.clipper.distinct(t.clipper.units, sample) {
 			return done, errors.New("a sampled unit occurs twice, or does not exist")
 		}
-		t.clipper.sum(t.grad, x, y, sample, p)
+		t.clipper.sum(t.grad, x, y, sample, p.Units)
 		p.Noise(t.grad)
 		kernel.Scale(t.grad, float32(1/p.Divisor))
 		t.update(params, cfg.Rate*cfg.Schedule.at(done.Steps, p.Steps, 1), done.Steps+1, cfg)
@@ -128,15 +128,22 @@ func (t *Trainer) privateSteps(
 	return done, nil
 }
 
-// squaredNorm is Σ x², too small by at most 2e-5 of it: short blocks bound the rounding error, and
-// the first term makes up for squares that underflow. It is infinite if they overflow.
-func squaredNorm(x []float32) float64 {
-	const block = 1024
-	sum := float64(len(x)) * math.SmallestNonzeroFloat32
-	for ; len(x) > block; x = x[block:] {
-		sum += kernel.SumSquares(x[:block])
+// dotError bounds the error of blockDot as a share of |x|·|y|. Kernels keep at least four partial
+// sums, so a term of a block is rounded some 70 times at most, by 2^-24 each.
+const dotError = 5e-6
+
+// blockDot is Σ x·y over the length of x: in float32 within short blocks, in float64 between them.
+func blockDot(x, y []float32) (sum float64) {
+	const block = 256
+	for ; len(x) > block; x, y = x[block:], y[block:] {
+		sum += float64(kernel.Dot(x[:block], y[:block]))
 	}
-	return sum + kernel.SumSquares(x)
+	return sum + float64(kernel.Dot(x, y[:len(x)]))
+}
+
+// squaredNorm is Σ x², plus the most that underflow can lose. It is infinite if squares overflow.
+func squaredNorm(x []float32) float64 {
+	return blockDot(x, x) + float64(len(x))*math.SmallestNonzeroFloat32
 }
 
 // clipFactor scales a gradient with the given squared norm to at most clip. It is 0 if the norm is

@@ -40,6 +40,13 @@ type Epilogue struct {
 // NTScratch is the number of float32s of scratch that NT needs.
 const NTScratch = 2 * panel * panelDepth
 
+// If the rows of NN are a multiple of EvenRows and at most MaxEvenRows, all its tiles are equally
+// high. The bits of a row then depend neither on its place nor on the number of rows.
+const (
+	EvenRows    = 12
+	MaxEvenRows = 48
+)
+
 // A panel is the part that NT holds transposed: 64 columns with a depth of 256 fit the innermost
 // cache.
 const (
