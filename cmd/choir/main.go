@@ -51,6 +51,7 @@ type commandLine struct {
 	Predict     predictCommand     `cmd:"" help:"Ask the node on this machine for a prediction."`
 	Feedback    feedbackCommand    `cmd:"" help:"Tell the node on this machine the true outcome of a prediction."`
 	Console     consoleCommand     `cmd:"" help:"Show the cluster in a browser."`
+	Privacy     privacyCommand     `cmd:"" help:"Plan and check differential privacy."`
 	Audit       auditCommand       `cmd:"" help:"Read and verify the audit log."`
 	Version     versionCommand     `cmd:"" help:"Print the version."`
 	Completion  completionCommand  `cmd:"" help:"Print a script for shell completion."`

@@ -28,3 +28,30 @@ func log(x float64) float64 {
 	}
 	return math.Log(x)
 }
+
+// normalReach returns a z >= 0 with normalTail(z) <= tail, close to the least.
+func normalReach(tail float64) (z float64) {
+	for normalTail(z) > tail {
+		z += 1.0 / 16
+	}
+	return z
+}
+
+// tails holds the mass on each side of a point. The smaller one has full relative precision.
+type tails struct{ below, above float64 }
+
+func normalTails(z float64) tails {
+	small := normalTail(math.Abs(z))
+	if z < 0 {
+		return tails{small, 1 - small}
+	}
+	return tails{1 - small, small}
+}
+
+// until returns the mass up to a later point, and an allowance for its round-off.
+func (t tails) until(next tails) (mass, allowance float64) {
+	if next.below < t.above && t.below < t.above {
+		return max(next.below-t.below, 0), next.below * roundOff
+	}
+	return max(t.above-next.above, 0), t.above * roundOff
+}

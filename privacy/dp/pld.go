@@ -1,4 +1,186 @@
 package dp
 
-// PLD returns an upper bound on the epsilon of all events together, at most that of RDP.
-func PLD(delta float64, events ...Event) (float64, error) { return RDP(delta, events...) }
+import (
+	"math"
+	"math/bits"
+	"slices"
+)
+
+const (
+	// gridError is about how much the grids may add to epsilon, unless maxPoints forces more.
+	gridError = 2e-4
+	// maxPoints limits the length of a distribution, and so time and memory.
+	maxPoints = 1 << 16
+	// tailShare is the share of delta that pays for the losses beyond the grids.
+	tailShare = 2e-5
+)
+
+// PLD returns an upper bound on the epsilon of all events together, by composing their privacy
+// loss distributions (Koskela, Jälkö and Honkela 2020, "Computing Tight Differential Privacy
+// Guarantees Using FFT"). Grids, cut tails and round-off all count against privacy.
+//
+// The result is usually less than .001 above the true epsilon, and never above that of RDP. It is
+// that of RDP where float64 does not suffice: beyond an epsilon or a number of steps of 1e9, and
+// below a delta or a rate of 1e-200.
+func PLD(delta float64, events ...Event) (float64, error) {
+	limit, err := RDP(delta, events...)
+	extreme := func(e Event) bool { return e.Steps > 1e9 || e.Rate < 1e-200 }
+	if err != nil || limit == 0 || limit > 1e9 || delta < 1e-200 ||
+		slices.ContainsFunc(events, extreme) {
+		return limit, err
+	}
+	events = merge(events)
+	var steps float64
+	for _, e := range events {
+		steps += float64(e.Steps)
+	}
+	cut := tailShare * min(delta, 1-delta)
+	var epsilon float64
+	for _, adding := range []bool{false, true} {
+		c := composition{delta: delta - cut, steps: steps}
+		for _, e := range events {
+			// Without sampling, both directions have the same distribution.
+			c.pairs = append(c.pairs, newPair(e, adding && e.Rate < 1, cut/steps))
+		}
+		epsilon = c.epsilon(epsilon, limit)
+	}
+	return epsilon, nil
+}
+
+// merge joins equal events, and replaces all those without sampling by one equivalent step.
+func merge(events []Event) (merged []Event) {
+	var precision float64
+	for _, e := range events {
+		e.Multiplier = min(e.Multiplier, maxMultiplier)
+		same := slices.IndexFunc(merged, func(m Event) bool {
+			return m.Multiplier == e.Multiplier && m.Rate == e.Rate && m.Steps <= 1e9
+		})
+		switch {
+		case e.Rate == 1:
+			precision += float64(e.Steps) / (e.Multiplier * e.Multiplier)
+		case same >= 0:
+			merged[same].Steps += e.Steps
+		default:
+			merged = append(merged, e)
+		}
+	}
+	if precision > 0 {
+		merged = append(merged, Event{(1 - roundOff) / math.Sqrt(precision), 1, 1})
+	}
+	return merged
+}
+
+// A composition accounts for one direction: a unit is removed, or it is added. Its choice of tilt
+// and grids affects only how tight the bound is.
+type composition struct {
+	pairs []pair
+	delta float64
+	steps float64 // of all pairs
+	tilt  float64
+	fft   fft
+}
+
+// epsilon returns the least epsilon from low to high that it can prove, or else high.
+func (c *composition) epsilon(low, high float64) float64 {
+	singles, chernoff := c.discretise()
+	if chernoff < low*(1-1e-6) {
+		return low
+	}
+	var total losses
+	for i, single := range singles {
+		single = single.tilted(c.tilt)
+		power, n := single, uint(c.pairs[i].Steps)
+		for bit := bits.Len(n) - 2; bit >= 0; bit-- {
+			power = c.compose(power, power)
+			if n>>bit&1 == 1 {
+				single = single.onGrid(power.grid)
+				power = c.compose(power, single)
+			}
+		}
+		if i > 0 {
+			power = c.compose(total, power)
+		}
+		total = power
+	}
+	if total.delta(low) <= c.delta {
+		return low
+	}
+	for high-low > 1e-10*(1+high) {
+		if middle := (low + high) / 2; total.delta(middle) <= c.delta {
+			high = middle
+		} else {
+			low = middle
+		}
+	}
+	return high
+}
+
+// discretise returns one step of each pair, and the Chernoff bound on epsilon. Grid and tilt
+// depend on each other, so it starts with coarse grids and refines them until they fit.
+func (c *composition) discretise() (singles []losses, chernoff float64) {
+	for _, p := range c.pairs {
+		singles = append(singles, p.discretise(p.grid(1024)))
+	}
+	for refined := true; refined; {
+		c.tilt, chernoff = c.bestTilt(singles)
+		refined = false
+		for i, p := range c.pairs {
+			if grid := max(c.grid(1), p.grid(maxPoints)); grid < singles[i].grid {
+				singles[i], refined = p.discretise(grid), true
+			}
+		}
+	}
+	return singles, chernoff
+}
+
+// bestTilt minimises the Chernoff bound on epsilon by golden-section search.
+func (c *composition) bestTilt(singles []losses) (tilt, epsilon float64) {
+	bound := func(logTilt float64) float64 {
+		tilt := math.Exp(logTilt)
+		sum := math.Log(peakWeight(tilt) / c.delta)
+		for i, single := range singles {
+			sum += float64(c.pairs[i].Steps) * single.logMoment(tilt)
+		}
+		return sum / tilt
+	}
+	a, b := math.Log(1e-8), math.Log(1e5)
+	for _, single := range singles {
+		b = min(b, -math.Log(single.grid))
+	}
+	best := b + (a-b)/math.Phi
+	epsilon = bound(best)
+	for math.Abs(b-a) > .02 { // best is nearer to a than to b
+		next := a + (b-a)/math.Phi
+		if e := bound(next); e < epsilon {
+			a, best, epsilon = best, next, e
+		} else {
+			a, b = next, a
+		}
+	}
+	return math.Exp(best), epsilon
+}
+
+// grid returns the spacing for a distribution of so many steps. A spacing h adds a variance of
+// about h²/6 each time that distribution is used, and a variance v adds v(1+tilt)/2 to epsilon.
+// Each doubling of the steps gets the same share of gridError.
+func (c *composition) grid(steps float64) float64 {
+	shares := math.Log2(c.steps) + float64(len(c.pairs))
+	last := min(math.Sqrt(12*gridError/(shares*(1+c.tilt))), .05/c.tilt)
+	return math.Ldexp(1, math.Ilogb(last*math.Sqrt(steps/c.steps)))
+}
+
+// compose returns the distribution of the sum of two independent losses.
+func (c *composition) compose(a, b losses) losses {
+	grid := max(a.grid, b.grid)
+	a, b = a.onGrid(grid), b.onGrid(grid)
+	mass, slack := c.fft.convolve(a.mass, b.mass)
+	sum := losses{
+		first: a.first + b.first, grid: grid, mass: mass, steps: a.steps + b.steps,
+		tilt: c.tilt, logScale: a.logScale + b.logScale,
+		slack: a.slack + b.slack + a.slack*b.slack + slack,
+	}.trimmed()
+	if len(sum.mass) > maxPoints {
+		grid *= 2
+	}
+	return sum.onGrid(max(grid, c.grid(sum.steps)))
+}

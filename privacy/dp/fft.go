@@ -1,0 +1,76 @@
+package dp
+
+import (
+	"math"
+	"math/bits"
+	"math/cmplx"
+	"slices"
+)
+
+// fft convolves by radix-2 Fourier transforms. The zero value is ready for use.
+type fft struct {
+	roots   [][]complex128 // roots[l][k] is exp(-πik/2^l)
+	scratch []complex128
+}
+
+// convolve returns the convolution of two probability vectors, and a bound on the sum of its
+// absolute errors. It squares z = a+ib, which has twice the result as its imaginary part.
+//
+// A transform errs in the L2 norm by less than 10 * 2^-53 of that norm at each level (Higham 2002,
+// "Accuracy and Stability of Numerical Algorithms", §24.1). The spectrum of z is at most 2, so
+// the forward error counts twice in the result and the inverse error once.
+func (f *fft) convolve(a, b []float64) (c []float64, slack float64) {
+	c = make([]float64, len(a)+len(b)-1)
+	levels := max(bits.Len(uint(len(c)-1)), 1)
+	z := f.prepare(levels)
+	var squares float64
+	for i, m := range a {
+		z[i] = complex(m, 0)
+		squares += m * m
+	}
+	for i, m := range b {
+		z[i] += complex(0, m)
+		squares += m * m
+	}
+	f.square(z, levels-1)
+	scale := .5 / float64(len(z))
+	for i := range c {
+		c[i] = max(imag(z[i])*scale, 0)
+	}
+	return c, 30 * 0x1p-53 * float64(levels+1) * math.Sqrt(squares*float64(len(c)))
+}
+
+// prepare computes the roots for 2^levels points and returns that many zeros.
+func (f *fft) prepare(levels int) []complex128 {
+	for len(f.roots) < levels {
+		roots := make([]complex128, 1<<len(f.roots))
+		for k := range roots {
+			roots[k] = cmplx.Rect(1, -math.Pi*float64(k)/float64(len(roots)))
+		}
+		f.roots = append(f.roots, roots)
+	}
+	f.scratch = slices.Grow(f.scratch[:0], 1<<levels)[:1<<levels]
+	clear(f.scratch)
+	return f.scratch
+}
+
+// square replaces z by len(z) times its cyclic convolution with itself. It transforms on the way
+// down and inverts on the way up, so the spectrum never needs to be put in order.
+func (f *fft) square(z []complex128, level int) {
+	if level == 0 {
+		sum, difference := z[0]+z[1], z[0]-z[1]
+		z[0], z[1] = sum*sum+difference*difference, sum*sum-difference*difference
+		return
+	}
+	roots := f.roots[level]
+	left, right := z[:len(roots)], z[len(roots):][:len(roots)]
+	for k, root := range roots {
+		left[k], right[k] = left[k]+right[k], (left[k]-right[k])*root
+	}
+	f.square(left, level-1)
+	f.square(right, level-1)
+	for k, root := range roots {
+		turned := right[k] * cmplx.Conj(root)
+		left[k], right[k] = left[k]+turned, left[k]-turned
+	}
+}

@@ -1,0 +1,114 @@
+package dp
+
+import "math"
+
+// losses is a privacy loss distribution on a grid. The probability of loss(i) is
+//
+//	mass[i] * exp(logScale - tilt*loss(i))
+//
+// An FFT errs relative to the largest mass, which would drown a tail as small as delta. The tilt
+// makes the masses near epsilon large, and commutes with convolution.
+//
+// Methods return new values and leave mass alone, except normalised.
+type losses struct {
+	first, grid    float64 // grid is a power of two and divides first, so losses are exact
+	mass           []float64
+	tilt, logScale float64
+	slack          float64 // bounds the sum of what round-off and trimming took from mass
+	steps          float64 // number of steps composed
+}
+
+func (d losses) loss(i int) float64 { return d.first + float64(i)*d.grid }
+
+// logMoment bounds log E[exp(tilt*loss)] of a distribution that is not tilted yet.
+func (d losses) logMoment(tilt float64) float64 {
+	sum, shrink := 0.0, math.Exp(-tilt*d.grid)
+	for _, m := range d.mass {
+		sum = sum*shrink + (m + 1e-300) // never underflows
+	}
+	return math.Log(sum) + tilt*d.loss(len(d.mass)-1) + float64(len(d.mass))*0x1p-51
+}
+
+// tilted tilts a distribution that is not tilted yet.
+func (d losses) tilted(tilt float64) losses {
+	d.tilt, d.logScale, d.slack = tilt, d.logMoment(tilt), roundOff
+	mass := make([]float64, len(d.mass))
+	for i, m := range d.mass {
+		mass[i] = math.Exp(log(m) + tilt*d.loss(i) - d.logScale)
+	}
+	d.mass = mass
+	return d.trimmed()
+}
+
+// trimmed moves both tails into slack, as far as they are small beside it.
+func (d losses) trimmed() losses {
+	limit := min(d.slack/64, 1e-6)
+	var left, right float64
+	for len(d.mass) > 1 && left+d.mass[0] <= limit {
+		left += d.mass[0]
+		d.mass, d.first = d.mass[1:], d.first+d.grid
+	}
+	for n := len(d.mass) - 1; n > 0 && right+d.mass[n] <= limit; n-- {
+		right += d.mass[n]
+		d.mass = d.mass[:n]
+	}
+	d.slack += left + right
+	return d.normalised()
+}
+
+// normalised scales mass in place to a sum of 1. It also rounds the scale up, which covers the
+// relative errors of the operation before it.
+func (d losses) normalised() losses {
+	var sum float64
+	for _, m := range d.mass {
+		sum += m
+	}
+	for i := range d.mass {
+		d.mass[i] /= sum
+	}
+	d.slack /= sum
+	d.logScale += math.Log(sum) + roundOff*(10+math.Abs(d.logScale))
+	return d
+}
+
+// onGrid doubles the spacing until it is at least grid. Each point that goes is split among its
+// neighbours so that both P and Q keep their mass, as in pair.discretise.
+func (d losses) onGrid(grid float64) losses {
+	for d.grid < grid {
+		up := math.Exp(d.tilt*d.grid) / (1 + math.Exp(-d.grid))
+		down := math.Exp(-d.tilt*d.grid) / (1 + math.Exp(d.grid))
+		odd := int(int64(d.first/d.grid) & 1)
+		mass := make([]float64, (len(d.mass)+odd)/2+1)
+		for i, m := range d.mass {
+			if j := i + odd; j%2 == 0 {
+				mass[j/2] += m
+			} else {
+				mass[j/2] += m * down
+				mass[j/2+1] += m * up
+			}
+		}
+		d.first, d.grid, d.mass = d.loss(-odd), 2*d.grid, mass
+		d.slack *= max(1, up+down)
+		d = d.normalised()
+	}
+	return d
+}
+
+// delta bounds E[max(0, 1-exp(epsilon-loss))]. It puts the slack where it weighs most.
+func (d losses) delta(epsilon float64) float64 {
+	start := int(min(max(math.Ceil((epsilon-d.first)/d.grid), 0), float64(len(d.mass))))
+	excess := max(d.loss(start)-epsilon, 0)
+	untilt, gain := math.Exp(-d.tilt*excess), -math.Expm1(-excess)
+	shrink, gap := math.Exp(-d.tilt*d.grid), -math.Expm1(-d.grid)
+	const negligible = 1e-40
+	sum := d.slack*peakWeight(d.tilt) + negligible
+	for i := start; i < len(d.mass) && untilt > negligible; i++ {
+		sum += d.mass[i] * untilt * gain
+		untilt *= shrink
+		gain += (1 - gain) * gap
+	}
+	return sum * (1 + maxPoints*roundOff) * math.Exp(d.logScale-d.tilt*epsilon)
+}
+
+// peakWeight returns the maximum of exp(-tilt*x) * (1-exp(-x)).
+func peakWeight(tilt float64) float64 { return math.Exp(-tilt*math.Log1p(1/tilt)) / (1 + tilt) }
