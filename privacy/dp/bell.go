@@ -29,7 +29,7 @@ func (b bell) above(x uint64, y height, s *Source) bool {
 	switch scaled := y.digits >> y.halvings; {
 	case scaled < low*y.levels:
 		return true
-	case scaled >= high*y.levels:
+	case scaled >= high*y.levels, b.farBelow(x, y):
 		return false
 	}
 	return b.aboveBySeries(x, y, s)
@@ -59,6 +59,14 @@ func (b bell) bounds(x uint64) (low, high uint64) {
 	}
 	y >>= 63 - heightBits
 	return max(y, margin) - margin, y + margin
+}
+
+// farBelow reports whether binary exponents alone show that the curve at x is below y. It keeps
+// the far tail from the series, which would take minutes there. It uses exp(-z²/2) <= 2^(-.7z²).
+func (b bell) farBelow(x uint64, y height) bool {
+	z := x / uint64(b)
+	return y.digits > 0 &&
+		z*z*7/10+uint64(bits.Len64(y.digits)) > cellBits+heightBits+uint64(y.halvings)
 }
 
 // aboveBySeries decides what bounds cannot, for about one draw in a billion. Two successive

@@ -13,31 +13,68 @@ type fft struct {
 	scratch []complex128
 }
 
-// convolve returns the convolution of two probability vectors, and a bound on the sum of its
+// convolve returns the convolution of two non-negative vectors, and a bound on the sum of its
 // absolute errors. It squares z = a+ib, which has twice the result as its imaginary part.
 //
 // A transform errs in the L2 norm by less than 10 * 2^-53 of that norm at each level (Higham 2002,
-// "Accuracy and Stability of Numerical Algorithms", §24.1). The spectrum of z is at most 2, so
-// the forward error counts twice in the result and the inverse error once.
+// "Accuracy and Stability of Numerical Algorithms", §24.1). The spectrum of z is at most the total
+// mass. The forward error counts with that factor in the result, and the inverse with half of it.
 func (f *fft) convolve(a, b []float64) (c []float64, slack float64) {
 	c = make([]float64, len(a)+len(b)-1)
 	levels := max(bits.Len(uint(len(c)-1)), 1)
 	z := f.prepare(levels)
-	var squares float64
+	var total, squares float64
 	for i, m := range a {
 		z[i] = complex(m, 0)
-		squares += m * m
+		total, squares = total+m, squares+m*m
 	}
 	for i, m := range b {
 		z[i] += complex(0, m)
-		squares += m * m
+		total, squares = total+m, squares+m*m
 	}
 	f.square(z, levels-1)
 	scale := .5 / float64(len(z))
 	for i := range c {
 		c[i] = max(imag(z[i])*scale, 0)
 	}
-	return c, 30 * 0x1p-53 * float64(levels+1) * math.Sqrt(squares*float64(len(c)))
+	return c, 15 * 0x1p-53 * total * float64(levels+1) * math.Sqrt(squares*float64(len(c)))
+}
+
+// convolvePeaked is convolve for probability vectors. If narrow peaks hold most of the mass, as
+// at small rates, it multiplies them directly. That is slower, but has only a relative error.
+func (f *fft) convolvePeaked(a, b []float64) (c []float64, slack float64) {
+	startA, peakA, restA := splitPeak(a)
+	startB, peakB, restB := splitPeak(b)
+	c, slack = f.convolve(restA, restB)
+	addConvolution(c[startA:], peakA, b)
+	addConvolution(c[startB:], peakB, restA)
+	return c, slack
+}
+
+// splitPeak separates the points around the largest mass from the rest, if they outweigh it.
+func splitPeak(mass []float64) (start int, peak, rest []float64) {
+	const width = 32
+	start = max(slices.Index(mass, slices.Max(mass))-width/2, 0)
+	peak = mass[start:min(start+width, len(mass))]
+	var share float64
+	for _, m := range peak {
+		share += m
+	}
+	if share < .5 {
+		return 0, nil, mass
+	}
+	rest = slices.Clone(mass)
+	clear(rest[start:][:len(peak)])
+	return start, peak, rest
+}
+
+func addConvolution(sum, short, long []float64) {
+	for i, factor := range short {
+		out := sum[i:][:len(long)]
+		for j, m := range long {
+			out[j] += factor * m
+		}
+	}
 }
 
 // prepare computes the roots for 2^levels points and returns that many zeros.

@@ -7,10 +7,10 @@ import (
 )
 
 const (
-	// gridError is about how much the grids may add to epsilon, unless maxPoints forces more.
-	gridError = 2e-4
+	// gridError is about how much the grids may add to epsilon, unless they would be too long.
+	gridError = 5e-4
 	// maxPoints limits the length of a distribution, and so time and memory.
-	maxPoints = 1 << 16
+	maxPoints = 1 << 18
 	// tailShare is the share of delta that pays for the losses beyond the grids.
 	tailShare = 2e-5
 )
@@ -125,7 +125,7 @@ func (c *composition) discretise() (singles []losses, chernoff float64) {
 		c.tilt, chernoff = c.bestTilt(singles)
 		refined = false
 		for i, p := range c.pairs {
-			if grid := max(c.grid(1), p.grid(maxPoints)); grid < singles[i].grid {
+			if grid := max(c.grid(1), p.grid(c.points(1))); grid < singles[i].grid {
 				singles[i], refined = p.discretise(grid), true
 			}
 		}
@@ -169,17 +169,33 @@ func (c *composition) grid(steps float64) float64 {
 	return math.Ldexp(1, math.Ilogb(last*math.Sqrt(steps/c.steps)))
 }
 
+// points limits the length of a distribution of so many steps. One that is used more often gets
+// more points, because its error counts each time.
+func (c *composition) points(steps float64) int {
+	switch uses := c.steps / steps; {
+	case uses > 1<<17:
+		return maxPoints
+	case uses > 1<<15:
+		return maxPoints / 2
+	}
+	return maxPoints / 4
+}
+
 // compose returns the distribution of the sum of two independent losses.
 func (c *composition) compose(a, b losses) losses {
 	grid := max(a.grid, b.grid)
 	a, b = a.onGrid(grid), b.onGrid(grid)
-	mass, slack := c.fft.convolve(a.mass, b.mass)
+	convolve := c.fft.convolve
+	if uses := c.steps / (a.steps + b.steps); uses > 1<<9 {
+		convolve = c.fft.convolvePeaked
+	}
+	mass, slack := convolve(a.mass, b.mass)
 	sum := losses{
 		first: a.first + b.first, grid: grid, mass: mass, steps: a.steps + b.steps,
 		tilt: c.tilt, logScale: a.logScale + b.logScale,
 		slack: a.slack + b.slack + a.slack*b.slack + slack,
 	}.trimmed()
-	if len(sum.mass) > maxPoints {
+	for n := len(sum.mass); n > c.points(sum.steps); n = n/2 + 1 {
 		grid *= 2
 	}
 	return sum.onGrid(max(grid, c.grid(sum.steps)))
