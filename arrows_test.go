@@ -28,6 +28,7 @@ var arrows = map[string][]string{
 	"internal/leak":     {"internal"},
 	"internal/pause":    {},
 	"internal/python":   {},
+	"internal/protect":  {"internal", "fedavg", "model", "privacy/dp"},
 	"internal/raw":      {},
 	"internal/trainer":  {"internal", "fedavg", "model"},
 	"internal/latency":  {},

@@ -27,8 +27,9 @@ type Algorithm struct {
 	WeightCap  int64   // largest weight of an update, in [1, MaxWeight]
 	// unlabelled inputs for a strategy that needs them on the server; nil on nodes
 	Public  []float32
-	Sparse  bool   // whether updates are sent without their zeros
-	Recount uint64 // rounds after which a model's counts are made anew; 0: never
+	Privacy Privacy // zero unless nodes must train with Work.Private
+	Sparse  bool    // whether updates are sent without their zeros
+	Recount uint64  // rounds after which a model's counts are made anew; 0: never
 }
 
 // maxEpochs bounds a node's work in a round. A larger number is a typing error, or a coordinator

@@ -2,6 +2,7 @@ package fedavg
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -61,6 +62,9 @@ type Work struct {
 	Round  uint64    // number of the training round, from 1
 	Epochs int       // in place of the algorithm's; 0 for the algorithm's
 	Pause  func()    // called before each step
+
+	Private  *model.Private // of DP-SGD; nil for plain training
+	Examples int            // with Private, the noised count that stands in for the exact one
 
 	Trainer Trainer // of an external model, in place of X and Y
 	// whether the client may overwrite Global of an external model, which saves as much memory. A
@@ -162,6 +166,9 @@ func (c *Client) begin(ctx context.Context, w *Work) error {
 	l.Global, l.Shared, l.work = w.Global[:len(l.Params)], w.Shared, w
 	l.Scale, l.Examples, l.Epochs, l.Config = 1, len(w.X)/c.a.Network.Inputs(), c.a.Local.Epochs,
 		c.a.Local
+	if w.Private != nil {
+		l.Examples, w.Epochs = w.Examples, 0
+	}
 	l.Cap = c.a.maxWeight()
 	l.Weight = min(int64(l.Examples), l.Cap)
 	l.Config.Seed, l.Config.Pause = w.Seed, w.Pause
@@ -172,9 +179,13 @@ func (c *Client) begin(ctx context.Context, w *Work) error {
 		if c.trainer == nil {
 			return c.trainExternal(ctx, cfg)
 		}
+		cfg.Private = w.Private // no strategy can leave it out
 		return c.trainer.Train(ctx, l.Params, w.X, w.Y, cfg)
 	}
 	l.loss = func() (float64, error) {
+		if w.Private != nil {
+			return 0, errors.New("a private job hides the loss")
+		}
 		if c.trainer == nil {
 			return w.Trainer.Loss(ctx)
 		}

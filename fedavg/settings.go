@@ -104,27 +104,6 @@ func (c Compression) grid() (codec.Grid, error) {
 	return g, nil
 }
 
-// Privacy says what protects a node's update.
-type Privacy struct {
-	Mechanism string `json:"mechanism,omitempty" yaml:"mechanism"` // none
-	// largest L2 norm of an update; 0 for no clipping
-	Clip float64 `json:"clip,omitempty" yaml:"clip"`
-}
-
-// check returns an error that names the first invalid setting.
-func (p Privacy) check(g codec.Grid) error {
-	switch {
-	case p.Mechanism != "" && p.Mechanism != "none":
-		return setting.Errorf("privacy.mechanism", " %.40q, want none", p.Mechanism)
-	case !(p.Clip >= 0 && p.Clip <= 1e9):
-		return setting.Errorf("privacy.clip", " is %v, want 0, for none, to 1e+09", p.Clip)
-	case !g.AllowsClip(p.Clip):
-		return setting.Errorf("privacy.clip",
-			" is %v, want at least one step of the grid, %v, or 0 for none", p.Clip, g.Step())
-	}
-	return nil
-}
-
 func sorted[V any](table map[string]V) []string {
 	var names []string
 	for name := range table {
@@ -170,5 +149,8 @@ func (s *Settings) Algorithm(input []int, outputs int, ids ...int) (*Algorithm, 
 		a.Local.Validate()); err != nil {
 		return nil, setting.In("local", err)
 	}
-	return a, a.Check()
+	if s.Privacy.Protects() { // gradients are clipped, and updates are not
+		a.Privacy, a.Clip = s.Privacy, 0
+	}
+	return a, cmp.Or(s.checkPrivate(a), a.Check())
 }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"choir.example/internal/jobspec"
+	"choir.example/internal/protect"
 	"choir.example/internal/scrape"
 	"choir.example/internal/setting"
 	"choir.example/model"
@@ -57,6 +59,8 @@ type Config struct {
 
 	// serves /metrics to collectors on other machines; zero: off
 	Metrics scrape.Config
+
+	Policy Policy // in which jobs the node takes part; zero: all
 }
 
 // DefaultConfig returns the configuration of a node without a prediction server.
@@ -98,7 +102,7 @@ func (c Config) check() error {
 				c.Health)
 		}
 	}
-	if err := c.Metrics.Check(); err != nil {
+	if err := cmp.Or(c.Metrics.Check(), c.Policy.check()); err != nil {
 		return err
 	}
 	return c.server().Validate()
@@ -130,6 +134,7 @@ type Deps struct {
 	// For experiments, whose nodes have no data of their own and may use algorithms from outside
 	// choir; nil in a deployment.
 	Lab       Lab
+	Chance    protect.Chance    // of private jobs
 	Algorithm jobspec.Builder   // replaces the job's algorithm; safe for concurrent use
 	Replies   map[string]string // the owner's texts for the labels that models name; may be nil
 }

@@ -30,7 +30,7 @@ type Sent struct {
 	// digest of the signed update in hex, as in receipts and records
 	Update    string `json:"update"`
 	Policy    string `json:"policy"`    // plain: coordinators can read this node's update
-	Mechanism string `json:"mechanism"` // added noise: none
+	Mechanism string `json:"mechanism"` // added noise: none or gaussian
 	// L2 norm to which the update was clipped; 0: not clipped
 	Clip    float64 `json:"clip"`
 	Outcome string  `json:"outcome"` // pending, counted or refused
@@ -177,6 +177,9 @@ func (j *journal) sending(t *choirv1.Task, update [32]byte, envelope int, now ti
 		Time: now.UTC(), Bytes: envelope,
 		Update: hex.EncodeToString(update[:]), Policy: "plain", Mechanism: "none", Clip: clipNorm(t.Job),
 		Outcome: OutcomePending,
+	}
+	if jobspec.IsPrivate(t.Job) {
+		s.Mechanism = "gaussian"
 	}
 	if old, ok := j.find(s.Job, s.Round, s.Attempt, s.Update); ok && old.Outcome != OutcomeRefused &&
 		j.isComplete() {

@@ -7,8 +7,8 @@
 //	err = n.Run(ctx)                            // until ctx ends
 //
 // The node opens all connections to coordinators itself. No row leaves the machine, only sums and
-// model updates, signed by the node and encrypted for the coordinators. It adds no noise or masks;
-// docs/threat-model.md says what a coordinator can see.
+// model updates, signed by the node and encrypted for the coordinators. In a private job it noises
+// them first. docs/threat-model.md says what a coordinator can see.
 package node
 
 import (
@@ -130,7 +130,10 @@ func (n *Node) open(box *seal.Box) (err error) {
 	n.deps.Now = n.clock.Now
 	n.client = newClient(n.id, n.deps)
 	n.trainer = &trainer{store: n.store, fetch: n.client.fetch, name: n.id.name, testbed: n.deps.Lab,
-		algorithm: n.deps.Algorithm}
+		algorithm: n.deps.Algorithm, policy: n.cfg.Policy, chance: n.deps.Chance}
+	if n.trainer.ledger, err = openLedger(n.cfg.Dir, n.box); err != nil {
+		return err
+	}
 	if n.deps.Lab == nil {
 		n.trainer.epochTimes.now = n.deps.Now
 	}

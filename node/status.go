@@ -32,6 +32,7 @@ type Status struct {
 	Resting string                 `json:"resting,omitempty"` // why the node takes no tasks now
 	Doing   string                 `json:"doing,omitempty"`   // the task under way
 	Models  []inference.ModelInUse `json:"models"`            // releases in use
+	Spent   *Spent                 `json:"spent,omitempty"`   // in private jobs
 	Trainer string                 `json:"trainer,omitempty"` // what the trainer can reach; empty without one
 	// what the federation's models are worth to this node; stays on this machine
 	Worth []Worth `json:"worth,omitempty"`
@@ -100,6 +101,7 @@ func (n *Node) Status() (*Status, error) {
 		Coordinators:       n.client.addressesInOrder(),
 		CertificateExpires: n.client.leaf().NotAfter, Rows: map[store.Part]int{},
 		Damaged: n.store.Damage(), Trainer: n.trainer.programs.describe(),
+		Spent:   n.trainer.ledger.spent(n.cfg.Policy),
 		Resting: n.rests(), Sent: n.journal.all(), Worth: n.worths.all(),
 	}
 	if schema := n.store.Schema(); schema != nil {

@@ -9,6 +9,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/jobspec"
+	"choir.example/internal/protect"
 	"choir.example/internal/protocol"
 	"choir.example/internal/seeds"
 	outside "choir.example/internal/trainer"
@@ -35,6 +36,9 @@ type trainer struct {
 	testbed       Lab             // nil except in an experiment
 	algorithm     jobspec.Builder // nil: use the job's algorithm
 	lastJob       *parsedJob      // job of the last task
+	policy        Policy
+	ledger        *ledger
+	chance        protect.Chance
 	programs      programs
 	handed        *outside.Session // the model that the trainer has for the present task; may be nil
 	ownSlot       Place
@@ -131,6 +135,9 @@ func (w *trainer) check(t *choirv1.Task) (*parsedJob, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := w.admit(t.Job); err != nil {
+		return s, err
+	}
 	if s.Schema == nil && w.testbed != nil && t.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN {
 		if _, absent := w.testbed.Part(w.name, t.Job.Name, t.Key.GetRound()); absent != "" {
 			return s, &unfitError{absent, absent}
@@ -160,6 +167,8 @@ func (w *trainer) checkData(job *choirv1.JobSpec, schema *data.Schema) error {
 		return &unfitError{fmt.Sprintf("job %s is for schema %s, which this node's data do not match: %s",
 			job.Name, schema.Name, how),
 			store.Shorten("its data are of another schema: "+how, maxReason)}
+	case jobspec.IsPrivate(job):
+		return nil // admit goes by the noised count
 	}
 	n, err := w.countRows(schema, store.Train)
 	if err == nil && int64(n) < job.MinimumExamples {
@@ -182,6 +191,9 @@ func (w *trainer) countRows(schema *data.Schema, part store.Part) (int, error) {
 func (w *trainer) compute(
 	ctx context.Context, t *choirv1.Task, s *parsedJob,
 ) (*fedavg.Update, error) {
+	if s.Privacy.Protects() {
+		return w.computePrivate(ctx, t, s)
+	}
 	if s.Network.IsExternal() {
 		var cancel context.CancelFunc
 		ctx, cancel = untilRoundEnds(ctx, t)
@@ -193,7 +205,12 @@ func (w *trainer) compute(
 	case choirv1.RoundKind_ROUND_KIND_EVALUATE:
 		return w.evaluate(ctx, t, s)
 	}
-	return w.train(ctx, t, s)
+	return w.train(ctx, t, s, func(work *fedavg.Work) (model.Evaluation, error) {
+		if s.Schema == nil {
+			return w.fromTensors(ctx, t, s, work)
+		}
+		return w.fromRows(ctx, t, s, work)
+	})
 }
 
 // errNoExamples says that the node has no training examples.
@@ -220,18 +237,15 @@ func (w *trainer) statistics(job *choirv1.JobSpec, schema *data.Schema) (*fedavg
 	return &fedavg.Update{Scalars: data.Collect(schema, rows), Weight: int64(len(rows))}, nil
 }
 
-// train evaluates the received model on the validation part and trains it on the training part. It
+// train trains on the model and the examples that begin puts into the work, and has measured. It
 // returns the difference on the job's grid, and what else the strategy sends.
 func (w *trainer) train(
 	ctx context.Context, t *choirv1.Task, s *parsedJob,
+	begin func(*fedavg.Work) (model.Evaluation, error),
 ) (*fedavg.Update, error) {
 	w.epochTimes.begin()
 	work := fedavg.Work{Seed: nodeSeed(t, w.name), Round: t.Key.Round, Pause: w.pause}
-	begin := w.fromRows
-	if s.Schema == nil {
-		begin = w.fromTensors
-	}
-	before, err := begin(ctx, t, s, &work)
+	before, err := begin(&work)
 	if err != nil {
 		return nil, err
 	}

@@ -1,10 +1,12 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
 
+	"choir.example/internal/jobspec"
 	"choir.example/model/data"
 	"choir.example/node/store"
 	choirv1 "choir.example/proto/choir/v1"
@@ -48,7 +50,8 @@ func (n *Node) checkUnfitJobs() (unmet []dataNeeds, told []*choirv1.Unfit) {
 // checkExamples explains why the node cannot work for a job with its present data. Validation rows
 // alone are enough for evaluations; such a node declines the other rounds one by one.
 func (w *trainer) checkExamples(of dataNeeds) error {
-	if err := w.checkData(of.job, of.schema); err != nil || of.schema == nil {
+	if err := cmp.Or(w.admit(of.job), w.checkData(of.job, of.schema)); err != nil ||
+		of.schema == nil || jobspec.IsPrivate(of.job) {
 		return err
 	}
 	for _, part := range []store.Part{store.Train, store.Validation} {

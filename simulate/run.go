@@ -116,6 +116,8 @@ type Result struct {
 	// what the label's task says about the last model on the test set, by name
 	Figures map[string]float64 `json:"figures,omitempty"`
 
+	Privacy *PrivacySpent `json:"privacy,omitempty"` // nil unless the experiment is private
+
 	// the server's step diverged; missing in results of earlier versions
 	ServerDiverged bool `json:"server_diverged,omitempty"`
 }
@@ -205,6 +207,9 @@ func Run(ctx context.Context, x Experiment, cfg RunConfig) (*Result, error) {
 	if !x.ownData() {
 		r.Chance = t.guesses()
 		r.Figures, err = t.figures(ctx)
+	}
+	if err == nil {
+		r.Privacy, err = t.privacySpent()
 	}
 	if err := cmp.Or(err, t.keepModel()); err != nil {
 		return r, fmt.Errorf("experiment %s: %w", x.Name, err)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"choir.example/fedavg"
+	"choir.example/internal/protect"
 	"choir.example/internal/seeds"
 	"choir.example/internal/setting"
 	"choir.example/model"
@@ -34,9 +35,10 @@ type trial struct {
 	names     []string // of nodes, by index
 	nodeIndex map[string]int
 	algorithm *fedavg.Algorithm
-	trainers  *trainers     // nil unless the model is external
-	attack    attack.Attack // of the liars; nil if there are none
-	liars     []bool        // by node index
+	entries   []protect.Entry // of each node in a private experiment
+	trainers  *trainers       // nil unless the model is external
+	attack    attack.Attack   // of the liars; nil if there are none
+	liars     []bool          // by node index
 	// the server's own examples, for a rule that needs a trusted update
 	root       []int32
 	rounds     int
@@ -64,8 +66,8 @@ func newTrial(x Experiment, cfg RunConfig) (*trial, error) {
 	if t.cfg.Workers == 0 {
 		t.cfg.Workers = runtime.GOMAXPROCS(0)
 	}
-	for _, step := range []func() error{t.check, t.load, t.deal, t.setUpTrainers, t.buildAlgorithm, t.setAside,
-		t.setUpAttack,
+	for _, step := range []func() error{t.check, t.load, t.deal, t.planPrivacy, t.setUpTrainers, t.buildAlgorithm, t.setAside,
+		t.enterPrivately, t.setUpAttack,
 		t.setCohortSize, t.setUpSampler, t.countUpdates} {
 		if err := step(); err != nil {
 			return nil, err

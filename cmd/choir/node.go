@@ -68,6 +68,7 @@ type nodeFile struct {
 	Health      string             `yaml:"health"`
 	Poll        time.Duration      `yaml:"poll"`
 	Metrics     daemon.MetricsKeys `yaml:"metrics"`
+	Policy      node.Policy        `yaml:"policy"`
 	Trainer     node.TrainerConfig `yaml:"trainer"`
 
 	daemon.LogKeys
@@ -129,7 +130,7 @@ func (f nodeFile) config() node.Config {
 		f.Key, f.Variant
 	c.GRPC, c.Origins, c.ServeWorse = f.GRPC, strings.Join(f.Origins, ","), f.ServeWorse
 	c.Hours, c.OnlyOnPower, c.Health, c.Poll = f.Hours, f.OnlyOnPower, f.Health, f.Poll
-	c.Metrics = scrape.Config(f.Metrics)
+	c.Metrics, c.Policy = scrape.Config(f.Metrics), f.Policy
 	return c
 }
 

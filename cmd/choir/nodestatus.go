@@ -106,6 +106,14 @@ func printNode(t *cli.Terminal, s *node.Status) error {
 	if s.Damaged != "" {
 		fmt.Fprintln(t.Out, "damaged:", s.Damaged)
 	}
+	if p := s.Spent; p != nil {
+		fmt.Fprintf(t.Out, "has spent epsilon %.2f at delta %v in %s", p.Epsilon, p.Delta,
+			cli.Count(p.Jobs, "private job"))
+		if p.Policy.Epsilon > 0 {
+			fmt.Fprintf(t.Out, "; its policy allows %v", p.Policy.Epsilon)
+		}
+		fmt.Fprintln(t.Out)
+	}
 	if s.Trainer != "" {
 		fmt.Fprintln(t.Out, "the trainer", s.Trainer)
 	}

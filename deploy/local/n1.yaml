@@ -50,3 +50,6 @@ level: info
 
 # A program of your own that trains external models; see docs/trainer.md. Left out: none.
 # trainer: {command: [python3, train.py]}
+
+# Which jobs this node takes part in; see docs/privacy.md. epsilon is for all jobs together. Left out: all.
+# policy: {epsilon: 8, protect: example, minimum_cohort: 3}

@@ -14,6 +14,7 @@ import (
 	"fmt"
 
 	"choir.example/fedavg"
+	"choir.example/internal/protect"
 	"choir.example/internal/protocol"
 	"choir.example/internal/setting"
 	"choir.example/model"
@@ -33,7 +34,8 @@ func Encode(s *fedavg.Settings) ([]byte, error) {
 // Needs returns the oldest protocol version that has all keys of an algorithm's settings.
 func Needs(s *fedavg.Settings) uint32 {
 	if s.Local.LogitAdjustment || s.Local.Negatives != 0 || s.Compression.Sparse ||
-		len(s.Quantiles) > 0 || s.Recommend != "" || s.Architecture.IsExternal() {
+		len(s.Quantiles) > 0 || s.Recommend != "" || s.Architecture.IsExternal() ||
+		s.Privacy.Protect != "" {
 		return protocol.V2
 	}
 	return protocol.V1
@@ -84,7 +86,7 @@ func Algorithm(spec *choirv1.JobSpec) (*fedavg.Algorithm, error) {
 	}
 	if err == nil {
 		a.WeightCap, a.Recount = spec.WeightCap, spec.EveryRounds
-		err = a.Check()
+		err = cmp.Or(a.Check(), protect.Check(s.Privacy), protect.CheckSchema(s.Privacy, schema))
 	}
 	if err == nil && schema != nil {
 		err = setting.In("architecture", a.Network.CheckColumns(schema))
@@ -135,6 +137,12 @@ func Shape(spec *choirv1.JobSpec) (input []int, outputs int, ids []int, err erro
 func IsExternal(spec *choirv1.JobSpec) bool {
 	var s struct{ Architecture model.Architecture }
 	return json.Unmarshal(spec.GetAlgorithm(), &s) == nil && s.Architecture.IsExternal()
+}
+
+// IsPrivate reports whether a job has differential privacy. It also reads settings of other versions.
+func IsPrivate(spec *choirv1.JobSpec) bool {
+	var s struct{ Privacy struct{ Protect string } }
+	return json.Unmarshal(spec.GetAlgorithm(), &s) == nil && s.Privacy.Protect == fedavg.ProtectExample
 }
 
 // Publishes reports whether the job makes a release after its last round.

@@ -90,9 +90,10 @@ type Dataset struct {
 	TestHas    [][]int32
 	TestOwners []int32 // each test example's group in the natural column; nil if unknown
 
-	Schema     *data.Schema     // of rows; nil for other data
-	Statistics *data.Statistics // of rows: standardised the features
-	names      []string         // of the natural column's groups; nil if unknown or in the schema
+	Schema              *data.Schema     // of rows; nil for other data
+	TrainRows, TestRows []data.Row       // that the examples were made from; nil if there are none
+	Statistics          *data.Statistics // of rows: standardised the features
+	names               []string         // of the natural column's groups; nil if unknown or in the schema
 }
 
 // LabelKind is the kind of the label's column; empty if the examples are not rows.

@@ -92,6 +92,7 @@ func (r *rowsWithOwners) divide(seed uint64) (*Dataset, error) {
 	d := &Dataset{
 		Train: train, Test: test, Columns: r.schema.Groups(parts.Train), Natural: r.natural,
 		Tables: r.schema.Tables(), Schema: r.schema, Statistics: stats, names: r.names,
+		TrainRows: parts.Train, TestRows: parts.Held,
 		TestHas: data.NewHoldings(r.schema, rows).Before(parts.Held),
 	}
 	if r.natural != "" {

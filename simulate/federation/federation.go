@@ -35,6 +35,7 @@ import (
 
 // FederationConfig describes a federation in one process.
 type FederationConfig struct {
+	NoiseSeed *uint64 // of private jobs; nil: crypto/rand
 	// holds everything; must be empty or new, unless the federation is Lasting
 	Dir          string
 	Cluster      string // name of the federation

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"choir.example/internal/protect"
 	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/privacy/seal"
@@ -105,6 +106,9 @@ func (f *Federation) newNode(name string) *runningNode {
 	deps := node.Deps{
 		Log: f.cfg.Log.With("node", name), Dial: f.cfg.Network.Dialer(name), Now: f.cfg.Now,
 		Rand: rand.Reader, Lab: f.cfg.Lab, Algorithm: f.cfg.Algorithm,
+	}
+	if f.cfg.NoiseSeed != nil {
+		deps.Chance = protect.Seeded(*f.cfg.NoiseSeed, name)
 	}
 	if f.cfg.Node != nil {
 		deps.Observe = f.cfg.Node(name)

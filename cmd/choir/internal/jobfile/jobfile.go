@@ -17,6 +17,7 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
 	"choir.example/internal/jobspec"
+	"choir.example/internal/protect"
 	"choir.example/internal/protocol"
 	"choir.example/internal/setting"
 	"choir.example/model"
@@ -226,6 +227,9 @@ func (j *File) spec() (*choirv1.JobSpec, error) {
 	}
 	settings := j.Settings
 	settings.Local = j.Local.UsualFor(j.Architecture, j.Strategy.Name)
+	if settings.Privacy, err = protect.Plan(j.Privacy, int(min(j.Rounds, 1e6))); err != nil {
+		return nil, err
+	}
 	algorithm, err := jobspec.Encode(&settings)
 	if err != nil {
 		return nil, err

@@ -1,0 +1,161 @@
+package node
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"math"
+	"path/filepath"
+	"sync"
+
+	"choir.example/fedavg"
+	"choir.example/internal/protect"
+	"choir.example/internal/setting"
+	"choir.example/privacy/dp"
+	"choir.example/privacy/seal"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// Policy says in which jobs the owner lets a node take part. The zero value allows all.
+type Policy struct {
+	// example: only jobs with differential privacy. Epsilon and User say that, too
+	Protect string `json:"protect,omitempty" yaml:"protect"`
+	// the column whose users jobs must hide; empty: they must hide single rows
+	User    string  `json:"user,omitempty" yaml:"user"`
+	Epsilon float64 `json:"epsilon,omitempty" yaml:"epsilon" usual:"no limit"` // of all jobs together, ever
+	Delta   float64 `json:"delta,omitempty" yaml:"delta" usual:"1e-5"`
+	// least minimum_cohort of a job
+	MinimumCohort uint32 `json:"minimum_cohort,omitempty" yaml:"minimum_cohort"`
+}
+
+func (p Policy) protects() bool {
+	return p.Protect == fedavg.ProtectExample || p.Epsilon > 0 || p.User != ""
+}
+
+func (p Policy) delta() float64 { return cmp.Or(p.Delta, 1e-5) }
+
+func (p Policy) check() error {
+	if p.Protect != "" && p.Protect != fedavg.ProtectExample && (p.Protect != fedavg.ProtectNone || p.protects()) {
+		return setting.Errorf("policy.protect", " is %.40q, want example, or none without epsilon and user", p.Protect)
+	}
+	return cmp.Or(setting.Within("policy.epsilon", p.Epsilon, 0, 1000),
+		setting.Within("policy.delta", p.delta(), 1e-12, 1e-2))
+}
+
+// forbidden returns a refusal by the policy. It says nothing about rows, so coordinators hear it.
+func forbidden(format string, args ...any) error {
+	text := "its owner's policy " + fmt.Sprintf(format, args...)
+	return &unfitError{text, text}
+}
+
+// allows refuses a job whose settings are weaker than the policy.
+func (p Policy) allows(job *choirv1.JobSpec, privacy fedavg.Privacy) error {
+	switch {
+	case job.MinimumCohort < p.MinimumCohort:
+		return forbidden("wants a minimum_cohort of %d, and the job has %d", p.MinimumCohort, job.MinimumCohort)
+	case p.protects() && !privacy.Protects():
+		return forbidden("wants protect: example")
+	case p.protects() && privacy.User != p.User: // the epsilon of one unit is not that of another
+		return forbidden("counts epsilon for user: %q, and the job for %.60q", p.User, privacy.User)
+	}
+	return nil
+}
+
+const ledgerFile = "ledger"
+
+// ledger has what a node has paid in private jobs, in a sealed file. It trusts no coordinator: the node
+// computes each price itself, and pays before anything leaves.
+type ledger struct {
+	path string
+	box  *seal.Box
+
+	mu    sync.Mutex // guards books, which only the goroutine of tasks changes
+	books books
+}
+
+type books struct {
+	Spent dp.Price           `json:"spent"`
+	Jobs  map[string]account `json:"jobs"` // by accountKey
+}
+
+type account struct {
+	protect.Entry
+	Model string `json:"model"`
+}
+
+// openLedger refuses a damaged file, because a new one would give the budget back.
+func openLedger(dir string, box *seal.Box) (*ledger, error) {
+	l := &ledger{path: filepath.Join(dir, ledgerFile), box: box}
+	plain, ok, err := readSealed(l.path, box)
+	if err == nil && ok {
+		err = json.Unmarshal(plain, &l.books)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("privacy ledger: %w; put back a copy of %s: removing it forgets what was spent", err, l.path)
+	}
+	return l, nil
+}
+
+// read returns the books, which the caller must not change.
+func (l *ledger) read() books {
+	if l == nil {
+		return books{}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.books
+}
+
+// affords refuses a price that would pass the policy's epsilon.
+func (l *ledger) affords(price dp.Price, p Policy) error {
+	if all := l.read().Spent.Add(price); p.Epsilon > 0 && !all.Within(dp.Budget(p.Epsilon, p.delta())) {
+		return forbidden("allows epsilon %v, and this would make %.2f", p.Epsilon, all.Epsilon(p.delta()))
+	}
+	return nil
+}
+
+// pay saves a price with the job's account.
+func (l *ledger) pay(price dp.Price, key string, a account) error {
+	old := l.read()
+	next := books{old.Spent.Add(price), map[string]account{key: a}}
+	maps.Copy(next.Jobs, old.Jobs)
+	plain, err := json.Marshal(next)
+	if err == nil {
+		err = seal.WriteFile(l.path, l.box.Seal([]byte(ledgerFile), plain))
+	}
+	if err != nil {
+		return fmt.Errorf("privacy ledger: %w", err)
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.books = next
+	return nil
+}
+
+// Spent is what a node has paid in all private jobs together.
+type Spent struct {
+	Epsilon float64 `json:"epsilon"`
+	Delta   float64 `json:"delta"`
+	Jobs    int     `json:"jobs"`
+	Policy  Policy  `json:"policy"`
+}
+
+// spent is nil without a policy and private jobs.
+func (l *ledger) spent(p Policy) *Spent {
+	b := l.read()
+	if len(b.Jobs) == 0 && p == (Policy{}) {
+		return nil
+	}
+	return &Spent{min(b.Spent.Epsilon(p.delta()), math.MaxFloat32), p.delta(), len(b.Jobs), p}
+}
+
+// trained reports whether a private job trained the model here.
+func (l *ledger) trained(model string) bool {
+	for _, a := range l.read().Jobs {
+		if a.Model == model {
+			return true
+		}
+	}
+	return false
+}

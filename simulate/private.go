@@ -1,0 +1,98 @@
+package simulate
+
+import (
+	"choir.example/fedavg"
+	"choir.example/internal/protect"
+	"choir.example/internal/setting"
+	"choir.example/model/data"
+	"choir.example/privacy/dp"
+)
+
+// PrivacySpent is what a node pays that takes part in every round.
+type PrivacySpent struct {
+	Epsilon         float64 `json:"epsilon"`     // by Rényi orders, as ledgers count
+	EpsilonPLD      float64 `json:"epsilon_pld"` // by privacy loss distributions
+	Delta           float64 `json:"delta"`
+	NoiseMultiplier float64 `json:"noise_multiplier"`
+}
+
+// planPrivacy finds the noise of a private experiment.
+func (t *trial) planPrivacy() (err error) {
+	if t.x.Privacy, err = protect.Plan(t.x.Privacy, t.rounds); err != nil || !t.x.Privacy.Protects() {
+		return err
+	}
+	if t.x.Privacy.User != "" && (t.data.TrainRows == nil || t.result.Fidelity == System) {
+		return setting.Errorf("privacy.user", " needs data that are rows, and fidelity math")
+	}
+	return protect.CheckSchema(t.x.Privacy, t.data.Schema)
+}
+
+// privacySpent returns the price of the rounds so far; nil if the experiment is not private.
+func (t *trial) privacySpent() (s *PrivacySpent, err error) {
+	p := t.x.Privacy
+	if !p.Protects() {
+		return nil, nil
+	}
+	s, events := &PrivacySpent{Delta: p.Delta, NoiseMultiplier: p.NoiseMultiplier}, protect.Events(p, t.result.Rounds)
+	if s.Epsilon, err = dp.RDP(p.Delta, events...); err == nil {
+		s.EpsilonPLD, err = dp.PLD(p.Delta, events...)
+	}
+	return s, err
+}
+
+func (t *trial) chance(node int) protect.Chance { return protect.Seeded(t.cfg.Seed, t.names[node]) }
+
+// rowsOf returns a node's rows; nil if examples are not rows.
+func (t *trial) rowsOf(node int) (rows []data.Row) {
+	for i := 0; t.data.TrainRows != nil && i < len(t.parts[node]); i++ {
+		rows = append(rows, t.data.TrainRows[t.parts[node][i]])
+	}
+	return rows
+}
+
+// enterPrivately does what the statistics round of a private job does: it noises each node's count,
+// and standardises all rows by noised statistics.
+func (t *trial) enterPrivately() error {
+	p, schema := t.x.Privacy, t.data.Schema
+	if !p.Protects() {
+		return nil
+	}
+	for node, part := range t.parts {
+		e := protect.Enter(p, len(part), nil, t.chance(node))
+		if t.data.TrainRows != nil {
+			e = protect.EnterRows(p, schema, t.rowsOf(node), t.chance(node))
+		}
+		if err := e.Enough(p, 0); err != nil {
+			return setting.Errorf("privacy", ": %s: %w; want fewer nodes, or a higher rate", t.names[node], err)
+		}
+		t.entries = append(t.entries, e)
+	}
+	if t.data.TrainRows == nil {
+		return nil
+	}
+	if t.distorter != nil || t.algorithm.Public != nil {
+		return setting.Errorf("privacy", ": noised statistics do not go with distorted or public rows in an experiment")
+	}
+	sum := fedavg.NewSum(fedavg.Shape{Scalars: schema.StatLen()})
+	for _, e := range t.entries {
+		if err := sum.Add(e.Update(fedavg.MaxWeight)); err != nil {
+			return err
+		}
+	}
+	stats, err := data.NoisedStatistics(schema, sum.Scalars, sum.Weight)
+	if err != nil {
+		return err
+	}
+	d := *t.data // it is shared
+	d.Train.X, d.Train.Y = stats.Matrix(d.TrainRows)
+	d.Test.X, d.Test.Y = stats.Matrix(d.TestRows)
+	d.Statistics, t.data = stats, &d
+	return nil
+}
+
+// protect makes a node's work private if the experiment is.
+func (t *trial) protect(node int, work *fedavg.Work) {
+	if p := t.x.Privacy; p.Protects() {
+		t.entries[node].Train(work, p, t.data.Schema.Users(t.rowsOf(node), p.User), t.chance(node))
+	}
+}
