@@ -178,6 +178,8 @@ func anyPublished(variants []variantView) bool {
 func withheldHint(job string, variants []variantView) string {
 	again := fmt.Sprintf("choir data import --part validation FILE, then choir job continue %s --rounds 1", job)
 	switch m := variants[0].Metrics; {
+	case variants[0].MadeUp:
+		return "the model gives all made-up rows one class; submit the job with a validation file"
 	case m.Examples == 0:
 		return "import validation rows on more nodes: " + again
 	case m.Nodes == 0: // measured on the job's public set
@@ -209,6 +211,9 @@ func (v *jobView) qualityText() (lines []string) {
 			text += " (withheld)"
 		}
 		each = append(each, text)
+	}
+	if v.Variants[0].MadeUp {
+		return []string{first.Title + " on made-up rows: " + strings.Join(each, ", "), madeUpNote}
 	}
 	lines = append(lines, first.Title+" on validation rows: "+strings.Join(each, ", "))
 	if others := v.Variants[0].Metrics.Others(); others != "" {

@@ -53,7 +53,12 @@ type variantView struct {
 	Published bool            `json:"published"`
 	Reason    string          `json:"reason,omitempty"`
 	Metrics   quality.Quality `json:"metrics"`
+	MadeUp    bool            `json:"made_up,omitempty"` // the metrics are of made-up rows
 }
+
+// madeUpNote explains the figures of a private job without a public validation set.
+const madeUpNote = "figures of made-up rows tell how close a variant is to float32, " +
+	"not how good the model is"
 
 func newReleaseView(r *choirv1.Release) releaseView {
 	v := releaseView{Model: r.Model, Version: r.Version, Job: r.Job, Round: r.Round,
@@ -68,7 +73,7 @@ func newReleaseView(r *choirv1.Release) releaseView {
 func newVariantViews(variants []*choirv1.Variant) (views []variantView) {
 	for _, x := range variants {
 		views = append(views, variantView{x.Name, hex.EncodeToString(x.Blob), x.Bytes, x.Published,
-			x.Reason, quality.Of(x.Evaluation)})
+			x.Reason, quality.Of(x.Evaluation), x.MadeUp})
 	}
 	return views
 }
@@ -167,6 +172,10 @@ func (c *modelShow) Run(ctx context.Context, t *cli.Terminal) error {
 		tab.Add(x.Name, x.Bytes, quality.Text(x.Metrics.First()), published, x.Digest)
 	}
 	if err := tab.Print(t.Out, "no variants"); err != nil || len(v.Variants) == 0 {
+		return err
+	}
+	if v.Variants[0].MadeUp {
+		_, err = fmt.Fprintln(t.Out, madeUpNote)
 		return err
 	}
 	if others := v.Variants[0].Metrics.Others(); others != "" {

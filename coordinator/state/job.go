@@ -33,7 +33,7 @@ func CheckSpec(s *choirv1.JobSpec) error {
 	}
 	// Apply does not check the following rules, because they may change between versions. Logs may
 	// contain jobs that break them; such a job fails when it gets to the point.
-	if err := checkTask(s); err != nil {
+	if err := cmp.Or(checkTask(s), checkPrivate(s)); err != nil {
 		return err
 	}
 	if n := SpecNeeds(s); protocol.Of(s.Protocol) < n {
@@ -165,7 +165,7 @@ func checkRunnable(s *choirv1.JobSpec, inside bool) error {
 	if _, err := optional("public", s.Public); err != nil {
 		return fmt.Errorf("job %s: %w", s.Name, err)
 	}
-	if err := checkResults(s); err != nil {
+	if err := cmp.Or(checkUnevaluated(s), checkResults(s)); err != nil {
 		return err
 	}
 	if s.Goal > 0 && s.Goal < s.MinimumCohort {

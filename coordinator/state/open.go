@@ -49,7 +49,7 @@ func (j *Job) Next(spec *choirv1.JobSpec) (key *choirv1.RoundKey, kind choirv1.R
 		kind = choirv1.RoundKind_ROUND_KIND_STATISTICS
 	case number <= spec.Rounds:
 		kind = choirv1.RoundKind_ROUND_KIND_TRAIN
-	case number == spec.Rounds+1 && len(spec.Validation) == 0 && jobspec.Publishes(spec):
+	case number == spec.Rounds+1 && nodesEvaluate(spec) && jobspec.Publishes(spec):
 		kind = choirv1.RoundKind_ROUND_KIND_EVALUATE
 	default:
 		return nil, 0, false

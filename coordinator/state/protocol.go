@@ -64,6 +64,7 @@ var fieldVersions = map[protoreflect.FullName]uint32{
 	"choir.v1.ReleaseRef.version":       protocol.V2,
 
 	"choir.v1.CloseRound.cut_ppm": protocol.V2,
+	"choir.v1.Variant.made_up":    protocol.V2,
 
 	"choir.v1.CreateToken.uses":        protocol.V2,
 	"choir.v1.Command.restore_cluster": protocol.V2,

@@ -74,7 +74,7 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 		}
 	}
 	rel := Release{Model: spec.Model, Version: t.nextRelease(spec.Model), Job: j.Name, Round: c.Round,
-		Index: t.index, Protocol: spec.Protocol}
+		Index: t.index, Protocol: spec.Protocol, MadeUp: MeasuresMadeUp(spec)}
 	if label := task.LabelKind(spec.Schema); label != data.Boolean {
 		rel.Label = label
 	}
@@ -126,7 +126,7 @@ func checkVariants(vs []*choirv1.Variant) error {
 }
 
 // variantEvaluations returns the evaluation of each variant, and of the served model if there is
-// one. They come from the job's public set or from its evaluation round.
+// one. They come from the job's public set, from made-up rows or from its evaluation round.
 func (t *transition) variantEvaluations(
 	j *Job, spec *choirv1.JobSpec, c *choirv1.PublishRelease,
 ) (own []Evaluation, served Evaluation, err error) {
@@ -134,7 +134,7 @@ func (t *transition) variantEvaluations(
 		return nil, served,
 			fmt.Errorf("%w: publish job %s: not measured on its public set", ErrFormat, j.Name)
 	}
-	if len(spec.Validation) > 0 {
+	if !nodesEvaluate(spec) {
 		if (c.Served == nil) != j.Served.IsZero() {
 			return nil, served,
 				fmt.Errorf("%w: publish job %s: is the served model measured, too?", ErrFormat, j.Name)
@@ -203,7 +203,7 @@ func (t *transition) applyGate(spec *choirv1.JobSpec, v *choirv1.Variant, float,
 	w.Published = false
 	first, before := own.first(judge), float.first(judge)
 	switch {
-	case own.Nodes == 0 && len(spec.Validation) == 0:
+	case own.Nodes == 0 && nodesEvaluate(spec):
 		w.Reason = fmt.Sprintf("fewer nodes have validation examples than the minimum cohort of %d",
 			spec.MinimumCohort)
 	case first == task.Unknown:

@@ -194,6 +194,9 @@ func (t *transition) evaluations(
 	}
 	judge, out := jobspec.Task(spec), make([]Evaluation, len(sums))
 	for i, s := range sums {
+		if s.Examples != 0 && jobspec.IsPrivate(spec) {
+			return nil, fmt.Errorf("%w: an evaluation by the nodes of a private job", ErrFormat)
+		}
 		var err error
 		if out[i], err = t.readEvaluation(judge, s, r.Count, spec.MinimumCohort); err != nil {
 			return nil, err

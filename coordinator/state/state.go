@@ -267,6 +267,8 @@ type Release struct {
 	Deleted  bool   `json:",omitempty"` // its files are deleted; the version number stays taken
 	// kind of the label that it predicts; empty: boolean
 	Label data.Kind `json:",omitempty"`
+	// its variants were measured on made-up rows
+	MadeUp bool `json:",omitempty"`
 
 	From   uint64 `json:",omitempty"` // earlier release whose model it has; 0: it has one of its own
 	By     string `json:",omitempty"` // operator who ordered it; empty: the job made it

@@ -78,6 +78,9 @@ func (p *ParsedJob) checkSupported(cfg *Config) error {
 	case p.Trusts() && cfg.Trusted == nil && len(p.spec.Public) == 0:
 		return errors.New("robust: the rule needs public rows for its trusted update; " +
 			"name a file of rows as public")
+	case state.MeasuresMadeUp(p.spec) && jobspec.Publishes(p.spec) && !jobspec.MakesUpRows(p.spec):
+		return errors.New("validation: nodes of a private job evaluate nothing, and nobody can " +
+			"make up texts or images; name a file of public rows as validation, or set publish: none")
 	case len(p.spec.Student) > 0 && len(p.spec.Public) == 0 && !jobspec.MakesUpRows(p.spec):
 		return errors.New("student: it learns from rows, and nobody can make up texts or images; " +
 			"name a file of rows as public, or leave student out")
@@ -109,6 +112,14 @@ func (p *ParsedJob) RoundShape(r *state.Round) fedavg.Shape {
 		return shape
 	}
 	return fedavg.Shape{WeightCap: p.WeightCap, Evaluations: len(r.Candidates), Task: p.Task}
+}
+
+// statistics makes the federated statistics from the sum of a statistics round.
+func (p *ParsedJob) statistics(sum *fedavg.Sum) (*data.Statistics, error) {
+	if jobspec.IsPrivate(p.spec) {
+		return data.NoisedStatistics(p.Schema, sum.Scalars, sum.Weight)
+	}
+	return data.NewStatistics(p.Schema, sum.Scalars)
 }
 
 // firstModel returns the model that a job starts from, with the federated statistics if its

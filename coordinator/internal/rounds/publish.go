@@ -8,6 +8,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/jobspec"
+	"choir.example/internal/seeds"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"
@@ -67,7 +68,7 @@ func (rs *Rounds) publish(ctx context.Context, term uint64, job string) error {
 	if spec.EveryMs > 0 {
 		cmd.TimeMs = rs.Config.Now().UnixMilli()
 	}
-	if len(spec.Validation) > 0 {
+	if len(spec.Validation) > 0 || state.MeasuresMadeUp(spec) {
 		if err := rs.evaluatePublic(ctx, j, spec, cmd); err != nil {
 			return err
 		}
@@ -88,7 +89,7 @@ func (rs *Rounds) publish(ctx context.Context, term uint64, job string) error {
 		&choirv1.Command{Body: &choirv1.Command_PublishRelease{PublishRelease: cmd}})
 }
 
-// evaluatePublic measures the candidates on the job's public validation set and writes into the
+// evaluatePublic measures the candidates on public or made-up rows and writes into the
 // command which round's model to release.
 func (rs *Rounds) evaluatePublic(
 	ctx context.Context, j *state.Job, spec *choirv1.JobSpec, cmd *choirv1.PublishRelease,
@@ -97,11 +98,7 @@ func (rs *Rounds) evaluatePublic(
 	if err != nil {
 		return err
 	}
-	schema, err := data.ParseSchema(spec.Schema)
-	if err != nil {
-		return err
-	}
-	rows, err := rs.publicRows(ctx, "validation", schema, spec.Validation)
+	measure, err := rs.measurer(ctx, j, spec)
 	if err != nil {
 		return err
 	}
@@ -113,7 +110,7 @@ func (rs *Rounds) evaluatePublic(
 		if m.Schema == nil {
 			return &abandonError{fmt.Sprintf("variant %s has no schema", v.Name)}
 		}
-		e, err := task.EvaluateRows(m, rows, data.NewHoldings(schema, rows))
+		e, err := measure(m)
 		if err != nil {
 			return &abandonError{err.Error()}
 		}
@@ -130,6 +127,38 @@ func (rs *Rounds) evaluatePublic(
 		cmd.Round, cmd.Variants = j.Best.Round, best
 	}
 	return nil
+}
+
+// measurer returns the function that evaluates a job's candidates: on its public validation set, or
+// else on made-up rows.
+func (rs *Rounds) measurer(
+	ctx context.Context, j *state.Job, spec *choirv1.JobSpec,
+) (func(*model.Model) (model.Evaluation, error), error) {
+	if state.MeasuresMadeUp(spec) {
+		float, err := rs.LoadModel(ctx, j.Model)
+		if err != nil {
+			return nil, err
+		}
+		x, y := madeUpExamples(float, seeds.Derive("choir/gates/v1", spec.Seed, j.Name, j.Trained))
+		return func(m *model.Model) (model.Evaluation, error) {
+			t, err := task.OfModel(m)
+			if err != nil {
+				return model.Evaluation{}, err
+			}
+			return task.Evaluate(t, m.Predictor(), m.Network.Outputs(), x, y), nil
+		}, nil
+	}
+	schema, err := data.ParseSchema(spec.Schema)
+	if err != nil {
+		return nil, err
+	}
+	rows, err := rs.publicRows(ctx, "validation", schema, spec.Validation)
+	if err != nil {
+		return nil, err
+	}
+	return func(m *model.Model) (model.Evaluation, error) {
+		return task.EvaluateRows(m, rows, data.NewHoldings(schema, rows))
+	}, nil
 }
 
 // better reports whether variant a did better than b on a public set.

@@ -12,7 +12,6 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/jobspec"
 	"choir.example/model"
-	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -176,7 +175,7 @@ func (rs *Rounds) store(
 func (rs *Rounds) storeStatistics(
 	ctx context.Context, p *ParsedJob, sum *fedavg.Sum,
 ) (m roundResult, err error) {
-	t, err := data.NewStatistics(p.Schema, sum.Scalars)
+	t, err := p.statistics(sum)
 	if err != nil {
 		return m, &abandonError{err.Error()}
 	}
@@ -233,7 +232,7 @@ func (rs *Rounds) close(
 		cmd.StrategyState = m.strategy[:]
 	}
 	for i := range sum.Evaluations {
-		cmd.Evaluations = append(cmd.Evaluations, published(sum, i, spec.MinimumCohort))
+		cmd.Evaluations = append(cmd.Evaluations, published(sum, i, spec))
 	}
 	if r.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN && sum.Cut.Updates >= int64(spec.MinimumCohort) {
 		// fewer updates would not hide each other
@@ -244,10 +243,10 @@ func (rs *Rounds) close(
 }
 
 // published returns the public sum of one evaluation. It is empty if fewer nodes than the minimum
-// cohort had examples, as their results would not hide each other.
-func published(sum *fedavg.Sum, i int, minimum uint32) *choirv1.EvaluationSum {
+// cohort had examples, as their results would not hide each other, and in a private job.
+func published(sum *fedavg.Sum, i int, spec *choirv1.JobSpec) *choirv1.EvaluationSum {
 	out := &choirv1.EvaluationSum{}
-	if sum.Evaluated[i] >= int64(minimum) {
+	if sum.Evaluated[i] >= int64(spec.MinimumCohort) && !jobspec.IsPrivate(spec) {
 		out = evaluationSum(sum.Evaluated[i], sum.Evaluations[i])
 	}
 	out.Updates = uint64(sum.Count)

@@ -3124,13 +3124,15 @@ func (x *ServingSum) GetLoss() int64 {
 }
 
 type Variant struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"` // float32, int8, pruned-int8, student, student-int8
-	Blob          []byte                 `protobuf:"bytes,2,opt,name=blob,proto3" json:"blob,omitempty"` // blob id; the audit record has the same digest
-	Bytes         uint64                 `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`
-	Published     bool                   `protobuf:"varint,4,opt,name=published,proto3" json:"published,omitempty"`
-	Reason        string                 `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"` // why it was not published
-	Evaluation    *EvaluationSum         `protobuf:"bytes,6,opt,name=evaluation,proto3" json:"evaluation,omitempty"`
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Name       string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"` // float32, int8, pruned-int8, student, student-int8
+	Blob       []byte                 `protobuf:"bytes,2,opt,name=blob,proto3" json:"blob,omitempty"` // blob id; the audit record has the same digest
+	Bytes      uint64                 `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	Published  bool                   `protobuf:"varint,4,opt,name=published,proto3" json:"published,omitempty"`
+	Reason     string                 `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"` // why it was not published
+	Evaluation *EvaluationSum         `protobuf:"bytes,6,opt,name=evaluation,proto3" json:"evaluation,omitempty"`
+	// in answers to people: the evaluation is of made-up rows, with labels drawn from float32's answers
+	MadeUp        bool `protobuf:"varint,7,opt,name=made_up,json=madeUp,proto3" json:"made_up,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3205,6 +3207,13 @@ func (x *Variant) GetEvaluation() *EvaluationSum {
 		return x.Evaluation
 	}
 	return nil
+}
+
+func (x *Variant) GetMadeUp() bool {
+	if x != nil {
+		return x.MadeUp
+	}
+	return false
 }
 
 // EvaluationSum is a sum over nodes with examples, or over a public set. If fewer nodes than the
@@ -10462,7 +10471,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"latency_us\x18\x04 \x01(\x04R\tlatencyUs\x12\x1a\n" +
 	"\bexamples\x18\x05 \x01(\x03R\bexamples\x12\x18\n" +
 	"\acorrect\x18\x06 \x01(\x03R\acorrect\x12\x12\n" +
-	"\x04loss\x18\a \x01(\x03R\x04loss\"\xb6\x01\n" +
+	"\x04loss\x18\a \x01(\x03R\x04loss\"\xcf\x01\n" +
 	"\aVariant\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04blob\x18\x02 \x01(\fR\x04blob\x12\x14\n" +
@@ -10471,7 +10480,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x06reason\x18\x05 \x01(\tR\x06reason\x127\n" +
 	"\n" +
 	"evaluation\x18\x06 \x01(\v2\x17.choir.v1.EvaluationSumR\n" +
-	"evaluation\"\xac\x02\n" +
+	"evaluation\x12\x17\n" +
+	"\amade_up\x18\a \x01(\bR\x06madeUp\"\xac\x02\n" +
 	"\rEvaluationSum\x12\x14\n" +
 	"\x05nodes\x18\x01 \x01(\x04R\x05nodes\x12\x1a\n" +
 	"\bexamples\x18\x02 \x01(\x03R\bexamples\x12\x18\n" +

@@ -1,0 +1,60 @@
+package rounds
+
+import (
+	"math"
+	"math/rand/v2"
+
+	"choir.example/model"
+	"choir.example/model/data"
+)
+
+// Gates use madeUpRows rows, or fewer if those have more than madeUpValues features and outputs.
+const (
+	madeUpRows   = 20_000
+	madeUpValues = 1 << 24
+)
+
+// madeUpExamples draws rows from a model's statistics, and their labels from its answers. Figures on
+// them tell how far a variant strays from that model, not how good either is. They cost no privacy,
+// because they follow from the model's file alone.
+func madeUpExamples(m *model.Model, seed uint64) (x, y []float32) {
+	outputs := m.Network.Outputs()
+	y = make([]float32, min(madeUpRows, 1+madeUpValues/(m.Schema.Features()+outputs)))
+	x = m.Statistics.Synthetic(len(y), seed)
+	answers := make([]float32, len(y)*outputs)
+	m.Predictor().Predict(x, answers)
+	rng := rand.New(rand.NewPCG(seed, 1))
+	kind, deviation := m.Schema.LabelColumn().Kind, unexplained(answers, outputs)
+	for i := range y {
+		switch answer := answers[i*outputs : (i+1)*outputs]; {
+		case kind == data.Numeric:
+			y[i] = answer[0] + float32(deviation*rng.NormFloat64())
+		case outputs == 1:
+			y[i] = drawClass([]float32{0, answer[0]}, rng)
+		default:
+			y[i] = drawClass(answer, rng)
+		}
+	}
+	return x, y
+}
+
+// unexplained estimates the deviation of a standardised label around the first of each row's
+// answers. It is at least .1: gates are relative to the model's error, so there must be one.
+func unexplained(answers []float32, outputs int) float64 {
+	squares := 0.0
+	for i := 0; i < len(answers); i += outputs {
+		squares += float64(answers[i]) * float64(answers[i])
+	}
+	return math.Sqrt(max(1-squares/float64(len(answers)/outputs), .01))
+}
+
+// drawClass draws a class from the softmax of the logits, as the largest after Gumbel noise.
+func drawClass(logits []float32, rng *rand.Rand) float32 {
+	class, top := 0, math.Inf(-1)
+	for k, z := range logits {
+		if v := float64(z) - math.Log(rng.ExpFloat64()); v > top {
+			class, top = k, v
+		}
+	}
+	return float32(class)
+}
