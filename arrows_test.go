@@ -50,7 +50,7 @@ var arrows = map[string][]string{
 	"fedavg":                       {"internal", "model", "model/codec", "model/kernel", "model/task"},
 	"privacy/seal":                 {"internal"},
 	"privacy/dp":                   {},
-	"privacy/audit":                {"internal", "privacy/seal"},
+	"privacy/audit":                {"internal", "privacy/seal", "privacy/dp", "fedavg"},
 	"coordinator/state":            {"internal", "model", "fedavg", "privacy", "proto"},
 	"coordinator/internal/disk":    {"internal"},
 	"coordinator/internal/tasks":   {},

@@ -39,6 +39,8 @@ type Config struct {
 
 	// SHA-256 of the officers' public keys, in order; founders write them into the genesis
 	Officers [][]byte
+	// makes every job of the federation need an officer's approval; false does not take that back
+	OfficerRequired bool
 
 	Heartbeat    time.Duration // raft heartbeat and election timeout, in [50 ms, 10 s]; default 500 ms
 	BatchUpdates int           // a batch is cut at this many updates, in [1, 64]; default 8

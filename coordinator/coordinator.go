@@ -308,7 +308,7 @@ func (c *Coordinator) Run(ctx context.Context) error {
 	for _, task := range []func(context.Context){c.watch, c.keepCurrent, c.takeOver, c.warnOfExpiry,
 		c.announce, c.countersign, c.attest, c.upkeep.repair, c.upkeep.scrub, c.scrubLog,
 		c.rounds.SavePresenceLoop, c.upkeep.retain,
-		c.members.Run, c.serveConsole,
+		c.members.Run, c.serveConsole, c.announceOfficer,
 		func(ctx context.Context) { c.replica.RunWhileLeader(ctx, c.lead) }} {
 		c.tasks.Spawn(task)
 	}
@@ -383,6 +383,7 @@ func (c *Coordinator) server() *grpc.Server {
 	choirv1.RegisterNodesServer(s, nodesService{Coordinator: c})
 	choirv1.RegisterOperatorsServer(s, operatorsService{Coordinator: c})
 	choirv1.RegisterUpkeepServer(s, upkeepService{Coordinator: c})
+	choirv1.RegisterOfficersServer(s, officersService{Coordinator: c})
 	choirv1.RegisterRolloutsServer(s, rolloutsService{Coordinator: c})
 	choirv1.RegisterRestorationsServer(s, restorationsService{Coordinator: c})
 	choirv1.RegisterPeersServer(s, peersService{Coordinator: c})

@@ -81,6 +81,9 @@ var freshnessOf = map[string]freshness{
 	choirv1.Operators_RenewCoordinator_FullMethodName:   command,
 	choirv1.Operators_AdmitOfficer_FullMethodName:       command,
 
+	choirv1.Officers_GetPolicy_FullMethodName: confirmed,
+	choirv1.Officers_Decide_FullMethodName:    command,
+
 	choirv1.Rollouts_RollBack_FullMethodName: command,
 	choirv1.Rollouts_Promote_FullMethodName:  command,
 	choirv1.Rollouts_Push_FullMethodName:     command,

@@ -112,6 +112,9 @@ func jobStatus(s *state.State, j *state.Job) *choirv1.JobStatus {
 		out.Variants, out.ReleasedRound = variantStatuses(made), made.Round
 	}
 	out.ReleasesBest = jobspec.ReleasesBest(j.MustSpec())
+	terms := j.Stated()
+	out.Purpose, out.Terms = terms.Purpose, terms.String()
+	out.ApprovedBy, out.Epsilon = j.Approved, s.Epsilon(j)
 	return out
 }
 

@@ -69,6 +69,9 @@ var roles = map[string][]seal.Role{
 	choirv1.Rollouts_Promote_FullMethodName:  {seal.RoleOperator},
 	choirv1.Rollouts_Push_FullMethodName:     {seal.RoleOperator},
 
+	choirv1.Officers_GetPolicy_FullMethodName: readers,
+	choirv1.Officers_Decide_FullMethodName:    {seal.RoleOfficer},
+
 	choirv1.Peers_Propose_FullMethodName:   {seal.RoleCoordinator},
 	choirv1.Peers_PutBlob_FullMethodName:   {seal.RoleCoordinator},
 	choirv1.Peers_FetchBlob_FullMethodName: {seal.RoleCoordinator},

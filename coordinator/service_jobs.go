@@ -67,7 +67,8 @@ func (c upkeepService) DeleteJob(
 	if _, ok := c.replica.State().Jobs[req.Name]; !ok {
 		return nil, status.Errorf(codes.NotFound, "job %q does not exist", req.Name)
 	}
-	cmd := &choirv1.Command{Body: &choirv1.Command_DeleteJob{DeleteJob: &choirv1.DeleteJob{Job: req.Name}}}
+	cmd := &choirv1.Command{Body: &choirv1.Command_DeleteJob{
+		DeleteJob: &choirv1.DeleteJob{Job: req.Name, TimeMs: c.deps.Now().UnixMilli()}}}
 	if err := c.proposer.Commit(ctx, cmd,
 		func(s *state.State) bool { return s.Deleted[req.Name] }); err != nil {
 		return nil, rpcError("delete job", err)
@@ -82,7 +83,8 @@ func (c upkeepService) DeleteRelease(
 	if _, ok := c.replica.State().Release(req.Model, req.Version); !ok || req.Version == 0 {
 		return nil, status.Errorf(codes.NotFound, "model %q has no release %d", req.Model, req.Version)
 	}
-	cmd := &choirv1.Command{Body: &choirv1.Command_DeleteRelease{DeleteRelease: &choirv1.DeleteRelease{Model: req.Model, Version: req.Version}}}
+	cmd := &choirv1.Command{Body: &choirv1.Command_DeleteRelease{DeleteRelease: &choirv1.DeleteRelease{
+		Model: req.Model, Version: req.Version, TimeMs: c.deps.Now().UnixMilli()}}}
 	if err := c.proposer.Commit(ctx, cmd, nil); err != nil {
 		return nil, rpcError("delete release", err)
 	}

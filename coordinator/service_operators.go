@@ -151,13 +151,23 @@ func (c *Coordinator) submit(
 		}
 	}
 	cmd := &choirv1.SubmitJob{Spec: req.Spec, TimeMs: c.deps.Now().UnixMilli()}
-	if len(req.Spec.StartModel) > 0 {
+	if len(req.Spec.StartModel) > 0 || jobspec.IsPrivate(req.Spec) ||
+		c.replica.State().Speaks() >= protocol.V2 {
 		cmd.By = caller(ctx).Name
+		if cmd.Prices, err = state.Prices(req.Spec); err != nil {
+			return nil, status.Errorf(codes.InvalidArgument, "submit job: %v", err)
+		}
+	}
+	if err := c.requireOfficer(ctx); err != nil {
+		return nil, rpcError("submit job", err)
 	}
 	err = c.proposer.Commit(ctx, &choirv1.Command{Body: &choirv1.Command_SubmitJob{SubmitJob: cmd}},
 		func(s *state.State) bool { return submitted(s, req.Spec) })
 	if err != nil {
 		return nil, rpcError("submit job", err)
+	}
+	if !jobspec.IsPrivate(req.Spec) {
+		c.deps.Log.Info("job has no differential privacy", "job", req.Spec.Name)
 	}
 	return &choirv1.SubmitJobReply{Name: req.Spec.Name}, nil
 }

@@ -33,6 +33,12 @@ func fetchAuditLog(
 	if err != nil {
 		return nil, err
 	}
+	return fetchAuditLogFrom(ctx, t, f)
+}
+
+func fetchAuditLogFrom(
+	ctx context.Context, t *cli.Terminal, f *client.Federation,
+) (*auditLog, error) {
 	stream, err := f.Operators().GetBundle(ctx, &choirv1.BundleRequest{})
 	if err != nil {
 		return nil, client.Explain(err)

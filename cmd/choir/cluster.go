@@ -28,6 +28,7 @@ type clusterCommand struct {
 	Remove  clusterRemove  `cmd:"" help:"Remove a coordinator."`
 	Nodes   clusterNodes   `cmd:"" help:"List nodes with their labels, state and charged rounds."`
 	Revoke  clusterRevoke  `cmd:"" help:"Revoke a node."`
+	Policy  clusterPolicy  `cmd:"" help:"Show the privacy policy, or set it as an officer."`
 	Renew   clusterRenew   `cmd:"" help:"Renew a coordinator's certificates, with the root key."`
 
 	Backup  clusterBackup  `cmd:"" help:"Write the cluster's state to an encrypted file."`

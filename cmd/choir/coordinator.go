@@ -25,6 +25,7 @@ import (
 	"choir.example/coordinator"
 	"choir.example/coordinator/state"
 	"choir.example/internal/scrape"
+	"choir.example/internal/setting"
 	"choir.example/privacy/seal"
 )
 
@@ -73,6 +74,7 @@ type coordinatorFile struct {
 	Uploads      int                `yaml:"uploads"`
 	MaxUpdate    int64              `yaml:"max_update"`
 	EpochLife    time.Duration      `yaml:"epoch_life"`
+	Officer      string             `yaml:"officer"`
 	Metrics      daemon.MetricsKeys `yaml:"metrics"`
 
 	daemon.LogKeys
@@ -85,8 +87,8 @@ func readCoordinator(path string) (coordinatorFile, error) {
 	f := coordinatorFile{
 		LogKeys: daemon.DefaultLog, UnsealKeys: daemon.DefaultUnseal, Heartbeat: d.Heartbeat,
 		BatchUpdates: d.BatchUpdates,
-		BatchDelay:   d.BatchDelay,
-		Uploads:      d.Uploads, MaxUpdate: d.MaxUpdate, EpochLife: d.EpochLife,
+		BatchDelay:   d.BatchDelay, Officer: "optional",
+		Uploads: d.Uploads, MaxUpdate: d.MaxUpdate, EpochLife: d.EpochLife,
 	}
 	if err := yamlfile.Read(path, &f); err != nil {
 		return f, cli.FileError("configuration", err)
@@ -101,6 +103,10 @@ func readCoordinator(path string) (coordinatorFile, error) {
 		}
 	}
 	yamlfile.ResolvePaths(path, append(f.Metrics.Files(), &f.Dir, &f.PassphraseFile)...)
+	if f.Officer != "optional" && f.Officer != "required" {
+		return f, daemon.InFile(path, f,
+			setting.Errorf("officer", " is %.40q, want required or optional", f.Officer))
+	}
 	c := f.config()
 	// the directory has the real values
 	c.Cluster, c.Voters = cmp.Or(c.Cluster, "unknown"), []coordinator.Voter{{Name: c.Name}}
@@ -113,6 +119,7 @@ func (f coordinatorFile) config() coordinator.Config {
 	c.Heartbeat, c.BatchUpdates, c.BatchDelay, c.Uploads, c.MaxUpdate = f.Heartbeat, f.BatchUpdates,
 		f.BatchDelay, f.Uploads, f.MaxUpdate
 	c.Health, c.EpochLife, c.Metrics = f.Health, f.EpochLife, scrape.Config(f.Metrics)
+	c.OfficerRequired = f.Officer == "required"
 	return c
 }
 

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"math"
 	"slices"
 
 	"choir.example/cmd/choir/internal/cli"
@@ -17,17 +18,19 @@ import (
 
 // jobCommand is `choir job`.
 type jobCommand struct {
-	Submit   jobSubmit `cmd:"" help:"Submit a job from a file."`
-	List     jobList   `cmd:"" help:"List jobs."`
-	Show     jobShow   `cmd:"" help:"Show a job and its rounds."`
-	Watch    jobWatch  `cmd:"" help:"Follow a job until it ends."`
-	Model    jobModel  `cmd:"" help:"Fetch the model of a round."`
-	Stop     jobStop   `cmd:"" help:"Stop a job after the current round."`
-	Pause    jobPause  `cmd:"" help:"Pause a job after the current round."`
-	Resume   jobResume `cmd:"" help:"Resume a paused job."`
-	Continue jobMore   `cmd:"" help:"Continue a job that has ended or failed, or train more rounds."`
-	Keep     jobKeep   `cmd:"" help:"Set how many past models a job keeps."`
-	Delete   jobDelete `cmd:"" help:"Delete a job that has ended, and its models."`
+	Submit   jobSubmit  `cmd:"" help:"Submit a job from a file."`
+	List     jobList    `cmd:"" help:"List jobs."`
+	Show     jobShow    `cmd:"" help:"Show a job and its rounds."`
+	Watch    jobWatch   `cmd:"" help:"Follow a job until it ends."`
+	Model    jobModel   `cmd:"" help:"Fetch the model of a round."`
+	Stop     jobStop    `cmd:"" help:"Stop a job after the current round."`
+	Pause    jobPause   `cmd:"" help:"Pause a job after the current round."`
+	Resume   jobResume  `cmd:"" help:"Resume a paused job."`
+	Continue jobMore    `cmd:"" help:"Continue a job that has ended or failed, or train more rounds."`
+	Approve  jobApprove `cmd:"" help:"Approve a job, as an officer."`
+	Halt     jobHalt    `cmd:"" help:"Halt a job, as an officer."`
+	Keep     jobKeep    `cmd:"" help:"Set how many past models a job keeps."`
+	Delete   jobDelete  `cmd:"" help:"Delete a job that has ended, and its models."`
 }
 
 // jobSubmit is `choir job submit`.
@@ -69,6 +72,10 @@ func (c *jobSubmit) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return jobError(req.Spec.Name, err)
 	}
+	if !jobspec.IsPrivate(req.Spec) {
+		fmt.Fprintf(t.Err, "choir: note: job %s has no differential privacy, so updates and models "+
+			"may reveal rows; privacy.protect turns it on\n", reply.Name)
+	}
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, map[string]any{"name": reply.Name})
 	}
@@ -106,6 +113,10 @@ type jobView struct {
 	ReleasedRound uint64 `json:"released_round,omitempty"` // round of the published model
 	releasesBest  bool
 
+	Purpose    string  `json:"purpose,omitempty"`
+	ApprovedBy string  `json:"approved_by,omitempty"`
+	Epsilon    float64 `json:"epsilon,omitempty"` // most that a node has spent in this job
+
 	// variants of its last release, published or not
 	Variants []variantView `json:"variants,omitempty"`
 }
@@ -135,7 +146,8 @@ type roundView struct {
 func newJobView(s *choirv1.JobStatus) jobView {
 	v := jobView{Name: s.Name, State: s.State, Reason: s.Reason, Round: s.Round, Release: s.Release,
 		Rounds: []roundView{}, EarlyRound: s.EarlyRound, BestRound: s.BestRound,
-		ReleasedRound: s.ReleasedRound, releasesBest: s.ReleasesBest}
+		ReleasedRound: s.ReleasedRound, releasesBest: s.ReleasesBest,
+		Purpose: s.Purpose, ApprovedBy: s.ApprovedBy, Epsilon: s.Epsilon}
 	for _, r := range s.Rounds {
 		v.Rounds = append(v.Rounds, roundView{
 			Round: r.Round, Attempt: r.Attempt, Kind: roundKind(r.Kind), State: r.State, Reason: r.Reason,
@@ -230,6 +242,15 @@ func (c *jobShow) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	fmt.Fprintf(t.Out, "%s: %s, last trained in round %d%s%s\n", v.Name, v.State, v.Round,
 		inBrackets(v.Reason), v.releaseText())
+	if s.Terms != "" { // older coordinators tell none
+		fmt.Fprintln(t.Out, s.Terms)
+	}
+	if v.ApprovedBy != "" {
+		fmt.Fprintln(t.Out, "approved by officer", v.ApprovedBy)
+	}
+	if v.Epsilon > 0 {
+		fmt.Fprintln(t.Out, v.spentText())
+	}
 	if v.EarlyRound > 0 {
 		fmt.Fprintln(t.Out, v.earlyText())
 	}
@@ -271,4 +292,9 @@ func (v *jobView) releaseText() string {
 		return fmt.Sprintf(", published as release %d, the model of round %d", v.Release, v.ReleasedRound)
 	}
 	return fmt.Sprintf(", published as release %d", v.Release)
+}
+
+func (v *jobView) spentText() string {
+	return fmt.Sprintf("each node has spent at most epsilon %.3f in this job",
+		math.Ceil(v.Epsilon*1e3)/1e3)
 }

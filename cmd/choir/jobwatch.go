@@ -61,6 +61,9 @@ func (c *jobWatch) Run(ctx context.Context, t *cli.Terminal) error {
 		if v.EarlyRound > 0 {
 			fmt.Fprintf(t.Out, "%s: %s\n", v.Name, v.earlyText())
 		}
+		if v.Epsilon > 0 {
+			fmt.Fprintf(t.Out, "%s: %s\n", v.Name, v.spentText())
+		}
 		for _, line := range v.qualityText() {
 			fmt.Fprintf(t.Out, "%s: %s\n", v.Name, line)
 		}

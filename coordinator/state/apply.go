@@ -221,12 +221,27 @@ func (t *transition) apply(c *choirv1.Command) error {
 		return t.rollBack(b.RollBack)
 	case *choirv1.Command_PromoteRelease:
 		return t.promoteRelease(b.PromoteRelease)
+	case *choirv1.Command_Decide:
+		return t.decide(b.Decide)
+	case *choirv1.Command_RequireOfficer:
+		return t.requireOfficer(b.RequireOfficer)
 	}
 	return fmt.Errorf("%w: unknown command", ErrFormat)
 }
 
 // record appends a record to the audit log, together with the decision that it records.
-func (t *transition) record(r audit.Record) { t.Log = t.Log.Append(audit.Encode(r)) }
+// The ledger changes only here, so it follows from the records.
+func (t *transition) record(r audit.Record) {
+	t.Log, t.Ledger = t.Log.Append(audit.Encode(r)), t.Ledger.After(r)
+}
+
+// date records a command's time in Unix milliseconds, if it has one and the day has changed.
+func (t *transition) date(ms int64) {
+	if day := ms / (24 * 3600e3); ms > 0 && day != t.Day {
+		t.Day = day
+		t.record(&audit.Dated{TimeMS: ms})
+	}
+}
 
 // put returns a copy of a table with one entry changed. The table may be nil.
 func put[V any](table map[string]V, key string, v V) map[string]V {

@@ -33,6 +33,10 @@ func (t *transition) controlJob(c *choirv1.ControlJob) error {
 	if c.Action == actionAgain {
 		return t.trainAgain(j, c)
 	}
+	if j.Halted != "" && (c.Action == ActionResume || c.Action == ActionContinue) {
+		return fmt.Errorf("%s job %s: %w: it needs an officer's approval, because it was %s",
+			c.Action, j.Name, ErrState, j.Halted)
+	}
 	changed := false
 	switch c.Action {
 	case ActionPause:

@@ -147,6 +147,7 @@ func checkRunnable(s *choirv1.JobSpec, inside bool) error {
 		{"over_selection_percent", float64(s.OverSelectionPercent), 0, 400},
 		{"present_percent", float64(s.PresentPercent), 0, 100},
 		{"seen_ms", float64(s.SeenMs), 0, 7 * 24 * 3600e3},
+		{"purpose.bytes", float64(len(s.Purpose)), 0, 1024},
 		{"keep_models", float64(s.KeepModels), 0, 1e6},
 	}...)
 	for _, f := range append(bounds, releaseBounds(s)...) {
@@ -346,7 +347,13 @@ func (t *transition) submitJob(c *choirv1.SubmitJob) error {
 		Name: c.Spec.Name, Spec: spec, State: JobRunning, Keep: t.modelsToKeep(c.Spec),
 		Past: uint32(audit.NumbersAfter(t.Restored.number())), Model: model, Statistics: statistics,
 	}
+	if c.Prices != nil { // older logs have no dates
+		t.date(c.TimeMs)
+	}
 	t.record(&audit.JobSubmitted{Job: c.Spec.Name, Spec: sha256.Sum256(spec)})
+	if err := t.recordTerms(t.Jobs[c.Spec.Name], c); err != nil {
+		return err
+	}
 	if !statistics.IsZero() { // otherwise the first round names the model
 		t.record(&audit.StartModel{Job: c.Spec.Name, Blob: model, Model: c.Spec.Start.GetModel(),
 			Version: c.Spec.Start.GetVersion(), By: c.By})

@@ -58,6 +58,7 @@ func (j *Job) Next(spec *choirv1.JobSpec) (key *choirv1.RoundKey, kind choirv1.R
 }
 
 // openRound draws the cohort from the available nodes with enough budget, and reserves that budget.
+// In a private job its record charges them.
 func (t *transition) openRound(c *choirv1.OpenRound) error {
 	j, err := t.editJob(c.GetKey().GetJob())
 	if err != nil {
@@ -71,6 +72,8 @@ func (t *transition) openRound(c *choirv1.OpenRound) error {
 			c.Key.Round, c.Key.Attempt, j.Name, ErrStale)
 	case c.Term != t.term: // the leader that planned it no longer leads
 		return fmt.Errorf("open by the plan of term %d in term %d: %w", c.Term, t.term, ErrStale)
+	case t.AwaitsApproval(j):
+		return fmt.Errorf("open a round of job %s: %w: no officer has approved it", j.Name, ErrState)
 	case len(c.NoiseSeed) > 0:
 		return fmt.Errorf("%w: a noise seed without a mechanism", ErrFormat)
 	}
@@ -114,6 +117,7 @@ func (t *transition) openRound(c *choirv1.OpenRound) error {
 		t.editNodes(r.Cohort, func(n *Node) { n.Reserved++ })
 	}
 	j.Rounds = append(compact(j.Rounds, r.Number), r)
+	t.date(c.TimeMs)
 	t.record(&audit.RoundOpened{
 		Job: j.Name, Round: r.Number, Attempt: r.Attempt, RoundKind: uint8(kind), Plan: r.Plan,
 		Model: r.Model, Candidates: digestBytes(r.Candidates), Strategy: r.Strategy,
@@ -196,7 +200,7 @@ func (t *transition) cohort(
 		}
 		eligible++
 		some, unreserved := n.Budget(spec, kind)
-		if !some {
+		if !some || t.Ledger.Refuses(spec.Name, name, c.Key.Round) != "" {
 			continue
 		}
 		left++

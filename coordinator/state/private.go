@@ -51,3 +51,11 @@ func checkPrivate(s *choirv1.JobSpec) error {
 	}
 	return nil
 }
+
+// Mechanism names a job's noise in the charges of its rounds.
+func Mechanism(spec *choirv1.JobSpec) string {
+	if jobspec.IsPrivate(spec) {
+		return "gaussian"
+	}
+	return "none"
+}

@@ -50,8 +50,9 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 	}
 	spec := j.MustSpec()
 	model, ok := j.mayRelease(spec, c.Round)
-	if !ok || j.State != JobRunning || j.Active() != nil || j.Trained != spec.Rounds ||
-		c.Term != t.term {
+	spent := t.BudgetSpent(j)
+	trained := j.Trained == spec.Rounds || spent != "" && t.HasNewModel(j)
+	if !ok || j.State != JobRunning || j.Active() != nil || !trained || c.Term != t.term {
 		return fmt.Errorf("publish round %d of job %s in term %d: %w", c.Round, j.Name, c.Term, ErrStale)
 	}
 	if err := checkVariants(c.Variants); err != nil {
@@ -101,7 +102,7 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 		t.beginRest(j, spec, c.TimeMs, "")
 		return nil
 	}
-	t.end(j, JobFinished, "")
+	t.end(j, JobFinished, spent)
 	return nil
 }
 

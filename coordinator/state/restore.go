@@ -86,6 +86,8 @@ func (t *transition) restoreJob(name string, restore uint64) error {
 	if err != nil {
 		return err
 	}
+	j.Approved = "" // a later halt may be lost
+	t.writeOff(j)
 	if r := j.Active(); r != nil {
 		j.Forgiven = r.Attempt
 		err = t.abandonRound(&choirv1.AbandonRound{Key: r.Key(name), Term: r.Term,

@@ -27,7 +27,7 @@ func (s *State) Made(j *Job) (Release, bool) {
 // Result returns the outcome of a job: the version that it published, 0 if none, and the reason for
 // its state.
 func (s *State) Result(j *Job) (published uint64, reason string) {
-	reasons := []string{j.Reason, "", j.restingUntil()}
+	reasons := []string{j.Reason, "", j.restingUntil(), j.Halted}
 	if made, ok := s.Made(j); ok {
 		withheld := made.Withheld()
 		switch {

@@ -59,6 +59,7 @@ func (t *transition) deleteJob(c *choirv1.DeleteJob) error {
 	}
 	t.Jobs, t.Deleted = maps.Clone(t.Jobs), put(t.Deleted, j.Name, true)
 	delete(t.Jobs, j.Name)
+	t.date(c.TimeMs)
 	t.record(&audit.JobControlled{Job: j.Name, Action: "delete", Spec: sha256.Sum256(j.Spec)})
 	return nil
 }
@@ -72,6 +73,10 @@ func (t *transition) deleteRelease(c *choirv1.DeleteRelease) error {
 	}
 	if err := t.checkUnneeded(r); err != nil {
 		return err
+	}
+	if c.TimeMs > 0 && !r.Deleted { // older logs have no such record
+		t.date(c.TimeMs)
+		t.record(&audit.ReleaseDeleted{Model: r.Model, Version: r.Version})
 	}
 	r.Deleted = true
 	t.replaceRelease(r)

@@ -142,6 +142,10 @@ func (t *transition) rollBack(c *choirv1.RollBack) error {
 	if why := t.whyNotBack(old); why != "" {
 		return fmt.Errorf("roll %s back to release %d: %w: %s", c.Model, c.Version, ErrState, why)
 	}
+	if c.CanaryPercent > 0 && t.Ledger.Accounts[old.Job] != nil {
+		return fmt.Errorf("roll %s back to release %d: %w: a canary needs evaluations by nodes, "+
+			"and job %s is private", c.Model, c.Version, ErrState, old.Job)
+	}
 	again := old
 	again.Version, again.Index, again.From, again.By = t.nextRelease(c.Model), t.index, c.Version, c.By
 	again.Canary = t.drawCanary(c.Model, old.Job, c.CanaryPercent)

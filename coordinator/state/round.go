@@ -67,8 +67,8 @@ func (t *transition) charge(c *choirv1.Charge) error {
 	if r.Term != c.Term {
 		return fmt.Errorf("charge by the plan of term %d, not %d: %w", c.Term, r.Term, ErrStale)
 	}
-	if c.Mechanism != "none" {
-		return fmt.Errorf("%w: mechanism %q, want none", ErrFormat, c.Mechanism)
+	if want := Mechanism(j.MustSpec()); c.Mechanism != want {
+		return fmt.Errorf("%w: mechanism %q, want %s", ErrFormat, c.Mechanism, want)
 	}
 	if r.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN {
 		t.editNodes(r.Cohort, func(n *Node) { n.Reserved-- })

@@ -92,7 +92,7 @@ func (s *State) check() error {
 			}
 		}
 	}
-	return nil
+	return s.checkLedger()
 }
 
 func (s *State) checkJob(name string, j *Job) error {

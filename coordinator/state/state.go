@@ -82,6 +82,10 @@ type State struct {
 	Officers map[string]Officer `json:",omitempty"` // by SHA-256 of the public key in hex
 
 	Restored Restoration `json:",omitzero"`
+
+	Ledger audit.Ledger `json:",omitzero"`
+	Policy Policy       `json:",omitzero"`
+	Day    int64        `json:",omitempty"` // of the last date in the audit log, counted from 1970
 }
 
 // Coordinator is a voter.
@@ -182,6 +186,10 @@ type Job struct {
 
 	// new attempts have numbers above this one. Nodes may have seen lower numbers before a restore.
 	Past uint32 `json:",omitempty"`
+
+	Terms    Digest `json:",omitzero"`  // of its audit.JobTerms
+	Approved string `json:",omitempty"` // officer whose approval holds
+	Halted   string `json:",omitempty"` // who halted it and why, until an officer approves it
 }
 
 // Round phases.

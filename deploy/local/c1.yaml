@@ -32,6 +32,7 @@ level: info
 # uploads: 16          # updates received at once; more wait
 # max_update: 268435456 # largest update in bytes
 # epoch_life: 24h        # a new key for updates is made so often, and after each finished job
+# officer: optional      # required: no job opens a round before an officer approves it; only an officer can take that back
 #
 # A second listener, for a Prometheus on another machine: it answers /metrics alone, to those who show the token.
 #

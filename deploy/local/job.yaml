@@ -55,6 +55,7 @@ privacy: {mechanism: none} # clip: 0, the L2 norm that a node's change is clippe
 #
 # publish: ""             # none: the job ends after its last round, without a release
 # release: last           # whose model is published: the last round's, or best, the best round's
+# purpose: ""             # why the job runs, for the officer who approves it and for choir audit report
 # canary: 0%              # share of the nodes that get a release first, such as 10%; choir model promote gives it to all; 0%: all at once
 # start: ""               # train on from a release of the same schema and architecture: purchase, the newest, or purchase@3; rounds: 0 releases it as it is
 # unseen: answer          # a new category or a number out of range is predicted as missing or at the bound; refuse: it is an error

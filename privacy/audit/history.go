@@ -42,6 +42,11 @@ type history struct {
 	closed   int      // number of closed rounds
 	restored uint64   // number of the last restore, 0 without one
 	before   [][]byte // records before the present one
+
+	ledger    Ledger
+	uncharged map[string]bool // private jobs that are still to be written off after a restore
+	required  bool            // whether every job needs an approval
+	decided   uint64          // number of the last decision of an officer
 }
 
 // replay checks that the records tell a history that the rules allow. Errors name the record. The
@@ -52,8 +57,8 @@ func replay(records [][]byte) (*history, error) {
 		tokens: map[string]*tokenHistory{}, used: map[string]int{}, nodes: map[string]*Enrolled{},
 		revoked: map[string]bool{},
 		issuers: map[string][]byte{}, revokedCerts: map[string]bool{}, joins: map[string]*JoinRequested{},
-		officers: map[[32]byte]bool{},
-		jobs:     map[string]*jobHistory{}, models: map[string]uint64{},
+		officers: map[[32]byte]bool{}, uncharged: map[string]bool{},
+		jobs: map[string]*jobHistory{}, models: map[string]uint64{},
 		releases: map[releaseKey]*Released{}, canaries: map[string]uint64{}, updates: map[[32]byte]bool{},
 	}
 	for i, b := range records {
@@ -80,7 +85,11 @@ func (h *history) apply(r Record) error {
 		return fmt.Errorf("release %d of model %s was rolled out, and %v follows instead of its record",
 			a.Version, a.Model, r.Kind())
 	}
-	return kinds[r.Kind()].apply(h, r)
+	if err := kinds[r.Kind()].apply(h, r); err != nil {
+		return err
+	}
+	h.ledger = h.ledger.After(r)
+	return nil
 }
 
 // found checks that the root had certified the founding coordinators at that time.

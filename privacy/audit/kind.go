@@ -34,6 +34,12 @@ const (
 	KindRestored
 	KindRolledOut
 	KindStartModel
+	KindJobTerms
+	KindDecision
+	KindOfficerRequired
+	KindWrittenOff
+	KindDated
+	KindReleaseDeleted
 )
 
 // kinds is the table of records. For a new kind, add a constant above, a type with the methods of
@@ -66,6 +72,12 @@ var kinds = [...]recordKind{
 	KindRestored:            kindOf("restored", (*history).restore),
 	KindRolledOut:           kindOf("rolled out", (*history).rollOut),
 	KindStartModel:          kindOf("start model", (*history).startFrom),
+	KindJobTerms:            kindOf("job terms", (*history).setTerms),
+	KindDecision:            kindOf("officer decided", (*history).decide),
+	KindOfficerRequired:     kindOf("officer required", (*history).requireOfficer),
+	KindWrittenOff:          kindOf("written off", (*history).writeOff),
+	KindDated:               kindOf("dated", (*history).date),
+	KindReleaseDeleted:      kindOf("release deleted", (*history).deleteRelease),
 }
 
 // recordKind tells how to decode and verify records of one kind.
@@ -125,3 +137,9 @@ func (*OfficerAdmitted) Kind() Kind     { return KindOfficerAdmitted }
 func (*Restored) Kind() Kind            { return KindRestored }
 func (*RolledOut) Kind() Kind           { return KindRolledOut }
 func (*StartModel) Kind() Kind          { return KindStartModel }
+func (*JobTerms) Kind() Kind            { return KindJobTerms }
+func (*Decision) Kind() Kind            { return KindDecision }
+func (*OfficerRequired) Kind() Kind     { return KindOfficerRequired }
+func (*WrittenOff) Kind() Kind          { return KindWrittenOff }
+func (*Dated) Kind() Kind               { return KindDated }
+func (*ReleaseDeleted) Kind() Kind      { return KindReleaseDeleted }

@@ -142,6 +142,7 @@ func (h *history) restore(r *Restored) error {
 	}
 	h.keys[c.Name], h.voters[c.Name], h.issuers[c.Name] = keys.Key, c.Chain, r.Issuer
 	h.restored = r.Number
+	h.forgetAfterRestore()
 	return nil
 }
 

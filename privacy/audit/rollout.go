@@ -108,3 +108,21 @@ func (h *history) keep(r *Released) {
 		h.canaries[r.Model] = r.Version
 	}
 }
+
+// ReleaseDeleted says that coordinators delete the files of a release.
+type ReleaseDeleted struct {
+	Model   string
+	Version uint64
+}
+
+func (r *ReleaseDeleted) visit(v visitor) {
+	v.str(&r.Model)
+	v.uint(&r.Version)
+}
+
+func (h *history) deleteRelease(r *ReleaseDeleted) error {
+	if h.releases[releaseKey{r.Model, r.Version}] == nil {
+		return fmt.Errorf("release %d of model %s was deleted and never made", r.Version, r.Model)
+	}
+	return nil
+}

@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 )
@@ -36,6 +37,9 @@ type jobHistory struct {
 	trained  uint64              // number of the last closed training round
 	made     map[uint64][32]byte // model of each closed training round
 	tested   [][32]byte          // candidates of the closed evaluation round; nil before it
+
+	terms            *JobTerms // nil in older logs
+	approved, halted bool      // by an officer
 }
 
 // phase is the progress of an attempt.
@@ -133,7 +137,7 @@ func (h *history) open(r *RoundOpened) error {
 	if err := j.purpose(r); err != nil {
 		return fmt.Errorf("round %d of job %s: %w", r.Round, r.Job, err)
 	}
-	if err := h.cohort(j, r); err != nil {
+	if err := cmp.Or(h.cohort(j, r), h.permit(j, r)); err != nil {
 		return fmt.Errorf("round %d of job %s: %w", r.Round, r.Job, err)
 	}
 	j.tries = r.Attempt
@@ -388,6 +392,8 @@ func (h *history) release(r *Released) error {
 		return fmt.Errorf("%v: %w", r.Kind(), err)
 	case j.paused || j.stopping:
 		return fmt.Errorf("job %s released while it was paused or stopping", r.Job)
+	case j.halted:
+		return fmt.Errorf("job %s released after an officer halted it", r.Job)
 	case j.released > 0 && j.released == j.trained:
 		return fmt.Errorf("job %s released twice", r.Job)
 	case r.Version != h.nextRelease(r.Model):
@@ -457,6 +463,7 @@ func (h *history) control(r *JobControlled) error {
 		j.stopping = true
 	case "continue":
 		lawful = j.ended == "stopped" || j.ended == "failed" || j.ended == "finished" && r.Rounds > 0
+		lawful = lawful && !j.halted
 		j.continueJob(r.Rounds)
 	case "early": // the job ends after its present training round
 		lawful = lawful && j.ended == "" && j.trained > 0 && j.last.phase == phaseOver &&

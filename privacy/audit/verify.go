@@ -79,6 +79,10 @@ func Verify(file []byte, fingerprint string, now time.Time) Report {
 	r.root(b, h, fingerprint)
 	r.add("tree", checkTree(b), fmt.Sprintf("root of %d records is the head's", len(b.Records)))
 	r.add("history", err, "each closed round follows from its accepted batches")
+	if n := len(h.ledger.Accounts); n > 0 && err == nil {
+		r.add("ledger", nil,
+			fmt.Sprintf("prices cover the mechanisms, and no round passed a cap; private jobs: %d", n))
+	}
 	r.signatures(b, h, now)
 	holds := !slices.ContainsFunc(r.Checks, func(c Check) bool { return !c.OK })
 	r.OK, r.Self = holds && fingerprint != "", holds && fingerprint == ""

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/protocol"
 	"choir.example/internal/seeds"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -28,8 +29,15 @@ func (rs *Rounds) plan(
 		}
 		job := j.MustSpec()
 		key, kind, ok := j.Next(job)
-		if !ok {
+		if !ok || s.BudgetSpent(j) != "" {
 			return nil, fmt.Errorf("plan job %s: %w", name, state.ErrStale)
+		}
+		if s.AwaitsApproval(j) {
+			if err := rs.Replica.Pause(ctx, look); err != nil {
+				return nil, err
+			}
+			began = rs.Config.Now()
+			continue
 		}
 		waited := rs.Config.Now().Sub(began)
 		nodes := rs.survey(ctx, s, j, job, key, waited)
@@ -38,6 +46,9 @@ func (rs *Rounds) plan(
 			open := &choirv1.OpenRound{
 				Key: key, Kind: kind, Seed: seeds.Derive("choir/round/v1", job.Seed, key.Job, key.Round),
 				Roster: s.Roster, Available: bitmap(s.NodeNames(), nodes.free), Term: term,
+			}
+			if s.Speaks() >= protocol.V2 {
+				open.TimeMs = rs.Config.Now().UnixMilli()
 			}
 			if kind == choirv1.RoundKind_ROUND_KIND_TRAIN {
 				model, err := rs.from(ctx, j)
@@ -95,7 +106,8 @@ func (rs *Rounds) from(ctx context.Context, j *state.Job) ([]byte, error) {
 func (rs *Rounds) eligible(
 	s *state.State, job *choirv1.JobSpec, key *choirv1.RoundKey,
 ) []string {
-	names := s.Eligible(job)
+	names := slices.DeleteFunc(s.Eligible(job),
+		func(name string) bool { return s.Ledger.Refuses(key.Job, name, key.Round) != "" })
 	if there := rs.Config.Available; there != nil {
 		names = slices.DeleteFunc(names,
 			func(name string) bool { return !there(key.Job, key.Round, name) })

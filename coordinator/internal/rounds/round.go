@@ -105,7 +105,7 @@ func (rs *Rounds) combine(ctx context.Context, job string, r *state.Round) (*rou
 	if now.Phase == state.PhaseCut {
 		err := rs.ProposeAsLeader(ctx,
 			&choirv1.Command{Body: &choirv1.Command_Charge{Charge: &choirv1.Charge{
-				Key: r.Key(job), Mechanism: "none", Term: r.Term,
+				Key: r.Key(job), Mechanism: state.Mechanism(j.MustSpec()), Term: r.Term,
 			}}})
 		if err != nil {
 			return nil, err
@@ -271,7 +271,8 @@ func HasWork(j *state.Job) bool {
 func (rs *Rounds) RunJob(ctx context.Context, term uint64, job string) {
 	log, said := rs.Config.Log.With("job", job), ""
 	for ctx.Err() == nil {
-		j := rs.Replica.State().Jobs[job]
+		s := rs.Replica.State()
+		j := s.Jobs[job]
 		if !HasWork(j) {
 			return
 		}
@@ -280,6 +281,8 @@ func (rs *Rounds) RunJob(ctx context.Context, term uint64, job string) {
 		switch _, _, more := j.Next(spec); {
 		case j.Wakes > 0:
 			err = rs.rest(ctx, term, j)
+		case s.BudgetSpent(j) != "":
+			err = rs.endSpent(ctx, term, s, j)
 		case more || j.Active() != nil:
 			err = rs.round(ctx, term, job)
 		case jobspec.Publishes(spec):
@@ -299,6 +302,18 @@ func (rs *Rounds) RunJob(ctx context.Context, term uint64, job string) {
 	}
 }
 
+// endSpent ends a job whose privacy budget is spent. Its last model stands, and is released if it is
+// new.
+func (rs *Rounds) endSpent(ctx context.Context, term uint64, s *state.State, j *state.Job) error {
+	switch {
+	case !s.HasNewModel(j):
+		return rs.ProposeAsLeader(ctx, endJob(j.Name, state.JobFailed, s.BudgetSpent(j), term))
+	case jobspec.Publishes(j.MustSpec()):
+		return rs.publish(ctx, term, j.Name)
+	}
+	return rs.ProposeAsLeader(ctx, endJob(j.Name, state.JobFinished, s.BudgetSpent(j), term))
+}
+
 func endJob(job, end, reason string, term uint64) *choirv1.Command {
 	return &choirv1.Command{Body: &choirv1.Command_EndJob{EndJob: &choirv1.EndJob{Job: job, State: end,
 		Reason: reason, Term: term}}}
@@ -308,9 +323,12 @@ func endJob(job, end, reason string, term uint64) *choirv1.Command {
 // pauses before the next attempt.
 func (rs *Rounds) handleFailure(ctx context.Context, term uint64, job string, cause error) {
 	var err error
-	r := rs.Replica.State().Jobs[job].Active()
+	s := rs.Replica.State()
+	r := s.Jobs[job].Active()
 	var reason *abandonError
 	switch {
+	case errors.Is(cause, state.ErrBudget) && HasWork(s.Jobs[job]) && s.BudgetSpent(s.Jobs[job]) != "":
+		// another job took the rest of the budget; endSpent comes next
 	case r != nil && errors.As(cause, &reason):
 		err = rs.ProposeAsLeader(ctx,
 			&choirv1.Command{Body: &choirv1.Command_AbandonRound{AbandonRound: &choirv1.AbandonRound{

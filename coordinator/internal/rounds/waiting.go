@@ -1,6 +1,7 @@
 package rounds
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -17,11 +18,24 @@ const WaitReasonInterval = 2 * time.Second
 // LeftOut lists the present nodes that a job does not invite.
 func LeftOut(s *state.State, spec *choirv1.JobSpec, all Sightings) (out []*choirv1.NodeDecline) {
 	for _, name := range s.Eligible(spec) {
-		if reason := exclusionReason(spec, all[name]); reason != "" && all.Present(name) {
+		reason := cmp.Or(exclusionReason(spec, all[name]), overBudget(s, spec, name))
+		if reason != "" && all.Present(name) {
 			out = append(out, &choirv1.NodeDecline{Node: name, Reason: reason})
 		}
 	}
 	return out
+}
+
+// overBudget says why a node cannot pay for a job's next training round, empty if it can.
+func overBudget(s *state.State, spec *choirv1.JobSpec, node string) string {
+	j := s.Jobs[spec.Name]
+	if j == nil || j.Trained >= spec.Rounds {
+		return ""
+	}
+	if limit := s.Ledger.Refuses(j.Name, node, j.Trained+1); limit != "" {
+		return "another round would pass " + limit
+	}
+	return ""
 }
 
 // WaitsForNodes reports whether a job continues as soon as there are nodes for its next round.
@@ -64,7 +78,7 @@ func attend(
 	a := attendance{reservers: map[string]bool{}, employers: map[string]bool{}}
 	for _, name := range s.Eligible(spec) {
 		one, known := all[name]
-		if exclusionReason(spec, one) != "" {
+		if exclusionReason(spec, one) != "" || overBudget(s, spec, name) != "" {
 			if one.Present() {
 				a.leftOut++
 			}
@@ -147,6 +161,12 @@ func WaitReason(s *state.State, j *state.Job, all Sightings) string {
 	spec, kind, more := next(j)
 	if !more {
 		return ""
+	}
+	if s.BudgetSpent(j) != "" {
+		return "" // it is about to end
+	}
+	if s.AwaitsApproval(j) {
+		return "waits for an officer's approval: choir job approve " + j.Name
 	}
 	a := attend(s, j.Name, spec, kind, all)
 	want, least := int(spec.Goal), int(spec.MinimumCohort)

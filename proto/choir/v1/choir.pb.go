@@ -1614,6 +1614,7 @@ type JobSpec struct {
 	// first model and of its statistics
 	StartModel      []byte `protobuf:"bytes,62,opt,name=start_model,json=startModel,proto3" json:"start_model,omitempty"`
 	StartStatistics []byte `protobuf:"bytes,63,opt,name=start_statistics,json=startStatistics,proto3" json:"start_statistics,omitempty"`
+	Purpose         string `protobuf:"bytes,64,opt,name=purpose,proto3" json:"purpose,omitempty"` // why the job runs, for officers and auditors; may be empty
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -2010,6 +2011,13 @@ func (x *JobSpec) GetStartStatistics() []byte {
 		return x.StartStatistics
 	}
 	return nil
+}
+
+func (x *JobSpec) GetPurpose() string {
+	if x != nil {
+		return x.Purpose
+	}
+	return ""
 }
 
 // Examples describes training data that are tensors instead of rows of a schema.
@@ -5998,11 +6006,15 @@ type JobStatus struct {
 	LeftOut  []*NodeDecline         `protobuf:"bytes,7,rep,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"` // present nodes that its rounds do not invite, and why
 	Variants []*Variant             `protobuf:"bytes,10,rep,name=variants,proto3" json:"variants,omitempty"`             // variants of its last release, published or not
 	// training round after which training ended early because models got no better; 0: it did not
-	EarlyRound    uint64 `protobuf:"varint,11,opt,name=early_round,json=earlyRound,proto3" json:"early_round,omitempty"`
-	BestRound     uint64 `protobuf:"varint,12,opt,name=best_round,json=bestRound,proto3" json:"best_round,omitempty"`             // best training round so far, if the job compares them
-	ReleasedRound uint64 `protobuf:"varint,13,opt,name=released_round,json=releasedRound,proto3" json:"released_round,omitempty"` // training round whose model the last release has
-	ReleasesBest  bool   `protobuf:"varint,14,opt,name=releases_best,json=releasesBest,proto3" json:"releases_best,omitempty"`    // the job releases the best round's model instead of the last round's
-	Earlier       uint64 `protobuf:"varint,15,opt,name=earlier,proto3" json:"earlier,omitempty"`                                  // number of earlier attempts that rounds leaves out
+	EarlyRound    uint64  `protobuf:"varint,11,opt,name=early_round,json=earlyRound,proto3" json:"early_round,omitempty"`
+	BestRound     uint64  `protobuf:"varint,12,opt,name=best_round,json=bestRound,proto3" json:"best_round,omitempty"`             // best training round so far, if the job compares them
+	ReleasedRound uint64  `protobuf:"varint,13,opt,name=released_round,json=releasedRound,proto3" json:"released_round,omitempty"` // training round whose model the last release has
+	ReleasesBest  bool    `protobuf:"varint,14,opt,name=releases_best,json=releasesBest,proto3" json:"releases_best,omitempty"`    // the job releases the best round's model instead of the last round's
+	Earlier       uint64  `protobuf:"varint,15,opt,name=earlier,proto3" json:"earlier,omitempty"`                                  // number of earlier attempts that rounds leaves out
+	Purpose       string  `protobuf:"bytes,16,opt,name=purpose,proto3" json:"purpose,omitempty"`
+	Terms         string  `protobuf:"bytes,17,opt,name=terms,proto3" json:"terms,omitempty"`                             // purpose, protection and minimum cohort, for people
+	ApprovedBy    string  `protobuf:"bytes,18,opt,name=approved_by,json=approvedBy,proto3" json:"approved_by,omitempty"` // officer whose approval holds
+	Epsilon       float64 `protobuf:"fixed64,19,opt,name=epsilon,proto3" json:"epsilon,omitempty"`                       // most that a node has spent in this job, at the job's delta
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6124,6 +6136,34 @@ func (x *JobStatus) GetReleasesBest() bool {
 func (x *JobStatus) GetEarlier() uint64 {
 	if x != nil {
 		return x.Earlier
+	}
+	return 0
+}
+
+func (x *JobStatus) GetPurpose() string {
+	if x != nil {
+		return x.Purpose
+	}
+	return ""
+}
+
+func (x *JobStatus) GetTerms() string {
+	if x != nil {
+		return x.Terms
+	}
+	return ""
+}
+
+func (x *JobStatus) GetApprovedBy() string {
+	if x != nil {
+		return x.ApprovedBy
+	}
+	return ""
+}
+
+func (x *JobStatus) GetEpsilon() float64 {
+	if x != nil {
+		return x.Epsilon
 	}
 	return 0
 }
@@ -6609,6 +6649,190 @@ func (*BundleRequest) Descriptor() ([]byte, []int) {
 	return file_choir_v1_choir_proto_rawDescGZIP(), []int{92}
 }
 
+type PolicyRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PolicyRequest) Reset() {
+	*x = PolicyRequest{}
+	mi := &file_choir_v1_choir_proto_msgTypes[93]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PolicyRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PolicyRequest) ProtoMessage() {}
+
+func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[93]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PolicyRequest.ProtoReflect.Descriptor instead.
+func (*PolicyRequest) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{93}
+}
+
+type Policy struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	OfficerRequired bool                   `protobuf:"varint,1,opt,name=officer_required,json=officerRequired,proto3" json:"officer_required,omitempty"`
+	Epsilon         string                 `protobuf:"bytes,2,opt,name=epsilon,proto3" json:"epsilon,omitempty"` // cap of each node over all jobs, a decimal number; empty: none
+	Delta           string                 `protobuf:"bytes,3,opt,name=delta,proto3" json:"delta,omitempty"`
+	NextDecision    uint64                 `protobuf:"varint,4,opt,name=next_decision,json=nextDecision,proto3" json:"next_decision,omitempty"` // number that the next decision must have
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *Policy) Reset() {
+	*x = Policy{}
+	mi := &file_choir_v1_choir_proto_msgTypes[94]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Policy) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Policy) ProtoMessage() {}
+
+func (x *Policy) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[94]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Policy.ProtoReflect.Descriptor instead.
+func (*Policy) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{94}
+}
+
+func (x *Policy) GetOfficerRequired() bool {
+	if x != nil {
+		return x.OfficerRequired
+	}
+	return false
+}
+
+func (x *Policy) GetEpsilon() string {
+	if x != nil {
+		return x.Epsilon
+	}
+	return ""
+}
+
+func (x *Policy) GetDelta() string {
+	if x != nil {
+		return x.Delta
+	}
+	return ""
+}
+
+func (x *Policy) GetNextDecision() uint64 {
+	if x != nil {
+		return x.NextDecision
+	}
+	return 0
+}
+
+type DecideRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Record        []byte                 `protobuf:"bytes,1,opt,name=record,proto3" json:"record,omitempty"` // record for the audit log, signed by the officer (canonical, privacy/audit)
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DecideRequest) Reset() {
+	*x = DecideRequest{}
+	mi := &file_choir_v1_choir_proto_msgTypes[95]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DecideRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DecideRequest) ProtoMessage() {}
+
+func (x *DecideRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[95]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DecideRequest.ProtoReflect.Descriptor instead.
+func (*DecideRequest) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{95}
+}
+
+func (x *DecideRequest) GetRecord() []byte {
+	if x != nil {
+		return x.Record
+	}
+	return nil
+}
+
+type DecideReply struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DecideReply) Reset() {
+	*x = DecideReply{}
+	mi := &file_choir_v1_choir_proto_msgTypes[96]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DecideReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DecideReply) ProtoMessage() {}
+
+func (x *DecideReply) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[96]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DecideReply.ProtoReflect.Descriptor instead.
+func (*DecideReply) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{96}
+}
+
 type ProposeRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Command       []byte                 `protobuf:"bytes,1,opt,name=command,proto3" json:"command,omitempty"`
@@ -6618,7 +6842,7 @@ type ProposeRequest struct {
 
 func (x *ProposeRequest) Reset() {
 	*x = ProposeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[93]
+	mi := &file_choir_v1_choir_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6630,7 +6854,7 @@ func (x *ProposeRequest) String() string {
 func (*ProposeRequest) ProtoMessage() {}
 
 func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[93]
+	mi := &file_choir_v1_choir_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6643,7 +6867,7 @@ func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeRequest.ProtoReflect.Descriptor instead.
 func (*ProposeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{93}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *ProposeRequest) GetCommand() []byte {
@@ -6665,7 +6889,7 @@ type ProposeReply struct {
 
 func (x *ProposeReply) Reset() {
 	*x = ProposeReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[94]
+	mi := &file_choir_v1_choir_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6677,7 +6901,7 @@ func (x *ProposeReply) String() string {
 func (*ProposeReply) ProtoMessage() {}
 
 func (x *ProposeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[94]
+	mi := &file_choir_v1_choir_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6690,7 +6914,7 @@ func (x *ProposeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeReply.ProtoReflect.Descriptor instead.
 func (*ProposeReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{94}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *ProposeReply) GetIndex() uint64 {
@@ -6733,7 +6957,7 @@ type PresenceRequest struct {
 
 func (x *PresenceRequest) Reset() {
 	*x = PresenceRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[95]
+	mi := &file_choir_v1_choir_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6745,7 +6969,7 @@ func (x *PresenceRequest) String() string {
 func (*PresenceRequest) ProtoMessage() {}
 
 func (x *PresenceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[95]
+	mi := &file_choir_v1_choir_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6758,7 +6982,7 @@ func (x *PresenceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceRequest.ProtoReflect.Descriptor instead.
 func (*PresenceRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{95}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *PresenceRequest) GetDeclined() *RoundKey {
@@ -6812,7 +7036,7 @@ type PresenceReply struct {
 
 func (x *PresenceReply) Reset() {
 	*x = PresenceReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[96]
+	mi := &file_choir_v1_choir_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6824,7 +7048,7 @@ func (x *PresenceReply) String() string {
 func (*PresenceReply) ProtoMessage() {}
 
 func (x *PresenceReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[96]
+	mi := &file_choir_v1_choir_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6837,7 +7061,7 @@ func (x *PresenceReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceReply.ProtoReflect.Descriptor instead.
 func (*PresenceReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{96}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *PresenceReply) GetNodes() []string {
@@ -6942,7 +7166,7 @@ type NodeServing struct {
 
 func (x *NodeServing) Reset() {
 	*x = NodeServing{}
-	mi := &file_choir_v1_choir_proto_msgTypes[97]
+	mi := &file_choir_v1_choir_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6954,7 +7178,7 @@ func (x *NodeServing) String() string {
 func (*NodeServing) ProtoMessage() {}
 
 func (x *NodeServing) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[97]
+	mi := &file_choir_v1_choir_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6967,7 +7191,7 @@ func (x *NodeServing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeServing.ProtoReflect.Descriptor instead.
 func (*NodeServing) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{97}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *NodeServing) GetNode() string {
@@ -7006,7 +7230,7 @@ type Sighting struct {
 
 func (x *Sighting) Reset() {
 	*x = Sighting{}
-	mi := &file_choir_v1_choir_proto_msgTypes[98]
+	mi := &file_choir_v1_choir_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7018,7 +7242,7 @@ func (x *Sighting) String() string {
 func (*Sighting) ProtoMessage() {}
 
 func (x *Sighting) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[98]
+	mi := &file_choir_v1_choir_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7031,7 +7255,7 @@ func (x *Sighting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sighting.ProtoReflect.Descriptor instead.
 func (*Sighting) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{98}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *Sighting) GetNode() string {
@@ -7086,7 +7310,7 @@ type NodeDecline struct {
 
 func (x *NodeDecline) Reset() {
 	*x = NodeDecline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[99]
+	mi := &file_choir_v1_choir_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7098,7 +7322,7 @@ func (x *NodeDecline) String() string {
 func (*NodeDecline) ProtoMessage() {}
 
 func (x *NodeDecline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[99]
+	mi := &file_choir_v1_choir_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7111,7 +7335,7 @@ func (x *NodeDecline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDecline.ProtoReflect.Descriptor instead.
 func (*NodeDecline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{99}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *NodeDecline) GetNode() string {
@@ -7138,7 +7362,7 @@ type SignHeadRequest struct {
 
 func (x *SignHeadRequest) Reset() {
 	*x = SignHeadRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[100]
+	mi := &file_choir_v1_choir_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7150,7 +7374,7 @@ func (x *SignHeadRequest) String() string {
 func (*SignHeadRequest) ProtoMessage() {}
 
 func (x *SignHeadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[100]
+	mi := &file_choir_v1_choir_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7163,7 +7387,7 @@ func (x *SignHeadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignHeadRequest.ProtoReflect.Descriptor instead.
 func (*SignHeadRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{100}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *SignHeadRequest) GetSize() uint64 {
@@ -7190,7 +7414,7 @@ type SignHeadReply struct {
 
 func (x *SignHeadReply) Reset() {
 	*x = SignHeadReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[101]
+	mi := &file_choir_v1_choir_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7202,7 +7426,7 @@ func (x *SignHeadReply) String() string {
 func (*SignHeadReply) ProtoMessage() {}
 
 func (x *SignHeadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[101]
+	mi := &file_choir_v1_choir_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7215,7 +7439,7 @@ func (x *SignHeadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignHeadReply.ProtoReflect.Descriptor instead.
 func (*SignHeadReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{101}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *SignHeadReply) GetSignature() *Signature {
@@ -7240,7 +7464,7 @@ type CommittedRequest struct {
 
 func (x *CommittedRequest) Reset() {
 	*x = CommittedRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[102]
+	mi := &file_choir_v1_choir_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7252,7 +7476,7 @@ func (x *CommittedRequest) String() string {
 func (*CommittedRequest) ProtoMessage() {}
 
 func (x *CommittedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[102]
+	mi := &file_choir_v1_choir_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7265,7 +7489,7 @@ func (x *CommittedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommittedRequest.ProtoReflect.Descriptor instead.
 func (*CommittedRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{102}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{106}
 }
 
 type CommittedReply struct {
@@ -7277,7 +7501,7 @@ type CommittedReply struct {
 
 func (x *CommittedReply) Reset() {
 	*x = CommittedReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[103]
+	mi := &file_choir_v1_choir_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7289,7 +7513,7 @@ func (x *CommittedReply) String() string {
 func (*CommittedReply) ProtoMessage() {}
 
 func (x *CommittedReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[103]
+	mi := &file_choir_v1_choir_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7302,7 +7526,7 @@ func (x *CommittedReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommittedReply.ProtoReflect.Descriptor instead.
 func (*CommittedReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{103}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *CommittedReply) GetIndex() uint64 {
@@ -7347,6 +7571,8 @@ type Command struct {
 	//	*Command_RestoreCluster
 	//	*Command_RollBack
 	//	*Command_PromoteRelease
+	//	*Command_Decide
+	//	*Command_RequireOfficer
 	Body          isCommand_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -7354,7 +7580,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_choir_v1_choir_proto_msgTypes[104]
+	mi := &file_choir_v1_choir_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7366,7 +7592,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[104]
+	mi := &file_choir_v1_choir_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7379,7 +7605,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{104}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *Command) GetVersion() uint32 {
@@ -7666,6 +7892,24 @@ func (x *Command) GetPromoteRelease() *PromoteRelease {
 	return nil
 }
 
+func (x *Command) GetDecide() *Decide {
+	if x != nil {
+		if x, ok := x.Body.(*Command_Decide); ok {
+			return x.Decide
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetRequireOfficer() *RequireOfficer {
+	if x != nil {
+		if x, ok := x.Body.(*Command_RequireOfficer); ok {
+			return x.RequireOfficer
+		}
+	}
+	return nil
+}
+
 type isCommand_Body interface {
 	isCommand_Body()
 }
@@ -7790,6 +8034,14 @@ type Command_PromoteRelease struct {
 	PromoteRelease *PromoteRelease `protobuf:"bytes,42,opt,name=promote_release,json=promoteRelease,proto3,oneof"`
 }
 
+type Command_Decide struct {
+	Decide *Decide `protobuf:"bytes,43,opt,name=decide,proto3,oneof"`
+}
+
+type Command_RequireOfficer struct {
+	RequireOfficer *RequireOfficer `protobuf:"bytes,44,opt,name=require_officer,json=requireOfficer,proto3,oneof"`
+}
+
 func (*Command_Genesis) isCommand_Body() {}
 
 func (*Command_AnnounceEpoch) isCommand_Body() {}
@@ -7850,6 +8102,10 @@ func (*Command_RollBack) isCommand_Body() {}
 
 func (*Command_PromoteRelease) isCommand_Body() {}
 
+func (*Command_Decide) isCommand_Body() {}
+
+func (*Command_RequireOfficer) isCommand_Body() {}
+
 // RestoreCluster replaces all coordinators, which are lost, by one new coordinator.
 type RestoreCluster struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -7860,7 +8116,7 @@ type RestoreCluster struct {
 
 func (x *RestoreCluster) Reset() {
 	*x = RestoreCluster{}
-	mi := &file_choir_v1_choir_proto_msgTypes[105]
+	mi := &file_choir_v1_choir_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7872,7 +8128,7 @@ func (x *RestoreCluster) String() string {
 func (*RestoreCluster) ProtoMessage() {}
 
 func (x *RestoreCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[105]
+	mi := &file_choir_v1_choir_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7885,7 +8141,7 @@ func (x *RestoreCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreCluster.ProtoReflect.Descriptor instead.
 func (*RestoreCluster) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{105}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *RestoreCluster) GetRecord() []byte {
@@ -7908,7 +8164,7 @@ type Genesis struct {
 
 func (x *Genesis) Reset() {
 	*x = Genesis{}
-	mi := &file_choir_v1_choir_proto_msgTypes[106]
+	mi := &file_choir_v1_choir_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7920,7 +8176,7 @@ func (x *Genesis) String() string {
 func (*Genesis) ProtoMessage() {}
 
 func (x *Genesis) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[106]
+	mi := &file_choir_v1_choir_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7933,7 +8189,7 @@ func (x *Genesis) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Genesis.ProtoReflect.Descriptor instead.
 func (*Genesis) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{106}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *Genesis) GetCluster() string {
@@ -7982,7 +8238,7 @@ type CoordinatorEntry struct {
 
 func (x *CoordinatorEntry) Reset() {
 	*x = CoordinatorEntry{}
-	mi := &file_choir_v1_choir_proto_msgTypes[107]
+	mi := &file_choir_v1_choir_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7994,7 +8250,7 @@ func (x *CoordinatorEntry) String() string {
 func (*CoordinatorEntry) ProtoMessage() {}
 
 func (x *CoordinatorEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[107]
+	mi := &file_choir_v1_choir_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8007,7 +8263,7 @@ func (x *CoordinatorEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CoordinatorEntry.ProtoReflect.Descriptor instead.
 func (*CoordinatorEntry) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{107}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *CoordinatorEntry) GetName() string {
@@ -8040,7 +8296,7 @@ type AnnounceEpoch struct {
 
 func (x *AnnounceEpoch) Reset() {
 	*x = AnnounceEpoch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[108]
+	mi := &file_choir_v1_choir_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8052,7 +8308,7 @@ func (x *AnnounceEpoch) String() string {
 func (*AnnounceEpoch) ProtoMessage() {}
 
 func (x *AnnounceEpoch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[108]
+	mi := &file_choir_v1_choir_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8065,7 +8321,7 @@ func (x *AnnounceEpoch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnnounceEpoch.ProtoReflect.Descriptor instead.
 func (*AnnounceEpoch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{108}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *AnnounceEpoch) GetKey() *EpochKey {
@@ -8089,7 +8345,7 @@ type CreateToken struct {
 
 func (x *CreateToken) Reset() {
 	*x = CreateToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[109]
+	mi := &file_choir_v1_choir_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8101,7 +8357,7 @@ func (x *CreateToken) String() string {
 func (*CreateToken) ProtoMessage() {}
 
 func (x *CreateToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[109]
+	mi := &file_choir_v1_choir_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8114,7 +8370,7 @@ func (x *CreateToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateToken.ProtoReflect.Descriptor instead.
 func (*CreateToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{109}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *CreateToken) GetId() string {
@@ -8172,7 +8428,7 @@ type Enrol struct {
 
 func (x *Enrol) Reset() {
 	*x = Enrol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[110]
+	mi := &file_choir_v1_choir_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8184,7 +8440,7 @@ func (x *Enrol) String() string {
 func (*Enrol) ProtoMessage() {}
 
 func (x *Enrol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[110]
+	mi := &file_choir_v1_choir_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8197,7 +8453,7 @@ func (x *Enrol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Enrol.ProtoReflect.Descriptor instead.
 func (*Enrol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{110}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *Enrol) GetTokenId() string {
@@ -8239,14 +8495,15 @@ type SubmitJob struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Spec          *JobSpec               `protobuf:"bytes,1,opt,name=spec,proto3" json:"spec,omitempty"`
 	TimeMs        int64                  `protobuf:"varint,2,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
-	By            string                 `protobuf:"bytes,20,opt,name=by,proto3" json:"by,omitempty"` // name of the operator, if the specification names a first model
+	By            string                 `protobuf:"bytes,20,opt,name=by,proto3" json:"by,omitempty"`         // name of the operator; required if the specification names a first model
+	Prices        *Prices                `protobuf:"bytes,21,opt,name=prices,proto3" json:"prices,omitempty"` // empty without protection; absent in older logs
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SubmitJob) Reset() {
 	*x = SubmitJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[111]
+	mi := &file_choir_v1_choir_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8258,7 +8515,7 @@ func (x *SubmitJob) String() string {
 func (*SubmitJob) ProtoMessage() {}
 
 func (x *SubmitJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[111]
+	mi := &file_choir_v1_choir_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8271,7 +8528,7 @@ func (x *SubmitJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJob.ProtoReflect.Descriptor instead.
 func (*SubmitJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{111}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *SubmitJob) GetSpec() *JobSpec {
@@ -8295,6 +8552,74 @@ func (x *SubmitJob) GetBy() string {
 	return ""
 }
 
+func (x *SubmitJob) GetPrices() *Prices {
+	if x != nil {
+		return x.Prices
+	}
+	return nil
+}
+
+// Prices are Renyi divergences at the orders of privacy/dp, in units of 2^-32.
+type Prices struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Entry         []int64                `protobuf:"varint,1,rep,packed,name=entry,proto3" json:"entry,omitempty"`   // a node pays it once
+	Round         []int64                `protobuf:"varint,2,rep,packed,name=round,proto3" json:"round,omitempty"`   // and this for each training round
+	Budget        []int64                `protobuf:"varint,3,rep,packed,name=budget,proto3" json:"budget,omitempty"` // most that a node may pay in the job
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Prices) Reset() {
+	*x = Prices{}
+	mi := &file_choir_v1_choir_proto_msgTypes[116]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Prices) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Prices) ProtoMessage() {}
+
+func (x *Prices) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[116]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Prices.ProtoReflect.Descriptor instead.
+func (*Prices) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{116}
+}
+
+func (x *Prices) GetEntry() []int64 {
+	if x != nil {
+		return x.Entry
+	}
+	return nil
+}
+
+func (x *Prices) GetRound() []int64 {
+	if x != nil {
+		return x.Round
+	}
+	return nil
+}
+
+func (x *Prices) GetBudget() []int64 {
+	if x != nil {
+		return x.Budget
+	}
+	return nil
+}
+
 type OpenRound struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	Key        *RoundKey              `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
@@ -8309,13 +8634,14 @@ type OpenRound struct {
 	Term      uint64 `protobuf:"varint,9,opt,name=term,proto3" json:"term,omitempty"` // term of the leader that planned the round
 	// blob id of the strategy's state after the previous round (train); empty if it keeps none
 	StrategyState []byte `protobuf:"bytes,10,opt,name=strategy_state,json=strategyState,proto3" json:"strategy_state,omitempty"`
+	TimeMs        int64  `protobuf:"varint,11,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // the leader's clock; 0 in older logs
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *OpenRound) Reset() {
 	*x = OpenRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[112]
+	mi := &file_choir_v1_choir_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8327,7 +8653,7 @@ func (x *OpenRound) String() string {
 func (*OpenRound) ProtoMessage() {}
 
 func (x *OpenRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[112]
+	mi := &file_choir_v1_choir_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8340,7 +8666,7 @@ func (x *OpenRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenRound.ProtoReflect.Descriptor instead.
 func (*OpenRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{112}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *OpenRound) GetKey() *RoundKey {
@@ -8413,6 +8739,13 @@ func (x *OpenRound) GetStrategyState() []byte {
 	return nil
 }
 
+func (x *OpenRound) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
 type AcceptBatch struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           *RoundKey              `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
@@ -8428,7 +8761,7 @@ type AcceptBatch struct {
 
 func (x *AcceptBatch) Reset() {
 	*x = AcceptBatch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[113]
+	mi := &file_choir_v1_choir_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8440,7 +8773,7 @@ func (x *AcceptBatch) String() string {
 func (*AcceptBatch) ProtoMessage() {}
 
 func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[113]
+	mi := &file_choir_v1_choir_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8453,7 +8786,7 @@ func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptBatch.ProtoReflect.Descriptor instead.
 func (*AcceptBatch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{113}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *AcceptBatch) GetKey() *RoundKey {
@@ -8516,7 +8849,7 @@ type Accepted struct {
 
 func (x *Accepted) Reset() {
 	*x = Accepted{}
-	mi := &file_choir_v1_choir_proto_msgTypes[114]
+	mi := &file_choir_v1_choir_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8528,7 +8861,7 @@ func (x *Accepted) String() string {
 func (*Accepted) ProtoMessage() {}
 
 func (x *Accepted) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[114]
+	mi := &file_choir_v1_choir_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8541,7 +8874,7 @@ func (x *Accepted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accepted.ProtoReflect.Descriptor instead.
 func (*Accepted) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{114}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *Accepted) GetNode() string {
@@ -8575,7 +8908,7 @@ type CutRound struct {
 
 func (x *CutRound) Reset() {
 	*x = CutRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[115]
+	mi := &file_choir_v1_choir_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8587,7 +8920,7 @@ func (x *CutRound) String() string {
 func (*CutRound) ProtoMessage() {}
 
 func (x *CutRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[115]
+	mi := &file_choir_v1_choir_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8600,7 +8933,7 @@ func (x *CutRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CutRound.ProtoReflect.Descriptor instead.
 func (*CutRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{115}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *CutRound) GetKey() *RoundKey {
@@ -8628,7 +8961,7 @@ type Charge struct {
 
 func (x *Charge) Reset() {
 	*x = Charge{}
-	mi := &file_choir_v1_choir_proto_msgTypes[116]
+	mi := &file_choir_v1_choir_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8640,7 +8973,7 @@ func (x *Charge) String() string {
 func (*Charge) ProtoMessage() {}
 
 func (x *Charge) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[116]
+	mi := &file_choir_v1_choir_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8653,7 +8986,7 @@ func (x *Charge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Charge.ProtoReflect.Descriptor instead.
 func (*Charge) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{116}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *Charge) GetKey() *RoundKey {
@@ -8696,7 +9029,7 @@ type CloseRound struct {
 
 func (x *CloseRound) Reset() {
 	*x = CloseRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[117]
+	mi := &file_choir_v1_choir_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8708,7 +9041,7 @@ func (x *CloseRound) String() string {
 func (*CloseRound) ProtoMessage() {}
 
 func (x *CloseRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[117]
+	mi := &file_choir_v1_choir_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8721,7 +9054,7 @@ func (x *CloseRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseRound.ProtoReflect.Descriptor instead.
 func (*CloseRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{117}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *CloseRound) GetKey() *RoundKey {
@@ -8791,7 +9124,7 @@ type AbandonRound struct {
 
 func (x *AbandonRound) Reset() {
 	*x = AbandonRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[118]
+	mi := &file_choir_v1_choir_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8803,7 +9136,7 @@ func (x *AbandonRound) String() string {
 func (*AbandonRound) ProtoMessage() {}
 
 func (x *AbandonRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[118]
+	mi := &file_choir_v1_choir_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8816,7 +9149,7 @@ func (x *AbandonRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbandonRound.ProtoReflect.Descriptor instead.
 func (*AbandonRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{118}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *AbandonRound) GetKey() *RoundKey {
@@ -8858,7 +9191,7 @@ type PublishRelease struct {
 
 func (x *PublishRelease) Reset() {
 	*x = PublishRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[119]
+	mi := &file_choir_v1_choir_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8870,7 +9203,7 @@ func (x *PublishRelease) String() string {
 func (*PublishRelease) ProtoMessage() {}
 
 func (x *PublishRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[119]
+	mi := &file_choir_v1_choir_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8883,7 +9216,7 @@ func (x *PublishRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishRelease.ProtoReflect.Descriptor instead.
 func (*PublishRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{119}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *PublishRelease) GetJob() string {
@@ -8955,7 +9288,7 @@ type RecordIncident struct {
 
 func (x *RecordIncident) Reset() {
 	*x = RecordIncident{}
-	mi := &file_choir_v1_choir_proto_msgTypes[120]
+	mi := &file_choir_v1_choir_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8967,7 +9300,7 @@ func (x *RecordIncident) String() string {
 func (*RecordIncident) ProtoMessage() {}
 
 func (x *RecordIncident) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[120]
+	mi := &file_choir_v1_choir_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8980,7 +9313,7 @@ func (x *RecordIncident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordIncident.ProtoReflect.Descriptor instead.
 func (*RecordIncident) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{120}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *RecordIncident) GetKey() *RoundKey {
@@ -9027,7 +9360,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[121]
+	mi := &file_choir_v1_choir_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9039,7 +9372,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[121]
+	mi := &file_choir_v1_choir_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9052,7 +9385,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{121}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *RevokeToken) GetId() string {
@@ -9071,7 +9404,7 @@ type RevokeNode struct {
 
 func (x *RevokeNode) Reset() {
 	*x = RevokeNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[122]
+	mi := &file_choir_v1_choir_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9083,7 +9416,7 @@ func (x *RevokeNode) String() string {
 func (*RevokeNode) ProtoMessage() {}
 
 func (x *RevokeNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[122]
+	mi := &file_choir_v1_choir_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9096,7 +9429,7 @@ func (x *RevokeNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNode.ProtoReflect.Descriptor instead.
 func (*RevokeNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{122}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *RevokeNode) GetName() string {
@@ -9115,7 +9448,7 @@ type RevokePerson struct {
 
 func (x *RevokePerson) Reset() {
 	*x = RevokePerson{}
-	mi := &file_choir_v1_choir_proto_msgTypes[123]
+	mi := &file_choir_v1_choir_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9127,7 +9460,7 @@ func (x *RevokePerson) String() string {
 func (*RevokePerson) ProtoMessage() {}
 
 func (x *RevokePerson) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[123]
+	mi := &file_choir_v1_choir_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9140,7 +9473,7 @@ func (x *RevokePerson) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePerson.ProtoReflect.Descriptor instead.
 func (*RevokePerson) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{123}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *RevokePerson) GetFingerprint() []byte {
@@ -9165,7 +9498,7 @@ type RequestJoin struct {
 
 func (x *RequestJoin) Reset() {
 	*x = RequestJoin{}
-	mi := &file_choir_v1_choir_proto_msgTypes[124]
+	mi := &file_choir_v1_choir_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9177,7 +9510,7 @@ func (x *RequestJoin) String() string {
 func (*RequestJoin) ProtoMessage() {}
 
 func (x *RequestJoin) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[124]
+	mi := &file_choir_v1_choir_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9190,7 +9523,7 @@ func (x *RequestJoin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestJoin.ProtoReflect.Descriptor instead.
 func (*RequestJoin) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{124}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *RequestJoin) GetTokenId() string {
@@ -9254,7 +9587,7 @@ type ApproveCoordinator struct {
 
 func (x *ApproveCoordinator) Reset() {
 	*x = ApproveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[125]
+	mi := &file_choir_v1_choir_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9266,7 +9599,7 @@ func (x *ApproveCoordinator) String() string {
 func (*ApproveCoordinator) ProtoMessage() {}
 
 func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[125]
+	mi := &file_choir_v1_choir_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9279,7 +9612,7 @@ func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinator.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{125}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *ApproveCoordinator) GetName() string {
@@ -9319,7 +9652,7 @@ type RemoveCoordinator struct {
 
 func (x *RemoveCoordinator) Reset() {
 	*x = RemoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[126]
+	mi := &file_choir_v1_choir_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9331,7 +9664,7 @@ func (x *RemoveCoordinator) String() string {
 func (*RemoveCoordinator) ProtoMessage() {}
 
 func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[126]
+	mi := &file_choir_v1_choir_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9344,7 +9677,7 @@ func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinator.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{126}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *RemoveCoordinator) GetName() string {
@@ -9368,7 +9701,7 @@ type ControlJob struct {
 
 func (x *ControlJob) Reset() {
 	*x = ControlJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[127]
+	mi := &file_choir_v1_choir_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9380,7 +9713,7 @@ func (x *ControlJob) String() string {
 func (*ControlJob) ProtoMessage() {}
 
 func (x *ControlJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[127]
+	mi := &file_choir_v1_choir_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9393,7 +9726,7 @@ func (x *ControlJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJob.ProtoReflect.Descriptor instead.
 func (*ControlJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{127}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *ControlJob) GetJob() string {
@@ -9450,7 +9783,7 @@ type EndJob struct {
 
 func (x *EndJob) Reset() {
 	*x = EndJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[128]
+	mi := &file_choir_v1_choir_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9462,7 +9795,7 @@ func (x *EndJob) String() string {
 func (*EndJob) ProtoMessage() {}
 
 func (x *EndJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[128]
+	mi := &file_choir_v1_choir_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9475,7 +9808,7 @@ func (x *EndJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndJob.ProtoReflect.Descriptor instead.
 func (*EndJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{128}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *EndJob) GetJob() string {
@@ -9525,7 +9858,7 @@ type RotateRoot struct {
 
 func (x *RotateRoot) Reset() {
 	*x = RotateRoot{}
-	mi := &file_choir_v1_choir_proto_msgTypes[129]
+	mi := &file_choir_v1_choir_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9537,7 +9870,7 @@ func (x *RotateRoot) String() string {
 func (*RotateRoot) ProtoMessage() {}
 
 func (x *RotateRoot) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[129]
+	mi := &file_choir_v1_choir_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9550,7 +9883,7 @@ func (x *RotateRoot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRoot.ProtoReflect.Descriptor instead.
 func (*RotateRoot) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{129}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *RotateRoot) GetOld() []byte {
@@ -9607,7 +9940,7 @@ type CertifiedCoordinator struct {
 
 func (x *CertifiedCoordinator) Reset() {
 	*x = CertifiedCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[130]
+	mi := &file_choir_v1_choir_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9619,7 +9952,7 @@ func (x *CertifiedCoordinator) String() string {
 func (*CertifiedCoordinator) ProtoMessage() {}
 
 func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[130]
+	mi := &file_choir_v1_choir_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9632,7 +9965,7 @@ func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertifiedCoordinator.ProtoReflect.Descriptor instead.
 func (*CertifiedCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{130}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *CertifiedCoordinator) GetName() string {
@@ -9667,7 +10000,7 @@ type RenewCoordinator struct {
 
 func (x *RenewCoordinator) Reset() {
 	*x = RenewCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[131]
+	mi := &file_choir_v1_choir_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9679,7 +10012,7 @@ func (x *RenewCoordinator) String() string {
 func (*RenewCoordinator) ProtoMessage() {}
 
 func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[131]
+	mi := &file_choir_v1_choir_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9692,7 +10025,7 @@ func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinator.ProtoReflect.Descriptor instead.
 func (*RenewCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{131}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *RenewCoordinator) GetCoordinator() *CertifiedCoordinator {
@@ -9722,7 +10055,7 @@ type AdmitOfficer struct {
 
 func (x *AdmitOfficer) Reset() {
 	*x = AdmitOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[132]
+	mi := &file_choir_v1_choir_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9734,7 +10067,7 @@ func (x *AdmitOfficer) String() string {
 func (*AdmitOfficer) ProtoMessage() {}
 
 func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[132]
+	mi := &file_choir_v1_choir_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9747,7 +10080,7 @@ func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficer.ProtoReflect.Descriptor instead.
 func (*AdmitOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{132}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *AdmitOfficer) GetKey() []byte {
@@ -9782,13 +10115,14 @@ func (x *AdmitOfficer) GetSignature() []byte {
 type DeleteJob struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	TimeMs        int64                  `protobuf:"varint,2,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // the proposer's clock; 0 in older logs
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DeleteJob) Reset() {
 	*x = DeleteJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[133]
+	mi := &file_choir_v1_choir_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9800,7 +10134,7 @@ func (x *DeleteJob) String() string {
 func (*DeleteJob) ProtoMessage() {}
 
 func (x *DeleteJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[133]
+	mi := &file_choir_v1_choir_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9813,7 +10147,7 @@ func (x *DeleteJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJob.ProtoReflect.Descriptor instead.
 func (*DeleteJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{133}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *DeleteJob) GetJob() string {
@@ -9823,18 +10157,26 @@ func (x *DeleteJob) GetJob() string {
 	return ""
 }
 
+func (x *DeleteJob) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
 // DeleteRelease deletes the files of a release. Its number stays taken; its record stays.
 type DeleteRelease struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Model         string                 `protobuf:"bytes,1,opt,name=model,proto3" json:"model,omitempty"`
 	Version       uint64                 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
+	TimeMs        int64                  `protobuf:"varint,3,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // the proposer's clock; 0 in older logs
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DeleteRelease) Reset() {
 	*x = DeleteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[134]
+	mi := &file_choir_v1_choir_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9846,7 +10188,7 @@ func (x *DeleteRelease) String() string {
 func (*DeleteRelease) ProtoMessage() {}
 
 func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[134]
+	mi := &file_choir_v1_choir_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9859,7 +10201,7 @@ func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRelease.ProtoReflect.Descriptor instead.
 func (*DeleteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{134}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *DeleteRelease) GetModel() string {
@@ -9872,6 +10214,13 @@ func (x *DeleteRelease) GetModel() string {
 func (x *DeleteRelease) GetVersion() uint64 {
 	if x != nil {
 		return x.Version
+	}
+	return 0
+}
+
+func (x *DeleteRelease) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
 	}
 	return 0
 }
@@ -9889,7 +10238,7 @@ type RollBack struct {
 
 func (x *RollBack) Reset() {
 	*x = RollBack{}
-	mi := &file_choir_v1_choir_proto_msgTypes[135]
+	mi := &file_choir_v1_choir_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9901,7 +10250,7 @@ func (x *RollBack) String() string {
 func (*RollBack) ProtoMessage() {}
 
 func (x *RollBack) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[135]
+	mi := &file_choir_v1_choir_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9914,7 +10263,7 @@ func (x *RollBack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBack.ProtoReflect.Descriptor instead.
 func (*RollBack) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{135}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *RollBack) GetModel() string {
@@ -9958,7 +10307,7 @@ type PromoteRelease struct {
 
 func (x *PromoteRelease) Reset() {
 	*x = PromoteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[136]
+	mi := &file_choir_v1_choir_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9970,7 +10319,7 @@ func (x *PromoteRelease) String() string {
 func (*PromoteRelease) ProtoMessage() {}
 
 func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[136]
+	mi := &file_choir_v1_choir_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9983,7 +10332,7 @@ func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRelease.ProtoReflect.Descriptor instead.
 func (*PromoteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{136}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *PromoteRelease) GetModel() string {
@@ -10014,6 +10363,104 @@ func (x *PromoteRelease) GetForced() bool {
 	return false
 }
 
+// Decide brings an officer's decision.
+type Decide struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Record        []byte                 `protobuf:"bytes,1,opt,name=record,proto3" json:"record,omitempty"`                // record for the audit log, signed by the officer
+	TimeMs        int64                  `protobuf:"varint,2,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // the proposer's clock
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Decide) Reset() {
+	*x = Decide{}
+	mi := &file_choir_v1_choir_proto_msgTypes[142]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Decide) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Decide) ProtoMessage() {}
+
+func (x *Decide) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[142]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Decide.ProtoReflect.Descriptor instead.
+func (*Decide) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{142}
+}
+
+func (x *Decide) GetRecord() []byte {
+	if x != nil {
+		return x.Record
+	}
+	return nil
+}
+
+func (x *Decide) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
+// RequireOfficer makes every job need an officer's approval. Only Decide takes that back.
+type RequireOfficer struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Coordinator   string                 `protobuf:"bytes,1,opt,name=coordinator,proto3" json:"coordinator,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RequireOfficer) Reset() {
+	*x = RequireOfficer{}
+	mi := &file_choir_v1_choir_proto_msgTypes[143]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RequireOfficer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RequireOfficer) ProtoMessage() {}
+
+func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[143]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RequireOfficer.ProtoReflect.Descriptor instead.
+func (*RequireOfficer) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{143}
+}
+
+func (x *RequireOfficer) GetCoordinator() string {
+	if x != nil {
+		return x.Coordinator
+	}
+	return ""
+}
+
 // AdoptProtocol brings a newer protocol version into force. All voters have said that they speak
 // it.
 type AdoptProtocol struct {
@@ -10027,7 +10474,7 @@ type AdoptProtocol struct {
 
 func (x *AdoptProtocol) Reset() {
 	*x = AdoptProtocol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[137]
+	mi := &file_choir_v1_choir_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10039,7 +10486,7 @@ func (x *AdoptProtocol) String() string {
 func (*AdoptProtocol) ProtoMessage() {}
 
 func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[137]
+	mi := &file_choir_v1_choir_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10052,7 +10499,7 @@ func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptProtocol.ProtoReflect.Descriptor instead.
 func (*AdoptProtocol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{137}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *AdoptProtocol) GetVersion() uint32 {
@@ -10077,7 +10524,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[138]
+	mi := &file_choir_v1_choir_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10089,7 +10536,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[138]
+	mi := &file_choir_v1_choir_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10102,7 +10549,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{138}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{145}
 }
 
 type RestorationRequest struct {
@@ -10116,7 +10563,7 @@ type RestorationRequest struct {
 
 func (x *RestorationRequest) Reset() {
 	*x = RestorationRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[139]
+	mi := &file_choir_v1_choir_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10128,7 +10575,7 @@ func (x *RestorationRequest) String() string {
 func (*RestorationRequest) ProtoMessage() {}
 
 func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[139]
+	mi := &file_choir_v1_choir_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10141,7 +10588,7 @@ func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationRequest.ProtoReflect.Descriptor instead.
 func (*RestorationRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{139}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *RestorationRequest) GetLater() uint64 {
@@ -10161,7 +10608,7 @@ type RestorationReply struct {
 
 func (x *RestorationReply) Reset() {
 	*x = RestorationReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[140]
+	mi := &file_choir_v1_choir_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10173,7 +10620,7 @@ func (x *RestorationReply) String() string {
 func (*RestorationReply) ProtoMessage() {}
 
 func (x *RestorationReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[140]
+	mi := &file_choir_v1_choir_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10186,7 +10633,7 @@ func (x *RestorationReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationReply.ProtoReflect.Descriptor instead.
 func (*RestorationReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{140}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *RestorationReply) GetRecord() []byte {
@@ -10329,7 +10776,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"statistics\x18\f \x01(\fR\n" +
 	"statistics\x12%\n" +
 	"\x0estrategy_state\x18\r \x01(\fR\rstrategyState\x12\x1a\n" +
-	"\bprotocol\x18\x0e \x01(\rR\bprotocol\"\x93\r\n" +
+	"\bprotocol\x18\x0e \x01(\rR\bprotocol\"\xad\r\n" +
 	"\aJobSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05model\x18\x02 \x01(\tR\x05model\x12\x16\n" +
@@ -10390,7 +10837,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x05start\x18= \x01(\v2\x14.choir.v1.ReleaseRefR\x05start\x12\x1f\n" +
 	"\vstart_model\x18> \x01(\fR\n" +
 	"startModel\x12)\n" +
-	"\x10start_statistics\x18? \x01(\fR\x0fstartStatistics\"L\n" +
+	"\x10start_statistics\x18? \x01(\fR\x0fstartStatistics\x12\x18\n" +
+	"\apurpose\x18@ \x01(\tR\apurpose\"L\n" +
 	"\bExamples\x12\x14\n" +
 	"\x05input\x18\x01 \x03(\rR\x05input\x12\x18\n" +
 	"\aoutputs\x18\x02 \x01(\rR\aoutputs\x12\x10\n" +
@@ -10676,7 +11124,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\rR\x04last\x12\x16\n" +
 	"\x06before\x18\x03 \x01(\x04R\x06before\x12\x18\n" +
-	"\achanges\x18\x04 \x01(\bR\achanges\"\xb3\x03\n" +
+	"\achanges\x18\x04 \x01(\bR\achanges\"\x9e\x04\n" +
 	"\tJobStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x16\n" +
@@ -10693,7 +11141,12 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"best_round\x18\f \x01(\x04R\tbestRound\x12%\n" +
 	"\x0ereleased_round\x18\r \x01(\x04R\rreleasedRound\x12#\n" +
 	"\rreleases_best\x18\x0e \x01(\bR\freleasesBest\x12\x18\n" +
-	"\aearlier\x18\x0f \x01(\x04R\aearlier\"\x90\x03\n" +
+	"\aearlier\x18\x0f \x01(\x04R\aearlier\x12\x18\n" +
+	"\apurpose\x18\x10 \x01(\tR\apurpose\x12\x14\n" +
+	"\x05terms\x18\x11 \x01(\tR\x05terms\x12\x1f\n" +
+	"\vapproved_by\x18\x12 \x01(\tR\n" +
+	"approvedBy\x12\x18\n" +
+	"\aepsilon\x18\x13 \x01(\x01R\aepsilon\"\x90\x03\n" +
 	"\vRoundStatus\x12\x14\n" +
 	"\x05round\x18\x01 \x01(\x04R\x05round\x12\x18\n" +
 	"\aattempt\x18\x02 \x01(\rR\aattempt\x12'\n" +
@@ -10741,7 +11194,16 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
 	"disk_bytes\x18\t \x01(\x04R\tdiskBytes\x12\x18\n" +
 	"\atrouble\x18\f \x01(\tR\atrouble\"\x0f\n" +
-	"\rBundleRequest\"*\n" +
+	"\rBundleRequest\"\x0f\n" +
+	"\rPolicyRequest\"\x88\x01\n" +
+	"\x06Policy\x12)\n" +
+	"\x10officer_required\x18\x01 \x01(\bR\x0fofficerRequired\x12\x18\n" +
+	"\aepsilon\x18\x02 \x01(\tR\aepsilon\x12\x14\n" +
+	"\x05delta\x18\x03 \x01(\tR\x05delta\x12#\n" +
+	"\rnext_decision\x18\x04 \x01(\x04R\fnextDecision\"'\n" +
+	"\rDecideRequest\x12\x16\n" +
+	"\x06record\x18\x01 \x01(\fR\x06record\"\r\n" +
+	"\vDecideReply\"*\n" +
 	"\x0eProposeRequest\x12\x18\n" +
 	"\acommand\x18\x01 \x01(\fR\acommand\"t\n" +
 	"\fProposeReply\x12\x14\n" +
@@ -10794,7 +11256,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x05chain\x18\x02 \x03(\fR\x05chain\"\x12\n" +
 	"\x10CommittedRequest\"&\n" +
 	"\x0eCommittedReply\x12\x14\n" +
-	"\x05index\x18\x01 \x01(\x04R\x05index\"\xb9\x0e\n" +
+	"\x05index\x18\x01 \x01(\x04R\x05index\"\xaa\x0f\n" +
 	"\aCommand\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12-\n" +
 	"\agenesis\x18\x02 \x01(\v2\x11.choir.v1.GenesisH\x00R\agenesis\x12@\n" +
@@ -10834,7 +11296,9 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x0edelete_release\x18\x1c \x01(\v2\x17.choir.v1.DeleteReleaseH\x00R\rdeleteRelease\x12C\n" +
 	"\x0frestore_cluster\x18( \x01(\v2\x18.choir.v1.RestoreClusterH\x00R\x0erestoreCluster\x121\n" +
 	"\troll_back\x18) \x01(\v2\x12.choir.v1.RollBackH\x00R\brollBack\x12C\n" +
-	"\x0fpromote_release\x18* \x01(\v2\x18.choir.v1.PromoteReleaseH\x00R\x0epromoteReleaseB\x06\n" +
+	"\x0fpromote_release\x18* \x01(\v2\x18.choir.v1.PromoteReleaseH\x00R\x0epromoteRelease\x12*\n" +
+	"\x06decide\x18+ \x01(\v2\x10.choir.v1.DecideH\x00R\x06decide\x12C\n" +
+	"\x0frequire_officer\x18, \x01(\v2\x18.choir.v1.RequireOfficerH\x00R\x0erequireOfficerB\x06\n" +
 	"\x04body\"(\n" +
 	"\x0eRestoreCluster\x12\x16\n" +
 	"\x06record\x18\x01 \x01(\fR\x06record\"\xac\x01\n" +
@@ -10869,11 +11333,16 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x1d\n" +
 	"\n" +
 	"public_key\x18\x04 \x01(\fR\tpublicKey\x12\x17\n" +
-	"\atime_ms\x18\x05 \x01(\x03R\x06timeMs\"[\n" +
+	"\atime_ms\x18\x05 \x01(\x03R\x06timeMs\"\x85\x01\n" +
 	"\tSubmitJob\x12%\n" +
 	"\x04spec\x18\x01 \x01(\v2\x11.choir.v1.JobSpecR\x04spec\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12\x0e\n" +
-	"\x02by\x18\x14 \x01(\tR\x02by\"\xb4\x02\n" +
+	"\x02by\x18\x14 \x01(\tR\x02by\x12(\n" +
+	"\x06prices\x18\x15 \x01(\v2\x10.choir.v1.PricesR\x06prices\"L\n" +
+	"\x06Prices\x12\x14\n" +
+	"\x05entry\x18\x01 \x03(\x03R\x05entry\x12\x14\n" +
+	"\x05round\x18\x02 \x03(\x03R\x05round\x12\x16\n" +
+	"\x06budget\x18\x03 \x03(\x03R\x06budget\"\xcd\x02\n" +
 	"\tOpenRound\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12'\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x13.choir.v1.RoundKindR\x04kind\x12\x12\n" +
@@ -10888,7 +11357,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"noise_seed\x18\b \x01(\fR\tnoiseSeed\x12\x12\n" +
 	"\x04term\x18\t \x01(\x04R\x04term\x12%\n" +
 	"\x0estrategy_state\x18\n" +
-	" \x01(\fR\rstrategyState\"\xdf\x01\n" +
+	" \x01(\fR\rstrategyState\x12\x17\n" +
+	"\atime_ms\x18\v \x01(\x03R\x06timeMs\"\xdf\x01\n" +
 	"\vAcceptBatch\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x14\n" +
 	"\x05batch\x18\x02 \x01(\fR\x05batch\x12.\n" +
@@ -11001,12 +11471,14 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x1a\n" +
 	"\breplaces\x18\x02 \x01(\fR\breplaces\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x1c\n" +
-	"\tsignature\x18\x04 \x01(\fR\tsignature\"\x1d\n" +
+	"\tsignature\x18\x04 \x01(\fR\tsignature\"6\n" +
 	"\tDeleteJob\x12\x10\n" +
-	"\x03job\x18\x01 \x01(\tR\x03job\"?\n" +
+	"\x03job\x18\x01 \x01(\tR\x03job\x12\x17\n" +
+	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\"X\n" +
 	"\rDeleteRelease\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\x04R\aversion\"q\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x17\n" +
+	"\atime_ms\x18\x03 \x01(\x03R\x06timeMs\"q\n" +
 	"\bRollBack\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12%\n" +
@@ -11016,7 +11488,12 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x0e\n" +
 	"\x02by\x18\x03 \x01(\tR\x02by\x12\x16\n" +
-	"\x06forced\x18\x04 \x01(\bR\x06forced\"A\n" +
+	"\x06forced\x18\x04 \x01(\bR\x06forced\"9\n" +
+	"\x06Decide\x12\x16\n" +
+	"\x06record\x18\x01 \x01(\fR\x06record\x12\x17\n" +
+	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\"2\n" +
+	"\x0eRequireOfficer\x12 \n" +
+	"\vcoordinator\x18\x01 \x01(\tR\vcoordinator\"A\n" +
 	"\rAdoptProtocol\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x16\n" +
 	"\x06voters\x18\x02 \x01(\x04R\x06voters\"\x0f\n" +
@@ -11080,7 +11557,10 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\bRollouts\x128\n" +
 	"\bRollBack\x12\x19.choir.v1.RollBackRequest\x1a\x11.choir.v1.Release\x126\n" +
 	"\aPromote\x12\x18.choir.v1.PromoteRequest\x1a\x11.choir.v1.Release\x129\n" +
-	"\x04Push\x12\x15.choir.v1.PushRequest\x1a\x18.choir.v1.SubmitJobReply(\x012W\n" +
+	"\x04Push\x12\x15.choir.v1.PushRequest\x1a\x18.choir.v1.SubmitJobReply(\x012|\n" +
+	"\bOfficers\x126\n" +
+	"\tGetPolicy\x12\x17.choir.v1.PolicyRequest\x1a\x10.choir.v1.Policy\x128\n" +
+	"\x06Decide\x12\x17.choir.v1.DecideRequest\x1a\x15.choir.v1.DecideReply2W\n" +
 	"\fRestorations\x12G\n" +
 	"\vRestoration\x12\x1c.choir.v1.RestorationRequest\x1a\x1a.choir.v1.RestorationReply2\xfc\x02\n" +
 	"\x05Peers\x12;\n" +
@@ -11104,7 +11584,7 @@ func file_choir_v1_choir_proto_rawDescGZIP() []byte {
 }
 
 var file_choir_v1_choir_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 146)
+var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 153)
 var file_choir_v1_choir_proto_goTypes = []any{
 	(RoundKind)(0),                    // 0: choir.v1.RoundKind
 	(*EnrolRequest)(nil),              // 1: choir.v1.EnrolRequest
@@ -11200,64 +11680,71 @@ var file_choir_v1_choir_proto_goTypes = []any{
 	(*StatusReply)(nil),               // 91: choir.v1.StatusReply
 	(*ReplicaStatus)(nil),             // 92: choir.v1.ReplicaStatus
 	(*BundleRequest)(nil),             // 93: choir.v1.BundleRequest
-	(*ProposeRequest)(nil),            // 94: choir.v1.ProposeRequest
-	(*ProposeReply)(nil),              // 95: choir.v1.ProposeReply
-	(*PresenceRequest)(nil),           // 96: choir.v1.PresenceRequest
-	(*PresenceReply)(nil),             // 97: choir.v1.PresenceReply
-	(*NodeServing)(nil),               // 98: choir.v1.NodeServing
-	(*Sighting)(nil),                  // 99: choir.v1.Sighting
-	(*NodeDecline)(nil),               // 100: choir.v1.NodeDecline
-	(*SignHeadRequest)(nil),           // 101: choir.v1.SignHeadRequest
-	(*SignHeadReply)(nil),             // 102: choir.v1.SignHeadReply
-	(*CommittedRequest)(nil),          // 103: choir.v1.CommittedRequest
-	(*CommittedReply)(nil),            // 104: choir.v1.CommittedReply
-	(*Command)(nil),                   // 105: choir.v1.Command
-	(*RestoreCluster)(nil),            // 106: choir.v1.RestoreCluster
-	(*Genesis)(nil),                   // 107: choir.v1.Genesis
-	(*CoordinatorEntry)(nil),          // 108: choir.v1.CoordinatorEntry
-	(*AnnounceEpoch)(nil),             // 109: choir.v1.AnnounceEpoch
-	(*CreateToken)(nil),               // 110: choir.v1.CreateToken
-	(*Enrol)(nil),                     // 111: choir.v1.Enrol
-	(*SubmitJob)(nil),                 // 112: choir.v1.SubmitJob
-	(*OpenRound)(nil),                 // 113: choir.v1.OpenRound
-	(*AcceptBatch)(nil),               // 114: choir.v1.AcceptBatch
-	(*Accepted)(nil),                  // 115: choir.v1.Accepted
-	(*CutRound)(nil),                  // 116: choir.v1.CutRound
-	(*Charge)(nil),                    // 117: choir.v1.Charge
-	(*CloseRound)(nil),                // 118: choir.v1.CloseRound
-	(*AbandonRound)(nil),              // 119: choir.v1.AbandonRound
-	(*PublishRelease)(nil),            // 120: choir.v1.PublishRelease
-	(*RecordIncident)(nil),            // 121: choir.v1.RecordIncident
-	(*RevokeToken)(nil),               // 122: choir.v1.RevokeToken
-	(*RevokeNode)(nil),                // 123: choir.v1.RevokeNode
-	(*RevokePerson)(nil),              // 124: choir.v1.RevokePerson
-	(*RequestJoin)(nil),               // 125: choir.v1.RequestJoin
-	(*ApproveCoordinator)(nil),        // 126: choir.v1.ApproveCoordinator
-	(*RemoveCoordinator)(nil),         // 127: choir.v1.RemoveCoordinator
-	(*ControlJob)(nil),                // 128: choir.v1.ControlJob
-	(*EndJob)(nil),                    // 129: choir.v1.EndJob
-	(*RotateRoot)(nil),                // 130: choir.v1.RotateRoot
-	(*CertifiedCoordinator)(nil),      // 131: choir.v1.CertifiedCoordinator
-	(*RenewCoordinator)(nil),          // 132: choir.v1.RenewCoordinator
-	(*AdmitOfficer)(nil),              // 133: choir.v1.AdmitOfficer
-	(*DeleteJob)(nil),                 // 134: choir.v1.DeleteJob
-	(*DeleteRelease)(nil),             // 135: choir.v1.DeleteRelease
-	(*RollBack)(nil),                  // 136: choir.v1.RollBack
-	(*PromoteRelease)(nil),            // 137: choir.v1.PromoteRelease
-	(*AdoptProtocol)(nil),             // 138: choir.v1.AdoptProtocol
-	(*BackupRequest)(nil),             // 139: choir.v1.BackupRequest
-	(*RestorationRequest)(nil),        // 140: choir.v1.RestorationRequest
-	(*RestorationReply)(nil),          // 141: choir.v1.RestorationReply
-	nil,                               // 142: choir.v1.PollRequest.VersionsEntry
-	nil,                               // 143: choir.v1.CreateTokenRequest.LabelsEntry
-	nil,                               // 144: choir.v1.TokenStatus.LabelsEntry
-	nil,                               // 145: choir.v1.NodeStatus.LabelsEntry
-	nil,                               // 146: choir.v1.CreateToken.LabelsEntry
+	(*PolicyRequest)(nil),             // 94: choir.v1.PolicyRequest
+	(*Policy)(nil),                    // 95: choir.v1.Policy
+	(*DecideRequest)(nil),             // 96: choir.v1.DecideRequest
+	(*DecideReply)(nil),               // 97: choir.v1.DecideReply
+	(*ProposeRequest)(nil),            // 98: choir.v1.ProposeRequest
+	(*ProposeReply)(nil),              // 99: choir.v1.ProposeReply
+	(*PresenceRequest)(nil),           // 100: choir.v1.PresenceRequest
+	(*PresenceReply)(nil),             // 101: choir.v1.PresenceReply
+	(*NodeServing)(nil),               // 102: choir.v1.NodeServing
+	(*Sighting)(nil),                  // 103: choir.v1.Sighting
+	(*NodeDecline)(nil),               // 104: choir.v1.NodeDecline
+	(*SignHeadRequest)(nil),           // 105: choir.v1.SignHeadRequest
+	(*SignHeadReply)(nil),             // 106: choir.v1.SignHeadReply
+	(*CommittedRequest)(nil),          // 107: choir.v1.CommittedRequest
+	(*CommittedReply)(nil),            // 108: choir.v1.CommittedReply
+	(*Command)(nil),                   // 109: choir.v1.Command
+	(*RestoreCluster)(nil),            // 110: choir.v1.RestoreCluster
+	(*Genesis)(nil),                   // 111: choir.v1.Genesis
+	(*CoordinatorEntry)(nil),          // 112: choir.v1.CoordinatorEntry
+	(*AnnounceEpoch)(nil),             // 113: choir.v1.AnnounceEpoch
+	(*CreateToken)(nil),               // 114: choir.v1.CreateToken
+	(*Enrol)(nil),                     // 115: choir.v1.Enrol
+	(*SubmitJob)(nil),                 // 116: choir.v1.SubmitJob
+	(*Prices)(nil),                    // 117: choir.v1.Prices
+	(*OpenRound)(nil),                 // 118: choir.v1.OpenRound
+	(*AcceptBatch)(nil),               // 119: choir.v1.AcceptBatch
+	(*Accepted)(nil),                  // 120: choir.v1.Accepted
+	(*CutRound)(nil),                  // 121: choir.v1.CutRound
+	(*Charge)(nil),                    // 122: choir.v1.Charge
+	(*CloseRound)(nil),                // 123: choir.v1.CloseRound
+	(*AbandonRound)(nil),              // 124: choir.v1.AbandonRound
+	(*PublishRelease)(nil),            // 125: choir.v1.PublishRelease
+	(*RecordIncident)(nil),            // 126: choir.v1.RecordIncident
+	(*RevokeToken)(nil),               // 127: choir.v1.RevokeToken
+	(*RevokeNode)(nil),                // 128: choir.v1.RevokeNode
+	(*RevokePerson)(nil),              // 129: choir.v1.RevokePerson
+	(*RequestJoin)(nil),               // 130: choir.v1.RequestJoin
+	(*ApproveCoordinator)(nil),        // 131: choir.v1.ApproveCoordinator
+	(*RemoveCoordinator)(nil),         // 132: choir.v1.RemoveCoordinator
+	(*ControlJob)(nil),                // 133: choir.v1.ControlJob
+	(*EndJob)(nil),                    // 134: choir.v1.EndJob
+	(*RotateRoot)(nil),                // 135: choir.v1.RotateRoot
+	(*CertifiedCoordinator)(nil),      // 136: choir.v1.CertifiedCoordinator
+	(*RenewCoordinator)(nil),          // 137: choir.v1.RenewCoordinator
+	(*AdmitOfficer)(nil),              // 138: choir.v1.AdmitOfficer
+	(*DeleteJob)(nil),                 // 139: choir.v1.DeleteJob
+	(*DeleteRelease)(nil),             // 140: choir.v1.DeleteRelease
+	(*RollBack)(nil),                  // 141: choir.v1.RollBack
+	(*PromoteRelease)(nil),            // 142: choir.v1.PromoteRelease
+	(*Decide)(nil),                    // 143: choir.v1.Decide
+	(*RequireOfficer)(nil),            // 144: choir.v1.RequireOfficer
+	(*AdoptProtocol)(nil),             // 145: choir.v1.AdoptProtocol
+	(*BackupRequest)(nil),             // 146: choir.v1.BackupRequest
+	(*RestorationRequest)(nil),        // 147: choir.v1.RestorationRequest
+	(*RestorationReply)(nil),          // 148: choir.v1.RestorationReply
+	nil,                               // 149: choir.v1.PollRequest.VersionsEntry
+	nil,                               // 150: choir.v1.CreateTokenRequest.LabelsEntry
+	nil,                               // 151: choir.v1.TokenStatus.LabelsEntry
+	nil,                               // 152: choir.v1.NodeStatus.LabelsEntry
+	nil,                               // 153: choir.v1.CreateToken.LabelsEntry
 }
 var file_choir_v1_choir_proto_depIdxs = []int32{
-	108, // 0: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
+	112, // 0: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
 	10,  // 1: choir.v1.PollRequest.done:type_name -> choir.v1.RoundKey
-	142, // 2: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
+	149, // 2: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
 	10,  // 3: choir.v1.PollRequest.finished:type_name -> choir.v1.RoundKey
 	14,  // 4: choir.v1.PollRequest.declined:type_name -> choir.v1.Decline
 	10,  // 5: choir.v1.PollRequest.uncertain:type_name -> choir.v1.RoundKey
@@ -11293,180 +11780,187 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	36,  // 35: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
 	38,  // 36: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
 	39,  // 37: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
-	143, // 38: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
+	150, // 38: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
 	44,  // 39: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
-	144, // 40: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
+	151, // 40: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
 	49,  // 41: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
-	145, // 42: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
+	152, // 42: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
 	50,  // 43: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
 	57,  // 44: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
 	64,  // 45: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
-	131, // 46: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	136, // 46: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
 	65,  // 47: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
-	131, // 48: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	131, // 49: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	136, // 48: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	136, // 49: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
 	88,  // 50: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
 	85,  // 51: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
 	31,  // 52: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
 	34,  // 53: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
 	20,  // 54: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
 	89,  // 55: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
-	100, // 56: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
+	104, // 56: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
 	37,  // 57: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
 	0,   // 58: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
 	38,  // 59: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
 	92,  // 60: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
 	10,  // 61: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
 	18,  // 62: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
-	100, // 63: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
-	99,  // 64: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
-	98,  // 65: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
+	104, // 63: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
+	103, // 64: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
+	102, // 65: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
 	12,  // 66: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
 	8,   // 67: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
-	107, // 68: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
-	109, // 69: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
-	110, // 70: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
-	111, // 71: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
-	112, // 72: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
-	113, // 73: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
-	114, // 74: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
-	116, // 75: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
-	117, // 76: choir.v1.Command.charge:type_name -> choir.v1.Charge
-	118, // 77: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
-	119, // 78: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
-	120, // 79: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
-	121, // 80: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
-	129, // 81: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
-	122, // 82: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
-	123, // 83: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
-	124, // 84: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
-	125, // 85: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
-	126, // 86: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
-	127, // 87: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
-	128, // 88: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
-	130, // 89: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
-	132, // 90: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
-	133, // 91: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
-	138, // 92: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
-	134, // 93: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
-	135, // 94: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
-	106, // 95: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
-	136, // 96: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
-	137, // 97: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
-	108, // 98: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
-	9,   // 99: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
-	146, // 100: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
-	20,  // 101: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
-	10,  // 102: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
-	0,   // 103: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
-	10,  // 104: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
-	115, // 105: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
-	10,  // 106: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
-	10,  // 107: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
-	10,  // 108: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
-	38,  // 109: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
-	10,  // 110: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
-	10,  // 111: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
-	37,  // 112: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
-	38,  // 113: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
-	10,  // 114: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
-	131, // 115: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	131, // 116: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	1,   // 117: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
-	3,   // 118: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
-	6,   // 119: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
-	4,   // 120: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
-	11,  // 121: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
-	23,  // 122: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
-	26,  // 123: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
-	30,  // 124: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
-	33,  // 125: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
-	40,  // 126: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
-	42,  // 127: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
-	45,  // 128: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
-	47,  // 129: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
-	51,  // 130: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
-	53,  // 131: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
-	55,  // 132: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
-	58,  // 133: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
-	62,  // 134: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
-	66,  // 135: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
-	68,  // 136: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
-	70,  // 137: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
-	60,  // 138: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
-	72,  // 139: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
-	74,  // 140: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
-	83,  // 141: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
-	85,  // 142: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
-	87,  // 143: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
-	87,  // 144: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
-	33,  // 145: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
-	30,  // 146: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
-	90,  // 147: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
-	93,  // 148: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
-	76,  // 149: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
-	78,  // 150: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
-	139, // 151: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
-	82,  // 152: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
-	81,  // 153: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
-	80,  // 154: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
-	140, // 155: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
-	94,  // 156: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
-	31,  // 157: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
-	30,  // 158: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
-	96,  // 159: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
-	101, // 160: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
-	103, // 161: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
-	2,   // 162: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
-	2,   // 163: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
-	7,   // 164: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
-	5,   // 165: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
-	15,  // 166: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
-	25,  // 167: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
-	27,  // 168: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
-	31,  // 169: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
-	34,  // 170: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
-	41,  // 171: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
-	43,  // 172: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
-	46,  // 173: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
-	48,  // 174: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
-	52,  // 175: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
-	54,  // 176: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
-	56,  // 177: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
-	59,  // 178: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
-	63,  // 179: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
-	67,  // 180: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
-	69,  // 181: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
-	71,  // 182: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
-	61,  // 183: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
-	73,  // 184: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
-	75,  // 185: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
-	84,  // 186: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
-	86,  // 187: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
-	88,  // 188: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
-	88,  // 189: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
-	34,  // 190: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
-	31,  // 191: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
-	91,  // 192: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
-	31,  // 193: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
-	77,  // 194: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
-	79,  // 195: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
-	31,  // 196: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
-	34,  // 197: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
-	34,  // 198: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
-	86,  // 199: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
-	141, // 200: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
-	95,  // 201: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
-	32,  // 202: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
-	31,  // 203: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
-	97,  // 204: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
-	102, // 205: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
-	104, // 206: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
-	162, // [162:207] is the sub-list for method output_type
-	117, // [117:162] is the sub-list for method input_type
-	117, // [117:117] is the sub-list for extension type_name
-	117, // [117:117] is the sub-list for extension extendee
-	0,   // [0:117] is the sub-list for field type_name
+	111, // 68: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
+	113, // 69: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
+	114, // 70: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
+	115, // 71: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
+	116, // 72: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
+	118, // 73: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
+	119, // 74: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
+	121, // 75: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
+	122, // 76: choir.v1.Command.charge:type_name -> choir.v1.Charge
+	123, // 77: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
+	124, // 78: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
+	125, // 79: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
+	126, // 80: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
+	134, // 81: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
+	127, // 82: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
+	128, // 83: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
+	129, // 84: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
+	130, // 85: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
+	131, // 86: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
+	132, // 87: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
+	133, // 88: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
+	135, // 89: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
+	137, // 90: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
+	138, // 91: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
+	145, // 92: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
+	139, // 93: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
+	140, // 94: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
+	110, // 95: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
+	141, // 96: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
+	142, // 97: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
+	143, // 98: choir.v1.Command.decide:type_name -> choir.v1.Decide
+	144, // 99: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
+	112, // 100: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
+	9,   // 101: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
+	153, // 102: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
+	20,  // 103: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
+	117, // 104: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
+	10,  // 105: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
+	0,   // 106: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
+	10,  // 107: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
+	120, // 108: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
+	10,  // 109: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
+	10,  // 110: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
+	10,  // 111: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
+	38,  // 112: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
+	10,  // 113: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
+	10,  // 114: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
+	37,  // 115: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
+	38,  // 116: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
+	10,  // 117: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
+	136, // 118: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	136, // 119: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	1,   // 120: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
+	3,   // 121: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
+	6,   // 122: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
+	4,   // 123: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
+	11,  // 124: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
+	23,  // 125: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
+	26,  // 126: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
+	30,  // 127: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
+	33,  // 128: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
+	40,  // 129: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
+	42,  // 130: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
+	45,  // 131: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
+	47,  // 132: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
+	51,  // 133: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
+	53,  // 134: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
+	55,  // 135: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
+	58,  // 136: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
+	62,  // 137: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
+	66,  // 138: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
+	68,  // 139: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
+	70,  // 140: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
+	60,  // 141: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
+	72,  // 142: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
+	74,  // 143: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
+	83,  // 144: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
+	85,  // 145: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
+	87,  // 146: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
+	87,  // 147: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
+	33,  // 148: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
+	30,  // 149: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
+	90,  // 150: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
+	93,  // 151: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
+	76,  // 152: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
+	78,  // 153: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
+	146, // 154: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
+	82,  // 155: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
+	81,  // 156: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
+	80,  // 157: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
+	94,  // 158: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
+	96,  // 159: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
+	147, // 160: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
+	98,  // 161: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
+	31,  // 162: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
+	30,  // 163: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
+	100, // 164: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
+	105, // 165: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
+	107, // 166: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
+	2,   // 167: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
+	2,   // 168: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
+	7,   // 169: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
+	5,   // 170: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
+	15,  // 171: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
+	25,  // 172: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
+	27,  // 173: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
+	31,  // 174: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
+	34,  // 175: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
+	41,  // 176: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
+	43,  // 177: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
+	46,  // 178: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
+	48,  // 179: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
+	52,  // 180: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
+	54,  // 181: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
+	56,  // 182: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
+	59,  // 183: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
+	63,  // 184: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
+	67,  // 185: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
+	69,  // 186: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
+	71,  // 187: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
+	61,  // 188: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
+	73,  // 189: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
+	75,  // 190: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
+	84,  // 191: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
+	86,  // 192: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
+	88,  // 193: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
+	88,  // 194: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
+	34,  // 195: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
+	31,  // 196: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
+	91,  // 197: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
+	31,  // 198: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
+	77,  // 199: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
+	79,  // 200: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
+	31,  // 201: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
+	34,  // 202: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
+	34,  // 203: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
+	86,  // 204: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
+	95,  // 205: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
+	97,  // 206: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
+	148, // 207: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
+	99,  // 208: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
+	32,  // 209: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
+	31,  // 210: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
+	101, // 211: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
+	106, // 212: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
+	108, // 213: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
+	167, // [167:214] is the sub-list for method output_type
+	120, // [120:167] is the sub-list for method input_type
+	120, // [120:120] is the sub-list for extension type_name
+	120, // [120:120] is the sub-list for extension extendee
+	0,   // [0:120] is the sub-list for field type_name
 }
 
 func init() { file_choir_v1_choir_proto_init() }
@@ -11491,7 +11985,7 @@ func file_choir_v1_choir_proto_init() {
 		(*PushRequest_Job)(nil),
 		(*PushRequest_Model)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[104].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[108].OneofWrappers = []any{
 		(*Command_Genesis)(nil),
 		(*Command_AnnounceEpoch)(nil),
 		(*Command_CreateToken)(nil),
@@ -11522,6 +12016,8 @@ func file_choir_v1_choir_proto_init() {
 		(*Command_RestoreCluster)(nil),
 		(*Command_RollBack)(nil),
 		(*Command_PromoteRelease)(nil),
+		(*Command_Decide)(nil),
+		(*Command_RequireOfficer)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -11529,9 +12025,9 @@ func file_choir_v1_choir_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_choir_v1_choir_proto_rawDesc), len(file_choir_v1_choir_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   146,
+			NumMessages:   153,
 			NumExtensions: 0,
-			NumServices:   7,
+			NumServices:   8,
 		},
 		GoTypes:           file_choir_v1_choir_proto_goTypes,
 		DependencyIndexes: file_choir_v1_choir_proto_depIdxs,

@@ -1894,6 +1894,154 @@ var Rollouts_ServiceDesc = grpc.ServiceDesc{
 }
 
 const (
+	Officers_GetPolicy_FullMethodName = "/choir.v1.Officers/GetPolicy"
+	Officers_Decide_FullMethodName    = "/choir.v1.Officers/Decide"
+)
+
+// OfficersClient is the client API for Officers service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// Officers has the calls of privacy officers. Any coordinator answers them.
+type OfficersClient interface {
+	// GetPolicy returns the policy in force. Operators and auditors may ask, too.
+	GetPolicy(ctx context.Context, in *PolicyRequest, opts ...grpc.CallOption) (*Policy, error)
+	// Decide approves or halts a job, or sets the policy.
+	Decide(ctx context.Context, in *DecideRequest, opts ...grpc.CallOption) (*DecideReply, error)
+}
+
+type officersClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewOfficersClient(cc grpc.ClientConnInterface) OfficersClient {
+	return &officersClient{cc}
+}
+
+func (c *officersClient) GetPolicy(ctx context.Context, in *PolicyRequest, opts ...grpc.CallOption) (*Policy, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(Policy)
+	err := c.cc.Invoke(ctx, Officers_GetPolicy_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *officersClient) Decide(ctx context.Context, in *DecideRequest, opts ...grpc.CallOption) (*DecideReply, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DecideReply)
+	err := c.cc.Invoke(ctx, Officers_Decide_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// OfficersServer is the server API for Officers service.
+// All implementations must embed UnimplementedOfficersServer
+// for forward compatibility.
+//
+// Officers has the calls of privacy officers. Any coordinator answers them.
+type OfficersServer interface {
+	// GetPolicy returns the policy in force. Operators and auditors may ask, too.
+	GetPolicy(context.Context, *PolicyRequest) (*Policy, error)
+	// Decide approves or halts a job, or sets the policy.
+	Decide(context.Context, *DecideRequest) (*DecideReply, error)
+	mustEmbedUnimplementedOfficersServer()
+}
+
+// UnimplementedOfficersServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedOfficersServer struct{}
+
+func (UnimplementedOfficersServer) GetPolicy(context.Context, *PolicyRequest) (*Policy, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetPolicy not implemented")
+}
+func (UnimplementedOfficersServer) Decide(context.Context, *DecideRequest) (*DecideReply, error) {
+	return nil, status.Error(codes.Unimplemented, "method Decide not implemented")
+}
+func (UnimplementedOfficersServer) mustEmbedUnimplementedOfficersServer() {}
+func (UnimplementedOfficersServer) testEmbeddedByValue()                  {}
+
+// UnsafeOfficersServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to OfficersServer will
+// result in compilation errors.
+type UnsafeOfficersServer interface {
+	mustEmbedUnimplementedOfficersServer()
+}
+
+func RegisterOfficersServer(s grpc.ServiceRegistrar, srv OfficersServer) {
+	// If the following call panics, it indicates UnimplementedOfficersServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&Officers_ServiceDesc, srv)
+}
+
+func _Officers_GetPolicy_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(PolicyRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OfficersServer).GetPolicy(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Officers_GetPolicy_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OfficersServer).GetPolicy(ctx, req.(*PolicyRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Officers_Decide_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DecideRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OfficersServer).Decide(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Officers_Decide_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OfficersServer).Decide(ctx, req.(*DecideRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// Officers_ServiceDesc is the grpc.ServiceDesc for Officers service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var Officers_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "choir.v1.Officers",
+	HandlerType: (*OfficersServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "GetPolicy",
+			Handler:    _Officers_GetPolicy_Handler,
+		},
+		{
+			MethodName: "Decide",
+			Handler:    _Officers_Decide_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
+	Metadata: "choir/v1/choir.proto",
+}
+
+const (
 	Restorations_Restoration_FullMethodName = "/choir.v1.Restorations/Restoration"
 )
 

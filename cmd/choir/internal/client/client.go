@@ -46,6 +46,11 @@ func (f *Federation) Rollouts() choirv1.RolloutsClient {
 	return choirv1.NewRolloutsClient(&anyCoordinator{f})
 }
 
+// Officers is a client for the privacy policy and officers' decisions.
+func (f *Federation) Officers() choirv1.OfficersClient {
+	return choirv1.NewOfficersClient(&anyCoordinator{f})
+}
+
 // Push submits a job that starts from a model file. It sends both again if a coordinator fails.
 func (f *Federation) Push(
 	ctx context.Context, job *choirv1.SubmitJobRequest, model []byte,

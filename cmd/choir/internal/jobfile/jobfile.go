@@ -57,6 +57,7 @@ type File struct {
 	Publish         string        `yaml:"publish"`
 	Release         string        `yaml:"release"`
 	Canary          cli.Percent   `yaml:"canary"`
+	Purpose         string        `yaml:"purpose"`
 	Start           string        `yaml:"start"`
 	Unseen          string        `yaml:"unseen"`
 	Alert           float64       `yaml:"alert"`
@@ -246,6 +247,7 @@ func (j *File) spec() (*choirv1.JobSpec, error) {
 		SeenMs:     uint64(omitDefault(j.Seen, 24*time.Hour) / time.Millisecond),
 		KeepModels: omitDefault(j.KeepModels, state.KeepRounds), Patience: j.StopEarly.Patience,
 		Release: omitDefault(j.Release, defaultRelease), CanaryPercent: uint32(j.Canary),
+		Purpose: j.Purpose,
 	}
 	spec.Unseen = omitDefault(j.Unseen, defaultUnseen)
 	spec.Alert, spec.Unsure = j.Alert, j.Unsure

@@ -1,0 +1,176 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"strconv"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/client"
+	"choir.example/cmd/choir/internal/clock"
+	"choir.example/privacy/audit"
+	"choir.example/privacy/seal"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// officer signs one decision.
+type officer struct {
+	*client.Federation
+	policy *choirv1.Policy // in force
+}
+
+// openPolicy opens a context and fetches the policy. To decide, the context must be an officer's.
+func openPolicy(
+	ctx context.Context, t *cli.Terminal, c client.ContextFlag, decides bool,
+) (o officer, err error) {
+	if o.Federation, err = c.Open(t); err != nil {
+		return o, err
+	}
+	if decides && o.Role != seal.RoleOfficer {
+		return o, cli.WithHint(fmt.Errorf("only an officer decides this, and you are %s %s",
+			o.Role, o.Name), "give an officer's context with --context DIR")
+	}
+	o.policy, err = o.Officers().GetPolicy(ctx, &choirv1.PolicyRequest{})
+	return o, client.Explain(err)
+}
+
+// decide signs a decision and sends it.
+func (o officer) decide(ctx context.Context, d *audit.Decision) error {
+	d.Cluster, d.Number = o.RootCertificate.Subject.CommonName, o.policy.NextDecision
+	d.Officer, d.TimeMS = o.Name, clock.Now().UnixMilli()
+	d.Sign(o.Credential.Key)
+	_, err := o.Officers().Decide(ctx, &choirv1.DecideRequest{Record: audit.Encode(d)})
+	return jobError(d.Job, err)
+}
+
+// jobDecision has the arguments of an officer's commands about a job.
+type jobDecision struct {
+	jobName
+	Reason string `help:"A note for the audit log." placeholder:"TEXT"`
+}
+
+// jobApprove is `choir job approve`.
+type jobApprove struct{ jobDecision }
+
+// Help is the text of --help.
+func (jobApprove) Help() string {
+	return `Verifies the audit log, and signs the job's terms in it with your officer's key: purpose, protection
+and minimum cohort. choir job show tells them beforehand. Terms never change: other settings are
+another job, which needs its own approval. Approving a halted job lets operators continue it.
+
+Example: choir job approve purchase --context olga`
+}
+
+// Run approves the job.
+func (c *jobApprove) Run(ctx context.Context, t *cli.Terminal) error {
+	o, err := openPolicy(ctx, t, c.ContextFlag, true)
+	if err != nil {
+		return err
+	}
+	log, err := fetchAuditLogFrom(ctx, t, o.Federation)
+	if err != nil {
+		return err
+	}
+	var terms *audit.JobTerms
+	for _, r := range log.records {
+		if r, ok := r.(*audit.JobTerms); ok && r.Job == c.Name {
+			terms = r
+		}
+	}
+	if err := o.decide(ctx, &audit.Decision{Action: audit.DecideApprove, Job: c.Name,
+		Terms: terms.Digest(), Reason: c.Reason}); err != nil {
+		return err
+	}
+	return c.Tell(t, t.Err, map[string]any{"name": c.Name, "approved_by": o.Name},
+		"job %s is approved: %s", c.Name, terms)
+}
+
+// jobHalt is `choir job halt`.
+type jobHalt struct{ jobDecision }
+
+// Help is the text of --help.
+func (jobHalt) Help() string {
+	return `Stops the job after the current round, without a release. Operators cannot continue it until an
+officer approves it. Its earlier releases stay.
+
+Example: choir job halt purchase --reason "complaint 17" --context olga`
+}
+
+// Run halts the job.
+func (c *jobHalt) Run(ctx context.Context, t *cli.Terminal) error {
+	o, err := openPolicy(ctx, t, c.ContextFlag, true)
+	if err != nil {
+		return err
+	}
+	d := &audit.Decision{Action: audit.DecideHalt, Job: c.Name, Reason: c.Reason}
+	if err := o.decide(ctx, d); err != nil {
+		return err
+	}
+	return c.Tell(t, t.Err, map[string]any{"name": c.Name, "halted_by": o.Name},
+		"job %s is halted and opens no further round", c.Name)
+}
+
+// clusterPolicy is `choir cluster policy`.
+type clusterPolicy struct {
+	client.ContextFlag
+	cli.OutputFlag
+	Officer string `help:"Whether every job needs an officer's approval: required or optional." placeholder:"RULE"`
+	Epsilon string `help:"The most that a node may spend over all jobs, or none." placeholder:"E"`
+	Delta   string `help:"The delta of that cap; at first 1e-5." placeholder:"D"`
+}
+
+// Help is the text of --help.
+func (clusterPolicy) Help() string {
+	return `Without flags it shows the policy. Only an officer changes it; what you do not name stays. The cap
+counts everything that a node has ever spent. Under a cap, a job without protection always needs an
+approval.
+
+Example: choir cluster policy --officer required --epsilon 8 --context olga`
+}
+
+// Run shows or changes the policy.
+func (c *clusterPolicy) Run(ctx context.Context, t *cli.Terminal) error {
+	changes := c.Officer+c.Epsilon+c.Delta != ""
+	o, err := openPolicy(ctx, t, c.ContextFlag, changes)
+	if err != nil {
+		return err
+	}
+	d, err := c.decision(o.policy)
+	if err == nil && changes {
+		err = o.decide(ctx, d)
+	}
+	if err != nil {
+		return err
+	}
+	all := map[string]any{"officer_required": d.Required}
+	if d.Epsilon != "" {
+		all["epsilon"], all["delta"] = json.Number(d.Epsilon), json.Number(d.Delta)
+	}
+	return c.Tell(t, t.Out, all, "%s", d.Policy())
+}
+
+// decision returns the policy in force, changed by the flags.
+func (c *clusterPolicy) decision(old *choirv1.Policy) (*audit.Decision, error) {
+	if c.Officer != "" && c.Officer != "required" && c.Officer != "optional" {
+		return nil, cli.Usage(fmt.Sprintf("--officer is %q, want required or optional", c.Officer), "")
+	}
+	d := &audit.Decision{Action: audit.DecidePolicy,
+		Required: c.Officer == "required" || c.Officer == "" && old.OfficerRequired}
+	text := cmp.Or(c.Epsilon, old.Epsilon, "none")
+	if text == "none" && c.Delta == "" {
+		return d, nil
+	}
+	epsilon, err := strconv.ParseFloat(text, 64)
+	if err != nil || !(epsilon > 0 && epsilon <= 1e6) {
+		return nil, cli.Usage(fmt.Sprintf("--epsilon is %q, want above 0 and at most 1e6", text),
+			"--epsilon none, without --delta, removes the cap")
+	}
+	delta, err := strconv.ParseFloat(cmp.Or(c.Delta, old.Delta, "1e-5"), 64)
+	if err != nil || !(delta > 0 && delta < 1) {
+		return nil, cli.Usage(fmt.Sprintf("--delta is %q, want above 0 and below 1", c.Delta), "")
+	}
+	d.SetCap(epsilon, delta)
+	return d, nil
+}

@@ -1,0 +1,79 @@
+package coordinator
+
+import (
+	"bytes"
+	"context"
+	"time"
+
+	"choir.example/coordinator/state"
+	"choir.example/internal/pause"
+	"choir.example/internal/protocol"
+	"choir.example/privacy/audit"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// officersService is what privacy officers call.
+type officersService struct {
+	choirv1.UnimplementedOfficersServer
+	*Coordinator
+}
+
+// GetPolicy tells the policy in force.
+func (c officersService) GetPolicy(context.Context, *choirv1.PolicyRequest) (*choirv1.Policy, error) {
+	s := c.replica.State()
+	return &choirv1.Policy{OfficerRequired: s.Policy.Required,
+		Epsilon: s.Policy.Epsilon, Delta: s.Policy.Delta, NextDecision: s.NextDecision()}, nil
+}
+
+// Decide commits the caller's signed decision.
+func (c officersService) Decide(
+	ctx context.Context, req *choirv1.DecideRequest,
+) (*choirv1.DecideReply, error) {
+	record, err := audit.Decode(req.Record)
+	d, ok := record.(*audit.Decision)
+	if err != nil || !ok || d.Officer != caller(ctx).Name || !bytes.Equal(d.Key, caller(ctx).Key) {
+		return nil, status.Error(codes.InvalidArgument,
+			"decide: want a decision with the caller's name and key")
+	}
+	before := c.replica.State()
+	if d.Job != "" && before.Jobs[d.Job] == nil {
+		return nil, status.Errorf(codes.NotFound, "job %q does not exist", d.Job)
+	}
+	recorded := func(s *state.State) bool {
+		for i := before.Log.Size(); i < s.Log.Size(); i++ {
+			if bytes.Equal(s.Log.Record(i), req.Record) {
+				return true
+			}
+		}
+		return false
+	}
+	cmd := &choirv1.Command{Body: &choirv1.Command_Decide{
+		Decide: &choirv1.Decide{Record: req.Record, TimeMs: c.deps.Now().UnixMilli()}}}
+	if err := c.proposer.Commit(ctx, cmd, recorded); err != nil {
+		return nil, rpcError("decision", err)
+	}
+	return &choirv1.DecideReply{}, nil
+}
+
+// requireOfficer brings Config.OfficerRequired into the agreed state.
+func (c *Coordinator) requireOfficer(ctx context.Context) error {
+	if !c.cfg.OfficerRequired || c.replica.State().Policy.Required {
+		return nil
+	}
+	return c.proposer.Commit(ctx, &choirv1.Command{Body: &choirv1.Command_RequireOfficer{
+		RequireOfficer: &choirv1.RequireOfficer{Coordinator: c.cfg.Name}}}, nil)
+}
+
+// announceOfficer calls requireOfficer once the protocol allows it, until it succeeds.
+func (c *Coordinator) announceOfficer(ctx context.Context) {
+	for c.cfg.OfficerRequired && ctx.Err() == nil {
+		_, err := c.replica.Wait(ctx, func(s *state.State) bool { return s.Speaks() >= protocol.V2 })
+		if err == nil && c.requireOfficer(ctx) == nil {
+			return
+		}
+		pause.For(ctx, time.Second)
+	}
+}

@@ -1,0 +1,123 @@
+package state
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"choir.example/internal/jobspec"
+	"choir.example/internal/protect"
+	"choir.example/privacy/audit"
+	"choir.example/privacy/dp"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// Prices computes the prices of a job that passed CheckSpec; they are empty without protection. This
+// takes floats, so the coordinator that receives the job does it, and Apply sees only integers.
+func Prices(spec *choirv1.JobSpec) (*choirv1.Prices, error) {
+	if !jobspec.IsPrivate(spec) {
+		return &choirv1.Prices{}, nil
+	}
+	s, err := jobspec.Settings(spec)
+	if err != nil {
+		return nil, err
+	}
+	entry, round := protect.Prices(s.Privacy)
+	budget := dp.Budget(s.Privacy.Epsilon, s.Privacy.Delta)
+	return &choirv1.Prices{Entry: entry[:], Round: round[:], Budget: budget[:]}, nil
+}
+
+// recordTerms records the terms of a new job, which opens its account if it is private.
+func (t *transition) recordTerms(j *Job, c *choirv1.SubmitJob) error {
+	if c.Prices == nil && !jobspec.IsPrivate(c.Spec) { // as in older logs
+		return nil
+	}
+	terms := j.Stated()
+	terms.By, terms.Budget = c.By, c.Prices.GetBudget()
+	terms.EntryPrice, terms.RoundPrice = c.Prices.GetEntry(), c.Prices.GetRound()
+	if err := terms.Check(); err != nil {
+		return fmt.Errorf("job %s: %w", j.Name, err)
+	}
+	j.Terms = terms.Digest()
+	t.record(terms)
+	return nil
+}
+
+// Stated returns the part of a job's terms that its specification states.
+func (j *Job) Stated() *audit.JobTerms {
+	spec := j.MustSpec()
+	terms := &audit.JobTerms{Job: j.Name, Spec: sha256.Sum256(j.Spec), Purpose: spec.Purpose,
+		Rounds: spec.Rounds, MinimumCohort: spec.MinimumCohort, Privacy: audit.Unprotected}
+	if jobspec.IsPrivate(spec) {
+		var settings struct{ Privacy json.RawMessage }
+		_ = json.Unmarshal(spec.Algorithm, &settings) // IsPrivate has read it
+		terms.Privacy = string(settings.Privacy)
+	}
+	return terms
+}
+
+// Epsilon is the most that a node has spent in a job, at the job's delta. It is only for people.
+func (s *State) Epsilon(j *Job) float64 {
+	a := s.Ledger.Accounts[j.Name]
+	if a == nil || len(a.Paid) == 0 {
+		return 0
+	}
+	most := int64(0)
+	for _, p := range a.Paid {
+		most = max(most, p.Rounds)
+	}
+	p, _ := j.Stated().Mechanism() // checked when the job was submitted
+	return a.Cost(most).Epsilon(p.Delta)
+}
+
+// BudgetSpent says why the ledger lets a job open no further round, empty if it does.
+func (s *State) BudgetSpent(j *Job) string {
+	if s.Ledger.Accounts[j.Name] == nil {
+		return ""
+	}
+	spec := j.MustSpec()
+	key, _, ok := j.Next(spec)
+	if !ok {
+		return ""
+	}
+	eligible, refused, limit := s.Eligible(spec), 0, ""
+	for _, node := range eligible {
+		if why := s.Ledger.Refuses(j.Name, node, key.Round); why != "" {
+			refused, limit = refused+1, why
+		}
+	}
+	if refused == 0 || len(eligible)-refused >= int(spec.MinimumCohort) {
+		return ""
+	}
+	return fmt.Sprintf("the privacy budget is spent: round %d would take %d of %d nodes past %s, "+
+		"and the minimum cohort is %d", key.Round, refused, len(eligible), limit, spec.MinimumCohort)
+}
+
+// HasNewModel reports whether a job has trained since its last release.
+func (s *State) HasNewModel(j *Job) bool {
+	last, _ := s.Made(j)
+	return j.Trained > last.Round
+}
+
+// writeOff charges a private job for the rounds that may have run after a backup.
+func (t *transition) writeOff(j *Job) {
+	if t.Ledger.Accounts[j.Name] != nil && !j.Ended() {
+		spec := j.MustSpec()
+		t.record(&audit.WrittenOff{Job: j.Name, After: j.Trained, To: spec.Rounds,
+			Nodes: t.Eligible(spec)})
+	}
+}
+
+// checkLedger refuses a snapshot's ledger that Apply could not use.
+func (s *State) checkLedger() error {
+	if n := len(s.Ledger.Cap); n != 0 && n != dp.Orders {
+		return fmt.Errorf("the ledger's cap has %d orders", n)
+	}
+	for _, a := range s.Ledger.Accounts {
+		if a == nil {
+			return errors.New("an account of the ledger is missing")
+		}
+	}
+	return nil
+}

@@ -1,0 +1,16 @@
+package audit
+
+import "fmt"
+
+// Dated gives the records that follow their day in UTC, by a coordinator's clock. It comes before a
+// day's first submission, round, decision or deletion.
+type Dated struct{ TimeMS int64 }
+
+func (r *Dated) visit(v visitor) { v.int(&r.TimeMS) }
+
+func (h *history) date(r *Dated) error {
+	if r.TimeMS <= 0 {
+		return fmt.Errorf("time %d ms is not after 1970", r.TimeMS)
+	}
+	return nil
+}

@@ -1,0 +1,206 @@
+package audit
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+
+	"choir.example/fedavg"
+	"choir.example/internal/protect"
+	"choir.example/privacy/dp"
+)
+
+// Unprotected is JobTerms.Privacy of a job without differential privacy.
+const Unprotected = "none"
+
+// JobTerms says why a job runs, what it protects and what that costs. It is what an officer
+// approves, and it never changes. Jobs from before protocol 2 have none, and no protection.
+type JobTerms struct {
+	Job           string
+	Spec          [32]byte // as submitted
+	Purpose       string
+	By            string // operator who submitted the job
+	Rounds        uint64 // as submitted
+	MinimumCohort uint32
+	Privacy       string // JSON of fedavg.Privacy, or Unprotected
+	// each a dp.Price, or empty without protection: what a node pays once, what it pays for each
+	// training round, and the most that it may pay in this job
+	EntryPrice, RoundPrice, Budget []int64
+}
+
+func (r *JobTerms) visit(v visitor) {
+	v.str(&r.Job)
+	v.digest(&r.Spec)
+	v.str(&r.Purpose)
+	v.str(&r.By)
+	v.uint(&r.Rounds)
+	v.uint32(&r.MinimumCohort)
+	v.str(&r.Privacy)
+	list(v, &r.EntryPrice, v.int)
+	list(v, &r.RoundPrice, v.int)
+	list(v, &r.Budget, v.int)
+}
+
+// Protects reports whether the job is private. r may be nil.
+func (r *JobTerms) Protects() bool { return r != nil && r.Privacy != Unprotected }
+
+// Digest names the terms in a Decision. It is zero for nil.
+func (r *JobTerms) Digest() [32]byte {
+	if r == nil {
+		return [32]byte{}
+	}
+	return sha256.Sum256(Encode(r))
+}
+
+// Mechanism returns the job's privacy settings, zero if it has no protection.
+func (r *JobTerms) Mechanism() (p fedavg.Privacy, err error) {
+	if r.Protects() {
+		err = json.Unmarshal([]byte(r.Privacy), &p)
+	}
+	return p, err
+}
+
+// String describes the terms for people. r may be nil.
+func (r *JobTerms) String() string {
+	if r == nil {
+		return "no purpose stated, no differential privacy"
+	}
+	purpose, privacy := "no purpose stated", "no differential privacy"
+	if r.Purpose != "" {
+		purpose = fmt.Sprintf("purpose %q", r.Purpose)
+	}
+	if p, err := r.Mechanism(); err == nil && p.Protects() {
+		privacy = fmt.Sprintf("epsilon %v at delta %v for %s", p.Epsilon, p.Delta, Unit(p))
+	}
+	return fmt.Sprintf("%s, %s, minimum cohort %d", purpose, privacy, r.MinimumCohort)
+}
+
+// Unit says what a private job hides.
+func Unit(p fedavg.Privacy) string {
+	if p.User != "" {
+		return fmt.Sprintf("all rows of one %q at one node", p.User)
+	}
+	return "one row"
+}
+
+// Check checks what integers can tell about the prices.
+func (r *JobTerms) Check() error {
+	want := 0
+	if r.Protects() {
+		want = dp.Orders
+	}
+	switch {
+	case len(r.EntryPrice) != want || len(r.RoundPrice) != want || len(r.Budget) != want:
+		return fmt.Errorf("want prices and a budget of %d orders", want)
+	case want == 0:
+		return nil
+	case slices.Min(r.EntryPrice) < 0 || slices.Min(r.RoundPrice) < 1:
+		return errors.New("a price is negative, or a round is free")
+	case !dp.Price(r.EntryPrice).Within(dp.Price(r.Budget)):
+		return errors.New("its statistics alone cost more than its epsilon")
+	}
+	return nil
+}
+
+// checkPrices computes the prices again. That takes floats, so replicas cannot do it.
+func (r *JobTerms) checkPrices() error {
+	if err := r.Check(); err != nil || !r.Protects() {
+		return err
+	}
+	p, err := r.Mechanism()
+	if err != nil || !p.Protects() {
+		return errors.New("it has prices and no mechanism")
+	}
+	if err := protect.Check(p); err != nil {
+		return err
+	}
+	entry, round := protect.Prices(p)
+	switch {
+	case exceeds(entry, dp.Price(r.EntryPrice), 2),
+		exceeds(round, dp.Price(r.RoundPrice), int64(p.Steps)):
+		return errors.New("its prices are below what its mechanism costs")
+	case exceeds(dp.Price(r.Budget), dp.Budget(p.Epsilon, p.Delta), 1):
+		return errors.New("its budget is above its epsilon")
+	}
+	return nil
+}
+
+// exceeds reports whether a is above b at some order. Processors round floats differently, so it
+// forgives a billionth, and one unit for each time that a was rounded.
+func exceeds(a, b dp.Price, roundings int64) bool {
+	for i := range a {
+		if a[i] > 0 && a[i]-a[i]>>30-roundings > max(b[i], 0) {
+			return true
+		}
+	}
+	return false
+}
+
+func (h *history) setTerms(r *JobTerms) error {
+	j := h.jobs[r.Job]
+	if j == nil || j.terms != nil || j.last != nil || j.approved || j.spec != r.Spec {
+		return fmt.Errorf("terms of job %q do not follow its submission", r.Job)
+	}
+	if err := r.checkPrices(); err != nil {
+		return fmt.Errorf("terms of job %s: %w", r.Job, err)
+	}
+	j.terms = r
+	return nil
+}
+
+// permit checks a round against the job's terms, the officers' decisions and the ledger.
+func (h *history) permit(j *jobHistory, r *RoundOpened) error {
+	switch {
+	case j.halted:
+		return errors.New("an officer has halted the job")
+	case !j.approved && NeedsApproval(h.required, h.ledger, r.Job):
+		return errors.New("no officer has approved the job")
+	case j.terms != nil && r.MinimumCohort != j.terms.MinimumCohort:
+		return errors.New("its minimum cohort is not that of the job's terms")
+	case j.terms.Protects() && r.RoundKind == roundEvaluation:
+		return errors.New("nodes of a private job evaluate nothing")
+	case len(h.uncharged) > 0:
+		return errors.New("rounds that a restore may have lost are not written off")
+	}
+	for _, node := range r.Cohort {
+		if limit := h.ledger.Refuses(r.Job, node, r.Round); limit != "" {
+			return fmt.Errorf("node %s passes %s", node, limit)
+		}
+	}
+	return nil
+}
+
+// WrittenOff follows a restore, for each private job that had not ended in the backup. Nobody knows
+// how far the job came, so the nodes that it may invite pay for all its remaining rounds.
+type WrittenOff struct {
+	Job       string
+	After, To uint64 // last closed and last planned training round
+	Nodes     []string
+}
+
+func (r *WrittenOff) visit(v visitor) {
+	v.str(&r.Job)
+	v.uint(&r.After)
+	v.uint(&r.To)
+	list(v, &r.Nodes, v.str)
+}
+
+func (h *history) writeOff(r *WrittenOff) error {
+	if j := h.jobs[r.Job]; !h.uncharged[r.Job] || r.After != j.trained || r.To < j.terms.Rounds {
+		return fmt.Errorf("job %q wrote off other rounds than a restore may have lost", r.Job)
+	}
+	delete(h.uncharged, r.Job)
+	return nil
+}
+
+// forgetAfterRestore drops approvals, because a halt may be lost, and notes the jobs to write off.
+func (h *history) forgetAfterRestore() {
+	for name, j := range h.jobs {
+		j.approved = false
+		if j.terms.Protects() && j.ended == "" {
+			h.uncharged[name] = true
+		}
+	}
+}
