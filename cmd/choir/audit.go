@@ -17,6 +17,7 @@ type auditCommand struct {
 	Rounds auditRounds   `cmd:"" help:"List the rounds in the audit log."`
 	Show   auditShow     `cmd:"" help:"Show the records of a round."`
 	Export auditExport   `cmd:"" help:"Write the audit log to a bundle."`
+	Report auditReport   `cmd:"" help:"Write a page about jobs, approvals and privacy spent in a period."`
 	Verify verifyCommand `cmd:"" help:"Check a bundle offline, trusting nothing but the root's fingerprint."`
 }
 

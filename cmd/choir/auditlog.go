@@ -49,15 +49,20 @@ func fetchAuditLogFrom(
 	if err != nil {
 		return nil, err
 	}
-	if r := audit.Verify(b, f.Root, clock.Now()); !r.OK {
-		return nil, fmt.Errorf("the coordinator's audit log does not verify: %s", failures(r))
+	return verifiedLog("the coordinator's audit log", b, f.Root)
+}
+
+// verifiedLog verifies and decodes a bundle. name is for errors.
+func verifiedLog(name string, b []byte, root string) (*auditLog, error) {
+	if r := audit.Verify(b, root, clock.Now()); !r.OK {
+		return nil, fmt.Errorf("%s does not verify: %s", name, failures(r))
 	}
 	bundle, err := audit.DecodeBundle(b)
 	if err != nil {
 		return nil, err
 	}
 	records, err := bundle.Decoded()
-	return &auditLog{b, records, f.Root}, err
+	return &auditLog{b, records, root}, err
 }
 
 // auditRounds is `choir audit rounds`.

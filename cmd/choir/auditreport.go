@@ -1,0 +1,89 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"choir.example/cmd/choir/internal/auditreport"
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/client"
+)
+
+// auditReport is `choir audit report`.
+type auditReport struct {
+	client.ContextFlag
+	cli.OutputFlag
+	From   string `help:"First day in UTC, such as 2026-01-01. Default: the founding." placeholder:"DAY"`
+	To     string `help:"Last day in UTC. Default: the end of the log." placeholder:"DAY"`
+	Out    string `help:"The page to write. Default: privacy-report.html, and none with -o json." placeholder:"FILE" type:"path"`
+	Force  bool   `help:"Overwrite an existing file."`
+	Bundle string `help:"Read this bundle instead of asking a coordinator." placeholder:"FILE" type:"path"`
+	Root   string `help:"With --bundle: the fingerprint of the federation's root." placeholder:"FINGERPRINT"`
+}
+
+// Help is the text of --help.
+func (auditReport) Help() string {
+	return `Verifies the audit log and writes one HTML page: jobs and their purposes, who approved them, who took
+part, epsilon by round and node, incidents, and what was deleted. -o json prints the same facts.
+
+Example: choir audit report --from 2026-01-01 --to 2026-03-31 --out q1.html`
+}
+
+// Run writes the report.
+func (c *auditReport) Run(ctx context.Context, t *cli.Terminal) error {
+	if err := c.check(); err != nil {
+		return err
+	}
+	log, err := c.log(ctx, t)
+	if err != nil {
+		return err
+	}
+	r := auditreport.New(log.records, c.From, c.To)
+	r.Root = log.root
+	path := cmp.Or(c.Out, "privacy-report.html")
+	if c.Out != "" || !c.JSON() {
+		page, err := r.HTML()
+		if err != nil {
+			return err
+		}
+		if err := cli.WriteNew(path, page, c.Force); err != nil {
+			return err
+		}
+	}
+	if c.JSON() {
+		return cli.PrintJSON(t.Out, r)
+	}
+	_, err = fmt.Fprintf(t.Out, "%s: %d jobs, %d nodes, %d incidents\n",
+		path, len(r.Jobs), len(r.Nodes), len(r.Incidents))
+	return err
+}
+
+func (c *auditReport) check() error {
+	for _, f := range [][2]string{{"--from", c.From}, {"--to", c.To}} {
+		if _, err := time.Parse(time.DateOnly, f[1]); err != nil && f[1] != "" {
+			return cli.Usage(fmt.Sprintf("%s is %q, want a day such as 2026-03-31", f[0], f[1]), "")
+		}
+	}
+	switch {
+	case c.To != "" && c.To < c.From:
+		return cli.Usage(fmt.Sprintf("--to %s is before --from %s", c.To, c.From), "")
+	case (c.Bundle == "") != (c.Root == ""):
+		return cli.Usage("--bundle and --root go together", "choir audit export prints the root")
+	}
+	return nil
+}
+
+func (c *auditReport) log(ctx context.Context, t *cli.Terminal) (*auditLog, error) {
+	if c.Bundle == "" {
+		return fetchAuditLog(ctx, t, c.ContextFlag)
+	}
+	b, err := os.ReadFile(c.Bundle)
+	if err != nil {
+		return nil, cli.WithHint(fmt.Errorf("read bundle: %w", err), "choir audit export FILE writes one")
+	}
+	return verifiedLog(c.Bundle, b, strings.ToLower(strings.TrimSpace(c.Root)))
+}

@@ -1,0 +1,265 @@
+// Package auditreport tells a lawyer what an audit log says about a period: which jobs ran and why,
+// who approved them, who took part, what that cost in privacy, what went wrong, what was deleted.
+//
+//	r := auditreport.New(records, "2026-01-01", "2026-03-31")
+//	page, err := r.HTML()
+//
+// It checks nothing: the records must be those of a verified bundle.
+package auditreport
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"time"
+
+	"choir.example/fedavg"
+	"choir.example/privacy/audit"
+	"choir.example/privacy/seal"
+)
+
+// Report describes a period. Days are in UTC, written as 2026-03-31, and empty if unknown.
+type Report struct {
+	Cluster string `json:"cluster"`
+	Root    string `json:"root"` // fingerprint that the log was verified with; the caller sets it
+	Records int    `json:"records"`
+	From    string `json:"from,omitempty"`
+	To      string `json:"to,omitempty"`
+
+	Policy    []Event `json:"policy"` // all changes up to the period's end
+	Jobs      []*Job  `json:"jobs"`
+	Nodes     []Node  `json:"nodes"`
+	Delta     float64 `json:"delta"` // of the nodes' totals
+	Incidents []Event `json:"incidents"`
+	Deleted   []Event `json:"deleted"`
+}
+
+// Event is one record in words.
+type Event struct {
+	Day    string `json:"day,omitempty"`
+	Record int    `json:"record"`
+	Text   string `json:"text"`
+}
+
+// Job is a job that did something in the period.
+type Job struct {
+	Name       string          `json:"name"`
+	Purpose    string          `json:"purpose"`
+	Privacy    *fedavg.Privacy `json:"privacy"` // nil without protection
+	Unit       string          `json:"unit,omitempty"`
+	ApprovedBy []string        `json:"approved_by"`
+	Events     []Event         `json:"events"` // all up to the period's end
+	Rounds     []*Round        `json:"rounds"` // attempts that opened in the period
+
+	active bool   // in the period
+	last   *Round // in the period or not
+}
+
+// Round is one attempt at a round.
+type Round struct {
+	Round   uint64   `json:"round"`
+	Attempt uint32   `json:"attempt"`
+	Day     string   `json:"day,omitempty"`
+	State   string   `json:"state"`
+	Invited []string `json:"invited"`
+	Sent    []string `json:"accepted"` // nodes whose updates were accepted
+	// what each invited node has spent in the job, this round included
+	Epsilon map[string]float64 `json:"epsilon,omitempty"`
+}
+
+// Node is what a node has given from the founding to the period's end.
+type Node struct {
+	Name        string   `json:"name"`
+	Epsilon     float64  `json:"epsilon"`          // over all private jobs
+	Unprotected []string `json:"unprotected_jobs"` // that invited it; Epsilon does not cover them
+}
+
+// reader makes a report, record by record.
+type reader struct {
+	*Report
+	at          int    // number of the present record
+	day         string // and its day
+	inside      bool   // whether that is in the period
+	ledger      audit.Ledger
+	jobs        map[string]*Job
+	unprotected map[string][]string // jobs, for each enrolled node
+}
+
+// New reports on the days from and to, both included. Either may be empty. Records that are older
+// than the log's first date count if they may be of the period.
+func New(records []audit.Record, from, to string) *Report {
+	r := reader{jobs: map[string]*Job{}, unprotected: map[string][]string{}, Report: &Report{
+		Records: len(records), From: from, To: to, Delta: 1e-5,
+		Policy: []Event{}, Jobs: []*Job{}, Nodes: []Node{}, Incidents: []Event{}, Deleted: []Event{},
+	}}
+	genesis := records[0].(*audit.Genesis)
+	r.Cluster, r.inside = genesis.Cluster, true
+	end, day, dated := 0, dayOf(genesis.TimeMS), false
+	for i, record := range records { // a wrong clock may have put a later day in between
+		if d, ok := record.(*audit.Dated); ok {
+			if day = dayOf(d.TimeMS); !dated {
+				r.inside, dated = from <= day, true
+			}
+		}
+		if to == "" || day <= to {
+			end = i + 1
+		}
+	}
+	for i, record := range records[:end] {
+		r.at, r.ledger = i, r.ledger.After(record)
+		r.readFederation(record)
+		r.readJob(record)
+	}
+	r.Jobs = slices.DeleteFunc(r.Jobs, func(j *Job) bool { return !j.active })
+	for _, name := range slices.Sorted(maps.Keys(r.unprotected)) {
+		r.Nodes = append(r.Nodes,
+			Node{name, r.ledger.Spent(name).Epsilon(r.Delta), r.unprotected[name]})
+	}
+	return r.Report
+}
+
+func dayOf(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.DateOnly) }
+
+func (r *reader) readFederation(record audit.Record) {
+	switch x := record.(type) {
+	case *audit.Dated:
+		r.day = dayOf(x.TimeMS)
+		r.inside = r.From <= r.day
+	case *audit.Enrolled:
+		r.unprotected[x.Node] = append([]string{}, r.unprotected[x.Node]...)
+	case *audit.OfficerRequired:
+		r.add(&r.Policy, "officer: required, by the configuration of coordinator %s", x.Coordinator)
+	case *audit.OfficerAdmitted:
+		r.add(&r.Policy, "officer %s admitted (key %x)", x.Name, x.Key[:8])
+	case *audit.Decision:
+		r.decision(x)
+	case *audit.Incident:
+		where := ""
+		if x.Job != "" {
+			where = fmt.Sprintf(" in round %d of job %s", x.Round, x.Job)
+		}
+		r.addInside(&r.Incidents, "node %s was refused%s: %s", x.Node, where, x.Reason)
+	case *audit.NodeRevoked:
+		r.addInside(&r.Incidents, "node %s was revoked", x.Node)
+	case *audit.Restored:
+		r.addInside(&r.Incidents, "restored from a backup on %s: later records are lost, "+
+			"and jobs submitted after the backup are not counted here", dayOf(x.TimeMS))
+	case *audit.ReleaseDeleted:
+		r.addInside(&r.Deleted, "the coordinators' files of release %d of model %s", x.Version, x.Model)
+	}
+}
+
+func (r *reader) decision(d *audit.Decision) {
+	key := seal.KeyFingerprint(d.Key)
+	by := fmt.Sprintf("by officer %s (key %x)%s", d.Officer, key[:8], because(d.Reason))
+	switch d.Action {
+	case audit.DecidePolicy:
+		r.add(&r.Policy, "%s; set %s", d.Policy(), by)
+		if delta, err := strconv.ParseFloat(d.Delta, 64); err == nil {
+			r.Delta = delta
+		}
+	case audit.DecideApprove:
+		j := r.job(d.Job)
+		j.ApprovedBy = including(j.ApprovedBy, d.Officer)
+		r.add(&j.Events, "approved %s", by)
+	case audit.DecideHalt:
+		r.add(&r.job(d.Job).Events, "halted %s", by)
+	}
+}
+
+func (r *reader) readJob(record audit.Record) {
+	switch x := record.(type) {
+	case *audit.JobSubmitted:
+		r.jobs[x.Job] = &Job{Name: x.Job, ApprovedBy: []string{}, Events: []Event{}, Rounds: []*Round{}}
+		r.Jobs = append(r.Jobs, r.job(x.Job))
+	case *audit.JobTerms:
+		j := r.job(x.Job)
+		j.Purpose = x.Purpose
+		if p, err := x.Mechanism(); err == nil && x.Protects() {
+			j.Privacy, j.Unit = &p, audit.Unit(p)
+		}
+		r.add(&j.Events, "submitted by %s; rounds: %d, minimum cohort: %d",
+			x.By, x.Rounds, x.MinimumCohort)
+	case *audit.StartModel:
+		r.add(&r.job(x.Job).Events, "starts from a given model, which its epsilon does not cover")
+	case *audit.RoundOpened:
+		r.open(r.job(x.Job), x)
+	case *audit.BatchAccepted:
+		last := r.job(x.Job).last
+		for _, u := range x.Accepted {
+			last.Sent = including(last.Sent, u.Node)
+		}
+	case *audit.RoundClosed:
+		r.job(x.Job).last.State = "closed"
+	case *audit.RoundAbandoned:
+		r.job(x.Job).last.State = "abandoned"
+	case *audit.WrittenOff:
+		r.add(&r.job(x.Job).Events, "after a restore, %d nodes were charged up to round %d",
+			len(x.Nodes), x.To)
+	case *audit.Released:
+		r.add(&r.job(x.Job).Events, "made release %d of model %s from round %d",
+			x.Version, x.Model, x.Round)
+	case *audit.JobEnded:
+		r.add(&r.job(x.Job).Events, "%s%s", x.State, because(x.Reason))
+	case *audit.JobControlled:
+		switch x.Action {
+		case "delete":
+			r.addInside(&r.Deleted, "job %s and the models of its rounds", x.Job)
+		case "continue":
+			r.add(&r.job(x.Job).Events, "continued; extra rounds: %d", x.Rounds)
+		}
+	}
+}
+
+func (r *reader) open(j *Job, x *audit.RoundOpened) {
+	j.last = &Round{Round: x.Round, Attempt: x.Attempt, Day: r.day, State: "open",
+		Invited: x.Cohort, Sent: []string{}, Epsilon: map[string]float64{}}
+	if r.inside {
+		j.Rounds = append(j.Rounds, j.last)
+	}
+	account, byRounds := r.ledger.Accounts[j.Name], map[int64]float64{}
+	for _, node := range x.Cohort {
+		if j.Privacy == nil {
+			r.unprotected[node] = including(r.unprotected[node], j.Name)
+			continue
+		}
+		n := account.Paid[node].Rounds
+		if _, known := byRounds[n]; !known {
+			byRounds[n] = account.Cost(n).Epsilon(j.Privacy.Delta)
+		}
+		j.last.Epsilon[node] = byRounds[n]
+	}
+}
+
+// job returns the job of the present record.
+func (r *reader) job(name string) *Job {
+	j := r.jobs[name]
+	j.active = j.active || r.inside
+	return j
+}
+
+func (r *reader) add(to *[]Event, format string, args ...any) {
+	*to = append(*to, Event{r.day, r.at, fmt.Sprintf(format, args...)})
+}
+
+func (r *reader) addInside(to *[]Event, format string, args ...any) {
+	if r.inside {
+		r.add(to, format, args...)
+	}
+}
+
+// including adds a name to a sorted set.
+func including(set []string, name string) []string {
+	if i, has := slices.BinarySearch(set, name); !has {
+		return slices.Insert(set, i, name)
+	}
+	return set
+}
+
+func because(reason string) string {
+	if reason == "" {
+		return ""
+	}
+	return ": " + reason
+}

@@ -1,0 +1,57 @@
+package auditreport
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"choir.example/privacy/audit"
+	"choir.example/privacy/dp"
+)
+
+// story has an unprotected job on January 2, and a private one on January 3 and 4.
+func story() []audit.Record {
+	january := func(day int64) audit.Record { return &audit.Dated{TimeMS: (day - 1) * 24 * 3600e3} }
+	price, budget := dp.Gaussian(10, 1), dp.Budget(3, 1e-5)
+	return []audit.Record{
+		&audit.Genesis{Cluster: "shop"}, &audit.Enrolled{Node: "a"}, &audit.Enrolled{Node: "b"},
+		january(2), &audit.JobSubmitted{Job: "plain"},
+		&audit.RoundOpened{Job: "plain", Cohort: []string{"b"}},
+		&audit.Incident{Job: "plain", Node: "b", Reason: audit.ReasonShape},
+		january(3), &audit.JobSubmitted{Job: "private"},
+		&audit.JobTerms{Job: "private", Purpose: "<script>", EntryPrice: price[:], RoundPrice: price[:],
+			Budget: budget[:], Privacy: `{"protect":"example","epsilon":3,"delta":1e-5}`},
+		&audit.RoundOpened{Job: "private", Round: 1, Cohort: []string{"a", "b"}},
+		january(4), &audit.RoundOpened{Job: "private", Round: 2, Cohort: []string{"a"}},
+		&audit.JobControlled{Job: "plain", Action: "delete"},
+	}
+}
+
+func TestPeriods(t *testing.T) {
+	for _, c := range []struct {
+		from, to, want string
+		charges        int64 // of node a
+	}{
+		{"", "", "plain 1, private 2, 1 incidents, 1 deleted", 3},
+		{"", "1970-01-02", "plain 1, 1 incidents, 0 deleted", 0},
+		{"1970-01-03", "1970-01-03", "private 1, 0 incidents, 0 deleted", 2},
+		{"1970-01-04", "", "private 1, 0 incidents, 1 deleted", 3},
+	} {
+		r, got := New(story(), c.from, c.to), ""
+		for _, j := range r.Jobs {
+			got += fmt.Sprintf("%s %d, ", j.Name, len(j.Rounds))
+		}
+		got += fmt.Sprintf("%d incidents, %d deleted", len(r.Incidents), len(r.Deleted))
+		if got != c.want || r.Nodes[0].Epsilon != dp.Gaussian(10, 1).Times(c.charges).Epsilon(1e-5) ||
+			names(r.Nodes[1].Unprotected) != "plain" {
+			t.Errorf("%+v: %s, nodes %v", c, got, r.Nodes)
+		}
+	}
+}
+
+func TestPageEscapesPurposes(t *testing.T) {
+	b, err := New(story(), "", "").HTML()
+	if err != nil || !strings.Contains(string(b), "&lt;script&gt;") {
+		t.Errorf("%v\n%s", err, b)
+	}
+}
