@@ -22,7 +22,9 @@ type officersService struct {
 }
 
 // GetPolicy tells the policy in force.
-func (c officersService) GetPolicy(context.Context, *choirv1.PolicyRequest) (*choirv1.Policy, error) {
+func (c officersService) GetPolicy(
+	context.Context, *choirv1.PolicyRequest,
+) (*choirv1.Policy, error) {
 	s := c.replica.State()
 	return &choirv1.Policy{OfficerRequired: s.Policy.Required,
 		Epsilon: s.Policy.Epsilon, Delta: s.Policy.Delta, NextDecision: s.NextDecision()}, nil

@@ -12,6 +12,7 @@ import (
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
+	"choir.example/internal/jobspec"
 	"choir.example/internal/protocol"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"

@@ -10,6 +10,7 @@ import (
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/cmd/choir/internal/quality"
+	"choir.example/internal/jobspec"
 	"choir.example/internal/jobwatch"
 	choirv1 "choir.example/proto/choir/v1"
 	"google.golang.org/grpc/codes"

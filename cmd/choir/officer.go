@@ -56,7 +56,7 @@ type jobApprove struct{ jobDecision }
 
 // Help is the text of --help.
 func (jobApprove) Help() string {
-	return `Verifies the audit log, and signs the job's terms in it with your officer's key: purpose, protection
+	return `Verifies the audit log and signs the job's terms with your key: purpose, protection
 and minimum cohort. choir job show tells them beforehand. Terms never change: other settings are
 another job, which needs its own approval. Approving a halted job lets operators continue it.
 
@@ -92,10 +92,10 @@ type jobHalt struct{ jobDecision }
 
 // Help is the text of --help.
 func (jobHalt) Help() string {
-	return `Stops the job after the current round, without a release. Operators cannot continue it until an
-officer approves it. Its earlier releases stay.
+	return `Stops the job after the current round, without a release. Operators cannot continue it
+until an officer approves it. Its earlier releases stay.
 
-Example: choir job halt purchase --reason "complaint 17" --context olga`
+Example: choir job halt purchase --reason complaint --context olga`
 }
 
 // Run halts the job.
@@ -123,7 +123,7 @@ type clusterPolicy struct {
 
 // Help is the text of --help.
 func (clusterPolicy) Help() string {
-	return `Without flags it shows the policy. Only an officer changes it; what you do not name stays. The cap
+	return `Without flags it shows the policy. Only an officer changes it; the rest stays. The cap
 counts everything that a node has ever spent. Under a cap, a job without protection always needs an
 approval.
 

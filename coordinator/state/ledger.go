@@ -13,7 +13,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Prices computes the prices of a job that passed CheckSpec; they are empty without protection. This
+// Prices computes the prices of a job that passed CheckSpec, empty without protection. This
 // takes floats, so the coordinator that receives the job does it, and Apply sees only integers.
 func Prices(spec *choirv1.JobSpec) (*choirv1.Prices, error) {
 	if !jobspec.IsPrivate(spec) {

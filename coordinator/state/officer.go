@@ -1,11 +1,11 @@
 package state
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"strings"
 
 	"choir.example/privacy/audit"
-	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -39,7 +39,7 @@ func (t *transition) decide(c *choirv1.Decide) error {
 			return err
 		}
 	}
-	officer, known := t.Officers[Digest(seal.KeyFingerprint(d.Key)).String()]
+	officer, known := t.Officers[Digest(sha256.Sum256(d.Key)).String()]
 	if err := d.Check(t.Cluster, t.NextDecision(), j.Terms, known && !officer.Replaced); err != nil {
 		return fmt.Errorf("decision refused: %w", err)
 	}
@@ -61,7 +61,7 @@ func (t *transition) decide(c *choirv1.Decide) error {
 	return nil
 }
 
-// requireOfficer makes every job need an approval. It needs no signature, because it allows nothing.
+// requireOfficer makes every job need an approval. It needs no signature: it allows nothing.
 func (t *transition) requireOfficer(c *choirv1.RequireOfficer) error {
 	if _, ok := t.Coordinator(c.Coordinator); !ok {
 		return fmt.Errorf("coordinator %q does not exist", c.Coordinator)

@@ -32,6 +32,7 @@ var recorded = map[string]string{
 	"testdata/v1-roots.log":      "roots",
 	"testdata/v1-selection.log":  "selection",
 	"testdata/v1-withheld.log":   "withheld",
+	"testdata/v2-ledger.log":     "ledger",
 	"testdata/v2-protocol.log":   "protocol",
 }
 

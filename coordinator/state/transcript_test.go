@@ -24,6 +24,7 @@ import (
 	"choir.example/internal/jobspec"
 	"choir.example/model"
 	"choir.example/privacy/audit"
+	"choir.example/privacy/dp"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -103,7 +104,7 @@ func (tr transcript) from(
 		switch word {
 		case ">":
 			e.index++
-			if e.data, err = command(e.restored(rest)); err == nil {
+			if e.data, err = command(e.privacy(e.restored(rest))); err == nil {
 				below = f(stage, e.entry)
 				e.before, _ = state.Apply(e.before, e.index, e.term, e.data) // f tells of refusals
 			}
@@ -354,6 +355,8 @@ func command(text string) ([]byte, error) {
 	if s := c.GetSubmitJob(); s != nil && s.Spec != nil {
 		spec := usual()
 		switch {
+		case string(s.Spec.Algorithm) == "private":
+			s.Spec.Algorithm = []byte(privateAlgorithm)
 		case len(s.Spec.Hidden) > 0:
 			spec = usualOldForm()
 		case s.Spec.Algorithm != nil:
@@ -511,6 +514,9 @@ func showList(v reflect.Value) string {
 	case reflect.Int64:
 		if v.Len() < 10 { // figures
 			return fmt.Sprint(v.Interface())
+		}
+		if v.Len() == dp.Orders {
+			return fmt.Sprintf("$price(%d)", v.Index(0).Int())
 		}
 		var sum int64
 		for i := range v.Len() {

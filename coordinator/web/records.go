@@ -155,6 +155,8 @@ func textOf(name string, v reflect.Value) (text string, code bool) {
 		return orNone(strings.Join(all, ", "), "none"), len(all) > 0
 	case []string:
 		return orNone(strings.Join(x, ", "), "none"), false
+	case []int64: // a price of the privacy ledger
+		return fmt.Sprintf("%d Rényi orders", len(x)), false
 	case int64:
 		if strings.HasSuffix(name, "MS") {
 			return time.UnixMilli(x).UTC().Format("2006-01-02 15:04:05 MST"), false
@@ -229,6 +231,10 @@ func about(rec audit.Record) string {
 			said += "; the one before is retired"
 		}
 		return said
+	case *audit.Dated:
+		return time.UnixMilli(rec.TimeMS).UTC().Format(time.DateOnly)
+	case *audit.ReleaseDeleted:
+		return fmt.Sprintf("%s version %d", rec.Model, rec.Version)
 	case *audit.RolledOut:
 		return fmt.Sprintf("%s version %d to %d%% of the nodes", rec.Model, rec.Version, rec.Percent)
 	case *audit.Released:

@@ -450,6 +450,8 @@ func TestEveryKindOfRecordIsReadable(t *testing.T) {
 		&audit.CoordinatorApproved{}, &audit.CoordinatorRemoved{}, &audit.JobControlled{},
 		&audit.RootRotated{}, &audit.CoordinatorRenewed{},
 		&audit.OfficerAdmitted{}, &audit.Restored{}, &audit.RolledOut{}, &audit.StartModel{},
+		&audit.JobTerms{}, &audit.Decision{}, &audit.OfficerRequired{}, &audit.WrittenOff{},
+		&audit.Dated{}, &audit.ReleaseDeleted{},
 	}
 	for i, r := range records {
 		if r.Kind() != audit.Kind(i+1) {

@@ -26,7 +26,7 @@ const domainDecision = "choir/decision/v1"
 // maxNote is the longest text of a decision, in bytes.
 const maxNote = 1024
 
-// Decision is what an officer has decided and signed. No coordinator can make one, or use one twice.
+// Decision is what an officer has decided and signed. No coordinator can forge or reuse one.
 type Decision struct {
 	Cluster string
 	Number  uint64 // see NextDecision
@@ -86,7 +86,8 @@ func (r *Decision) Policy() string {
 		officer = "required"
 	}
 	if r.Epsilon != "" {
-		limit = fmt.Sprintf("each node may spend epsilon %s at delta %s over all jobs", r.Epsilon, r.Delta)
+		limit = fmt.Sprintf("each node may spend epsilon %s at delta %s over all jobs",
+			r.Epsilon, r.Delta)
 	}
 	return "officer: " + officer + "; " + limit
 }

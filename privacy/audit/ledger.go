@@ -66,7 +66,8 @@ func (l Ledger) Refuses(job, node string, round uint64) string {
 	was, entered := a.Paid[node]
 	now := was.after(round)
 	switch {
-	case now.Rounds > a.Most:
+	case now.Rounds > a.Most,
+		round == 0 && was.Rounds >= max(a.Most, 1): // written off before it began
 		return "the job's epsilon"
 	case len(l.Cap) == 0 || entered && now == was:
 		return ""
@@ -94,7 +95,7 @@ func (l Ledger) charge(job string, round uint64, nodes []string) Ledger {
 	return l.edit(job, nodes, func(_ *Account, p Paid) Paid { return p.after(round) })
 }
 
-// writeOff charges rounds that may have run after a backup, as far as the job's budget allowed them.
+// writeOff charges rounds that may have run after a backup, up to the job's budget.
 // Running one of them again costs again.
 func (l Ledger) writeOff(r *WrittenOff) Ledger {
 	return l.edit(r.Job, r.Nodes, func(a *Account, p Paid) Paid {

@@ -14,7 +14,7 @@ const (
 	madeUpValues = 1 << 24
 )
 
-// madeUpExamples draws rows from a model's statistics, and their labels from its answers. Figures on
+// madeUpExamples draws rows from a model's statistics, and labels from its answers. Figures on
 // them tell how far a variant strays from that model, not how good either is. They cost no privacy,
 // because they follow from the model's file alone.
 func madeUpExamples(m *model.Model, seed uint64) (x, y []float32) {

@@ -302,8 +302,8 @@ func (rs *Rounds) RunJob(ctx context.Context, term uint64, job string) {
 	}
 }
 
-// endSpent ends a job whose privacy budget is spent. Its last model stands, and is released if it is
-// new.
+// endSpent ends a job whose privacy budget is spent. Its last model stands, and is released if
+// it is new.
 func (rs *Rounds) endSpent(ctx context.Context, term uint64, s *state.State, j *state.Job) error {
 	switch {
 	case !s.HasNewModel(j):

@@ -62,7 +62,7 @@ func TestVariantsOfJobs(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			made := compressor{job: p, float: p.firstModel(statisticsOf(t, p.Schema))}
+			made := compressor{job: p, float: p.firstModel(statisticsOf(t, p.Schema), nil)}
 			if c.public {
 				made.public = made.float.Statistics.Synthetic(100, 1) // any ids do
 			}

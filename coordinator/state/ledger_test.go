@@ -1,0 +1,74 @@
+package state_test
+
+import (
+	"crypto/ed25519"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"choir.example/coordinator/state"
+	"choir.example/privacy/audit"
+	"choir.example/privacy/dp"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// privateAlgorithm is what the algorithm "private" stands for in transcripts.
+const privateAlgorithm = `{"privacy":{"protect":"example"}}`
+
+var privacyForm = regexp.MustCompile(`\$(price|officer|decide)\(([^)]*)\)`)
+
+// privacy replaces $price(10), which is 10 at every order; $officer(olga), the fingerprint of her
+// key; and $decide(olga 1 approve JOB), her decision 1. Others are "halt JOB", "cap 25", "officer
+// optional", "misread JOB", which approves other terms, and "forged JOB", a halt made an approval.
+func (e *telling) privacy(text string) string {
+	price := func(text string) []int64 {
+		n, _ := strconv.ParseInt(text, 10, 64)
+		return slices.Repeat([]int64{n}, dp.Orders)
+	}
+	return privacyForm.ReplaceAllStringFunc(text, func(m string) string {
+		p := privacyForm.FindStringSubmatch(m)
+		switch p[1] {
+		case "price":
+			return strings.ReplaceAll(fmt.Sprint(price(p[2])), " ", ",")
+		case "officer":
+			return quoted(digestOf(string(keyOf(p[2]))))
+		}
+		w := strings.Fields(p[2])
+		d := &audit.Decision{Cluster: "shop", Officer: w[0], Action: audit.DecidePolicy}
+		d.Number, _ = strconv.ParseUint(w[1], 10, 64)
+		switch w[2] {
+		case "cap":
+			d.Epsilon, d.Cap = w[3], price(w[3])
+		case "approve":
+			d.Action, d.Job, d.Terms = audit.DecideApprove, w[3], e.before.Jobs[w[3]].Terms
+		case "misread":
+			d.Action, d.Job = audit.DecideApprove, w[3]
+		case "halt", "forged":
+			d.Action, d.Job = audit.DecideHalt, w[3]
+		}
+		d.Sign(ed25519.NewKeyFromSeed(digestOf("key of " + w[0])))
+		if w[2] == "forged" {
+			d.Action, d.Terms = audit.DecideApprove, e.before.Jobs[w[3]].Terms
+		}
+		return quoted(audit.Encode(d))
+	})
+}
+
+func TestPrivateJobsRefuseWhatNeedsEvaluations(t *testing.T) {
+	for key, change := range map[string]func(*choirv1.JobSpec){
+		"canary":        func(s *choirv1.JobSpec) { s.CanaryPercent = 10 },
+		"stop_early":    func(s *choirv1.JobSpec) { s.Patience = 2 },
+		"release: best": func(s *choirv1.JobSpec) { s.Release = "best" },
+		"every":         func(s *choirv1.JobSpec) { s.EveryMs, s.EveryRounds = 60e3, 1 },
+	} {
+		s := usual()
+		s.Name, s.Model, s.MinimumCohort, s.Algorithm = "j", "m", 1, []byte(privateAlgorithm)
+		change(s)
+		if got := text(state.CheckSpec(s)); !strings.Contains(got, key+" needs evaluations") {
+			t.Errorf("%s: %s", key, got)
+		}
+	}
+}
