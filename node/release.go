@@ -327,12 +327,16 @@ func (n *Node) serving() (out []*choirv1.Serving) {
 
 // reports returns the sums that may leave the node. That a release did worse here says something
 // about the node's rows. So a node that refused one reports like a node that serves it and gets no
-// requests.
+// requests. So does a node whose rows are protected, because the sums have no noise.
 func (n *Node) reports() []inference.Serving {
 	all := n.server.Servings()
 	for i, s := range all {
+		silent := n.cfg.Policy.protects() || n.trainer.ledger.trained(s.Model)
 		if r := n.worths.of(s.Model).Refused; r != nil && r.Release > s.Version {
-			all[i] = inference.Serving{Model: s.Model, Canary: s.Canary, Version: r.Release,
+			silent, s.Version = true, r.Release
+		}
+		if silent {
+			all[i] = inference.Serving{Model: s.Model, Canary: s.Canary, Version: s.Version,
 				Latency: make([]int64, len(s.Latency))}
 		}
 	}

@@ -126,7 +126,8 @@ const trainerPatience = time.Hour
 
 // update makes a node's update, by the worker's process if the model is external.
 func (w *worker) update(ctx context.Context, node int, work fedavg.Work) (u *fedavg.Update, err error) {
-	if w.trial.protect(node, &work); w.program == nil {
+	w.trial.protect(node, &work)
+	if w.program == nil {
 		return w.client.Update(ctx, work)
 	}
 	ctx, cancel := context.WithTimeout(ctx, trainerPatience)

@@ -115,6 +115,7 @@ type Result struct {
 
 	// what the label's task says about the last model on the test set, by name
 	Figures map[string]float64 `json:"figures,omitempty"`
+	Decides string             `json:"-"` // name of the figure that gates compare
 
 	Privacy *PrivacySpent `json:"privacy,omitempty"` // nil unless the experiment is private
 
@@ -207,6 +208,9 @@ func Run(ctx context.Context, x Experiment, cfg RunConfig) (*Result, error) {
 	if !x.ownData() {
 		r.Chance = t.guesses()
 		r.Figures, err = t.figures(ctx)
+	}
+	if r.Figures != nil {
+		r.Decides = t.task().Figures()[0].Key
 	}
 	if err == nil {
 		r.Privacy, err = t.privacySpent()

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -17,15 +18,16 @@ import (
 
 // demoCommand is `choir demo`.
 type demoCommand struct {
-	Name         string  `arg:"" optional:"" help:"What to show, see above. Default: purchase." placeholder:"NAME"`
-	Keep         string  `help:"Keep all files in DIR, which must be empty or not exist. Default: keep only the page." placeholder:"DIR" type:"path"`
-	Output       string  `short:"o" help:"Output format: ${enum}." enum:"table,json" default:"table"`
-	Rounds       *uint64 `help:"Training rounds. Default: 20 for purchase, what others need in a minute."`
-	Seed         uint64  `help:"Random seed. The same seed gives the same model; keys and timing differ." default:"0"`
-	Nodes        *int    `help:"Edge nodes. Default: one for each region or other owner of rows. Fewer merge owners, more split the largest."`
-	Coordinators int     `help:"Coordinators; one or two only with --no-kill." default:"3"`
-	NoKill       bool    `help:"Do not kill the leading coordinator in the middle of a round."`
-	Verbose      bool    `short:"v" help:"Print the logs of coordinators and nodes on standard error."`
+	Name         string   `arg:"" optional:"" help:"What to show, see above. Default: purchase." placeholder:"NAME"`
+	Keep         string   `help:"Keep all files in DIR, which must be empty or not exist. Default: keep only the page." placeholder:"DIR" type:"path"`
+	Output       string   `short:"o" help:"Output format: ${enum}." enum:"table,json" default:"table"`
+	Rounds       *uint64  `help:"Training rounds. Default: 20 for purchase, what others need in a minute."`
+	Seed         uint64   `help:"Random seed. The same seed gives the same model; keys and timing differ." default:"0"`
+	Nodes        *int     `help:"Edge nodes. Default: one for each region or other owner of rows. Fewer merge owners, more split the largest."`
+	Coordinators int      `help:"Coordinators; one or two only with --no-kill." default:"3"`
+	Epsilon      *float64 `help:"Train purchase with differential privacy, and show what that costs." placeholder:"E"`
+	NoKill       bool     `help:"Do not kill the leading coordinator in the middle of a round."`
+	Verbose      bool     `short:"v" help:"Print the logs of coordinators and nodes on standard error."`
 }
 
 // Help is the text of `choir demo --help`.
@@ -54,6 +56,7 @@ With -o json it prints one object with the keys
   prediction: model_version, and the answer: for purchase probability
   audit: records, verified
   report: the path of the page
+  privacy: with --epsilon, epsilon, delta and auc_unprotected
 Failed checks are printed on standard error.
 
 Example: choir demo --rounds 10 --keep /tmp/choir-demo`
@@ -74,6 +77,8 @@ func (c *demoCommand) check() error {
 	switch {
 	case *c.Rounds < 1 || *c.Rounds > 1000:
 		return cli.Usage(fmt.Sprintf("--rounds is %d, want 1 to 1000", *c.Rounds), "")
+	case c.Epsilon != nil && !(*c.Epsilon > 0):
+		return cli.Usage(fmt.Sprintf("--epsilon is %v, want more than 0", *c.Epsilon), "")
 	case *c.Nodes < 1 || *c.Nodes > 100:
 		return cli.Usage(fmt.Sprintf("--nodes is %d, want 1 to 100", *c.Nodes), "")
 	case c.Coordinators < 1 || c.Coordinators > 7:
@@ -106,7 +111,7 @@ func (c *demoCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	shown := cli.NewStatusLine(t.Err)
 	r, err := demo.Run(ctx, demo.DemoConfig{
 		Name: c.Name, Dir: dir, Report: report, Coordinators: c.Coordinators, Nodes: *c.Nodes,
-		Rounds: *c.Rounds, Seed: c.Seed,
+		Rounds: *c.Rounds, Seed: c.Seed, Epsilon: *cmp.Or(c.Epsilon, new(float64)),
 		Kill: !c.NoKill, Log: log, Progress: func(p demo.DemoProgress) {
 			shown.Show(int64(p.Round), int64(p.Of), stageText(p))
 		},
@@ -178,6 +183,9 @@ func printDemo(w io.Writer, r *demo.DemoResult, keep string) error {
 	fmt.Fprintf(w, "audit log: %d records, verified offline: %v\n\n", r.Audit.Records,
 		r.Audit.Verified)
 	printTrained(w, r.Trained)
+	if r.Privacy != nil {
+		fmt.Fprintln(w, r.PrivacyLine())
+	}
 	if len(r.Released) > 0 {
 		title, width := r.Released[0].Figure.Title, columnWidth(r.Released[0].Figure)
 		fmt.Fprintf(w, "\n%-14s  %7s  %*s  %9s  %9s   in process, one core\n", "variant", "bytes", width,

@@ -12,6 +12,8 @@ import (
 type privacyCommand struct {
 	Epsilon privacyEpsilon `cmd:"" help:"Compute the epsilon of a noise multiplier."`
 	Noise   privacyNoise   `cmd:"" help:"Compute the noise multiplier that keeps an epsilon."`
+	Plan    privacyPlan    `cmd:"" help:"Draw how good a job's model is at several epsilons."`
+	Audit   privacyAudit   `cmd:"" help:"Attack a private run with canaries, and measure its epsilon."`
 }
 
 // accountingFlags describe the training that the accountants are asked about.

@@ -93,6 +93,7 @@ var experimentGroups = []struct{ first, about string }{
 	{"quick", "a first example: web-shop sessions, takes a tenth of a second"},
 	{"shoppers", "the same sessions with a node for each region, as in choir demo"},
 	{"banking77", "questions to a bank, at twenty desks with different subjects"},
+	{"next", "what customers of a gift shop buy next"},
 	{"risk", "loans to small firms with a node for each state"},
 	{"delivery", "minutes of taxi trips with a node for each zone of a city"},
 	{"fmnist", "product images: numbers of nodes, epochs and rows in a batch (McMahan et al. 2017)"},

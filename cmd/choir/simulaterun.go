@@ -56,6 +56,7 @@ With -o json it prints one object with the keys
   rounds_to: the first round that reached each accuracy of evaluation.rounds_to
   series: a list of round, accuracy, loss and model_digest of measured rounds
   report: the path of the page
+  privacy: epsilon, epsilon_pld, delta and noise_multiplier of a private run
   chance: true if the last model is no better than guessing by class frequency
   diverged: the round that diverged, and why; server_diverged is true if it was
     the server's step
@@ -227,6 +228,10 @@ func printNotes(w io.Writer, r *simulate.Result) {
 	}
 	if sure, ok := r.Figures["surest_80"]; ok {
 		fmt.Fprintf(w, "\naccuracy of the surest 80 %%: %.4f\n", sure)
+	}
+	if p := r.Privacy; p != nil {
+		fmt.Fprintf(w, "\nepsilon %.3f (Rényi), %.3f (privacy loss distribution) at delta %v; noise multiplier %v\n",
+			p.Epsilon, p.EpsilonPLD, p.Delta, p.NoiseMultiplier)
 	}
 	if r.Chance {
 		fmt.Fprintln(w, "\nthe model is no better than guessing: try another local.learning_rate, an optimiser such as adam, or more rounds")

@@ -94,7 +94,7 @@ const (
 	// clipSteps is the clip norm in steps of the grid on which gradients are noised.
 	clipSteps = 1 << 21
 	// floatMargin is the share of the clip norm that is left for the rounding of float32 sums.
-	floatMargin = 1. / 512
+	floatMargin = .01
 )
 
 // Train makes the work that of DP-SGD (Abadi et al. 2016, "Deep Learning with Differential Privacy",

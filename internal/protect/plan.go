@@ -113,7 +113,8 @@ func CheckSchema(p fedavg.Privacy, schema *data.Schema) error {
 	return nil
 }
 
-// Prices returns what a node pays once in a job, and for each training round.
+// Prices returns what a node pays once in a job, and for each training round. Audits recompute
+// them, so they must never rise for the same settings.
 func Prices(p fedavg.Privacy) (entry, round dp.Price) {
 	return dp.Gaussian(countNoise, 1).Add(dp.Gaussian(p.StatisticsNoise, 1)),
 		dp.Gaussian(p.NoiseMultiplier, p.SampleRate).Times(int64(p.Steps))

@@ -31,7 +31,8 @@ type DemoConfig struct {
 	Nodes        int
 	Rounds       uint64
 	Seed         uint64
-	Kill         bool // kill the leader halfway through the training
+	Epsilon      float64 // of a private job; 0: no privacy
+	Kill         bool    // kill the leader halfway through the training
 	Log          *slog.Logger
 	Progress     func(DemoProgress)
 }
@@ -64,7 +65,7 @@ func (d *demo) run(ctx context.Context) (_ *DemoResult, err error) {
 	}
 	defer func() { err = errors.Join(err, d.f.Close()) }()
 	for _, step := range []func(context.Context) error{d.train, d.measure, d.audit, d.recount,
-		d.predict, d.baselines} {
+		d.predict, d.baselines, d.unprotected} {
 		if err := step(ctx); err != nil {
 			return nil, err
 		}
@@ -83,6 +84,7 @@ type demo struct {
 	parts    []data.Parts
 	writeCSV func(io.Writer, []data.Row) error
 	spec     *choirv1.JobSpec
+	plain    *choirv1.JobSpec // spec without privacy
 	net      *federation.Network
 	kill     *federation.LeaderKill // nil if no leader is to be killed
 	f        *federation.Federation
@@ -125,14 +127,17 @@ func newDemo(cfg DemoConfig) (*demo, error) {
 	if cfg.Kill {
 		d.kill = federation.NewLeaderKill(d.spec.Name, max(1, cfg.Rounds/2), d.net, time.Now)
 	}
-	return d, nil
+	if d.plain = d.spec; cfg.Epsilon != 0 {
+		err = d.protect()
+	}
+	return d, err
 }
 
 func (d *demo) federation() federation.FederationConfig {
 	cfg := federation.FederationConfig{
 		Dir: d.cfg.Dir, Cluster: "demo", Coordinators: d.cfg.Coordinators, Schema: d.schema,
 		Parts: d.parts, WriteCSV: d.writeCSV, Serve: true, Log: d.cfg.Log, Network: d.net,
-		Node: d.observe,
+		Node: d.observe, NoiseSeed: &d.cfg.Seed,
 	}
 	if d.kill != nil {
 		cfg.Coordinator = d.kill.Observer()
@@ -233,7 +238,7 @@ func (d *demo) train(ctx context.Context) error {
 // point adds the published figures of the model after a number of training rounds, if there are
 // any.
 func (d *demo) point(after uint64, e *choirv1.EvaluationSum) {
-	if e.GetExamples() > 0 {
+	if e.GetExamples() > 0 && d.result.Privacy == nil {
 		d.result.Learning = append(d.result.Learning, Learnt{after, published(e)})
 	}
 }
@@ -293,7 +298,7 @@ func (d *demo) follow(s *choirv1.JobStatus) {
 // baselines trains on each node's data alone, and on all data together.
 func (d *demo) baselines(ctx context.Context) error {
 	d.progress("training the baselines")
-	local, central, err := d.about.baselines(ctx, d.spec, d.schema, d.parts)
+	local, central, err := d.about.baselines(ctx, d.plain, d.schema, d.parts)
 	if err != nil {
 		return err
 	}

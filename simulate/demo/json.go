@@ -51,13 +51,17 @@ func (r *DemoResult) MarshalJSON() ([]byte, error) {
 	for _, o := range r.Outputs {
 		prediction = append(prediction, member{o.Name, o.Value})
 	}
-	return json.Marshal(object{
+	all := object{
 		{"seed", r.Seed}, {"coordinators", r.Coordinators}, {"nodes", r.Nodes},
 		{"rounds_committed", r.Rounds}, {"seconds", r.Seconds}, {"model", r.Model},
 		{"metrics", metrics}, {"variants", variants}, {"uplink_bytes_per_node_round", r.Uplink},
 		{"failover", r.Failover}, {"prediction", prediction}, {"audit", r.Audit},
 		{"report", r.Report},
-	})
+	}
+	if r.Privacy != nil {
+		all = append(all, member{"privacy", r.Privacy})
+	}
+	return json.Marshal(all)
 }
 
 func figures(all []Figure) (o object) {

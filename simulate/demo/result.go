@@ -22,6 +22,7 @@ type DemoResult struct {
 	Prediction   DemoPrediction `json:"prediction"`
 	Audit        DemoAudit      `json:"audit"`
 	Report       string         `json:"report"`
+	Privacy      *Privacy       `json:"privacy,omitempty"`
 
 	About    *Description `json:"-"` // what was shown
 	Trained  []Training   `json:"-"` // the federation, and models trained without one

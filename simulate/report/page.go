@@ -72,9 +72,12 @@ func (s *Setup) Seeds() string {
 }
 
 // Epsilon is what the nodes' privacy cost.
-//
-// Deprecated: it is always empty, because there is no differential privacy yet.
-func (s *Setup) Epsilon() string { return "no mechanism" }
+func (s *Setup) Epsilon() string {
+	if len(s.Runs) == 0 || s.Runs[0].Result.Privacy == nil {
+		return "no mechanism"
+	}
+	return strconv.FormatFloat(s.Runs[0].Result.Privacy.Epsilon, 'f', 2, 64)
+}
 
 // Nodes returns the number of nodes, or 0 if it is unknown.
 func (s *Setup) Nodes() int {

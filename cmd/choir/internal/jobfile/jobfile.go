@@ -123,7 +123,8 @@ func withSectionHint(err error) error {
 // Submission is a job with what coordinators need beside it.
 type Submission struct {
 	*choirv1.SubmitJobRequest
-	Model []byte // file that an external model starts from; nil if there is none
+	Model      []byte // file that an external model starts from; nil if there is none
+	SchemaFile string
 }
 
 // Read reads a job's file or an experiment's, and the files that it names. Their paths are relative
@@ -200,7 +201,7 @@ func (j *File) submission(path string, talk io.Writer) (_ *Submission, err error
 		return nil, yamlfile.Locate(path, err)
 	}
 	req := &choirv1.SubmitJobRequest{Spec: spec}
-	return &Submission{req, start}, j.readSets(path, schema, req)
+	return &Submission{req, start, yamlfile.Beside(path, j.Schema)}, j.readSets(path, schema, req)
 }
 
 func (j *File) spec() (*choirv1.JobSpec, error) {

@@ -1,0 +1,73 @@
+package protect
+
+import (
+	"math"
+	"strconv"
+	"strings"
+	"testing"
+
+	"choir.example/fedavg"
+	"choir.example/model/data"
+)
+
+func TestPlanNamesNearestEpsilon(t *testing.T) {
+	p := fedavg.Privacy{Protect: "example", Epsilon: .5, Steps: 10_000}
+	_, err := Plan(p, 1000)
+	if err == nil {
+		t.Fatal("ten million steps keep an epsilon of .5")
+	}
+	words := strings.Fields(err.Error())
+	p.Epsilon, _ = strconv.ParseFloat(words[len(words)-1], 64)
+	if _, err := Plan(p, 1000); err != nil {
+		t.Errorf("the nearest epsilon is refused: %v", err)
+	}
+	p.Epsilon -= .01
+	if _, err := Plan(p, 1000); err == nil {
+		t.Errorf("epsilon %v is nearer", p.Epsilon)
+	}
+}
+
+func TestUserIsOneUnit(t *testing.T) {
+	s, err := data.ParseSchema([]byte(`{"name":"s","unit":"order","label":"y","columns":[
+		{"name":"who","kind":"id","max":9,"owner":true,"required":true},
+		{"name":"x","kind":"numeric","min":0,"max":1},{"name":"y","kind":"boolean"}]}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := fedavg.Privacy{Protect: "example", User: "who", StatisticsNoise: 5}
+	if err := CheckSchema(p, s); err != nil || CheckSchema(fedavg.Privacy{User: "x"}, s) == nil {
+		t.Errorf("want only who as a column of users: %v", err)
+	}
+	rows := []data.Row{{1, .5, 0}, {2, .1, 1}}
+	less := EnterRows(p, s, rows, Seeded(1, "n"))
+	for range 100 {
+		rows = append(rows, data.Row{3, 1, 1})
+	}
+	more, moved := EnterRows(p, s, rows, Seeded(1, "n")), 0.
+	for i := range more.Statistics {
+		moved = math.Hypot(moved, float64(more.Statistics[i]-less.Statistics[i]))
+	}
+	if most := data.CollectBounded(s, nil, nil).Moments.Norm; more.Units != less.Units+1 || moved == 0 || moved > most {
+		t.Errorf("a user adds %d units and %v, want 1 and up to %v", more.Units-less.Units, moved, most)
+	}
+}
+
+func TestAnyNoiseGivesStatistics(t *testing.T) {
+	s, rows, _, err := data.Shoppers()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for seed := range uint64(300) {
+		e := EnterRows(fedavg.Privacy{StatisticsNoise: mostNoise}, s, rows[:seed], Seeded(seed, "n"))
+		stats, err := data.NoisedStatistics(s, e.Statistics, max(e.Units, 1))
+		if err != nil {
+			t.Fatalf("%d rows: %v", seed, err)
+		}
+		x, _ := stats.Matrix(rows[:50])
+		for _, v := range x {
+			if !(math.Abs(float64(v)) < 34) {
+				t.Fatalf("%d rows: feature %v, want less than a range over the least deviation", seed, v)
+			}
+		}
+	}
+}

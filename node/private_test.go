@@ -1,0 +1,215 @@
+package node
+
+import (
+	"crypto/rand"
+	"math"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"testing"
+
+	"choir.example/fedavg"
+	"choir.example/internal/jobspec"
+	"choir.example/internal/protect"
+	"choir.example/model"
+	"choir.example/model/data"
+	"choir.example/node/internal/nodetest"
+	"choir.example/node/store"
+	"choir.example/privacy/seal"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// privateTrainer has a ledger, and a job of two rounds with an epsilon of 3.
+type privateTrainer struct {
+	*testTrainer
+	dir      string
+	settings fedavg.Settings
+}
+
+func (b *privateTrainer) ok(err error) {
+	if b.t.Helper(); err != nil {
+		b.t.Fatal(err)
+	}
+}
+
+func newPrivateTrainer(t *testing.T, rows int, rate float64) *privateTrainer {
+	b := &privateTrainer{testTrainer: newTestTrainer(t, "node-01", rows, 10), dir: t.TempDir()}
+	p, err := protect.Plan(
+		fedavg.Privacy{Protect: "example", Epsilon: 3, Clip: .1, SampleRate: rate, Steps: 1}, 2)
+	b.ok(err)
+	b.settings = fedavg.Settings{Architecture: model.Architecture{Name: "mlp", Hidden: []int{4}},
+		Local: fedavg.LocalSettings{LearningRate: 10}, Privacy: p}
+	b.restart()
+	return b
+}
+
+// restart reads the ledger and the paid updates from the disk.
+func (b *privateTrainer) restart() {
+	box, err := seal.OpenKeys(filepath.Join(b.dir, "keys"), rand.Reader)
+	b.ok(err)
+	b.ledger, err = openLedger(b.dir, box)
+	b.ok(err)
+	b.strategyState, err = openStrategyState(filepath.Join(b.dir, "carry"), box)
+	b.ok(err)
+}
+
+// round returns a task of the job. Round 0 gathers statistics.
+func (b *privateTrainer) round(round uint64, attempt uint32) *choirv1.Task {
+	algorithm, err := jobspec.Encode(&b.settings)
+	b.ok(err)
+	return b.task(func(t *choirv1.Task) {
+		t.Job.Algorithm, t.Job.Rounds, t.Job.WeightCap = algorithm, 2, 1<<20
+		if t.Key.Round, t.Key.Attempt = round, attempt; round == 0 {
+			t.Kind = choirv1.RoundKind_ROUND_KIND_STATISTICS
+		}
+	})
+}
+
+func (b *privateTrainer) refuses(t *choirv1.Task, text string) {
+	b.t.Helper()
+	_, err := b.work(b.t.Context(), t)
+	nodetest.WantError(b.t, err, text)
+}
+
+// With the same noise, one row more moves each number that leaves by at most its sensitivity. And each
+// has as much noise as the ledger assumes.
+func TestOneRowMore(t *testing.T) {
+	const seeds = 30
+	less, more := newPrivateTrainer(t, 300, 1), newPrivateTrainer(t, 301, 1)
+	schema, p := nodetest.Schema(t), less.settings.Privacy
+	rows, err := less.store.UndealtRows(schema)
+	less.ok(err)
+	job, err := less.check(less.round(1, 0))
+	less.ok(err)
+	gradient := func(u *fedavg.Update, i int) float64 { // summed over rows
+		return float64(u.Vectors[0][i]) * job.Grid.Step() * float64(u.Weight) / 10
+	}
+	exact, noise := data.CollectBounded(schema, rows, nil), map[string][]float64{}
+	var before *fedavg.Update
+	for seed := range uint64(seeds) {
+		var sums, steps []*fedavg.Update
+		for _, b := range []*privateTrainer{less, more} {
+			b.dir, b.chance = t.TempDir(), protect.Seeded(seed, b.name)
+			b.restart()
+			sums, steps = append(sums, b.do(b.round(0, 0))), append(steps, b.do(b.round(1, 0)))
+		}
+		noise["count"] = append(noise["count"], float64(sums[0].Weight-300)/20)
+		for name, part := range map[string]data.BoundedPart{"moments": exact.Moments, "shares": exact.Shares} {
+			var moved float64
+			for _, at := range part.Places {
+				moved = math.Hypot(moved, float64(sums[1].Scalars[at]-sums[0].Scalars[at]))
+				noise[name] = append(noise[name],
+					float64(sums[0].Scalars[at]-exact.Sums[at])/part.Norm/p.StatisticsNoise)
+				sums[1].Scalars[at] = sums[0].Scalars[at]
+			}
+			if moved > part.Norm {
+				t.Errorf("%s moved by %v, want at most %v", name, moved, part.Norm)
+			}
+		}
+		var moved float64
+		for i := range steps[0].Vectors[0] {
+			moved = math.Hypot(moved, gradient(steps[1], i)-gradient(steps[0], i))
+			if before != nil {
+				noise["gradient"] = append(noise["gradient"],
+					(gradient(steps[0], i)-gradient(before, i))/math.Sqrt2/p.Clip/p.NoiseMultiplier)
+			}
+		}
+		if moved > p.Clip || moved < p.Clip/2 {
+			t.Errorf("the gradient moved by %v, want just below %v", moved, p.Clip)
+		}
+		before, steps[1].Vectors = steps[0], steps[0].Vectors
+		for _, pair := range [][]*fedavg.Update{sums, steps} {
+			if pair[1].Weight--; !reflect.DeepEqual(pair[0], pair[1]) {
+				t.Fatalf("a number without a sensitivity differs:\n%+v\n%+v", pair[0], pair[1])
+			}
+		}
+	}
+	for name, all := range noise {
+		n, norm := float64(len(all)), 0.
+		for _, v := range all {
+			norm = math.Hypot(norm, v)
+		}
+		if got := norm / math.Sqrt(n); got < 1-3/math.Sqrt(2*n) { // three standard errors
+			t.Errorf("%s has %.2f of the noise that is paid for", name, got)
+		}
+	}
+}
+
+func TestFurtherAttemptIsFree(t *testing.T) {
+	b := newPrivateTrainer(t, 300, .5)
+	for round := range uint64(3) {
+		before := b.ledger.read().Spent
+		first := b.do(b.round(round, 0))
+		paid := b.ledger.read().Spent
+		b.restart()
+		if bytesOf(b.do(b.round(round, 1))) != bytesOf(first) {
+			t.Errorf("round %d: a further attempt sends other numbers", round)
+		}
+		if paid == before || b.ledger.read().Spent != paid {
+			t.Errorf("round %d was not paid exactly once", round)
+		}
+	}
+	if got := b.ledger.spent(b.policy).Epsilon; got > 3 || got < 2.99 {
+		t.Errorf("the job cost %v, want just below 3", got)
+	}
+	nodetest.WriteFile(t, b.ledger.path, []byte("damaged"))
+	_, err := openLedger(b.dir, b.ledger.box)
+	nodetest.WantError(t, err, "forgets what was spent")
+}
+
+func TestNoiseIgnoresSeedOfJob(t *testing.T) {
+	a, b := newPrivateTrainer(t, 300, 1), newPrivateTrainer(t, 300, 1)
+	for round := range uint64(2) {
+		if bytesOf(a.do(a.round(round, 0))) == bytesOf(b.do(b.round(round, 0))) {
+			t.Errorf("round %d: two nodes drew the same noise", round)
+		}
+	}
+}
+
+func TestPolicy(t *testing.T) {
+	b := newPrivateTrainer(t, 300, .5)
+	for want, policy := range map[string]Policy{"allows epsilon 2, and this would make 3.00": {Epsilon: 2},
+		"minimum_cohort of 3": {MinimumCohort: 3}, `user: "customer"`: {User: "customer"}} {
+		b.policy = policy
+		b.refuses(b.round(0, 0), want)
+	}
+	b.policy = Policy{Epsilon: 3}
+	b.refuses(b.task(nil), "wants protect: example")
+	if b.ledger.spent(b.policy).Epsilon != 0 {
+		t.Error("a refusal was charged")
+	}
+	b.do(b.round(1, 0))
+	b.do(b.round(2, 0))
+	b.restart()
+	b.refuses(b.round(3, 0), "allows epsilon 3")
+	again := b.round(2, 1) // a coordinator asks for a paid round with another model
+	again.Model = b.publish(nodetest.Model(t, "toy", 2))
+	b.refuses(again, "allows epsilon 3")
+	again.Kind = choirv1.RoundKind_ROUND_KIND_EVALUATE
+	b.refuses(again, "measures nothing")
+}
+
+func TestTooFewRowsForRate(t *testing.T) {
+	b := newPrivateTrainer(t, 30, .001)
+	for range 2 {
+		b.refuses(b.round(0, 0), "by its noised count it has fewer than the 1000 rows")
+	}
+	if entry, _ := protect.Prices(b.settings.Privacy); b.ledger.read().Spent != entry {
+		t.Error("the noised count was not paid exactly once")
+	}
+}
+
+func TestPrivateRowsAreNotDealt(t *testing.T) {
+	b := newPrivateTrainer(t, 300, .5)
+	deal := func(rows int, shares store.Shares) {
+		_, err := b.store.Import(t.Context(), strings.NewReader(nodetest.CSV(rows)),
+			store.Source{Name: "dealt.csv", Shares: shares})
+		b.ok(err)
+	}
+	deal(100, store.Shares{Train: 80, Validation: 20})
+	if rows, err := b.store.UndealtRows(nodetest.Schema(t)); len(rows) != 400 {
+		t.Errorf("%d rows, %v; want 400", len(rows), err)
+	}
+	deal(101, store.Shares{Train: 80, Held: 20})
+	b.refuses(b.round(0, 0), "--part")
+}

@@ -1,0 +1,42 @@
+package demo
+
+import (
+	"flag"
+	"strings"
+	"testing"
+)
+
+var privacyCost = flag.Bool("privacy", false, "run TestCostOfPrivacy, which takes two minutes")
+
+func TestPrivateDemo(t *testing.T) {
+	r := runDemo(t, func(cfg *DemoConfig) { cfg.Epsilon = 3 })
+	if auc := r.Metrics.Federated.AUC; auc < .8 || auc >= r.Privacy.Unprotected || len(r.Learning) > 0 {
+		t.Errorf("AUC %v, %v without privacy; measured in rounds: %v", auc, r.Privacy.Unprotected, r.Learning)
+	}
+	for alone, said := range map[float64]bool{.5: false, 1: true} {
+		if r.Metrics.LocalMean.AUC = alone; strings.Contains(r.PrivacyLine(), "staying alone") != said {
+			t.Errorf("alone %v: %s", alone, r.PrivacyLine())
+		}
+	}
+}
+
+// The demo's settings were chosen on seeds from 100 on.
+func TestCostOfPrivacy(t *testing.T) {
+	if !*privacyCost {
+		t.Skip("needs -privacy")
+	}
+	for epsilon, most := range map[float64]float64{8: .015, 3: .023, 1: .037} {
+		var with, without, alone float64
+		for seed := range uint64(5) {
+			r := runDemo(t, func(cfg *DemoConfig) {
+				cfg.Epsilon, cfg.Seed, cfg.Rounds, cfg.Coordinators, cfg.Kill = epsilon, seed, 20, 1, false
+			})
+			with, without = with+r.Metrics.Federated.AUC/5, without+r.Privacy.Unprotected/5
+			alone += r.Metrics.LocalMean.AUC / 5
+		}
+		t.Logf("epsilon %v: AUC %.4f, %.4f below %.4f; alone %.4f", epsilon, with, without-with, without, alone)
+		if without-with > most {
+			t.Errorf("epsilon %v costs more than %v", epsilon, most)
+		}
+	}
+}
