@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"choir.example/internal/setting"
+	"choir.example/model"
 	"choir.example/model/codec"
 )
 
@@ -37,6 +38,15 @@ const (
 // Protects reports whether nodes train with differential privacy.
 func (p Privacy) Protects() bool { return p.Protect == ProtectExample }
 
+// usualRate fills in the learning rate of private SGD. Clipped gradients are short, and more noise
+// needs smaller steps.
+func (p Privacy) usualRate(s LocalSettings) LocalSettings {
+	if p.Protects() && p.Clip > 0 && s.LearningRate == 0 && s.Optimiser == (model.Optimiser{}) {
+		s.LearningRate = min(1, 1.4/p.NoiseMultiplier) / p.Clip
+	}
+	return s
+}
+
 // check returns an error that names the first invalid setting, but for those of the noise.
 func (p Privacy) check(g codec.Grid) error {
 	switch {
@@ -66,7 +76,7 @@ func (s *Settings) checkPrivate(a *Algorithm) error {
 		return nil
 	case l.Epochs != 0 || l.Batch != 0:
 		return setting.Errorf("local",
-			": a private job has privacy.steps and privacy.sample_rate in place of epochs and batch")
+			": a private job has privacy.steps and privacy.sample_rate in place of epochs and batch; leave these out")
 	case l.LogitAdjustment || l.Negatives > 0:
 		return setting.Errorf("local", ": logit_adjustment and negatives use exact counts of labels, which a private job hides")
 	case fair:

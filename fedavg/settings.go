@@ -120,7 +120,7 @@ func (s *Settings) Algorithm(input []int, outputs int, ids ...int) (*Algorithm, 
 	if err != nil {
 		return nil, err
 	}
-	local := s.Local.Usual()
+	local := s.Privacy.usualRate(s.Local).Usual()
 	a := &Algorithm{
 		Batch: local.Batch, Stochastic: s.Compression.Rounding == "stochastic", Clip: s.Privacy.Clip,
 		WeightCap: MaxWeight, Sparse: s.Compression.Sparse,

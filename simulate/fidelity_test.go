@@ -199,3 +199,13 @@ func TestSystemRefusesRoundsThatWouldBeSkipped(t *testing.T) {
 		t.Errorf("%+v, %v; in the directory: %v", r, err, none)
 	}
 }
+
+// Strategies, their memories and robust rules work on noised updates as they are.
+func TestFidelitiesAgreeInPrivate(t *testing.T) {
+	t.Parallel()
+	for strategy, rule := range map[string]string{"fedavg": "median", "scaffold": "", "fedprox": ""} {
+		x := Experiment{Name: strategy, Rounds: 3, Privacy: fedavg.Privacy{Protect: "example", Epsilon: 3}}
+		x.Strategy.Name, x.Robust.Rule, x.Partition.Nodes = strategy, rule, 3
+		sameModels(t, x, RunConfig{Seed: 5})
+	}
+}

@@ -34,7 +34,7 @@ type privacyPlan struct {
 // Help is the text of --help.
 func (privacyPlan) Help() string {
 	return `Simulates a job at each epsilon and without privacy, and draws how good the models are.
-All other settings stay as they are; private training usually wants a larger learning rate, such as 1.
+All other settings stay as they are; without local.learning_rate, each run takes one that suits it.
 Choosing settings on private rows spends privacy that no ledger counts, so use public or made-up rows.
 
 Example: choir privacy plan job.yaml --data public.csv --nodes 9 --epsilon 1,3,8`

@@ -26,6 +26,7 @@ strategy: {name: fedavg}  # server_rate: 1, how far the global model follows the
 robust: {rule: mean}
 compression: {range: 4}   # a change of a parameter lies in [-range, range]
 privacy: {mechanism: none} # clip: 0, the L2 norm that a node's change is clipped to; 0: none
+                          # {protect: example, epsilon: 3} hides each row, in place of epochs; see docs/privacy.md
 
 # quantiles: [0.1, 0.9]   # a numeric label: answers also have the window between these quantiles. Left out: none
 # recommend: ""           # a label of kind id: neural, the usual, counts or both; see docs/recommend.md

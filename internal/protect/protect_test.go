@@ -47,7 +47,9 @@ func TestUserIsOneUnit(t *testing.T) {
 	for i := range more.Statistics {
 		moved = math.Hypot(moved, float64(more.Statistics[i]-less.Statistics[i]))
 	}
-	if most := data.CollectBounded(s, nil, nil).Moments.Norm; more.Units != less.Units+1 || moved == 0 || moved > most {
+	b := data.CollectBounded(s, nil, nil)
+	most := math.Hypot(b.Moments.Norm, b.Shares.Norm)
+	if more.Units != less.Units+1 || moved == 0 || moved > most {
 		t.Errorf("a user adds %d units and %v, want 1 and up to %v", more.Units-less.Units, moved, most)
 	}
 }

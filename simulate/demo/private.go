@@ -20,7 +20,7 @@ type Privacy struct {
 	Unprotected float64 `json:"auc_unprotected"` // of the same federation and seed without privacy
 }
 
-// protect makes the demo's job private. More noise needs smaller steps.
+// protect makes the demo's job private.
 func (d *demo) protect() error {
 	if d.about != descriptions[0] {
 		return fmt.Errorf("only the demo %s has settings for an epsilon", descriptions[0].Name)
@@ -34,7 +34,7 @@ func (d *demo) protect() error {
 	if err != nil {
 		return err
 	}
-	s.Local = fedavg.LocalSettings{LearningRate: min(1, 1.5/s.Privacy.NoiseMultiplier)}
+	s.Local = fedavg.LocalSettings{}
 	d.spec = federation.Job(d.plain.Name, d.schema, s, d.cfg.Nodes, d.cfg.Rounds, d.cfg.Seed)
 	d.spec.Protocol = jobspec.Needs(s)
 	anyStudent(d.spec)
