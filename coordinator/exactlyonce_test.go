@@ -258,7 +258,8 @@ func TestLateUpdateIsRefused(t *testing.T) {
 func TestTooFewUpdatesAbandon(t *testing.T) {
 	t.Parallel()
 	// Rounds end by the real clock. Only a machine that is too busy for short ones gets longer ones.
-	for _, duration := range []time.Duration{300 * time.Millisecond, 2 * time.Second, 8 * time.Second} {
+	for _, duration := range []time.Duration{300 * time.Millisecond, 2 * time.Second,
+		8 * time.Second} {
 		if abandonTwice(t, duration) {
 			return
 		}

@@ -37,7 +37,8 @@ func (a *Algorithm) checkCounts() error {
 	case a.Clip > 0:
 		return setting.Errorf("privacy.clip", " cannot bound counts; want none, or recommend: neural")
 	case asynchronous || a.Each() || !plain && a.Network.Trained() == nil:
-		return setting.Errorf("strategy.name", " does not suit counts, which one round adds up; want fedavg")
+		return setting.Errorf("strategy.name",
+			" does not suit counts, which one round adds up; want fedavg")
 	}
 	return nil
 }

@@ -15,7 +15,8 @@ import (
 type Trainer interface {
 	// Train trains the model. It then calls take with all trained parameters, part after part. They
 	// are finite, and take does not keep them.
-	Train(ctx context.Context, l Lesson, take func(at int, params []float32)) (steps, examples int, err error)
+	Train(ctx context.Context, l Lesson,
+		take func(at int, params []float32)) (steps, examples int, err error)
 	// Loss is the mean loss of the model on the training examples. It is called before Train.
 	Loss(ctx context.Context) (float64, error)
 }
@@ -89,7 +90,9 @@ func (c *Client) beginExternal(w *Work) error {
 const externalPart = 1 << 16
 
 // trainExternal lets the work's trainer train.
-func (c *Client) trainExternal(ctx context.Context, cfg model.TrainConfig) (done model.Training, err error) {
+func (c *Client) trainExternal(
+	ctx context.Context, cfg model.TrainConfig,
+) (done model.Training, err error) {
 	l := &c.local
 	lesson := Lesson{Epochs: cfg.Epochs, Batch: c.a.Batch, Rate: cfg.Rate, Seed: cfg.Seed}
 	if cfg.Optimiser.Kind == "gd" {

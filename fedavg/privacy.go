@@ -11,7 +11,8 @@ import (
 // Privacy says what protects a node's update. docs/privacy.md explains the promise.
 type Privacy struct {
 	Mechanism string `json:"mechanism,omitempty" yaml:"mechanism"` // none
-	// largest L2 norm of an update, 0 for none; with Protect, of one row's or user's gradient, usually 1
+	// largest L2 norm of an update, 0 for none; with Protect, of one row's or user's gradient, usually
+	// 1
 	Clip float64 `json:"clip,omitempty" yaml:"clip"`
 
 	// example: nodes train by DP-SGD; or none, the usual. The fields below are for example
@@ -56,7 +57,8 @@ func (p Privacy) check(g codec.Grid) error {
 	case cmp.Or(p.Protect, ProtectNone) != ProtectNone:
 		return setting.Errorf("privacy.protect", " is %.40q, want example or none", p.Protect)
 	case p != Privacy{Mechanism: p.Mechanism, Clip: p.Clip, Protect: p.Protect}:
-		return setting.Errorf("privacy", ": epsilon and the keys beside it protect nothing without protect: example")
+		return setting.Errorf("privacy",
+			": epsilon and the keys beside it protect nothing without protect: example")
 	case !(p.Clip >= 0 && p.Clip <= 1e9):
 		return setting.Errorf("privacy.clip", " is %v, want 0, for none, to 1e+09", p.Clip)
 	case !g.AllowsClip(p.Clip):
@@ -78,9 +80,11 @@ func (s *Settings) checkPrivate(a *Algorithm) error {
 		return setting.Errorf("local",
 			": a private job has privacy.steps and privacy.sample_rate in place of epochs and batch; leave these out")
 	case l.LogitAdjustment || l.Negatives > 0:
-		return setting.Errorf("local", ": logit_adjustment and negatives use exact counts of labels, which a private job hides")
+		return setting.Errorf("local",
+			": logit_adjustment and negatives use exact counts of labels, which a private job hides")
 	case fair:
-		return setting.Errorf("strategy.name", " weighs a node by its exact loss, which a private job hides")
+		return setting.Errorf("strategy.name",
+			" weighs a node by its exact loss, which a private job hides")
 	case asynchronous:
 		return setting.Errorf("strategy.name", " has no rounds, by which a private job is charged")
 	case oneStep && s.Privacy.Steps != 1:

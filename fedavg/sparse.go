@@ -7,8 +7,8 @@ import (
 )
 
 // A sparse vector is encoded as its length, the lengths of its runs, and its values without the
-// zeros. Runs of zeros and of other values take turns, zeros first. Only the first run may be empty,
-// and zeros at the end have no run. So each vector has one encoding.
+// zeros. Runs of zeros and of other values take turns, zeros first. Only the first run may be
+// empty, and zeros at the end have no run. So each vector has one encoding.
 
 // maxCoordinates bounds the sparse vectors of a payload whose shape is not known.
 const maxCoordinates = 1 << 28

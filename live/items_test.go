@@ -108,8 +108,9 @@ func TestLatencyOfShop(t *testing.T) {
 	port := freeport.Port(t)
 	write(t, s.path("purchases.csv"), file.String())
 	write(t, s.path("purchases.json"), string(p.Schema(20).Encode()))
-	write(t, s.path("shop1.yaml"), fmt.Sprintf("name: shop1\ndir: shop1\nhttp: 127.0.0.1:%s\nhealth: 127.0.0.1:%s\n",
-		port, freeport.Port(t)))
+	write(t, s.path("shop1.yaml"),
+		fmt.Sprintf("name: shop1\ndir: shop1\nhttp: 127.0.0.1:%s\nhealth: 127.0.0.1:%s\n",
+			port, freeport.Port(t)))
 	write(t, s.path("next.yaml"), "name: next\nschema: purchases.json\nrecommend: both\nrounds: 2\n"+
 		"minimum_cohort: 1\nlocal: {batch: 256, negatives: 256}\n")
 	s.enrol("shop1")

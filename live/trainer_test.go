@@ -163,7 +163,8 @@ func TestTrainerUnderUnits(t *testing.T) {
 	dir := strings.TrimSpace(must(t, "/", "mktemp", "-d", "-p", "/tmp")) // other users can reach it
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	s.choir("token", "create", "--out", "token")
-	write(t, s.path("n1.yaml"), fmt.Sprintf("name: n1\ndir: %s/state\nhttp: \"\"\ntrainer: {socket: run/s}\n", dir))
+	write(t, s.path("n1.yaml"),
+		fmt.Sprintf("name: n1\ndir: %s/state\nhttp: \"\"\ntrainer: {socket: run/s}\n", dir))
 	write(t, s.path("command.yaml"), "trainer: {command: [python3]}\n")
 	must(t, s.dir, "sh", "-ec", fmt.Sprintf(`chmod 755 $0; install train.py choir.py n1.yaml %s $0
 		install -o %[2]d -m 600 token $0; install -d -o %[2]d -m %s $0/state
@@ -174,18 +175,21 @@ func TestTrainerUnderUnits(t *testing.T) {
 	eventually(t, 10*time.Second, "the socket is there", func() error {
 		return os.Chown(dir+"/run/s", ids[unitKey(t, "choir-trainer.socket", "SocketUser")], -1)
 	})
-	env := strings.Fields("HOME=" + dir + "/state " + strings.ReplaceAll(unitKey(t, node, "Environment"),
+	env := strings.Fields("HOME=" + dir + "/state " + strings.ReplaceAll(unitKey(t, node,
+		"Environment"),
 		"/var/cache/"+unitKey(t, node, "CacheDirectory"), dir+"/cache"))
 	spawnAs(t, "n1", dir, env, as(own), "sh", "-c",
 		"umask "+unitKey(t, node, "UMask")+"; exec ./choir node --join-file token --config n1.yaml")
 	s.submitText("nosy", external+"rounds: 1\nminimum_cohort: 1\npublish: none\n")
 	s.ended("nosy", 30*time.Second)
 	s.prints("node status --config n1.yaml", "runs as user "+strconv.Itoa(other))
-	if _, errs, _ := run(s.dir, env, "", choir, "node", "--config", "command.yaml"); !strings.Contains(errs,
+	if _, errs, _ := run(s.dir, env, "", choir, "node", "--config",
+		"command.yaml"); !strings.Contains(errs,
 		unitKey(t, "choir-trainer.socket", "ListenStream")) {
 		t.Errorf("a command under the unit: %s", errs)
 	}
 	for _, unit := range []string{trainer, "choir-trainer.socket"} {
-		must(t, filepath.Join("..", "deploy", "systemd"), "systemd-analyze", "verify", "--man=no", "./"+unit)
+		must(t, filepath.Join("..", "deploy", "systemd"), "systemd-analyze", "verify", "--man=no",
+			"./"+unit)
 	}
 }

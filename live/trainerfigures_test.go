@@ -15,10 +15,11 @@ import (
 	"choir.example/model"
 )
 
-var trainers = flag.Bool("trainers", false, "measure time and memory with trainers, for some minutes")
+var trainers = flag.Bool("trainers", false,
+	"measure time and memory with trainers, for some minutes")
 
-// idler is a trainer that learns nothing. It still moves a parameter, so that its updates take as many
-// bytes as real ones.
+// idler is a trainer that learns nothing. It still moves a parameter, so that its updates take as
+// many bytes as real ones.
 func idler(t *testing.T, parameters int) string {
 	if !*trainers {
 		t.Skip("needs -trainers")
@@ -34,8 +35,8 @@ def predict(model, x):
 choir.serve({"w": [0] * %d} if "--save" in sys.argv else None)`, parameters)
 }
 
-// With 10 nodes and a million parameters, a trainer that does nothing costs at most .1 s a round more
-// than choir's own, which takes a single step.
+// With 10 nodes and a million parameters, a trainer that does nothing costs at most .1 s a round
+// more than choir's own, which takes a single step.
 func TestCostOfTrainers(t *testing.T) {
 	s, nodes := withTrainer(t, 3, 10, "json", idler(t, 1_000_000))
 	for i, n := range nodes {
@@ -54,7 +55,8 @@ func TestCostOfTrainers(t *testing.T) {
 	}
 	slices.Sort(times[0])
 	slices.Sort(times[1])
-	if t.Logf("seconds a round: own %.3f, external %.3f", times[0], times[1]); times[1][3] > times[0][3]+.1 {
+	if t.Logf("seconds a round: own %.3f, external %.3f", times[0],
+		times[1]); times[1][3] > times[0][3]+.1 {
 		t.Error("the medians differ by more than .1 s")
 	}
 }
@@ -69,7 +71,8 @@ func TestMemoryBesideTrainer(t *testing.T) {
 	s.serves("n1", "large", 1)
 	s.prints("predict large --config n1.yaml "+session, "probability")
 	peak := s.procs["n1"].status(t, "VmHWM:")
-	t.Logf("node: at most %d MB, %.2f times the model, now %d MB; coordinator: at most %d MB", peak/1e6,
+	t.Logf("node: at most %d MB, %.2f times the model, now %d MB; coordinator: at most %d MB",
+		peak/1e6,
 		float64(peak)/4/parameters, s.procs["n1"].memory(t)/1e6, s.procs["c1"].status(t, "VmHWM:")/1e6)
 	if peak > 2*4*parameters {
 		t.Error("that is more than twice the model")
@@ -77,8 +80,8 @@ func TestMemoryBesideTrainer(t *testing.T) {
 }
 
 // The PyTorch example trains in a federation whose leader is killed halfway. Nothing is lost or
-// counted twice, and nodes answer without PyTorch. On Fashion-MNIST it ends within a point of choir's
-// own cnn.
+// counted twice, and nodes answer without PyTorch. On Fashion-MNIST it ends within a point of
+// choir's own cnn.
 func TestTrainerOfImages(t *testing.T) {
 	t.Parallel()
 	p, script := stripes(), python.Example(t, "cnn.py")

@@ -106,7 +106,8 @@ func (a Architecture) Spec(input []int, outputs int, ids ...int) (Spec, error) {
 	spec := Spec{Input: input, Layers: a.Layers}
 	switch {
 	case a.Name == ExternalName:
-		return spec, setting.Errorf("architecture.name", " is external, which only jobs and experiments train")
+		return spec, setting.Errorf("architecture.name",
+			" is external, which only jobs and experiments train")
 	case a.Model != "" || a.Personal != nil || a.Frozen != nil:
 		return spec, setting.Errorf("architecture", ": model, personal and frozen are for name: external")
 	case a.Name != "" && a.Layers != nil:

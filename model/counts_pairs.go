@@ -34,13 +34,15 @@ func (n *Network) CountPairs(x, y []float32) ([]int32, error) {
 		return nil, ErrEmpty
 	}
 	if len(x) != len(y)*width {
-		return nil, fmt.Errorf("%d values and %d targets, want %d and 1 an example", len(x), len(y), width)
+		return nil, fmt.Errorf("%d values and %d targets, want %d and 1 an example", len(x), len(y),
+			width)
 	}
 	table := make([]int32, n.Pairs())
 	add := func(at int, weight int32) { table[at] = min(table[at]+weight, maxPair) }
 	for i, target := range y {
 		if !n.loss.accepts(target) {
-			return nil, fmt.Errorf("example %d: target %v, want %s: %w", i, target, n.loss.wants(), ErrTarget)
+			return nil, fmt.Errorf("example %d: target %v, want %s: %w", i, target, n.loss.wants(),
+				ErrTarget)
 		}
 		add(int(target), 1)
 		for back, weight := range pairWeights[:min(width, len(pairWeights))] {

@@ -93,7 +93,8 @@ func TestWindowLearnsQuantiles(t *testing.T) {
 	for i := range y {
 		y[i] = float32(i) / 1000
 	}
-	params := fitted(t, n, x, y, TrainConfig{Epochs: 20, Rate: .05, Schedule: Schedule{Kind: "cosine"}})
+	params := fitted(t, n, x, y,
+		TrainConfig{Epochs: 20, Rate: .05, Schedule: Schedule{Kind: "cosine"}})
 	if NewPredictor(n, params).Predict(x, out); distance([]float64{.5, .1, .8}, out) > .02 {
 		t.Errorf("mean and quantiles are %v", out)
 	}

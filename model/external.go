@@ -162,7 +162,8 @@ func matches(patterns []string, name string) bool {
 	})
 }
 
-// checkPatterns refuses a pattern that names nothing: a typing error must not send a private tensor.
+// checkPatterns refuses a pattern that names nothing: a typing error must not send a private
+// tensor.
 func checkPatterns(key string, patterns []string, all []tensor) error {
 	for i, p := range patterns {
 		if !slices.ContainsFunc(all, func(t tensor) bool { return matches(patterns[i:i+1], t.name) }) {

@@ -44,8 +44,8 @@ func isExternalFile(file []byte) bool {
 	return bytes.Contains(header, []byte(`"`+externalKey+`":"`))
 }
 
-// readAnyTensors reads a safetensors file of any program. The tensors are in the order of names, and
-// share the file's memory.
+// readAnyTensors reads a safetensors file of any program. The tensors are in the order of names,
+// and share the file's memory.
 func readAnyTensors(file []byte) (meta string, e *External, all []tensor, err error) {
 	header, body, err := splitFile(file)
 	if err != nil {

@@ -26,7 +26,8 @@ func startFile(t testing.TB) string {
 
 // An external model has one file, and exports the types that it began with.
 func FuzzExternalFile(f *testing.F) {
-	m, err := Architecture{Model: startFile(f), Personal: []string{"head*"}}.ReadExternal(Head{}, []int{2}, 1, nil)
+	m, err := Architecture{Model: startFile(f), Personal: []string{"head*"}}.ReadExternal(Head{},
+		[]int{2}, 1, nil)
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -35,7 +36,8 @@ func FuzzExternalFile(f *testing.F) {
 		f.Fatalf("%+v, %v", m, err)
 	}
 	exported, _ := m.Export()
-	if _, _, all, err := readAnyTensors(exported); err != nil || len(all) != 3 || all[2].dtype != "BF16" ||
+	if _, _, all, err := readAnyTensors(exported); err != nil || len(all) != 3 ||
+		all[2].dtype != "BF16" ||
 		!bytes.Equal(all[2].body, []byte{0x80, 0x3f, 0, 0xc0}) {
 		f.Fatalf("exported %v, %v", all, err)
 	}
@@ -58,7 +60,8 @@ func TestBadExternalModels(t *testing.T) {
 		"and frozen both name tensor w": {Model: start, Personal: []string{"w"}, Frozen: []string{"w"}},
 		"leaves no tensor":              {Model: start, Frozen: []string{"*"}},
 	} {
-		if _, err := a.ReadExternal(Head{}, []int{2}, 1, nil); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := a.ReadExternal(Head{}, []int{2}, 1, nil); err == nil ||
+			!strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
 		}
 	}
@@ -77,8 +80,8 @@ func TestHalves(t *testing.T) {
 	}
 }
 
-// PyTorch's own graph with a release's tensors gives the same outputs in onnxruntime as choir's layers
-// do.
+// PyTorch's own graph with a release's tensors gives the same outputs in onnxruntime as choir's
+// layers do.
 func TestONNXOfTrainer(t *testing.T) {
 	_, start := python.Trainer(t, t.TempDir(), "torch", `
 import choir, torch

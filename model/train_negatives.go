@@ -24,7 +24,8 @@ type sampledOutput struct {
 // CheckNegatives returns an error if the network cannot train with TrainConfig.Negatives.
 func (n *Network) CheckNegatives() error {
 	last, ok := n.last().layer.(*dense)
-	if _, classes := n.loss.(softmax); !ok || !classes || last.positions > 1 || last.act != kernel.Identity {
+	if _, classes := n.loss.(softmax); !ok || !classes || last.positions > 1 ||
+		last.act != kernel.Identity {
 		return errors.New("negatives need a dense last layer without activation, and the loss softmax")
 	}
 	return nil

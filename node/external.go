@@ -66,7 +66,9 @@ var errNoTrainer = &unfitError{"the model is external, and the node's configurat
 func personalFile(job string) string { return "personal-" + jobFile(job) }
 
 // session hands an external model to a program, with the node's personal tensors.
-func (w *trainer) session(p *outside.Program, m *model.Model, round uint64) (*outside.Session, error) {
+func (w *trainer) session(
+	p *outside.Program, m *model.Model, round uint64,
+) (*outside.Session, error) {
 	if p == nil {
 		return nil, errNoTrainer
 	}

@@ -36,8 +36,10 @@ func (p Policy) protects() bool {
 func (p Policy) delta() float64 { return cmp.Or(p.Delta, 1e-5) }
 
 func (p Policy) check() error {
-	if p.Protect != "" && p.Protect != fedavg.ProtectExample && (p.Protect != fedavg.ProtectNone || p.protects()) {
-		return setting.Errorf("policy.protect", " is %.40q, want example, or none without epsilon and user", p.Protect)
+	if p.Protect != "" && p.Protect != fedavg.ProtectExample &&
+		(p.Protect != fedavg.ProtectNone || p.protects()) {
+		return setting.Errorf("policy.protect",
+			" is %.40q, want example, or none without epsilon and user", p.Protect)
 	}
 	return cmp.Or(setting.Within("policy.epsilon", p.Epsilon, 0, 1000),
 		setting.Within("policy.delta", p.delta(), 1e-12, 1e-2))
@@ -53,7 +55,8 @@ func forbidden(format string, args ...any) error {
 func (p Policy) allows(job *choirv1.JobSpec, privacy fedavg.Privacy) error {
 	switch {
 	case job.MinimumCohort < p.MinimumCohort:
-		return forbidden("wants a minimum_cohort of %d, and the job has %d", p.MinimumCohort, job.MinimumCohort)
+		return forbidden("wants a minimum_cohort of %d, and the job has %d", p.MinimumCohort,
+			job.MinimumCohort)
 	case p.protects() && !privacy.Protects():
 		return forbidden("wants protect: example")
 	case p.protects() && privacy.User != p.User: // the epsilon of one unit is not that of another
@@ -64,8 +67,8 @@ func (p Policy) allows(job *choirv1.JobSpec, privacy fedavg.Privacy) error {
 
 const ledgerFile = "ledger"
 
-// ledger has what a node has paid in private jobs, in a sealed file. It trusts no coordinator: the node
-// computes each price itself, and pays before anything leaves.
+// ledger has what a node has paid in private jobs, in a sealed file. It trusts no coordinator: the
+// node computes each price itself, and pays before anything leaves.
 type ledger struct {
 	path string
 	box  *seal.Box
@@ -109,7 +112,8 @@ func (l *ledger) read() books {
 
 // affords refuses a price that would pass the policy's epsilon.
 func (l *ledger) affords(price dp.Price, p Policy) error {
-	if all := l.read().Spent.Add(price); p.Epsilon > 0 && !all.Within(dp.Budget(p.Epsilon, p.delta())) {
+	if all := l.read().Spent.Add(price); p.Epsilon > 0 &&
+		!all.Within(dp.Budget(p.Epsilon, p.delta())) {
 		return forbidden("allows epsilon %v, and this would make %.2f", p.Epsilon, all.Epsilon(p.delta()))
 	}
 	return nil

@@ -25,8 +25,8 @@ func accountKey(job *choirv1.JobSpec) string {
 	return fmt.Sprintf("%s %x %x", job.Name, sha256.Sum256(job.Algorithm), sha256.Sum256(job.Schema))
 }
 
-// admit refuses a job that the policy does not allow, or for which the node has too few rows. A node
-// does not begin a job that it cannot afford to the end.
+// admit refuses a job that the policy does not allow, or for which the node has too few rows. A
+// node does not begin a job that it cannot afford to the end.
 func (w *trainer) admit(job *choirv1.JobSpec) error {
 	settings, err := jobspec.Settings(job)
 	if err != nil {
@@ -83,7 +83,9 @@ func (w *trainer) enter(job *choirv1.JobSpec, s *parsedJob, rows []data.Row) (ac
 }
 
 // computePrivate is compute for a private job.
-func (w *trainer) computePrivate(ctx context.Context, t *choirv1.Task, s *parsedJob) (*fedavg.Update, error) {
+func (w *trainer) computePrivate(
+	ctx context.Context, t *choirv1.Task, s *parsedJob,
+) (*fedavg.Update, error) {
 	if t.Kind == choirv1.RoundKind_ROUND_KIND_EVALUATE {
 		return nil, errors.New("a private job measures nothing on a node's rows")
 	}

@@ -71,8 +71,8 @@ func (b *privateTrainer) refuses(t *choirv1.Task, text string) {
 	nodetest.WantError(b.t, err, text)
 }
 
-// With the same noise, one row more moves each number that leaves by at most its sensitivity. And each
-// has as much noise as the ledger assumes.
+// With the same noise, one row more moves each number that leaves by at most its sensitivity. And
+// each has as much noise as the ledger assumes.
 func TestOneRowMore(t *testing.T) {
 	const seeds = 30
 	less, more := newPrivateTrainer(t, 300, 1), newPrivateTrainer(t, 301, 1)
@@ -94,7 +94,8 @@ func TestOneRowMore(t *testing.T) {
 			sums, steps = append(sums, b.do(b.round(0, 0))), append(steps, b.do(b.round(1, 0)))
 		}
 		noise["count"] = append(noise["count"], float64(sums[0].Weight-300)/20)
-		for name, part := range map[string]data.BoundedPart{"moments": exact.Moments, "shares": exact.Shares} {
+		for name, part := range map[string]data.BoundedPart{"moments": exact.Moments,
+			"shares": exact.Shares} {
 			var moved float64
 			for _, at := range part.Places {
 				moved = math.Hypot(moved, float64(sums[1].Scalars[at]-sums[0].Scalars[at]))

@@ -195,7 +195,8 @@ func (n *Node) install(
 	case err != nil:
 		return &finalError{err}
 	case m.Schema == nil && m.External != nil:
-		n.deps.Log.Info("release not served: without a schema nobody knows its inputs", "model", ref.Model)
+		n.deps.Log.Info("release not served: without a schema nobody knows its inputs", "model",
+			ref.Model)
 		n.server.Skip(ref.Model, ref.Version)
 		return nil
 	}

@@ -319,7 +319,8 @@ func (w *trainer) measure(
 	if err != nil {
 		return e, err
 	}
-	judge, err := task.OfModel(&model.Model{Network: m.Network, Schema: s.Schema, Statistics: m.Statistics})
+	judge, err := task.OfModel(&model.Model{Network: m.Network, Schema: s.Schema,
+		Statistics: m.Statistics})
 	if err != nil {
 		return e, err
 	}
@@ -358,8 +359,8 @@ func (w *trainer) globalModel(
 	return m, s.fits(t.Model, m.Network)
 }
 
-// fromTensors prepares training on the examples of an experiment, which has no validation part, or on
-// a trainer's own data.
+// fromTensors prepares training on the examples of an experiment, which has no validation part, or
+// on a trainer's own data.
 func (w *trainer) fromTensors(
 	ctx context.Context, t *choirv1.Task, s *parsedJob, work *fedavg.Work,
 ) (none model.Evaluation, err error) {

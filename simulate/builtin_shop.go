@@ -59,7 +59,8 @@ func recommendBuiltins() []Builtin {
 
 	customers.Name = "next-item-by-customer"
 	customers.Source = fmt.Sprintf(source, "a node for each of 4,076 customers")
-	customers.Recommend, customers.Partition.Nodes, customers.Cohort.Nodes = model.RecommendNeural, 0, 100
+	customers.Recommend, customers.Partition.Nodes, customers.Cohort.Nodes = model.RecommendNeural, 0,
+		100
 	customers.Local = fedavg.LocalSettings{Batch: 2048, Negatives: 256, LearningRate: 1}
 	customers.Strategy = fedavg.StrategySettings{Name: "fedadam", ServerRate: .02, Tau: 1e-5}
 	customers.Rounds, customers.Evaluation.Every = 400, 50

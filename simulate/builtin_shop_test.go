@@ -12,7 +12,8 @@ import (
 	"choir.example/simulate/partition"
 )
 
-var shop = flag.Bool("shop", false, "run the experiments of a shop with three seeds, for some minutes")
+var shop = flag.Bool("shop", false,
+	"run the experiments of a shop with three seeds, for some minutes")
 
 // The experiments of a shop reach their figures on the test parts, in the mean of three seeds.
 func TestShopFigures(t *testing.T) {

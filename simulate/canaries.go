@@ -24,9 +24,9 @@ type CanaryResult struct {
 }
 
 // AuditCanaries attacks one run of a real coordinator and node (Steinke, Nasr and Jagielski 2023,
-// "Privacy Auditing with One (1) Training Run", Algorithm 1). A coin decides for each canary whether
-// the node has it. The node is alone, so the model shows what a coordinator sees of its updates. An
-// epsilon of 0 switches the protection off.
+// "Privacy Auditing with One (1) Training Run", Algorithm 1). A coin decides for each canary
+// whether the node has it. The node is alone, so the model shows what a coordinator sees of its
+// updates. An epsilon of 0 switches the protection off.
 func AuditCanaries(
 	ctx context.Context, canaries int, epsilon float64, seed uint64,
 ) (r CanaryResult, err error) {
@@ -35,9 +35,11 @@ func AuditCanaries(
 	}
 	const delta = 1e-5
 	set, has := canarySet(canaries, seed)
-	x := Experiment{Name: "canaries", Rounds: 10, Own: Own{Data: &dataset.Dataset{Train: set, Test: set}},
-		Partition: partition.Settings{Kind: "iid", Nodes: 1}, Architecture: model.Architecture{Name: "logistic"},
-		Local: fedavg.LocalSettings{LearningRate: .01}}
+	x := Experiment{Name: "canaries", Rounds: 10,
+		Own:          Own{Data: &dataset.Dataset{Train: set, Test: set}},
+		Partition:    partition.Settings{Kind: "iid", Nodes: 1},
+		Architecture: model.Architecture{Name: "logistic"},
+		Local:        fedavg.LocalSettings{LearningRate: .01}}
 	if epsilon != 0 {
 		x.Privacy = fedavg.Privacy{Protect: fedavg.ProtectExample, Epsilon: epsilon, Delta: delta}
 	}

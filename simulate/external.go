@@ -41,7 +41,8 @@ func (x *Experiment) placeholders() (*dataset.Dataset, error) {
 		return nil, setting.Errorf("partition",
 			": without data the trainer has its own; want only the number of nodes, such as {nodes: 10}")
 	}
-	set := data.Set{X: make([]float32, n), Y: make([]float32, n), Input: []int{1}, Targets: 1, Classes: 2}
+	set := data.Set{X: make([]float32, n), Y: make([]float32, n), Input: []int{1}, Targets: 1,
+		Classes: 2}
 	return &dataset.Dataset{Train: set, Test: set}, nil
 }
 
@@ -125,19 +126,22 @@ func (t *trial) withSession(
 const trainerPatience = time.Hour
 
 // update makes a node's update, by the worker's process if the model is external.
-func (w *worker) update(ctx context.Context, node int, work fedavg.Work) (u *fedavg.Update, err error) {
+func (w *worker) update(
+	ctx context.Context, node int, work fedavg.Work,
+) (u *fedavg.Update, err error) {
 	w.trial.protect(node, &work)
 	if w.program == nil {
 		return w.client.Update(ctx, work)
 	}
 	ctx, cancel := context.WithTimeout(ctx, trainerPatience)
 	defer cancel()
-	err = w.trial.withSession(w.program, work.Global, node, work.Round, func(s *trainer.Session) error {
-		s.X, s.Y, work.Trainer = work.X, work.Y, s
-		u, err = w.client.Update(ctx, work)
-		w.trial.trainers.personal.Store(node, s.Personal)
-		return err
-	})
+	err = w.trial.withSession(w.program, work.Global, node, work.Round,
+		func(s *trainer.Session) error {
+			s.X, s.Y, work.Trainer = work.X, work.Y, s
+			u, err = w.client.Update(ctx, work)
+			w.trial.trainers.personal.Store(node, s.Personal)
+			return err
+		})
 	return u, err
 }
 

@@ -20,11 +20,12 @@ func withTrainer(t *testing.T, x Experiment, needs, script string) Experiment {
 	return x
 }
 
-// logisticPair returns an experiment with choir's logistic regression, and the same with the example
-// in plain Python. Both begin with the same weights. A batch has all rows, so their order does not
-// matter.
+// logisticPair returns an experiment with choir's logistic regression, and the same with the
+// example in plain Python. Both begin with the same weights. A batch has all rows, so their order
+// does not matter.
 func logisticPair(t *testing.T) (own, external Experiment) {
-	own = Experiment{Name: t.Name(), Data: dataset.DataSettings{Name: "shop", Examples: 400, Users: 20},
+	own = Experiment{Name: t.Name(),
+		Data:      dataset.DataSettings{Name: "shop", Examples: 400, Users: 20},
 		Partition: partition.Settings{Kind: "natural", Nodes: 4}, Rounds: 3,
 		Architecture: model.Architecture{Name: "logistic"},
 		Local:        fedavg.LocalSettings{Epochs: 3, Batch: 400, LearningRate: .5}}
@@ -74,8 +75,8 @@ func TestTrainerLearnsAsChoirDoes(t *testing.T) {
 	}
 }
 
-// One seed gives one model, by any number of processes, and through real coordinators and nodes. That
-// holds with personal tensors, too.
+// One seed gives one model, by any number of processes, and through real coordinators and nodes.
+// That holds with personal tensors, too.
 func TestTrainerInBothFidelities(t *testing.T) {
 	_, x := logisticPair(t)
 	x.Local.Batch, x.Architecture.Personal = 16, []string{"bias"}
@@ -94,7 +95,8 @@ func TestTrainerWithOwnData(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 	x.Strategy.Name, x.Strategy.Mu = "fedprox", 1
-	if _, err := Run(t.Context(), x, RunConfig{}); err == nil || !strings.Contains(err.Error(), "did not apply") {
+	if _, err := Run(t.Context(), x, RunConfig{}); err == nil ||
+		!strings.Contains(err.Error(), "did not apply") {
 		t.Errorf("a client that ignores μ: %v", err)
 	}
 }

@@ -204,7 +204,8 @@ func TestSystemRefusesRoundsThatWouldBeSkipped(t *testing.T) {
 func TestFidelitiesAgreeInPrivate(t *testing.T) {
 	t.Parallel()
 	for strategy, rule := range map[string]string{"fedavg": "median", "scaffold": "", "fedprox": ""} {
-		x := Experiment{Name: strategy, Rounds: 3, Privacy: fedavg.Privacy{Protect: "example", Epsilon: 3}}
+		x := Experiment{Name: strategy, Rounds: 3,
+			Privacy: fedavg.Privacy{Protect: "example", Epsilon: 3}}
 		x.Strategy.Name, x.Robust.Rule, x.Partition.Nodes = strategy, rule, 3
 		x.Architecture.Name = "logistic"
 		sameModels(t, x, RunConfig{Seed: 5})

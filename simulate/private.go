@@ -33,7 +33,8 @@ func (t *trial) privacySpent() (s *PrivacySpent, err error) {
 	if !p.Protects() {
 		return nil, nil
 	}
-	s, events := &PrivacySpent{Delta: p.Delta, NoiseMultiplier: p.NoiseMultiplier}, protect.Events(p, t.result.Rounds)
+	s, events := &PrivacySpent{Delta: p.Delta, NoiseMultiplier: p.NoiseMultiplier},
+		protect.Events(p, t.result.Rounds)
 	if s.Epsilon, err = dp.RDP(p.Delta, events...); err == nil {
 		s.EpsilonPLD, err = dp.PLD(p.Delta, events...)
 	}
@@ -63,7 +64,8 @@ func (t *trial) enterPrivately() error {
 			e = protect.EnterRows(p, schema, t.rowsOf(node), t.chance(node))
 		}
 		if err := e.Enough(p, 0); err != nil {
-			return setting.Errorf("privacy", ": %s: %w; want fewer nodes, or a higher rate", t.names[node], err)
+			return setting.Errorf("privacy", ": %s: %w; want fewer nodes, or a higher rate", t.names[node],
+				err)
 		}
 		t.entries = append(t.entries, e)
 	}
@@ -71,7 +73,8 @@ func (t *trial) enterPrivately() error {
 		return nil
 	}
 	if t.distorter != nil || t.algorithm.Public != nil {
-		return setting.Errorf("privacy", ": noised statistics do not go with distorted or public rows in an experiment")
+		return setting.Errorf("privacy",
+			": noised statistics do not go with distorted or public rows in an experiment")
 	}
 	sum := fedavg.NewSum(fedavg.Shape{Scalars: schema.StatLen()})
 	for _, e := range t.entries {

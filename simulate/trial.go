@@ -66,7 +66,8 @@ func newTrial(x Experiment, cfg RunConfig) (*trial, error) {
 	if t.cfg.Workers == 0 {
 		t.cfg.Workers = runtime.GOMAXPROCS(0)
 	}
-	for _, step := range []func() error{t.check, t.load, t.deal, t.planPrivacy, t.setUpTrainers, t.buildAlgorithm, t.setAside,
+	for _, step := range []func() error{t.check, t.load, t.deal, t.planPrivacy, t.setUpTrainers,
+		t.buildAlgorithm, t.setAside,
 		t.enterPrivately, t.setUpAttack,
 		t.setCohortSize, t.setUpSampler, t.countUpdates} {
 		if err := step(); err != nil {

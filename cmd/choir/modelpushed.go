@@ -80,13 +80,15 @@ func warnOfLosses(w io.Writer, r, served *choirv1.Release) {
 	}
 	now := quality.Of(r.Variants[0].Evaluation).First()
 	before := quality.Of(served.Variants[0].Evaluation).First()
-	if now == nil || !quality.Better(before, now) || math.Abs(float64(before.Millionths-now.Millionths)) <=
-		clearlyWorse*math.Abs(float64(before.Millionths)) {
+	if now == nil || !quality.Better(before, now) ||
+		math.Abs(float64(before.Millionths-now.Millionths)) <=
+			clearlyWorse*math.Abs(float64(before.Millionths)) {
 		return
 	}
 	fmt.Fprintf(w, "warning: release %d is published, but worse than release %d: %s %s against %s, each on its job's validation rows\n",
 		r.Version, served.Version, now.Title, quality.Text(now), quality.Text(before))
 	if !served.Deleted {
-		fmt.Fprintf(w, "hint: take it back with choir model rollback %s --to %d\n", r.Model, served.Version)
+		fmt.Fprintf(w, "hint: take it back with choir model rollback %s --to %d\n", r.Model,
+			served.Version)
 	}
 }

@@ -53,7 +53,8 @@ func checkMakeable(s *choirv1.JobSpec) error {
 	case !jobspec.Publishes(s) && (s.PrunePercent > 0 || len(s.Student) > 0):
 		return fieldError(s, "publish", " is %s, and prune and student are for a release",
 			jobspec.PublishNone)
-	case j.Network.IsExternal() && (s.PrunePercent > 0 || len(s.Student)+len(s.Validation)+len(s.Public) > 0):
+	case j.Network.IsExternal() &&
+		(s.PrunePercent > 0 || len(s.Student)+len(s.Validation)+len(s.Public) > 0):
 		return fieldError(s, "architecture",
 			" is external, which coordinators cannot run; want no prune, student, validation or public")
 	case !jobspec.Publishes(s) || j.Network.IsExternal():

@@ -139,7 +139,8 @@ func IsExternal(spec *choirv1.JobSpec) bool {
 	return json.Unmarshal(spec.GetAlgorithm(), &s) == nil && s.Architecture.IsExternal()
 }
 
-// IsPrivate reports whether a job has differential privacy. It also reads settings of other versions.
+// IsPrivate reports whether a job has differential privacy. It also reads settings of other
+// versions.
 func IsPrivate(spec *choirv1.JobSpec) bool {
 	var s struct{ Privacy struct{ Protect string } }
 	return json.Unmarshal(spec.GetAlgorithm(), &s) == nil && s.Privacy.Protect == fedavg.ProtectExample

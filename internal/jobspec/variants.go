@@ -48,7 +48,8 @@ func (j Job) Student(spec *choirv1.JobSpec) (*model.Spec, error) {
 		return nil, nil
 	}
 	if j.Network.Trained() == nil { // only counts
-		s, err := model.UsualFor(j.Schema).Spec(j.Schema.Input(), j.Schema.Classes(), j.Schema.Tables()...)
+		s, err := model.UsualFor(j.Schema).Spec(j.Schema.Input(), j.Schema.Classes(),
+			j.Schema.Tables()...)
 		return &s, asStudent(err)
 	}
 	s := j.Network.Trained().Spec().Half()

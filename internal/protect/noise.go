@@ -70,8 +70,8 @@ func EnterRows(p fedavg.Privacy, s *data.Schema, rows []data.Row, chance Chance)
 	return Enter(p, cmp.Or(len(users), len(rows)), data.CollectBounded(s, rows, users), chance)
 }
 
-// Enough returns an error if a step would have less than one unit on average, or the node fewer than
-// least. It reads only the noised count, so its text may leave the node.
+// Enough returns an error if a step would have less than one unit on average, or the node fewer
+// than least. It reads only the noised count, so its text may leave the node.
 func (e Entry) Enough(p fedavg.Privacy, least int64) error {
 	if want := max(least, int64(math.Ceil(1/p.SampleRate))); e.Units < want {
 		return fmt.Errorf("by its noised count it has fewer than the %d rows or users that the job needs at sample_rate %v",
@@ -97,10 +97,10 @@ const (
 	floatMargin = .01
 )
 
-// Train makes the work that of DP-SGD (Abadi et al. 2016, "Deep Learning with Differential Privacy",
-// Algorithm 1). Unlike there the noise is a discrete Gaussian, which floating-point numbers cannot
-// betray (Canonne, Kamath and Steinke 2020), and the divisor is noised, too. users is nil if each row
-// is a unit.
+// Train makes the work that of DP-SGD (Abadi et al. 2016, "Deep Learning with Differential
+// Privacy", Algorithm 1). Unlike there the noise is a discrete Gaussian, which floating-point
+// numbers cannot betray (Canonne, Kamath and Steinke 2020), and the divisor is noised, too. users
+// is nil if each row is a unit.
 func (e Entry) Train(w *fedavg.Work, p fedavg.Privacy, users [][]int32, chance Chance) {
 	batches, noise := chance.source("batches", w.Round), chance.source("noise", w.Round)
 	step, deviation := p.Clip/clipSteps, int64(math.Ceil(p.NoiseMultiplier*clipSteps))

@@ -65,14 +65,16 @@ func Plan(p fedavg.Privacy, rounds int) (fedavg.Privacy, error) {
 // budget at an epsilon of 1, and a thirtieth at 8.
 func noisiest(p fedavg.Privacy) fedavg.Privacy {
 	p.NoiseMultiplier = cmp.Or(p.NoiseMultiplier, mostNoise)
-	p.StatisticsNoise = cmp.Or(p.StatisticsNoise, min(math.Ceil(110/math.Pow(p.Epsilon, .6))/10, mostNoise))
+	p.StatisticsNoise = cmp.Or(p.StatisticsNoise,
+		min(math.Ceil(110/math.Pow(p.Epsilon, .6))/10, mostNoise))
 	return p
 }
 
 // least returns the least multiple of .001 from low to high that is enough, or else high.
 func least(low, high float64, enough func(float64) bool) float64 {
 	from, to := int(low*1000), int(high*1000)
-	return float64(from+sort.Search(to-from, func(i int) bool { return enough(float64(from+i) / 1000) })) / 1000
+	return float64(from+sort.Search(to-from,
+		func(i int) bool { return enough(float64(from+i) / 1000) })) / 1000
 }
 
 // keeps leaves a margin for processors that round prices in another way.

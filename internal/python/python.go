@@ -18,7 +18,8 @@ func With(t testing.TB, name string) string {
 			return python
 		}
 	}
-	t.Skipf("there is no python3 with %s here (Debian: apt-get install python3-numpy python3-torch)", name)
+	t.Skipf("there is no python3 with %s here (Debian: apt-get install python3-numpy python3-torch)",
+		name)
 	return ""
 }
 
@@ -34,8 +35,8 @@ func Example(t testing.TB, name string) string {
 	return ""
 }
 
-// Trainer puts a script that needs a package into dir as train.py, beside choir.py, and lets it save
-// start.safetensors. It returns the script's command and that file.
+// Trainer puts a script that needs a package into dir as train.py, beside choir.py, and lets it
+// save start.safetensors. It returns the script's command and that file.
 func Trainer(t testing.TB, dir, needs, script string) (command []string, start string) {
 	t.Helper()
 	command = []string{With(t, needs), filepath.Join(dir, "train.py")}

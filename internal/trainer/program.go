@@ -82,8 +82,8 @@ func Sweep(files string) error {
 	return errors.Join(errs...)
 }
 
-// newPath returns a name for a file. A trainer may run as any user, so what keeps other users out is
-// that they can neither list nor guess the name.
+// newPath returns a name for a file. A trainer may run as any user, so what keeps other users out
+// is that they can neither list nor guess the name.
 func (p *Program) newPath(suffix string) (string, error) {
 	if err := cmp.Or(os.MkdirAll(p.dir, 0o711), os.Chmod(p.dir, 0o711)); err != nil {
 		return "", fmt.Errorf("make the trainer's directory: %w", err)

@@ -78,7 +78,8 @@ func listening(t *testing.T, command []string) Config {
 func TestTrainerFaults(t *testing.T) {
 	command, start := python.Trainer(t, t.TempDir(), "json", faulty)
 	const sound = `print("x" * 3000000); model["w"][0] = sum(r[0] * v for x, y in rows for r, v in zip(x, y))`
-	for name, cfg := range map[string]Config{"command": {Command: command}, "socket": listening(t, command)} {
+	for name, cfg := range map[string]Config{"command": {Command: command},
+		"socket": listening(t, command)} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			p, m := opened(t, cfg, model.Architecture{Model: start})
@@ -94,7 +95,8 @@ func TestTrainerFaults(t *testing.T) {
 				"rows._wire.send({'steps':''})": "want a line of JSON",
 			} {
 				lesson := fedavg.Lesson{Epochs: 1, Batch: 2}
-				if _, got, err := trained(t.Context(), p, m, sound, lesson); !slices.Equal(got, []float32{8, 2}) {
+				if _, got, err := trained(t.Context(), p, m, sound, lesson); !slices.Equal(got,
+					[]float32{8, 2}) {
 					t.Fatalf("before %s: %v, %v", fault, got, err)
 				}
 				lesson.Mu = 1
@@ -147,7 +149,8 @@ func TestTrainerOfPyTorch(t *testing.T) {
 	if file, err := m.Encode(); err != nil || len(file) > 2000 || len(m.Params) != 2 {
 		t.Fatalf("%d parameters in %d bytes, %v", len(m.Params), len(file), err)
 	}
-	// Each gradient is 1. With μ = 1, two steps of 1/4 are -1/4 and -3/16; twice that with a shift of 1.
+	// Each gradient is 1. With μ = 1, two steps of 1/4 are -1/4 and -3/16; twice that with a shift of
+	// 1.
 	m.Params[0] += 1e-4 // less than bf16 holds
 	s, got, err := trained(t.Context(), p, m, "",
 		fedavg.Lesson{Epochs: 1, Batch: 2, Rate: .25, Mu: 1, Shift: []float32{0, 1}})

@@ -155,7 +155,8 @@ type stream struct {
 // read returns the features of some rows, and then their labels. It is valid until the next call.
 func (s *stream) read(r read) ([]byte, error) {
 	if s == nil || r.From < 0 || r.Count < 1 || r.From > s.rows-r.Count {
-		return nil, fmt.Errorf("it asked for %d rows from row %d on, which it was not offered", r.Count, r.From)
+		return nil, fmt.Errorf("it asked for %d rows from row %d on, which it was not offered", r.Count,
+			r.From)
 	}
 	if r.Epoch > 0 && r.Epoch != s.epoch {
 		s.epoch, s.order = r.Epoch, rand.New(rand.NewPCG(s.seed, r.Epoch)).Perm(s.rows)

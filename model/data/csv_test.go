@@ -245,7 +245,8 @@ func (d fullDisk) Write([]byte) (int, error) { return 0, d.err }
 func TestOneLabelIsNamed(t *testing.T) {
 	s := &Schema{Name: "s", Unit: "loan", Label: "lost",
 		Columns: []Column{{Name: "new", Kind: Boolean}, {Name: "lost", Kind: Boolean}}}
-	for last, want := range map[string]string{"1,0": "f.csv: label lost is false in all 61 rows", "1,1": ""} {
+	for last, want := range map[string]string{"1,0": "f.csv: label lost is false in all 61 rows",
+		"1,1": ""} {
 		file := strings.NewReader("new,lost\n" + strings.Repeat("0,0\n", 60) + last + "\n")
 		got, err := FormatCSV.Read(file, "f.csv", s, CSV{}, func(int, Row) error { return nil })
 		if err != nil || got.OneLabel != want {

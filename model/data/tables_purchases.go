@@ -21,8 +21,8 @@ type customer struct {
 	visits []int   // where each visit begins in items
 }
 
-// ReadPurchases returns the built-in purchases. Their file has a line for each customer: the id, and
-// after each comma the items of a visit.
+// ReadPurchases returns the built-in purchases. Their file has a line for each customer: the id,
+// and after each comma the items of a visit.
 func ReadPurchases() (*Purchases, error) {
 	names, err := unpackTable("purchases/items.txt.gz")
 	if err != nil {

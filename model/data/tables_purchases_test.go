@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// Both splits are those on which the figures of other recommenders in docs/results.md were measured.
-// The digests are of a line for each customer, with ids from 0.
+// Both splits are those on which the figures of other recommenders in docs/results.md were
+// measured. The digests are of a line for each customer, with ids from 0.
 func TestSplitsOfPurchases(t *testing.T) {
 	p, err := ReadPurchases()
 	if err != nil {

@@ -193,8 +193,8 @@ func highest(scores []float32, n int) []int {
 // leftOut is the score of an item that is no possible answer.
 var leftOut = float32(math.Inf(-1))
 
-// LeaveOut rules out more items than a history holds. has is empty, or lists for each row of outputs
-// all items that its owner has.
+// LeaveOut rules out more items than a history holds. has is empty, or lists for each row of
+// outputs all items that its owner has.
 func LeaveOut(outputs []float32, has [][]int32) {
 	for i, items := range has {
 		ids := len(outputs) / len(has)

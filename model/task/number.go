@@ -34,8 +34,8 @@ func (n number) ends(row []float32) (low, high float64) {
 // The sums of a number are, over all examples: errors without their sign, squared errors, labels,
 // squared labels, and the exponent of the unit. All but the last are in units of the label's
 // deviation, rounded up to a power of two, which the exponent tells: so they suit cents and
-// millions alike. Labels are counted from the mean. Then come the number of windows, those that hold
-// their label, and their widths.
+// millions alike. Labels are counted from the mean. Then come the number of windows, those that
+// hold their label, and their widths.
 const (
 	sumErrors = iota
 	sumSquares

@@ -124,8 +124,8 @@ type Predictor interface {
 	Predict(x, outputs []float32)
 }
 
-// Asking is a Predictor that may fail, such as a trainer. After the first error it asks no more, and
-// its outputs mean nothing. It is safe for concurrent use if Ask is.
+// Asking is a Predictor that may fail, such as a trainer. After the first error it asks no more,
+// and its outputs mean nothing. It is safe for concurrent use if Ask is.
 type Asking struct {
 	Ask func(x, outputs []float32) error
 	err atomic.Pointer[error]
@@ -164,7 +164,9 @@ const evaluated = 1 << 22
 
 // Evaluate returns the sums of a model with a number of outputs, over the examples x with labels y.
 // For has see LeaveOut.
-func Evaluate(t Task, p Predictor, outputs int, x, y []float32, has ...[]int32) (sum model.Evaluation) {
+func Evaluate(
+	t Task, p Predictor, outputs int, x, y []float32, has ...[]int32,
+) (sum model.Evaluation) {
 	if len(y) == 0 {
 		return sum
 	}

@@ -9,8 +9,8 @@ import (
 	"choir.example/node/store"
 )
 
-// histories completes requests to a recommender from the node's own rows, so that a caller need only
-// name the customer. It is nil for other models.
+// histories completes requests to a recommender from the node's own rows, so that a caller need
+// only name the customer. It is nil for other models.
 type histories struct {
 	schema *data.Schema
 	store  *store.Store
@@ -28,7 +28,9 @@ func newHistories(schema *data.Schema, s *store.Store) *histories {
 }
 
 // complete fills in missing histories and times. It returns all items that each row's owner has.
-func (h *histories) complete(rows []data.Row, now time.Time, odd *warnings) (has [][]int32, err error) {
+func (h *histories) complete(
+	rows []data.Row, now time.Time, odd *warnings,
+) (has [][]int32, err error) {
 	if h == nil {
 		return nil, nil
 	}

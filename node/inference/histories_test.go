@@ -41,8 +41,9 @@ func shopServer(t *testing.T) *Server {
 	return s
 }
 
-// A request names a customer, and the node knows the rest: from imports and feedback as they arrive,
-// and no longer once they are deleted. Nothing is offered twice, however short histories are.
+// A request names a customer, and the node knows the rest: from imports and feedback as they
+// arrive, and no longer once they are deleted. Nothing is offered twice, however short histories
+// are.
 func TestHistoriesComeFromTheStore(t *testing.T) {
 	s := shopServer(t)
 	offers := func(input, value, want, warning string) (id string) {
@@ -54,7 +55,8 @@ func TestHistoriesComeFromTheStore(t *testing.T) {
 			Parameters map[string]string
 		}
 		err := json.Unmarshal(w.Body.Bytes(), &got)
-		if said := got.Parameters["warnings"]; err != nil || fmt.Sprint(got.data(t, "items", 1, 5)...) != want ||
+		if said := got.Parameters["warnings"]; err != nil ||
+			fmt.Sprint(got.data(t, "items", 1, 5)...) != want ||
 			!strings.Contains(said, warning) || warning == "" && said != "" {
 			t.Fatalf("%s %s: %s, want %s and warning %q", input, value, w.Body, want, warning)
 		}

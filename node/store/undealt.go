@@ -13,9 +13,9 @@ import (
 var ErrDealt = errors.New("which of its rows are held back depends on all others; " +
 	"for a private job, delete it and import each part from a file of its own, with --part")
 
-// UndealtRows returns the rows that a private job trains on, in terms of a schema. Shares deal rows by
-// the digest of their file, so one row more would deal all others anew. An import with training rows
-// therefore counts whole, with its validation rows.
+// UndealtRows returns the rows that a private job trains on, in terms of a schema. Shares deal rows
+// by the digest of their file, so one row more would deal all others anew. An import with training
+// rows therefore counts whole, with its validation rows.
 func (s *Store) UndealtRows(schema *data.Schema) (rows []data.Row, err error) {
 	terms, err := s.terms(schema)
 	if err != nil {
@@ -26,12 +26,13 @@ func (s *Store) UndealtRows(schema *data.Schema) (rows []data.Row, err error) {
 			if h.Shares.Train > 0 && h.Shares.Held > 0 {
 				return fmt.Errorf("import %s: %w", h.File, ErrDealt)
 			}
-			err := h.read(tx, s.Schema(), func(int) bool { return h.Shares.Train > 0 }, func(row data.Row) error {
-				if terms == nil || terms.Put(row) {
-					rows = append(rows, row)
-				}
-				return nil
-			})
+			err := h.read(tx, s.Schema(),
+				func(int) bool { return h.Shares.Train > 0 }, func(row data.Row) error {
+					if terms == nil || terms.Put(row) {
+						rows = append(rows, row)
+					}
+					return nil
+				})
 			if err != nil {
 				return err
 			}

@@ -46,7 +46,8 @@ type DataSettings struct {
 	Characters int `json:"characters,omitempty" yaml:"characters" usual:"4"`
 	// online-retail: steps, the usual, of customer and product; or items
 	Form string `json:"form,omitempty" yaml:"form"`
-	// purchases: item, the usual, predicts the next line of an invoice; visit the first of the next one
+	// purchases: item, the usual, predicts the next line of an invoice; visit the first of the next
+	// one
 	Next string `json:"next,omitempty" yaml:"next"`
 	// purchases, questions, loans, trips: measure on the validation part, to choose settings without
 	// seeing the test part
@@ -93,7 +94,8 @@ type Dataset struct {
 	Schema              *data.Schema     // of rows; nil for other data
 	TrainRows, TestRows []data.Row       // that the examples were made from; nil if there are none
 	Statistics          *data.Statistics // of rows: standardised the features
-	names               []string         // of the natural column's groups; nil if unknown or in the schema
+	// of the natural column's groups; nil if unknown or in the schema
+	names []string
 }
 
 // LabelKind is the kind of the label's column; empty if the examples are not rows.

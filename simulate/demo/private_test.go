@@ -10,8 +10,10 @@ var privacyCost = flag.Bool("privacy", false, "run TestCostOfPrivacy, which take
 
 func TestPrivateDemo(t *testing.T) {
 	r := runDemo(t, func(cfg *DemoConfig) { cfg.Epsilon = 3 })
-	if auc := r.Metrics.Federated.AUC; auc < .8 || auc >= r.Privacy.Unprotected || len(r.Learning) > 0 {
-		t.Errorf("AUC %v, %v without privacy; measured in rounds: %v", auc, r.Privacy.Unprotected, r.Learning)
+	if auc := r.Metrics.Federated.AUC; auc < .8 || auc >= r.Privacy.Unprotected ||
+		len(r.Learning) > 0 {
+		t.Errorf("AUC %v, %v without privacy; measured in rounds: %v", auc, r.Privacy.Unprotected,
+			r.Learning)
 	}
 	for alone, said := range map[float64]bool{.5: false, 1: true} {
 		if r.Metrics.LocalMean.AUC = alone; strings.Contains(r.PrivacyLine(), "staying alone") != said {
@@ -34,7 +36,8 @@ func TestCostOfPrivacy(t *testing.T) {
 			with, without = with+r.Metrics.Federated.AUC/5, without+r.Privacy.Unprotected/5
 			alone += r.Metrics.LocalMean.AUC / 5
 		}
-		t.Logf("epsilon %v: AUC %.4f, %.4f below %.4f; alone %.4f", epsilon, with, without-with, without, alone)
+		t.Logf("epsilon %v: AUC %.4f, %.4f below %.4f; alone %.4f", epsilon, with, without-with, without,
+			alone)
 		if without-with > most {
 			t.Errorf("epsilon %v costs more than %v", epsilon, most)
 		}

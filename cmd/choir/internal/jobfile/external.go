@@ -7,13 +7,13 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// ownData describes the examples of trainers that have their own. choir sees none of them, and takes
-// their sums for those of classes.
+// ownData describes the examples of trainers that have their own. choir sees none of them, and
+// takes their sums for those of classes.
 func ownData() *choirv1.Examples { return &choirv1.Examples{Input: []uint32{1}, Outputs: 2} }
 
-// readExternal replaces an external architecture by what coordinators need to know of it, and returns
-// the model's file without its frozen tensors. There is no file for other architectures, nor for a
-// job that starts from a release. schema may be nil.
+// readExternal replaces an external architecture by what coordinators need to know of it, and
+// returns the model's file without its frozen tensors. There is no file for other architectures,
+// nor for a job that starts from a release. schema may be nil.
 func (j *File) readExternal(path string, schema *data.Schema) ([]byte, error) {
 	if j.Architecture.Name != model.ExternalName {
 		return nil, nil
