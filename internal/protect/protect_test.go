@@ -2,11 +2,13 @@ package protect
 
 import (
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
 	"choir.example/fedavg"
+	"choir.example/model"
 	"choir.example/model/data"
 )
 
@@ -70,6 +72,34 @@ func TestAnyNoiseGivesStatistics(t *testing.T) {
 			if !(math.Abs(float64(v)) < 34) {
 				t.Fatalf("%d rows: feature %v, want less than a range over the least deviation", seed, v)
 			}
+		}
+	}
+}
+
+// Zeros in an update would tell which items a node lacks.
+func TestUnreadRowsAreNoised(t *testing.T) {
+	p, err := Plan(fedavg.Privacy{Protect: "example", Epsilon: 3}, 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := fedavg.Settings{Architecture: model.Architecture{Name: "text"}, Privacy: p}
+	a, err := s.Algorithm([]int{2}, 3, 100)
+	if err != nil {
+		t.Fatal(err)
+	}
+	client, err := fedavg.NewClient(a)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, rows := range []int{0, 1} {
+		w := fedavg.Work{Global: a.Network.Initial(1), X: []float32{1, 2}[:2*rows], Y: make([]float32, rows)}
+		Entry{Units: 50}.Train(&w, p, nil, Seeded(1, "n"))
+		u, err := client.Update(t.Context(), w)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if at := slices.Index(u.Vectors[0], 0); at >= 0 || u.Weight != 50 {
+			t.Errorf("%d rows: a zero at %d, weight %d; want none, and 50", rows, at, u.Weight)
 		}
 	}
 }
