@@ -57,8 +57,9 @@ func (c *auditReport) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, r)
 	}
-	_, err = fmt.Fprintf(t.Out, "%s: %d jobs, %d nodes, %d incidents\n",
-		path, len(r.Jobs), len(r.Nodes), len(r.Incidents))
+	_, err = fmt.Fprintf(t.Out, "%s: %s, %s, %s\n",
+		path, cli.Count(len(r.Jobs), "job"), cli.Count(len(r.Nodes), "node"),
+		cli.Count(len(r.Incidents), "incident"))
 	return err
 }
 

@@ -103,3 +103,35 @@ func TestUnreadRowsAreNoised(t *testing.T) {
 		}
 	}
 }
+
+// BenchmarkWholeStep times steps of a 2NN on 1,000 examples, with sampling and noise or without.
+func BenchmarkWholeStep(b *testing.B) {
+	const steps = 10
+	set, err := data.Blobs(1000, 784, 10, 1, 1)
+	if err != nil {
+		b.Fatal(err)
+	}
+	p := fedavg.Privacy{Protect: "example", Clip: 1, SampleRate: 1, Steps: steps, NoiseMultiplier: 1}
+	for name, s := range map[string]fedavg.Settings{"private": {Privacy: p},
+		"plain": {Local: fedavg.LocalSettings{Epochs: steps, Batch: 1000}}} {
+		b.Run(name, func(b *testing.B) {
+			s.Architecture = model.Architecture{Name: "mlp", Hidden: []int{200, 200}}
+			a, err := s.Algorithm(set.Input, 10)
+			if err != nil {
+				b.Fatal(err)
+			}
+			client, err := fedavg.NewClient(a)
+			w := fedavg.Work{Global: a.Network.Initial(1), X: set.X, Y: set.Y}
+			if s.Privacy.Protects() {
+				Entry{Units: 1000}.Train(&w, p, nil, Chance{})
+			}
+			for err == nil && b.Loop() {
+				_, err = client.Update(b.Context(), w)
+			}
+			if err != nil {
+				b.Fatal(err)
+			}
+			b.ReportMetric(b.Elapsed().Seconds()*1000/float64(b.N*steps), "ms/step")
+		})
+	}
+}
