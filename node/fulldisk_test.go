@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -60,7 +61,7 @@ func TestNodeStartsOnAFullDisk(t *testing.T) {
 
 	declined, room := make(chan string, 1), make(chan struct{})
 	task := p.statisticsTask(p.certify("coordinator", "c1"), "c1")
-	given := 0
+	var given atomic.Int32
 	s.poll = func(ctx context.Context, r *choirv1.PollRequest) (*choirv1.PollReply, error) {
 		if len(r.Declined) > 0 {
 			declined <- r.Declined[0].Reason
@@ -69,7 +70,7 @@ func TestNodeStartsOnAFullDisk(t *testing.T) {
 			case <-ctx.Done():
 			}
 		}
-		if given++; given <= 2 {
+		if given.Add(1) <= 2 {
 			return &choirv1.PollReply{Task: task}, nil
 		}
 		return hold(ctx, r)
