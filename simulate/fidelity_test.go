@@ -203,7 +203,7 @@ func TestSystemRefusesRoundsThatWouldBeSkipped(t *testing.T) {
 // Strategies, their memories and robust rules work on noised updates as they are.
 func TestFidelitiesAgreeInPrivate(t *testing.T) {
 	t.Parallel()
-	for strategy, rule := range map[string]string{"fedavg": "median", "scaffold": "", "fedprox": ""} {
+	for strategy, rule := range map[string]string{"fedavg": "median", "scaffold": "", "fednova": ""} {
 		x := Experiment{Name: strategy, Rounds: 3,
 			Privacy: fedavg.Privacy{Protect: "example", Epsilon: 3}}
 		x.Strategy.Name, x.Robust.Rule, x.Partition.Nodes = strategy, rule, 3

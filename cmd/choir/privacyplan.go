@@ -18,7 +18,6 @@ import (
 	"choir.example/internal/jobspec"
 	"choir.example/model"
 	"choir.example/simulate"
-	"choir.example/simulate/dataset"
 )
 
 // privacyPlan is `choir privacy plan`.
@@ -56,7 +55,7 @@ func (c *privacyPlan) Run(ctx context.Context, t *cli.Terminal) error {
 	cfg := simulate.RunConfig{Seed: c.Seed, Loader: experimentfile.NewLoader(t)}
 	x, err := experimentfile.Flags{Experiment: c.Job}.Read()
 	if err != nil && isThere(c.Job) {
-		x, err = c.experimentOfJob(cfg.Loader)
+		x, err = c.experimentOfJob(cfg)
 	}
 	if err != nil {
 		return err
@@ -81,7 +80,7 @@ func (c *privacyPlan) Run(ctx context.Context, t *cli.Terminal) error {
 }
 
 // experimentOfJob returns the job as an experiment: on --data, or on built-in rows of its schema.
-func (c *privacyPlan) experimentOfJob(loader *dataset.Loader) (x simulate.Experiment, err error) {
+func (c *privacyPlan) experimentOfJob(cfg simulate.RunConfig) (x simulate.Experiment, err error) {
 	job, err := jobfile.Read(c.Job, jobfile.Overrides{}, io.Discard)
 	if err != nil {
 		return x, err
@@ -98,7 +97,7 @@ func (c *privacyPlan) experimentOfJob(loader *dataset.Loader) (x simulate.Experi
 		return x, nil
 	}
 	for _, x.Data.Name = range []string{"shoppers", "shop"} {
-		d, err := loader.Load(x.Data, c.Seed)
+		d, err := cfg.Loader.Load(x.Data, cfg.Seed)
 		if err != nil || bytes.Equal(d.Schema.Encode(), job.Spec.Schema) {
 			return x, err
 		}
