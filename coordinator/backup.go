@@ -30,7 +30,10 @@ var ErrBadBackup = errors.New("this is not a backup of a federation, or it is da
 const maxState = 16 << 30
 
 // Backup streams the agreed state and its blobs.
-func (c upkeepService) Backup(_ *choirv1.BackupRequest, stream choirv1.Upkeep_BackupServer) error {
+func (c upkeepService) Backup(req *choirv1.BackupRequest, stream choirv1.Upkeep_BackupServer) error {
+	if doubt := c.confirm(stream.Context()); doubt != nil && !req.Unconfirmed {
+		return status.Errorf(codes.Unavailable, "%v", doubt)
+	}
 	s := c.replica.State()
 	defer c.upkeep.past.hold(append(lastingBlobs(s), keptModels(s)...))() // rounds go on meanwhile
 	w := bufio.NewWriterSize(chunkWriter{stream.Send}, rpc.ChunkBytes)

@@ -69,6 +69,7 @@ func (c *Coordinator) gatherRoster(ctx context.Context, s *state.State) (signed 
 	if held := c.roster.Load(); held == nil || held.Version != r.Version ||
 		len(held.Signatures) < len(r.Signatures) {
 		c.roster.Store(&signedRoster{r, r.Encode()})
+		c.rounds.News.Tell()
 	}
 	return len(r.Signatures)
 }
@@ -79,10 +80,13 @@ type signedRoster struct {
 	encoded []byte
 }
 
-// newerRoster is the voter list for a node that holds an older one, or nil.
-func (c nodesService) newerRoster(held uint64) []byte {
-	if r := c.roster.Load(); r != nil && r.Version > held {
-		return r.encoded
+// offerRoster adds the voter list to the reply for a node that holds an older one. It reports
+// whether that ends the poll.
+func (c nodesService) offerRoster(
+	_ string, req *choirv1.PollRequest, reply *choirv1.PollReply,
+) bool {
+	if r := c.roster.Load(); r != nil && r.Version > req.Roster {
+		reply.Roster = r.encoded
 	}
-	return nil
+	return len(reply.Roster) > 0
 }

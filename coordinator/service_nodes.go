@@ -39,6 +39,7 @@ func (c nodesService) Poll(
 	node := caller(ctx).Name
 	defer c.rounds.Presence.BeginCall(node, c.deps.Now)()
 	c.rounds.Presence.NotePoll(node, req)
+	c.rounds.Presence.NoteReport(node, req.Report, caller(ctx).Certificate.NotAfter)
 	c.canaries.Note(c.replica.State(), node, req.Serving, c.deps.Now())
 	if len(req.Declined) > 0 {
 		c.rounds.Declines.Note(c.replica.State(), node, req.Declined)
@@ -54,10 +55,11 @@ func (c nodesService) Poll(
 		if doubt != nil {
 			return nil, status.Errorf(codes.Unavailable, "poll: %v", doubt)
 		}
-		changed := c.replica.Changed()
+		changed, news := c.replica.Changed(), c.rounds.News.Next()
 		s := c.replica.State()
 		reply := &choirv1.PollReply{Releases: newer(s, node, req.Versions, protocol.Of(req.Protocol)),
-			Roster: c.newerRoster(req.Roster), Officers: s.OfficerKeys()}
+			Officers: s.OfficerKeys()}
+		roster := c.offerRoster(node, req, reply)
 		var err error
 		if reply.Task, err = c.taskFor(s, node, req); err != nil {
 			return nil, status.Errorf(codes.Internal, "poll: %v", err)
@@ -65,7 +67,7 @@ func (c nodesService) Poll(
 		if reply.Task != nil {
 			c.rounds.Presence.NoteTask(node, reply.Task.Key.Job)
 		}
-		if reply.Task != nil || len(reply.Releases) > 0 || len(reply.Roster) > 0 || ctx.Err() != nil {
+		if reply.Task != nil || len(reply.Releases) > 0 || roster || ctx.Err() != nil {
 			reply.Addresses, reply.Head, reply.Ended = c.addresses(s, reply.Task), c.ownHead(s),
 				ended(s, req.Uncertain)
 			reply.Canaries = canary.Running(s)
@@ -73,6 +75,7 @@ func (c nodesService) Poll(
 		}
 		select {
 		case <-changed:
+		case <-news:
 		case <-turned:
 		case <-ctx.Done():
 		case <-c.stopping:

@@ -4,11 +4,9 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
-	"slices"
 	"strings"
 	"time"
 
-	"choir.example/coordinator/internal/blobs"
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
@@ -291,47 +289,4 @@ func enrolled(s *state.State) (n uint32) {
 		}
 	}
 	return n
-}
-
-// public reports whether nodes and operators may read a blob: models, statistics, shared strategy
-// state, candidates under evaluation, and published variants. Batches and partial sums are never
-// public.
-func public(s *state.State, id state.Digest) bool {
-	for _, j := range s.Jobs {
-		if j.Model == id || j.Statistics == id || j.Strategy == id {
-			return true
-		}
-		for _, r := range j.Rounds {
-			if r.Model == id || r.Next == id || r.Strategy == id || slices.Contains(r.Candidates, id) {
-				return true
-			}
-		}
-	}
-	for _, rs := range s.Releases {
-		for _, rel := range rs {
-			for _, v := range rel.Variants {
-				if v.Blob == id && v.Published {
-					return true
-				}
-			}
-		}
-	}
-	return false
-}
-
-// streamPublic sends a public blob in chunks.
-func (c *Coordinator) streamPublic(
-	ctx context.Context, req *choirv1.BlobRequest, send func(*choirv1.BlobChunk) error,
-) error {
-	if len(req.Id) != 32 {
-		return status.Errorf(codes.InvalidArgument, "blob id of %d bytes, want 32", len(req.Id))
-	}
-	if !public(c.replica.State(), state.Digest(req.Id)) {
-		return status.Errorf(codes.NotFound, "blob %x is not public", req.Id)
-	}
-	body, err := c.blobs.Get(ctx, [32]byte(req.Id))
-	if err != nil {
-		return status.Errorf(codes.Unavailable, "blob %x: %v", req.Id, err)
-	}
-	return blobs.Send(req.Id, body, send)
 }

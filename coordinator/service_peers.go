@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"sync"
-	"time"
 
 	"choir.example/coordinator/internal/blobs"
 	"choir.example/coordinator/internal/cluster"
@@ -96,22 +95,7 @@ func (c peersService) Presence(
 		reply.Roster, reply.RosterSignature = r.Version,
 			r.Sign(c.cfg.Name, c.certificates.Load().key()).Signature
 	}
-	for name, one := range c.rounds.Presence.Recent(c.deps.Now(),
-		time.Duration(req.SeenMs)*time.Millisecond,
-		req.Job) {
-		if req.Declined != nil && one.Recalled {
-			// an earlier process heard the node, so that says nothing about this attempt
-			continue
-		}
-		reply.Sightings = append(reply.Sightings, &choirv1.Sighting{
-			Node: name, AgoMs: uint64((one.Ago + time.Millisecond - 1) / time.Millisecond),
-			Protocol: one.Protocol,
-			Working:  one.Working, Left: one.Left, Unfit: one.Unfit, Spent: one.Spent,
-		})
-		if one.Present() {
-			reply.Nodes = append(reply.Nodes, name) // older coordinators read this
-		}
-	}
+	c.rounds.Presence.Tell(c.deps.Now(), req, reply)
 	return reply, nil
 }
 

@@ -31,6 +31,9 @@ func rankAddresses(node string, addresses []string) []string {
 		func(a, b string) int { return cmp.Compare(rank(b), rank(a)) })
 }
 
+// firstAddresses returns the addresses with which a node starts.
+func firstAddresses(id *identity) []string { return rankAddresses(id.name, id.addresses) }
+
 // setAddresses takes the addresses that a coordinator recommends. They leave out coordinators that
 // cannot open the task's updates. The addresses from the node's token come last.
 func (c *client) setAddresses(advised []*choirv1.UploadAddress) {

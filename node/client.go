@@ -60,7 +60,7 @@ type client struct {
 func newClient(id *identity, deps Deps) *client {
 	return &client{
 		id: id, log: deps.Log, dial: deps.Dial, now: deps.Now, chain: id.chain,
-		addresses: rankAddresses(id.name, id.addresses), links: map[string]*link{},
+		addresses: firstAddresses(id), links: map[string]*link{},
 		ignoreSilence: deps.Lab != nil,
 	}
 }
@@ -374,3 +374,6 @@ func send(stream choirv1.Nodes_UploadClient, h *choirv1.UploadHeader, envelope [
 	}
 	_ = stream.CloseSend() // the outcome shows errors
 }
+
+// patience returns the timeout of a call that may take base on a fast line.
+func (c *client) patience(base time.Duration) time.Duration { return base }

@@ -88,3 +88,15 @@ func sayClock(config *tls.Config, now func() time.Time) *tls.Config {
 	}
 	return config
 }
+
+// openClock makes the node tell the time by its clock.
+func (n *Node) openClock() error {
+	n.clock = newClock(n.deps.Now, issued(n.id.chain))
+	if taken, now := n.clock.Now(), n.deps.Now(); taken.After(now) {
+		// read in this order: a correct clock advances in between
+		n.deps.Log.Warn("this machine's clock must be wrong; using a later time", "clock", now,
+			"taken", taken)
+	}
+	n.deps.Now = n.clock.Now
+	return nil
+}

@@ -60,8 +60,7 @@ type Node struct {
 	// newest known version of each model, if there is no prediction server
 	passedReleases map[string]uint64
 	complaints     map[string]bool // warnings about releases that were logged
-	rosterWarning  string          // last logged warning about a roster
-	restoreChecked time.Time       // last check whether the federation was restored
+	trust
 }
 
 // New opens the directory of an enrolled node. Close releases what it opened.
@@ -121,13 +120,9 @@ func (n *Node) open(box *seal.Box) (err error) {
 		n.spool.keepInMemory()
 		n.journal.noSync = true
 	}
-	n.clock = newClock(n.deps.Now, issued(n.id.chain))
-	if taken, now := n.clock.Now(), n.deps.Now(); taken.After(now) {
-		// read in this order: a correct clock advances in between
-		n.deps.Log.Warn("this machine's clock must be wrong; using a later time", "clock", now,
-			"taken", taken)
+	if err := n.openClock(); err != nil {
+		return err
 	}
-	n.deps.Now = n.clock.Now
 	n.client = newClient(n.id, n.deps)
 	n.trainer = &trainer{store: n.store, fetch: n.client.fetch, name: n.id.name, testbed: n.deps.Lab,
 		algorithm: n.deps.Algorithm, policy: n.cfg.Policy, chance: n.deps.Chance}
@@ -260,7 +255,7 @@ func (n *Node) Run(ctx context.Context) error {
 			// ctx ended, the certificate is due or the data changed; poll retries all other errors
 			continue
 		}
-		n.updateRoster(reply.Roster)
+		n.updateRoster(ctx, reply)
 		n.updateOfficers(reply.Officers)
 		n.client.setAddresses(reply.Addresses)
 		if err := n.settleStrategyState(reply.Ended); store.IsDiskFull(err) {
@@ -297,12 +292,13 @@ func finish(finished []*choirv1.RoundKey, key *choirv1.RoundKey) []*choirv1.Roun
 func (n *Node) request(finished []*choirv1.RoundKey) *choirv1.PollRequest {
 	req := &choirv1.PollRequest{
 		Finished: finished, WaitMs: uint64(n.cfg.Poll / time.Millisecond), Versions: n.releaseVersions(),
-		Resting: n.rests() != "",
-		Roster:  n.id.roster.version(), Declined: n.declined,
+		Resting:   n.rests() != "",
+		Declined:  n.declined,
 		Uncertain: n.trainer.strategyState.unsettledKeys(),
 		Protocol:  protocol.Current,
 		Serving:   n.serving(),
 	}
+	n.tellRoster(req)
 	n.unfitJobs, req.Unfit = n.checkUnfitJobs()
 	if len(finished) > 0 {
 		req.Done = finished[len(finished)-1]
@@ -323,23 +319,6 @@ func (n *Node) poll(ctx context.Context, finished []*choirv1.RoundKey) (*choirv1
 		n.declined = nil
 	}
 	return reply, err
-}
-
-// updateRoster takes a newer roster and closes all connections, because coordinators may have been
-// removed.
-func (n *Node) updateRoster(roster []byte) {
-	if len(roster) == 0 {
-		return
-	}
-	taken, err := n.id.roster.take(roster, n.id, n.deps.Now())
-	if err != nil && n.rosterWarning != err.Error() { // log it once
-		n.rosterWarning = err.Error()
-		n.deps.Log.Warn("roster not taken", "error", err)
-	}
-	if taken {
-		n.deps.Log.Info("the coordinators changed", "roster", n.id.roster.version())
-		n.client.hangUpAll() // the next calls connect again
-	}
 }
 
 // idle returns how long to wait after a poll without finished work: as long as the coordinator

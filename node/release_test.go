@@ -114,7 +114,7 @@ func (s *publisher) service() *service {
 func (p *testFederation) follower(s *publisher, dir string, addresses ...string) *Node {
 	n := p.node(dir, func(c *Config, _ *Deps) { c.Variant, c.HTTP = "float32", "127.0.0.1:0" },
 		addresses...)
-	n.updateRoster(rosterOf(1, s.coordinators, slices.Sorted(maps.Keys(s.coordinators))...))
+	n.updateRoster(context.Background(), &choirv1.PollReply{Roster: rosterOf(1, s.coordinators, slices.Sorted(maps.Keys(s.coordinators))...)})
 	return n
 }
 
@@ -490,7 +490,7 @@ func TestReleaseWaitsForTheRoster(t *testing.T) {
 			p.log.count("level=WARN", "there is no roster yet") == 0 {
 			t.Errorf("log: %s", p.log)
 		}
-		n.updateRoster(rosterOf(1, s.coordinators, "c1"))
+		n.updateRoster(context.Background(), &choirv1.PollReply{Roster: rosterOf(1, s.coordinators, "c1")})
 		if !n.follow(t.Context(), ref("toy", 1)) {
 			t.Errorf("log: %s", p.log)
 		}

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"slices"
@@ -108,7 +109,7 @@ func TestRemovedCoordinatorIsRefused(t *testing.T) {
 	if err := handshake("c2"); err != nil {
 		t.Fatalf("before the roster: %v", err)
 	}
-	n.updateRoster(rosterOf(3, map[string]*seal.Credential{"c1": stays}, "c1"))
+	n.updateRoster(context.Background(), &choirv1.PollReply{Roster: rosterOf(3, map[string]*seal.Credential{"c1": stays}, "c1")})
 	if err := handshake("c1"); err != nil {
 		t.Errorf("the one that stays: %v", err)
 	}

@@ -96,6 +96,8 @@ var fieldVersions = map[protoreflect.FullName]uint32{
 	"choir.v1.PromoteRelease.version":  protocol.V2,
 	"choir.v1.PromoteRelease.by":       protocol.V2,
 	"choir.v1.PromoteRelease.forced":   protocol.V2,
+
+	"choir.v1.JobSpec.longest_ms": protocol.V3,
 }
 
 // Needs returns the oldest protocol version that has all fields of a command. An older program

@@ -14,13 +14,15 @@ package protocol
 const (
 	// V1 is what commit 9dce6c9 speaks. Its messages name no version.
 	V1 = 1
-	// V2 changes three things. Jobs may name the oldest version that their nodes must speak. Updates
-	// and rounds count the coordinates that were outside the grid's range. The log checks only the
-	// frame of a job; its schema and layers are checked by the coordinator that receives it.
+	// V2 is what commit eccf927 speaks. Jobs may name the oldest version that their nodes must speak.
+	// Updates and rounds count the coordinates that were outside the grid's range. The log checks only
+	// the frame of a job; its schema and layers are checked by the coordinator that receives it.
 	V2 = 2
+	// V3 lets uploads resume, and attempts go on while nodes make progress.
+	V3 = 3
 
 	// Current is the newest version that this program speaks.
-	Current = V2
+	Current = V3
 )
 
 // Of returns the version that a message or a record names, where 0 means V1.

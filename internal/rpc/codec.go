@@ -31,7 +31,8 @@ func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 		field, chunk = 2, m.GetChunk()
 	case *choirv1.BlobChunk:
 		field, chunk = 1, m.GetData()
-		rest, err = proto.Marshal(&choirv1.BlobChunk{Total: m.GetTotal(), Id: m.GetId()})
+		rest, err = proto.Marshal(&choirv1.BlobChunk{Total: m.GetTotal(), Id: m.GetId(),
+			Offset: m.GetOffset()})
 	}
 	if err != nil {
 		return nil, fmt.Errorf("marshal chunk: %w", err)

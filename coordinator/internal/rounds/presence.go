@@ -31,6 +31,9 @@ type Sighting struct {
 	Unfit    string        // why it cannot take part in the job in question
 	Spent    bool          // the reason is that its own privacy budget ran out during the job
 	Recalled bool          // an earlier process heard it, this one did not
+
+	Report  *choirv1.NodeReport // its latest; nil before protocol 3
+	Expires int64               // end of its certificate, Unix milliseconds; 0 if unknown
 }
 
 // Present reports whether the node can be given a task soon.
@@ -58,6 +61,7 @@ func (s Sightings) take(reply *choirv1.PresenceReply) {
 		s.add(x.Node, Sighting{
 			Ago: time.Duration(x.AgoMs) * time.Millisecond, Protocol: protocol.Of(x.Protocol),
 			Working: x.Working, Left: x.Left, Unfit: printable(x.Unfit), Spent: x.Spent,
+			Report: x.Report, Expires: x.CertificateExpiresMs,
 		})
 	}
 	if reply.Protocol == 0 { // older coordinators only list the present nodes
@@ -84,6 +88,8 @@ type record struct {
 	leaving  bool                      // it said goodbye, or takes no tasks now
 	recalled bool                      // an earlier process heard it, this one did not
 	unfit    map[string]*choirv1.Unfit // by job: why it cannot take part
+	report   *choirv1.NodeReport
+	expires  int64 // as in Sighting
 }
 
 // NewPresence returns an empty Presence.
@@ -158,7 +164,8 @@ func (p *Presence) Recent(now time.Time, within time.Duration, job string) Sight
 	set := Sightings{}
 	for name, r := range p.nodes {
 		s := Sighting{Protocol: protocol.Of(r.protocol), Working: r.working, Left: r.leaving,
-			Unfit: r.unfit[job].GetReason(), Spent: r.unfit[job].GetSpent(), Recalled: r.recalled}
+			Unfit: r.unfit[job].GetReason(), Spent: r.unfit[job].GetSpent(), Recalled: r.recalled,
+			Report: r.report, Expires: r.expires}
 		if r.calls == 0 {
 			s.Ago = max(now.Sub(r.last), 1)
 			s.Left = s.Left || r.open == 0 && !r.ended.IsZero() && now.Sub(r.ended) > ReturnWindow &&
@@ -171,6 +178,27 @@ func (p *Presence) Recent(now time.Time, within time.Duration, job string) Sight
 		}
 	}
 	return set
+}
+
+// Tell adds to a reply what another coordinator asks about nodes.
+func (p *Presence) Tell(now time.Time, req *choirv1.PresenceRequest, reply *choirv1.PresenceReply) {
+	for name, one := range p.Recent(now, time.Duration(req.SeenMs)*time.Millisecond, req.Job) {
+		if req.Declined != nil && one.Recalled {
+			continue // an earlier process heard the node, so that says nothing about this attempt
+		}
+		told := &choirv1.Sighting{
+			Node: name, AgoMs: uint64((one.Ago + time.Millisecond - 1) / time.Millisecond),
+			Protocol: one.Protocol, Working: one.Working, Left: one.Left, Unfit: one.Unfit,
+			Spent: one.Spent,
+		}
+		if req.Reports {
+			told.Report, told.CertificateExpiresMs = one.Report, one.Expires
+		}
+		reply.Sightings = append(reply.Sightings, told)
+		if one.Present() {
+			reply.Nodes = append(reply.Nodes, name) // older coordinators read this
+		}
+	}
 }
 
 // Sightings asks all coordinators which nodes they heard within a time and which cannot take part

@@ -66,6 +66,7 @@ type Rounds struct {
 	tasks  *tasks.Group
 
 	Presence      *Presence
+	News          News
 	Declines      Declines
 	responseTimes responseTimes
 	Openings      Openings

@@ -82,6 +82,61 @@ func (RoundKind) EnumDescriptor() ([]byte, []int) {
 	return file_choir_v1_choir_proto_rawDescGZIP(), []int{0}
 }
 
+type Stage int32
+
+const (
+	Stage_STAGE_UNSPECIFIED Stage = 0 // the node got the task and has reported nothing since
+	Stage_STAGE_DOWNLOADING Stage = 1
+	Stage_STAGE_COMPUTING   Stage = 2
+	Stage_STAGE_TRAINER     Stage = 3 // an external trainer computes; the node cannot tell whether it hangs
+	Stage_STAGE_UPLOADING   Stage = 4
+)
+
+// Enum value maps for Stage.
+var (
+	Stage_name = map[int32]string{
+		0: "STAGE_UNSPECIFIED",
+		1: "STAGE_DOWNLOADING",
+		2: "STAGE_COMPUTING",
+		3: "STAGE_TRAINER",
+		4: "STAGE_UPLOADING",
+	}
+	Stage_value = map[string]int32{
+		"STAGE_UNSPECIFIED": 0,
+		"STAGE_DOWNLOADING": 1,
+		"STAGE_COMPUTING":   2,
+		"STAGE_TRAINER":     3,
+		"STAGE_UPLOADING":   4,
+	}
+)
+
+func (x Stage) Enum() *Stage {
+	p := new(Stage)
+	*p = x
+	return p
+}
+
+func (x Stage) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Stage) Descriptor() protoreflect.EnumDescriptor {
+	return file_choir_v1_choir_proto_enumTypes[1].Descriptor()
+}
+
+func (Stage) Type() protoreflect.EnumType {
+	return &file_choir_v1_choir_proto_enumTypes[1]
+}
+
+func (x Stage) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Stage.Descriptor instead.
+func (Stage) EnumDescriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{1}
+}
+
 type EnrolRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	TokenId       string                 `protobuf:"bytes,1,opt,name=token_id,json=tokenId,proto3" json:"token_id,omitempty"`
@@ -778,7 +833,11 @@ type PollRequest struct {
 	Protocol  uint32      `protobuf:"varint,9,opt,name=protocol,proto3" json:"protocol,omitempty"` // newest version that the node speaks
 	// jobs that the node cannot take part in. It repeats them as long as that holds.
 	Unfit   []*Unfit `protobuf:"bytes,10,rep,name=unfit,proto3" json:"unfit,omitempty"`
-	Leaving bool     `protobuf:"varint,11,opt,name=leaving,proto3" json:"leaving,omitempty"` // the node shuts down and drops the task that it has
+	Leaving bool     `protobuf:"varint,11,opt,name=leaving,proto3" json:"leaving,omitempty"` // the node shuts down; it drops its task, unless working names it
+	// the task under way. The reply then has no task, and comes at once when the attempt is over.
+	Working     *Progress   `protobuf:"bytes,12,opt,name=working,proto3" json:"working,omitempty"`
+	Report      *NodeReport `protobuf:"bytes,13,opt,name=report,proto3" json:"report,omitempty"`                                 // absent if it is the same as in the last poll on this connection
+	RoundTripMs uint32      `protobuf:"varint,14,opt,name=round_trip_ms,json=roundTripMs,proto3" json:"round_trip_ms,omitempty"` // of the node's line, as measured
 	// how the node's releases do, for the models in the last reply's canaries
 	Serving       []*Serving `protobuf:"bytes,20,rep,name=serving,proto3" json:"serving,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -892,11 +951,249 @@ func (x *PollRequest) GetLeaving() bool {
 	return false
 }
 
+func (x *PollRequest) GetWorking() *Progress {
+	if x != nil {
+		return x.Working
+	}
+	return nil
+}
+
+func (x *PollRequest) GetReport() *NodeReport {
+	if x != nil {
+		return x.Report
+	}
+	return nil
+}
+
+func (x *PollRequest) GetRoundTripMs() uint32 {
+	if x != nil {
+		return x.RoundTripMs
+	}
+	return 0
+}
+
 func (x *PollRequest) GetServing() []*Serving {
 	if x != nil {
 		return x.Serving
 	}
 	return nil
+}
+
+// Progress says how far a node is with a task. It has no count of rows or training steps.
+type Progress struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Key           *RoundKey              `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Stage         Stage                  `protobuf:"varint,2,opt,name=stage,proto3,enum=choir.v1.Stage" json:"stage,omitempty"`
+	Done          uint64                 `protobuf:"varint,3,opt,name=done,proto3" json:"done,omitempty"`   // bytes of the download or upload that have arrived
+	Total         uint64                 `protobuf:"varint,4,opt,name=total,proto3" json:"total,omitempty"` // its size in bytes; 0 if unknown
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Progress) Reset() {
+	*x = Progress{}
+	mi := &file_choir_v1_choir_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Progress) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Progress) ProtoMessage() {}
+
+func (x *Progress) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Progress.ProtoReflect.Descriptor instead.
+func (*Progress) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *Progress) GetKey() *RoundKey {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *Progress) GetStage() Stage {
+	if x != nil {
+		return x.Stage
+	}
+	return Stage_STAGE_UNSPECIFIED
+}
+
+func (x *Progress) GetDone() uint64 {
+	if x != nil {
+		return x.Done
+	}
+	return 0
+}
+
+func (x *Progress) GetTotal() uint64 {
+	if x != nil {
+		return x.Total
+	}
+	return 0
+}
+
+// NodeReport is what a node tells operators about itself.
+type NodeReport struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Version       string                 `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`    // of its program
+	Predicts      bool                   `protobuf:"varint,2,opt,name=predicts,proto3" json:"predicts,omitempty"` // it has a prediction server; without one it fetches no releases
+	Models        []*ModelReport         `protobuf:"bytes,3,rep,name=models,proto3" json:"models,omitempty"`      // by name, at most 64
+	Trouble       string                 `protobuf:"bytes,4,opt,name=trouble,proto3" json:"trouble,omitempty"`    // why it cannot take releases, as in Decline; empty if it can
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeReport) Reset() {
+	*x = NodeReport{}
+	mi := &file_choir_v1_choir_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeReport) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeReport) ProtoMessage() {}
+
+func (x *NodeReport) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeReport.ProtoReflect.Descriptor instead.
+func (*NodeReport) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *NodeReport) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *NodeReport) GetPredicts() bool {
+	if x != nil {
+		return x.Predicts
+	}
+	return false
+}
+
+func (x *NodeReport) GetModels() []*ModelReport {
+	if x != nil {
+		return x.Models
+	}
+	return nil
+}
+
+func (x *NodeReport) GetTrouble() string {
+	if x != nil {
+		return x.Trouble
+	}
+	return ""
+}
+
+// ModelReport says which release of a model a node serves.
+type ModelReport struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Model   string                 `protobuf:"bytes,1,opt,name=model,proto3" json:"model,omitempty"`
+	Version uint64                 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"` // 0: none
+	// the node's rows are protected: version is the newest release that it verified, and it may have
+	// kept an older one that does better on them
+	VerifiedOnly  bool   `protobuf:"varint,3,opt,name=verified_only,json=verifiedOnly,proto3" json:"verified_only,omitempty"`
+	Offered       uint64 `protobuf:"varint,4,opt,name=offered,proto3" json:"offered,omitempty"` // a newer release that it does not serve; 0: none
+	Reason        string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`    // why not, as in Decline; empty while it downloads that release
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ModelReport) Reset() {
+	*x = ModelReport{}
+	mi := &file_choir_v1_choir_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ModelReport) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ModelReport) ProtoMessage() {}
+
+func (x *ModelReport) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ModelReport.ProtoReflect.Descriptor instead.
+func (*ModelReport) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *ModelReport) GetModel() string {
+	if x != nil {
+		return x.Model
+	}
+	return ""
+}
+
+func (x *ModelReport) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *ModelReport) GetVerifiedOnly() bool {
+	if x != nil {
+		return x.VerifiedOnly
+	}
+	return false
+}
+
+func (x *ModelReport) GetOffered() uint64 {
+	if x != nil {
+		return x.Offered
+	}
+	return 0
+}
+
+func (x *ModelReport) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
 }
 
 // Serving says how a release does on a node. The numbers are sums since the node heard of the canary.
@@ -921,7 +1218,7 @@ type Serving struct {
 
 func (x *Serving) Reset() {
 	*x = Serving{}
-	mi := &file_choir_v1_choir_proto_msgTypes[11]
+	mi := &file_choir_v1_choir_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -933,7 +1230,7 @@ func (x *Serving) String() string {
 func (*Serving) ProtoMessage() {}
 
 func (x *Serving) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[11]
+	mi := &file_choir_v1_choir_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -946,7 +1243,7 @@ func (x *Serving) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Serving.ProtoReflect.Descriptor instead.
 func (*Serving) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{11}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Serving) GetModel() string {
@@ -1023,7 +1320,7 @@ type Unfit struct {
 
 func (x *Unfit) Reset() {
 	*x = Unfit{}
-	mi := &file_choir_v1_choir_proto_msgTypes[12]
+	mi := &file_choir_v1_choir_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1035,7 +1332,7 @@ func (x *Unfit) String() string {
 func (*Unfit) ProtoMessage() {}
 
 func (x *Unfit) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[12]
+	mi := &file_choir_v1_choir_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1048,7 +1345,7 @@ func (x *Unfit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unfit.ProtoReflect.Descriptor instead.
 func (*Unfit) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{12}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Unfit) GetJob() string {
@@ -1082,7 +1379,7 @@ type Decline struct {
 
 func (x *Decline) Reset() {
 	*x = Decline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[13]
+	mi := &file_choir_v1_choir_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1094,7 +1391,7 @@ func (x *Decline) String() string {
 func (*Decline) ProtoMessage() {}
 
 func (x *Decline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[13]
+	mi := &file_choir_v1_choir_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1107,7 +1404,7 @@ func (x *Decline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decline.ProtoReflect.Descriptor instead.
 func (*Decline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{13}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Decline) GetKey() *RoundKey {
@@ -1136,6 +1433,9 @@ type PollReply struct {
 	// request's
 	Roster []byte      `protobuf:"bytes,6,opt,name=roster,proto3" json:"roster,omitempty"`
 	Ended  []*RoundEnd `protobuf:"bytes,8,rep,name=ended,proto3" json:"ended,omitempty"` // the attempts from the request's uncertain that are over
+	Over   bool        `protobuf:"varint,9,opt,name=over,proto3" json:"over,omitempty"`  // the attempt in the request's working takes no more updates
+	// how long answers of this coordinator may take under its load. So much silence is no failure.
+	BusyMs uint32 `protobuf:"varint,10,opt,name=busy_ms,json=busyMs,proto3" json:"busy_ms,omitempty"`
 	// releases that some nodes got first. While they are listed, the node reports how its own release
 	// of the model does.
 	Canaries      []*ReleaseRef `protobuf:"bytes,20,rep,name=canaries,proto3" json:"canaries,omitempty"`
@@ -1145,7 +1445,7 @@ type PollReply struct {
 
 func (x *PollReply) Reset() {
 	*x = PollReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[14]
+	mi := &file_choir_v1_choir_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1157,7 +1457,7 @@ func (x *PollReply) String() string {
 func (*PollReply) ProtoMessage() {}
 
 func (x *PollReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[14]
+	mi := &file_choir_v1_choir_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1170,7 +1470,7 @@ func (x *PollReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PollReply.ProtoReflect.Descriptor instead.
 func (*PollReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{14}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *PollReply) GetTask() *Task {
@@ -1229,6 +1529,20 @@ func (x *PollReply) GetEnded() []*RoundEnd {
 	return nil
 }
 
+func (x *PollReply) GetOver() bool {
+	if x != nil {
+		return x.Over
+	}
+	return false
+}
+
+func (x *PollReply) GetBusyMs() uint32 {
+	if x != nil {
+		return x.BusyMs
+	}
+	return 0
+}
+
 func (x *PollReply) GetCanaries() []*ReleaseRef {
 	if x != nil {
 		return x.Canaries
@@ -1246,7 +1560,7 @@ type RoundEnd struct {
 
 func (x *RoundEnd) Reset() {
 	*x = RoundEnd{}
-	mi := &file_choir_v1_choir_proto_msgTypes[15]
+	mi := &file_choir_v1_choir_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1258,7 +1572,7 @@ func (x *RoundEnd) String() string {
 func (*RoundEnd) ProtoMessage() {}
 
 func (x *RoundEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[15]
+	mi := &file_choir_v1_choir_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1271,7 +1585,7 @@ func (x *RoundEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoundEnd.ProtoReflect.Descriptor instead.
 func (*RoundEnd) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{15}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *RoundEnd) GetKey() *RoundKey {
@@ -1298,7 +1612,7 @@ type UploadAddress struct {
 
 func (x *UploadAddress) Reset() {
 	*x = UploadAddress{}
-	mi := &file_choir_v1_choir_proto_msgTypes[16]
+	mi := &file_choir_v1_choir_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1310,7 +1624,7 @@ func (x *UploadAddress) String() string {
 func (*UploadAddress) ProtoMessage() {}
 
 func (x *UploadAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[16]
+	mi := &file_choir_v1_choir_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1323,7 +1637,7 @@ func (x *UploadAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadAddress.ProtoReflect.Descriptor instead.
 func (*UploadAddress) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{16}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *UploadAddress) GetName() string {
@@ -1350,7 +1664,7 @@ type ReleaseRef struct {
 
 func (x *ReleaseRef) Reset() {
 	*x = ReleaseRef{}
-	mi := &file_choir_v1_choir_proto_msgTypes[17]
+	mi := &file_choir_v1_choir_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1362,7 +1676,7 @@ func (x *ReleaseRef) String() string {
 func (*ReleaseRef) ProtoMessage() {}
 
 func (x *ReleaseRef) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[17]
+	mi := &file_choir_v1_choir_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1375,7 +1689,7 @@ func (x *ReleaseRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRef.ProtoReflect.Descriptor instead.
 func (*ReleaseRef) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{17}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ReleaseRef) GetModel() string {
@@ -1418,7 +1732,7 @@ type Task struct {
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_choir_v1_choir_proto_msgTypes[18]
+	mi := &file_choir_v1_choir_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1430,7 +1744,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[18]
+	mi := &file_choir_v1_choir_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1443,7 +1757,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{18}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Task) GetKey() *RoundKey {
@@ -1623,13 +1937,15 @@ type JobSpec struct {
 	StartModel      []byte `protobuf:"bytes,62,opt,name=start_model,json=startModel,proto3" json:"start_model,omitempty"`
 	StartStatistics []byte `protobuf:"bytes,63,opt,name=start_statistics,json=startStatistics,proto3" json:"start_statistics,omitempty"`
 	Purpose         string `protobuf:"bytes,64,opt,name=purpose,proto3" json:"purpose,omitempty"` // why the job runs, for officers and auditors; may be empty
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// after duration_ms an attempt goes on up to this limit while nodes make progress; 0: it ends
+	LongestMs     uint64 `protobuf:"varint,65,opt,name=longest_ms,json=longestMs,proto3" json:"longest_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *JobSpec) Reset() {
 	*x = JobSpec{}
-	mi := &file_choir_v1_choir_proto_msgTypes[19]
+	mi := &file_choir_v1_choir_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1641,7 +1957,7 @@ func (x *JobSpec) String() string {
 func (*JobSpec) ProtoMessage() {}
 
 func (x *JobSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[19]
+	mi := &file_choir_v1_choir_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1654,7 +1970,7 @@ func (x *JobSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobSpec.ProtoReflect.Descriptor instead.
 func (*JobSpec) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{19}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *JobSpec) GetName() string {
@@ -2028,6 +2344,13 @@ func (x *JobSpec) GetPurpose() string {
 	return ""
 }
 
+func (x *JobSpec) GetLongestMs() uint64 {
+	if x != nil {
+		return x.LongestMs
+	}
+	return 0
+}
+
 // Examples describes training data that are tensors instead of rows of a schema.
 type Examples struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2040,7 +2363,7 @@ type Examples struct {
 
 func (x *Examples) Reset() {
 	*x = Examples{}
-	mi := &file_choir_v1_choir_proto_msgTypes[20]
+	mi := &file_choir_v1_choir_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2052,7 +2375,7 @@ func (x *Examples) String() string {
 func (*Examples) ProtoMessage() {}
 
 func (x *Examples) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[20]
+	mi := &file_choir_v1_choir_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2065,7 +2388,7 @@ func (x *Examples) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Examples.ProtoReflect.Descriptor instead.
 func (*Examples) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{20}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Examples) GetInput() []uint32 {
@@ -2100,7 +2423,7 @@ type LabelMatch struct {
 
 func (x *LabelMatch) Reset() {
 	*x = LabelMatch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[21]
+	mi := &file_choir_v1_choir_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2112,7 +2435,7 @@ func (x *LabelMatch) String() string {
 func (*LabelMatch) ProtoMessage() {}
 
 func (x *LabelMatch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[21]
+	mi := &file_choir_v1_choir_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2125,7 +2448,7 @@ func (x *LabelMatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LabelMatch.ProtoReflect.Descriptor instead.
 func (*LabelMatch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{21}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *LabelMatch) GetLabel() string {
@@ -2155,7 +2478,7 @@ type UploadRequest struct {
 
 func (x *UploadRequest) Reset() {
 	*x = UploadRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[22]
+	mi := &file_choir_v1_choir_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2167,7 +2490,7 @@ func (x *UploadRequest) String() string {
 func (*UploadRequest) ProtoMessage() {}
 
 func (x *UploadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[22]
+	mi := &file_choir_v1_choir_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2180,7 +2503,7 @@ func (x *UploadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadRequest.ProtoReflect.Descriptor instead.
 func (*UploadRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{22}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *UploadRequest) GetBody() isUploadRequest_Body {
@@ -2227,15 +2550,17 @@ func (*UploadRequest_Chunk) isUploadRequest_Body() {}
 type UploadHeader struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           *RoundKey              `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	Update        []byte                 `protobuf:"bytes,2,opt,name=update,proto3" json:"update,omitempty"` // digest of the signed update
-	Size          uint64                 `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`    // of the envelope, in bytes
+	Update        []byte                 `protobuf:"bytes,2,opt,name=update,proto3" json:"update,omitempty"`     // digest of the signed update
+	Size          uint64                 `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`        // of the envelope, in bytes
+	Envelope      []byte                 `protobuf:"bytes,5,opt,name=envelope,proto3" json:"envelope,omitempty"` // SHA-256 of the envelope; with it the coordinator keeps a partial upload
+	Resume        bool                   `protobuf:"varint,6,opt,name=resume,proto3" json:"resume,omitempty"`    // the node sends no chunk before the reply offset, and goes on from there
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *UploadHeader) Reset() {
 	*x = UploadHeader{}
-	mi := &file_choir_v1_choir_proto_msgTypes[23]
+	mi := &file_choir_v1_choir_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2247,7 +2572,7 @@ func (x *UploadHeader) String() string {
 func (*UploadHeader) ProtoMessage() {}
 
 func (x *UploadHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[23]
+	mi := &file_choir_v1_choir_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2260,7 +2585,7 @@ func (x *UploadHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadHeader.ProtoReflect.Descriptor instead.
 func (*UploadHeader) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{23}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *UploadHeader) GetKey() *RoundKey {
@@ -2284,12 +2609,28 @@ func (x *UploadHeader) GetSize() uint64 {
 	return 0
 }
 
+func (x *UploadHeader) GetEnvelope() []byte {
+	if x != nil {
+		return x.Envelope
+	}
+	return nil
+}
+
+func (x *UploadHeader) GetResume() bool {
+	if x != nil {
+		return x.Resume
+	}
+	return false
+}
+
 type UploadReply struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Body:
 	//
 	//	*UploadReply_Acknowledged
 	//	*UploadReply_Outcome
+	//	*UploadReply_Offset
+	//	*UploadReply_Wait
 	Body          isUploadReply_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2297,7 +2638,7 @@ type UploadReply struct {
 
 func (x *UploadReply) Reset() {
 	*x = UploadReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[24]
+	mi := &file_choir_v1_choir_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2309,7 +2650,7 @@ func (x *UploadReply) String() string {
 func (*UploadReply) ProtoMessage() {}
 
 func (x *UploadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[24]
+	mi := &file_choir_v1_choir_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2322,7 +2663,7 @@ func (x *UploadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadReply.ProtoReflect.Descriptor instead.
 func (*UploadReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{24}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *UploadReply) GetBody() isUploadReply_Body {
@@ -2350,6 +2691,24 @@ func (x *UploadReply) GetOutcome() *Outcome {
 	return nil
 }
 
+func (x *UploadReply) GetOffset() uint64 {
+	if x != nil {
+		if x, ok := x.Body.(*UploadReply_Offset); ok {
+			return x.Offset
+		}
+	}
+	return 0
+}
+
+func (x *UploadReply) GetWait() bool {
+	if x != nil {
+		if x, ok := x.Body.(*UploadReply_Wait); ok {
+			return x.Wait
+		}
+	}
+	return false
+}
+
 type isUploadReply_Body interface {
 	isUploadReply_Body()
 }
@@ -2362,9 +2721,21 @@ type UploadReply_Outcome struct {
 	Outcome *Outcome `protobuf:"bytes,2,opt,name=outcome,proto3,oneof"` // last
 }
 
+type UploadReply_Offset struct {
+	Offset uint64 `protobuf:"varint,3,opt,name=offset,proto3,oneof"` // first, after resume: bytes that the coordinator has
+}
+
+type UploadReply_Wait struct {
+	Wait bool `protobuf:"varint,4,opt,name=wait,proto3,oneof"` // the update has arrived and waits for its turn
+}
+
 func (*UploadReply_Acknowledged) isUploadReply_Body() {}
 
 func (*UploadReply_Outcome) isUploadReply_Body() {}
+
+func (*UploadReply_Offset) isUploadReply_Body() {}
+
+func (*UploadReply_Wait) isUploadReply_Body() {}
 
 type OutcomeRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2376,7 +2747,7 @@ type OutcomeRequest struct {
 
 func (x *OutcomeRequest) Reset() {
 	*x = OutcomeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[25]
+	mi := &file_choir_v1_choir_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2388,7 +2759,7 @@ func (x *OutcomeRequest) String() string {
 func (*OutcomeRequest) ProtoMessage() {}
 
 func (x *OutcomeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[25]
+	mi := &file_choir_v1_choir_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2401,7 +2772,7 @@ func (x *OutcomeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutcomeRequest.ProtoReflect.Descriptor instead.
 func (*OutcomeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{25}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *OutcomeRequest) GetKey() *RoundKey {
@@ -2433,7 +2804,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_choir_v1_choir_proto_msgTypes[26]
+	mi := &file_choir_v1_choir_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2445,7 +2816,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[26]
+	mi := &file_choir_v1_choir_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2458,7 +2829,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{26}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Outcome) GetBody() isOutcome_Body {
@@ -2529,7 +2900,7 @@ type Receipt struct {
 
 func (x *Receipt) Reset() {
 	*x = Receipt{}
-	mi := &file_choir_v1_choir_proto_msgTypes[27]
+	mi := &file_choir_v1_choir_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2541,7 +2912,7 @@ func (x *Receipt) String() string {
 func (*Receipt) ProtoMessage() {}
 
 func (x *Receipt) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[27]
+	mi := &file_choir_v1_choir_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2554,7 +2925,7 @@ func (x *Receipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Receipt.ProtoReflect.Descriptor instead.
 func (*Receipt) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{27}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Receipt) GetBody() []byte {
@@ -2590,7 +2961,7 @@ type Refusal struct {
 
 func (x *Refusal) Reset() {
 	*x = Refusal{}
-	mi := &file_choir_v1_choir_proto_msgTypes[28]
+	mi := &file_choir_v1_choir_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2602,7 +2973,7 @@ func (x *Refusal) String() string {
 func (*Refusal) ProtoMessage() {}
 
 func (x *Refusal) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[28]
+	mi := &file_choir_v1_choir_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2615,7 +2986,7 @@ func (x *Refusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refusal.ProtoReflect.Descriptor instead.
 func (*Refusal) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{28}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Refusal) GetBody() []byte {
@@ -2642,13 +3013,14 @@ func (x *Refusal) GetChain() [][]byte {
 type BlobRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Offset        uint64                 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"` // Nodes.GetBlob: first byte to send
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BlobRequest) Reset() {
 	*x = BlobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[29]
+	mi := &file_choir_v1_choir_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2660,7 +3032,7 @@ func (x *BlobRequest) String() string {
 func (*BlobRequest) ProtoMessage() {}
 
 func (x *BlobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[29]
+	mi := &file_choir_v1_choir_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2673,7 +3045,7 @@ func (x *BlobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlobRequest.ProtoReflect.Descriptor instead.
 func (*BlobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{29}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *BlobRequest) GetId() []byte {
@@ -2683,18 +3055,26 @@ func (x *BlobRequest) GetId() []byte {
 	return nil
 }
 
+func (x *BlobRequest) GetOffset() uint64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
 type BlobChunk struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Data          []byte                 `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`    // at most 256 KiB
-	Total         uint64                 `protobuf:"varint,2,opt,name=total,proto3" json:"total,omitempty"` // length of the whole blob; only in the first chunk
-	Id            []byte                 `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"`        // only in the first chunk
+	Data          []byte                 `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`      // at most 256 KiB
+	Total         uint64                 `protobuf:"varint,2,opt,name=total,proto3" json:"total,omitempty"`   // length of the whole blob; only in the first chunk
+	Id            []byte                 `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"`          // only in the first chunk
+	Offset        uint64                 `protobuf:"varint,4,opt,name=offset,proto3" json:"offset,omitempty"` // of data in the blob; only in the first chunk. Older coordinators begin at 0.
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BlobChunk) Reset() {
 	*x = BlobChunk{}
-	mi := &file_choir_v1_choir_proto_msgTypes[30]
+	mi := &file_choir_v1_choir_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2706,7 +3086,7 @@ func (x *BlobChunk) String() string {
 func (*BlobChunk) ProtoMessage() {}
 
 func (x *BlobChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[30]
+	mi := &file_choir_v1_choir_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2719,7 +3099,7 @@ func (x *BlobChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlobChunk.ProtoReflect.Descriptor instead.
 func (*BlobChunk) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{30}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *BlobChunk) GetData() []byte {
@@ -2743,6 +3123,13 @@ func (x *BlobChunk) GetId() []byte {
 	return nil
 }
 
+func (x *BlobChunk) GetOffset() uint64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
 type PutBlobReply struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -2751,7 +3138,7 @@ type PutBlobReply struct {
 
 func (x *PutBlobReply) Reset() {
 	*x = PutBlobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[31]
+	mi := &file_choir_v1_choir_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2763,7 +3150,7 @@ func (x *PutBlobReply) String() string {
 func (*PutBlobReply) ProtoMessage() {}
 
 func (x *PutBlobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[31]
+	mi := &file_choir_v1_choir_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2776,7 +3163,7 @@ func (x *PutBlobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutBlobReply.ProtoReflect.Descriptor instead.
 func (*PutBlobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{31}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{34}
 }
 
 type ReleaseRequest struct {
@@ -2789,7 +3176,7 @@ type ReleaseRequest struct {
 
 func (x *ReleaseRequest) Reset() {
 	*x = ReleaseRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[32]
+	mi := &file_choir_v1_choir_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2801,7 +3188,7 @@ func (x *ReleaseRequest) String() string {
 func (*ReleaseRequest) ProtoMessage() {}
 
 func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[32]
+	mi := &file_choir_v1_choir_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2814,7 +3201,7 @@ func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{32}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ReleaseRequest) GetModel() string {
@@ -2854,7 +3241,7 @@ type Release struct {
 
 func (x *Release) Reset() {
 	*x = Release{}
-	mi := &file_choir_v1_choir_proto_msgTypes[33]
+	mi := &file_choir_v1_choir_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2866,7 +3253,7 @@ func (x *Release) String() string {
 func (*Release) ProtoMessage() {}
 
 func (x *Release) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[33]
+	mi := &file_choir_v1_choir_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2879,7 +3266,7 @@ func (x *Release) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Release.ProtoReflect.Descriptor instead.
 func (*Release) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{33}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Release) GetModel() string {
@@ -2981,7 +3368,7 @@ type Canary struct {
 
 func (x *Canary) Reset() {
 	*x = Canary{}
-	mi := &file_choir_v1_choir_proto_msgTypes[34]
+	mi := &file_choir_v1_choir_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2993,7 +3380,7 @@ func (x *Canary) String() string {
 func (*Canary) ProtoMessage() {}
 
 func (x *Canary) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[34]
+	mi := &file_choir_v1_choir_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3006,7 +3393,7 @@ func (x *Canary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Canary.ProtoReflect.Descriptor instead.
 func (*Canary) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{34}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Canary) GetPercent() uint32 {
@@ -3062,7 +3449,7 @@ type ServingSum struct {
 
 func (x *ServingSum) Reset() {
 	*x = ServingSum{}
-	mi := &file_choir_v1_choir_proto_msgTypes[35]
+	mi := &file_choir_v1_choir_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3074,7 +3461,7 @@ func (x *ServingSum) String() string {
 func (*ServingSum) ProtoMessage() {}
 
 func (x *ServingSum) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[35]
+	mi := &file_choir_v1_choir_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3087,7 +3474,7 @@ func (x *ServingSum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServingSum.ProtoReflect.Descriptor instead.
 func (*ServingSum) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{35}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ServingSum) GetNodes() uint32 {
@@ -3155,7 +3542,7 @@ type Variant struct {
 
 func (x *Variant) Reset() {
 	*x = Variant{}
-	mi := &file_choir_v1_choir_proto_msgTypes[36]
+	mi := &file_choir_v1_choir_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3167,7 +3554,7 @@ func (x *Variant) String() string {
 func (*Variant) ProtoMessage() {}
 
 func (x *Variant) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[36]
+	mi := &file_choir_v1_choir_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3180,7 +3567,7 @@ func (x *Variant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Variant.ProtoReflect.Descriptor instead.
 func (*Variant) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{36}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Variant) GetName() string {
@@ -3253,7 +3640,7 @@ type EvaluationSum struct {
 
 func (x *EvaluationSum) Reset() {
 	*x = EvaluationSum{}
-	mi := &file_choir_v1_choir_proto_msgTypes[37]
+	mi := &file_choir_v1_choir_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3265,7 +3652,7 @@ func (x *EvaluationSum) String() string {
 func (*EvaluationSum) ProtoMessage() {}
 
 func (x *EvaluationSum) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[37]
+	mi := &file_choir_v1_choir_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3278,7 +3665,7 @@ func (x *EvaluationSum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EvaluationSum.ProtoReflect.Descriptor instead.
 func (*EvaluationSum) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{37}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *EvaluationSum) GetNodes() uint64 {
@@ -3364,7 +3751,7 @@ type Figure struct {
 
 func (x *Figure) Reset() {
 	*x = Figure{}
-	mi := &file_choir_v1_choir_proto_msgTypes[38]
+	mi := &file_choir_v1_choir_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3376,7 +3763,7 @@ func (x *Figure) String() string {
 func (*Figure) ProtoMessage() {}
 
 func (x *Figure) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[38]
+	mi := &file_choir_v1_choir_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3389,7 +3776,7 @@ func (x *Figure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Figure.ProtoReflect.Descriptor instead.
 func (*Figure) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{38}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Figure) GetKey() string {
@@ -3433,7 +3820,7 @@ type CreateTokenRequest struct {
 
 func (x *CreateTokenRequest) Reset() {
 	*x = CreateTokenRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[39]
+	mi := &file_choir_v1_choir_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3445,7 +3832,7 @@ func (x *CreateTokenRequest) String() string {
 func (*CreateTokenRequest) ProtoMessage() {}
 
 func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[39]
+	mi := &file_choir_v1_choir_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3458,7 +3845,7 @@ func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateTokenRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{39}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *CreateTokenRequest) GetLifetimeMs() uint64 {
@@ -3507,7 +3894,7 @@ type CreateTokenReply struct {
 
 func (x *CreateTokenReply) Reset() {
 	*x = CreateTokenReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[40]
+	mi := &file_choir_v1_choir_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3519,7 +3906,7 @@ func (x *CreateTokenReply) String() string {
 func (*CreateTokenReply) ProtoMessage() {}
 
 func (x *CreateTokenReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[40]
+	mi := &file_choir_v1_choir_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3532,7 +3919,7 @@ func (x *CreateTokenReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenReply.ProtoReflect.Descriptor instead.
 func (*CreateTokenReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{40}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *CreateTokenReply) GetToken() string {
@@ -3568,7 +3955,7 @@ type ListTokensRequest struct {
 
 func (x *ListTokensRequest) Reset() {
 	*x = ListTokensRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[41]
+	mi := &file_choir_v1_choir_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3580,7 +3967,7 @@ func (x *ListTokensRequest) String() string {
 func (*ListTokensRequest) ProtoMessage() {}
 
 func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[41]
+	mi := &file_choir_v1_choir_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3593,7 +3980,7 @@ func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensRequest.ProtoReflect.Descriptor instead.
 func (*ListTokensRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{41}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ListTokensRequest) GetPageSize() uint32 {
@@ -3620,7 +4007,7 @@ type ListTokensReply struct {
 
 func (x *ListTokensReply) Reset() {
 	*x = ListTokensReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[42]
+	mi := &file_choir_v1_choir_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3632,7 +4019,7 @@ func (x *ListTokensReply) String() string {
 func (*ListTokensReply) ProtoMessage() {}
 
 func (x *ListTokensReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[42]
+	mi := &file_choir_v1_choir_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3645,7 +4032,7 @@ func (x *ListTokensReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensReply.ProtoReflect.Descriptor instead.
 func (*ListTokensReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{42}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ListTokensReply) GetTokens() []*TokenStatus {
@@ -3679,7 +4066,7 @@ type TokenStatus struct {
 
 func (x *TokenStatus) Reset() {
 	*x = TokenStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[43]
+	mi := &file_choir_v1_choir_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3691,7 +4078,7 @@ func (x *TokenStatus) String() string {
 func (*TokenStatus) ProtoMessage() {}
 
 func (x *TokenStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[43]
+	mi := &file_choir_v1_choir_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3704,7 +4091,7 @@ func (x *TokenStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenStatus.ProtoReflect.Descriptor instead.
 func (*TokenStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{43}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *TokenStatus) GetId() string {
@@ -3779,7 +4166,7 @@ type RevokeTokenRequest struct {
 
 func (x *RevokeTokenRequest) Reset() {
 	*x = RevokeTokenRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[44]
+	mi := &file_choir_v1_choir_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3791,7 +4178,7 @@ func (x *RevokeTokenRequest) String() string {
 func (*RevokeTokenRequest) ProtoMessage() {}
 
 func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[44]
+	mi := &file_choir_v1_choir_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3804,7 +4191,7 @@ func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenRequest.ProtoReflect.Descriptor instead.
 func (*RevokeTokenRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{44}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *RevokeTokenRequest) GetId() string {
@@ -3822,7 +4209,7 @@ type RevokeTokenReply struct {
 
 func (x *RevokeTokenReply) Reset() {
 	*x = RevokeTokenReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[45]
+	mi := &file_choir_v1_choir_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3834,7 +4221,7 @@ func (x *RevokeTokenReply) String() string {
 func (*RevokeTokenReply) ProtoMessage() {}
 
 func (x *RevokeTokenReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[45]
+	mi := &file_choir_v1_choir_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3847,7 +4234,7 @@ func (x *RevokeTokenReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenReply.ProtoReflect.Descriptor instead.
 func (*RevokeTokenReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{45}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{48}
 }
 
 type ListNodesRequest struct {
@@ -3860,7 +4247,7 @@ type ListNodesRequest struct {
 
 func (x *ListNodesRequest) Reset() {
 	*x = ListNodesRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[46]
+	mi := &file_choir_v1_choir_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3872,7 +4259,7 @@ func (x *ListNodesRequest) String() string {
 func (*ListNodesRequest) ProtoMessage() {}
 
 func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[46]
+	mi := &file_choir_v1_choir_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3885,7 +4272,7 @@ func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesRequest.ProtoReflect.Descriptor instead.
 func (*ListNodesRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{46}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ListNodesRequest) GetPageSize() uint32 {
@@ -3912,7 +4299,7 @@ type ListNodesReply struct {
 
 func (x *ListNodesReply) Reset() {
 	*x = ListNodesReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[47]
+	mi := &file_choir_v1_choir_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3924,7 +4311,7 @@ func (x *ListNodesReply) String() string {
 func (*ListNodesReply) ProtoMessage() {}
 
 func (x *ListNodesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[47]
+	mi := &file_choir_v1_choir_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3937,7 +4324,7 @@ func (x *ListNodesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesReply.ProtoReflect.Descriptor instead.
 func (*ListNodesReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{47}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ListNodesReply) GetNodes() []*NodeStatus {
@@ -3966,15 +4353,18 @@ type NodeStatus struct {
 	TookPart uint64                 `protobuf:"varint,8,opt,name=took_part,json=tookPart,proto3" json:"took_part,omitempty"` // training rounds that counted an update of this node
 	Rounds   uint64                 `protobuf:"varint,9,opt,name=rounds,proto3" json:"rounds,omitempty"`                     // training rounds since its enrolment, of jobs that may invite it
 	// running jobs that do not invite it although it is present, and why
-	LeftOut       []*JobDecline `protobuf:"bytes,10,rep,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"`
-	Token         string        `protobuf:"bytes,11,opt,name=token,proto3" json:"token,omitempty"` // id of the token that it enrolled with
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	LeftOut              []*JobDecline `protobuf:"bytes,10,rep,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"`
+	Token                string        `protobuf:"bytes,11,opt,name=token,proto3" json:"token,omitempty"`                                                              // id of the token that it enrolled with
+	LastContactMs        int64         `protobuf:"varint,12,opt,name=last_contact_ms,json=lastContactMs,proto3" json:"last_contact_ms,omitempty"`                      // Unix time; 0 if no coordinator remembers a call
+	CertificateExpiresMs int64         `protobuf:"varint,13,opt,name=certificate_expires_ms,json=certificateExpiresMs,proto3" json:"certificate_expires_ms,omitempty"` // Unix time; 0 if unknown
+	Report               *NodeReport   `protobuf:"bytes,14,opt,name=report,proto3" json:"report,omitempty"`                                                            // its latest; absent for nodes before protocol 3
+	unknownFields        protoimpl.UnknownFields
+	sizeCache            protoimpl.SizeCache
 }
 
 func (x *NodeStatus) Reset() {
 	*x = NodeStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[48]
+	mi := &file_choir_v1_choir_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3986,7 +4376,7 @@ func (x *NodeStatus) String() string {
 func (*NodeStatus) ProtoMessage() {}
 
 func (x *NodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[48]
+	mi := &file_choir_v1_choir_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3999,7 +4389,7 @@ func (x *NodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatus.ProtoReflect.Descriptor instead.
 func (*NodeStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{48}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *NodeStatus) GetName() string {
@@ -4079,6 +4469,27 @@ func (x *NodeStatus) GetToken() string {
 	return ""
 }
 
+func (x *NodeStatus) GetLastContactMs() int64 {
+	if x != nil {
+		return x.LastContactMs
+	}
+	return 0
+}
+
+func (x *NodeStatus) GetCertificateExpiresMs() int64 {
+	if x != nil {
+		return x.CertificateExpiresMs
+	}
+	return 0
+}
+
+func (x *NodeStatus) GetReport() *NodeReport {
+	if x != nil {
+		return x.Report
+	}
+	return nil
+}
+
 type JobDecline struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
@@ -4089,7 +4500,7 @@ type JobDecline struct {
 
 func (x *JobDecline) Reset() {
 	*x = JobDecline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[49]
+	mi := &file_choir_v1_choir_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4101,7 +4512,7 @@ func (x *JobDecline) String() string {
 func (*JobDecline) ProtoMessage() {}
 
 func (x *JobDecline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[49]
+	mi := &file_choir_v1_choir_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4114,7 +4525,7 @@ func (x *JobDecline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobDecline.ProtoReflect.Descriptor instead.
 func (*JobDecline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{49}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *JobDecline) GetJob() string {
@@ -4140,7 +4551,7 @@ type RevokeNodeRequest struct {
 
 func (x *RevokeNodeRequest) Reset() {
 	*x = RevokeNodeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[50]
+	mi := &file_choir_v1_choir_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4152,7 +4563,7 @@ func (x *RevokeNodeRequest) String() string {
 func (*RevokeNodeRequest) ProtoMessage() {}
 
 func (x *RevokeNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[50]
+	mi := &file_choir_v1_choir_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4165,7 +4576,7 @@ func (x *RevokeNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNodeRequest.ProtoReflect.Descriptor instead.
 func (*RevokeNodeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{50}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *RevokeNodeRequest) GetName() string {
@@ -4183,7 +4594,7 @@ type RevokeNodeReply struct {
 
 func (x *RevokeNodeReply) Reset() {
 	*x = RevokeNodeReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[51]
+	mi := &file_choir_v1_choir_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4195,7 +4606,7 @@ func (x *RevokeNodeReply) String() string {
 func (*RevokeNodeReply) ProtoMessage() {}
 
 func (x *RevokeNodeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[51]
+	mi := &file_choir_v1_choir_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4208,7 +4619,7 @@ func (x *RevokeNodeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNodeReply.ProtoReflect.Descriptor instead.
 func (*RevokeNodeReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{51}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{54}
 }
 
 type RevokePersonRequest struct {
@@ -4220,7 +4631,7 @@ type RevokePersonRequest struct {
 
 func (x *RevokePersonRequest) Reset() {
 	*x = RevokePersonRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[52]
+	mi := &file_choir_v1_choir_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4232,7 +4643,7 @@ func (x *RevokePersonRequest) String() string {
 func (*RevokePersonRequest) ProtoMessage() {}
 
 func (x *RevokePersonRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[52]
+	mi := &file_choir_v1_choir_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4245,7 +4656,7 @@ func (x *RevokePersonRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePersonRequest.ProtoReflect.Descriptor instead.
 func (*RevokePersonRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{52}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *RevokePersonRequest) GetFingerprint() string {
@@ -4263,7 +4674,7 @@ type RevokePersonReply struct {
 
 func (x *RevokePersonReply) Reset() {
 	*x = RevokePersonReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[53]
+	mi := &file_choir_v1_choir_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4275,7 +4686,7 @@ func (x *RevokePersonReply) String() string {
 func (*RevokePersonReply) ProtoMessage() {}
 
 func (x *RevokePersonReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[53]
+	mi := &file_choir_v1_choir_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4288,7 +4699,7 @@ func (x *RevokePersonReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePersonReply.ProtoReflect.Descriptor instead.
 func (*RevokePersonReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{53}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{56}
 }
 
 type ListJoinsRequest struct {
@@ -4299,7 +4710,7 @@ type ListJoinsRequest struct {
 
 func (x *ListJoinsRequest) Reset() {
 	*x = ListJoinsRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[54]
+	mi := &file_choir_v1_choir_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4311,7 +4722,7 @@ func (x *ListJoinsRequest) String() string {
 func (*ListJoinsRequest) ProtoMessage() {}
 
 func (x *ListJoinsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[54]
+	mi := &file_choir_v1_choir_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4324,7 +4735,7 @@ func (x *ListJoinsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJoinsRequest.ProtoReflect.Descriptor instead.
 func (*ListJoinsRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{54}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{57}
 }
 
 type ListJoinsReply struct {
@@ -4336,7 +4747,7 @@ type ListJoinsReply struct {
 
 func (x *ListJoinsReply) Reset() {
 	*x = ListJoinsReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[55]
+	mi := &file_choir_v1_choir_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4348,7 +4759,7 @@ func (x *ListJoinsReply) String() string {
 func (*ListJoinsReply) ProtoMessage() {}
 
 func (x *ListJoinsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[55]
+	mi := &file_choir_v1_choir_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4361,7 +4772,7 @@ func (x *ListJoinsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJoinsReply.ProtoReflect.Descriptor instead.
 func (*ListJoinsReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{55}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ListJoinsReply) GetJoins() []*JoinStatus {
@@ -4384,7 +4795,7 @@ type JoinStatus struct {
 
 func (x *JoinStatus) Reset() {
 	*x = JoinStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[56]
+	mi := &file_choir_v1_choir_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4396,7 +4807,7 @@ func (x *JoinStatus) String() string {
 func (*JoinStatus) ProtoMessage() {}
 
 func (x *JoinStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[56]
+	mi := &file_choir_v1_choir_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4409,7 +4820,7 @@ func (x *JoinStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinStatus.ProtoReflect.Descriptor instead.
 func (*JoinStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{56}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *JoinStatus) GetName() string {
@@ -4458,7 +4869,7 @@ type ApproveCoordinatorRequest struct {
 
 func (x *ApproveCoordinatorRequest) Reset() {
 	*x = ApproveCoordinatorRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[57]
+	mi := &file_choir_v1_choir_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4470,7 +4881,7 @@ func (x *ApproveCoordinatorRequest) String() string {
 func (*ApproveCoordinatorRequest) ProtoMessage() {}
 
 func (x *ApproveCoordinatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[57]
+	mi := &file_choir_v1_choir_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4483,7 +4894,7 @@ func (x *ApproveCoordinatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinatorRequest.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinatorRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{57}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ApproveCoordinatorRequest) GetName() string {
@@ -4515,7 +4926,7 @@ type ApproveCoordinatorReply struct {
 
 func (x *ApproveCoordinatorReply) Reset() {
 	*x = ApproveCoordinatorReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[58]
+	mi := &file_choir_v1_choir_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4527,7 +4938,7 @@ func (x *ApproveCoordinatorReply) String() string {
 func (*ApproveCoordinatorReply) ProtoMessage() {}
 
 func (x *ApproveCoordinatorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[58]
+	mi := &file_choir_v1_choir_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4540,7 +4951,7 @@ func (x *ApproveCoordinatorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinatorReply.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinatorReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{58}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{61}
 }
 
 type RemoveCoordinatorRequest struct {
@@ -4552,7 +4963,7 @@ type RemoveCoordinatorRequest struct {
 
 func (x *RemoveCoordinatorRequest) Reset() {
 	*x = RemoveCoordinatorRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[59]
+	mi := &file_choir_v1_choir_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4564,7 +4975,7 @@ func (x *RemoveCoordinatorRequest) String() string {
 func (*RemoveCoordinatorRequest) ProtoMessage() {}
 
 func (x *RemoveCoordinatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[59]
+	mi := &file_choir_v1_choir_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4577,7 +4988,7 @@ func (x *RemoveCoordinatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinatorRequest.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinatorRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{59}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *RemoveCoordinatorRequest) GetName() string {
@@ -4595,7 +5006,7 @@ type RemoveCoordinatorReply struct {
 
 func (x *RemoveCoordinatorReply) Reset() {
 	*x = RemoveCoordinatorReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[60]
+	mi := &file_choir_v1_choir_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4607,7 +5018,7 @@ func (x *RemoveCoordinatorReply) String() string {
 func (*RemoveCoordinatorReply) ProtoMessage() {}
 
 func (x *RemoveCoordinatorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[60]
+	mi := &file_choir_v1_choir_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4620,7 +5031,7 @@ func (x *RemoveCoordinatorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinatorReply.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinatorReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{60}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{63}
 }
 
 type ListCertificatesRequest struct {
@@ -4631,7 +5042,7 @@ type ListCertificatesRequest struct {
 
 func (x *ListCertificatesRequest) Reset() {
 	*x = ListCertificatesRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[61]
+	mi := &file_choir_v1_choir_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4643,7 +5054,7 @@ func (x *ListCertificatesRequest) String() string {
 func (*ListCertificatesRequest) ProtoMessage() {}
 
 func (x *ListCertificatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[61]
+	mi := &file_choir_v1_choir_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4656,7 +5067,7 @@ func (x *ListCertificatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCertificatesRequest.ProtoReflect.Descriptor instead.
 func (*ListCertificatesRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{61}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{64}
 }
 
 type ListCertificatesReply struct {
@@ -4673,7 +5084,7 @@ type ListCertificatesReply struct {
 
 func (x *ListCertificatesReply) Reset() {
 	*x = ListCertificatesReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[62]
+	mi := &file_choir_v1_choir_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4685,7 +5096,7 @@ func (x *ListCertificatesReply) String() string {
 func (*ListCertificatesReply) ProtoMessage() {}
 
 func (x *ListCertificatesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[62]
+	mi := &file_choir_v1_choir_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4698,7 +5109,7 @@ func (x *ListCertificatesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCertificatesReply.ProtoReflect.Descriptor instead.
 func (*ListCertificatesReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{62}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ListCertificatesReply) GetRoots() []*RootStatus {
@@ -4741,7 +5152,7 @@ type RootStatus struct {
 
 func (x *RootStatus) Reset() {
 	*x = RootStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[63]
+	mi := &file_choir_v1_choir_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4753,7 +5164,7 @@ func (x *RootStatus) String() string {
 func (*RootStatus) ProtoMessage() {}
 
 func (x *RootStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[63]
+	mi := &file_choir_v1_choir_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4766,7 +5177,7 @@ func (x *RootStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RootStatus.ProtoReflect.Descriptor instead.
 func (*RootStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{63}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *RootStatus) GetCertificate() []byte {
@@ -4801,7 +5212,7 @@ type OfficerStatus struct {
 
 func (x *OfficerStatus) Reset() {
 	*x = OfficerStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[64]
+	mi := &file_choir_v1_choir_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4813,7 +5224,7 @@ func (x *OfficerStatus) String() string {
 func (*OfficerStatus) ProtoMessage() {}
 
 func (x *OfficerStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[64]
+	mi := &file_choir_v1_choir_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4826,7 +5237,7 @@ func (x *OfficerStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfficerStatus.ProtoReflect.Descriptor instead.
 func (*OfficerStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{64}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *OfficerStatus) GetKey() []byte {
@@ -4863,7 +5274,7 @@ type RotateRootRequest struct {
 
 func (x *RotateRootRequest) Reset() {
 	*x = RotateRootRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[65]
+	mi := &file_choir_v1_choir_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4875,7 +5286,7 @@ func (x *RotateRootRequest) String() string {
 func (*RotateRootRequest) ProtoMessage() {}
 
 func (x *RotateRootRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[65]
+	mi := &file_choir_v1_choir_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4888,7 +5299,7 @@ func (x *RotateRootRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRootRequest.ProtoReflect.Descriptor instead.
 func (*RotateRootRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{65}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *RotateRootRequest) GetOld() []byte {
@@ -4934,7 +5345,7 @@ type RotateRootReply struct {
 
 func (x *RotateRootReply) Reset() {
 	*x = RotateRootReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[66]
+	mi := &file_choir_v1_choir_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4946,7 +5357,7 @@ func (x *RotateRootReply) String() string {
 func (*RotateRootReply) ProtoMessage() {}
 
 func (x *RotateRootReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[66]
+	mi := &file_choir_v1_choir_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4959,7 +5370,7 @@ func (x *RotateRootReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRootReply.ProtoReflect.Descriptor instead.
 func (*RotateRootReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{66}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{69}
 }
 
 type RenewCoordinatorRequest struct {
@@ -4971,7 +5382,7 @@ type RenewCoordinatorRequest struct {
 
 func (x *RenewCoordinatorRequest) Reset() {
 	*x = RenewCoordinatorRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[67]
+	mi := &file_choir_v1_choir_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4983,7 +5394,7 @@ func (x *RenewCoordinatorRequest) String() string {
 func (*RenewCoordinatorRequest) ProtoMessage() {}
 
 func (x *RenewCoordinatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[67]
+	mi := &file_choir_v1_choir_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4996,7 +5407,7 @@ func (x *RenewCoordinatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinatorRequest.ProtoReflect.Descriptor instead.
 func (*RenewCoordinatorRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{67}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *RenewCoordinatorRequest) GetCoordinator() *CertifiedCoordinator {
@@ -5014,7 +5425,7 @@ type RenewCoordinatorReply struct {
 
 func (x *RenewCoordinatorReply) Reset() {
 	*x = RenewCoordinatorReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[68]
+	mi := &file_choir_v1_choir_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5026,7 +5437,7 @@ func (x *RenewCoordinatorReply) String() string {
 func (*RenewCoordinatorReply) ProtoMessage() {}
 
 func (x *RenewCoordinatorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[68]
+	mi := &file_choir_v1_choir_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5039,7 +5450,7 @@ func (x *RenewCoordinatorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinatorReply.ProtoReflect.Descriptor instead.
 func (*RenewCoordinatorReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{68}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{71}
 }
 
 type AdmitOfficerRequest struct {
@@ -5054,7 +5465,7 @@ type AdmitOfficerRequest struct {
 
 func (x *AdmitOfficerRequest) Reset() {
 	*x = AdmitOfficerRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[69]
+	mi := &file_choir_v1_choir_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5066,7 +5477,7 @@ func (x *AdmitOfficerRequest) String() string {
 func (*AdmitOfficerRequest) ProtoMessage() {}
 
 func (x *AdmitOfficerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[69]
+	mi := &file_choir_v1_choir_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5079,7 +5490,7 @@ func (x *AdmitOfficerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficerRequest.ProtoReflect.Descriptor instead.
 func (*AdmitOfficerRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{69}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *AdmitOfficerRequest) GetKey() []byte {
@@ -5118,7 +5529,7 @@ type AdmitOfficerReply struct {
 
 func (x *AdmitOfficerReply) Reset() {
 	*x = AdmitOfficerReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[70]
+	mi := &file_choir_v1_choir_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5130,7 +5541,7 @@ func (x *AdmitOfficerReply) String() string {
 func (*AdmitOfficerReply) ProtoMessage() {}
 
 func (x *AdmitOfficerReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[70]
+	mi := &file_choir_v1_choir_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5143,7 +5554,7 @@ func (x *AdmitOfficerReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficerReply.ProtoReflect.Descriptor instead.
 func (*AdmitOfficerReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{70}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{73}
 }
 
 type ListJobsRequest struct {
@@ -5156,7 +5567,7 @@ type ListJobsRequest struct {
 
 func (x *ListJobsRequest) Reset() {
 	*x = ListJobsRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[71]
+	mi := &file_choir_v1_choir_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5168,7 +5579,7 @@ func (x *ListJobsRequest) String() string {
 func (*ListJobsRequest) ProtoMessage() {}
 
 func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[71]
+	mi := &file_choir_v1_choir_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5181,7 +5592,7 @@ func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsRequest.ProtoReflect.Descriptor instead.
 func (*ListJobsRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{71}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ListJobsRequest) GetPageSize() uint32 {
@@ -5208,7 +5619,7 @@ type ListJobsReply struct {
 
 func (x *ListJobsReply) Reset() {
 	*x = ListJobsReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[72]
+	mi := &file_choir_v1_choir_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5220,7 +5631,7 @@ func (x *ListJobsReply) String() string {
 func (*ListJobsReply) ProtoMessage() {}
 
 func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[72]
+	mi := &file_choir_v1_choir_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5233,7 +5644,7 @@ func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsReply.ProtoReflect.Descriptor instead.
 func (*ListJobsReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{72}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *ListJobsReply) GetJobs() []*JobStatus {
@@ -5262,7 +5673,7 @@ type ControlJobRequest struct {
 
 func (x *ControlJobRequest) Reset() {
 	*x = ControlJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[73]
+	mi := &file_choir_v1_choir_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5274,7 +5685,7 @@ func (x *ControlJobRequest) String() string {
 func (*ControlJobRequest) ProtoMessage() {}
 
 func (x *ControlJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[73]
+	mi := &file_choir_v1_choir_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5287,7 +5698,7 @@ func (x *ControlJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJobRequest.ProtoReflect.Descriptor instead.
 func (*ControlJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{73}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ControlJobRequest) GetName() string {
@@ -5327,7 +5738,7 @@ type ControlJobReply struct {
 
 func (x *ControlJobReply) Reset() {
 	*x = ControlJobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[74]
+	mi := &file_choir_v1_choir_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5339,7 +5750,7 @@ func (x *ControlJobReply) String() string {
 func (*ControlJobReply) ProtoMessage() {}
 
 func (x *ControlJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[74]
+	mi := &file_choir_v1_choir_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5352,7 +5763,7 @@ func (x *ControlJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJobReply.ProtoReflect.Descriptor instead.
 func (*ControlJobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{74}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ControlJobReply) GetRounds() uint64 {
@@ -5371,7 +5782,7 @@ type DeleteJobRequest struct {
 
 func (x *DeleteJobRequest) Reset() {
 	*x = DeleteJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[75]
+	mi := &file_choir_v1_choir_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5383,7 +5794,7 @@ func (x *DeleteJobRequest) String() string {
 func (*DeleteJobRequest) ProtoMessage() {}
 
 func (x *DeleteJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[75]
+	mi := &file_choir_v1_choir_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5396,7 +5807,7 @@ func (x *DeleteJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJobRequest.ProtoReflect.Descriptor instead.
 func (*DeleteJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{75}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *DeleteJobRequest) GetName() string {
@@ -5414,7 +5825,7 @@ type DeleteJobReply struct {
 
 func (x *DeleteJobReply) Reset() {
 	*x = DeleteJobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[76]
+	mi := &file_choir_v1_choir_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5426,7 +5837,7 @@ func (x *DeleteJobReply) String() string {
 func (*DeleteJobReply) ProtoMessage() {}
 
 func (x *DeleteJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[76]
+	mi := &file_choir_v1_choir_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5439,7 +5850,7 @@ func (x *DeleteJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJobReply.ProtoReflect.Descriptor instead.
 func (*DeleteJobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{76}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{79}
 }
 
 type DeleteReleaseRequest struct {
@@ -5452,7 +5863,7 @@ type DeleteReleaseRequest struct {
 
 func (x *DeleteReleaseRequest) Reset() {
 	*x = DeleteReleaseRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[77]
+	mi := &file_choir_v1_choir_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5464,7 +5875,7 @@ func (x *DeleteReleaseRequest) String() string {
 func (*DeleteReleaseRequest) ProtoMessage() {}
 
 func (x *DeleteReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[77]
+	mi := &file_choir_v1_choir_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5477,7 +5888,7 @@ func (x *DeleteReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteReleaseRequest.ProtoReflect.Descriptor instead.
 func (*DeleteReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{77}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *DeleteReleaseRequest) GetModel() string {
@@ -5502,7 +5913,7 @@ type DeleteReleaseReply struct {
 
 func (x *DeleteReleaseReply) Reset() {
 	*x = DeleteReleaseReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[78]
+	mi := &file_choir_v1_choir_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5514,7 +5925,7 @@ func (x *DeleteReleaseReply) String() string {
 func (*DeleteReleaseReply) ProtoMessage() {}
 
 func (x *DeleteReleaseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[78]
+	mi := &file_choir_v1_choir_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5527,7 +5938,7 @@ func (x *DeleteReleaseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteReleaseReply.ProtoReflect.Descriptor instead.
 func (*DeleteReleaseReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{78}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{81}
 }
 
 type PushRequest struct {
@@ -5543,7 +5954,7 @@ type PushRequest struct {
 
 func (x *PushRequest) Reset() {
 	*x = PushRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[79]
+	mi := &file_choir_v1_choir_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5555,7 +5966,7 @@ func (x *PushRequest) String() string {
 func (*PushRequest) ProtoMessage() {}
 
 func (x *PushRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[79]
+	mi := &file_choir_v1_choir_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5568,7 +5979,7 @@ func (x *PushRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushRequest.ProtoReflect.Descriptor instead.
 func (*PushRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{79}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *PushRequest) GetBody() isPushRequest_Body {
@@ -5622,7 +6033,7 @@ type PromoteRequest struct {
 
 func (x *PromoteRequest) Reset() {
 	*x = PromoteRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[80]
+	mi := &file_choir_v1_choir_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5634,7 +6045,7 @@ func (x *PromoteRequest) String() string {
 func (*PromoteRequest) ProtoMessage() {}
 
 func (x *PromoteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[80]
+	mi := &file_choir_v1_choir_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5647,7 +6058,7 @@ func (x *PromoteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRequest.ProtoReflect.Descriptor instead.
 func (*PromoteRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{80}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *PromoteRequest) GetModel() string {
@@ -5675,7 +6086,7 @@ type RollBackRequest struct {
 
 func (x *RollBackRequest) Reset() {
 	*x = RollBackRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[81]
+	mi := &file_choir_v1_choir_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5687,7 +6098,7 @@ func (x *RollBackRequest) String() string {
 func (*RollBackRequest) ProtoMessage() {}
 
 func (x *RollBackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[81]
+	mi := &file_choir_v1_choir_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5700,7 +6111,7 @@ func (x *RollBackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBackRequest.ProtoReflect.Descriptor instead.
 func (*RollBackRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{81}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *RollBackRequest) GetModel() string {
@@ -5734,7 +6145,7 @@ type ListReleasesRequest struct {
 
 func (x *ListReleasesRequest) Reset() {
 	*x = ListReleasesRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[82]
+	mi := &file_choir_v1_choir_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5746,7 +6157,7 @@ func (x *ListReleasesRequest) String() string {
 func (*ListReleasesRequest) ProtoMessage() {}
 
 func (x *ListReleasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[82]
+	mi := &file_choir_v1_choir_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5759,7 +6170,7 @@ func (x *ListReleasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReleasesRequest.ProtoReflect.Descriptor instead.
 func (*ListReleasesRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{82}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *ListReleasesRequest) GetPageSize() uint32 {
@@ -5786,7 +6197,7 @@ type ListReleasesReply struct {
 
 func (x *ListReleasesReply) Reset() {
 	*x = ListReleasesReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[83]
+	mi := &file_choir_v1_choir_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5798,7 +6209,7 @@ func (x *ListReleasesReply) String() string {
 func (*ListReleasesReply) ProtoMessage() {}
 
 func (x *ListReleasesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[83]
+	mi := &file_choir_v1_choir_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5811,7 +6222,7 @@ func (x *ListReleasesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReleasesReply.ProtoReflect.Descriptor instead.
 func (*ListReleasesReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{83}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ListReleasesReply) GetReleases() []*Release {
@@ -5835,13 +6246,14 @@ type SubmitJobRequest struct {
 	Spec          *JobSpec               `protobuf:"bytes,1,opt,name=spec,proto3" json:"spec,omitempty"`
 	Validation    []byte                 `protobuf:"bytes,2,opt,name=validation,proto3" json:"validation,omitempty"`
 	Public        []byte                 `protobuf:"bytes,3,opt,name=public,proto3" json:"public,omitempty"`
+	FitDuration   bool                   `protobuf:"varint,4,opt,name=fit_duration,json=fitDuration,proto3" json:"fit_duration,omitempty"` // the user named no duration: the coordinator sets spec.longest_ms
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SubmitJobRequest) Reset() {
 	*x = SubmitJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[84]
+	mi := &file_choir_v1_choir_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5853,7 +6265,7 @@ func (x *SubmitJobRequest) String() string {
 func (*SubmitJobRequest) ProtoMessage() {}
 
 func (x *SubmitJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[84]
+	mi := &file_choir_v1_choir_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5866,7 +6278,7 @@ func (x *SubmitJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJobRequest.ProtoReflect.Descriptor instead.
 func (*SubmitJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{84}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *SubmitJobRequest) GetSpec() *JobSpec {
@@ -5890,6 +6302,13 @@ func (x *SubmitJobRequest) GetPublic() []byte {
 	return nil
 }
 
+func (x *SubmitJobRequest) GetFitDuration() bool {
+	if x != nil {
+		return x.FitDuration
+	}
+	return false
+}
+
 type SubmitJobReply struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -5899,7 +6318,7 @@ type SubmitJobReply struct {
 
 func (x *SubmitJobReply) Reset() {
 	*x = SubmitJobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[85]
+	mi := &file_choir_v1_choir_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5911,7 +6330,7 @@ func (x *SubmitJobReply) String() string {
 func (*SubmitJobReply) ProtoMessage() {}
 
 func (x *SubmitJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[85]
+	mi := &file_choir_v1_choir_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5924,7 +6343,7 @@ func (x *SubmitJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJobReply.ProtoReflect.Descriptor instead.
 func (*SubmitJobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{85}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *SubmitJobReply) GetName() string {
@@ -5947,7 +6366,7 @@ type GetJobRequest struct {
 
 func (x *GetJobRequest) Reset() {
 	*x = GetJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[86]
+	mi := &file_choir_v1_choir_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5959,7 +6378,7 @@ func (x *GetJobRequest) String() string {
 func (*GetJobRequest) ProtoMessage() {}
 
 func (x *GetJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[86]
+	mi := &file_choir_v1_choir_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5972,7 +6391,7 @@ func (x *GetJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetJobRequest.ProtoReflect.Descriptor instead.
 func (*GetJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{86}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *GetJobRequest) GetName() string {
@@ -6023,13 +6442,16 @@ type JobStatus struct {
 	Terms         string  `protobuf:"bytes,17,opt,name=terms,proto3" json:"terms,omitempty"`                             // purpose, protection and minimum cohort, for people
 	ApprovedBy    string  `protobuf:"bytes,18,opt,name=approved_by,json=approvedBy,proto3" json:"approved_by,omitempty"` // officer whose approval holds
 	Epsilon       float64 `protobuf:"fixed64,19,opt,name=epsilon,proto3" json:"epsilon,omitempty"`                       // most that a node has spent in this job, at the job's delta
+	// nodes for which the open round has waited for some seconds, least advanced first, at most 16
+	Slow          []*SlowNode `protobuf:"bytes,20,rep,name=slow,proto3" json:"slow,omitempty"`
+	SlowNodes     uint32      `protobuf:"varint,21,opt,name=slow_nodes,json=slowNodes,proto3" json:"slow_nodes,omitempty"` // number of all such nodes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *JobStatus) Reset() {
 	*x = JobStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[87]
+	mi := &file_choir_v1_choir_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6041,7 +6463,7 @@ func (x *JobStatus) String() string {
 func (*JobStatus) ProtoMessage() {}
 
 func (x *JobStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[87]
+	mi := &file_choir_v1_choir_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6054,7 +6476,7 @@ func (x *JobStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobStatus.ProtoReflect.Descriptor instead.
 func (*JobStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{87}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *JobStatus) GetName() string {
@@ -6176,6 +6598,88 @@ func (x *JobStatus) GetEpsilon() float64 {
 	return 0
 }
 
+func (x *JobStatus) GetSlow() []*SlowNode {
+	if x != nil {
+		return x.Slow
+	}
+	return nil
+}
+
+func (x *JobStatus) GetSlowNodes() uint32 {
+	if x != nil {
+		return x.SlowNodes
+	}
+	return 0
+}
+
+type SlowNode struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Progress      *Progress              `protobuf:"bytes,2,opt,name=progress,proto3" json:"progress,omitempty"`                     // absent if unknown; its key may name another job
+	StalledMs     uint64                 `protobuf:"varint,3,opt,name=stalled_ms,json=stalledMs,proto3" json:"stalled_ms,omitempty"` // time since it last advanced
+	Away          bool                   `protobuf:"varint,4,opt,name=away,proto3" json:"away,omitempty"`                            // it has no connection
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SlowNode) Reset() {
+	*x = SlowNode{}
+	mi := &file_choir_v1_choir_proto_msgTypes[91]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SlowNode) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SlowNode) ProtoMessage() {}
+
+func (x *SlowNode) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[91]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SlowNode.ProtoReflect.Descriptor instead.
+func (*SlowNode) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{91}
+}
+
+func (x *SlowNode) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *SlowNode) GetProgress() *Progress {
+	if x != nil {
+		return x.Progress
+	}
+	return nil
+}
+
+func (x *SlowNode) GetStalledMs() uint64 {
+	if x != nil {
+		return x.StalledMs
+	}
+	return 0
+}
+
+func (x *SlowNode) GetAway() bool {
+	if x != nil {
+		return x.Away
+	}
+	return false
+}
+
 type RoundStatus struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	Round      uint64                 `protobuf:"varint,1,opt,name=round,proto3" json:"round,omitempty"`
@@ -6200,7 +6704,7 @@ type RoundStatus struct {
 
 func (x *RoundStatus) Reset() {
 	*x = RoundStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[88]
+	mi := &file_choir_v1_choir_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6212,7 +6716,7 @@ func (x *RoundStatus) String() string {
 func (*RoundStatus) ProtoMessage() {}
 
 func (x *RoundStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[88]
+	mi := &file_choir_v1_choir_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6225,7 +6729,7 @@ func (x *RoundStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoundStatus.ProtoReflect.Descriptor instead.
 func (*RoundStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{88}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *RoundStatus) GetRound() uint64 {
@@ -6335,7 +6839,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[89]
+	mi := &file_choir_v1_choir_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6347,7 +6851,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[89]
+	mi := &file_choir_v1_choir_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6360,7 +6864,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{89}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *StatusRequest) GetUnconfirmed() bool {
@@ -6392,7 +6896,7 @@ type StatusReply struct {
 
 func (x *StatusReply) Reset() {
 	*x = StatusReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[90]
+	mi := &file_choir_v1_choir_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6404,7 +6908,7 @@ func (x *StatusReply) String() string {
 func (*StatusReply) ProtoMessage() {}
 
 func (x *StatusReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[90]
+	mi := &file_choir_v1_choir_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6417,7 +6921,7 @@ func (x *StatusReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusReply.ProtoReflect.Descriptor instead.
 func (*StatusReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{90}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *StatusReply) GetCluster() string {
@@ -6523,7 +7027,7 @@ type ReplicaStatus struct {
 
 func (x *ReplicaStatus) Reset() {
 	*x = ReplicaStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[91]
+	mi := &file_choir_v1_choir_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6535,7 +7039,7 @@ func (x *ReplicaStatus) String() string {
 func (*ReplicaStatus) ProtoMessage() {}
 
 func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[91]
+	mi := &file_choir_v1_choir_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6548,7 +7052,7 @@ func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaStatus.ProtoReflect.Descriptor instead.
 func (*ReplicaStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{91}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *ReplicaStatus) GetName() string {
@@ -6629,7 +7133,7 @@ type BundleRequest struct {
 
 func (x *BundleRequest) Reset() {
 	*x = BundleRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[92]
+	mi := &file_choir_v1_choir_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6641,7 +7145,7 @@ func (x *BundleRequest) String() string {
 func (*BundleRequest) ProtoMessage() {}
 
 func (x *BundleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[92]
+	mi := &file_choir_v1_choir_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6654,7 +7158,7 @@ func (x *BundleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BundleRequest.ProtoReflect.Descriptor instead.
 func (*BundleRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{92}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{96}
 }
 
 type PolicyRequest struct {
@@ -6665,7 +7169,7 @@ type PolicyRequest struct {
 
 func (x *PolicyRequest) Reset() {
 	*x = PolicyRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[93]
+	mi := &file_choir_v1_choir_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6677,7 +7181,7 @@ func (x *PolicyRequest) String() string {
 func (*PolicyRequest) ProtoMessage() {}
 
 func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[93]
+	mi := &file_choir_v1_choir_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6690,7 +7194,7 @@ func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyRequest.ProtoReflect.Descriptor instead.
 func (*PolicyRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{93}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{97}
 }
 
 type Policy struct {
@@ -6705,7 +7209,7 @@ type Policy struct {
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_choir_v1_choir_proto_msgTypes[94]
+	mi := &file_choir_v1_choir_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6717,7 +7221,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[94]
+	mi := &file_choir_v1_choir_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6730,7 +7234,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{94}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *Policy) GetOfficerRequired() bool {
@@ -6770,7 +7274,7 @@ type DecideRequest struct {
 
 func (x *DecideRequest) Reset() {
 	*x = DecideRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[95]
+	mi := &file_choir_v1_choir_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6782,7 +7286,7 @@ func (x *DecideRequest) String() string {
 func (*DecideRequest) ProtoMessage() {}
 
 func (x *DecideRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[95]
+	mi := &file_choir_v1_choir_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6795,7 +7299,7 @@ func (x *DecideRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideRequest.ProtoReflect.Descriptor instead.
 func (*DecideRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{95}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *DecideRequest) GetRecord() []byte {
@@ -6813,7 +7317,7 @@ type DecideReply struct {
 
 func (x *DecideReply) Reset() {
 	*x = DecideReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[96]
+	mi := &file_choir_v1_choir_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6825,7 +7329,7 @@ func (x *DecideReply) String() string {
 func (*DecideReply) ProtoMessage() {}
 
 func (x *DecideReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[96]
+	mi := &file_choir_v1_choir_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6838,7 +7342,7 @@ func (x *DecideReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideReply.ProtoReflect.Descriptor instead.
 func (*DecideReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{96}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{100}
 }
 
 type ProposeRequest struct {
@@ -6850,7 +7354,7 @@ type ProposeRequest struct {
 
 func (x *ProposeRequest) Reset() {
 	*x = ProposeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[97]
+	mi := &file_choir_v1_choir_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6862,7 +7366,7 @@ func (x *ProposeRequest) String() string {
 func (*ProposeRequest) ProtoMessage() {}
 
 func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[97]
+	mi := &file_choir_v1_choir_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6875,7 +7379,7 @@ func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeRequest.ProtoReflect.Descriptor instead.
 func (*ProposeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{97}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *ProposeRequest) GetCommand() []byte {
@@ -6897,7 +7401,7 @@ type ProposeReply struct {
 
 func (x *ProposeReply) Reset() {
 	*x = ProposeReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[98]
+	mi := &file_choir_v1_choir_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6909,7 +7413,7 @@ func (x *ProposeReply) String() string {
 func (*ProposeReply) ProtoMessage() {}
 
 func (x *ProposeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[98]
+	mi := &file_choir_v1_choir_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6922,7 +7426,7 @@ func (x *ProposeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeReply.ProtoReflect.Descriptor instead.
 func (*ProposeReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{98}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *ProposeReply) GetIndex() uint64 {
@@ -6958,6 +7462,7 @@ type PresenceRequest struct {
 	Declined      *RoundKey              `protobuf:"bytes,1,opt,name=declined,proto3" json:"declined,omitempty"`            // also return why nodes declined this attempt
 	Job           string                 `protobuf:"bytes,2,opt,name=job,proto3" json:"job,omitempty"`                      // also return which nodes cannot take part in this job
 	SeenMs        uint64                 `protobuf:"varint,3,opt,name=seen_ms,json=seenMs,proto3" json:"seen_ms,omitempty"` // list all nodes heard from within this time, not only those present
+	Reports       bool                   `protobuf:"varint,4,opt,name=reports,proto3" json:"reports,omitempty"`             // sightings come with report and certificate_expires_ms
 	Canary        *ReleaseRef            `protobuf:"bytes,20,opt,name=canary,proto3" json:"canary,omitempty"`               // also return what nodes reported since this release went to some of them
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6965,7 +7470,7 @@ type PresenceRequest struct {
 
 func (x *PresenceRequest) Reset() {
 	*x = PresenceRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[99]
+	mi := &file_choir_v1_choir_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6977,7 +7482,7 @@ func (x *PresenceRequest) String() string {
 func (*PresenceRequest) ProtoMessage() {}
 
 func (x *PresenceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[99]
+	mi := &file_choir_v1_choir_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6990,7 +7495,7 @@ func (x *PresenceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceRequest.ProtoReflect.Descriptor instead.
 func (*PresenceRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{99}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *PresenceRequest) GetDeclined() *RoundKey {
@@ -7012,6 +7517,13 @@ func (x *PresenceRequest) GetSeenMs() uint64 {
 		return x.SeenMs
 	}
 	return 0
+}
+
+func (x *PresenceRequest) GetReports() bool {
+	if x != nil {
+		return x.Reports
+	}
+	return false
 }
 
 func (x *PresenceRequest) GetCanary() *ReleaseRef {
@@ -7044,7 +7556,7 @@ type PresenceReply struct {
 
 func (x *PresenceReply) Reset() {
 	*x = PresenceReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[100]
+	mi := &file_choir_v1_choir_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7056,7 +7568,7 @@ func (x *PresenceReply) String() string {
 func (*PresenceReply) ProtoMessage() {}
 
 func (x *PresenceReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[100]
+	mi := &file_choir_v1_choir_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7069,7 +7581,7 @@ func (x *PresenceReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceReply.ProtoReflect.Descriptor instead.
 func (*PresenceReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{100}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *PresenceReply) GetNodes() []string {
@@ -7174,7 +7686,7 @@ type NodeServing struct {
 
 func (x *NodeServing) Reset() {
 	*x = NodeServing{}
-	mi := &file_choir_v1_choir_proto_msgTypes[101]
+	mi := &file_choir_v1_choir_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7186,7 +7698,7 @@ func (x *NodeServing) String() string {
 func (*NodeServing) ProtoMessage() {}
 
 func (x *NodeServing) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[101]
+	mi := &file_choir_v1_choir_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7199,7 +7711,7 @@ func (x *NodeServing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeServing.ProtoReflect.Descriptor instead.
 func (*NodeServing) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{101}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *NodeServing) GetNode() string {
@@ -7225,21 +7737,25 @@ func (x *NodeServing) GetServing() *Serving {
 
 // Sighting is what a coordinator knows about a node from its calls.
 type Sighting struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
-	AgoMs         uint64                 `protobuf:"varint,2,opt,name=ago_ms,json=agoMs,proto3" json:"ago_ms,omitempty"` // time since its last call ended; 0 during a call
-	Protocol      uint32                 `protobuf:"varint,3,opt,name=protocol,proto3" json:"protocol,omitempty"`        // newest version that it speaks
-	Working       string                 `protobuf:"bytes,4,opt,name=working,proto3" json:"working,omitempty"`           // job of the task that the node got and has not answered yet
-	Left          bool                   `protobuf:"varint,5,opt,name=left,proto3" json:"left,omitempty"`                // it said that it was leaving, or its connections closed
-	Unfit         string                 `protobuf:"bytes,6,opt,name=unfit,proto3" json:"unfit,omitempty"`               // why it cannot take part in the requested job
-	Spent         bool                   `protobuf:"varint,7,opt,name=spent,proto3" json:"spent,omitempty"`              // as in Unfit
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state                protoimpl.MessageState `protogen:"open.v1"`
+	Node                 string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	AgoMs                uint64                 `protobuf:"varint,2,opt,name=ago_ms,json=agoMs,proto3" json:"ago_ms,omitempty"`             // time since its last call ended; 0 during a call
+	Protocol             uint32                 `protobuf:"varint,3,opt,name=protocol,proto3" json:"protocol,omitempty"`                    // newest version that it speaks
+	Working              string                 `protobuf:"bytes,4,opt,name=working,proto3" json:"working,omitempty"`                       // job of the task that the node got and has not answered yet
+	Left                 bool                   `protobuf:"varint,5,opt,name=left,proto3" json:"left,omitempty"`                            // it said that it was leaving, or its connections closed
+	Unfit                string                 `protobuf:"bytes,6,opt,name=unfit,proto3" json:"unfit,omitempty"`                           // why it cannot take part in the requested job
+	Spent                bool                   `protobuf:"varint,7,opt,name=spent,proto3" json:"spent,omitempty"`                          // as in Unfit
+	Progress             *Progress              `protobuf:"bytes,8,opt,name=progress,proto3" json:"progress,omitempty"`                     // with its task
+	StalledMs            uint64                 `protobuf:"varint,9,opt,name=stalled_ms,json=stalledMs,proto3" json:"stalled_ms,omitempty"` // time since that last advanced
+	Report               *NodeReport            `protobuf:"bytes,10,opt,name=report,proto3" json:"report,omitempty"`
+	CertificateExpiresMs int64                  `protobuf:"varint,11,opt,name=certificate_expires_ms,json=certificateExpiresMs,proto3" json:"certificate_expires_ms,omitempty"`
+	unknownFields        protoimpl.UnknownFields
+	sizeCache            protoimpl.SizeCache
 }
 
 func (x *Sighting) Reset() {
 	*x = Sighting{}
-	mi := &file_choir_v1_choir_proto_msgTypes[102]
+	mi := &file_choir_v1_choir_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7251,7 +7767,7 @@ func (x *Sighting) String() string {
 func (*Sighting) ProtoMessage() {}
 
 func (x *Sighting) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[102]
+	mi := &file_choir_v1_choir_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7264,7 +7780,7 @@ func (x *Sighting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sighting.ProtoReflect.Descriptor instead.
 func (*Sighting) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{102}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *Sighting) GetNode() string {
@@ -7316,6 +7832,34 @@ func (x *Sighting) GetSpent() bool {
 	return false
 }
 
+func (x *Sighting) GetProgress() *Progress {
+	if x != nil {
+		return x.Progress
+	}
+	return nil
+}
+
+func (x *Sighting) GetStalledMs() uint64 {
+	if x != nil {
+		return x.StalledMs
+	}
+	return 0
+}
+
+func (x *Sighting) GetReport() *NodeReport {
+	if x != nil {
+		return x.Report
+	}
+	return nil
+}
+
+func (x *Sighting) GetCertificateExpiresMs() int64 {
+	if x != nil {
+		return x.CertificateExpiresMs
+	}
+	return 0
+}
+
 type NodeDecline struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
@@ -7326,7 +7870,7 @@ type NodeDecline struct {
 
 func (x *NodeDecline) Reset() {
 	*x = NodeDecline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[103]
+	mi := &file_choir_v1_choir_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7338,7 +7882,7 @@ func (x *NodeDecline) String() string {
 func (*NodeDecline) ProtoMessage() {}
 
 func (x *NodeDecline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[103]
+	mi := &file_choir_v1_choir_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7351,7 +7895,7 @@ func (x *NodeDecline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDecline.ProtoReflect.Descriptor instead.
 func (*NodeDecline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{103}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *NodeDecline) GetNode() string {
@@ -7378,7 +7922,7 @@ type SignHeadRequest struct {
 
 func (x *SignHeadRequest) Reset() {
 	*x = SignHeadRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[104]
+	mi := &file_choir_v1_choir_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7390,7 +7934,7 @@ func (x *SignHeadRequest) String() string {
 func (*SignHeadRequest) ProtoMessage() {}
 
 func (x *SignHeadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[104]
+	mi := &file_choir_v1_choir_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7403,7 +7947,7 @@ func (x *SignHeadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignHeadRequest.ProtoReflect.Descriptor instead.
 func (*SignHeadRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{104}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *SignHeadRequest) GetSize() uint64 {
@@ -7430,7 +7974,7 @@ type SignHeadReply struct {
 
 func (x *SignHeadReply) Reset() {
 	*x = SignHeadReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[105]
+	mi := &file_choir_v1_choir_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7442,7 +7986,7 @@ func (x *SignHeadReply) String() string {
 func (*SignHeadReply) ProtoMessage() {}
 
 func (x *SignHeadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[105]
+	mi := &file_choir_v1_choir_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7455,7 +7999,7 @@ func (x *SignHeadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignHeadReply.ProtoReflect.Descriptor instead.
 func (*SignHeadReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{105}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *SignHeadReply) GetSignature() *Signature {
@@ -7480,7 +8024,7 @@ type CommittedRequest struct {
 
 func (x *CommittedRequest) Reset() {
 	*x = CommittedRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[106]
+	mi := &file_choir_v1_choir_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7492,7 +8036,7 @@ func (x *CommittedRequest) String() string {
 func (*CommittedRequest) ProtoMessage() {}
 
 func (x *CommittedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[106]
+	mi := &file_choir_v1_choir_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7505,7 +8049,7 @@ func (x *CommittedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommittedRequest.ProtoReflect.Descriptor instead.
 func (*CommittedRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{106}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{110}
 }
 
 type CommittedReply struct {
@@ -7517,7 +8061,7 @@ type CommittedReply struct {
 
 func (x *CommittedReply) Reset() {
 	*x = CommittedReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[107]
+	mi := &file_choir_v1_choir_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7529,7 +8073,7 @@ func (x *CommittedReply) String() string {
 func (*CommittedReply) ProtoMessage() {}
 
 func (x *CommittedReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[107]
+	mi := &file_choir_v1_choir_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7542,7 +8086,7 @@ func (x *CommittedReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommittedReply.ProtoReflect.Descriptor instead.
 func (*CommittedReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{107}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *CommittedReply) GetIndex() uint64 {
@@ -7596,7 +8140,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_choir_v1_choir_proto_msgTypes[108]
+	mi := &file_choir_v1_choir_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7608,7 +8152,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[108]
+	mi := &file_choir_v1_choir_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7621,7 +8165,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{108}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *Command) GetVersion() uint32 {
@@ -8132,7 +8676,7 @@ type RestoreCluster struct {
 
 func (x *RestoreCluster) Reset() {
 	*x = RestoreCluster{}
-	mi := &file_choir_v1_choir_proto_msgTypes[109]
+	mi := &file_choir_v1_choir_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8144,7 +8688,7 @@ func (x *RestoreCluster) String() string {
 func (*RestoreCluster) ProtoMessage() {}
 
 func (x *RestoreCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[109]
+	mi := &file_choir_v1_choir_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8157,7 +8701,7 @@ func (x *RestoreCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreCluster.ProtoReflect.Descriptor instead.
 func (*RestoreCluster) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{109}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *RestoreCluster) GetRecord() []byte {
@@ -8180,7 +8724,7 @@ type Genesis struct {
 
 func (x *Genesis) Reset() {
 	*x = Genesis{}
-	mi := &file_choir_v1_choir_proto_msgTypes[110]
+	mi := &file_choir_v1_choir_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8192,7 +8736,7 @@ func (x *Genesis) String() string {
 func (*Genesis) ProtoMessage() {}
 
 func (x *Genesis) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[110]
+	mi := &file_choir_v1_choir_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8205,7 +8749,7 @@ func (x *Genesis) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Genesis.ProtoReflect.Descriptor instead.
 func (*Genesis) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{110}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *Genesis) GetCluster() string {
@@ -8254,7 +8798,7 @@ type CoordinatorEntry struct {
 
 func (x *CoordinatorEntry) Reset() {
 	*x = CoordinatorEntry{}
-	mi := &file_choir_v1_choir_proto_msgTypes[111]
+	mi := &file_choir_v1_choir_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8266,7 +8810,7 @@ func (x *CoordinatorEntry) String() string {
 func (*CoordinatorEntry) ProtoMessage() {}
 
 func (x *CoordinatorEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[111]
+	mi := &file_choir_v1_choir_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8279,7 +8823,7 @@ func (x *CoordinatorEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CoordinatorEntry.ProtoReflect.Descriptor instead.
 func (*CoordinatorEntry) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{111}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *CoordinatorEntry) GetName() string {
@@ -8312,7 +8856,7 @@ type AnnounceEpoch struct {
 
 func (x *AnnounceEpoch) Reset() {
 	*x = AnnounceEpoch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[112]
+	mi := &file_choir_v1_choir_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8324,7 +8868,7 @@ func (x *AnnounceEpoch) String() string {
 func (*AnnounceEpoch) ProtoMessage() {}
 
 func (x *AnnounceEpoch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[112]
+	mi := &file_choir_v1_choir_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8337,7 +8881,7 @@ func (x *AnnounceEpoch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnnounceEpoch.ProtoReflect.Descriptor instead.
 func (*AnnounceEpoch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{112}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *AnnounceEpoch) GetKey() *EpochKey {
@@ -8361,7 +8905,7 @@ type CreateToken struct {
 
 func (x *CreateToken) Reset() {
 	*x = CreateToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[113]
+	mi := &file_choir_v1_choir_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8373,7 +8917,7 @@ func (x *CreateToken) String() string {
 func (*CreateToken) ProtoMessage() {}
 
 func (x *CreateToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[113]
+	mi := &file_choir_v1_choir_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8386,7 +8930,7 @@ func (x *CreateToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateToken.ProtoReflect.Descriptor instead.
 func (*CreateToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{113}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *CreateToken) GetId() string {
@@ -8444,7 +8988,7 @@ type Enrol struct {
 
 func (x *Enrol) Reset() {
 	*x = Enrol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[114]
+	mi := &file_choir_v1_choir_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8456,7 +9000,7 @@ func (x *Enrol) String() string {
 func (*Enrol) ProtoMessage() {}
 
 func (x *Enrol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[114]
+	mi := &file_choir_v1_choir_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8469,7 +9013,7 @@ func (x *Enrol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Enrol.ProtoReflect.Descriptor instead.
 func (*Enrol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{114}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *Enrol) GetTokenId() string {
@@ -8519,7 +9063,7 @@ type SubmitJob struct {
 
 func (x *SubmitJob) Reset() {
 	*x = SubmitJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[115]
+	mi := &file_choir_v1_choir_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8531,7 +9075,7 @@ func (x *SubmitJob) String() string {
 func (*SubmitJob) ProtoMessage() {}
 
 func (x *SubmitJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[115]
+	mi := &file_choir_v1_choir_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8544,7 +9088,7 @@ func (x *SubmitJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJob.ProtoReflect.Descriptor instead.
 func (*SubmitJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{115}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *SubmitJob) GetSpec() *JobSpec {
@@ -8587,7 +9131,7 @@ type Prices struct {
 
 func (x *Prices) Reset() {
 	*x = Prices{}
-	mi := &file_choir_v1_choir_proto_msgTypes[116]
+	mi := &file_choir_v1_choir_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8599,7 +9143,7 @@ func (x *Prices) String() string {
 func (*Prices) ProtoMessage() {}
 
 func (x *Prices) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[116]
+	mi := &file_choir_v1_choir_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8612,7 +9156,7 @@ func (x *Prices) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Prices.ProtoReflect.Descriptor instead.
 func (*Prices) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{116}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *Prices) GetEntry() []int64 {
@@ -8657,7 +9201,7 @@ type OpenRound struct {
 
 func (x *OpenRound) Reset() {
 	*x = OpenRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[117]
+	mi := &file_choir_v1_choir_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8669,7 +9213,7 @@ func (x *OpenRound) String() string {
 func (*OpenRound) ProtoMessage() {}
 
 func (x *OpenRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[117]
+	mi := &file_choir_v1_choir_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8682,7 +9226,7 @@ func (x *OpenRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenRound.ProtoReflect.Descriptor instead.
 func (*OpenRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{117}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *OpenRound) GetKey() *RoundKey {
@@ -8777,7 +9321,7 @@ type AcceptBatch struct {
 
 func (x *AcceptBatch) Reset() {
 	*x = AcceptBatch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[118]
+	mi := &file_choir_v1_choir_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8789,7 +9333,7 @@ func (x *AcceptBatch) String() string {
 func (*AcceptBatch) ProtoMessage() {}
 
 func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[118]
+	mi := &file_choir_v1_choir_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8802,7 +9346,7 @@ func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptBatch.ProtoReflect.Descriptor instead.
 func (*AcceptBatch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{118}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *AcceptBatch) GetKey() *RoundKey {
@@ -8865,7 +9409,7 @@ type Accepted struct {
 
 func (x *Accepted) Reset() {
 	*x = Accepted{}
-	mi := &file_choir_v1_choir_proto_msgTypes[119]
+	mi := &file_choir_v1_choir_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8877,7 +9421,7 @@ func (x *Accepted) String() string {
 func (*Accepted) ProtoMessage() {}
 
 func (x *Accepted) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[119]
+	mi := &file_choir_v1_choir_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8890,7 +9434,7 @@ func (x *Accepted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accepted.ProtoReflect.Descriptor instead.
 func (*Accepted) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{119}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *Accepted) GetNode() string {
@@ -8924,7 +9468,7 @@ type CutRound struct {
 
 func (x *CutRound) Reset() {
 	*x = CutRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[120]
+	mi := &file_choir_v1_choir_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8936,7 +9480,7 @@ func (x *CutRound) String() string {
 func (*CutRound) ProtoMessage() {}
 
 func (x *CutRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[120]
+	mi := &file_choir_v1_choir_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8949,7 +9493,7 @@ func (x *CutRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CutRound.ProtoReflect.Descriptor instead.
 func (*CutRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{120}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *CutRound) GetKey() *RoundKey {
@@ -8977,7 +9521,7 @@ type Charge struct {
 
 func (x *Charge) Reset() {
 	*x = Charge{}
-	mi := &file_choir_v1_choir_proto_msgTypes[121]
+	mi := &file_choir_v1_choir_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8989,7 +9533,7 @@ func (x *Charge) String() string {
 func (*Charge) ProtoMessage() {}
 
 func (x *Charge) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[121]
+	mi := &file_choir_v1_choir_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9002,7 +9546,7 @@ func (x *Charge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Charge.ProtoReflect.Descriptor instead.
 func (*Charge) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{121}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *Charge) GetKey() *RoundKey {
@@ -9045,7 +9589,7 @@ type CloseRound struct {
 
 func (x *CloseRound) Reset() {
 	*x = CloseRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[122]
+	mi := &file_choir_v1_choir_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9057,7 +9601,7 @@ func (x *CloseRound) String() string {
 func (*CloseRound) ProtoMessage() {}
 
 func (x *CloseRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[122]
+	mi := &file_choir_v1_choir_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9070,7 +9614,7 @@ func (x *CloseRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseRound.ProtoReflect.Descriptor instead.
 func (*CloseRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{122}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *CloseRound) GetKey() *RoundKey {
@@ -9142,7 +9686,7 @@ type AbandonRound struct {
 
 func (x *AbandonRound) Reset() {
 	*x = AbandonRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[123]
+	mi := &file_choir_v1_choir_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9154,7 +9698,7 @@ func (x *AbandonRound) String() string {
 func (*AbandonRound) ProtoMessage() {}
 
 func (x *AbandonRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[123]
+	mi := &file_choir_v1_choir_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9167,7 +9711,7 @@ func (x *AbandonRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbandonRound.ProtoReflect.Descriptor instead.
 func (*AbandonRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{123}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *AbandonRound) GetKey() *RoundKey {
@@ -9217,7 +9761,7 @@ type PublishRelease struct {
 
 func (x *PublishRelease) Reset() {
 	*x = PublishRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[124]
+	mi := &file_choir_v1_choir_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9229,7 +9773,7 @@ func (x *PublishRelease) String() string {
 func (*PublishRelease) ProtoMessage() {}
 
 func (x *PublishRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[124]
+	mi := &file_choir_v1_choir_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9242,7 +9786,7 @@ func (x *PublishRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishRelease.ProtoReflect.Descriptor instead.
 func (*PublishRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{124}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *PublishRelease) GetJob() string {
@@ -9321,7 +9865,7 @@ type RecordIncident struct {
 
 func (x *RecordIncident) Reset() {
 	*x = RecordIncident{}
-	mi := &file_choir_v1_choir_proto_msgTypes[125]
+	mi := &file_choir_v1_choir_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9333,7 +9877,7 @@ func (x *RecordIncident) String() string {
 func (*RecordIncident) ProtoMessage() {}
 
 func (x *RecordIncident) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[125]
+	mi := &file_choir_v1_choir_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9346,7 +9890,7 @@ func (x *RecordIncident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordIncident.ProtoReflect.Descriptor instead.
 func (*RecordIncident) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{125}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *RecordIncident) GetKey() *RoundKey {
@@ -9393,7 +9937,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[126]
+	mi := &file_choir_v1_choir_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9405,7 +9949,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[126]
+	mi := &file_choir_v1_choir_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9418,7 +9962,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{126}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *RevokeToken) GetId() string {
@@ -9437,7 +9981,7 @@ type RevokeNode struct {
 
 func (x *RevokeNode) Reset() {
 	*x = RevokeNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[127]
+	mi := &file_choir_v1_choir_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9449,7 +9993,7 @@ func (x *RevokeNode) String() string {
 func (*RevokeNode) ProtoMessage() {}
 
 func (x *RevokeNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[127]
+	mi := &file_choir_v1_choir_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9462,7 +10006,7 @@ func (x *RevokeNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNode.ProtoReflect.Descriptor instead.
 func (*RevokeNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{127}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *RevokeNode) GetName() string {
@@ -9481,7 +10025,7 @@ type RevokePerson struct {
 
 func (x *RevokePerson) Reset() {
 	*x = RevokePerson{}
-	mi := &file_choir_v1_choir_proto_msgTypes[128]
+	mi := &file_choir_v1_choir_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9493,7 +10037,7 @@ func (x *RevokePerson) String() string {
 func (*RevokePerson) ProtoMessage() {}
 
 func (x *RevokePerson) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[128]
+	mi := &file_choir_v1_choir_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9506,7 +10050,7 @@ func (x *RevokePerson) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePerson.ProtoReflect.Descriptor instead.
 func (*RevokePerson) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{128}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *RevokePerson) GetFingerprint() []byte {
@@ -9531,7 +10075,7 @@ type RequestJoin struct {
 
 func (x *RequestJoin) Reset() {
 	*x = RequestJoin{}
-	mi := &file_choir_v1_choir_proto_msgTypes[129]
+	mi := &file_choir_v1_choir_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9543,7 +10087,7 @@ func (x *RequestJoin) String() string {
 func (*RequestJoin) ProtoMessage() {}
 
 func (x *RequestJoin) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[129]
+	mi := &file_choir_v1_choir_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9556,7 +10100,7 @@ func (x *RequestJoin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestJoin.ProtoReflect.Descriptor instead.
 func (*RequestJoin) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{129}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *RequestJoin) GetTokenId() string {
@@ -9620,7 +10164,7 @@ type ApproveCoordinator struct {
 
 func (x *ApproveCoordinator) Reset() {
 	*x = ApproveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[130]
+	mi := &file_choir_v1_choir_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9632,7 +10176,7 @@ func (x *ApproveCoordinator) String() string {
 func (*ApproveCoordinator) ProtoMessage() {}
 
 func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[130]
+	mi := &file_choir_v1_choir_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9645,7 +10189,7 @@ func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinator.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{130}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *ApproveCoordinator) GetName() string {
@@ -9685,7 +10229,7 @@ type RemoveCoordinator struct {
 
 func (x *RemoveCoordinator) Reset() {
 	*x = RemoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[131]
+	mi := &file_choir_v1_choir_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9697,7 +10241,7 @@ func (x *RemoveCoordinator) String() string {
 func (*RemoveCoordinator) ProtoMessage() {}
 
 func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[131]
+	mi := &file_choir_v1_choir_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9710,7 +10254,7 @@ func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinator.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{131}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *RemoveCoordinator) GetName() string {
@@ -9734,7 +10278,7 @@ type ControlJob struct {
 
 func (x *ControlJob) Reset() {
 	*x = ControlJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[132]
+	mi := &file_choir_v1_choir_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9746,7 +10290,7 @@ func (x *ControlJob) String() string {
 func (*ControlJob) ProtoMessage() {}
 
 func (x *ControlJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[132]
+	mi := &file_choir_v1_choir_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9759,7 +10303,7 @@ func (x *ControlJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJob.ProtoReflect.Descriptor instead.
 func (*ControlJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{132}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *ControlJob) GetJob() string {
@@ -9816,7 +10360,7 @@ type EndJob struct {
 
 func (x *EndJob) Reset() {
 	*x = EndJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[133]
+	mi := &file_choir_v1_choir_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9828,7 +10372,7 @@ func (x *EndJob) String() string {
 func (*EndJob) ProtoMessage() {}
 
 func (x *EndJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[133]
+	mi := &file_choir_v1_choir_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9841,7 +10385,7 @@ func (x *EndJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndJob.ProtoReflect.Descriptor instead.
 func (*EndJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{133}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *EndJob) GetJob() string {
@@ -9891,7 +10435,7 @@ type RotateRoot struct {
 
 func (x *RotateRoot) Reset() {
 	*x = RotateRoot{}
-	mi := &file_choir_v1_choir_proto_msgTypes[134]
+	mi := &file_choir_v1_choir_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9903,7 +10447,7 @@ func (x *RotateRoot) String() string {
 func (*RotateRoot) ProtoMessage() {}
 
 func (x *RotateRoot) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[134]
+	mi := &file_choir_v1_choir_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9916,7 +10460,7 @@ func (x *RotateRoot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRoot.ProtoReflect.Descriptor instead.
 func (*RotateRoot) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{134}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *RotateRoot) GetOld() []byte {
@@ -9973,7 +10517,7 @@ type CertifiedCoordinator struct {
 
 func (x *CertifiedCoordinator) Reset() {
 	*x = CertifiedCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[135]
+	mi := &file_choir_v1_choir_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9985,7 +10529,7 @@ func (x *CertifiedCoordinator) String() string {
 func (*CertifiedCoordinator) ProtoMessage() {}
 
 func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[135]
+	mi := &file_choir_v1_choir_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9998,7 +10542,7 @@ func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertifiedCoordinator.ProtoReflect.Descriptor instead.
 func (*CertifiedCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{135}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *CertifiedCoordinator) GetName() string {
@@ -10033,7 +10577,7 @@ type RenewCoordinator struct {
 
 func (x *RenewCoordinator) Reset() {
 	*x = RenewCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[136]
+	mi := &file_choir_v1_choir_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10045,7 +10589,7 @@ func (x *RenewCoordinator) String() string {
 func (*RenewCoordinator) ProtoMessage() {}
 
 func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[136]
+	mi := &file_choir_v1_choir_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10058,7 +10602,7 @@ func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinator.ProtoReflect.Descriptor instead.
 func (*RenewCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{136}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *RenewCoordinator) GetCoordinator() *CertifiedCoordinator {
@@ -10088,7 +10632,7 @@ type AdmitOfficer struct {
 
 func (x *AdmitOfficer) Reset() {
 	*x = AdmitOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[137]
+	mi := &file_choir_v1_choir_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10100,7 +10644,7 @@ func (x *AdmitOfficer) String() string {
 func (*AdmitOfficer) ProtoMessage() {}
 
 func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[137]
+	mi := &file_choir_v1_choir_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10113,7 +10657,7 @@ func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficer.ProtoReflect.Descriptor instead.
 func (*AdmitOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{137}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *AdmitOfficer) GetKey() []byte {
@@ -10155,7 +10699,7 @@ type DeleteJob struct {
 
 func (x *DeleteJob) Reset() {
 	*x = DeleteJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[138]
+	mi := &file_choir_v1_choir_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10167,7 +10711,7 @@ func (x *DeleteJob) String() string {
 func (*DeleteJob) ProtoMessage() {}
 
 func (x *DeleteJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[138]
+	mi := &file_choir_v1_choir_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10180,7 +10724,7 @@ func (x *DeleteJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJob.ProtoReflect.Descriptor instead.
 func (*DeleteJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{138}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *DeleteJob) GetJob() string {
@@ -10209,7 +10753,7 @@ type DeleteRelease struct {
 
 func (x *DeleteRelease) Reset() {
 	*x = DeleteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[139]
+	mi := &file_choir_v1_choir_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10221,7 +10765,7 @@ func (x *DeleteRelease) String() string {
 func (*DeleteRelease) ProtoMessage() {}
 
 func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[139]
+	mi := &file_choir_v1_choir_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10234,7 +10778,7 @@ func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRelease.ProtoReflect.Descriptor instead.
 func (*DeleteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{139}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *DeleteRelease) GetModel() string {
@@ -10271,7 +10815,7 @@ type RollBack struct {
 
 func (x *RollBack) Reset() {
 	*x = RollBack{}
-	mi := &file_choir_v1_choir_proto_msgTypes[140]
+	mi := &file_choir_v1_choir_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10283,7 +10827,7 @@ func (x *RollBack) String() string {
 func (*RollBack) ProtoMessage() {}
 
 func (x *RollBack) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[140]
+	mi := &file_choir_v1_choir_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10296,7 +10840,7 @@ func (x *RollBack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBack.ProtoReflect.Descriptor instead.
 func (*RollBack) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{140}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *RollBack) GetModel() string {
@@ -10340,7 +10884,7 @@ type PromoteRelease struct {
 
 func (x *PromoteRelease) Reset() {
 	*x = PromoteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[141]
+	mi := &file_choir_v1_choir_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10352,7 +10896,7 @@ func (x *PromoteRelease) String() string {
 func (*PromoteRelease) ProtoMessage() {}
 
 func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[141]
+	mi := &file_choir_v1_choir_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10365,7 +10909,7 @@ func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRelease.ProtoReflect.Descriptor instead.
 func (*PromoteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{141}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *PromoteRelease) GetModel() string {
@@ -10407,7 +10951,7 @@ type Decide struct {
 
 func (x *Decide) Reset() {
 	*x = Decide{}
-	mi := &file_choir_v1_choir_proto_msgTypes[142]
+	mi := &file_choir_v1_choir_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10419,7 +10963,7 @@ func (x *Decide) String() string {
 func (*Decide) ProtoMessage() {}
 
 func (x *Decide) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[142]
+	mi := &file_choir_v1_choir_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10432,7 +10976,7 @@ func (x *Decide) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decide.ProtoReflect.Descriptor instead.
 func (*Decide) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{142}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *Decide) GetRecord() []byte {
@@ -10459,7 +11003,7 @@ type RequireOfficer struct {
 
 func (x *RequireOfficer) Reset() {
 	*x = RequireOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[143]
+	mi := &file_choir_v1_choir_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10471,7 +11015,7 @@ func (x *RequireOfficer) String() string {
 func (*RequireOfficer) ProtoMessage() {}
 
 func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[143]
+	mi := &file_choir_v1_choir_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10484,7 +11028,7 @@ func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequireOfficer.ProtoReflect.Descriptor instead.
 func (*RequireOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{143}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *RequireOfficer) GetCoordinator() string {
@@ -10507,7 +11051,7 @@ type AdoptProtocol struct {
 
 func (x *AdoptProtocol) Reset() {
 	*x = AdoptProtocol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[144]
+	mi := &file_choir_v1_choir_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10519,7 +11063,7 @@ func (x *AdoptProtocol) String() string {
 func (*AdoptProtocol) ProtoMessage() {}
 
 func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[144]
+	mi := &file_choir_v1_choir_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10532,7 +11076,7 @@ func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptProtocol.ProtoReflect.Descriptor instead.
 func (*AdoptProtocol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{144}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *AdoptProtocol) GetVersion() uint32 {
@@ -10551,13 +11095,14 @@ func (x *AdoptProtocol) GetVoters() uint64 {
 
 type BackupRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	Unconfirmed   bool                   `protobuf:"varint,1,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"` // as in StatusRequest
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[145]
+	mi := &file_choir_v1_choir_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10569,7 +11114,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[145]
+	mi := &file_choir_v1_choir_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10582,7 +11127,14 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{145}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{149}
+}
+
+func (x *BackupRequest) GetUnconfirmed() bool {
+	if x != nil {
+		return x.Unconfirmed
+	}
+	return false
 }
 
 type RestorationRequest struct {
@@ -10596,7 +11148,7 @@ type RestorationRequest struct {
 
 func (x *RestorationRequest) Reset() {
 	*x = RestorationRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[146]
+	mi := &file_choir_v1_choir_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10608,7 +11160,7 @@ func (x *RestorationRequest) String() string {
 func (*RestorationRequest) ProtoMessage() {}
 
 func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[146]
+	mi := &file_choir_v1_choir_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10621,7 +11173,7 @@ func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationRequest.ProtoReflect.Descriptor instead.
 func (*RestorationRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{146}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *RestorationRequest) GetLater() uint64 {
@@ -10641,7 +11193,7 @@ type RestorationReply struct {
 
 func (x *RestorationReply) Reset() {
 	*x = RestorationReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[147]
+	mi := &file_choir_v1_choir_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10653,7 +11205,7 @@ func (x *RestorationReply) String() string {
 func (*RestorationReply) ProtoMessage() {}
 
 func (x *RestorationReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[147]
+	mi := &file_choir_v1_choir_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10666,7 +11218,7 @@ func (x *RestorationReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationReply.ProtoReflect.Descriptor instead.
 func (*RestorationReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{147}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *RestorationReply) GetRecord() []byte {
@@ -10733,7 +11285,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\bRoundKey\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x14\n" +
 	"\x05round\x18\x02 \x01(\x04R\x05round\x12\x18\n" +
-	"\aattempt\x18\x03 \x01(\rR\aattempt\"\x99\x04\n" +
+	"\aattempt\x18\x03 \x01(\rR\aattempt\"\x99\x05\n" +
 	"\vPollRequest\x12&\n" +
 	"\x04done\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x04done\x12\x17\n" +
 	"\await_ms\x18\x02 \x01(\x04R\x06waitMs\x12?\n" +
@@ -10746,11 +11298,31 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\bprotocol\x18\t \x01(\rR\bprotocol\x12%\n" +
 	"\x05unfit\x18\n" +
 	" \x03(\v2\x0f.choir.v1.UnfitR\x05unfit\x12\x18\n" +
-	"\aleaving\x18\v \x01(\bR\aleaving\x12+\n" +
+	"\aleaving\x18\v \x01(\bR\aleaving\x12,\n" +
+	"\aworking\x18\f \x01(\v2\x12.choir.v1.ProgressR\aworking\x12,\n" +
+	"\x06report\x18\r \x01(\v2\x14.choir.v1.NodeReportR\x06report\x12\"\n" +
+	"\rround_trip_ms\x18\x0e \x01(\rR\vroundTripMs\x12+\n" +
 	"\aserving\x18\x14 \x03(\v2\x11.choir.v1.ServingR\aserving\x1a;\n" +
 	"\rVersionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xe9\x01\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x81\x01\n" +
+	"\bProgress\x12$\n" +
+	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12%\n" +
+	"\x05stage\x18\x02 \x01(\x0e2\x0f.choir.v1.StageR\x05stage\x12\x12\n" +
+	"\x04done\x18\x03 \x01(\x04R\x04done\x12\x14\n" +
+	"\x05total\x18\x04 \x01(\x04R\x05total\"\x8b\x01\n" +
+	"\n" +
+	"NodeReport\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\tR\aversion\x12\x1a\n" +
+	"\bpredicts\x18\x02 \x01(\bR\bpredicts\x12-\n" +
+	"\x06models\x18\x03 \x03(\v2\x15.choir.v1.ModelReportR\x06models\x12\x18\n" +
+	"\atrouble\x18\x04 \x01(\tR\atrouble\"\x94\x01\n" +
+	"\vModelReport\x12\x14\n" +
+	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\x12#\n" +
+	"\rverified_only\x18\x03 \x01(\bR\fverifiedOnly\x12\x18\n" +
+	"\aoffered\x18\x04 \x01(\x04R\aoffered\x12\x16\n" +
+	"\x06reason\x18\x05 \x01(\tR\x06reason\"\xe9\x01\n" +
 	"\aServing\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x16\n" +
 	"\x06canary\x18\x02 \x01(\x04R\x06canary\x12\x18\n" +
@@ -10767,7 +11339,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x05spent\x18\x03 \x01(\bR\x05spent\"G\n" +
 	"\aDecline\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xde\x02\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\"\x8b\x03\n" +
 	"\tPollReply\x12\"\n" +
 	"\x04task\x18\x01 \x01(\v2\x0e.choir.v1.TaskR\x04task\x125\n" +
 	"\taddresses\x18\x02 \x03(\v2\x17.choir.v1.UploadAddressR\taddresses\x12 \n" +
@@ -10777,7 +11349,10 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04head\x18\x05 \x01(\fR\x04head\x12\x1a\n" +
 	"\bofficers\x18\a \x03(\fR\bofficers\x12\x16\n" +
 	"\x06roster\x18\x06 \x01(\fR\x06roster\x12(\n" +
-	"\x05ended\x18\b \x03(\v2\x12.choir.v1.RoundEndR\x05ended\x120\n" +
+	"\x05ended\x18\b \x03(\v2\x12.choir.v1.RoundEndR\x05ended\x12\x12\n" +
+	"\x04over\x18\t \x01(\bR\x04over\x12\x17\n" +
+	"\abusy_ms\x18\n" +
+	" \x01(\rR\x06busyMs\x120\n" +
 	"\bcanaries\x18\x14 \x03(\v2\x14.choir.v1.ReleaseRefR\bcanaries\"H\n" +
 	"\bRoundEnd\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x16\n" +
@@ -10810,7 +11385,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"statistics\x18\f \x01(\fR\n" +
 	"statistics\x12%\n" +
 	"\x0estrategy_state\x18\r \x01(\fR\rstrategyState\x12\x1a\n" +
-	"\bprotocol\x18\x0e \x01(\rR\bprotocol\"\xad\r\n" +
+	"\bprotocol\x18\x0e \x01(\rR\bprotocol\"\xcc\r\n" +
 	"\aJobSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05model\x18\x02 \x01(\tR\x05model\x12\x16\n" +
@@ -10872,7 +11447,9 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\vstart_model\x18> \x01(\fR\n" +
 	"startModel\x12)\n" +
 	"\x10start_statistics\x18? \x01(\fR\x0fstartStatistics\x12\x18\n" +
-	"\apurpose\x18@ \x01(\tR\apurpose\"L\n" +
+	"\apurpose\x18@ \x01(\tR\apurpose\x12\x1d\n" +
+	"\n" +
+	"longest_ms\x18A \x01(\x04R\tlongestMs\"L\n" +
 	"\bExamples\x12\x14\n" +
 	"\x05input\x18\x01 \x03(\rR\x05input\x12\x18\n" +
 	"\aoutputs\x18\x02 \x01(\rR\aoutputs\x12\x10\n" +
@@ -10884,14 +11461,18 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\rUploadRequest\x120\n" +
 	"\x06header\x18\x01 \x01(\v2\x16.choir.v1.UploadHeaderH\x00R\x06header\x12\x16\n" +
 	"\x05chunk\x18\x02 \x01(\fH\x00R\x05chunkB\x06\n" +
-	"\x04body\"f\n" +
+	"\x04body\"\x9a\x01\n" +
 	"\fUploadHeader\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x16\n" +
 	"\x06update\x18\x02 \x01(\fR\x06update\x12\x12\n" +
-	"\x04size\x18\x03 \x01(\x04R\x04sizeJ\x04\b\x04\x10\x05\"j\n" +
+	"\x04size\x18\x03 \x01(\x04R\x04size\x12\x1a\n" +
+	"\benvelope\x18\x05 \x01(\fR\benvelope\x12\x16\n" +
+	"\x06resume\x18\x06 \x01(\bR\x06resumeJ\x04\b\x04\x10\x05\"\x9a\x01\n" +
 	"\vUploadReply\x12$\n" +
 	"\facknowledged\x18\x01 \x01(\x04H\x00R\facknowledged\x12-\n" +
-	"\aoutcome\x18\x02 \x01(\v2\x11.choir.v1.OutcomeH\x00R\aoutcomeB\x06\n" +
+	"\aoutcome\x18\x02 \x01(\v2\x11.choir.v1.OutcomeH\x00R\aoutcome\x12\x18\n" +
+	"\x06offset\x18\x03 \x01(\x04H\x00R\x06offset\x12\x14\n" +
+	"\x04wait\x18\x04 \x01(\bH\x00R\x04waitB\x06\n" +
 	"\x04body\"N\n" +
 	"\x0eOutcomeRequest\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x16\n" +
@@ -10912,13 +11493,15 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
 	"signatures\x18\x02 \x03(\v2\x13.choir.v1.SignatureR\n" +
 	"signatures\x12\x14\n" +
-	"\x05chain\x18\x03 \x03(\fR\x05chain\"\x1d\n" +
+	"\x05chain\x18\x03 \x03(\fR\x05chain\"5\n" +
 	"\vBlobRequest\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\fR\x02id\"E\n" +
+	"\x02id\x18\x01 \x01(\fR\x02id\x12\x16\n" +
+	"\x06offset\x18\x02 \x01(\x04R\x06offset\"]\n" +
 	"\tBlobChunk\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\x12\x14\n" +
 	"\x05total\x18\x02 \x01(\x04R\x05total\x12\x0e\n" +
-	"\x02id\x18\x03 \x01(\fR\x02id\"\x0e\n" +
+	"\x02id\x18\x03 \x01(\fR\x02id\x12\x16\n" +
+	"\x06offset\x18\x04 \x01(\x04R\x06offset\"\x0e\n" +
 	"\fPutBlobReply\"@\n" +
 	"\x0eReleaseRequest\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
@@ -11027,7 +11610,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"page_token\x18\x02 \x01(\tR\tpageToken\"d\n" +
 	"\x0eListNodesReply\x12*\n" +
 	"\x05nodes\x18\x01 \x03(\v2\x14.choir.v1.NodeStatusR\x05nodes\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\x89\x03\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\x95\x04\n" +
 	"\n" +
 	"NodeStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x128\n" +
@@ -11041,7 +11624,10 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x06rounds\x18\t \x01(\x04R\x06rounds\x12/\n" +
 	"\bleft_out\x18\n" +
 	" \x03(\v2\x14.choir.v1.JobDeclineR\aleftOut\x12\x14\n" +
-	"\x05token\x18\v \x01(\tR\x05token\x1a9\n" +
+	"\x05token\x18\v \x01(\tR\x05token\x12&\n" +
+	"\x0flast_contact_ms\x18\f \x01(\x03R\rlastContactMs\x124\n" +
+	"\x16certificate_expires_ms\x18\r \x01(\x03R\x14certificateExpiresMs\x12,\n" +
+	"\x06report\x18\x0e \x01(\v2\x14.choir.v1.NodeReportR\x06report\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"6\n" +
@@ -11145,20 +11731,21 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"page_token\x18\x02 \x01(\tR\tpageToken\"j\n" +
 	"\x11ListReleasesReply\x12-\n" +
 	"\breleases\x18\x01 \x03(\v2\x11.choir.v1.ReleaseR\breleases\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"q\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\x94\x01\n" +
 	"\x10SubmitJobRequest\x12%\n" +
 	"\x04spec\x18\x01 \x01(\v2\x11.choir.v1.JobSpecR\x04spec\x12\x1e\n" +
 	"\n" +
 	"validation\x18\x02 \x01(\fR\n" +
 	"validation\x12\x16\n" +
-	"\x06public\x18\x03 \x01(\fR\x06public\"$\n" +
+	"\x06public\x18\x03 \x01(\fR\x06public\x12!\n" +
+	"\ffit_duration\x18\x04 \x01(\bR\vfitDuration\"$\n" +
 	"\x0eSubmitJobReply\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"i\n" +
 	"\rGetJobRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\rR\x04last\x12\x16\n" +
 	"\x06before\x18\x03 \x01(\x04R\x06before\x12\x18\n" +
-	"\achanges\x18\x04 \x01(\bR\achanges\"\x9e\x04\n" +
+	"\achanges\x18\x04 \x01(\bR\achanges\"\xe5\x04\n" +
 	"\tJobStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x16\n" +
@@ -11180,7 +11767,16 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x05terms\x18\x11 \x01(\tR\x05terms\x12\x1f\n" +
 	"\vapproved_by\x18\x12 \x01(\tR\n" +
 	"approvedBy\x12\x18\n" +
-	"\aepsilon\x18\x13 \x01(\x01R\aepsilon\"\x90\x03\n" +
+	"\aepsilon\x18\x13 \x01(\x01R\aepsilon\x12&\n" +
+	"\x04slow\x18\x14 \x03(\v2\x12.choir.v1.SlowNodeR\x04slow\x12\x1d\n" +
+	"\n" +
+	"slow_nodes\x18\x15 \x01(\rR\tslowNodes\"\x81\x01\n" +
+	"\bSlowNode\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12.\n" +
+	"\bprogress\x18\x02 \x01(\v2\x12.choir.v1.ProgressR\bprogress\x12\x1d\n" +
+	"\n" +
+	"stalled_ms\x18\x03 \x01(\x04R\tstalledMs\x12\x12\n" +
+	"\x04away\x18\x04 \x01(\bR\x04away\"\x90\x03\n" +
 	"\vRoundStatus\x12\x14\n" +
 	"\x05round\x18\x01 \x01(\x04R\x05round\x12\x18\n" +
 	"\aattempt\x18\x02 \x01(\rR\aattempt\x12'\n" +
@@ -11246,11 +11842,12 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
 	"duplicates\x18\x03 \x03(\tR\n" +
 	"duplicates\x12\x14\n" +
-	"\x05stale\x18\x04 \x01(\bR\x05stale\"\x9a\x01\n" +
+	"\x05stale\x18\x04 \x01(\bR\x05stale\"\xb4\x01\n" +
 	"\x0fPresenceRequest\x12.\n" +
 	"\bdeclined\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\bdeclined\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x17\n" +
-	"\aseen_ms\x18\x03 \x01(\x04R\x06seenMs\x12,\n" +
+	"\aseen_ms\x18\x03 \x01(\x04R\x06seenMs\x12\x18\n" +
+	"\areports\x18\x04 \x01(\bR\areports\x12,\n" +
 	"\x06canary\x18\x14 \x01(\v2\x14.choir.v1.ReleaseRefR\x06canary\"\xbd\x03\n" +
 	"\rPresenceReply\x12\x14\n" +
 	"\x05nodes\x18\x01 \x03(\tR\x05nodes\x12\x18\n" +
@@ -11271,7 +11868,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\vNodeServing\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x15\n" +
 	"\x06ago_ms\x18\x02 \x01(\x04R\x05agoMs\x12+\n" +
-	"\aserving\x18\x03 \x01(\v2\x11.choir.v1.ServingR\aserving\"\xab\x01\n" +
+	"\aserving\x18\x03 \x01(\v2\x11.choir.v1.ServingR\aserving\"\xde\x02\n" +
 	"\bSighting\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x15\n" +
 	"\x06ago_ms\x18\x02 \x01(\x04R\x05agoMs\x12\x1a\n" +
@@ -11279,7 +11876,13 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\aworking\x18\x04 \x01(\tR\aworking\x12\x12\n" +
 	"\x04left\x18\x05 \x01(\bR\x04left\x12\x14\n" +
 	"\x05unfit\x18\x06 \x01(\tR\x05unfit\x12\x14\n" +
-	"\x05spent\x18\a \x01(\bR\x05spent\"9\n" +
+	"\x05spent\x18\a \x01(\bR\x05spent\x12.\n" +
+	"\bprogress\x18\b \x01(\v2\x12.choir.v1.ProgressR\bprogress\x12\x1d\n" +
+	"\n" +
+	"stalled_ms\x18\t \x01(\x04R\tstalledMs\x12,\n" +
+	"\x06report\x18\n" +
+	" \x01(\v2\x14.choir.v1.NodeReportR\x06report\x124\n" +
+	"\x16certificate_expires_ms\x18\v \x01(\x03R\x14certificateExpiresMs\"9\n" +
 	"\vNodeDecline\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\"9\n" +
@@ -11533,8 +12136,9 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\vcoordinator\x18\x01 \x01(\tR\vcoordinator\"A\n" +
 	"\rAdoptProtocol\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x16\n" +
-	"\x06voters\x18\x02 \x01(\x04R\x06voters\"\x0f\n" +
-	"\rBackupRequest\"*\n" +
+	"\x06voters\x18\x02 \x01(\x04R\x06voters\"1\n" +
+	"\rBackupRequest\x12 \n" +
+	"\vunconfirmed\x18\x01 \x01(\bR\vunconfirmed\"*\n" +
 	"\x12RestorationRequest\x12\x14\n" +
 	"\x05later\x18\x01 \x01(\x04R\x05later\"*\n" +
 	"\x10RestorationReply\x12\x16\n" +
@@ -11543,7 +12147,13 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x16ROUND_KIND_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15ROUND_KIND_STATISTICS\x10\x01\x12\x14\n" +
 	"\x10ROUND_KIND_TRAIN\x10\x02\x12\x17\n" +
-	"\x13ROUND_KIND_EVALUATE\x10\x032\xf3\x01\n" +
+	"\x13ROUND_KIND_EVALUATE\x10\x03*r\n" +
+	"\x05Stage\x12\x15\n" +
+	"\x11STAGE_UNSPECIFIED\x10\x00\x12\x15\n" +
+	"\x11STAGE_DOWNLOADING\x10\x01\x12\x13\n" +
+	"\x0fSTAGE_COMPUTING\x10\x02\x12\x11\n" +
+	"\rSTAGE_TRAINER\x10\x03\x12\x13\n" +
+	"\x0fSTAGE_UPLOADING\x10\x042\xf3\x01\n" +
 	"\tEnrolment\x125\n" +
 	"\x05Enrol\x12\x16.choir.v1.EnrolRequest\x1a\x14.choir.v1.EnrolReply\x125\n" +
 	"\x05Renew\x12\x16.choir.v1.RenewRequest\x1a\x14.choir.v1.EnrolReply\x122\n" +
@@ -11620,384 +12230,399 @@ func file_choir_v1_choir_proto_rawDescGZIP() []byte {
 	return file_choir_v1_choir_proto_rawDescData
 }
 
-var file_choir_v1_choir_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 153)
+var file_choir_v1_choir_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 157)
 var file_choir_v1_choir_proto_goTypes = []any{
 	(RoundKind)(0),                    // 0: choir.v1.RoundKind
-	(*EnrolRequest)(nil),              // 1: choir.v1.EnrolRequest
-	(*EnrolReply)(nil),                // 2: choir.v1.EnrolReply
-	(*RenewRequest)(nil),              // 3: choir.v1.RenewRequest
-	(*MembershipRequest)(nil),         // 4: choir.v1.MembershipRequest
-	(*MembershipReply)(nil),           // 5: choir.v1.MembershipReply
-	(*JoinRequest)(nil),               // 6: choir.v1.JoinRequest
-	(*JoinReply)(nil),                 // 7: choir.v1.JoinReply
-	(*Signature)(nil),                 // 8: choir.v1.Signature
-	(*EpochKey)(nil),                  // 9: choir.v1.EpochKey
-	(*RoundKey)(nil),                  // 10: choir.v1.RoundKey
-	(*PollRequest)(nil),               // 11: choir.v1.PollRequest
-	(*Serving)(nil),                   // 12: choir.v1.Serving
-	(*Unfit)(nil),                     // 13: choir.v1.Unfit
-	(*Decline)(nil),                   // 14: choir.v1.Decline
-	(*PollReply)(nil),                 // 15: choir.v1.PollReply
-	(*RoundEnd)(nil),                  // 16: choir.v1.RoundEnd
-	(*UploadAddress)(nil),             // 17: choir.v1.UploadAddress
-	(*ReleaseRef)(nil),                // 18: choir.v1.ReleaseRef
-	(*Task)(nil),                      // 19: choir.v1.Task
-	(*JobSpec)(nil),                   // 20: choir.v1.JobSpec
-	(*Examples)(nil),                  // 21: choir.v1.Examples
-	(*LabelMatch)(nil),                // 22: choir.v1.LabelMatch
-	(*UploadRequest)(nil),             // 23: choir.v1.UploadRequest
-	(*UploadHeader)(nil),              // 24: choir.v1.UploadHeader
-	(*UploadReply)(nil),               // 25: choir.v1.UploadReply
-	(*OutcomeRequest)(nil),            // 26: choir.v1.OutcomeRequest
-	(*Outcome)(nil),                   // 27: choir.v1.Outcome
-	(*Receipt)(nil),                   // 28: choir.v1.Receipt
-	(*Refusal)(nil),                   // 29: choir.v1.Refusal
-	(*BlobRequest)(nil),               // 30: choir.v1.BlobRequest
-	(*BlobChunk)(nil),                 // 31: choir.v1.BlobChunk
-	(*PutBlobReply)(nil),              // 32: choir.v1.PutBlobReply
-	(*ReleaseRequest)(nil),            // 33: choir.v1.ReleaseRequest
-	(*Release)(nil),                   // 34: choir.v1.Release
-	(*Canary)(nil),                    // 35: choir.v1.Canary
-	(*ServingSum)(nil),                // 36: choir.v1.ServingSum
-	(*Variant)(nil),                   // 37: choir.v1.Variant
-	(*EvaluationSum)(nil),             // 38: choir.v1.EvaluationSum
-	(*Figure)(nil),                    // 39: choir.v1.Figure
-	(*CreateTokenRequest)(nil),        // 40: choir.v1.CreateTokenRequest
-	(*CreateTokenReply)(nil),          // 41: choir.v1.CreateTokenReply
-	(*ListTokensRequest)(nil),         // 42: choir.v1.ListTokensRequest
-	(*ListTokensReply)(nil),           // 43: choir.v1.ListTokensReply
-	(*TokenStatus)(nil),               // 44: choir.v1.TokenStatus
-	(*RevokeTokenRequest)(nil),        // 45: choir.v1.RevokeTokenRequest
-	(*RevokeTokenReply)(nil),          // 46: choir.v1.RevokeTokenReply
-	(*ListNodesRequest)(nil),          // 47: choir.v1.ListNodesRequest
-	(*ListNodesReply)(nil),            // 48: choir.v1.ListNodesReply
-	(*NodeStatus)(nil),                // 49: choir.v1.NodeStatus
-	(*JobDecline)(nil),                // 50: choir.v1.JobDecline
-	(*RevokeNodeRequest)(nil),         // 51: choir.v1.RevokeNodeRequest
-	(*RevokeNodeReply)(nil),           // 52: choir.v1.RevokeNodeReply
-	(*RevokePersonRequest)(nil),       // 53: choir.v1.RevokePersonRequest
-	(*RevokePersonReply)(nil),         // 54: choir.v1.RevokePersonReply
-	(*ListJoinsRequest)(nil),          // 55: choir.v1.ListJoinsRequest
-	(*ListJoinsReply)(nil),            // 56: choir.v1.ListJoinsReply
-	(*JoinStatus)(nil),                // 57: choir.v1.JoinStatus
-	(*ApproveCoordinatorRequest)(nil), // 58: choir.v1.ApproveCoordinatorRequest
-	(*ApproveCoordinatorReply)(nil),   // 59: choir.v1.ApproveCoordinatorReply
-	(*RemoveCoordinatorRequest)(nil),  // 60: choir.v1.RemoveCoordinatorRequest
-	(*RemoveCoordinatorReply)(nil),    // 61: choir.v1.RemoveCoordinatorReply
-	(*ListCertificatesRequest)(nil),   // 62: choir.v1.ListCertificatesRequest
-	(*ListCertificatesReply)(nil),     // 63: choir.v1.ListCertificatesReply
-	(*RootStatus)(nil),                // 64: choir.v1.RootStatus
-	(*OfficerStatus)(nil),             // 65: choir.v1.OfficerStatus
-	(*RotateRootRequest)(nil),         // 66: choir.v1.RotateRootRequest
-	(*RotateRootReply)(nil),           // 67: choir.v1.RotateRootReply
-	(*RenewCoordinatorRequest)(nil),   // 68: choir.v1.RenewCoordinatorRequest
-	(*RenewCoordinatorReply)(nil),     // 69: choir.v1.RenewCoordinatorReply
-	(*AdmitOfficerRequest)(nil),       // 70: choir.v1.AdmitOfficerRequest
-	(*AdmitOfficerReply)(nil),         // 71: choir.v1.AdmitOfficerReply
-	(*ListJobsRequest)(nil),           // 72: choir.v1.ListJobsRequest
-	(*ListJobsReply)(nil),             // 73: choir.v1.ListJobsReply
-	(*ControlJobRequest)(nil),         // 74: choir.v1.ControlJobRequest
-	(*ControlJobReply)(nil),           // 75: choir.v1.ControlJobReply
-	(*DeleteJobRequest)(nil),          // 76: choir.v1.DeleteJobRequest
-	(*DeleteJobReply)(nil),            // 77: choir.v1.DeleteJobReply
-	(*DeleteReleaseRequest)(nil),      // 78: choir.v1.DeleteReleaseRequest
-	(*DeleteReleaseReply)(nil),        // 79: choir.v1.DeleteReleaseReply
-	(*PushRequest)(nil),               // 80: choir.v1.PushRequest
-	(*PromoteRequest)(nil),            // 81: choir.v1.PromoteRequest
-	(*RollBackRequest)(nil),           // 82: choir.v1.RollBackRequest
-	(*ListReleasesRequest)(nil),       // 83: choir.v1.ListReleasesRequest
-	(*ListReleasesReply)(nil),         // 84: choir.v1.ListReleasesReply
-	(*SubmitJobRequest)(nil),          // 85: choir.v1.SubmitJobRequest
-	(*SubmitJobReply)(nil),            // 86: choir.v1.SubmitJobReply
-	(*GetJobRequest)(nil),             // 87: choir.v1.GetJobRequest
-	(*JobStatus)(nil),                 // 88: choir.v1.JobStatus
-	(*RoundStatus)(nil),               // 89: choir.v1.RoundStatus
-	(*StatusRequest)(nil),             // 90: choir.v1.StatusRequest
-	(*StatusReply)(nil),               // 91: choir.v1.StatusReply
-	(*ReplicaStatus)(nil),             // 92: choir.v1.ReplicaStatus
-	(*BundleRequest)(nil),             // 93: choir.v1.BundleRequest
-	(*PolicyRequest)(nil),             // 94: choir.v1.PolicyRequest
-	(*Policy)(nil),                    // 95: choir.v1.Policy
-	(*DecideRequest)(nil),             // 96: choir.v1.DecideRequest
-	(*DecideReply)(nil),               // 97: choir.v1.DecideReply
-	(*ProposeRequest)(nil),            // 98: choir.v1.ProposeRequest
-	(*ProposeReply)(nil),              // 99: choir.v1.ProposeReply
-	(*PresenceRequest)(nil),           // 100: choir.v1.PresenceRequest
-	(*PresenceReply)(nil),             // 101: choir.v1.PresenceReply
-	(*NodeServing)(nil),               // 102: choir.v1.NodeServing
-	(*Sighting)(nil),                  // 103: choir.v1.Sighting
-	(*NodeDecline)(nil),               // 104: choir.v1.NodeDecline
-	(*SignHeadRequest)(nil),           // 105: choir.v1.SignHeadRequest
-	(*SignHeadReply)(nil),             // 106: choir.v1.SignHeadReply
-	(*CommittedRequest)(nil),          // 107: choir.v1.CommittedRequest
-	(*CommittedReply)(nil),            // 108: choir.v1.CommittedReply
-	(*Command)(nil),                   // 109: choir.v1.Command
-	(*RestoreCluster)(nil),            // 110: choir.v1.RestoreCluster
-	(*Genesis)(nil),                   // 111: choir.v1.Genesis
-	(*CoordinatorEntry)(nil),          // 112: choir.v1.CoordinatorEntry
-	(*AnnounceEpoch)(nil),             // 113: choir.v1.AnnounceEpoch
-	(*CreateToken)(nil),               // 114: choir.v1.CreateToken
-	(*Enrol)(nil),                     // 115: choir.v1.Enrol
-	(*SubmitJob)(nil),                 // 116: choir.v1.SubmitJob
-	(*Prices)(nil),                    // 117: choir.v1.Prices
-	(*OpenRound)(nil),                 // 118: choir.v1.OpenRound
-	(*AcceptBatch)(nil),               // 119: choir.v1.AcceptBatch
-	(*Accepted)(nil),                  // 120: choir.v1.Accepted
-	(*CutRound)(nil),                  // 121: choir.v1.CutRound
-	(*Charge)(nil),                    // 122: choir.v1.Charge
-	(*CloseRound)(nil),                // 123: choir.v1.CloseRound
-	(*AbandonRound)(nil),              // 124: choir.v1.AbandonRound
-	(*PublishRelease)(nil),            // 125: choir.v1.PublishRelease
-	(*RecordIncident)(nil),            // 126: choir.v1.RecordIncident
-	(*RevokeToken)(nil),               // 127: choir.v1.RevokeToken
-	(*RevokeNode)(nil),                // 128: choir.v1.RevokeNode
-	(*RevokePerson)(nil),              // 129: choir.v1.RevokePerson
-	(*RequestJoin)(nil),               // 130: choir.v1.RequestJoin
-	(*ApproveCoordinator)(nil),        // 131: choir.v1.ApproveCoordinator
-	(*RemoveCoordinator)(nil),         // 132: choir.v1.RemoveCoordinator
-	(*ControlJob)(nil),                // 133: choir.v1.ControlJob
-	(*EndJob)(nil),                    // 134: choir.v1.EndJob
-	(*RotateRoot)(nil),                // 135: choir.v1.RotateRoot
-	(*CertifiedCoordinator)(nil),      // 136: choir.v1.CertifiedCoordinator
-	(*RenewCoordinator)(nil),          // 137: choir.v1.RenewCoordinator
-	(*AdmitOfficer)(nil),              // 138: choir.v1.AdmitOfficer
-	(*DeleteJob)(nil),                 // 139: choir.v1.DeleteJob
-	(*DeleteRelease)(nil),             // 140: choir.v1.DeleteRelease
-	(*RollBack)(nil),                  // 141: choir.v1.RollBack
-	(*PromoteRelease)(nil),            // 142: choir.v1.PromoteRelease
-	(*Decide)(nil),                    // 143: choir.v1.Decide
-	(*RequireOfficer)(nil),            // 144: choir.v1.RequireOfficer
-	(*AdoptProtocol)(nil),             // 145: choir.v1.AdoptProtocol
-	(*BackupRequest)(nil),             // 146: choir.v1.BackupRequest
-	(*RestorationRequest)(nil),        // 147: choir.v1.RestorationRequest
-	(*RestorationReply)(nil),          // 148: choir.v1.RestorationReply
-	nil,                               // 149: choir.v1.PollRequest.VersionsEntry
-	nil,                               // 150: choir.v1.CreateTokenRequest.LabelsEntry
-	nil,                               // 151: choir.v1.TokenStatus.LabelsEntry
-	nil,                               // 152: choir.v1.NodeStatus.LabelsEntry
-	nil,                               // 153: choir.v1.CreateToken.LabelsEntry
+	(Stage)(0),                        // 1: choir.v1.Stage
+	(*EnrolRequest)(nil),              // 2: choir.v1.EnrolRequest
+	(*EnrolReply)(nil),                // 3: choir.v1.EnrolReply
+	(*RenewRequest)(nil),              // 4: choir.v1.RenewRequest
+	(*MembershipRequest)(nil),         // 5: choir.v1.MembershipRequest
+	(*MembershipReply)(nil),           // 6: choir.v1.MembershipReply
+	(*JoinRequest)(nil),               // 7: choir.v1.JoinRequest
+	(*JoinReply)(nil),                 // 8: choir.v1.JoinReply
+	(*Signature)(nil),                 // 9: choir.v1.Signature
+	(*EpochKey)(nil),                  // 10: choir.v1.EpochKey
+	(*RoundKey)(nil),                  // 11: choir.v1.RoundKey
+	(*PollRequest)(nil),               // 12: choir.v1.PollRequest
+	(*Progress)(nil),                  // 13: choir.v1.Progress
+	(*NodeReport)(nil),                // 14: choir.v1.NodeReport
+	(*ModelReport)(nil),               // 15: choir.v1.ModelReport
+	(*Serving)(nil),                   // 16: choir.v1.Serving
+	(*Unfit)(nil),                     // 17: choir.v1.Unfit
+	(*Decline)(nil),                   // 18: choir.v1.Decline
+	(*PollReply)(nil),                 // 19: choir.v1.PollReply
+	(*RoundEnd)(nil),                  // 20: choir.v1.RoundEnd
+	(*UploadAddress)(nil),             // 21: choir.v1.UploadAddress
+	(*ReleaseRef)(nil),                // 22: choir.v1.ReleaseRef
+	(*Task)(nil),                      // 23: choir.v1.Task
+	(*JobSpec)(nil),                   // 24: choir.v1.JobSpec
+	(*Examples)(nil),                  // 25: choir.v1.Examples
+	(*LabelMatch)(nil),                // 26: choir.v1.LabelMatch
+	(*UploadRequest)(nil),             // 27: choir.v1.UploadRequest
+	(*UploadHeader)(nil),              // 28: choir.v1.UploadHeader
+	(*UploadReply)(nil),               // 29: choir.v1.UploadReply
+	(*OutcomeRequest)(nil),            // 30: choir.v1.OutcomeRequest
+	(*Outcome)(nil),                   // 31: choir.v1.Outcome
+	(*Receipt)(nil),                   // 32: choir.v1.Receipt
+	(*Refusal)(nil),                   // 33: choir.v1.Refusal
+	(*BlobRequest)(nil),               // 34: choir.v1.BlobRequest
+	(*BlobChunk)(nil),                 // 35: choir.v1.BlobChunk
+	(*PutBlobReply)(nil),              // 36: choir.v1.PutBlobReply
+	(*ReleaseRequest)(nil),            // 37: choir.v1.ReleaseRequest
+	(*Release)(nil),                   // 38: choir.v1.Release
+	(*Canary)(nil),                    // 39: choir.v1.Canary
+	(*ServingSum)(nil),                // 40: choir.v1.ServingSum
+	(*Variant)(nil),                   // 41: choir.v1.Variant
+	(*EvaluationSum)(nil),             // 42: choir.v1.EvaluationSum
+	(*Figure)(nil),                    // 43: choir.v1.Figure
+	(*CreateTokenRequest)(nil),        // 44: choir.v1.CreateTokenRequest
+	(*CreateTokenReply)(nil),          // 45: choir.v1.CreateTokenReply
+	(*ListTokensRequest)(nil),         // 46: choir.v1.ListTokensRequest
+	(*ListTokensReply)(nil),           // 47: choir.v1.ListTokensReply
+	(*TokenStatus)(nil),               // 48: choir.v1.TokenStatus
+	(*RevokeTokenRequest)(nil),        // 49: choir.v1.RevokeTokenRequest
+	(*RevokeTokenReply)(nil),          // 50: choir.v1.RevokeTokenReply
+	(*ListNodesRequest)(nil),          // 51: choir.v1.ListNodesRequest
+	(*ListNodesReply)(nil),            // 52: choir.v1.ListNodesReply
+	(*NodeStatus)(nil),                // 53: choir.v1.NodeStatus
+	(*JobDecline)(nil),                // 54: choir.v1.JobDecline
+	(*RevokeNodeRequest)(nil),         // 55: choir.v1.RevokeNodeRequest
+	(*RevokeNodeReply)(nil),           // 56: choir.v1.RevokeNodeReply
+	(*RevokePersonRequest)(nil),       // 57: choir.v1.RevokePersonRequest
+	(*RevokePersonReply)(nil),         // 58: choir.v1.RevokePersonReply
+	(*ListJoinsRequest)(nil),          // 59: choir.v1.ListJoinsRequest
+	(*ListJoinsReply)(nil),            // 60: choir.v1.ListJoinsReply
+	(*JoinStatus)(nil),                // 61: choir.v1.JoinStatus
+	(*ApproveCoordinatorRequest)(nil), // 62: choir.v1.ApproveCoordinatorRequest
+	(*ApproveCoordinatorReply)(nil),   // 63: choir.v1.ApproveCoordinatorReply
+	(*RemoveCoordinatorRequest)(nil),  // 64: choir.v1.RemoveCoordinatorRequest
+	(*RemoveCoordinatorReply)(nil),    // 65: choir.v1.RemoveCoordinatorReply
+	(*ListCertificatesRequest)(nil),   // 66: choir.v1.ListCertificatesRequest
+	(*ListCertificatesReply)(nil),     // 67: choir.v1.ListCertificatesReply
+	(*RootStatus)(nil),                // 68: choir.v1.RootStatus
+	(*OfficerStatus)(nil),             // 69: choir.v1.OfficerStatus
+	(*RotateRootRequest)(nil),         // 70: choir.v1.RotateRootRequest
+	(*RotateRootReply)(nil),           // 71: choir.v1.RotateRootReply
+	(*RenewCoordinatorRequest)(nil),   // 72: choir.v1.RenewCoordinatorRequest
+	(*RenewCoordinatorReply)(nil),     // 73: choir.v1.RenewCoordinatorReply
+	(*AdmitOfficerRequest)(nil),       // 74: choir.v1.AdmitOfficerRequest
+	(*AdmitOfficerReply)(nil),         // 75: choir.v1.AdmitOfficerReply
+	(*ListJobsRequest)(nil),           // 76: choir.v1.ListJobsRequest
+	(*ListJobsReply)(nil),             // 77: choir.v1.ListJobsReply
+	(*ControlJobRequest)(nil),         // 78: choir.v1.ControlJobRequest
+	(*ControlJobReply)(nil),           // 79: choir.v1.ControlJobReply
+	(*DeleteJobRequest)(nil),          // 80: choir.v1.DeleteJobRequest
+	(*DeleteJobReply)(nil),            // 81: choir.v1.DeleteJobReply
+	(*DeleteReleaseRequest)(nil),      // 82: choir.v1.DeleteReleaseRequest
+	(*DeleteReleaseReply)(nil),        // 83: choir.v1.DeleteReleaseReply
+	(*PushRequest)(nil),               // 84: choir.v1.PushRequest
+	(*PromoteRequest)(nil),            // 85: choir.v1.PromoteRequest
+	(*RollBackRequest)(nil),           // 86: choir.v1.RollBackRequest
+	(*ListReleasesRequest)(nil),       // 87: choir.v1.ListReleasesRequest
+	(*ListReleasesReply)(nil),         // 88: choir.v1.ListReleasesReply
+	(*SubmitJobRequest)(nil),          // 89: choir.v1.SubmitJobRequest
+	(*SubmitJobReply)(nil),            // 90: choir.v1.SubmitJobReply
+	(*GetJobRequest)(nil),             // 91: choir.v1.GetJobRequest
+	(*JobStatus)(nil),                 // 92: choir.v1.JobStatus
+	(*SlowNode)(nil),                  // 93: choir.v1.SlowNode
+	(*RoundStatus)(nil),               // 94: choir.v1.RoundStatus
+	(*StatusRequest)(nil),             // 95: choir.v1.StatusRequest
+	(*StatusReply)(nil),               // 96: choir.v1.StatusReply
+	(*ReplicaStatus)(nil),             // 97: choir.v1.ReplicaStatus
+	(*BundleRequest)(nil),             // 98: choir.v1.BundleRequest
+	(*PolicyRequest)(nil),             // 99: choir.v1.PolicyRequest
+	(*Policy)(nil),                    // 100: choir.v1.Policy
+	(*DecideRequest)(nil),             // 101: choir.v1.DecideRequest
+	(*DecideReply)(nil),               // 102: choir.v1.DecideReply
+	(*ProposeRequest)(nil),            // 103: choir.v1.ProposeRequest
+	(*ProposeReply)(nil),              // 104: choir.v1.ProposeReply
+	(*PresenceRequest)(nil),           // 105: choir.v1.PresenceRequest
+	(*PresenceReply)(nil),             // 106: choir.v1.PresenceReply
+	(*NodeServing)(nil),               // 107: choir.v1.NodeServing
+	(*Sighting)(nil),                  // 108: choir.v1.Sighting
+	(*NodeDecline)(nil),               // 109: choir.v1.NodeDecline
+	(*SignHeadRequest)(nil),           // 110: choir.v1.SignHeadRequest
+	(*SignHeadReply)(nil),             // 111: choir.v1.SignHeadReply
+	(*CommittedRequest)(nil),          // 112: choir.v1.CommittedRequest
+	(*CommittedReply)(nil),            // 113: choir.v1.CommittedReply
+	(*Command)(nil),                   // 114: choir.v1.Command
+	(*RestoreCluster)(nil),            // 115: choir.v1.RestoreCluster
+	(*Genesis)(nil),                   // 116: choir.v1.Genesis
+	(*CoordinatorEntry)(nil),          // 117: choir.v1.CoordinatorEntry
+	(*AnnounceEpoch)(nil),             // 118: choir.v1.AnnounceEpoch
+	(*CreateToken)(nil),               // 119: choir.v1.CreateToken
+	(*Enrol)(nil),                     // 120: choir.v1.Enrol
+	(*SubmitJob)(nil),                 // 121: choir.v1.SubmitJob
+	(*Prices)(nil),                    // 122: choir.v1.Prices
+	(*OpenRound)(nil),                 // 123: choir.v1.OpenRound
+	(*AcceptBatch)(nil),               // 124: choir.v1.AcceptBatch
+	(*Accepted)(nil),                  // 125: choir.v1.Accepted
+	(*CutRound)(nil),                  // 126: choir.v1.CutRound
+	(*Charge)(nil),                    // 127: choir.v1.Charge
+	(*CloseRound)(nil),                // 128: choir.v1.CloseRound
+	(*AbandonRound)(nil),              // 129: choir.v1.AbandonRound
+	(*PublishRelease)(nil),            // 130: choir.v1.PublishRelease
+	(*RecordIncident)(nil),            // 131: choir.v1.RecordIncident
+	(*RevokeToken)(nil),               // 132: choir.v1.RevokeToken
+	(*RevokeNode)(nil),                // 133: choir.v1.RevokeNode
+	(*RevokePerson)(nil),              // 134: choir.v1.RevokePerson
+	(*RequestJoin)(nil),               // 135: choir.v1.RequestJoin
+	(*ApproveCoordinator)(nil),        // 136: choir.v1.ApproveCoordinator
+	(*RemoveCoordinator)(nil),         // 137: choir.v1.RemoveCoordinator
+	(*ControlJob)(nil),                // 138: choir.v1.ControlJob
+	(*EndJob)(nil),                    // 139: choir.v1.EndJob
+	(*RotateRoot)(nil),                // 140: choir.v1.RotateRoot
+	(*CertifiedCoordinator)(nil),      // 141: choir.v1.CertifiedCoordinator
+	(*RenewCoordinator)(nil),          // 142: choir.v1.RenewCoordinator
+	(*AdmitOfficer)(nil),              // 143: choir.v1.AdmitOfficer
+	(*DeleteJob)(nil),                 // 144: choir.v1.DeleteJob
+	(*DeleteRelease)(nil),             // 145: choir.v1.DeleteRelease
+	(*RollBack)(nil),                  // 146: choir.v1.RollBack
+	(*PromoteRelease)(nil),            // 147: choir.v1.PromoteRelease
+	(*Decide)(nil),                    // 148: choir.v1.Decide
+	(*RequireOfficer)(nil),            // 149: choir.v1.RequireOfficer
+	(*AdoptProtocol)(nil),             // 150: choir.v1.AdoptProtocol
+	(*BackupRequest)(nil),             // 151: choir.v1.BackupRequest
+	(*RestorationRequest)(nil),        // 152: choir.v1.RestorationRequest
+	(*RestorationReply)(nil),          // 153: choir.v1.RestorationReply
+	nil,                               // 154: choir.v1.PollRequest.VersionsEntry
+	nil,                               // 155: choir.v1.CreateTokenRequest.LabelsEntry
+	nil,                               // 156: choir.v1.TokenStatus.LabelsEntry
+	nil,                               // 157: choir.v1.NodeStatus.LabelsEntry
+	nil,                               // 158: choir.v1.CreateToken.LabelsEntry
 }
 var file_choir_v1_choir_proto_depIdxs = []int32{
-	112, // 0: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
-	10,  // 1: choir.v1.PollRequest.done:type_name -> choir.v1.RoundKey
-	149, // 2: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
-	10,  // 3: choir.v1.PollRequest.finished:type_name -> choir.v1.RoundKey
-	14,  // 4: choir.v1.PollRequest.declined:type_name -> choir.v1.Decline
-	10,  // 5: choir.v1.PollRequest.uncertain:type_name -> choir.v1.RoundKey
-	13,  // 6: choir.v1.PollRequest.unfit:type_name -> choir.v1.Unfit
-	12,  // 7: choir.v1.PollRequest.serving:type_name -> choir.v1.Serving
-	10,  // 8: choir.v1.Decline.key:type_name -> choir.v1.RoundKey
-	19,  // 9: choir.v1.PollReply.task:type_name -> choir.v1.Task
-	17,  // 10: choir.v1.PollReply.addresses:type_name -> choir.v1.UploadAddress
-	18,  // 11: choir.v1.PollReply.releases:type_name -> choir.v1.ReleaseRef
-	16,  // 12: choir.v1.PollReply.ended:type_name -> choir.v1.RoundEnd
-	18,  // 13: choir.v1.PollReply.canaries:type_name -> choir.v1.ReleaseRef
-	10,  // 14: choir.v1.RoundEnd.key:type_name -> choir.v1.RoundKey
-	10,  // 15: choir.v1.Task.key:type_name -> choir.v1.RoundKey
-	0,   // 16: choir.v1.Task.kind:type_name -> choir.v1.RoundKind
-	20,  // 17: choir.v1.Task.job:type_name -> choir.v1.JobSpec
-	9,   // 18: choir.v1.Task.keys:type_name -> choir.v1.EpochKey
-	8,   // 19: choir.v1.Task.signatures:type_name -> choir.v1.Signature
-	22,  // 20: choir.v1.JobSpec.where:type_name -> choir.v1.LabelMatch
-	21,  // 21: choir.v1.JobSpec.examples:type_name -> choir.v1.Examples
-	18,  // 22: choir.v1.JobSpec.start:type_name -> choir.v1.ReleaseRef
-	24,  // 23: choir.v1.UploadRequest.header:type_name -> choir.v1.UploadHeader
-	10,  // 24: choir.v1.UploadHeader.key:type_name -> choir.v1.RoundKey
-	27,  // 25: choir.v1.UploadReply.outcome:type_name -> choir.v1.Outcome
-	10,  // 26: choir.v1.OutcomeRequest.key:type_name -> choir.v1.RoundKey
-	28,  // 27: choir.v1.Outcome.receipt:type_name -> choir.v1.Receipt
-	29,  // 28: choir.v1.Outcome.refusal:type_name -> choir.v1.Refusal
-	8,   // 29: choir.v1.Receipt.signatures:type_name -> choir.v1.Signature
-	8,   // 30: choir.v1.Refusal.signatures:type_name -> choir.v1.Signature
-	37,  // 31: choir.v1.Release.variants:type_name -> choir.v1.Variant
-	8,   // 32: choir.v1.Release.signatures:type_name -> choir.v1.Signature
-	35,  // 33: choir.v1.Release.canary:type_name -> choir.v1.Canary
-	36,  // 34: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
-	36,  // 35: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
-	38,  // 36: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
-	39,  // 37: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
-	150, // 38: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
-	44,  // 39: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
-	151, // 40: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
-	49,  // 41: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
-	152, // 42: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
-	50,  // 43: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
-	57,  // 44: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
-	64,  // 45: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
-	136, // 46: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	65,  // 47: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
-	136, // 48: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	136, // 49: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	88,  // 50: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
-	85,  // 51: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
-	31,  // 52: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
-	34,  // 53: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
-	20,  // 54: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
-	89,  // 55: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
-	104, // 56: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
-	37,  // 57: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
-	0,   // 58: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
-	38,  // 59: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
-	92,  // 60: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
-	10,  // 61: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
-	18,  // 62: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
-	104, // 63: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
-	103, // 64: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
-	102, // 65: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
-	12,  // 66: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
-	8,   // 67: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
-	111, // 68: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
-	113, // 69: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
-	114, // 70: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
-	115, // 71: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
-	116, // 72: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
-	118, // 73: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
-	119, // 74: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
-	121, // 75: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
-	122, // 76: choir.v1.Command.charge:type_name -> choir.v1.Charge
-	123, // 77: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
-	124, // 78: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
-	125, // 79: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
-	126, // 80: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
-	134, // 81: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
-	127, // 82: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
-	128, // 83: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
-	129, // 84: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
-	130, // 85: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
-	131, // 86: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
-	132, // 87: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
-	133, // 88: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
-	135, // 89: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
-	137, // 90: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
-	138, // 91: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
-	145, // 92: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
-	139, // 93: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
-	140, // 94: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
-	110, // 95: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
-	141, // 96: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
-	142, // 97: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
-	143, // 98: choir.v1.Command.decide:type_name -> choir.v1.Decide
-	144, // 99: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
-	112, // 100: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
-	9,   // 101: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
-	153, // 102: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
-	20,  // 103: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
-	117, // 104: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
-	10,  // 105: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
-	0,   // 106: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
-	10,  // 107: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
-	120, // 108: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
-	10,  // 109: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
-	10,  // 110: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
-	10,  // 111: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
-	38,  // 112: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
-	10,  // 113: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
-	10,  // 114: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
-	37,  // 115: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
-	38,  // 116: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
-	10,  // 117: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
-	136, // 118: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	136, // 119: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	1,   // 120: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
-	3,   // 121: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
-	6,   // 122: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
-	4,   // 123: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
-	11,  // 124: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
-	23,  // 125: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
-	26,  // 126: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
-	30,  // 127: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
-	33,  // 128: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
-	40,  // 129: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
-	42,  // 130: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
-	45,  // 131: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
-	47,  // 132: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
-	51,  // 133: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
-	53,  // 134: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
-	55,  // 135: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
-	58,  // 136: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
-	62,  // 137: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
-	66,  // 138: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
-	68,  // 139: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
-	70,  // 140: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
-	60,  // 141: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
-	72,  // 142: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
-	74,  // 143: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
-	83,  // 144: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
-	85,  // 145: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
-	87,  // 146: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
-	87,  // 147: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
-	33,  // 148: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
-	30,  // 149: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
-	90,  // 150: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
-	93,  // 151: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
-	76,  // 152: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
-	78,  // 153: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
-	146, // 154: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
-	82,  // 155: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
-	81,  // 156: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
-	80,  // 157: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
-	94,  // 158: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
-	96,  // 159: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
-	147, // 160: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
-	98,  // 161: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
-	31,  // 162: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
-	30,  // 163: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
-	100, // 164: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
-	105, // 165: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
-	107, // 166: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
-	2,   // 167: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
-	2,   // 168: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
-	7,   // 169: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
-	5,   // 170: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
-	15,  // 171: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
-	25,  // 172: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
-	27,  // 173: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
-	31,  // 174: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
-	34,  // 175: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
-	41,  // 176: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
-	43,  // 177: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
-	46,  // 178: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
-	48,  // 179: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
-	52,  // 180: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
-	54,  // 181: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
-	56,  // 182: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
-	59,  // 183: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
-	63,  // 184: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
-	67,  // 185: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
-	69,  // 186: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
-	71,  // 187: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
-	61,  // 188: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
-	73,  // 189: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
-	75,  // 190: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
-	84,  // 191: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
-	86,  // 192: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
-	88,  // 193: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
-	88,  // 194: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
-	34,  // 195: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
-	31,  // 196: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
-	91,  // 197: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
-	31,  // 198: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
-	77,  // 199: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
-	79,  // 200: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
-	31,  // 201: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
-	34,  // 202: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
-	34,  // 203: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
-	86,  // 204: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
-	95,  // 205: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
-	97,  // 206: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
-	148, // 207: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
-	99,  // 208: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
-	32,  // 209: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
-	31,  // 210: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
-	101, // 211: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
-	106, // 212: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
-	108, // 213: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
-	167, // [167:214] is the sub-list for method output_type
-	120, // [120:167] is the sub-list for method input_type
-	120, // [120:120] is the sub-list for extension type_name
-	120, // [120:120] is the sub-list for extension extendee
-	0,   // [0:120] is the sub-list for field type_name
+	117, // 0: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
+	11,  // 1: choir.v1.PollRequest.done:type_name -> choir.v1.RoundKey
+	154, // 2: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
+	11,  // 3: choir.v1.PollRequest.finished:type_name -> choir.v1.RoundKey
+	18,  // 4: choir.v1.PollRequest.declined:type_name -> choir.v1.Decline
+	11,  // 5: choir.v1.PollRequest.uncertain:type_name -> choir.v1.RoundKey
+	17,  // 6: choir.v1.PollRequest.unfit:type_name -> choir.v1.Unfit
+	13,  // 7: choir.v1.PollRequest.working:type_name -> choir.v1.Progress
+	14,  // 8: choir.v1.PollRequest.report:type_name -> choir.v1.NodeReport
+	16,  // 9: choir.v1.PollRequest.serving:type_name -> choir.v1.Serving
+	11,  // 10: choir.v1.Progress.key:type_name -> choir.v1.RoundKey
+	1,   // 11: choir.v1.Progress.stage:type_name -> choir.v1.Stage
+	15,  // 12: choir.v1.NodeReport.models:type_name -> choir.v1.ModelReport
+	11,  // 13: choir.v1.Decline.key:type_name -> choir.v1.RoundKey
+	23,  // 14: choir.v1.PollReply.task:type_name -> choir.v1.Task
+	21,  // 15: choir.v1.PollReply.addresses:type_name -> choir.v1.UploadAddress
+	22,  // 16: choir.v1.PollReply.releases:type_name -> choir.v1.ReleaseRef
+	20,  // 17: choir.v1.PollReply.ended:type_name -> choir.v1.RoundEnd
+	22,  // 18: choir.v1.PollReply.canaries:type_name -> choir.v1.ReleaseRef
+	11,  // 19: choir.v1.RoundEnd.key:type_name -> choir.v1.RoundKey
+	11,  // 20: choir.v1.Task.key:type_name -> choir.v1.RoundKey
+	0,   // 21: choir.v1.Task.kind:type_name -> choir.v1.RoundKind
+	24,  // 22: choir.v1.Task.job:type_name -> choir.v1.JobSpec
+	10,  // 23: choir.v1.Task.keys:type_name -> choir.v1.EpochKey
+	9,   // 24: choir.v1.Task.signatures:type_name -> choir.v1.Signature
+	26,  // 25: choir.v1.JobSpec.where:type_name -> choir.v1.LabelMatch
+	25,  // 26: choir.v1.JobSpec.examples:type_name -> choir.v1.Examples
+	22,  // 27: choir.v1.JobSpec.start:type_name -> choir.v1.ReleaseRef
+	28,  // 28: choir.v1.UploadRequest.header:type_name -> choir.v1.UploadHeader
+	11,  // 29: choir.v1.UploadHeader.key:type_name -> choir.v1.RoundKey
+	31,  // 30: choir.v1.UploadReply.outcome:type_name -> choir.v1.Outcome
+	11,  // 31: choir.v1.OutcomeRequest.key:type_name -> choir.v1.RoundKey
+	32,  // 32: choir.v1.Outcome.receipt:type_name -> choir.v1.Receipt
+	33,  // 33: choir.v1.Outcome.refusal:type_name -> choir.v1.Refusal
+	9,   // 34: choir.v1.Receipt.signatures:type_name -> choir.v1.Signature
+	9,   // 35: choir.v1.Refusal.signatures:type_name -> choir.v1.Signature
+	41,  // 36: choir.v1.Release.variants:type_name -> choir.v1.Variant
+	9,   // 37: choir.v1.Release.signatures:type_name -> choir.v1.Signature
+	39,  // 38: choir.v1.Release.canary:type_name -> choir.v1.Canary
+	40,  // 39: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
+	40,  // 40: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
+	42,  // 41: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
+	43,  // 42: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
+	155, // 43: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
+	48,  // 44: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
+	156, // 45: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
+	53,  // 46: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
+	157, // 47: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
+	54,  // 48: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
+	14,  // 49: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
+	61,  // 50: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
+	68,  // 51: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
+	141, // 52: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	69,  // 53: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
+	141, // 54: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	141, // 55: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	92,  // 56: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
+	89,  // 57: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
+	35,  // 58: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
+	38,  // 59: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
+	24,  // 60: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
+	94,  // 61: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
+	109, // 62: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
+	41,  // 63: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
+	93,  // 64: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
+	13,  // 65: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
+	0,   // 66: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
+	42,  // 67: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
+	97,  // 68: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
+	11,  // 69: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
+	22,  // 70: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
+	109, // 71: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
+	108, // 72: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
+	107, // 73: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
+	16,  // 74: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
+	13,  // 75: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
+	14,  // 76: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
+	9,   // 77: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
+	116, // 78: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
+	118, // 79: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
+	119, // 80: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
+	120, // 81: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
+	121, // 82: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
+	123, // 83: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
+	124, // 84: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
+	126, // 85: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
+	127, // 86: choir.v1.Command.charge:type_name -> choir.v1.Charge
+	128, // 87: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
+	129, // 88: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
+	130, // 89: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
+	131, // 90: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
+	139, // 91: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
+	132, // 92: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
+	133, // 93: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
+	134, // 94: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
+	135, // 95: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
+	136, // 96: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
+	137, // 97: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
+	138, // 98: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
+	140, // 99: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
+	142, // 100: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
+	143, // 101: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
+	150, // 102: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
+	144, // 103: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
+	145, // 104: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
+	115, // 105: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
+	146, // 106: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
+	147, // 107: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
+	148, // 108: choir.v1.Command.decide:type_name -> choir.v1.Decide
+	149, // 109: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
+	117, // 110: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
+	10,  // 111: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
+	158, // 112: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
+	24,  // 113: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
+	122, // 114: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
+	11,  // 115: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
+	0,   // 116: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
+	11,  // 117: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
+	125, // 118: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
+	11,  // 119: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
+	11,  // 120: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
+	11,  // 121: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
+	42,  // 122: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
+	11,  // 123: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
+	11,  // 124: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
+	41,  // 125: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
+	42,  // 126: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
+	11,  // 127: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
+	141, // 128: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	141, // 129: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	2,   // 130: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
+	4,   // 131: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
+	7,   // 132: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
+	5,   // 133: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
+	12,  // 134: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
+	27,  // 135: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
+	30,  // 136: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
+	34,  // 137: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
+	37,  // 138: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
+	44,  // 139: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
+	46,  // 140: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
+	49,  // 141: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
+	51,  // 142: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
+	55,  // 143: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
+	57,  // 144: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
+	59,  // 145: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
+	62,  // 146: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
+	66,  // 147: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
+	70,  // 148: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
+	72,  // 149: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
+	74,  // 150: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
+	64,  // 151: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
+	76,  // 152: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
+	78,  // 153: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
+	87,  // 154: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
+	89,  // 155: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
+	91,  // 156: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
+	91,  // 157: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
+	37,  // 158: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
+	34,  // 159: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
+	95,  // 160: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
+	98,  // 161: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
+	80,  // 162: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
+	82,  // 163: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
+	151, // 164: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
+	86,  // 165: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
+	85,  // 166: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
+	84,  // 167: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
+	99,  // 168: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
+	101, // 169: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
+	152, // 170: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
+	103, // 171: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
+	35,  // 172: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
+	34,  // 173: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
+	105, // 174: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
+	110, // 175: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
+	112, // 176: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
+	3,   // 177: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
+	3,   // 178: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
+	8,   // 179: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
+	6,   // 180: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
+	19,  // 181: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
+	29,  // 182: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
+	31,  // 183: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
+	35,  // 184: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
+	38,  // 185: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
+	45,  // 186: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
+	47,  // 187: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
+	50,  // 188: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
+	52,  // 189: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
+	56,  // 190: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
+	58,  // 191: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
+	60,  // 192: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
+	63,  // 193: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
+	67,  // 194: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
+	71,  // 195: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
+	73,  // 196: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
+	75,  // 197: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
+	65,  // 198: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
+	77,  // 199: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
+	79,  // 200: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
+	88,  // 201: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
+	90,  // 202: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
+	92,  // 203: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
+	92,  // 204: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
+	38,  // 205: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
+	35,  // 206: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
+	96,  // 207: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
+	35,  // 208: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
+	81,  // 209: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
+	83,  // 210: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
+	35,  // 211: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
+	38,  // 212: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
+	38,  // 213: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
+	90,  // 214: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
+	100, // 215: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
+	102, // 216: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
+	153, // 217: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
+	104, // 218: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
+	36,  // 219: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
+	35,  // 220: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
+	106, // 221: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
+	111, // 222: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
+	113, // 223: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
+	177, // [177:224] is the sub-list for method output_type
+	130, // [130:177] is the sub-list for method input_type
+	130, // [130:130] is the sub-list for extension type_name
+	130, // [130:130] is the sub-list for extension extendee
+	0,   // [0:130] is the sub-list for field type_name
 }
 
 func init() { file_choir_v1_choir_proto_init() }
@@ -12005,24 +12630,26 @@ func file_choir_v1_choir_proto_init() {
 	if File_choir_v1_choir_proto != nil {
 		return
 	}
-	file_choir_v1_choir_proto_msgTypes[22].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[25].OneofWrappers = []any{
 		(*UploadRequest_Header)(nil),
 		(*UploadRequest_Chunk)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[24].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[27].OneofWrappers = []any{
 		(*UploadReply_Acknowledged)(nil),
 		(*UploadReply_Outcome)(nil),
+		(*UploadReply_Offset)(nil),
+		(*UploadReply_Wait)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[26].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[29].OneofWrappers = []any{
 		(*Outcome_Receipt)(nil),
 		(*Outcome_Refusal)(nil),
 		(*Outcome_Pending)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[79].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[82].OneofWrappers = []any{
 		(*PushRequest_Job)(nil),
 		(*PushRequest_Model)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[108].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[112].OneofWrappers = []any{
 		(*Command_Genesis)(nil),
 		(*Command_AnnounceEpoch)(nil),
 		(*Command_CreateToken)(nil),
@@ -12061,8 +12688,8 @@ func file_choir_v1_choir_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_choir_v1_choir_proto_rawDesc), len(file_choir_v1_choir_proto_rawDesc)),
-			NumEnums:      1,
-			NumMessages:   153,
+			NumEnums:      2,
+			NumMessages:   157,
 			NumExtensions: 0,
 			NumServices:   8,
 		},
