@@ -11,6 +11,7 @@ trap 'rm -rf "$work"' EXIT
 apidiff=${APIDIFF:-$work/apidiff}
 [ -n "${APIDIFF:-}" ] || go -C tools build -o "$apidiff" golang.org/x/exp/cmd/apidiff
 
+go build ./... # apidiff lists nothing for a tree that does not compile
 mkdir "$work/earlier"
 git archive "$commit" | tar x -C "$work/earlier"
 (cd "$work/earlier" && "$apidiff" -m -w "$work/earlier.api" "$module")

@@ -3,6 +3,7 @@
 # Founds a small federation, trains, answers, saves what users would have stored, stops everything and packs it.
 set -eu
 [ $# = 2 ] || { echo "usage: make.sh BINARY FIXTURE.tar.gz" >&2; exit 2; }
+. "$(dirname "$0")/isolate.sh"
 choir=$(readlink -f "$1") fixture=$(readlink -m "$2")
 work=$(mktemp -d) daemons=()
 

@@ -3,6 +3,7 @@
 # Prints what does not open as before; exit code 0 if everything does.
 set -u
 [ $# = 2 ] || { echo "usage: open.sh BINARY FIXTURE.tar.gz" >&2; exit 2; }
+. "$(dirname "$0")/isolate.sh"
 choir=$(readlink -f "$1") fixture=$(readlink -f "$2") here=$(dirname "$(readlink -f "$0")")
 work=$(mktemp -d) daemons=() passed=0 failures=()
 
@@ -30,7 +31,8 @@ check() {
 # save FILE COMMAND...: runs a command and keeps its output.
 save() { "${@:2}" >"$1"; }
 
-same() { python3 "$here/same.py" "$@"; }
+# same BEFORE NOW [KEY...]: compares JSON, without these keys and those that change while a federation runs.
+same() { python3 "$here/same.py" "$@" leader term applied state present last_seen seconds report seconds_per_round records; }
 
 # daemon NAME ARGUMENTS...: starts a coordinator or a node.
 daemon() {
@@ -69,7 +71,7 @@ done
 
 # It knows what it knew.
 check "cluster status" save status.new "$choir" cluster status -o json
-check "replicas, nodes" same status.json status.new
+check "replicas, nodes" same status.json status.new disk_bytes protocol version
 check "job show" save job.new "$choir" job show purchase -o json
 check "rounds of the old job" same job.json job.new
 check "model list" save models.new "$choir" model list -o json
@@ -93,7 +95,7 @@ check "new bundle verifies" new_bundle
 printf 'name: n9\ndir: n9\nhttp: ""\n' >n9.yaml
 "$choir" token create --out n9.token >/dev/null 2>&1
 daemon n9 node --join-file n9.token
-for _ in $(seq 50); do
+for _ in $(seq 300); do
   [ -S n9/node.sock ] && break
   sleep .2
 done

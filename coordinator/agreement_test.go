@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"crypto/ed25519"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -114,7 +115,8 @@ func TestJobWaitsForTheUpgrade(t *testing.T) {
 	spec.Protocol = protocol.Current + 1
 	_, err := f.operators().SubmitJob(f.ctx(), &choirv1.SubmitJobRequest{Spec: spec})
 	if status.Code(err) != codes.InvalidArgument ||
-		!strings.Contains(err.Error(), "protocol is 3, want 0 to 2") {
+		!strings.Contains(err.Error(),
+			fmt.Sprintf("protocol is %d, want 0 to %d", spec.Protocol, protocol.Current)) {
 		t.Errorf("submitted: %v", err)
 	}
 }

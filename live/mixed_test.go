@@ -214,24 +214,25 @@ func (u *upgrade) agreed() {
 }
 
 // protocol is the version that a command names; binaries of protocol 1 name none.
-func (u *upgrade) protocol(command ...string) int {
-	u.t.Helper()
-	return decode[struct{ Protocol int }](u.t, u.choir(append(command, "-o", "json")...)).Protocol
+func (s *site) protocol(command ...string) int {
+	s.t.Helper()
+	return decode[struct{ Protocol int }](s.t, s.choir(append(command, "-o", "json")...)).Protocol
 }
 
 // leavesOut submits a job that needs a new version on all nodes. The job waits and says which node
 // is too old.
 func (u *upgrade) leavesOut(old string) {
 	u.t.Helper()
-	if u.protocol("version") < 2 {
+	newest, spoken := u.protocol("version"), max(1, u.with("old").protocol("version"))
+	if newest == spoken {
 		return
 	}
 	keys := small(1)
-	keys["protocol"], keys["minimum_cohort"], keys["model"] = "2", "3", "for-new-nodes"
+	keys["protocol"], keys["minimum_cohort"], keys["model"] = fmt.Sprint(newest), "3", "for-new-nodes"
 	u.submit("picky", keys)
 	eventually(u.t, 30*time.Second, "the job names who is left out", func() error {
 		if out := u.choir("job", "show", "picky"); !strings.Contains(out,
-			old+" is left out: its program speaks protocol 1") {
+			fmt.Sprintf("%s is left out: its program speaks protocol %d", old, spoken)) {
 			return errors.New(out)
 		}
 		return nil
