@@ -74,22 +74,23 @@ type Coordinator struct {
 	enrolments chan struct{} // one slot an enrolment under way
 	stopping   chan struct{} // closed when Run begins to end
 
-	upToDate     *upToDate
-	upkeep       *upkeep
-	damage       damage // of blobs
-	logDamage    damage
-	limits       *limits
-	metrics      *metrics
-	certificates atomic.Pointer[certificates]
-	believed     atomic.Pointer[trust]
-	health       net.Listener   // nil without Health
-	scraped      *scrape.Server // nil without Metrics
-	usage        usage
-	gate         *disk.Gate
-	tasks        tasks.Group
-	mu           sync.Mutex // guards the fields below
-	load         int        // updates under way
-	callers      seal.Known // callers whose certificates were verified before
+	upToDate      *upToDate
+	followerCalls followerCalls
+	upkeep        *upkeep
+	damage        damage // of blobs
+	logDamage     damage
+	limits        *limits
+	metrics       *metrics
+	certificates  atomic.Pointer[certificates]
+	believed      atomic.Pointer[trust]
+	health        net.Listener   // nil without Health
+	scraped       *scrape.Server // nil without Metrics
+	usage         usage
+	gate          *disk.Gate
+	tasks         tasks.Group
+	mu            sync.Mutex // guards the fields below
+	load          int        // updates under way
+	callers       seal.Known // callers whose certificates were verified before
 }
 
 // New opens the directory and everything in it, and locks it until Run has returned. It sends
@@ -281,7 +282,7 @@ func (c *Coordinator) Run(ctx context.Context) error {
 	for _, task := range []func(context.Context){c.watch, c.keepCurrent, c.takeOver, c.warnOfExpiry,
 		c.announce, c.countersign, c.attest, c.upkeep.repair, c.upkeep.scrub, c.scrubLog,
 		c.rounds.SavePresenceLoop, c.upkeep.retain,
-		c.members.Run, c.serveConsole, c.announceOfficer,
+		c.members.Run, c.serveConsole, c.announceOfficer, c.handOverIfUnreachable,
 		func(ctx context.Context) { c.replica.RunWhileLeader(ctx, c.lead) }} {
 		c.tasks.Spawn(task)
 	}

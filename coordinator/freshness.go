@@ -25,7 +25,8 @@ const (
 	reconsiderWait = 100 * time.Millisecond // pause before the next check while it is behind
 )
 
-// errNoLeader means that no leader confirms what this coordinator knows.
+// errNoLeader means that no leader confirms what this coordinator knows. Its words must stay:
+// leaders of other versions look for them in a follower's trouble.
 var errNoLeader = errors.New("no leader confirms what this coordinator knows")
 
 // current refuses a call if the answer could be out of date. Callers then try the next coordinator.

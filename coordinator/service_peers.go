@@ -134,6 +134,7 @@ func (c peersService) SignHead(
 func (c peersService) Committed(
 	ctx context.Context, _ *choirv1.CommittedRequest,
 ) (*choirv1.CommittedReply, error) {
+	c.followerCalls.arrived(caller(ctx).Name)
 	index, err := c.replica.ReadIndex(ctx)
 	if err != nil {
 		return nil, status.Errorf(codes.Unavailable, "committed: %v", err)

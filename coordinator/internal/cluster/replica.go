@@ -44,6 +44,7 @@ type Replica struct {
 	RaftLog   *LogStore
 	Snapshots *SnapshotStore
 	trans     raftTransport
+	acks      *acks
 
 	state atomic.Pointer[state.State]
 	// the term in which this replica leads and has applied everything committed before
@@ -110,7 +111,7 @@ type ReplicaConfig struct {
 
 // NewReplica returns a replica with the empty state.
 func NewReplica() *Replica {
-	r := &Replica{changed: make(chan struct{}), NewerVersion: make(chan error, 1)}
+	r := &Replica{changed: make(chan struct{}), NewerVersion: make(chan error, 1), acks: newAcks()}
 	r.state.Store(state.New())
 	return r
 }
@@ -155,7 +156,7 @@ func (r *Replica) Open(cfg ReplicaConfig) (err error) {
 	}
 	r.trans = raftTransport{raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: cfg.Stream, MaxPool: 3, Timeout: 10 * time.Second, Logger: logger,
-	})}
+	}), r.acks}
 	conf := raft.DefaultConfig()
 	conf.LocalID = raft.ServerID(cfg.Name)
 	conf.HeartbeatTimeout, conf.ElectionTimeout, conf.LeaderLeaseTimeout = cfg.Heartbeat,
@@ -261,31 +262,6 @@ func (r *Replica) Propose(ctx context.Context, command []byte) (index uint64, er
 // entry, and otherwise only after up to 100 ms; a barrier is such an entry.
 func (r *Replica) AnnounceCommit() { r.Raft.Barrier(ApplyTimeout) }
 
-// ReadIndex returns the index of the last command committed at some moment after the call. A
-// replica that has applied that index has seen everything that anybody was told before the call
-// (Ongaro, Consensus: Bridging Theory and Practice, §6.4). The thesis has the leader send a new
-// heartbeat after the call. Raft also counts answers to messages sent just before, so the promise
-// holds while no answer takes longer than an election. ErrNotLeader means that this replica does
-// not lead, or does not know yet what earlier leaders committed.
-func (r *Replica) ReadIndex(ctx context.Context) (uint64, error) {
-	term := r.Term()
-	if r.Raft.State() != raft.Leader || r.leadTerm.Load() != term {
-		return 0, ErrNotLeader
-	}
-	commit := r.Raft.CommitIndex()
-	_, err := await(ctx, r.Raft.VerifyLeader)
-	if err == nil { // raft also counts the answer to a heartbeat that left before this call
-		_, err = await(ctx, r.Raft.VerifyLeader)
-	}
-	if ctx.Err() != nil {
-		return 0, ctx.Err()
-	}
-	if err != nil || r.Term() != term {
-		return 0, ErrNotLeader
-	}
-	return r.lastCommand(commit)
-}
-
 // await starts a raft operation and waits for it or for the end of ctx. If ctx ends first, the
 // outcome is unknown. Raft has no deadlines of its own: its main loop blocks while the disk cannot
 // store a term and while a snapshot arrives.
@@ -343,6 +319,14 @@ func (r *Replica) Pause(ctx context.Context, d time.Duration) error {
 // StepDown hands leadership to another replica. It fails if there is no other.
 func (r *Replica) StepDown() error { return r.Raft.LeadershipTransfer().Error() }
 
+// StepDownFor hands leadership to a certain voter.
+func (r *Replica) StepDownFor(ctx context.Context, v state.Coordinator) error {
+	_, err := await(ctx, func() raft.Future {
+		return r.Raft.LeadershipTransferToServer(raft.ServerID(v.Name), raft.ServerAddress(v.Address))
+	})
+	return err
+}
+
 // LastWriteError returns why the last write to the log failed, or nil if it succeeded.
 func (r *Replica) LastWriteError() error {
 	if why := r.RaftLog.writeError.Load(); why != nil {
@@ -397,7 +381,7 @@ func (r *Replica) takeLead(ctx context.Context) (term uint64, leads bool) {
 	for ctx.Err() == nil && r.Raft.State() == raft.Leader {
 		term := r.Term()
 		_, err := await(ctx, func() raft.Future { return r.Raft.Barrier(ApplyTimeout) })
-		if err == nil && r.Raft.State() == raft.Leader && r.Term() == term {
+		if err == nil && r.leads(term) {
 			r.leadTerm.Store(term)
 			return term, true
 		}

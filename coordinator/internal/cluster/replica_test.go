@@ -678,9 +678,7 @@ func TestCommittedCountsCommands(t *testing.T) {
 	for _, x := range others {
 		x.kill()
 	}
-	fixture.Eventually(t, "alone it answers no more", func() bool {
-		// the answer to a heartbeat may have been on its way
-		_, err := first.ReadIndex(t.Context())
-		return err == ErrNotLeader
-	})
+	if _, err := first.ReadIndex(t.Context()); err != ErrNotLeader {
+		t.Errorf("alone: %v", err)
+	}
 }

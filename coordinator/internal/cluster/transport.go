@@ -8,7 +8,10 @@ const raftBytes = 512 << 10
 
 // raftTransport limits messages by bytes, while raft only counts entries of up to 64 KiB each. It
 // shortens raft's request, and raft continues after the last entry that was sent.
-type raftTransport struct{ *raft.NetworkTransport }
+type raftTransport struct {
+	*raft.NetworkTransport
+	acks *acks // sees all heartbeats, because raft never pipelines them
+}
 
 // AppendEntries sends the first entries of a request.
 func (t raftTransport) AppendEntries(
@@ -16,7 +19,7 @@ func (t raftTransport) AppendEntries(
 	resp *raft.AppendEntriesResponse,
 ) error {
 	req.Entries = firstEntries(req.Entries)
-	return t.NetworkTransport.AppendEntries(id, to, req, resp)
+	return t.acks.send(t.NetworkTransport, id, to, req, resp)
 }
 
 // AppendEntriesPipeline sends requests without waiting for earlier answers.

@@ -18,7 +18,8 @@ func TestMessagesOfRaftAreBounded(t *testing.T) {
 	s := newSite(t, "ada", "bob")
 	ada, bob := s.wire(t, "ada"), s.wire(t, "bob")
 	bob.Start()
-	from := raftTransport{raft.NewNetworkTransport(ada.RaftStream(), 1, 10*time.Second, io.Discard)}
+	from := raftTransport{raft.NewNetworkTransport(ada.RaftStream(), 1, 10*time.Second, io.Discard),
+		newAcks()}
 	defer from.Close()
 	to := raft.NewNetworkTransport(bob.RaftStream(), 1, 10*time.Second, io.Discard)
 	defer to.Close()

@@ -1,0 +1,118 @@
+package cluster
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// leadCheck is how often a read that waits for answers checks whether this replica still leads.
+const leadCheck = 50 * time.Millisecond
+
+// ReadIndex returns the index of the last command committed at some moment after the call. A
+// replica that has applied that index has seen everything that anybody was told before the call
+// (Ongaro, Consensus: Bridging Theory and Practice, §6.4). It writes nothing, so it works on full
+// disks. ErrNotLeader means that this replica does not lead, or does not know yet what earlier
+// leaders committed.
+func (r *Replica) ReadIndex(ctx context.Context) (uint64, error) {
+	term := r.Term()
+	if !r.leads(term) || r.leadTerm.Load() != term {
+		return 0, ErrNotLeader
+	}
+	commit := r.Raft.CommitIndex()
+	if err := r.confirmLead(ctx, term); err != nil {
+		return 0, err
+	}
+	return r.lastCommand(commit)
+}
+
+func (r *Replica) leads(term uint64) bool {
+	return r.Raft.State() == raft.Leader && r.Term() == term
+}
+
+// confirmLead waits until a majority of the voters has accepted a message of this term that left
+// after the call. VerifyLeader only serves to send heartbeats at once. Its success proves too
+// little: it also counts answers to earlier messages, and replicas without a vote.
+func (r *Replica) confirmLead(ctx context.Context, term uint64) error {
+	since := r.acks.stamp(term)
+	_, lost := await(ctx, r.Raft.VerifyLeader)
+	for ctx.Err() == nil {
+		servers, err := r.Servers()
+		if lost != nil || err != nil || !r.leads(term) {
+			return ErrNotLeader
+		}
+		more, enough := r.acks.majority(servers, raft.ServerID(r.name), since)
+		if enough {
+			return nil
+		}
+		select {
+		case <-more:
+		case <-time.After(leadCheck):
+		case <-ctx.Done():
+		}
+	}
+	return ctx.Err()
+}
+
+// stamp orders the messages and reads of a leader.
+type stamp struct{ term, number uint64 }
+
+// acks remembers the latest message of this replica that each other replica has accepted.
+type acks struct {
+	mu     sync.Mutex // guards the fields below
+	issued uint64     // number of the latest stamp
+	latest map[raft.ServerID]stamp
+	more   chan struct{} // closed when latest changes
+}
+
+func newAcks() *acks {
+	return &acks{latest: map[raft.ServerID]stamp{}, more: make(chan struct{})}
+}
+
+func (a *acks) stamp(term uint64) stamp {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.issued++
+	return stamp{term, a.issued}
+}
+
+// send stamps a message, sends it, and notes if the receiver accepts it.
+func (a *acks) send(
+	by raft.Transport, id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest,
+	resp *raft.AppendEntriesResponse,
+) error {
+	sent := a.stamp(req.Term)
+	if err := by.AppendEntries(id, to, req, resp); err != nil || !resp.Success {
+		return err
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if sent.number > a.latest[id].number {
+		a.latest[id] = sent
+		close(a.more)
+		a.more = make(chan struct{})
+	}
+	return nil
+}
+
+// majority reports whether most voters have accepted a message after since, in the same term. The
+// leader counts without one. more is closed at the next answer.
+func (a *acks) majority(
+	servers []raft.Server, leader raft.ServerID, since stamp,
+) (more <-chan struct{}, enough bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	voters, agreed := 0, 0
+	for _, s := range servers {
+		if s.Suffrage != raft.Voter {
+			continue
+		}
+		voters++
+		if got := a.latest[s.ID]; s.ID == leader || got.term == since.term && got.number > since.number {
+			agreed++
+		}
+	}
+	return a.more, agreed > voters/2
+}
