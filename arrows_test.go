@@ -37,6 +37,7 @@ var arrows = map[string][]string{
 	"internal/scrape":   {"internal"},
 	"internal/tunnel":   {"internal"},
 	"internal/rpc":      {"internal", "proto/choir/v1"},
+	"internal/uptake":   {"internal", "proto/choir/v1"},
 	"internal/jobwatch": {"proto/choir/v1"},
 	"internal/jobspec": {"internal", "proto/choir/v1", "fedavg", "model", "model/codec",
 		"model/data"},

@@ -114,6 +114,11 @@ func (c consoleSource) Canary(
 	return r.GetCanary(), err
 }
 
+// Nodes describes all nodes as ListNodes does, without their rounds.
+func (c consoleSource) Nodes(ctx context.Context, s *state.State) []*choirv1.NodeStatus {
+	return c.nodeStatuses(ctx, s, s.NodeNames(), modelNames(s))
+}
+
 // Present returns the nodes that a coordinator heard lately.
 func (c consoleSource) Present(ctx context.Context) map[string]bool {
 	names := map[string]bool{}

@@ -82,14 +82,9 @@ func (m *metrics) observe(c *Coordinator) {
 	}, c.logDamage.total))
 	scrape.About(m.registry, c.deps.Version)
 	scrape.Disk(m.registry, "choir_coordinator", c.cfg.Dir)
-	m.registry.MustRegister(newJobRounds(c.replica.State))
+	m.registry.MustRegister(newJobRounds(c.replica.State), c.fleetMetrics())
 	gauge("choir_coordinator_ready", "1 while this coordinator is ready; /readyz says why not.", nil,
 		func() float64 { return oneIf(c.ready() == nil) })
-	gauge("choir_coordinator_nodes_present", "Nodes that any coordinator has heard lately.", nil,
-		func() float64 {
-			// asking the others takes a second at most
-			return float64(len(c.rounds.PresentNodes(context.Background(), c.replica.State())))
-		})
 	holds := func(name, help string, f func(held) uint64) {
 		gauge(name, help, nil, func() float64 { return float64(f(c.usage.look(c.deps.Now()))) })
 	}

@@ -259,22 +259,18 @@ func (c operatorsService) ListNodes(
 	ctx context.Context, req *choirv1.ListNodesRequest,
 ) (*choirv1.ListNodesReply, error) {
 	s := c.replica.State()
-	present := c.rounds.PresentNodes(ctx, s)
 	took, all, err := c.participation.Counts(s)
 	if err != nil {
 		return nil, status.Errorf(codes.Internal, "list nodes: %v", err)
 	}
 	declined := c.leftOutOf(ctx, s)
 	names, next := page(s.NodeNames(), itself, req)
-	reply := &choirv1.ListNodesReply{NextPageToken: next}
-	for _, name := range names {
-		n := s.Nodes[name]
-		reply.Nodes = append(reply.Nodes, &choirv1.NodeStatus{
-			Name: name, Labels: n.Labels, Key: n.Key, Revoked: n.Revoked, Present: present[name] > 0 &&
-				!n.Revoked, Spent: n.Spent, Protocol: present[name],
-			TookPart: took[name], Rounds: all[name], LeftOut: declined[name], Token: n.Token,
-		})
+	reply := &choirv1.ListNodesReply{NextPageToken: next,
+		Nodes: c.nodeStatuses(ctx, s, names, modelNames(s))}
+	for _, n := range reply.Nodes {
+		n.TookPart, n.Rounds, n.LeftOut = took[n.Name], all[n.Name], declined[n.Name]
 	}
+	fitNodes(reply, req.PageSize > 0)
 	return reply, nil
 }
 

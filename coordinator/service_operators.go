@@ -12,6 +12,7 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/internal/jobspec"
 	"choir.example/internal/protocol"
+	"choir.example/internal/uptake"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -186,6 +187,9 @@ func (c operatorsService) GetRelease(
 	if newest, _ := c.replica.State().Newest(req.Model); err == nil && rel.Canary != nil &&
 		newest.Version == rel.Version {
 		c.judge(ctx, rel)
+	}
+	if s := c.replica.State(); err == nil && req.Fleet {
+		rel.Fleet = uptake.Groups(c.nodeStatuses(ctx, s, s.NodeNames(), []string{req.Model}), req.Model)
 	}
 	return rel, err
 }

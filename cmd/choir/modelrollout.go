@@ -172,7 +172,11 @@ func (c *canaryView) print(t *cli.Terminal, r releaseView) error {
 	if c.Objection != "" {
 		fmt.Fprintln(t.Out, "not to be promoted yet:", c.Objection)
 	}
-	fmt.Fprintln(t.Out)
+	fmt.Fprint(t.Out, "it waits for a person: ")
+	if !r.Deleted {
+		fmt.Fprintf(t.Out, "choir model promote %s gives it to all nodes, ", r.Model)
+	}
+	fmt.Fprintf(t.Out, "choir model rollback %s --to %d ends it\n\n", r.Model, c.After)
 	return nil
 }
 

@@ -17,7 +17,7 @@ import (
 // modelCommand is `choir model`.
 type modelCommand struct {
 	List     modelList     `cmd:"" help:"List releases."`
-	Show     modelShow     `cmd:"" help:"Show a release and its variants."`
+	Show     modelShow     `cmd:"" help:"Show a release, its variants, and what nodes serve."`
 	Pull     modelPull     `cmd:"" help:"Fetch a variant of a release."`
 	Export   modelExport   `cmd:"" help:"Write a model as safetensors or ONNX, for other programs."`
 	Push     modelPush     `cmd:"" help:"Release a model that was trained elsewhere."`
@@ -44,6 +44,7 @@ type releaseView struct {
 	By       string        `json:"by,omitempty"`      // operator who ordered it
 	Canary   *canaryView   `json:"canary,omitempty"`  // null: all nodes get it
 	Variants []variantView `json:"variants"`
+	Fleet    []groupView   `json:"fleet,omitempty"` // which releases of the model the nodes serve
 }
 
 type variantView struct {
@@ -66,6 +67,9 @@ func newReleaseView(r *choirv1.Release) releaseView {
 		Variants: append([]variantView{}, newVariantViews(r.Variants)...)}
 	if r.Canary != nil {
 		v.Canary = newCanaryView(r.Canary)
+	}
+	for _, g := range r.Fleet {
+		v.Fleet = append(v.Fleet, groupView{newUptakeView(g.Uptake), g.Nodes, g.Away, g.Names})
 	}
 	return v
 }
@@ -117,11 +121,19 @@ type releaseName struct {
 func (n releaseName) get(
 	ctx context.Context, t *cli.Terminal,
 ) (*client.Federation, *choirv1.Release, error) {
+	return n.ask(ctx, t, false)
+}
+
+// ask is get. With fleet it also asks which releases the nodes serve.
+func (n releaseName) ask(
+	ctx context.Context, t *cli.Terminal, fleet bool,
+) (*client.Federation, *choirv1.Release, error) {
 	f, err := n.Open(t)
 	if err != nil {
 		return nil, nil, err
 	}
-	r, err := f.Operators().GetRelease(ctx, &choirv1.ReleaseRequest{Model: n.Name, Version: n.Version})
+	r, err := f.Operators().GetRelease(ctx, &choirv1.ReleaseRequest{Model: n.Name, Version: n.Version,
+		Fleet: fleet})
 	if status.Code(err) == codes.NotFound {
 		return nil, nil, cli.WithHint(client.Explain(err), "choir model list shows the releases")
 	}
@@ -139,7 +151,7 @@ func (modelShow) Help() string { return "Example: choir model show purchase -o j
 
 // Run shows a release.
 func (c *modelShow) Run(ctx context.Context, t *cli.Terminal) error {
-	_, r, err := c.get(ctx, t)
+	_, r, err := c.ask(ctx, t, true)
 	if err != nil {
 		return err
 	}
@@ -159,27 +171,34 @@ func (c *modelShow) Run(ctx context.Context, t *cli.Terminal) error {
 	if v.Deleted {
 		fmt.Fprintln(t.Out, "its files are deleted")
 	}
+	if err := v.printVariants(t); err != nil {
+		return err
+	}
+	return printFleet(t.Out, r.Fleet)
+}
+
+func (r *releaseView) printVariants(t *cli.Terminal) (err error) {
 	title := "QUALITY"
-	if len(v.Variants) > 0 && v.Variants[0].Metrics.First() != nil {
-		title = strings.ToUpper(v.Variants[0].Metrics.First().Title)
+	if len(r.Variants) > 0 && r.Variants[0].Metrics.First() != nil {
+		title = strings.ToUpper(r.Variants[0].Metrics.First().Title)
 	}
 	tab := cli.NewTable("VARIANT", "BYTES", title, "PUBLISHED", "DIGEST")
-	for _, x := range v.Variants {
+	for _, x := range r.Variants {
 		published := "yes"
 		if !x.Published {
 			published = "no: " + x.Reason
 		}
 		tab.Add(x.Name, x.Bytes, quality.Text(x.Metrics.First()), published, x.Digest)
 	}
-	if err := tab.Print(t.Out, "no variants"); err != nil || len(v.Variants) == 0 {
+	if err := tab.Print(t.Out, "no variants"); err != nil || len(r.Variants) == 0 {
 		return err
 	}
-	if v.Variants[0].MadeUp {
+	if r.Variants[0].MadeUp {
 		_, err = fmt.Fprintln(t.Out, madeUpNote)
 		return err
 	}
-	if others := v.Variants[0].Metrics.Others(); others != "" {
-		_, err = fmt.Fprintf(t.Out, "%s: %s\n", v.Variants[0].Name, others)
+	if others := r.Variants[0].Metrics.Others(); others != "" {
+		_, err = fmt.Fprintf(t.Out, "%s: %s\n", r.Variants[0].Name, others)
 	}
 	return err
 }
@@ -276,7 +295,7 @@ type modelDelete struct {
 // Help is the text of --help.
 func (modelDelete) Help() string {
 	return `Deletes the files of a release on all coordinators. The release's record and version number stay,
-and nodes that have the files keep serving them.
+and nodes that have the files keep serving them; choir model rollback replaces a release there.
 
 Example: choir model delete purchase --version 3 --yes`
 }
@@ -286,6 +305,12 @@ func (c *modelDelete) Run(ctx context.Context, t *cli.Terminal) error {
 	f, err := c.Open(t)
 	if err != nil {
 		return err
+	}
+	if r, err := f.Operators().GetRelease(ctx, &choirv1.ReleaseRequest{Model: c.Name,
+		Version: c.Version, Fleet: true}); err != nil {
+		return client.Explain(err)
+	} else if r.Version == c.Version {
+		warnStillServed(t.Err, r)
 	}
 	if err := cli.Confirm(t, c.Yes,
 		fmt.Sprintf("delete the files of %s, release %d?", c.Name, c.Version)); err != nil {

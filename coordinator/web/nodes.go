@@ -1,49 +1,70 @@
 package web
 
 import (
+	"context"
 	"net/http"
+	"slices"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/uptake"
+	choirv1 "choir.example/proto/choir/v1"
 )
 
 // nodesBody is the list of nodes, sorted by name.
 type nodesBody struct {
 	Present int // number of present nodes, without revoked ones
 	Revoked int
+	Lacking int // number of nodes with a problem
+	Note    string
 	Pager   pager
 	Nodes   []nodeRow
 }
 
 type nodeRow struct {
-	Name            string
-	Labels          map[string]string
-	Present         bool
-	Revoked         bool
-	Spent, Reserved uint32
+	*choirv1.NodeStatus
+	Reserved uint32
 }
 
 func (c *console) nodes(r *http.Request, s *state.State) (view, error) {
-	return view{"nodes", "nodes", "Nodes",
-		nodesOf(s, c.source.Present(r.Context()), pageOf(r, uint64(len(s.Nodes))))}, nil
-}
-
-func nodesOf(s *state.State, present map[string]bool, p pager) nodesBody {
-	b := nodesBody{Pager: p}
-	names := s.NodeNames()
-	for _, name := range names {
+	all := c.statuses(r.Context(), s)
+	b := nodesBody{Pager: pageOf(r, uint64(len(all))), Note: verifiedNote(all)}
+	for _, n := range all {
 		switch {
-		case s.Nodes[name].Revoked:
+		case n.Revoked:
 			b.Revoked++
-		case present[name]:
+		case n.Present:
 			b.Present++
 		}
+		if len(uptake.Problems(n)) > 0 {
+			b.Lacking++
+		}
 	}
-	for _, name := range cut(p, names) {
+	for _, n := range cut(b.Pager, all) {
+		b.Nodes = append(b.Nodes, nodeRow{n, s.Nodes[n.Name].Reserved})
+	}
+	return view{"nodes", "nodes", "Nodes", b}, nil
+}
+
+// statuses describes all nodes, as far as the source knows them.
+func (c *console) statuses(ctx context.Context, s *state.State) (all []*choirv1.NodeStatus) {
+	if source, ok := c.source.(fleet); ok {
+		return source.Nodes(ctx, s)
+	}
+	present := c.source.Present(ctx)
+	for _, name := range s.NodeNames() {
 		n := s.Nodes[name]
-		b.Nodes = append(b.Nodes, nodeRow{
-			Name: name, Labels: n.Labels, Present: present[name], Revoked: n.Revoked, Spent: n.Spent,
-			Reserved: n.Reserved,
-		})
+		all = append(all, &choirv1.NodeStatus{Name: name, Labels: n.Labels, Present: present[name],
+			Revoked: n.Revoked, Spent: n.Spent})
 	}
-	return b
+	return all
+}
+
+// verifiedNote explains the mark of verified releases, if a node has one.
+func verifiedNote(nodes []*choirv1.NodeStatus) string {
+	for _, n := range nodes {
+		if slices.ContainsFunc(n.Uptake, (*choirv1.Uptake).GetVerifiedOnly) {
+			return uptake.VerifiedNote
+		}
+	}
+	return ""
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/uptake"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -35,6 +36,8 @@ type releaseBody struct {
 	Columns []figure // what was measured, without values
 	Rows    []variantRow
 	Trial   *trial // nil: all nodes get it
+	Fleet   []*choirv1.UptakeGroup
+	Note    string
 }
 
 type variantRow struct {
@@ -83,6 +86,8 @@ func (c *console) release(r *http.Request, s *state.State) (view, error) {
 	for _, v := range rel.Variants {
 		body.Rows = append(body.Rows, variantRow{v, figures(rel.Task(), v.Evaluation)})
 	}
+	nodes := c.statuses(r.Context(), s)
+	body.Fleet, body.Note = uptake.Groups(nodes, model), verifiedNote(nodes)
 	if source, ok := c.source.(Canaries); ok && rel.IsCanary() {
 		c, err := source.Canary(r.Context(), model, version)
 		if err != nil {

@@ -49,6 +49,11 @@ type Canaries interface {
 	Canary(ctx context.Context, model string, version uint64) (*choirv1.Canary, error)
 }
 
+// fleet is an optional interface of a Source. It describes all nodes of a state, sorted by name.
+type fleet interface {
+	Nodes(ctx context.Context, s *state.State) []*choirv1.NodeStatus
+}
+
 // Cluster is what one coordinator knows about all coordinators.
 type Cluster struct {
 	Leader   string // empty if there is none

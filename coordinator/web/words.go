@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"choir.example/internal/uptake"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -24,6 +25,13 @@ var words = template.FuncMap{
 	"epoch":  epoch,
 	"list":   func(xs []string) string { return strings.Join(xs, ", ") },
 	"plural": plural,
+	"minute": minute,
+
+	"release":  uptake.Release,
+	"why":      uptake.Why,
+	"names":    uptake.Names,
+	"serves":   uptake.Serves,
+	"problems": uptake.Problems,
 }
 
 // num formats a number with thin spaces between thousands.
@@ -40,6 +48,14 @@ func num(v any) string {
 		whole = whole[:i] + "\u202f" + whole[i:]
 	}
 	return whole + rest
+}
+
+// minute formats Unix milliseconds in UTC; 0 is unknown.
+func minute(ms int64) string {
+	if ms == 0 {
+		return "unknown"
+	}
+	return time.UnixMilli(ms).UTC().Format("2006-01-02 15:04")
 }
 
 // size formats a number of bytes.

@@ -72,6 +72,22 @@ groups:
           summary: The federation's root certificate ends in {{ $value | humanizeDuration }}
           description: choir cluster rotate-root makes a new one.
 
+      - alert: ChoirNodesTakeNoRelease
+        expr: max(choir_coordinator_nodes_blocked) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} nodes cannot take a release, or refuse it"
+          description: choir cluster nodes names them and says why.
+
+      - alert: ChoirNodesDoNotRenew
+        expr: max(choir_coordinator_nodes_expiring) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: The certificates of {{ $value }} nodes end within two days, or have ended
+          description: choir cluster nodes shows their last contact. Start them, or revoke those that are gone for good.
+
   - name: choir-nodes
     rules:
       - alert: ChoirNodeNotReady

@@ -16,6 +16,9 @@ import (
 // askTimeout bounds one question to other coordinators.
 const askTimeout = time.Second
 
+// answerBytes bounds an answer. The reports of thousands of nodes can exceed gRPC's 4 MiB.
+const answerBytes = 128 << 20
+
 // Peers calls the other coordinators. It keeps one connection to each.
 type Peers struct {
 	self  string // this coordinator's name
@@ -144,7 +147,7 @@ func (p *Peers) ask(
 	if err != nil {
 		return nil, err
 	}
-	return peer.Presence(ctx, req)
+	return peer.Presence(ctx, req, grpc.MaxCallRecvMsgSize(answerBytes))
 }
 
 // note remembers whether a peer answered.

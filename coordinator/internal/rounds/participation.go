@@ -15,9 +15,8 @@ import (
 type Participation struct {
 	mu       sync.Mutex           // guards the fields below
 	read     uint64               // number of records
-	enrolled map[string]uint64    // by node: record of its enrolment
+	enrolled map[string]uint64    // by node: record of its first enrolment
 	counted  map[Attempt][]string // nodes of training rounds that are still open
-	took     map[string]uint64    // by node: training rounds with its update
 	closed   map[string]*closings // by the jobs' condition on nodes
 }
 
@@ -26,16 +25,18 @@ type Participation struct {
 type closings struct {
 	spec    *choirv1.JobSpec
 	records []uint64
+	took    map[string]uint64 // by node: rounds with its update
 }
 
 // Counts returns two numbers for each node: the training rounds that it took part in, and those
-// that it could have joined since its enrolment.
+// that it could have joined since its enrolment. The second includes the first, even if the node
+// was revoked or got other labels since.
 func (t *Participation) Counts(s *state.State) (took, all map[string]uint64, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.enrolled == nil {
-		t.enrolled, t.counted, t.took, t.closed = map[string]uint64{}, map[Attempt][]string{},
-			map[string]uint64{}, map[string]*closings{}
+		t.enrolled, t.counted, t.closed = map[string]uint64{}, map[Attempt][]string{},
+			map[string]*closings{}
 	}
 	for ; t.read < s.Log.Size(); t.read++ {
 		r, err := audit.Decode(s.Log.Record(t.read))
@@ -46,12 +47,14 @@ func (t *Participation) Counts(s *state.State) (took, all map[string]uint64, err
 	}
 	took, all = map[string]uint64{}, map[string]uint64{}
 	for name, n := range s.Nodes {
-		took[name] = t.took[name]
 		for _, c := range t.closed {
+			could := c.took[name]
 			if n.May(c.spec) {
 				before, _ := slices.BinarySearch(c.records, t.enrolled[name])
-				all[name] += uint64(len(c.records) - before)
+				could = uint64(len(c.records) - before)
 			}
+			took[name] += c.took[name]
+			all[name] += could
 		}
 	}
 	return took, all, nil
@@ -61,7 +64,9 @@ func (t *Participation) Counts(s *state.State) (took, all map[string]uint64, err
 func (t *Participation) take(s *state.State, r audit.Record) {
 	switch r := r.(type) {
 	case *audit.Enrolled:
-		t.enrolled[r.Node] = t.read
+		if _, again := t.enrolled[r.Node]; !again {
+			t.enrolled[r.Node] = t.read
+		}
 	case *audit.RoundOpened:
 		if choirv1.RoundKind(r.RoundKind) == choirv1.RoundKind_ROUND_KIND_TRAIN {
 			t.counted[Attempt{r.Job, r.Round, r.Attempt}] = []string{}
@@ -86,17 +91,18 @@ func (t *Participation) close(s *state.State, key Attempt) {
 		return
 	}
 	delete(t.counted, key)
-	for _, name := range nodes {
-		t.took[name]++
-	}
 	j, ok := s.Jobs[key.Job]
 	if !ok {
-		return
+		return // the job was deleted, so nobody knows which nodes it could invite
 	}
 	spec := j.MustSpec()
 	if t.closed[where(spec)] == nil {
-		t.closed[where(spec)] = &closings{spec: &choirv1.JobSpec{Where: spec.Where}}
+		t.closed[where(spec)] = &closings{spec: &choirv1.JobSpec{Where: spec.Where},
+			took: map[string]uint64{}}
 	}
 	c := t.closed[where(spec)]
 	c.records = append(c.records, t.read)
+	for _, name := range nodes {
+		c.took[name]++
+	}
 }

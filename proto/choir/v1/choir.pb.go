@@ -3170,6 +3170,7 @@ type ReleaseRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Model         string                 `protobuf:"bytes,1,opt,name=model,proto3" json:"model,omitempty"`
 	Version       uint64                 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"` // 0: the newest
+	Fleet         bool                   `protobuf:"varint,3,opt,name=fleet,proto3" json:"fleet,omitempty"`     // Operators.GetRelease: also return Release.fleet
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3218,6 +3219,13 @@ func (x *ReleaseRequest) GetVersion() uint64 {
 	return 0
 }
 
+func (x *ReleaseRequest) GetFleet() bool {
+	if x != nil {
+		return x.Fleet
+	}
+	return false
+}
+
 type Release struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	Model      string                 `protobuf:"bytes,1,opt,name=model,proto3" json:"model,omitempty"`
@@ -3234,7 +3242,8 @@ type Release struct {
 	By      string  `protobuf:"bytes,21,opt,name=by,proto3" json:"by,omitempty"`           // operator who ordered it; empty: the job made it
 	Canary  *Canary `protobuf:"bytes,22,opt,name=canary,proto3" json:"canary,omitempty"`   // which nodes get it; absent if all do
 	// share of the weights that pruned-int8 drops; 0 without that variant, or if the job is deleted
-	PrunePercent  uint32 `protobuf:"varint,23,opt,name=prune_percent,json=prunePercent,proto3" json:"prune_percent,omitempty"`
+	PrunePercent  uint32         `protobuf:"varint,23,opt,name=prune_percent,json=prunePercent,proto3" json:"prune_percent,omitempty"`
+	Fleet         []*UptakeGroup `protobuf:"bytes,24,rep,name=fleet,proto3" json:"fleet,omitempty"` // which releases of this model the nodes have, newest first
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3351,6 +3360,13 @@ func (x *Release) GetPrunePercent() uint32 {
 		return x.PrunePercent
 	}
 	return 0
+}
+
+func (x *Release) GetFleet() []*UptakeGroup {
+	if x != nil {
+		return x.Fleet
+	}
+	return nil
 }
 
 // Canary says which nodes get a release, until an operator promotes it, and how it does there.
@@ -4358,6 +4374,7 @@ type NodeStatus struct {
 	LastContactMs        int64         `protobuf:"varint,12,opt,name=last_contact_ms,json=lastContactMs,proto3" json:"last_contact_ms,omitempty"`                      // Unix time; 0 if no coordinator remembers a call
 	CertificateExpiresMs int64         `protobuf:"varint,13,opt,name=certificate_expires_ms,json=certificateExpiresMs,proto3" json:"certificate_expires_ms,omitempty"` // Unix time; 0 if unknown
 	Report               *NodeReport   `protobuf:"bytes,14,opt,name=report,proto3" json:"report,omitempty"`                                                            // its latest; absent for nodes before protocol 3
+	Uptake               []*Uptake     `protobuf:"bytes,15,rep,name=uptake,proto3" json:"uptake,omitempty"`                                                            // by model; empty for a revoked node
 	unknownFields        protoimpl.UnknownFields
 	sizeCache            protoimpl.SizeCache
 }
@@ -4490,6 +4507,175 @@ func (x *NodeStatus) GetReport() *NodeReport {
 	return nil
 }
 
+func (x *NodeStatus) GetUptake() []*Uptake {
+	if x != nil {
+		return x.Uptake
+	}
+	return nil
+}
+
+// Uptake says how far a node has followed the releases of a model.
+type Uptake struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Model         string                 `protobuf:"bytes,1,opt,name=model,proto3" json:"model,omitempty"`
+	Version       uint64                 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`                               // as in ModelReport
+	VerifiedOnly  bool                   `protobuf:"varint,3,opt,name=verified_only,json=verifiedOnly,proto3" json:"verified_only,omitempty"` // as in ModelReport
+	Unreported    bool                   `protobuf:"varint,4,opt,name=unreported,proto3" json:"unreported,omitempty"`                         // version is unknown
+	Due           uint64                 `protobuf:"varint,5,opt,name=due,proto3" json:"due,omitempty"`                                       // release that is meant for the node; 0: none
+	State         string                 `protobuf:"bytes,6,opt,name=state,proto3" json:"state,omitempty"`                                    // current, behind, blocked, withdrawn, unused or unknown
+	Reason        string                 `protobuf:"bytes,7,opt,name=reason,proto3" json:"reason,omitempty"`                                  // why it is blocked
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Uptake) Reset() {
+	*x = Uptake{}
+	mi := &file_choir_v1_choir_proto_msgTypes[52]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Uptake) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Uptake) ProtoMessage() {}
+
+func (x *Uptake) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[52]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Uptake.ProtoReflect.Descriptor instead.
+func (*Uptake) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{52}
+}
+
+func (x *Uptake) GetModel() string {
+	if x != nil {
+		return x.Model
+	}
+	return ""
+}
+
+func (x *Uptake) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *Uptake) GetVerifiedOnly() bool {
+	if x != nil {
+		return x.VerifiedOnly
+	}
+	return false
+}
+
+func (x *Uptake) GetUnreported() bool {
+	if x != nil {
+		return x.Unreported
+	}
+	return false
+}
+
+func (x *Uptake) GetDue() uint64 {
+	if x != nil {
+		return x.Due
+	}
+	return 0
+}
+
+func (x *Uptake) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *Uptake) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+// UptakeGroup counts nodes that are equally far.
+type UptakeGroup struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Uptake        *Uptake                `protobuf:"bytes,1,opt,name=uptake,proto3" json:"uptake,omitempty"`
+	Nodes         uint32                 `protobuf:"varint,2,opt,name=nodes,proto3" json:"nodes,omitempty"`
+	Away          uint32                 `protobuf:"varint,3,opt,name=away,proto3" json:"away,omitempty"`  // those of them that are not present; their last report counts
+	Names         []string               `protobuf:"bytes,4,rep,name=names,proto3" json:"names,omitempty"` // the first five
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UptakeGroup) Reset() {
+	*x = UptakeGroup{}
+	mi := &file_choir_v1_choir_proto_msgTypes[53]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UptakeGroup) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UptakeGroup) ProtoMessage() {}
+
+func (x *UptakeGroup) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[53]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UptakeGroup.ProtoReflect.Descriptor instead.
+func (*UptakeGroup) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{53}
+}
+
+func (x *UptakeGroup) GetUptake() *Uptake {
+	if x != nil {
+		return x.Uptake
+	}
+	return nil
+}
+
+func (x *UptakeGroup) GetNodes() uint32 {
+	if x != nil {
+		return x.Nodes
+	}
+	return 0
+}
+
+func (x *UptakeGroup) GetAway() uint32 {
+	if x != nil {
+		return x.Away
+	}
+	return 0
+}
+
+func (x *UptakeGroup) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
 type JobDecline struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
@@ -4500,7 +4686,7 @@ type JobDecline struct {
 
 func (x *JobDecline) Reset() {
 	*x = JobDecline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[52]
+	mi := &file_choir_v1_choir_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4512,7 +4698,7 @@ func (x *JobDecline) String() string {
 func (*JobDecline) ProtoMessage() {}
 
 func (x *JobDecline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[52]
+	mi := &file_choir_v1_choir_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4525,7 +4711,7 @@ func (x *JobDecline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobDecline.ProtoReflect.Descriptor instead.
 func (*JobDecline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{52}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *JobDecline) GetJob() string {
@@ -4551,7 +4737,7 @@ type RevokeNodeRequest struct {
 
 func (x *RevokeNodeRequest) Reset() {
 	*x = RevokeNodeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[53]
+	mi := &file_choir_v1_choir_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4563,7 +4749,7 @@ func (x *RevokeNodeRequest) String() string {
 func (*RevokeNodeRequest) ProtoMessage() {}
 
 func (x *RevokeNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[53]
+	mi := &file_choir_v1_choir_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4576,7 +4762,7 @@ func (x *RevokeNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNodeRequest.ProtoReflect.Descriptor instead.
 func (*RevokeNodeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{53}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *RevokeNodeRequest) GetName() string {
@@ -4594,7 +4780,7 @@ type RevokeNodeReply struct {
 
 func (x *RevokeNodeReply) Reset() {
 	*x = RevokeNodeReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[54]
+	mi := &file_choir_v1_choir_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4606,7 +4792,7 @@ func (x *RevokeNodeReply) String() string {
 func (*RevokeNodeReply) ProtoMessage() {}
 
 func (x *RevokeNodeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[54]
+	mi := &file_choir_v1_choir_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4619,7 +4805,7 @@ func (x *RevokeNodeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNodeReply.ProtoReflect.Descriptor instead.
 func (*RevokeNodeReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{54}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{56}
 }
 
 type RevokePersonRequest struct {
@@ -4631,7 +4817,7 @@ type RevokePersonRequest struct {
 
 func (x *RevokePersonRequest) Reset() {
 	*x = RevokePersonRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[55]
+	mi := &file_choir_v1_choir_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4643,7 +4829,7 @@ func (x *RevokePersonRequest) String() string {
 func (*RevokePersonRequest) ProtoMessage() {}
 
 func (x *RevokePersonRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[55]
+	mi := &file_choir_v1_choir_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4656,7 +4842,7 @@ func (x *RevokePersonRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePersonRequest.ProtoReflect.Descriptor instead.
 func (*RevokePersonRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{55}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *RevokePersonRequest) GetFingerprint() string {
@@ -4674,7 +4860,7 @@ type RevokePersonReply struct {
 
 func (x *RevokePersonReply) Reset() {
 	*x = RevokePersonReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[56]
+	mi := &file_choir_v1_choir_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4686,7 +4872,7 @@ func (x *RevokePersonReply) String() string {
 func (*RevokePersonReply) ProtoMessage() {}
 
 func (x *RevokePersonReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[56]
+	mi := &file_choir_v1_choir_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4699,7 +4885,7 @@ func (x *RevokePersonReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePersonReply.ProtoReflect.Descriptor instead.
 func (*RevokePersonReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{56}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{58}
 }
 
 type ListJoinsRequest struct {
@@ -4710,7 +4896,7 @@ type ListJoinsRequest struct {
 
 func (x *ListJoinsRequest) Reset() {
 	*x = ListJoinsRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[57]
+	mi := &file_choir_v1_choir_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4722,7 +4908,7 @@ func (x *ListJoinsRequest) String() string {
 func (*ListJoinsRequest) ProtoMessage() {}
 
 func (x *ListJoinsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[57]
+	mi := &file_choir_v1_choir_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4735,7 +4921,7 @@ func (x *ListJoinsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJoinsRequest.ProtoReflect.Descriptor instead.
 func (*ListJoinsRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{57}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{59}
 }
 
 type ListJoinsReply struct {
@@ -4747,7 +4933,7 @@ type ListJoinsReply struct {
 
 func (x *ListJoinsReply) Reset() {
 	*x = ListJoinsReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[58]
+	mi := &file_choir_v1_choir_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4759,7 +4945,7 @@ func (x *ListJoinsReply) String() string {
 func (*ListJoinsReply) ProtoMessage() {}
 
 func (x *ListJoinsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[58]
+	mi := &file_choir_v1_choir_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4772,7 +4958,7 @@ func (x *ListJoinsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJoinsReply.ProtoReflect.Descriptor instead.
 func (*ListJoinsReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{58}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ListJoinsReply) GetJoins() []*JoinStatus {
@@ -4795,7 +4981,7 @@ type JoinStatus struct {
 
 func (x *JoinStatus) Reset() {
 	*x = JoinStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[59]
+	mi := &file_choir_v1_choir_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4807,7 +4993,7 @@ func (x *JoinStatus) String() string {
 func (*JoinStatus) ProtoMessage() {}
 
 func (x *JoinStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[59]
+	mi := &file_choir_v1_choir_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4820,7 +5006,7 @@ func (x *JoinStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinStatus.ProtoReflect.Descriptor instead.
 func (*JoinStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{59}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *JoinStatus) GetName() string {
@@ -4869,7 +5055,7 @@ type ApproveCoordinatorRequest struct {
 
 func (x *ApproveCoordinatorRequest) Reset() {
 	*x = ApproveCoordinatorRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[60]
+	mi := &file_choir_v1_choir_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4881,7 +5067,7 @@ func (x *ApproveCoordinatorRequest) String() string {
 func (*ApproveCoordinatorRequest) ProtoMessage() {}
 
 func (x *ApproveCoordinatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[60]
+	mi := &file_choir_v1_choir_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4894,7 +5080,7 @@ func (x *ApproveCoordinatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinatorRequest.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinatorRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{60}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ApproveCoordinatorRequest) GetName() string {
@@ -4926,7 +5112,7 @@ type ApproveCoordinatorReply struct {
 
 func (x *ApproveCoordinatorReply) Reset() {
 	*x = ApproveCoordinatorReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[61]
+	mi := &file_choir_v1_choir_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4938,7 +5124,7 @@ func (x *ApproveCoordinatorReply) String() string {
 func (*ApproveCoordinatorReply) ProtoMessage() {}
 
 func (x *ApproveCoordinatorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[61]
+	mi := &file_choir_v1_choir_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4951,7 +5137,7 @@ func (x *ApproveCoordinatorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinatorReply.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinatorReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{61}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{63}
 }
 
 type RemoveCoordinatorRequest struct {
@@ -4963,7 +5149,7 @@ type RemoveCoordinatorRequest struct {
 
 func (x *RemoveCoordinatorRequest) Reset() {
 	*x = RemoveCoordinatorRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[62]
+	mi := &file_choir_v1_choir_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4975,7 +5161,7 @@ func (x *RemoveCoordinatorRequest) String() string {
 func (*RemoveCoordinatorRequest) ProtoMessage() {}
 
 func (x *RemoveCoordinatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[62]
+	mi := &file_choir_v1_choir_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4988,7 +5174,7 @@ func (x *RemoveCoordinatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinatorRequest.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinatorRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{62}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *RemoveCoordinatorRequest) GetName() string {
@@ -5006,7 +5192,7 @@ type RemoveCoordinatorReply struct {
 
 func (x *RemoveCoordinatorReply) Reset() {
 	*x = RemoveCoordinatorReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[63]
+	mi := &file_choir_v1_choir_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5018,7 +5204,7 @@ func (x *RemoveCoordinatorReply) String() string {
 func (*RemoveCoordinatorReply) ProtoMessage() {}
 
 func (x *RemoveCoordinatorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[63]
+	mi := &file_choir_v1_choir_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5031,7 +5217,7 @@ func (x *RemoveCoordinatorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinatorReply.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinatorReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{63}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{65}
 }
 
 type ListCertificatesRequest struct {
@@ -5042,7 +5228,7 @@ type ListCertificatesRequest struct {
 
 func (x *ListCertificatesRequest) Reset() {
 	*x = ListCertificatesRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[64]
+	mi := &file_choir_v1_choir_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5054,7 +5240,7 @@ func (x *ListCertificatesRequest) String() string {
 func (*ListCertificatesRequest) ProtoMessage() {}
 
 func (x *ListCertificatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[64]
+	mi := &file_choir_v1_choir_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5067,7 +5253,7 @@ func (x *ListCertificatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCertificatesRequest.ProtoReflect.Descriptor instead.
 func (*ListCertificatesRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{64}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{66}
 }
 
 type ListCertificatesReply struct {
@@ -5084,7 +5270,7 @@ type ListCertificatesReply struct {
 
 func (x *ListCertificatesReply) Reset() {
 	*x = ListCertificatesReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[65]
+	mi := &file_choir_v1_choir_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5096,7 +5282,7 @@ func (x *ListCertificatesReply) String() string {
 func (*ListCertificatesReply) ProtoMessage() {}
 
 func (x *ListCertificatesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[65]
+	mi := &file_choir_v1_choir_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5109,7 +5295,7 @@ func (x *ListCertificatesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCertificatesReply.ProtoReflect.Descriptor instead.
 func (*ListCertificatesReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{65}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ListCertificatesReply) GetRoots() []*RootStatus {
@@ -5152,7 +5338,7 @@ type RootStatus struct {
 
 func (x *RootStatus) Reset() {
 	*x = RootStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[66]
+	mi := &file_choir_v1_choir_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5164,7 +5350,7 @@ func (x *RootStatus) String() string {
 func (*RootStatus) ProtoMessage() {}
 
 func (x *RootStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[66]
+	mi := &file_choir_v1_choir_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5177,7 +5363,7 @@ func (x *RootStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RootStatus.ProtoReflect.Descriptor instead.
 func (*RootStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{66}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *RootStatus) GetCertificate() []byte {
@@ -5212,7 +5398,7 @@ type OfficerStatus struct {
 
 func (x *OfficerStatus) Reset() {
 	*x = OfficerStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[67]
+	mi := &file_choir_v1_choir_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5224,7 +5410,7 @@ func (x *OfficerStatus) String() string {
 func (*OfficerStatus) ProtoMessage() {}
 
 func (x *OfficerStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[67]
+	mi := &file_choir_v1_choir_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5237,7 +5423,7 @@ func (x *OfficerStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfficerStatus.ProtoReflect.Descriptor instead.
 func (*OfficerStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{67}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *OfficerStatus) GetKey() []byte {
@@ -5274,7 +5460,7 @@ type RotateRootRequest struct {
 
 func (x *RotateRootRequest) Reset() {
 	*x = RotateRootRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[68]
+	mi := &file_choir_v1_choir_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5286,7 +5472,7 @@ func (x *RotateRootRequest) String() string {
 func (*RotateRootRequest) ProtoMessage() {}
 
 func (x *RotateRootRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[68]
+	mi := &file_choir_v1_choir_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5299,7 +5485,7 @@ func (x *RotateRootRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRootRequest.ProtoReflect.Descriptor instead.
 func (*RotateRootRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{68}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *RotateRootRequest) GetOld() []byte {
@@ -5345,7 +5531,7 @@ type RotateRootReply struct {
 
 func (x *RotateRootReply) Reset() {
 	*x = RotateRootReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[69]
+	mi := &file_choir_v1_choir_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5357,7 +5543,7 @@ func (x *RotateRootReply) String() string {
 func (*RotateRootReply) ProtoMessage() {}
 
 func (x *RotateRootReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[69]
+	mi := &file_choir_v1_choir_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5370,7 +5556,7 @@ func (x *RotateRootReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRootReply.ProtoReflect.Descriptor instead.
 func (*RotateRootReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{69}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{71}
 }
 
 type RenewCoordinatorRequest struct {
@@ -5382,7 +5568,7 @@ type RenewCoordinatorRequest struct {
 
 func (x *RenewCoordinatorRequest) Reset() {
 	*x = RenewCoordinatorRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[70]
+	mi := &file_choir_v1_choir_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5394,7 +5580,7 @@ func (x *RenewCoordinatorRequest) String() string {
 func (*RenewCoordinatorRequest) ProtoMessage() {}
 
 func (x *RenewCoordinatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[70]
+	mi := &file_choir_v1_choir_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5407,7 +5593,7 @@ func (x *RenewCoordinatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinatorRequest.ProtoReflect.Descriptor instead.
 func (*RenewCoordinatorRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{70}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *RenewCoordinatorRequest) GetCoordinator() *CertifiedCoordinator {
@@ -5425,7 +5611,7 @@ type RenewCoordinatorReply struct {
 
 func (x *RenewCoordinatorReply) Reset() {
 	*x = RenewCoordinatorReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[71]
+	mi := &file_choir_v1_choir_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5437,7 +5623,7 @@ func (x *RenewCoordinatorReply) String() string {
 func (*RenewCoordinatorReply) ProtoMessage() {}
 
 func (x *RenewCoordinatorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[71]
+	mi := &file_choir_v1_choir_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5450,7 +5636,7 @@ func (x *RenewCoordinatorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinatorReply.ProtoReflect.Descriptor instead.
 func (*RenewCoordinatorReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{71}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{73}
 }
 
 type AdmitOfficerRequest struct {
@@ -5465,7 +5651,7 @@ type AdmitOfficerRequest struct {
 
 func (x *AdmitOfficerRequest) Reset() {
 	*x = AdmitOfficerRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[72]
+	mi := &file_choir_v1_choir_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5477,7 +5663,7 @@ func (x *AdmitOfficerRequest) String() string {
 func (*AdmitOfficerRequest) ProtoMessage() {}
 
 func (x *AdmitOfficerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[72]
+	mi := &file_choir_v1_choir_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5490,7 +5676,7 @@ func (x *AdmitOfficerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficerRequest.ProtoReflect.Descriptor instead.
 func (*AdmitOfficerRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{72}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *AdmitOfficerRequest) GetKey() []byte {
@@ -5529,7 +5715,7 @@ type AdmitOfficerReply struct {
 
 func (x *AdmitOfficerReply) Reset() {
 	*x = AdmitOfficerReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[73]
+	mi := &file_choir_v1_choir_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5541,7 +5727,7 @@ func (x *AdmitOfficerReply) String() string {
 func (*AdmitOfficerReply) ProtoMessage() {}
 
 func (x *AdmitOfficerReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[73]
+	mi := &file_choir_v1_choir_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5554,7 +5740,7 @@ func (x *AdmitOfficerReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficerReply.ProtoReflect.Descriptor instead.
 func (*AdmitOfficerReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{73}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{75}
 }
 
 type ListJobsRequest struct {
@@ -5567,7 +5753,7 @@ type ListJobsRequest struct {
 
 func (x *ListJobsRequest) Reset() {
 	*x = ListJobsRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[74]
+	mi := &file_choir_v1_choir_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5579,7 +5765,7 @@ func (x *ListJobsRequest) String() string {
 func (*ListJobsRequest) ProtoMessage() {}
 
 func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[74]
+	mi := &file_choir_v1_choir_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5592,7 +5778,7 @@ func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsRequest.ProtoReflect.Descriptor instead.
 func (*ListJobsRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{74}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ListJobsRequest) GetPageSize() uint32 {
@@ -5619,7 +5805,7 @@ type ListJobsReply struct {
 
 func (x *ListJobsReply) Reset() {
 	*x = ListJobsReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[75]
+	mi := &file_choir_v1_choir_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5631,7 +5817,7 @@ func (x *ListJobsReply) String() string {
 func (*ListJobsReply) ProtoMessage() {}
 
 func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[75]
+	mi := &file_choir_v1_choir_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5644,7 +5830,7 @@ func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsReply.ProtoReflect.Descriptor instead.
 func (*ListJobsReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{75}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ListJobsReply) GetJobs() []*JobStatus {
@@ -5673,7 +5859,7 @@ type ControlJobRequest struct {
 
 func (x *ControlJobRequest) Reset() {
 	*x = ControlJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[76]
+	mi := &file_choir_v1_choir_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5685,7 +5871,7 @@ func (x *ControlJobRequest) String() string {
 func (*ControlJobRequest) ProtoMessage() {}
 
 func (x *ControlJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[76]
+	mi := &file_choir_v1_choir_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5698,7 +5884,7 @@ func (x *ControlJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJobRequest.ProtoReflect.Descriptor instead.
 func (*ControlJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{76}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ControlJobRequest) GetName() string {
@@ -5738,7 +5924,7 @@ type ControlJobReply struct {
 
 func (x *ControlJobReply) Reset() {
 	*x = ControlJobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[77]
+	mi := &file_choir_v1_choir_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5750,7 +5936,7 @@ func (x *ControlJobReply) String() string {
 func (*ControlJobReply) ProtoMessage() {}
 
 func (x *ControlJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[77]
+	mi := &file_choir_v1_choir_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5763,7 +5949,7 @@ func (x *ControlJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJobReply.ProtoReflect.Descriptor instead.
 func (*ControlJobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{77}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ControlJobReply) GetRounds() uint64 {
@@ -5782,7 +5968,7 @@ type DeleteJobRequest struct {
 
 func (x *DeleteJobRequest) Reset() {
 	*x = DeleteJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[78]
+	mi := &file_choir_v1_choir_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5794,7 +5980,7 @@ func (x *DeleteJobRequest) String() string {
 func (*DeleteJobRequest) ProtoMessage() {}
 
 func (x *DeleteJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[78]
+	mi := &file_choir_v1_choir_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5807,7 +5993,7 @@ func (x *DeleteJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJobRequest.ProtoReflect.Descriptor instead.
 func (*DeleteJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{78}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *DeleteJobRequest) GetName() string {
@@ -5825,7 +6011,7 @@ type DeleteJobReply struct {
 
 func (x *DeleteJobReply) Reset() {
 	*x = DeleteJobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[79]
+	mi := &file_choir_v1_choir_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5837,7 +6023,7 @@ func (x *DeleteJobReply) String() string {
 func (*DeleteJobReply) ProtoMessage() {}
 
 func (x *DeleteJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[79]
+	mi := &file_choir_v1_choir_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5850,7 +6036,7 @@ func (x *DeleteJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJobReply.ProtoReflect.Descriptor instead.
 func (*DeleteJobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{79}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{81}
 }
 
 type DeleteReleaseRequest struct {
@@ -5863,7 +6049,7 @@ type DeleteReleaseRequest struct {
 
 func (x *DeleteReleaseRequest) Reset() {
 	*x = DeleteReleaseRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[80]
+	mi := &file_choir_v1_choir_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5875,7 +6061,7 @@ func (x *DeleteReleaseRequest) String() string {
 func (*DeleteReleaseRequest) ProtoMessage() {}
 
 func (x *DeleteReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[80]
+	mi := &file_choir_v1_choir_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5888,7 +6074,7 @@ func (x *DeleteReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteReleaseRequest.ProtoReflect.Descriptor instead.
 func (*DeleteReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{80}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *DeleteReleaseRequest) GetModel() string {
@@ -5913,7 +6099,7 @@ type DeleteReleaseReply struct {
 
 func (x *DeleteReleaseReply) Reset() {
 	*x = DeleteReleaseReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[81]
+	mi := &file_choir_v1_choir_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5925,7 +6111,7 @@ func (x *DeleteReleaseReply) String() string {
 func (*DeleteReleaseReply) ProtoMessage() {}
 
 func (x *DeleteReleaseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[81]
+	mi := &file_choir_v1_choir_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5938,7 +6124,7 @@ func (x *DeleteReleaseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteReleaseReply.ProtoReflect.Descriptor instead.
 func (*DeleteReleaseReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{81}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{83}
 }
 
 type PushRequest struct {
@@ -5954,7 +6140,7 @@ type PushRequest struct {
 
 func (x *PushRequest) Reset() {
 	*x = PushRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[82]
+	mi := &file_choir_v1_choir_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5966,7 +6152,7 @@ func (x *PushRequest) String() string {
 func (*PushRequest) ProtoMessage() {}
 
 func (x *PushRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[82]
+	mi := &file_choir_v1_choir_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5979,7 +6165,7 @@ func (x *PushRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushRequest.ProtoReflect.Descriptor instead.
 func (*PushRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{82}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *PushRequest) GetBody() isPushRequest_Body {
@@ -6033,7 +6219,7 @@ type PromoteRequest struct {
 
 func (x *PromoteRequest) Reset() {
 	*x = PromoteRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[83]
+	mi := &file_choir_v1_choir_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6045,7 +6231,7 @@ func (x *PromoteRequest) String() string {
 func (*PromoteRequest) ProtoMessage() {}
 
 func (x *PromoteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[83]
+	mi := &file_choir_v1_choir_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6058,7 +6244,7 @@ func (x *PromoteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRequest.ProtoReflect.Descriptor instead.
 func (*PromoteRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{83}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *PromoteRequest) GetModel() string {
@@ -6086,7 +6272,7 @@ type RollBackRequest struct {
 
 func (x *RollBackRequest) Reset() {
 	*x = RollBackRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[84]
+	mi := &file_choir_v1_choir_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6098,7 +6284,7 @@ func (x *RollBackRequest) String() string {
 func (*RollBackRequest) ProtoMessage() {}
 
 func (x *RollBackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[84]
+	mi := &file_choir_v1_choir_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6111,7 +6297,7 @@ func (x *RollBackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBackRequest.ProtoReflect.Descriptor instead.
 func (*RollBackRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{84}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *RollBackRequest) GetModel() string {
@@ -6145,7 +6331,7 @@ type ListReleasesRequest struct {
 
 func (x *ListReleasesRequest) Reset() {
 	*x = ListReleasesRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[85]
+	mi := &file_choir_v1_choir_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6157,7 +6343,7 @@ func (x *ListReleasesRequest) String() string {
 func (*ListReleasesRequest) ProtoMessage() {}
 
 func (x *ListReleasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[85]
+	mi := &file_choir_v1_choir_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6170,7 +6356,7 @@ func (x *ListReleasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReleasesRequest.ProtoReflect.Descriptor instead.
 func (*ListReleasesRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{85}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *ListReleasesRequest) GetPageSize() uint32 {
@@ -6197,7 +6383,7 @@ type ListReleasesReply struct {
 
 func (x *ListReleasesReply) Reset() {
 	*x = ListReleasesReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[86]
+	mi := &file_choir_v1_choir_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6209,7 +6395,7 @@ func (x *ListReleasesReply) String() string {
 func (*ListReleasesReply) ProtoMessage() {}
 
 func (x *ListReleasesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[86]
+	mi := &file_choir_v1_choir_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6222,7 +6408,7 @@ func (x *ListReleasesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReleasesReply.ProtoReflect.Descriptor instead.
 func (*ListReleasesReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{86}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *ListReleasesReply) GetReleases() []*Release {
@@ -6253,7 +6439,7 @@ type SubmitJobRequest struct {
 
 func (x *SubmitJobRequest) Reset() {
 	*x = SubmitJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[87]
+	mi := &file_choir_v1_choir_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6265,7 +6451,7 @@ func (x *SubmitJobRequest) String() string {
 func (*SubmitJobRequest) ProtoMessage() {}
 
 func (x *SubmitJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[87]
+	mi := &file_choir_v1_choir_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6278,7 +6464,7 @@ func (x *SubmitJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJobRequest.ProtoReflect.Descriptor instead.
 func (*SubmitJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{87}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *SubmitJobRequest) GetSpec() *JobSpec {
@@ -6318,7 +6504,7 @@ type SubmitJobReply struct {
 
 func (x *SubmitJobReply) Reset() {
 	*x = SubmitJobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[88]
+	mi := &file_choir_v1_choir_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6330,7 +6516,7 @@ func (x *SubmitJobReply) String() string {
 func (*SubmitJobReply) ProtoMessage() {}
 
 func (x *SubmitJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[88]
+	mi := &file_choir_v1_choir_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6343,7 +6529,7 @@ func (x *SubmitJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJobReply.ProtoReflect.Descriptor instead.
 func (*SubmitJobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{88}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *SubmitJobReply) GetName() string {
@@ -6366,7 +6552,7 @@ type GetJobRequest struct {
 
 func (x *GetJobRequest) Reset() {
 	*x = GetJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[89]
+	mi := &file_choir_v1_choir_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6378,7 +6564,7 @@ func (x *GetJobRequest) String() string {
 func (*GetJobRequest) ProtoMessage() {}
 
 func (x *GetJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[89]
+	mi := &file_choir_v1_choir_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6391,7 +6577,7 @@ func (x *GetJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetJobRequest.ProtoReflect.Descriptor instead.
 func (*GetJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{89}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *GetJobRequest) GetName() string {
@@ -6451,7 +6637,7 @@ type JobStatus struct {
 
 func (x *JobStatus) Reset() {
 	*x = JobStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[90]
+	mi := &file_choir_v1_choir_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6463,7 +6649,7 @@ func (x *JobStatus) String() string {
 func (*JobStatus) ProtoMessage() {}
 
 func (x *JobStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[90]
+	mi := &file_choir_v1_choir_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6476,7 +6662,7 @@ func (x *JobStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobStatus.ProtoReflect.Descriptor instead.
 func (*JobStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{90}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *JobStatus) GetName() string {
@@ -6624,7 +6810,7 @@ type SlowNode struct {
 
 func (x *SlowNode) Reset() {
 	*x = SlowNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[91]
+	mi := &file_choir_v1_choir_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6636,7 +6822,7 @@ func (x *SlowNode) String() string {
 func (*SlowNode) ProtoMessage() {}
 
 func (x *SlowNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[91]
+	mi := &file_choir_v1_choir_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6649,7 +6835,7 @@ func (x *SlowNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlowNode.ProtoReflect.Descriptor instead.
 func (*SlowNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{91}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *SlowNode) GetNode() string {
@@ -6704,7 +6890,7 @@ type RoundStatus struct {
 
 func (x *RoundStatus) Reset() {
 	*x = RoundStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[92]
+	mi := &file_choir_v1_choir_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6716,7 +6902,7 @@ func (x *RoundStatus) String() string {
 func (*RoundStatus) ProtoMessage() {}
 
 func (x *RoundStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[92]
+	mi := &file_choir_v1_choir_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6729,7 +6915,7 @@ func (x *RoundStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoundStatus.ProtoReflect.Descriptor instead.
 func (*RoundStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{92}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *RoundStatus) GetRound() uint64 {
@@ -6839,7 +7025,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[93]
+	mi := &file_choir_v1_choir_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6851,7 +7037,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[93]
+	mi := &file_choir_v1_choir_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6864,7 +7050,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{93}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *StatusRequest) GetUnconfirmed() bool {
@@ -6896,7 +7082,7 @@ type StatusReply struct {
 
 func (x *StatusReply) Reset() {
 	*x = StatusReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[94]
+	mi := &file_choir_v1_choir_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6908,7 +7094,7 @@ func (x *StatusReply) String() string {
 func (*StatusReply) ProtoMessage() {}
 
 func (x *StatusReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[94]
+	mi := &file_choir_v1_choir_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6921,7 +7107,7 @@ func (x *StatusReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusReply.ProtoReflect.Descriptor instead.
 func (*StatusReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{94}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *StatusReply) GetCluster() string {
@@ -7027,7 +7213,7 @@ type ReplicaStatus struct {
 
 func (x *ReplicaStatus) Reset() {
 	*x = ReplicaStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[95]
+	mi := &file_choir_v1_choir_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7039,7 +7225,7 @@ func (x *ReplicaStatus) String() string {
 func (*ReplicaStatus) ProtoMessage() {}
 
 func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[95]
+	mi := &file_choir_v1_choir_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7052,7 +7238,7 @@ func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaStatus.ProtoReflect.Descriptor instead.
 func (*ReplicaStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{95}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *ReplicaStatus) GetName() string {
@@ -7133,7 +7319,7 @@ type BundleRequest struct {
 
 func (x *BundleRequest) Reset() {
 	*x = BundleRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[96]
+	mi := &file_choir_v1_choir_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7145,7 +7331,7 @@ func (x *BundleRequest) String() string {
 func (*BundleRequest) ProtoMessage() {}
 
 func (x *BundleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[96]
+	mi := &file_choir_v1_choir_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7158,7 +7344,7 @@ func (x *BundleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BundleRequest.ProtoReflect.Descriptor instead.
 func (*BundleRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{96}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{98}
 }
 
 type PolicyRequest struct {
@@ -7169,7 +7355,7 @@ type PolicyRequest struct {
 
 func (x *PolicyRequest) Reset() {
 	*x = PolicyRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[97]
+	mi := &file_choir_v1_choir_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7181,7 +7367,7 @@ func (x *PolicyRequest) String() string {
 func (*PolicyRequest) ProtoMessage() {}
 
 func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[97]
+	mi := &file_choir_v1_choir_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7194,7 +7380,7 @@ func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyRequest.ProtoReflect.Descriptor instead.
 func (*PolicyRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{97}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{99}
 }
 
 type Policy struct {
@@ -7209,7 +7395,7 @@ type Policy struct {
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_choir_v1_choir_proto_msgTypes[98]
+	mi := &file_choir_v1_choir_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7221,7 +7407,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[98]
+	mi := &file_choir_v1_choir_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7234,7 +7420,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{98}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *Policy) GetOfficerRequired() bool {
@@ -7274,7 +7460,7 @@ type DecideRequest struct {
 
 func (x *DecideRequest) Reset() {
 	*x = DecideRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[99]
+	mi := &file_choir_v1_choir_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7286,7 +7472,7 @@ func (x *DecideRequest) String() string {
 func (*DecideRequest) ProtoMessage() {}
 
 func (x *DecideRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[99]
+	mi := &file_choir_v1_choir_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7299,7 +7485,7 @@ func (x *DecideRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideRequest.ProtoReflect.Descriptor instead.
 func (*DecideRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{99}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *DecideRequest) GetRecord() []byte {
@@ -7317,7 +7503,7 @@ type DecideReply struct {
 
 func (x *DecideReply) Reset() {
 	*x = DecideReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[100]
+	mi := &file_choir_v1_choir_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7329,7 +7515,7 @@ func (x *DecideReply) String() string {
 func (*DecideReply) ProtoMessage() {}
 
 func (x *DecideReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[100]
+	mi := &file_choir_v1_choir_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7342,7 +7528,7 @@ func (x *DecideReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideReply.ProtoReflect.Descriptor instead.
 func (*DecideReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{100}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{102}
 }
 
 type ProposeRequest struct {
@@ -7354,7 +7540,7 @@ type ProposeRequest struct {
 
 func (x *ProposeRequest) Reset() {
 	*x = ProposeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[101]
+	mi := &file_choir_v1_choir_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7366,7 +7552,7 @@ func (x *ProposeRequest) String() string {
 func (*ProposeRequest) ProtoMessage() {}
 
 func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[101]
+	mi := &file_choir_v1_choir_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7379,7 +7565,7 @@ func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeRequest.ProtoReflect.Descriptor instead.
 func (*ProposeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{101}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *ProposeRequest) GetCommand() []byte {
@@ -7401,7 +7587,7 @@ type ProposeReply struct {
 
 func (x *ProposeReply) Reset() {
 	*x = ProposeReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[102]
+	mi := &file_choir_v1_choir_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7413,7 +7599,7 @@ func (x *ProposeReply) String() string {
 func (*ProposeReply) ProtoMessage() {}
 
 func (x *ProposeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[102]
+	mi := &file_choir_v1_choir_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7426,7 +7612,7 @@ func (x *ProposeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeReply.ProtoReflect.Descriptor instead.
 func (*ProposeReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{102}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *ProposeReply) GetIndex() uint64 {
@@ -7470,7 +7656,7 @@ type PresenceRequest struct {
 
 func (x *PresenceRequest) Reset() {
 	*x = PresenceRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[103]
+	mi := &file_choir_v1_choir_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7482,7 +7668,7 @@ func (x *PresenceRequest) String() string {
 func (*PresenceRequest) ProtoMessage() {}
 
 func (x *PresenceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[103]
+	mi := &file_choir_v1_choir_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7495,7 +7681,7 @@ func (x *PresenceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceRequest.ProtoReflect.Descriptor instead.
 func (*PresenceRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{103}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *PresenceRequest) GetDeclined() *RoundKey {
@@ -7556,7 +7742,7 @@ type PresenceReply struct {
 
 func (x *PresenceReply) Reset() {
 	*x = PresenceReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[104]
+	mi := &file_choir_v1_choir_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7568,7 +7754,7 @@ func (x *PresenceReply) String() string {
 func (*PresenceReply) ProtoMessage() {}
 
 func (x *PresenceReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[104]
+	mi := &file_choir_v1_choir_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7581,7 +7767,7 @@ func (x *PresenceReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceReply.ProtoReflect.Descriptor instead.
 func (*PresenceReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{104}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *PresenceReply) GetNodes() []string {
@@ -7686,7 +7872,7 @@ type NodeServing struct {
 
 func (x *NodeServing) Reset() {
 	*x = NodeServing{}
-	mi := &file_choir_v1_choir_proto_msgTypes[105]
+	mi := &file_choir_v1_choir_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7698,7 +7884,7 @@ func (x *NodeServing) String() string {
 func (*NodeServing) ProtoMessage() {}
 
 func (x *NodeServing) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[105]
+	mi := &file_choir_v1_choir_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7711,7 +7897,7 @@ func (x *NodeServing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeServing.ProtoReflect.Descriptor instead.
 func (*NodeServing) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{105}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *NodeServing) GetNode() string {
@@ -7755,7 +7941,7 @@ type Sighting struct {
 
 func (x *Sighting) Reset() {
 	*x = Sighting{}
-	mi := &file_choir_v1_choir_proto_msgTypes[106]
+	mi := &file_choir_v1_choir_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7767,7 +7953,7 @@ func (x *Sighting) String() string {
 func (*Sighting) ProtoMessage() {}
 
 func (x *Sighting) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[106]
+	mi := &file_choir_v1_choir_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7780,7 +7966,7 @@ func (x *Sighting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sighting.ProtoReflect.Descriptor instead.
 func (*Sighting) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{106}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *Sighting) GetNode() string {
@@ -7870,7 +8056,7 @@ type NodeDecline struct {
 
 func (x *NodeDecline) Reset() {
 	*x = NodeDecline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[107]
+	mi := &file_choir_v1_choir_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7882,7 +8068,7 @@ func (x *NodeDecline) String() string {
 func (*NodeDecline) ProtoMessage() {}
 
 func (x *NodeDecline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[107]
+	mi := &file_choir_v1_choir_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7895,7 +8081,7 @@ func (x *NodeDecline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDecline.ProtoReflect.Descriptor instead.
 func (*NodeDecline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{107}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *NodeDecline) GetNode() string {
@@ -7922,7 +8108,7 @@ type SignHeadRequest struct {
 
 func (x *SignHeadRequest) Reset() {
 	*x = SignHeadRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[108]
+	mi := &file_choir_v1_choir_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7934,7 +8120,7 @@ func (x *SignHeadRequest) String() string {
 func (*SignHeadRequest) ProtoMessage() {}
 
 func (x *SignHeadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[108]
+	mi := &file_choir_v1_choir_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7947,7 +8133,7 @@ func (x *SignHeadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignHeadRequest.ProtoReflect.Descriptor instead.
 func (*SignHeadRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{108}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *SignHeadRequest) GetSize() uint64 {
@@ -7974,7 +8160,7 @@ type SignHeadReply struct {
 
 func (x *SignHeadReply) Reset() {
 	*x = SignHeadReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[109]
+	mi := &file_choir_v1_choir_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7986,7 +8172,7 @@ func (x *SignHeadReply) String() string {
 func (*SignHeadReply) ProtoMessage() {}
 
 func (x *SignHeadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[109]
+	mi := &file_choir_v1_choir_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7999,7 +8185,7 @@ func (x *SignHeadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignHeadReply.ProtoReflect.Descriptor instead.
 func (*SignHeadReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{109}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *SignHeadReply) GetSignature() *Signature {
@@ -8024,7 +8210,7 @@ type CommittedRequest struct {
 
 func (x *CommittedRequest) Reset() {
 	*x = CommittedRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[110]
+	mi := &file_choir_v1_choir_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8036,7 +8222,7 @@ func (x *CommittedRequest) String() string {
 func (*CommittedRequest) ProtoMessage() {}
 
 func (x *CommittedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[110]
+	mi := &file_choir_v1_choir_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8049,7 +8235,7 @@ func (x *CommittedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommittedRequest.ProtoReflect.Descriptor instead.
 func (*CommittedRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{110}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{112}
 }
 
 type CommittedReply struct {
@@ -8061,7 +8247,7 @@ type CommittedReply struct {
 
 func (x *CommittedReply) Reset() {
 	*x = CommittedReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[111]
+	mi := &file_choir_v1_choir_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8073,7 +8259,7 @@ func (x *CommittedReply) String() string {
 func (*CommittedReply) ProtoMessage() {}
 
 func (x *CommittedReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[111]
+	mi := &file_choir_v1_choir_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8086,7 +8272,7 @@ func (x *CommittedReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommittedReply.ProtoReflect.Descriptor instead.
 func (*CommittedReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{111}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *CommittedReply) GetIndex() uint64 {
@@ -8140,7 +8326,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_choir_v1_choir_proto_msgTypes[112]
+	mi := &file_choir_v1_choir_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8152,7 +8338,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[112]
+	mi := &file_choir_v1_choir_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8165,7 +8351,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{112}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *Command) GetVersion() uint32 {
@@ -8676,7 +8862,7 @@ type RestoreCluster struct {
 
 func (x *RestoreCluster) Reset() {
 	*x = RestoreCluster{}
-	mi := &file_choir_v1_choir_proto_msgTypes[113]
+	mi := &file_choir_v1_choir_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8688,7 +8874,7 @@ func (x *RestoreCluster) String() string {
 func (*RestoreCluster) ProtoMessage() {}
 
 func (x *RestoreCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[113]
+	mi := &file_choir_v1_choir_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8701,7 +8887,7 @@ func (x *RestoreCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreCluster.ProtoReflect.Descriptor instead.
 func (*RestoreCluster) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{113}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *RestoreCluster) GetRecord() []byte {
@@ -8724,7 +8910,7 @@ type Genesis struct {
 
 func (x *Genesis) Reset() {
 	*x = Genesis{}
-	mi := &file_choir_v1_choir_proto_msgTypes[114]
+	mi := &file_choir_v1_choir_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8736,7 +8922,7 @@ func (x *Genesis) String() string {
 func (*Genesis) ProtoMessage() {}
 
 func (x *Genesis) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[114]
+	mi := &file_choir_v1_choir_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8749,7 +8935,7 @@ func (x *Genesis) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Genesis.ProtoReflect.Descriptor instead.
 func (*Genesis) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{114}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *Genesis) GetCluster() string {
@@ -8798,7 +8984,7 @@ type CoordinatorEntry struct {
 
 func (x *CoordinatorEntry) Reset() {
 	*x = CoordinatorEntry{}
-	mi := &file_choir_v1_choir_proto_msgTypes[115]
+	mi := &file_choir_v1_choir_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8810,7 +8996,7 @@ func (x *CoordinatorEntry) String() string {
 func (*CoordinatorEntry) ProtoMessage() {}
 
 func (x *CoordinatorEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[115]
+	mi := &file_choir_v1_choir_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8823,7 +9009,7 @@ func (x *CoordinatorEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CoordinatorEntry.ProtoReflect.Descriptor instead.
 func (*CoordinatorEntry) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{115}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *CoordinatorEntry) GetName() string {
@@ -8856,7 +9042,7 @@ type AnnounceEpoch struct {
 
 func (x *AnnounceEpoch) Reset() {
 	*x = AnnounceEpoch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[116]
+	mi := &file_choir_v1_choir_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8868,7 +9054,7 @@ func (x *AnnounceEpoch) String() string {
 func (*AnnounceEpoch) ProtoMessage() {}
 
 func (x *AnnounceEpoch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[116]
+	mi := &file_choir_v1_choir_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8881,7 +9067,7 @@ func (x *AnnounceEpoch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnnounceEpoch.ProtoReflect.Descriptor instead.
 func (*AnnounceEpoch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{116}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *AnnounceEpoch) GetKey() *EpochKey {
@@ -8905,7 +9091,7 @@ type CreateToken struct {
 
 func (x *CreateToken) Reset() {
 	*x = CreateToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[117]
+	mi := &file_choir_v1_choir_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8917,7 +9103,7 @@ func (x *CreateToken) String() string {
 func (*CreateToken) ProtoMessage() {}
 
 func (x *CreateToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[117]
+	mi := &file_choir_v1_choir_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8930,7 +9116,7 @@ func (x *CreateToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateToken.ProtoReflect.Descriptor instead.
 func (*CreateToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{117}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *CreateToken) GetId() string {
@@ -8988,7 +9174,7 @@ type Enrol struct {
 
 func (x *Enrol) Reset() {
 	*x = Enrol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[118]
+	mi := &file_choir_v1_choir_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9000,7 +9186,7 @@ func (x *Enrol) String() string {
 func (*Enrol) ProtoMessage() {}
 
 func (x *Enrol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[118]
+	mi := &file_choir_v1_choir_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9013,7 +9199,7 @@ func (x *Enrol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Enrol.ProtoReflect.Descriptor instead.
 func (*Enrol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{118}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *Enrol) GetTokenId() string {
@@ -9063,7 +9249,7 @@ type SubmitJob struct {
 
 func (x *SubmitJob) Reset() {
 	*x = SubmitJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[119]
+	mi := &file_choir_v1_choir_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9075,7 +9261,7 @@ func (x *SubmitJob) String() string {
 func (*SubmitJob) ProtoMessage() {}
 
 func (x *SubmitJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[119]
+	mi := &file_choir_v1_choir_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9088,7 +9274,7 @@ func (x *SubmitJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJob.ProtoReflect.Descriptor instead.
 func (*SubmitJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{119}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *SubmitJob) GetSpec() *JobSpec {
@@ -9131,7 +9317,7 @@ type Prices struct {
 
 func (x *Prices) Reset() {
 	*x = Prices{}
-	mi := &file_choir_v1_choir_proto_msgTypes[120]
+	mi := &file_choir_v1_choir_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9143,7 +9329,7 @@ func (x *Prices) String() string {
 func (*Prices) ProtoMessage() {}
 
 func (x *Prices) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[120]
+	mi := &file_choir_v1_choir_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9156,7 +9342,7 @@ func (x *Prices) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Prices.ProtoReflect.Descriptor instead.
 func (*Prices) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{120}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *Prices) GetEntry() []int64 {
@@ -9201,7 +9387,7 @@ type OpenRound struct {
 
 func (x *OpenRound) Reset() {
 	*x = OpenRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[121]
+	mi := &file_choir_v1_choir_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9213,7 +9399,7 @@ func (x *OpenRound) String() string {
 func (*OpenRound) ProtoMessage() {}
 
 func (x *OpenRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[121]
+	mi := &file_choir_v1_choir_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9226,7 +9412,7 @@ func (x *OpenRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenRound.ProtoReflect.Descriptor instead.
 func (*OpenRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{121}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *OpenRound) GetKey() *RoundKey {
@@ -9321,7 +9507,7 @@ type AcceptBatch struct {
 
 func (x *AcceptBatch) Reset() {
 	*x = AcceptBatch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[122]
+	mi := &file_choir_v1_choir_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9333,7 +9519,7 @@ func (x *AcceptBatch) String() string {
 func (*AcceptBatch) ProtoMessage() {}
 
 func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[122]
+	mi := &file_choir_v1_choir_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9346,7 +9532,7 @@ func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptBatch.ProtoReflect.Descriptor instead.
 func (*AcceptBatch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{122}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *AcceptBatch) GetKey() *RoundKey {
@@ -9409,7 +9595,7 @@ type Accepted struct {
 
 func (x *Accepted) Reset() {
 	*x = Accepted{}
-	mi := &file_choir_v1_choir_proto_msgTypes[123]
+	mi := &file_choir_v1_choir_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9421,7 +9607,7 @@ func (x *Accepted) String() string {
 func (*Accepted) ProtoMessage() {}
 
 func (x *Accepted) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[123]
+	mi := &file_choir_v1_choir_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9434,7 +9620,7 @@ func (x *Accepted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accepted.ProtoReflect.Descriptor instead.
 func (*Accepted) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{123}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *Accepted) GetNode() string {
@@ -9468,7 +9654,7 @@ type CutRound struct {
 
 func (x *CutRound) Reset() {
 	*x = CutRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[124]
+	mi := &file_choir_v1_choir_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9480,7 +9666,7 @@ func (x *CutRound) String() string {
 func (*CutRound) ProtoMessage() {}
 
 func (x *CutRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[124]
+	mi := &file_choir_v1_choir_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9493,7 +9679,7 @@ func (x *CutRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CutRound.ProtoReflect.Descriptor instead.
 func (*CutRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{124}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *CutRound) GetKey() *RoundKey {
@@ -9521,7 +9707,7 @@ type Charge struct {
 
 func (x *Charge) Reset() {
 	*x = Charge{}
-	mi := &file_choir_v1_choir_proto_msgTypes[125]
+	mi := &file_choir_v1_choir_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9533,7 +9719,7 @@ func (x *Charge) String() string {
 func (*Charge) ProtoMessage() {}
 
 func (x *Charge) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[125]
+	mi := &file_choir_v1_choir_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9546,7 +9732,7 @@ func (x *Charge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Charge.ProtoReflect.Descriptor instead.
 func (*Charge) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{125}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *Charge) GetKey() *RoundKey {
@@ -9589,7 +9775,7 @@ type CloseRound struct {
 
 func (x *CloseRound) Reset() {
 	*x = CloseRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[126]
+	mi := &file_choir_v1_choir_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9601,7 +9787,7 @@ func (x *CloseRound) String() string {
 func (*CloseRound) ProtoMessage() {}
 
 func (x *CloseRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[126]
+	mi := &file_choir_v1_choir_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9614,7 +9800,7 @@ func (x *CloseRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseRound.ProtoReflect.Descriptor instead.
 func (*CloseRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{126}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *CloseRound) GetKey() *RoundKey {
@@ -9686,7 +9872,7 @@ type AbandonRound struct {
 
 func (x *AbandonRound) Reset() {
 	*x = AbandonRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[127]
+	mi := &file_choir_v1_choir_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9698,7 +9884,7 @@ func (x *AbandonRound) String() string {
 func (*AbandonRound) ProtoMessage() {}
 
 func (x *AbandonRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[127]
+	mi := &file_choir_v1_choir_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9711,7 +9897,7 @@ func (x *AbandonRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbandonRound.ProtoReflect.Descriptor instead.
 func (*AbandonRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{127}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *AbandonRound) GetKey() *RoundKey {
@@ -9761,7 +9947,7 @@ type PublishRelease struct {
 
 func (x *PublishRelease) Reset() {
 	*x = PublishRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[128]
+	mi := &file_choir_v1_choir_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9773,7 +9959,7 @@ func (x *PublishRelease) String() string {
 func (*PublishRelease) ProtoMessage() {}
 
 func (x *PublishRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[128]
+	mi := &file_choir_v1_choir_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9786,7 +9972,7 @@ func (x *PublishRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishRelease.ProtoReflect.Descriptor instead.
 func (*PublishRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{128}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *PublishRelease) GetJob() string {
@@ -9865,7 +10051,7 @@ type RecordIncident struct {
 
 func (x *RecordIncident) Reset() {
 	*x = RecordIncident{}
-	mi := &file_choir_v1_choir_proto_msgTypes[129]
+	mi := &file_choir_v1_choir_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9877,7 +10063,7 @@ func (x *RecordIncident) String() string {
 func (*RecordIncident) ProtoMessage() {}
 
 func (x *RecordIncident) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[129]
+	mi := &file_choir_v1_choir_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9890,7 +10076,7 @@ func (x *RecordIncident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordIncident.ProtoReflect.Descriptor instead.
 func (*RecordIncident) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{129}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *RecordIncident) GetKey() *RoundKey {
@@ -9937,7 +10123,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[130]
+	mi := &file_choir_v1_choir_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9949,7 +10135,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[130]
+	mi := &file_choir_v1_choir_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9962,7 +10148,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{130}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *RevokeToken) GetId() string {
@@ -9981,7 +10167,7 @@ type RevokeNode struct {
 
 func (x *RevokeNode) Reset() {
 	*x = RevokeNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[131]
+	mi := &file_choir_v1_choir_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9993,7 +10179,7 @@ func (x *RevokeNode) String() string {
 func (*RevokeNode) ProtoMessage() {}
 
 func (x *RevokeNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[131]
+	mi := &file_choir_v1_choir_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10006,7 +10192,7 @@ func (x *RevokeNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNode.ProtoReflect.Descriptor instead.
 func (*RevokeNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{131}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *RevokeNode) GetName() string {
@@ -10025,7 +10211,7 @@ type RevokePerson struct {
 
 func (x *RevokePerson) Reset() {
 	*x = RevokePerson{}
-	mi := &file_choir_v1_choir_proto_msgTypes[132]
+	mi := &file_choir_v1_choir_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10037,7 +10223,7 @@ func (x *RevokePerson) String() string {
 func (*RevokePerson) ProtoMessage() {}
 
 func (x *RevokePerson) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[132]
+	mi := &file_choir_v1_choir_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10050,7 +10236,7 @@ func (x *RevokePerson) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePerson.ProtoReflect.Descriptor instead.
 func (*RevokePerson) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{132}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *RevokePerson) GetFingerprint() []byte {
@@ -10075,7 +10261,7 @@ type RequestJoin struct {
 
 func (x *RequestJoin) Reset() {
 	*x = RequestJoin{}
-	mi := &file_choir_v1_choir_proto_msgTypes[133]
+	mi := &file_choir_v1_choir_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10087,7 +10273,7 @@ func (x *RequestJoin) String() string {
 func (*RequestJoin) ProtoMessage() {}
 
 func (x *RequestJoin) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[133]
+	mi := &file_choir_v1_choir_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10100,7 +10286,7 @@ func (x *RequestJoin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestJoin.ProtoReflect.Descriptor instead.
 func (*RequestJoin) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{133}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *RequestJoin) GetTokenId() string {
@@ -10164,7 +10350,7 @@ type ApproveCoordinator struct {
 
 func (x *ApproveCoordinator) Reset() {
 	*x = ApproveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[134]
+	mi := &file_choir_v1_choir_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10176,7 +10362,7 @@ func (x *ApproveCoordinator) String() string {
 func (*ApproveCoordinator) ProtoMessage() {}
 
 func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[134]
+	mi := &file_choir_v1_choir_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10189,7 +10375,7 @@ func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinator.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{134}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *ApproveCoordinator) GetName() string {
@@ -10229,7 +10415,7 @@ type RemoveCoordinator struct {
 
 func (x *RemoveCoordinator) Reset() {
 	*x = RemoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[135]
+	mi := &file_choir_v1_choir_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10241,7 +10427,7 @@ func (x *RemoveCoordinator) String() string {
 func (*RemoveCoordinator) ProtoMessage() {}
 
 func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[135]
+	mi := &file_choir_v1_choir_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10254,7 +10440,7 @@ func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinator.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{135}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *RemoveCoordinator) GetName() string {
@@ -10278,7 +10464,7 @@ type ControlJob struct {
 
 func (x *ControlJob) Reset() {
 	*x = ControlJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[136]
+	mi := &file_choir_v1_choir_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10290,7 +10476,7 @@ func (x *ControlJob) String() string {
 func (*ControlJob) ProtoMessage() {}
 
 func (x *ControlJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[136]
+	mi := &file_choir_v1_choir_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10303,7 +10489,7 @@ func (x *ControlJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJob.ProtoReflect.Descriptor instead.
 func (*ControlJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{136}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *ControlJob) GetJob() string {
@@ -10360,7 +10546,7 @@ type EndJob struct {
 
 func (x *EndJob) Reset() {
 	*x = EndJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[137]
+	mi := &file_choir_v1_choir_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10372,7 +10558,7 @@ func (x *EndJob) String() string {
 func (*EndJob) ProtoMessage() {}
 
 func (x *EndJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[137]
+	mi := &file_choir_v1_choir_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10385,7 +10571,7 @@ func (x *EndJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndJob.ProtoReflect.Descriptor instead.
 func (*EndJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{137}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *EndJob) GetJob() string {
@@ -10435,7 +10621,7 @@ type RotateRoot struct {
 
 func (x *RotateRoot) Reset() {
 	*x = RotateRoot{}
-	mi := &file_choir_v1_choir_proto_msgTypes[138]
+	mi := &file_choir_v1_choir_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10447,7 +10633,7 @@ func (x *RotateRoot) String() string {
 func (*RotateRoot) ProtoMessage() {}
 
 func (x *RotateRoot) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[138]
+	mi := &file_choir_v1_choir_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10460,7 +10646,7 @@ func (x *RotateRoot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRoot.ProtoReflect.Descriptor instead.
 func (*RotateRoot) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{138}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *RotateRoot) GetOld() []byte {
@@ -10517,7 +10703,7 @@ type CertifiedCoordinator struct {
 
 func (x *CertifiedCoordinator) Reset() {
 	*x = CertifiedCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[139]
+	mi := &file_choir_v1_choir_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10529,7 +10715,7 @@ func (x *CertifiedCoordinator) String() string {
 func (*CertifiedCoordinator) ProtoMessage() {}
 
 func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[139]
+	mi := &file_choir_v1_choir_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10542,7 +10728,7 @@ func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertifiedCoordinator.ProtoReflect.Descriptor instead.
 func (*CertifiedCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{139}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *CertifiedCoordinator) GetName() string {
@@ -10577,7 +10763,7 @@ type RenewCoordinator struct {
 
 func (x *RenewCoordinator) Reset() {
 	*x = RenewCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[140]
+	mi := &file_choir_v1_choir_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10589,7 +10775,7 @@ func (x *RenewCoordinator) String() string {
 func (*RenewCoordinator) ProtoMessage() {}
 
 func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[140]
+	mi := &file_choir_v1_choir_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10602,7 +10788,7 @@ func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinator.ProtoReflect.Descriptor instead.
 func (*RenewCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{140}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *RenewCoordinator) GetCoordinator() *CertifiedCoordinator {
@@ -10632,7 +10818,7 @@ type AdmitOfficer struct {
 
 func (x *AdmitOfficer) Reset() {
 	*x = AdmitOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[141]
+	mi := &file_choir_v1_choir_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10644,7 +10830,7 @@ func (x *AdmitOfficer) String() string {
 func (*AdmitOfficer) ProtoMessage() {}
 
 func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[141]
+	mi := &file_choir_v1_choir_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10657,7 +10843,7 @@ func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficer.ProtoReflect.Descriptor instead.
 func (*AdmitOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{141}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *AdmitOfficer) GetKey() []byte {
@@ -10699,7 +10885,7 @@ type DeleteJob struct {
 
 func (x *DeleteJob) Reset() {
 	*x = DeleteJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[142]
+	mi := &file_choir_v1_choir_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10711,7 +10897,7 @@ func (x *DeleteJob) String() string {
 func (*DeleteJob) ProtoMessage() {}
 
 func (x *DeleteJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[142]
+	mi := &file_choir_v1_choir_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10724,7 +10910,7 @@ func (x *DeleteJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJob.ProtoReflect.Descriptor instead.
 func (*DeleteJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{142}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *DeleteJob) GetJob() string {
@@ -10753,7 +10939,7 @@ type DeleteRelease struct {
 
 func (x *DeleteRelease) Reset() {
 	*x = DeleteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[143]
+	mi := &file_choir_v1_choir_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10765,7 +10951,7 @@ func (x *DeleteRelease) String() string {
 func (*DeleteRelease) ProtoMessage() {}
 
 func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[143]
+	mi := &file_choir_v1_choir_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10778,7 +10964,7 @@ func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRelease.ProtoReflect.Descriptor instead.
 func (*DeleteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{143}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *DeleteRelease) GetModel() string {
@@ -10815,7 +11001,7 @@ type RollBack struct {
 
 func (x *RollBack) Reset() {
 	*x = RollBack{}
-	mi := &file_choir_v1_choir_proto_msgTypes[144]
+	mi := &file_choir_v1_choir_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10827,7 +11013,7 @@ func (x *RollBack) String() string {
 func (*RollBack) ProtoMessage() {}
 
 func (x *RollBack) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[144]
+	mi := &file_choir_v1_choir_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10840,7 +11026,7 @@ func (x *RollBack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBack.ProtoReflect.Descriptor instead.
 func (*RollBack) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{144}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *RollBack) GetModel() string {
@@ -10884,7 +11070,7 @@ type PromoteRelease struct {
 
 func (x *PromoteRelease) Reset() {
 	*x = PromoteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[145]
+	mi := &file_choir_v1_choir_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10896,7 +11082,7 @@ func (x *PromoteRelease) String() string {
 func (*PromoteRelease) ProtoMessage() {}
 
 func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[145]
+	mi := &file_choir_v1_choir_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10909,7 +11095,7 @@ func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRelease.ProtoReflect.Descriptor instead.
 func (*PromoteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{145}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *PromoteRelease) GetModel() string {
@@ -10951,7 +11137,7 @@ type Decide struct {
 
 func (x *Decide) Reset() {
 	*x = Decide{}
-	mi := &file_choir_v1_choir_proto_msgTypes[146]
+	mi := &file_choir_v1_choir_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10963,7 +11149,7 @@ func (x *Decide) String() string {
 func (*Decide) ProtoMessage() {}
 
 func (x *Decide) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[146]
+	mi := &file_choir_v1_choir_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10976,7 +11162,7 @@ func (x *Decide) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decide.ProtoReflect.Descriptor instead.
 func (*Decide) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{146}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *Decide) GetRecord() []byte {
@@ -11003,7 +11189,7 @@ type RequireOfficer struct {
 
 func (x *RequireOfficer) Reset() {
 	*x = RequireOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[147]
+	mi := &file_choir_v1_choir_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11015,7 +11201,7 @@ func (x *RequireOfficer) String() string {
 func (*RequireOfficer) ProtoMessage() {}
 
 func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[147]
+	mi := &file_choir_v1_choir_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11028,7 +11214,7 @@ func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequireOfficer.ProtoReflect.Descriptor instead.
 func (*RequireOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{147}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *RequireOfficer) GetCoordinator() string {
@@ -11051,7 +11237,7 @@ type AdoptProtocol struct {
 
 func (x *AdoptProtocol) Reset() {
 	*x = AdoptProtocol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[148]
+	mi := &file_choir_v1_choir_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11063,7 +11249,7 @@ func (x *AdoptProtocol) String() string {
 func (*AdoptProtocol) ProtoMessage() {}
 
 func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[148]
+	mi := &file_choir_v1_choir_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11076,7 +11262,7 @@ func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptProtocol.ProtoReflect.Descriptor instead.
 func (*AdoptProtocol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{148}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *AdoptProtocol) GetVersion() uint32 {
@@ -11102,7 +11288,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[149]
+	mi := &file_choir_v1_choir_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11114,7 +11300,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[149]
+	mi := &file_choir_v1_choir_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11127,7 +11313,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{149}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *BackupRequest) GetUnconfirmed() bool {
@@ -11148,7 +11334,7 @@ type RestorationRequest struct {
 
 func (x *RestorationRequest) Reset() {
 	*x = RestorationRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[150]
+	mi := &file_choir_v1_choir_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11160,7 +11346,7 @@ func (x *RestorationRequest) String() string {
 func (*RestorationRequest) ProtoMessage() {}
 
 func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[150]
+	mi := &file_choir_v1_choir_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11173,7 +11359,7 @@ func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationRequest.ProtoReflect.Descriptor instead.
 func (*RestorationRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{150}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *RestorationRequest) GetLater() uint64 {
@@ -11193,7 +11379,7 @@ type RestorationReply struct {
 
 func (x *RestorationReply) Reset() {
 	*x = RestorationReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[151]
+	mi := &file_choir_v1_choir_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11205,7 +11391,7 @@ func (x *RestorationReply) String() string {
 func (*RestorationReply) ProtoMessage() {}
 
 func (x *RestorationReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[151]
+	mi := &file_choir_v1_choir_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11218,7 +11404,7 @@ func (x *RestorationReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationReply.ProtoReflect.Descriptor instead.
 func (*RestorationReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{151}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *RestorationReply) GetRecord() []byte {
@@ -11502,10 +11688,11 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x05total\x18\x02 \x01(\x04R\x05total\x12\x0e\n" +
 	"\x02id\x18\x03 \x01(\fR\x02id\x12\x16\n" +
 	"\x06offset\x18\x04 \x01(\x04R\x06offset\"\x0e\n" +
-	"\fPutBlobReply\"@\n" +
+	"\fPutBlobReply\"V\n" +
 	"\x0eReleaseRequest\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\x04R\aversion\"\xe8\x02\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x14\n" +
+	"\x05fleet\x18\x03 \x01(\bR\x05fleet\"\x95\x03\n" +
 	"\aRelease\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x10\n" +
@@ -11520,7 +11707,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04from\x18\x14 \x01(\x04R\x04from\x12\x0e\n" +
 	"\x02by\x18\x15 \x01(\tR\x02by\x12(\n" +
 	"\x06canary\x18\x16 \x01(\v2\x10.choir.v1.CanaryR\x06canary\x12#\n" +
-	"\rprune_percent\x18\x17 \x01(\rR\fprunePercent\"\xac\x01\n" +
+	"\rprune_percent\x18\x17 \x01(\rR\fprunePercent\x12+\n" +
+	"\x05fleet\x18\x18 \x03(\v2\x15.choir.v1.UptakeGroupR\x05fleet\"\xac\x01\n" +
 	"\x06Canary\x12\x18\n" +
 	"\apercent\x18\x01 \x01(\rR\apercent\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\x04R\x05after\x12&\n" +
@@ -11610,7 +11798,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"page_token\x18\x02 \x01(\tR\tpageToken\"d\n" +
 	"\x0eListNodesReply\x12*\n" +
 	"\x05nodes\x18\x01 \x03(\v2\x14.choir.v1.NodeStatusR\x05nodes\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\x95\x04\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xbf\x04\n" +
 	"\n" +
 	"NodeStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x128\n" +
@@ -11627,10 +11815,26 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x05token\x18\v \x01(\tR\x05token\x12&\n" +
 	"\x0flast_contact_ms\x18\f \x01(\x03R\rlastContactMs\x124\n" +
 	"\x16certificate_expires_ms\x18\r \x01(\x03R\x14certificateExpiresMs\x12,\n" +
-	"\x06report\x18\x0e \x01(\v2\x14.choir.v1.NodeReportR\x06report\x1a9\n" +
+	"\x06report\x18\x0e \x01(\v2\x14.choir.v1.NodeReportR\x06report\x12(\n" +
+	"\x06uptake\x18\x0f \x03(\v2\x10.choir.v1.UptakeR\x06uptake\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"6\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xbd\x01\n" +
+	"\x06Uptake\x12\x14\n" +
+	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\x12#\n" +
+	"\rverified_only\x18\x03 \x01(\bR\fverifiedOnly\x12\x1e\n" +
+	"\n" +
+	"unreported\x18\x04 \x01(\bR\n" +
+	"unreported\x12\x10\n" +
+	"\x03due\x18\x05 \x01(\x04R\x03due\x12\x14\n" +
+	"\x05state\x18\x06 \x01(\tR\x05state\x12\x16\n" +
+	"\x06reason\x18\a \x01(\tR\x06reason\"w\n" +
+	"\vUptakeGroup\x12(\n" +
+	"\x06uptake\x18\x01 \x01(\v2\x10.choir.v1.UptakeR\x06uptake\x12\x14\n" +
+	"\x05nodes\x18\x02 \x01(\rR\x05nodes\x12\x12\n" +
+	"\x04away\x18\x03 \x01(\rR\x04away\x12\x14\n" +
+	"\x05names\x18\x04 \x03(\tR\x05names\"6\n" +
 	"\n" +
 	"JobDecline\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
@@ -12231,7 +12435,7 @@ func file_choir_v1_choir_proto_rawDescGZIP() []byte {
 }
 
 var file_choir_v1_choir_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 157)
+var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 159)
 var file_choir_v1_choir_proto_goTypes = []any{
 	(RoundKind)(0),                    // 0: choir.v1.RoundKind
 	(Stage)(0),                        // 1: choir.v1.Stage
@@ -12287,116 +12491,118 @@ var file_choir_v1_choir_proto_goTypes = []any{
 	(*ListNodesRequest)(nil),          // 51: choir.v1.ListNodesRequest
 	(*ListNodesReply)(nil),            // 52: choir.v1.ListNodesReply
 	(*NodeStatus)(nil),                // 53: choir.v1.NodeStatus
-	(*JobDecline)(nil),                // 54: choir.v1.JobDecline
-	(*RevokeNodeRequest)(nil),         // 55: choir.v1.RevokeNodeRequest
-	(*RevokeNodeReply)(nil),           // 56: choir.v1.RevokeNodeReply
-	(*RevokePersonRequest)(nil),       // 57: choir.v1.RevokePersonRequest
-	(*RevokePersonReply)(nil),         // 58: choir.v1.RevokePersonReply
-	(*ListJoinsRequest)(nil),          // 59: choir.v1.ListJoinsRequest
-	(*ListJoinsReply)(nil),            // 60: choir.v1.ListJoinsReply
-	(*JoinStatus)(nil),                // 61: choir.v1.JoinStatus
-	(*ApproveCoordinatorRequest)(nil), // 62: choir.v1.ApproveCoordinatorRequest
-	(*ApproveCoordinatorReply)(nil),   // 63: choir.v1.ApproveCoordinatorReply
-	(*RemoveCoordinatorRequest)(nil),  // 64: choir.v1.RemoveCoordinatorRequest
-	(*RemoveCoordinatorReply)(nil),    // 65: choir.v1.RemoveCoordinatorReply
-	(*ListCertificatesRequest)(nil),   // 66: choir.v1.ListCertificatesRequest
-	(*ListCertificatesReply)(nil),     // 67: choir.v1.ListCertificatesReply
-	(*RootStatus)(nil),                // 68: choir.v1.RootStatus
-	(*OfficerStatus)(nil),             // 69: choir.v1.OfficerStatus
-	(*RotateRootRequest)(nil),         // 70: choir.v1.RotateRootRequest
-	(*RotateRootReply)(nil),           // 71: choir.v1.RotateRootReply
-	(*RenewCoordinatorRequest)(nil),   // 72: choir.v1.RenewCoordinatorRequest
-	(*RenewCoordinatorReply)(nil),     // 73: choir.v1.RenewCoordinatorReply
-	(*AdmitOfficerRequest)(nil),       // 74: choir.v1.AdmitOfficerRequest
-	(*AdmitOfficerReply)(nil),         // 75: choir.v1.AdmitOfficerReply
-	(*ListJobsRequest)(nil),           // 76: choir.v1.ListJobsRequest
-	(*ListJobsReply)(nil),             // 77: choir.v1.ListJobsReply
-	(*ControlJobRequest)(nil),         // 78: choir.v1.ControlJobRequest
-	(*ControlJobReply)(nil),           // 79: choir.v1.ControlJobReply
-	(*DeleteJobRequest)(nil),          // 80: choir.v1.DeleteJobRequest
-	(*DeleteJobReply)(nil),            // 81: choir.v1.DeleteJobReply
-	(*DeleteReleaseRequest)(nil),      // 82: choir.v1.DeleteReleaseRequest
-	(*DeleteReleaseReply)(nil),        // 83: choir.v1.DeleteReleaseReply
-	(*PushRequest)(nil),               // 84: choir.v1.PushRequest
-	(*PromoteRequest)(nil),            // 85: choir.v1.PromoteRequest
-	(*RollBackRequest)(nil),           // 86: choir.v1.RollBackRequest
-	(*ListReleasesRequest)(nil),       // 87: choir.v1.ListReleasesRequest
-	(*ListReleasesReply)(nil),         // 88: choir.v1.ListReleasesReply
-	(*SubmitJobRequest)(nil),          // 89: choir.v1.SubmitJobRequest
-	(*SubmitJobReply)(nil),            // 90: choir.v1.SubmitJobReply
-	(*GetJobRequest)(nil),             // 91: choir.v1.GetJobRequest
-	(*JobStatus)(nil),                 // 92: choir.v1.JobStatus
-	(*SlowNode)(nil),                  // 93: choir.v1.SlowNode
-	(*RoundStatus)(nil),               // 94: choir.v1.RoundStatus
-	(*StatusRequest)(nil),             // 95: choir.v1.StatusRequest
-	(*StatusReply)(nil),               // 96: choir.v1.StatusReply
-	(*ReplicaStatus)(nil),             // 97: choir.v1.ReplicaStatus
-	(*BundleRequest)(nil),             // 98: choir.v1.BundleRequest
-	(*PolicyRequest)(nil),             // 99: choir.v1.PolicyRequest
-	(*Policy)(nil),                    // 100: choir.v1.Policy
-	(*DecideRequest)(nil),             // 101: choir.v1.DecideRequest
-	(*DecideReply)(nil),               // 102: choir.v1.DecideReply
-	(*ProposeRequest)(nil),            // 103: choir.v1.ProposeRequest
-	(*ProposeReply)(nil),              // 104: choir.v1.ProposeReply
-	(*PresenceRequest)(nil),           // 105: choir.v1.PresenceRequest
-	(*PresenceReply)(nil),             // 106: choir.v1.PresenceReply
-	(*NodeServing)(nil),               // 107: choir.v1.NodeServing
-	(*Sighting)(nil),                  // 108: choir.v1.Sighting
-	(*NodeDecline)(nil),               // 109: choir.v1.NodeDecline
-	(*SignHeadRequest)(nil),           // 110: choir.v1.SignHeadRequest
-	(*SignHeadReply)(nil),             // 111: choir.v1.SignHeadReply
-	(*CommittedRequest)(nil),          // 112: choir.v1.CommittedRequest
-	(*CommittedReply)(nil),            // 113: choir.v1.CommittedReply
-	(*Command)(nil),                   // 114: choir.v1.Command
-	(*RestoreCluster)(nil),            // 115: choir.v1.RestoreCluster
-	(*Genesis)(nil),                   // 116: choir.v1.Genesis
-	(*CoordinatorEntry)(nil),          // 117: choir.v1.CoordinatorEntry
-	(*AnnounceEpoch)(nil),             // 118: choir.v1.AnnounceEpoch
-	(*CreateToken)(nil),               // 119: choir.v1.CreateToken
-	(*Enrol)(nil),                     // 120: choir.v1.Enrol
-	(*SubmitJob)(nil),                 // 121: choir.v1.SubmitJob
-	(*Prices)(nil),                    // 122: choir.v1.Prices
-	(*OpenRound)(nil),                 // 123: choir.v1.OpenRound
-	(*AcceptBatch)(nil),               // 124: choir.v1.AcceptBatch
-	(*Accepted)(nil),                  // 125: choir.v1.Accepted
-	(*CutRound)(nil),                  // 126: choir.v1.CutRound
-	(*Charge)(nil),                    // 127: choir.v1.Charge
-	(*CloseRound)(nil),                // 128: choir.v1.CloseRound
-	(*AbandonRound)(nil),              // 129: choir.v1.AbandonRound
-	(*PublishRelease)(nil),            // 130: choir.v1.PublishRelease
-	(*RecordIncident)(nil),            // 131: choir.v1.RecordIncident
-	(*RevokeToken)(nil),               // 132: choir.v1.RevokeToken
-	(*RevokeNode)(nil),                // 133: choir.v1.RevokeNode
-	(*RevokePerson)(nil),              // 134: choir.v1.RevokePerson
-	(*RequestJoin)(nil),               // 135: choir.v1.RequestJoin
-	(*ApproveCoordinator)(nil),        // 136: choir.v1.ApproveCoordinator
-	(*RemoveCoordinator)(nil),         // 137: choir.v1.RemoveCoordinator
-	(*ControlJob)(nil),                // 138: choir.v1.ControlJob
-	(*EndJob)(nil),                    // 139: choir.v1.EndJob
-	(*RotateRoot)(nil),                // 140: choir.v1.RotateRoot
-	(*CertifiedCoordinator)(nil),      // 141: choir.v1.CertifiedCoordinator
-	(*RenewCoordinator)(nil),          // 142: choir.v1.RenewCoordinator
-	(*AdmitOfficer)(nil),              // 143: choir.v1.AdmitOfficer
-	(*DeleteJob)(nil),                 // 144: choir.v1.DeleteJob
-	(*DeleteRelease)(nil),             // 145: choir.v1.DeleteRelease
-	(*RollBack)(nil),                  // 146: choir.v1.RollBack
-	(*PromoteRelease)(nil),            // 147: choir.v1.PromoteRelease
-	(*Decide)(nil),                    // 148: choir.v1.Decide
-	(*RequireOfficer)(nil),            // 149: choir.v1.RequireOfficer
-	(*AdoptProtocol)(nil),             // 150: choir.v1.AdoptProtocol
-	(*BackupRequest)(nil),             // 151: choir.v1.BackupRequest
-	(*RestorationRequest)(nil),        // 152: choir.v1.RestorationRequest
-	(*RestorationReply)(nil),          // 153: choir.v1.RestorationReply
-	nil,                               // 154: choir.v1.PollRequest.VersionsEntry
-	nil,                               // 155: choir.v1.CreateTokenRequest.LabelsEntry
-	nil,                               // 156: choir.v1.TokenStatus.LabelsEntry
-	nil,                               // 157: choir.v1.NodeStatus.LabelsEntry
-	nil,                               // 158: choir.v1.CreateToken.LabelsEntry
+	(*Uptake)(nil),                    // 54: choir.v1.Uptake
+	(*UptakeGroup)(nil),               // 55: choir.v1.UptakeGroup
+	(*JobDecline)(nil),                // 56: choir.v1.JobDecline
+	(*RevokeNodeRequest)(nil),         // 57: choir.v1.RevokeNodeRequest
+	(*RevokeNodeReply)(nil),           // 58: choir.v1.RevokeNodeReply
+	(*RevokePersonRequest)(nil),       // 59: choir.v1.RevokePersonRequest
+	(*RevokePersonReply)(nil),         // 60: choir.v1.RevokePersonReply
+	(*ListJoinsRequest)(nil),          // 61: choir.v1.ListJoinsRequest
+	(*ListJoinsReply)(nil),            // 62: choir.v1.ListJoinsReply
+	(*JoinStatus)(nil),                // 63: choir.v1.JoinStatus
+	(*ApproveCoordinatorRequest)(nil), // 64: choir.v1.ApproveCoordinatorRequest
+	(*ApproveCoordinatorReply)(nil),   // 65: choir.v1.ApproveCoordinatorReply
+	(*RemoveCoordinatorRequest)(nil),  // 66: choir.v1.RemoveCoordinatorRequest
+	(*RemoveCoordinatorReply)(nil),    // 67: choir.v1.RemoveCoordinatorReply
+	(*ListCertificatesRequest)(nil),   // 68: choir.v1.ListCertificatesRequest
+	(*ListCertificatesReply)(nil),     // 69: choir.v1.ListCertificatesReply
+	(*RootStatus)(nil),                // 70: choir.v1.RootStatus
+	(*OfficerStatus)(nil),             // 71: choir.v1.OfficerStatus
+	(*RotateRootRequest)(nil),         // 72: choir.v1.RotateRootRequest
+	(*RotateRootReply)(nil),           // 73: choir.v1.RotateRootReply
+	(*RenewCoordinatorRequest)(nil),   // 74: choir.v1.RenewCoordinatorRequest
+	(*RenewCoordinatorReply)(nil),     // 75: choir.v1.RenewCoordinatorReply
+	(*AdmitOfficerRequest)(nil),       // 76: choir.v1.AdmitOfficerRequest
+	(*AdmitOfficerReply)(nil),         // 77: choir.v1.AdmitOfficerReply
+	(*ListJobsRequest)(nil),           // 78: choir.v1.ListJobsRequest
+	(*ListJobsReply)(nil),             // 79: choir.v1.ListJobsReply
+	(*ControlJobRequest)(nil),         // 80: choir.v1.ControlJobRequest
+	(*ControlJobReply)(nil),           // 81: choir.v1.ControlJobReply
+	(*DeleteJobRequest)(nil),          // 82: choir.v1.DeleteJobRequest
+	(*DeleteJobReply)(nil),            // 83: choir.v1.DeleteJobReply
+	(*DeleteReleaseRequest)(nil),      // 84: choir.v1.DeleteReleaseRequest
+	(*DeleteReleaseReply)(nil),        // 85: choir.v1.DeleteReleaseReply
+	(*PushRequest)(nil),               // 86: choir.v1.PushRequest
+	(*PromoteRequest)(nil),            // 87: choir.v1.PromoteRequest
+	(*RollBackRequest)(nil),           // 88: choir.v1.RollBackRequest
+	(*ListReleasesRequest)(nil),       // 89: choir.v1.ListReleasesRequest
+	(*ListReleasesReply)(nil),         // 90: choir.v1.ListReleasesReply
+	(*SubmitJobRequest)(nil),          // 91: choir.v1.SubmitJobRequest
+	(*SubmitJobReply)(nil),            // 92: choir.v1.SubmitJobReply
+	(*GetJobRequest)(nil),             // 93: choir.v1.GetJobRequest
+	(*JobStatus)(nil),                 // 94: choir.v1.JobStatus
+	(*SlowNode)(nil),                  // 95: choir.v1.SlowNode
+	(*RoundStatus)(nil),               // 96: choir.v1.RoundStatus
+	(*StatusRequest)(nil),             // 97: choir.v1.StatusRequest
+	(*StatusReply)(nil),               // 98: choir.v1.StatusReply
+	(*ReplicaStatus)(nil),             // 99: choir.v1.ReplicaStatus
+	(*BundleRequest)(nil),             // 100: choir.v1.BundleRequest
+	(*PolicyRequest)(nil),             // 101: choir.v1.PolicyRequest
+	(*Policy)(nil),                    // 102: choir.v1.Policy
+	(*DecideRequest)(nil),             // 103: choir.v1.DecideRequest
+	(*DecideReply)(nil),               // 104: choir.v1.DecideReply
+	(*ProposeRequest)(nil),            // 105: choir.v1.ProposeRequest
+	(*ProposeReply)(nil),              // 106: choir.v1.ProposeReply
+	(*PresenceRequest)(nil),           // 107: choir.v1.PresenceRequest
+	(*PresenceReply)(nil),             // 108: choir.v1.PresenceReply
+	(*NodeServing)(nil),               // 109: choir.v1.NodeServing
+	(*Sighting)(nil),                  // 110: choir.v1.Sighting
+	(*NodeDecline)(nil),               // 111: choir.v1.NodeDecline
+	(*SignHeadRequest)(nil),           // 112: choir.v1.SignHeadRequest
+	(*SignHeadReply)(nil),             // 113: choir.v1.SignHeadReply
+	(*CommittedRequest)(nil),          // 114: choir.v1.CommittedRequest
+	(*CommittedReply)(nil),            // 115: choir.v1.CommittedReply
+	(*Command)(nil),                   // 116: choir.v1.Command
+	(*RestoreCluster)(nil),            // 117: choir.v1.RestoreCluster
+	(*Genesis)(nil),                   // 118: choir.v1.Genesis
+	(*CoordinatorEntry)(nil),          // 119: choir.v1.CoordinatorEntry
+	(*AnnounceEpoch)(nil),             // 120: choir.v1.AnnounceEpoch
+	(*CreateToken)(nil),               // 121: choir.v1.CreateToken
+	(*Enrol)(nil),                     // 122: choir.v1.Enrol
+	(*SubmitJob)(nil),                 // 123: choir.v1.SubmitJob
+	(*Prices)(nil),                    // 124: choir.v1.Prices
+	(*OpenRound)(nil),                 // 125: choir.v1.OpenRound
+	(*AcceptBatch)(nil),               // 126: choir.v1.AcceptBatch
+	(*Accepted)(nil),                  // 127: choir.v1.Accepted
+	(*CutRound)(nil),                  // 128: choir.v1.CutRound
+	(*Charge)(nil),                    // 129: choir.v1.Charge
+	(*CloseRound)(nil),                // 130: choir.v1.CloseRound
+	(*AbandonRound)(nil),              // 131: choir.v1.AbandonRound
+	(*PublishRelease)(nil),            // 132: choir.v1.PublishRelease
+	(*RecordIncident)(nil),            // 133: choir.v1.RecordIncident
+	(*RevokeToken)(nil),               // 134: choir.v1.RevokeToken
+	(*RevokeNode)(nil),                // 135: choir.v1.RevokeNode
+	(*RevokePerson)(nil),              // 136: choir.v1.RevokePerson
+	(*RequestJoin)(nil),               // 137: choir.v1.RequestJoin
+	(*ApproveCoordinator)(nil),        // 138: choir.v1.ApproveCoordinator
+	(*RemoveCoordinator)(nil),         // 139: choir.v1.RemoveCoordinator
+	(*ControlJob)(nil),                // 140: choir.v1.ControlJob
+	(*EndJob)(nil),                    // 141: choir.v1.EndJob
+	(*RotateRoot)(nil),                // 142: choir.v1.RotateRoot
+	(*CertifiedCoordinator)(nil),      // 143: choir.v1.CertifiedCoordinator
+	(*RenewCoordinator)(nil),          // 144: choir.v1.RenewCoordinator
+	(*AdmitOfficer)(nil),              // 145: choir.v1.AdmitOfficer
+	(*DeleteJob)(nil),                 // 146: choir.v1.DeleteJob
+	(*DeleteRelease)(nil),             // 147: choir.v1.DeleteRelease
+	(*RollBack)(nil),                  // 148: choir.v1.RollBack
+	(*PromoteRelease)(nil),            // 149: choir.v1.PromoteRelease
+	(*Decide)(nil),                    // 150: choir.v1.Decide
+	(*RequireOfficer)(nil),            // 151: choir.v1.RequireOfficer
+	(*AdoptProtocol)(nil),             // 152: choir.v1.AdoptProtocol
+	(*BackupRequest)(nil),             // 153: choir.v1.BackupRequest
+	(*RestorationRequest)(nil),        // 154: choir.v1.RestorationRequest
+	(*RestorationReply)(nil),          // 155: choir.v1.RestorationReply
+	nil,                               // 156: choir.v1.PollRequest.VersionsEntry
+	nil,                               // 157: choir.v1.CreateTokenRequest.LabelsEntry
+	nil,                               // 158: choir.v1.TokenStatus.LabelsEntry
+	nil,                               // 159: choir.v1.NodeStatus.LabelsEntry
+	nil,                               // 160: choir.v1.CreateToken.LabelsEntry
 }
 var file_choir_v1_choir_proto_depIdxs = []int32{
-	117, // 0: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
+	119, // 0: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
 	11,  // 1: choir.v1.PollRequest.done:type_name -> choir.v1.RoundKey
-	154, // 2: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
+	156, // 2: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
 	11,  // 3: choir.v1.PollRequest.finished:type_name -> choir.v1.RoundKey
 	18,  // 4: choir.v1.PollRequest.declined:type_name -> choir.v1.Decline
 	11,  // 5: choir.v1.PollRequest.uncertain:type_name -> choir.v1.RoundKey
@@ -12433,196 +12639,199 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	41,  // 36: choir.v1.Release.variants:type_name -> choir.v1.Variant
 	9,   // 37: choir.v1.Release.signatures:type_name -> choir.v1.Signature
 	39,  // 38: choir.v1.Release.canary:type_name -> choir.v1.Canary
-	40,  // 39: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
-	40,  // 40: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
-	42,  // 41: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
-	43,  // 42: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
-	155, // 43: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
-	48,  // 44: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
-	156, // 45: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
-	53,  // 46: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
-	157, // 47: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
-	54,  // 48: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
-	14,  // 49: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
-	61,  // 50: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
-	68,  // 51: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
-	141, // 52: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	69,  // 53: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
-	141, // 54: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	141, // 55: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	92,  // 56: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
-	89,  // 57: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
-	35,  // 58: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
-	38,  // 59: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
-	24,  // 60: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
-	94,  // 61: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
-	109, // 62: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
-	41,  // 63: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
-	93,  // 64: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
-	13,  // 65: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
-	0,   // 66: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
-	42,  // 67: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
-	97,  // 68: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
-	11,  // 69: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
-	22,  // 70: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
-	109, // 71: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
-	108, // 72: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
-	107, // 73: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
-	16,  // 74: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
-	13,  // 75: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
-	14,  // 76: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
-	9,   // 77: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
-	116, // 78: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
-	118, // 79: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
-	119, // 80: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
-	120, // 81: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
-	121, // 82: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
-	123, // 83: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
-	124, // 84: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
-	126, // 85: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
-	127, // 86: choir.v1.Command.charge:type_name -> choir.v1.Charge
-	128, // 87: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
-	129, // 88: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
-	130, // 89: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
-	131, // 90: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
-	139, // 91: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
-	132, // 92: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
-	133, // 93: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
-	134, // 94: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
-	135, // 95: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
-	136, // 96: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
-	137, // 97: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
-	138, // 98: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
-	140, // 99: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
-	142, // 100: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
-	143, // 101: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
-	150, // 102: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
-	144, // 103: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
-	145, // 104: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
-	115, // 105: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
-	146, // 106: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
-	147, // 107: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
-	148, // 108: choir.v1.Command.decide:type_name -> choir.v1.Decide
-	149, // 109: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
-	117, // 110: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
-	10,  // 111: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
-	158, // 112: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
-	24,  // 113: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
-	122, // 114: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
-	11,  // 115: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
-	0,   // 116: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
-	11,  // 117: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
-	125, // 118: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
-	11,  // 119: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
-	11,  // 120: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
-	11,  // 121: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
-	42,  // 122: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
-	11,  // 123: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
-	11,  // 124: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
-	41,  // 125: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
-	42,  // 126: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
-	11,  // 127: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
-	141, // 128: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	141, // 129: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	2,   // 130: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
-	4,   // 131: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
-	7,   // 132: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
-	5,   // 133: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
-	12,  // 134: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
-	27,  // 135: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
-	30,  // 136: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
-	34,  // 137: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
-	37,  // 138: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
-	44,  // 139: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
-	46,  // 140: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
-	49,  // 141: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
-	51,  // 142: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
-	55,  // 143: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
-	57,  // 144: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
-	59,  // 145: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
-	62,  // 146: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
-	66,  // 147: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
-	70,  // 148: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
-	72,  // 149: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
-	74,  // 150: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
-	64,  // 151: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
-	76,  // 152: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
-	78,  // 153: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
-	87,  // 154: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
-	89,  // 155: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
-	91,  // 156: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
-	91,  // 157: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
-	37,  // 158: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
-	34,  // 159: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
-	95,  // 160: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
-	98,  // 161: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
-	80,  // 162: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
-	82,  // 163: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
-	151, // 164: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
-	86,  // 165: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
-	85,  // 166: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
-	84,  // 167: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
-	99,  // 168: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
-	101, // 169: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
-	152, // 170: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
-	103, // 171: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
-	35,  // 172: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
-	34,  // 173: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
-	105, // 174: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
-	110, // 175: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
-	112, // 176: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
-	3,   // 177: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
-	3,   // 178: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
-	8,   // 179: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
-	6,   // 180: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
-	19,  // 181: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
-	29,  // 182: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
-	31,  // 183: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
-	35,  // 184: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
-	38,  // 185: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
-	45,  // 186: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
-	47,  // 187: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
-	50,  // 188: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
-	52,  // 189: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
-	56,  // 190: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
-	58,  // 191: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
-	60,  // 192: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
-	63,  // 193: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
-	67,  // 194: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
-	71,  // 195: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
-	73,  // 196: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
-	75,  // 197: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
-	65,  // 198: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
-	77,  // 199: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
-	79,  // 200: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
-	88,  // 201: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
-	90,  // 202: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
-	92,  // 203: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
-	92,  // 204: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
-	38,  // 205: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
-	35,  // 206: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
-	96,  // 207: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
-	35,  // 208: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
-	81,  // 209: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
-	83,  // 210: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
-	35,  // 211: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
-	38,  // 212: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
-	38,  // 213: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
-	90,  // 214: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
-	100, // 215: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
-	102, // 216: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
-	153, // 217: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
-	104, // 218: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
-	36,  // 219: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
-	35,  // 220: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
-	106, // 221: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
-	111, // 222: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
-	113, // 223: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
-	177, // [177:224] is the sub-list for method output_type
-	130, // [130:177] is the sub-list for method input_type
-	130, // [130:130] is the sub-list for extension type_name
-	130, // [130:130] is the sub-list for extension extendee
-	0,   // [0:130] is the sub-list for field type_name
+	55,  // 39: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
+	40,  // 40: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
+	40,  // 41: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
+	42,  // 42: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
+	43,  // 43: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
+	157, // 44: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
+	48,  // 45: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
+	158, // 46: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
+	53,  // 47: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
+	159, // 48: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
+	56,  // 49: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
+	14,  // 50: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
+	54,  // 51: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
+	54,  // 52: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
+	63,  // 53: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
+	70,  // 54: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
+	143, // 55: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	71,  // 56: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
+	143, // 57: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	143, // 58: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	94,  // 59: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
+	91,  // 60: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
+	35,  // 61: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
+	38,  // 62: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
+	24,  // 63: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
+	96,  // 64: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
+	111, // 65: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
+	41,  // 66: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
+	95,  // 67: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
+	13,  // 68: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
+	0,   // 69: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
+	42,  // 70: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
+	99,  // 71: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
+	11,  // 72: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
+	22,  // 73: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
+	111, // 74: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
+	110, // 75: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
+	109, // 76: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
+	16,  // 77: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
+	13,  // 78: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
+	14,  // 79: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
+	9,   // 80: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
+	118, // 81: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
+	120, // 82: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
+	121, // 83: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
+	122, // 84: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
+	123, // 85: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
+	125, // 86: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
+	126, // 87: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
+	128, // 88: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
+	129, // 89: choir.v1.Command.charge:type_name -> choir.v1.Charge
+	130, // 90: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
+	131, // 91: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
+	132, // 92: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
+	133, // 93: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
+	141, // 94: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
+	134, // 95: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
+	135, // 96: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
+	136, // 97: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
+	137, // 98: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
+	138, // 99: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
+	139, // 100: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
+	140, // 101: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
+	142, // 102: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
+	144, // 103: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
+	145, // 104: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
+	152, // 105: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
+	146, // 106: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
+	147, // 107: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
+	117, // 108: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
+	148, // 109: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
+	149, // 110: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
+	150, // 111: choir.v1.Command.decide:type_name -> choir.v1.Decide
+	151, // 112: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
+	119, // 113: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
+	10,  // 114: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
+	160, // 115: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
+	24,  // 116: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
+	124, // 117: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
+	11,  // 118: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
+	0,   // 119: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
+	11,  // 120: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
+	127, // 121: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
+	11,  // 122: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
+	11,  // 123: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
+	11,  // 124: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
+	42,  // 125: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
+	11,  // 126: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
+	11,  // 127: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
+	41,  // 128: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
+	42,  // 129: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
+	11,  // 130: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
+	143, // 131: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	143, // 132: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	2,   // 133: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
+	4,   // 134: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
+	7,   // 135: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
+	5,   // 136: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
+	12,  // 137: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
+	27,  // 138: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
+	30,  // 139: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
+	34,  // 140: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
+	37,  // 141: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
+	44,  // 142: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
+	46,  // 143: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
+	49,  // 144: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
+	51,  // 145: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
+	57,  // 146: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
+	59,  // 147: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
+	61,  // 148: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
+	64,  // 149: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
+	68,  // 150: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
+	72,  // 151: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
+	74,  // 152: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
+	76,  // 153: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
+	66,  // 154: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
+	78,  // 155: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
+	80,  // 156: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
+	89,  // 157: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
+	91,  // 158: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
+	93,  // 159: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
+	93,  // 160: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
+	37,  // 161: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
+	34,  // 162: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
+	97,  // 163: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
+	100, // 164: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
+	82,  // 165: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
+	84,  // 166: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
+	153, // 167: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
+	88,  // 168: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
+	87,  // 169: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
+	86,  // 170: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
+	101, // 171: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
+	103, // 172: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
+	154, // 173: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
+	105, // 174: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
+	35,  // 175: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
+	34,  // 176: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
+	107, // 177: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
+	112, // 178: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
+	114, // 179: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
+	3,   // 180: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
+	3,   // 181: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
+	8,   // 182: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
+	6,   // 183: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
+	19,  // 184: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
+	29,  // 185: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
+	31,  // 186: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
+	35,  // 187: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
+	38,  // 188: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
+	45,  // 189: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
+	47,  // 190: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
+	50,  // 191: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
+	52,  // 192: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
+	58,  // 193: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
+	60,  // 194: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
+	62,  // 195: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
+	65,  // 196: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
+	69,  // 197: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
+	73,  // 198: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
+	75,  // 199: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
+	77,  // 200: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
+	67,  // 201: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
+	79,  // 202: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
+	81,  // 203: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
+	90,  // 204: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
+	92,  // 205: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
+	94,  // 206: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
+	94,  // 207: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
+	38,  // 208: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
+	35,  // 209: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
+	98,  // 210: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
+	35,  // 211: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
+	83,  // 212: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
+	85,  // 213: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
+	35,  // 214: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
+	38,  // 215: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
+	38,  // 216: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
+	92,  // 217: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
+	102, // 218: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
+	104, // 219: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
+	155, // 220: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
+	106, // 221: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
+	36,  // 222: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
+	35,  // 223: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
+	108, // 224: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
+	113, // 225: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
+	115, // 226: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
+	180, // [180:227] is the sub-list for method output_type
+	133, // [133:180] is the sub-list for method input_type
+	133, // [133:133] is the sub-list for extension type_name
+	133, // [133:133] is the sub-list for extension extendee
+	0,   // [0:133] is the sub-list for field type_name
 }
 
 func init() { file_choir_v1_choir_proto_init() }
@@ -12645,11 +12854,11 @@ func file_choir_v1_choir_proto_init() {
 		(*Outcome_Refusal)(nil),
 		(*Outcome_Pending)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[82].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[84].OneofWrappers = []any{
 		(*PushRequest_Job)(nil),
 		(*PushRequest_Model)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[112].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[114].OneofWrappers = []any{
 		(*Command_Genesis)(nil),
 		(*Command_AnnounceEpoch)(nil),
 		(*Command_CreateToken)(nil),
@@ -12689,7 +12898,7 @@ func file_choir_v1_choir_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_choir_v1_choir_proto_rawDesc), len(file_choir_v1_choir_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   157,
+			NumMessages:   159,
 			NumExtensions: 0,
 			NumServices:   8,
 		},

@@ -1,0 +1,127 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/client"
+	"choir.example/internal/uptake"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// clusterNodes is `choir cluster nodes`.
+type clusterNodes struct{ listFlags }
+
+// Help is the text of --help.
+func (clusterNodes) Help() string {
+	return `Lists each node with its last contact, the version of its program, the end of its certificate, and
+the releases that it serves. Lines below the table say why a node lacks a release. A node that is
+away is shown as it last reported; nodes before protocol 3 send no report.
+
+Example: choir cluster nodes -o json`
+}
+
+// nodeRow is a node as choir cluster nodes shows it.
+type nodeRow struct {
+	Name   string            `json:"name"`
+	State  string            `json:"state"`
+	Labels map[string]string `json:"labels"`
+	Key    string            `json:"key"`
+	Spent  uint32            `json:"spent"`
+
+	Protocol uint32      `json:"protocol"`  // the newest that it speaks; 0 if it is away
+	TookPart uint64      `json:"took_part"` // training rounds that counted its update
+	Rounds   uint64      `json:"rounds"`    // training rounds that it could have taken part in
+	LeftOut  []leftOutOf `json:"left_out,omitempty"`
+
+	LastContact string       `json:"last_contact,omitempty"`
+	Expires     string       `json:"certificate_expires,omitempty"`
+	Reported    bool         `json:"reported"`
+	Version     string       `json:"version,omitempty"`
+	Trouble     string       `json:"trouble,omitempty"` // why it cannot take releases
+	Releases    []uptakeView `json:"releases,omitempty"`
+
+	status *choirv1.NodeStatus
+}
+
+func newNodeRow(n *choirv1.NodeStatus) nodeRow {
+	r := nodeRow{Name: n.Name, State: nodeState(n), Labels: n.Labels, Key: keyFingerprint(n.Key),
+		Spent: n.Spent, Protocol: n.Protocol, TookPart: n.TookPart, Rounds: n.Rounds,
+		LastContact: cli.Timestamp(n.LastContactMs), Expires: cli.Timestamp(n.CertificateExpiresMs),
+		Reported: n.Report != nil, Version: n.Report.GetVersion(), Trouble: n.Report.GetTrouble(),
+		status: n}
+	for _, u := range n.Uptake {
+		r.Releases = append(r.Releases, newUptakeView(u))
+	}
+	for _, job := range n.LeftOut {
+		r.LeftOut = append(r.LeftOut, leftOutOf{job.Job, job.Reason})
+	}
+	if r.Labels == nil {
+		r.Labels = map[string]string{}
+	}
+	return r
+}
+
+// Run lists nodes.
+func (c *clusterNodes) Run(ctx context.Context, t *cli.Terminal) error {
+	nodes, err := listing[*choirv1.NodeStatus, nodeRow]{
+		key: "nodes", none: "no nodes", get: (*client.Federation).Nodes, row: newNodeRow,
+		head: []string{"NODE", "STATE", "TOOK PART", "ROUNDS CHARGED", "PROTOCOL", "VERSION",
+			"LAST CONTACT", "CERTIFICATE ENDS", "SERVES", "LABELS"},
+		cells: func(n nodeRow) []any {
+			return []any{n.Name, n.State, n.tookPart(), n.Spent, formatProtocol(n.Protocol),
+				n.Version, n.LastContact, n.Expires, strings.Join(uptake.Serves(n.status), ", "),
+				cli.Pairs(n.Labels)}
+		},
+	}.print(ctx, t, c.listFlags)
+	if err != nil || c.JSON() {
+		return err
+	}
+	printNodeNotes(t.Out, nodes)
+	return nil
+}
+
+// printNodeNotes says what does not fit into the table.
+func printNodeNotes(w io.Writer, nodes []nodeRow) {
+	verified := false
+	for _, n := range nodes {
+		for _, job := range n.LeftOut {
+			fmt.Fprintf(w, "%s is left out of %s: %s\n", n.Name, job.Job, job.Reason)
+		}
+		for _, problem := range uptake.Problems(n.status) {
+			fmt.Fprintf(w, "%s: %s\n", n.Name, problem)
+		}
+		verified = verified || slices.ContainsFunc(n.status.Uptake, (*choirv1.Uptake).GetVerifiedOnly)
+	}
+	if verified {
+		fmt.Fprintln(w, uptake.VerifiedNote)
+	}
+}
+
+// leftOutOf is a running job that does not invite a node although it is present.
+type leftOutOf struct {
+	Job    string `json:"job"`
+	Reason string `json:"reason"`
+}
+
+// tookPart formats the share of training rounds that counted the node's update.
+func (n *nodeRow) tookPart() string {
+	if n.Rounds == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%d of %d, %d %%", n.TookPart, n.Rounds, 100*n.TookPart/n.Rounds)
+}
+
+func nodeState(n *choirv1.NodeStatus) string {
+	switch {
+	case n.Revoked:
+		return "revoked"
+	case n.Present:
+		return "present"
+	}
+	return "away"
+}

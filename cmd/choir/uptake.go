@@ -1,0 +1,74 @@
+package main
+
+import (
+	"fmt"
+	"io"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/uptake"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// uptakeView says how far a node has followed the releases of a model.
+type uptakeView struct {
+	Model        string  `json:"model"`
+	Version      *uint64 `json:"version"`       // 0: none; null: not reported
+	VerifiedOnly bool    `json:"verified_only"` // it may serve an older release
+	Due          uint64  `json:"due,omitempty"` // release that is meant for it
+	State        string  `json:"state"`
+	Reason       string  `json:"reason,omitempty"`
+}
+
+func newUptakeView(u *choirv1.Uptake) uptakeView {
+	v := uptakeView{u.Model, &u.Version, u.VerifiedOnly, u.Due, u.State, u.Reason}
+	if u.Unreported {
+		v.Version = nil
+	}
+	return v
+}
+
+// groupView counts nodes that are equally far.
+type groupView struct {
+	uptakeView
+	Nodes uint32   `json:"nodes"`
+	Away  uint32   `json:"away"`
+	Names []string `json:"names"` // the first few
+}
+
+// printFleet shows which releases of a model the nodes serve.
+func printFleet(w io.Writer, groups []*choirv1.UptakeGroup) error {
+	if len(groups) == 0 {
+		return nil
+	}
+	tab, verified := cli.NewTable("SERVES", "NODES", "AWAY", "NAMES", "REMARK"), false
+	for _, g := range groups {
+		tab.Add(uptake.Release(g.Uptake), g.Nodes, g.Away, uptake.Names(g), uptake.Why(g.Uptake))
+		verified = verified || g.Uptake.VerifiedOnly
+	}
+	fmt.Fprintln(w)
+	if err := tab.Print(w, ""); err != nil || !verified {
+		return err
+	}
+	_, err := fmt.Fprintln(w, uptake.VerifiedNote)
+	return err
+}
+
+// warnStillServed tells a person who deletes a release that this does not take it from nodes.
+func warnStillServed(w io.Writer, r *choirv1.Release) {
+	if r.Canary.GetOwn() != nil {
+		fmt.Fprintf(w, "warning: release %d is a running canary: its nodes go on serving it, and once "+
+			"deleted it cannot be promoted\nhint: choir model rollback %s --to %d ends the canary\n",
+			r.Version, r.Model, r.Canary.After)
+		return
+	}
+	nodes := 0
+	for _, g := range r.Fleet {
+		if g.Uptake.Version == r.Version {
+			nodes += int(g.Nodes)
+		}
+	}
+	if nodes > 0 {
+		fmt.Fprintf(w, "warning: release %d stays on %s\nhint: choir model rollback %s --to VERSION "+
+			"replaces it\n", r.Version, cli.Count(nodes, "node"), r.Model)
+	}
+}

@@ -1,0 +1,130 @@
+package coordinator
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"choir.example/coordinator/state"
+	"choir.example/internal/slim"
+	"choir.example/internal/uptake"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+const (
+	mostModels = 32 // that have series of their own, the first by name
+	mostValues = 8  // of a label that nodes choose; rarer ones count as "other"
+	// A node renews its certificate days before its end, so less than this means that it could not.
+	expiresSoon = 48 * time.Hour
+)
+
+// fleetMetrics counts the nodes that are not revoked. No label names a node, so the number of
+// series does not grow with the fleet.
+type fleetMetrics struct {
+	look func() (*state.State, []*choirv1.NodeStatus)
+	now  func() time.Time
+}
+
+func (c *Coordinator) fleetMetrics() fleetMetrics {
+	return fleetMetrics{func() (*state.State, []*choirv1.NodeStatus) {
+		s := c.replica.State() // asking the others takes a second at most
+		return s, c.nodeStatuses(context.Background(), s, s.NodeNames(), modelNames(s))
+	}, c.deps.Now}
+}
+
+// Describe names no metrics in advance, which Prometheus allows.
+func (fleetMetrics) Describe(chan<- *prometheus.Desc) {}
+
+// Collect asks the other coordinators once for all series.
+func (m fleetMetrics) Collect(out chan<- prometheus.Metric) {
+	s, nodes := m.look()
+	nodes = slices.DeleteFunc(nodes, (*choirv1.NodeStatus).GetRevoked)
+	gauges(out).ofNodes(nodes, m.now())
+	models := modelNames(s)
+	for _, model := range models[:min(len(models), mostModels)] {
+		gauges(out).ofModel(s, model, uptake.Groups(nodes, model))
+	}
+}
+
+// gauges takes the series of one scrape.
+type gauges chan<- prometheus.Metric
+
+func (g gauges) set(name, help string, value float64, labels prometheus.Labels) {
+	g <- prometheus.MustNewConstMetric(prometheus.NewDesc(name, help, nil, labels),
+		prometheus.GaugeValue, value)
+}
+
+func (g gauges) ofNodes(nodes []*choirv1.NodeStatus, now time.Time) {
+	var present, blocked, expiring float64
+	silent, versions := map[string]float64{}, map[string]float64{}
+	spans := map[string]time.Duration{"1h": time.Hour, "1d": 24 * time.Hour, "7d": 168 * time.Hour}
+	for _, n := range nodes {
+		present += oneIf(n.Present)
+		blocked += oneIf(n.Report.GetTrouble() != "" || slices.ContainsFunc(n.Uptake,
+			func(u *choirv1.Uptake) bool { return u.State == uptake.Blocked }))
+		expiring += oneIf(n.CertificateExpiresMs > 0 &&
+			n.CertificateExpiresMs < now.Add(expiresSoon).UnixMilli())
+		for name, d := range spans {
+			silent[name] += oneIf(n.LastContactMs < now.Add(-d).UnixMilli())
+		}
+		versions[cmp.Or(strings.ToValidUTF8(n.Report.GetVersion(), "?"), "unknown")]++
+	}
+	g.set("choir_coordinator_nodes_present", "Nodes that any coordinator has heard lately.",
+		present, nil)
+	g.set("choir_coordinator_nodes_blocked", "Nodes that cannot take a release, or refuse it.",
+		blocked, nil)
+	g.set("choir_coordinator_nodes_expiring",
+		"Nodes whose certificate ends within two days, or has ended.", expiring, nil)
+	for name := range spans {
+		g.set("choir_coordinator_nodes_silent", "Nodes without a known contact within this time.",
+			silent[name], prometheus.Labels{"within": name})
+	}
+	for version, n := range commonest(versions) {
+		g.set("choir_coordinator_nodes_by_version", "Nodes by the version of their program.", n,
+			prometheus.Labels{"version": version})
+	}
+}
+
+func (g gauges) ofModel(s *state.State, model string, groups []*choirv1.UptakeGroup) {
+	states := map[string]float64{uptake.Current: 0, uptake.Behind: 0, uptake.Blocked: 0,
+		uptake.Withdrawn: 0, uptake.Unused: 0, uptake.Unknown: 0}
+	releases := map[string]float64{}
+	for _, group := range groups {
+		states[group.Uptake.State] += float64(group.Nodes)
+		releases[uptake.Release(group.Uptake)] += float64(group.Nodes)
+	}
+	for name, n := range states {
+		g.set("choir_coordinator_nodes_by_uptake",
+			"Nodes by whether they have the release that is meant for them.", n,
+			prometheus.Labels{"model": model, "state": name})
+	}
+	for release, n := range commonest(releases) {
+		g.set("choir_coordinator_nodes_by_release", "Nodes by the release that they report.", n,
+			prometheus.Labels{"model": model, "release": release})
+	}
+	newest, _ := s.Newest(model)
+	g.set("choir_coordinator_canary", "1 while a canary waits for a promotion or a rollback.",
+		oneIf(newest.IsCanary()), prometheus.Labels{"model": model})
+}
+
+// commonest keeps the mostValues largest counts, and adds up the rest as "other".
+func commonest(counts map[string]float64) map[string]float64 {
+	names := slices.Collect(maps.Keys(counts))
+	slim.Sort(names, func(a, b string) int {
+		return cmp.Or(cmp.Compare(counts[b], counts[a]), cmp.Compare(a, b))
+	})
+	out := map[string]float64{}
+	for i, name := range names {
+		if i < mostValues {
+			out[name] += counts[name]
+		} else {
+			out["other"] += counts[name]
+		}
+	}
+	return out
+}

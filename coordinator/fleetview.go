@@ -1,0 +1,139 @@
+package coordinator
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"choir.example/coordinator/state"
+	"choir.example/internal/protocol"
+	"choir.example/internal/uptake"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/protobuf/proto"
+)
+
+const (
+	reportedModels = 64      // a report with so many models may lack others
+	nodePageBytes  = 3 << 20 // a message may have 4 MiB
+)
+
+// nodeStatuses describes the named nodes by what all coordinators have heard from them, with their
+// uptake of the given models. Commands, console and metrics all show this.
+func (c *Coordinator) nodeStatuses(
+	ctx context.Context, s *state.State, names, models []string,
+) (out []*choirv1.NodeStatus) {
+	fleet, now := c.rounds.Fleet(ctx, s), c.deps.Now()
+	models = slices.DeleteFunc(slices.Clone(models), func(m string) bool { return !servable(s, m) })
+	for _, name := range names {
+		n := s.Nodes[name]
+		seen, heard := fleet[name]
+		one := &choirv1.NodeStatus{Name: name, Labels: n.Labels, Key: n.Key, Revoked: n.Revoked,
+			Spent: n.Spent, Token: n.Token, Report: seen.Report, CertificateExpiresMs: seen.Expires}
+		if heard {
+			one.LastContactMs = now.Add(-seen.Ago).UnixMilli()
+		}
+		if fleet.Present(name) {
+			one.Present, one.Protocol = !n.Revoked, seen.Protocol
+		}
+		for _, model := range models {
+			if !n.Revoked {
+				one.Uptake = append(one.Uptake, uptakeOf(s, model, one))
+			}
+		}
+		out = append(out, one)
+	}
+	return out
+}
+
+func modelNames(s *state.State) []string { return slices.Sorted(maps.Keys(s.Releases)) }
+
+// servable reports whether a model has a published release, and a schema that tells its inputs.
+func servable(s *state.State, model string) bool {
+	newest, ok := s.Newest(model)
+	j := s.Jobs[newest.Job]
+	return ok && (j == nil || len(j.MustSpec().Schema) > 0)
+}
+
+// uptakeOf compares what a node reports about a model with the release that is meant for it.
+func uptakeOf(s *state.State, model string, n *choirv1.NodeStatus) *choirv1.Uptake {
+	due := dueRelease(s, model, n.Name)
+	said, known := reportOn(n.Report, model)
+	u := &choirv1.Uptake{Model: model, Version: said.GetVersion(), Due: due.Version,
+		VerifiedOnly: said.GetVerifiedOnly(), Unreported: !known}
+	switch {
+	case n.Report != nil && !n.Report.Predicts:
+		u.State = uptake.Unused
+	case n.Present && protocol.Of(due.Protocol) > n.Protocol:
+		u.State, u.Reason = uptake.Blocked, "its program is too old for this release; upgrade it"
+	case !known:
+		u.State = uptake.Unknown
+	case u.Version == u.Due:
+		u.State = uptake.Current
+	case u.Version > u.Due:
+		u.State = uptake.Withdrawn
+	case n.Report.Trouble != "":
+		u.State, u.Reason = uptake.Blocked, n.Report.Trouble
+	case said.GetOffered() >= u.Due && said.GetReason() != "":
+		u.State, u.Reason = uptake.Blocked, said.Reason
+	default:
+		u.State = uptake.Behind
+	}
+	return u
+}
+
+// dueRelease is the release of a model that is meant for a node; its version is 0 if none is.
+func dueRelease(s *state.State, model, node string) state.Release {
+	for _, r := range slices.Backward(s.Releases[model]) {
+		if !r.Deleted && r.Withheld() == "" && r.Gets(node) {
+			return r
+		}
+	}
+	return state.Release{}
+}
+
+// reportOn returns what a report says about a model. nil and true mean that the node has no release.
+func reportOn(r *choirv1.NodeReport, model string) (said *choirv1.ModelReport, known bool) {
+	for _, m := range r.GetModels() {
+		if m.Model == model {
+			return m, true
+		}
+	}
+	return nil, r != nil && len(r.Models) < reportedModels
+}
+
+// fitNodes keeps a list of nodes within one message. It ends a page early; a caller that reads no
+// pages gets all nodes, but no reports.
+func fitNodes(reply *choirv1.ListNodesReply, paged bool) {
+	size := 0
+	over := slices.IndexFunc(reply.Nodes, func(n *choirv1.NodeStatus) bool {
+		size += proto.Size(n)
+		return size > nodePageBytes
+	})
+	switch {
+	case over < 0:
+	case paged && over > 0:
+		reply.Nodes, reply.NextPageToken = reply.Nodes[:over], reply.Nodes[over-1].Name
+	default:
+		for _, n := range reply.Nodes {
+			n.Report, n.Uptake = nil, nil
+		}
+	}
+}
+
+// withCanaryNote adds to the reason of a resting job that its release waits for a person.
+func withCanaryNote(s *state.State, j *state.Job, reason string) string {
+	if j.Shown() != state.JobResting {
+		return reason
+	}
+	r, ok := s.Newest(j.MustSpec().Model)
+	if !ok || !r.IsCanary() || r.Deleted {
+		return reason
+	}
+	if reason != "" {
+		reason += "; "
+	}
+	return reason + fmt.Sprintf("release %d is a canary: the other nodes keep release %d until "+
+		"a person runs choir model promote %s", r.Version, r.Canary.After, r.Model)
+}

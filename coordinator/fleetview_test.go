@@ -1,0 +1,162 @@
+package coordinator
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"choir.example/coordinator/state"
+	"choir.example/internal/protocol"
+	"choir.example/internal/uptake"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"google.golang.org/protobuf/proto"
+)
+
+// toyReleases has releases 1 and 2, a deleted third, and a canary for other nodes.
+func toyReleases() *state.State {
+	s, v := state.New(), []state.Variant{{Name: state.VariantFloat32, Published: true}}
+	s.Releases["toy"] = []state.Release{{Model: "toy", Version: 1, Variants: v},
+		{Model: "toy", Version: 2, Variants: v, Protocol: protocol.V2},
+		{Model: "toy", Version: 3, Variants: v, Deleted: true},
+		{Model: "toy", Version: 4, Variants: v, Canary: state.Canary{Percent: 10, After: 2}}}
+	return s
+}
+
+func toyReport(version, offered uint64, reason string) *choirv1.NodeReport {
+	return &choirv1.NodeReport{Predicts: true, Models: []*choirv1.ModelReport{
+		{Model: "toy", Version: version, Offered: offered, Reason: reason}}}
+}
+
+func TestUptakeOfANode(t *testing.T) {
+	protected := toyReport(2, 0, "")
+	protected.Models[0].VerifiedOnly = true
+	for _, c := range []struct {
+		report *choirv1.NodeReport
+		speaks uint32
+		want   string
+	}{
+		{toyReport(2, 0, ""), 3, "2 current"},
+		{protected, 3, "2 (verified) current"},
+		{toyReport(1, 2, ""), 3, "1 behind has not fetched release 2"},
+		{toyReport(0, 1, "of an older release"), 3, "none behind"},
+		{toyReport(1, 2, "disk full"), 3, "1 blocked does not take release 2: disk full"},
+		{toyReport(3, 0, ""), 3, "3 withdrawn"},
+		{&choirv1.NodeReport{Predicts: true, Trouble: "roster"}, 3, "none blocked"},
+		{&choirv1.NodeReport{}, 3, "none unused"},
+		{nil, 2, "unknown unknown no report"},
+		{nil, 1, "unknown blocked does not take release 2: its program is too old"},
+	} {
+		u := uptakeOf(toyReleases(), "toy",
+			&choirv1.NodeStatus{Name: "a", Present: true, Protocol: c.speaks, Report: c.report})
+		if got := uptake.Release(u) + " " + u.State + " " + uptake.Why(u); !strings.HasPrefix(got,
+			c.want) {
+			t.Errorf("%q, want %q", got, c.want)
+		}
+	}
+}
+
+// What a node tells one coordinator, operators read at another.
+func TestReportsReachOperators(t *testing.T) {
+	t.Parallel()
+	f := startFederation(t, 3, nil, Observer{})
+	node, began := f.enrol("a", "b")[0], time.Now().Add(-time.Second)
+	if _, err := node.at("c1").Poll(f.ctx(), &choirv1.PollRequest{Roster: 1, WaitMs: 1,
+		Protocol: protocol.Current,
+		Report:   &choirv1.NodeReport{Version: "v7.7", Trouble: "<no roster>"}}); err != nil {
+		t.Fatal(err)
+	}
+	var nodes []*choirv1.NodeStatus
+	operators := f.operatorsAt("c2")
+	f.eventually("c2 has the report", func() bool {
+		reply, err := operators.ListNodes(f.ctx(), &choirv1.ListNodesRequest{})
+		nodes = reply.GetNodes()
+		return err == nil && nodes[0].Report.GetVersion() == "v7.7"
+	})
+	if a := nodes[0]; a.LastContactMs < began.UnixMilli() ||
+		a.CertificateExpiresMs <= a.LastContactMs || nodes[1].Report != nil {
+		t.Errorf("nodes: %v", nodes)
+	}
+	_, page := f.ask(f.browser("c2", f.operator), http.MethodGet, "/nodes")
+	for _, want := range []string{"v7.7", "cannot take releases: &lt;no roster&gt;", "no report"} {
+		if !strings.Contains(page, want) {
+			t.Errorf("the console lacks %q: %s", want, page)
+		}
+	}
+}
+
+// motleyFleet has 5,000 nodes that all report something else. Node i was heard i minutes ago, and
+// its certificate ends in i hours. Every second one is blocked.
+func motleyFleet(s *state.State, now time.Time) (nodes []*choirv1.NodeStatus) {
+	for i := range 5000 {
+		n := &choirv1.NodeStatus{Name: fmt.Sprintf("n%04d", i),
+			Report:               toyReport(uint64(i%2*(i+9)), 2, fmt.Sprintf("%0999d", i)),
+			LastContactMs:        now.Add(-time.Duration(i) * time.Minute).UnixMilli(),
+			CertificateExpiresMs: now.Add(time.Duration(i) * time.Hour).UnixMilli()}
+		n.Report.Version = fmt.Sprint("v\xff", i)
+		n.Uptake = []*choirv1.Uptake{uptakeOf(s, "toy", n)}
+		nodes = append(nodes, n)
+	}
+	return nodes
+}
+
+func TestFleetMetricsAreBounded(t *testing.T) {
+	s, now, registry := toyReleases(), time.Now(), prometheus.NewRegistry()
+	registry.MustRegister(fleetMetrics{func() (*state.State, []*choirv1.NodeStatus) {
+		return s, append(motleyFleet(s, now), &choirv1.NodeStatus{Revoked: true})
+	}, func() time.Time { return now }})
+	families, err := registry.Gather()
+	if err != nil {
+		t.Fatal(err)
+	}
+	series, sums := 0, map[string]float64{}
+	for _, family := range families {
+		for _, m := range family.Metric {
+			series++
+			sums[family.GetName()] += m.Gauge.GetValue()
+		}
+	}
+	if series != 15+16 {
+		t.Errorf("%d series, want 15, and 16 for the model", series)
+	}
+	for name, want := range map[string]float64{"nodes_blocked": 2500, "nodes_expiring": 48,
+		"nodes_silent": 4999 - 60 + 4999 - 1440, "nodes_by_version": 5000, "nodes_by_release": 5000,
+		"nodes_by_uptake": 5000, "canary": 1} {
+		if got := sums["choir_coordinator_"+name]; got != want {
+			t.Errorf("%s adds up to %v, want %v", name, got, want)
+		}
+	}
+}
+
+func TestListOfNodesFitsAMessage(t *testing.T) {
+	for _, paged := range []bool{true, false} {
+		reply := &choirv1.ListNodesReply{Nodes: motleyFleet(toyReleases(), time.Now())}
+		fitNodes(reply, paged)
+		last := reply.Nodes[len(reply.Nodes)-1]
+		if proto.Size(reply) > 4<<20 || (reply.NextPageToken == last.Name) != paged ||
+			(last.Report != nil) != paged || (last.Name == "n4999") == paged {
+			t.Errorf("paged %v: %d bytes up to %s, token %q", paged, proto.Size(reply), last.Name,
+				reply.NextPageToken)
+		}
+	}
+}
+
+func TestRestingJobNamesItsCanary(t *testing.T) {
+	spec, err := proto.Marshal(testJob(t, 1))
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, j := toyReleases(), &state.Job{Spec: spec, State: state.JobRunning, Wakes: 1,
+		Rounds: []*state.Round{{}}}
+	if got := withCanaryNote(s, j, "rests"); !strings.HasSuffix(got,
+		"keep release 2 until a person runs choir model promote toy") {
+		t.Errorf("with a canary: %q", got)
+	}
+	s.Releases["toy"][3].Canary = state.Canary{}
+	if got := withCanaryNote(s, j, "rests"); got != "rests" {
+		t.Errorf("after its promotion: %q", got)
+	}
+}

@@ -1,0 +1,35 @@
+package rounds
+
+import (
+	"testing"
+
+	"choir.example/coordinator/state"
+	"choir.example/privacy/audit"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// No node takes part in more rounds than there were for it: not after a second enrolment, a
+// revocation, or the deletion of a job.
+func TestParticipationStaysWithinItsRounds(t *testing.T) {
+	s, p := state.New(), &Participation{}
+	s.Nodes = map[string]state.Node{"again": {}, "revoked": {Revoked: true}}
+	s.Jobs["kept"] = &state.Job{}
+	if _, _, err := p.Counts(s); err != nil {
+		t.Fatal(err)
+	}
+	for _, job := range []string{"kept", "deleted", "kept"} {
+		for _, r := range []audit.Record{&audit.Enrolled{Node: "again"},
+			&audit.RoundOpened{Job: job, RoundKind: uint8(choirv1.RoundKind_ROUND_KIND_TRAIN)},
+			&audit.BatchAccepted{Job: job, Accepted: []audit.Accepted{{Node: "again"}, {Node: "revoked"}}},
+			&audit.RoundClosed{Job: job}} {
+			p.take(s, r)
+			p.read++
+		}
+	}
+	took, all, err := p.Counts(s)
+	for name := range s.Nodes {
+		if err != nil || took[name] != 2 || all[name] != 2 {
+			t.Errorf("%s: %d of %d, %v; want 2 of 2", name, took[name], all[name], err)
+		}
+	}
+}

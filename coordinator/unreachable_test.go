@@ -1,0 +1,146 @@
+package coordinator
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"net"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"choir.example/coordinator/internal/cluster"
+	"choir.example/privacy/seal"
+
+	"google.golang.org/grpc/test/bufconn"
+)
+
+// callFault is what happens to the connections that one coordinator opens to another.
+type callFault int
+
+const (
+	callsLost   callFault = iota + 1 // nothing arrives
+	answersLate                      // calls arrive, but the caller gives up before the answer
+)
+
+type faultyConn struct {
+	net.Conn
+	fault func() any
+}
+
+func (c faultyConn) Write(b []byte) (int, error) {
+	if c.fault() == callsLost {
+		return len(b), nil
+	}
+	return c.Conn.Write(b)
+}
+
+func (c faultyConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if err == nil && c.fault() == answersLate {
+		time.Sleep(confirmTry + 200*time.Millisecond)
+	}
+	return n, err
+}
+
+// virtualCluster runs coordinators over connections in memory. faults has a callFault by the names
+// of caller and callee.
+func virtualCluster(t *testing.T, n int, faults *sync.Map) *testFederation {
+	root, err := seal.NewRoot("test", time.Now(), rand.Reader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	f := &testFederation{t: t, dir: t.TempDir(), root: root, clock: time.Now,
+		running: map[string]*testMember{}}
+	at := map[string]*testMember{}
+	for i := range n {
+		m := f.prepare(fmt.Sprint("c", i+1))
+		_ = m.deps.Listener.Close()
+		m.cfg.Address, m.deps.Listener = fmt.Sprint("127.0.0.1:", i+1), bufconn.Listen(1<<20)
+		m.deps.Dial = func(ctx context.Context, address string) (net.Conn, error) {
+			conn, err := at[address].deps.Listener.(*bufconn.Listener).DialContext(ctx)
+			return faultyConn{conn, func() any {
+				fault, _ := faults.Load([2]string{m.cfg.Name, at[address].cfg.Name})
+				return fault
+			}}, err
+		}
+		at[m.cfg.Address] = m
+		f.voters = append(f.voters,
+			cluster.Voter{Name: m.cfg.Name, Address: m.cfg.Address, Chain: m.deps.Credential.Chain})
+	}
+	for _, m := range at {
+		m.cfg.Voters = f.voters
+		f.run(m)
+	}
+	t.Cleanup(func() {
+		f.stop()
+		time.Sleep(time.Minute) // for the timers of gossip and raft
+	})
+	time.Sleep(10 * time.Second)
+	return f
+}
+
+// A leader hands over, once, if a majority cannot call it, and in no other case. An idle cluster
+// writes nothing to find that out.
+func TestLeaderThatCannotBeCalled(t *testing.T) {
+	for name, c := range map[string]struct {
+		voters, faulty int
+		fault          callFault
+		handsOver      bool
+	}{
+		"by both followers": {3, 2, callsLost, true},
+		"by three of four":  {5, 3, callsLost, true},
+		"by one of two":     {3, 1, callsLost, false},
+		"by two of four":    {5, 2, callsLost, false},
+		"by the only one":   {2, 1, callsLost, false},
+		"in time":           {3, 2, answersLate, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				var faults sync.Map
+				f := virtualCluster(t, c.voters, &faults)
+				old := f.member(f.leader())
+				term, last := old.replica.Term(), old.replica.Raft.LastIndex()
+				cutOff := old.followers()[:c.faulty]
+				for _, v := range cutOff {
+					faults.Store([2]string{v.Name, old.cfg.Name}, c.fault)
+				}
+				time.Sleep(8 * time.Second)
+				witness := f.member(cutOff[0].Name)
+				if err := witness.ready(); (err == nil) != c.handsOver {
+					t.Errorf("readiness of a follower after 8 s: %v", err)
+				}
+				time.Sleep(handOverRest + 10*time.Second)
+				if c.handsOver {
+					term++
+				} else if wrote := old.replica.Raft.LastIndex() - last; wrote > 0 {
+					t.Errorf("%d entries were written", wrote)
+				}
+				if got := witness.replica.Term(); got != term {
+					t.Errorf("term %d, want %d", got, term)
+				}
+				if err := old.ready(); (err != nil) != c.handsOver {
+					t.Errorf("readiness of the first leader: %v", err)
+				}
+			})
+		})
+	}
+}
+
+// Confirming a read needs no room on any disk.
+func TestReadsAreConfirmedOnFullDisks(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := virtualCluster(t, 3, &sync.Map{})
+		for _, v := range f.voters {
+			f.member(v.Name).replica.RaftLog.ReadOnly.Store(true)
+		}
+		for _, v := range f.voters {
+			if err := f.member(v.Name).catchUp(f.ctx()); err != nil {
+				t.Errorf("%s: %v", v.Name, err)
+			}
+		}
+	})
+}
