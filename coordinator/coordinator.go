@@ -247,7 +247,8 @@ func (c *Coordinator) start() (err error) {
 		Listener: listener, DialTCP: c.deps.Dial, Log: c.deps.Log, CountRefused: c.metrics.refused.Inc,
 		NodeConnected: c.rounds.Presence.OnConnection(c.deps.Now),
 		Address:       cluster.Address(c.cfg.Address),
-		ServerTLS:     c.serverTLS(), ClientTLS: c.clientTLS, Identify: c.identify, Allowed: allowed,
+		ServerTLS:     c.serverTLS(), ClientTLS: c.clientTLS, Identify: c.identifyAndNote,
+		Allowed: allowed,
 	}
 	c.wire.Prepare()
 	err = c.replica.Open(cluster.ReplicaConfig{

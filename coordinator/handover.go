@@ -2,12 +2,15 @@ package coordinator
 
 import (
 	"context"
+	"crypto/tls"
 	"strings"
 	"sync"
 	"time"
 
+	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/state"
 	"choir.example/internal/pause"
+	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -17,8 +20,9 @@ import (
 // followers behind one broken line are no majority.
 const (
 	// A follower is silent after so many checks without its call. Counting checks instead of time
-	// keeps a leader whose process was paused from blaming its line.
-	silentChecks = 3
+	// keeps a leader whose process was paused from blaming its line. A follower that reconnects
+	// pauses for up to 4.4 s between two handshakes.
+	silentChecks = 5
 	handOverRest = time.Minute // least time between two such handovers by one coordinator
 )
 
@@ -46,6 +50,16 @@ func (f *followerCalls) check(followers []state.Coordinator) (silent []state.Coo
 	}
 	f.missed = missed
 	return silent
+}
+
+// identifyAndNote is identify for the wire. It counts a follower's new gRPC connection as a call:
+// the followers of a slow leader reconnect, and may give up before they get to send one.
+func (c *Coordinator) identifyAndNote(conn tls.ConnectionState) (seal.Identity, error) {
+	id, err := c.identify(conn)
+	if err == nil && id.Role == seal.RoleCoordinator && conn.NegotiatedProtocol == cluster.ProtoGRPC {
+		c.followerCalls.arrived(id.Name)
+	}
+	return id, err
 }
 
 // handOverIfUnreachable gives up the lead whenever a majority cannot call this coordinator.

@@ -107,12 +107,12 @@ func TestLeaderThatCannotBeCalled(t *testing.T) {
 				for _, v := range cutOff {
 					faults.Store([2]string{v.Name, old.cfg.Name}, c.fault)
 				}
-				time.Sleep(8 * time.Second)
+				time.Sleep(10 * time.Second)
 				witness := f.member(cutOff[0].Name)
 				if err := witness.ready(); (err == nil) != c.handsOver {
-					t.Errorf("readiness of a follower after 8 s: %v", err)
+					t.Errorf("readiness of a follower after 10 s: %v", err)
 				}
-				time.Sleep(handOverRest + 10*time.Second)
+				time.Sleep(20 * time.Second)
 				if c.handsOver {
 					term++
 				} else if wrote := old.replica.Raft.LastIndex() - last; wrote > 0 {
