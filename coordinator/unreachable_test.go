@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"bufio"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -27,6 +28,7 @@ const (
 type faultyConn struct {
 	net.Conn
 	fault func() any
+	in    *bufio.Reader // what arrives together is late together
 }
 
 func (c faultyConn) Write(b []byte) (int, error) {
@@ -37,8 +39,9 @@ func (c faultyConn) Write(b []byte) (int, error) {
 }
 
 func (c faultyConn) Read(b []byte) (int, error) {
-	n, err := c.Conn.Read(b)
-	if err == nil && c.fault() == answersLate {
+	fresh := c.in.Buffered() == 0
+	n, err := c.in.Read(b)
+	if err == nil && fresh && c.fault() == answersLate {
 		time.Sleep(confirmTry + 200*time.Millisecond)
 	}
 	return n, err
@@ -63,7 +66,7 @@ func virtualCluster(t *testing.T, n int, faults *sync.Map) *testFederation {
 			return faultyConn{conn, func() any {
 				fault, _ := faults.Load([2]string{m.cfg.Name, at[address].cfg.Name})
 				return fault
-			}}, err
+			}, bufio.NewReaderSize(conn, 64<<10)}, err
 		}
 		at[m.cfg.Address] = m
 		f.voters = append(f.voters,
