@@ -77,18 +77,22 @@ func (c *Coordinator) await(ctx context.Context) error {
 func (c *Coordinator) catchUp(ctx context.Context) error {
 	index, err := c.committed(ctx)
 	if err != nil {
-		return fmt.Errorf("%w: %w", errNoLeader, err)
+		return c.withDiskError(fmt.Errorf("%w: %w", errNoLeader, err))
 	}
 	_, err = c.replica.Wait(ctx, func(s *state.State) bool { return s.Index >= index })
 	if err == nil {
 		return nil
 	}
-	behind := fmt.Errorf("coordinator %s is behind, at entry %d of %d", c.cfg.Name,
-		c.replica.State().Index, index)
+	return c.withDiskError(fmt.Errorf("coordinator %s is behind, at entry %d of %d", c.cfg.Name,
+		c.replica.State().Index, index))
+}
+
+// withDiskError adds the likely cause to a doubt, if the last write to the log failed.
+func (c *Coordinator) withDiskError(doubt error) error {
 	if why := c.replica.LastWriteError(); why != nil {
-		return fmt.Errorf("%w: its disk takes no more: %w", behind, why)
+		return fmt.Errorf("%w: its disk takes no more: %w", doubt, why)
 	}
-	return behind
+	return doubt
 }
 
 // committed asks the leader, through changes of leader, until ctx ends.

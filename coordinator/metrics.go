@@ -244,7 +244,8 @@ func (c *Coordinator) ready() error {
 	doubt := c.upToDate.ready()
 	switch _, voter := s.Coordinator(c.cfg.Name); {
 	case leader == "":
-		return errors.New("no leader is known: a majority of the coordinators must be running and reach each other")
+		return c.withDiskError(errors.New(
+			"no leader is known: a majority of the coordinators must be running and reach each other"))
 	case s.Cluster == "":
 		return errors.New("the log has not arrived yet")
 	case !voter:

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"net"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -132,7 +133,8 @@ func TestLeaderThatCannotBeCalled(t *testing.T) {
 	}
 }
 
-// Confirming a read needs no room on any disk.
+// Confirming a read needs no room on any disk. Once a write has cost the leader its place, the
+// refusal names the disk.
 func TestReadsAreConfirmedOnFullDisks(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -144,6 +146,14 @@ func TestReadsAreConfirmedOnFullDisks(t *testing.T) {
 			if err := f.member(v.Name).catchUp(f.ctx()); err != nil {
 				t.Errorf("%s: %v", v.Name, err)
 			}
+		}
+		old := f.member(f.leader())
+		old.replica.RaftLog.ReadOnly.Store(false)
+		_ = old.replica.RaftLog.DB.Close() // from now on the write itself fails
+		old.replica.AnnounceCommit()
+		time.Sleep(5 * time.Second)
+		if err := old.confirm(f.ctx()); !strings.Contains(fmt.Sprint(err), "disk takes no more") {
+			t.Errorf("without a leader: %v", err)
 		}
 	})
 }

@@ -92,6 +92,9 @@ func TestMetrics(t *testing.T) {
 		return nil
 	})
 	all["choir_node_alerts_total"] = 1
+	for name, value := range s.metrics("c1") { // now with the series of the model
+		all[name] = value
+	}
 	for _, expr := range expressions(t) {
 		for _, m := range selector.FindAllStringSubmatch(expr, -1) {
 			if !all.has(m[1], m[2]) {
