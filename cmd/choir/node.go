@@ -18,6 +18,7 @@ import (
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/internal/scrape"
 	"choir.example/internal/setting"
+	"choir.example/internal/tunnel"
 	"choir.example/node"
 	"choir.example/privacy/seal"
 )
@@ -153,6 +154,9 @@ func (c *nodeRun) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		return err
 	}
 	log = log.With("node", file.Name)
+	if err := tunnel.Check(); err != nil { // predictions do not need the proxy, so the node starts
+		log.Error("the proxy cannot be used", "error", err)
+	}
 	replies, err := readReplies(file.Replies)
 	if err != nil {
 		return err

@@ -19,14 +19,12 @@ import (
 	"net/http"
 	"net/url"
 	"time"
-
-	"golang.org/x/net/http/httpproxy"
 )
 
 // Dial opens a TCP connection to an address: through the proxy that the environment names for it,
 // or else directly. The proxy resolves the host's name.
 func Dial(ctx context.Context, address string) (net.Conn, error) {
-	proxy, err := httpproxy.FromEnvironment().ProxyFunc()(&url.URL{Scheme: "https", Host: address})
+	proxy, err := proxyFor(address)
 	if err != nil {
 		return nil, fmt.Errorf("find the proxy for %s: %w", address, err)
 	}
@@ -48,8 +46,6 @@ func Dial(ctx context.Context, address string) (net.Conn, error) {
 func reach(ctx context.Context, proxy *url.URL) (net.Conn, error) {
 	port := proxy.Port()
 	switch {
-	case proxy.Scheme != "http" && proxy.Scheme != "https":
-		return nil, fmt.Errorf("HTTPS_PROXY names a proxy of kind %s, want http or https", proxy.Scheme)
 	case port == "" && proxy.Scheme == "https":
 		port = "443"
 	case port == "":
