@@ -6,6 +6,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
+	"strings"
 )
 
 // binary is choir for one platform.
@@ -30,9 +32,27 @@ func platforms() []binary {
 	}
 }
 
+// choosePlatforms returns the platforms in a list with commas, or all for an empty list.
+func choosePlatforms(list string) ([]binary, error) {
+	if list == "" {
+		return platforms(), nil
+	}
+	var known []string
+	for _, b := range platforms() {
+		known = append(known, b.platform())
+	}
+	names := strings.Split(list, ",")
+	for _, name := range names {
+		if !slices.Contains(known, name) {
+			return nil, fmt.Errorf("platform %q: want one of %s", name, strings.Join(known, ", "))
+		}
+	}
+	return slices.DeleteFunc(platforms(),
+		func(b binary) bool { return !slices.Contains(names, b.platform()) }), nil
+}
+
 // build compiles the binaries.
-func build(root, work string, id identity) ([]binary, error) {
-	all := platforms()
+func build(root, work string, id identity, all []binary) ([]binary, error) {
 	for i := range all {
 		b := &all[i]
 		b.path = filepath.Join(work, "choir_"+b.platform())

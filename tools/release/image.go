@@ -42,6 +42,9 @@ func writeImage(out, work string, id identity, binaries []binary, shared []file)
 		index = mutate.AppendManifests(index,
 			mutate.IndexAddendum{Add: image, Descriptor: v1.Descriptor{Platform: b.container()}})
 	}
+	if first == nil {
+		return nil // no Linux was asked for
+	}
 	name := "choir:" + strings.ReplaceAll(id.name(), "+", "-")
 	dir := filepath.Join(work, "image")
 	l, err := layout.Write(dir, empty.Index)

@@ -3,6 +3,7 @@
 //
 //	go -C tools run ./release                     into dist/, with the version that git knows
 //	go -C tools run ./release --version v1.2.3
+//	go -C tools run ./release --platform linux_arm64
 //
 // These are archives with the binary for each platform, Debian packages, an OCI image for three of
 // them, lists of the modules in each binary, and SHA256SUMS. The same commit and the same version
@@ -24,18 +25,24 @@ func main() {
 		"where the files go, in the place of an earlier release; default: dist in the checkout")
 	version := flag.String("version", "",
 		"version of the release, such as v1.2.3; default: git's tag, or the commit's date and hash")
+	only := flag.String("platform", "",
+		"platforms to build, with commas, such as linux_amd64,linux_armv7; default: all")
 	flag.Parse()
 	if *out == "" {
 		*out = filepath.Join(*root, "dist")
 	}
-	if err := release(*root, *out, *version); err != nil {
+	if err := release(*root, *out, *version, *only); err != nil {
 		fmt.Fprintln(os.Stderr, "release: error:", err)
 		os.Exit(1)
 	}
 }
 
 // release makes all files.
-func release(root, out, version string) error {
+func release(root, out, version, only string) error {
+	wanted, err := choosePlatforms(only)
+	if err != nil {
+		return err
+	}
 	id, err := identify(root, version)
 	if err != nil {
 		return err
@@ -45,7 +52,7 @@ func release(root, out, version string) error {
 		return err
 	}
 	defer os.RemoveAll(work)
-	binaries, err := build(root, work, id)
+	binaries, err := build(root, work, id, wanted)
 	if err != nil {
 		return err
 	}
