@@ -40,6 +40,7 @@ func TestKubernetes(t *testing.T) {
 		t.Error("no release was published")
 	}
 	c.again()
+	c.withoutCoordinators()
 }
 
 // elsewhere replaces the ports in the documents by free ones.
@@ -86,5 +87,41 @@ func (c *cluster) again() {
 		if code := p.process.cmd.ProcessState.ExitCode(); code != 0 {
 			c.t.Errorf("pod %s ended with exit code %d", name, code)
 		}
+	}
+}
+
+// withoutCoordinators checks that nodes which are not ready pass all probes and answer predictions.
+func (c *cluster) withoutCoordinators() {
+	c.t.Helper()
+	var nodes []*pod
+	for name, p := range c.pods {
+		if strings.HasPrefix(name, "node-") {
+			nodes = append(nodes, p)
+		} else {
+			p.process.kill()
+		}
+	}
+	if len(nodes) == 0 {
+		c.t.Fatal("no node runs")
+	}
+	predict := strings.Fields("/choir predict purchase hour=9 device=mobile source=advert " +
+		"category=music favourite=false price=80 discount=false rating=2.5 usual_spend=30 visits=0 " +
+		"pages=2 seconds=35")
+	for _, p := range nodes {
+		eventually(c.t, time.Minute, p.name+" is not ready", func() error {
+			if out, _ := p.exec("/choir", "node", "ready"); !strings.Contains(out, "is not ready") {
+				return errors.New(out)
+			}
+			return nil
+		})
+		if err := p.ready(); err != nil {
+			c.t.Error(err)
+		}
+		eventually(c.t, time.Minute, p.name+" predicts", func() error {
+			if out, err := p.exec(predict...); err != nil {
+				return errors.New(out)
+			}
+			return nil
+		})
 	}
 }

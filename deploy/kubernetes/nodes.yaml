@@ -26,9 +26,10 @@ spec:
   selector:
     matchLabels:
       app: choir-node
+  minReadySeconds: 30 # a version that crashes soon after its start stops the upgrade
   updateStrategy:
     rollingUpdate:
-      maxUnavailable: 10%
+      maxUnavailable: 10% # machines that are off count, too: see "Upgrading nodes" in docs/kubernetes.md
   template:
     metadata:
       labels:
@@ -88,9 +89,11 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 8640
+          # Kubernetes takes unready pods out of Services, and an upgrade replaces them all at once. A node that reaches no
+          # coordinator or cannot take releases still answers predictions, so its pod stays ready.
           readinessProbe:
             exec:
-              command: [/choir, node, ready, --config, /etc/choir/node.yaml]
+              command: [/choir, node, ready, --alive, --config, /etc/choir/node.yaml]
             periodSeconds: 30
             timeoutSeconds: 5
           livenessProbe: # not whether it is ready: it answers predictions also while no coordinator can be reached
