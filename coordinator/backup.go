@@ -3,6 +3,7 @@ package coordinator
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/rpc"
+	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/grpc/codes"
@@ -31,13 +33,13 @@ const maxState = 16 << 30
 
 // Backup streams the agreed state and its blobs.
 func (c upkeepService) Backup(req *choirv1.BackupRequest, stream choirv1.Upkeep_BackupServer) error {
-	if doubt := c.confirm(stream.Context()); doubt != nil && !req.Unconfirmed {
-		return status.Errorf(codes.Unavailable, "%v", doubt)
+	s, err := c.stateToBackUp(stream.Context(), req.Unconfirmed)
+	if err != nil {
+		return err
 	}
-	s := c.replica.State()
 	defer c.upkeep.past.hold(append(lastingBlobs(s), keptModels(s)...))() // rounds go on meanwhile
 	w := bufio.NewWriterSize(chunkWriter{stream.Send}, rpc.ChunkBytes)
-	err := writeBackup(w, s,
+	err = writeBackup(w, s,
 		func(id state.Digest) ([]byte, error) { return c.blobs.Get(stream.Context(), id) })
 	if err == nil {
 		err = w.Flush()
@@ -46,6 +48,30 @@ func (c upkeepService) Backup(req *choirv1.BackupRequest, stream choirv1.Upkeep_
 		return status.Errorf(codes.Unavailable, "backup: %v", err)
 	}
 	return nil
+}
+
+// stateToBackUp returns the confirmed state. If there is none and the caller accepts that, it
+// returns all that this coordinator's log holds.
+func (c *Coordinator) stateToBackUp(ctx context.Context, unconfirmed bool) (*state.State, error) {
+	doubt := c.confirm(ctx)
+	if doubt == nil {
+		return c.replica.State(), nil
+	}
+	if !unconfirmed {
+		return nil, status.Errorf(codes.Unavailable, "%v", doubt)
+	}
+	s, err := c.replica.StateOfWholeLog()
+	if err == nil && s.Cluster == "" {
+		err = errors.New("the log has not arrived yet")
+	}
+	if err != nil {
+		return nil, status.Errorf(codes.Unavailable, "backup: %v", err)
+	}
+	// The caller was admitted by the applied state, which may not know of a revocation.
+	if who := caller(ctx); s.Retired(who.Root) || s.Revoked[seal.Fingerprint(who.Certificate.Raw)] {
+		return nil, status.Errorf(codes.Unauthenticated, "%s %s: %v", who.Role, who.Name, seal.ErrRevoked)
+	}
+	return s, nil
 }
 
 // chunkWriter sends what is written, in chunks. It copies them, because gRPC reads them later.

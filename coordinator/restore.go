@@ -225,6 +225,12 @@ func restored(
 func restoreBlobs(cfg Config, deps Deps, box *seal.Box, backup io.Reader, s *state.State) error {
 	store := &blobs.Store{Gate: &disk.Gate{}, Dir: filepath.Join(cfg.Dir, "blobs"), Self: cfg.Name,
 		Box: box.Sub("blobs"), Log: deps.Log}
+	return readBlobs(backup, s,
+		func(id state.Digest, body []byte) error { return store.Keep(id, body) })
+}
+
+// readBlobs hands the blobs of a backup to take, and checks that s lacks none that it needs.
+func readBlobs(backup io.Reader, s *state.State, take func(state.Digest, []byte) error) error {
 	missing := lastingBlobs(s)
 	for {
 		body, err := readPart(backup, blobs.MaxBytes)
@@ -232,10 +238,10 @@ func restoreBlobs(cfg Config, deps Deps, box *seal.Box, backup io.Reader, s *sta
 			break
 		}
 		if err != nil {
-			return err
+			return damaged(err)
 		}
 		id := state.Digest(blob.ID(body))
-		if err := store.Keep(id, body); err != nil {
+		if err := take(id, body); err != nil {
 			return err
 		}
 		missing = slices.DeleteFunc(missing, func(m state.Digest) bool { return m == id })

@@ -114,10 +114,14 @@ func TestAllCoordinatorsAreLost(t *testing.T) {
 		time.Since(began).Round(time.Millisecond))
 
 	s.choir("job", "stop", "long")
+	s.choir("model", "rollback", "purchase", "--to", "1") // the newest that the backup knows
+	for _, n := range []string{"n1", "n2", "n3"} {
+		s.serves(n, "purchase", 1_000_001)
+	}
 	s.submit("next", small(1))
 	s.ended("next", 60*time.Second)
 	for _, n := range []string{"n1", "n2", "n3"} {
-		s.serves(n, "purchase", 1_000_001)
+		s.serves(n, "purchase", 1_000_002)
 	}
 	s.nothingWaits("long")
 	s.choir("audit", "export", "after.bundle")
@@ -173,4 +177,38 @@ func (s *site) reached(job string, round uint64) error {
 		return errors.New(fmt.Sprint("round ", j.Round))
 	}
 	return nil
+}
+
+// The last of three coordinators gives a backup with all that its log holds, also after a restart.
+func TestSurvivorIsBackedUp(t *testing.T) {
+	t.Parallel()
+	s := federation(t)
+	write(t, s.path("backup.key"), backupKey+"\n")
+	s.procs["c3"].kill() // so that c1 is in every majority
+	s.submit("first", small(1))
+	s.ended("first", 60*time.Second)
+	s.procs["c2"].kill()
+	s.procs["c1"].kill()
+	s.again("c1")
+	backup := []string{"cluster", "backup", "--recipient", backupFor, "last.backup"}
+	eventually(t, time.Minute, "the refusal names the flag", func() error {
+		if _, said, code := s.try(backup...); code != 1 || !strings.Contains(said, "add --unconfirmed") {
+			return errors.New(said)
+		}
+		return nil
+	})
+	_, said, code := s.try(append(backup, "--unconfirmed")...)
+	if code != 0 || !strings.Contains(said, "may be out of date") {
+		t.Fatalf("exit %d: %s", code, said)
+	}
+	s.choir("cluster", "verify-backup", "last.backup", "--identity", "backup.key")
+	s.procs["c1"].kill()
+	if err := os.RemoveAll(s.path("c1")); err != nil {
+		t.Fatal(err)
+	}
+	s.choir("cluster", "restore", "last.backup", "--identity", "backup.key", "--config", "c1.yaml",
+		"--root-key", "root.key", "--passphrase-file", "pass")
+	s.again("c1")
+	s.ready("c1")
+	s.choir("model", "pull", "purchase", "--version", "1")
 }

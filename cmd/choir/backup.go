@@ -1,11 +1,14 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"crypto/rand"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -42,7 +45,7 @@ func (c *backupFlags) lock(t *cli.Terminal) (lock seal.Lock, err error) {
 	return lock, err
 }
 
-// write writes the backup under another name until it is whole.
+// write writes the backup under another name until it is whole and reads back the same.
 func (c *backupFlags) write(t *cli.Terminal, o cli.OutputFlag, backup func(io.Writer) error) error {
 	f, err := os.CreateTemp(filepath.Dir(c.File), ".backup-*") // mode 0600
 	if err != nil {
@@ -51,11 +54,15 @@ func (c *backupFlags) write(t *cli.Terminal, o cli.OutputFlag, backup func(io.Wr
 	}
 	defer os.Remove(f.Name()) // nothing to remove once it is renamed
 	shown := cli.NewMeter(t.Err, "writing "+filepath.Base(c.File))
-	out := &countedWriter{w: f, shown: shown}
+	sum := sha256.New()
+	out := &countedWriter{w: io.MultiWriter(f, sum), shown: shown}
 	err = backup(out)
 	shown.Finish()
 	if err == nil {
 		err = f.Sync()
+	}
+	if err == nil {
+		err = readBack(f, sum.Sum(nil))
 	}
 	if err := errors.Join(err, f.Close()); err != nil {
 		return backupHint(err)
@@ -65,6 +72,19 @@ func (c *backupFlags) write(t *cli.Terminal, o cli.OutputFlag, backup func(io.Wr
 	}
 	return o.Tell(t, t.Out, map[string]any{"file": c.File, "bytes": out.n}, "%s: %s", c.File,
 		cli.ByteSize(out.n))
+}
+
+// readBack checks that a file has the SHA-256 of what was written to it.
+func readBack(f io.ReaderAt, want []byte) error {
+	sum := sha256.New()
+	if _, err := io.Copy(sum, io.NewSectionReader(f, 0, math.MaxInt64)); err != nil {
+		return fmt.Errorf("read the backup back: %w", err)
+	}
+	if !bytes.Equal(sum.Sum(nil), want) {
+		return cli.WithHint(errors.New("the file differs from the backup that was written to it"),
+			"write it to another disk")
+	}
+	return nil
 }
 
 // countedWriter tells a meter how much was written.
@@ -178,6 +198,11 @@ func (c *dataBackup) Run(ctx context.Context, t *cli.Terminal) (err error) {
 type dataRestore struct {
 	nodeFlag
 	cli.OutputFlag
+	unlockFlags
+}
+
+// unlockFlags say which backup is read and what opens it.
+type unlockFlags struct {
 	File       string `arg:"" help:"The backup." type:"path"`
 	Identity   string `help:"File of mode 0600 with the age identity that opens the backup." placeholder:"FILE" xor:"unlock"`
 	Passphrase string `name:"passphrase-file" help:"File of mode 0600 with the backup's passphrase in its first line; - is standard input. Without this flag and --identity you are asked." placeholder:"FILE" xor:"unlock"`
@@ -215,35 +240,6 @@ func (c *dataRestore) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		return cli.PrintJSON(t.Out, map[string]any{"imports": all})
 	}
 	return printImports(t.Out, all)
-}
-
-// clusterBackup is `choir cluster backup`.
-type clusterBackup struct {
-	client.ContextFlag
-	cli.OutputFlag
-	backupFlags
-}
-
-// Help is the text of --help.
-func (clusterBackup) Help() string {
-	return `The backup holds the state that the coordinators agreed on, the audit log and the models that jobs
-keep, encrypted with age. It does not hold the root key or a coordinator's key. The command works
-while the cluster runs. If you lose all coordinators, choir cluster restore reads the backup.
-
-Example: choir cluster backup --recipient age1qz… shop.backup`
-}
-
-// Run writes a backup.
-func (c *clusterBackup) Run(ctx context.Context, t *cli.Terminal) error {
-	f, err := c.Open(t)
-	if err != nil {
-		return err
-	}
-	lock, err := c.lock(t)
-	if err != nil {
-		return err
-	}
-	return c.write(t, c.OutputFlag, func(w io.Writer) error { return f.Backup(ctx, w, lock) })
 }
 
 // clusterRestore is `choir cluster restore`.

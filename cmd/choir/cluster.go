@@ -8,6 +8,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -33,6 +34,8 @@ type clusterCommand struct {
 
 	Backup  clusterBackup  `cmd:"" help:"Write the cluster's state to an encrypted file."`
 	Restore clusterRestore `cmd:"" help:"Restore the federation from a backup when all coordinators are lost."`
+
+	VerifyBackup clusterVerifyBackup `cmd:"" help:"Check a backup, without the root key."`
 
 	RotateRoot clusterRotate `cmd:"" help:"Replace the root key."`
 }
@@ -142,7 +145,8 @@ func printStatus(
 		fmt.Fprintf(w, "%d entries applied, %d records, %d nodes, protocol %d\n", s.Applied,
 			s.Records, s.Nodes, protocol.Of(s.Protocol))
 	}
-	if s.Unread > 0 {
+	away := func(r *choirv1.ReplicaStatus) bool { return r.State == "unreachable" }
+	if s.Unread > 0 && slices.ContainsFunc(s.Replicas, away) {
 		fmt.Fprintf(w,
 			"%d log entries wait until a majority of the coordinators runs: start the others\n", s.Unread)
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"choir.example/internal/canon"
+	"choir.example/internal/protocol"
 	"choir.example/internal/slim"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
@@ -165,10 +166,16 @@ func (t *transition) whyNotBack(old Release) string {
 		return "it was not published: " + why
 	case same && newest.IsCanary():
 		return fmt.Sprintf("release %d has that model and goes to some nodes first", newest.Version)
-	case same:
+	case same && !t.mayBeSuperseded(newest):
 		return fmt.Sprintf("release %d is the newest and has that model", newest.Version)
 	}
 	return ""
+}
+
+// mayBeSuperseded reports whether a release is older than the last restore. Nodes may then serve a
+// later one that the backup lacks, and only a higher version brings them back.
+func (s *State) mayBeSuperseded(r Release) bool {
+	return s.Speaks() >= protocol.V3 && r.Version <= audit.NumbersAfter(s.Restored.number())
 }
 
 // promoteRelease gives a canary to all nodes.

@@ -1,6 +1,7 @@
 package state_test
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -95,4 +96,29 @@ func TestCanaryOfAPushedModel(t *testing.T) {
 	if keep := slices.DeleteFunc(users, r.Gets); len(keep) != 2 {
 		t.Errorf("%v keep the release before, want two of the four nodes that trained it", keep)
 	}
+}
+
+// After a restore the newest release can be released again, once. Logs of protocol 2 refused that.
+func TestRollbackAfterARestore(t *testing.T) {
+	data, err := state.Encode(&choirv1.Command{Body: &choirv1.Command_RollBack{
+		RollBack: &choirv1.RollBack{Model: "m", Version: 2, By: "olga"}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	refuses := func(when string, s *state.State) {
+		if _, err := (entry{s.Index + 1, 1, data}).apply(s); !errors.Is(err, state.ErrState) {
+			t.Errorf("%s: %v", when, err)
+		}
+	}
+	s := fleetOf(3)
+	s.Protocol = 3
+	refuses("without a restore", s)
+	s.Protocol, s.Restored.Numbers = 2, []uint64{1}
+	refuses("in protocol 2", s)
+	s.Protocol = 3
+	s = rollsBack(t, s, 2, 0)
+	if r, _ := s.Newest("m"); r.Version != 1_000_001 || r.From != 2 {
+		t.Errorf("released %+v", r)
+	}
+	refuses("a second time", s)
 }

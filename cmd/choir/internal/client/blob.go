@@ -8,8 +8,10 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/blob"
-	"choir.example/privacy/seal"
+	"choir.example/internal/rpc"
 	choirv1 "choir.example/proto/choir/v1"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 )
 
 // Blob fetches a blob and checks it against its id.
@@ -57,27 +59,49 @@ func ReadBlob(
 	}
 }
 
-// Backup encrypts the stream of a coordinator's state. A stream that breaks off gives a file that
-// cannot be opened.
-func (f *Federation) Backup(ctx context.Context, w io.Writer, lock seal.Lock) error {
-	sealed, err := seal.SealStream(w, lock)
-	if err != nil {
-		return err
-	}
-	stream, err := f.Upkeep().Backup(ctx, &choirv1.BackupRequest{})
-	if err != nil {
-		return Explain(err)
-	}
-	for {
-		m, err := stream.Recv()
-		if errors.Is(err, io.EOF) {
-			return sealed.Close()
+// Backup opens the stream of a coordinator's state, which ends with ctx. If no coordinator can
+// confirm that it is up to date and unconfirmed is true, it takes the first that answers.
+func (f *Federation) Backup(ctx context.Context, unconfirmed bool) (*BackupStream, error) {
+	s, err := f.openBackup(ctx, false)
+	if status.Code(err) == codes.Unavailable && answered(err) {
+		if !unconfirmed {
+			return nil, cli.WithHint(rpc.Said(err), "choir cluster status shows the coordinators' state; "+
+				"if their majority is lost, add --unconfirmed to save what one of them knows")
 		}
+		s, err = f.openBackup(ctx, true)
+	}
+	return s, Explain(err)
+}
+
+func (f *Federation) openBackup(ctx context.Context, unconfirmed bool) (*BackupStream, error) {
+	stream, err := f.Upkeep().Backup(ctx, &choirv1.BackupRequest{Unconfirmed: unconfirmed})
+	if err != nil {
+		return nil, err
+	}
+	first, err := stream.Recv()
+	if err != nil {
+		return nil, err
+	}
+	return &BackupStream{Unconfirmed: unconfirmed, recv: stream.Recv, rest: first.Data}, nil
+}
+
+// BackupStream is a backup as it arrives, not encrypted.
+type BackupStream struct {
+	Unconfirmed bool // it may be out of date
+
+	recv func() (*choirv1.BlobChunk, error)
+	rest []byte // of the last chunk
+}
+
+func (s *BackupStream) Read(b []byte) (int, error) {
+	for len(s.rest) == 0 {
+		m, err := s.recv()
 		if err != nil {
-			return Explain(err)
+			return 0, Explain(err)
 		}
-		if _, err := sealed.Write(m.Data); err != nil {
-			return fmt.Errorf("write backup: %w", err)
-		}
+		s.rest = m.Data
 	}
+	n := copy(b, s.rest)
+	s.rest = s.rest[n:]
+	return n, nil
 }

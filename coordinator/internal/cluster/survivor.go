@@ -1,0 +1,35 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+
+	"choir.example/coordinator/state"
+
+	"github.com/hashicorp/raft"
+)
+
+// StateOfWholeLog returns the state after all entries in this replica's log, committed or not. A
+// replica that starts without a majority applies nothing after its last snapshot, so this is the
+// only way to save what it knows. The replica's own state does not change.
+func (r *Replica) StateOfWholeLog() (*state.State, error) {
+	first, err := r.RaftLog.FirstIndex()
+	if err != nil {
+		return nil, fmt.Errorf("read log: %w", err)
+	}
+	s := r.State() // after first, so that no snapshot in between hides a command
+	// A state does not count raft's own entries, which a snapshot may have replaced.
+	for i, last := max(first, s.Index+1), r.Raft.LastIndex(); first > 0 && i <= last; i++ {
+		var l raft.Log
+		if err := r.RaftLog.GetLog(i, &l); err != nil {
+			return nil, fmt.Errorf("read entry %d: %w", i, err)
+		}
+		if l.Type != raft.LogCommand {
+			continue
+		}
+		if s, err = state.Apply(s, l.Index, l.Term, l.Data); errors.Is(err, state.ErrNewer) {
+			return nil, fmt.Errorf("log entry %d: %w", i, err)
+		}
+	}
+	return s, nil
+}
