@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -100,6 +101,10 @@ func (d *damage) remark() string {
 // trouble says why this coordinator is not ready, or else what was wrong with its disk. It is empty
 // if all is well.
 func (c *Coordinator) trouble() string {
+	// The disk comes first: coordinators whose disks are full cannot elect a leader either.
+	if err := cmp.Or(c.replica.LastWriteError(), c.blobs.CheckWritable()); err != nil {
+		return fmt.Sprintf("not ready: its disk takes no more: %v; make room in %s", err, c.cfg.Dir)
+	}
 	if err := c.ready(); err != nil {
 		return "not ready: " + err.Error()
 	}

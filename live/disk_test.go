@@ -188,3 +188,25 @@ func TestNodeDiskFull(t *testing.T) {
 	}
 	s.exact("second")
 }
+
+// With all disks full, the status says so.
+func TestEveryDiskFull(t *testing.T) {
+	s := stopped(t)
+	for _, c := range coordinators {
+		s.smallDisk(c, 24)
+	}
+	s.startAll()
+	s.submit("long", small(10_000))
+	for _, c := range coordinators {
+		fill(t, s.path(c, "ballast"))
+	}
+	eventually(t, time.Minute, "the status names a disk", func() error {
+		out, errs, _ := s.try("cluster", "status")
+		if !strings.Contains(out, "no space left on device; make room in") ||
+			strings.Contains(out, "start the others") {
+			return errors.New(out + errs)
+		}
+		t.Log(out, errs)
+		return nil
+	})
+}

@@ -64,10 +64,24 @@ func ClientTLS(
 	return c
 }
 
+// ErrIntercepted is the kind of ErrForeign for a server whose certificate no federation issued.
+var ErrIntercepted = fmt.Errorf("%w, nor of any other: a proxy or load balancer ends TLS, "+
+	"or another service has this address", ErrForeign)
+
+// intercepted reports whether a server's certificates name no identity of choir at all.
+func intercepted(cs tls.ConnectionState) bool {
+	return !slices.ContainsFunc(cs.PeerCertificates, func(c *x509.Certificate) bool {
+		return len(c.URIs) > 0 && c.URIs[0].Scheme == "choir"
+	})
+}
+
 func verifyServer(
 	cs tls.ConnectionState, root *x509.Certificate, now time.Time, proto string,
 	want func(Identity) error,
 ) error {
+	if intercepted(cs) {
+		return ErrIntercepted
+	}
 	if cs.NegotiatedProtocol != proto {
 		return fmt.Errorf("the server does not speak %s", proto)
 	}
@@ -94,6 +108,9 @@ func PinnedTLS(
 		MinVersion: tls.VersionTLS13, NextProtos: []string{proto}, Time: now,
 		InsecureSkipVerify: true, // VerifyConnection checks the chain up to the pinned root
 		VerifyConnection: func(cs tls.ConnectionState) error {
+			if intercepted(cs) {
+				return ErrIntercepted
+			}
 			i := slices.IndexFunc(cs.PeerCertificates,
 				func(c *x509.Certificate) bool { return Fingerprint(c.Raw) == fingerprint })
 			if i < 1 || !isRoot(cs.PeerCertificates[i]) {

@@ -40,6 +40,8 @@ func Explain(err error) error {
 // unavailableHint adds a hint to an error with code Unavailable.
 func unavailableHint(err, text error) error {
 	switch {
+	case errors.Is(err, seal.ErrIntercepted):
+		return cli.WithHint(text, passThrough)
 	case errors.Is(err, seal.ErrForeign):
 		return cli.WithHint(text,
 			"the addresses in context.yaml belong to another federation; use the context of that federation")
@@ -49,9 +51,22 @@ func unavailableHint(err, text error) error {
 	case answered(err):
 		return cli.WithHint(fmt.Errorf("the coordinators cannot do that now: %w", text),
 			"a majority of them must run and reach each other; choir cluster status shows their state")
+	case cutInHandshake(text):
+		return cli.WithHint(fmt.Errorf("the connection ended during the TLS handshake: %w", text),
+			"check that the coordinators run; "+passThrough)
 	}
 	return cli.WithHint(fmt.Errorf("no coordinator answers: %w", text),
 		"check that a majority of them runs, and the addresses in context.yaml")
+}
+
+// passThrough is the cure for a load balancer that changes the stream.
+const passThrough = "a load balancer or proxy must pass TLS through unchanged: " +
+	"TCP mode, without the PROXY protocol"
+
+// cutInHandshake reports whether a server accepted the connection and closed it without showing a
+// certificate. gRPC keeps only the text of such an error.
+func cutInHandshake(err error) bool {
+	return strings.Contains(err.Error(), "EOF") || strings.Contains(err.Error(), "connection reset")
 }
 
 // answered reports whether the error comes from a coordinator and not from the network.
