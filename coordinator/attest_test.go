@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"choir.example/coordinator/internal/cluster"
@@ -193,7 +194,8 @@ func TestHeadsAreGathered(t *testing.T) {
 		{"nobody willing", map[string]*signingPeer{"c2": unwilling, "c3": unwilling}, 2, "[]",
 			"another root"},
 	} {
-		t.Run(c.name, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			t.Log(c.name)
 			var co *Coordinator
 			var s *state.State
 			co, s, creds = heads(t, c.peers)

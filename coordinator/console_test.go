@@ -25,9 +25,12 @@ func (f *testFederation) browser(name string, cred *seal.Credential) *http.Clien
 	f.t.Helper()
 	transport := &http.Transport{DialTLSContext: func(ctx context.Context, network,
 		_ string) (net.Conn, error) {
-		d := tls.Dialer{Config: seal.ClientTLS(cred, f.root.Certificate(), time.Now, cluster.ProtoHTTP,
-			nil)}
-		return d.DialContext(ctx, network, f.member(name).cfg.Address)
+		raw, err := f.dial(ctx, f.member(name).cfg.Address)
+		if err != nil {
+			return nil, err
+		}
+		return tls.Client(raw, seal.ClientTLS(cred, f.root.Certificate(), time.Now, cluster.ProtoHTTP,
+			nil)), nil
 	}}
 	f.t.Cleanup(transport.CloseIdleConnections)
 	return &http.Client{Transport: transport, Timeout: 20 * time.Second}

@@ -12,6 +12,7 @@ import (
 
 	"choir.example/coordinator/internal/fixture"
 	"choir.example/coordinator/state"
+	"choir.example/internal/stopwatch"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -90,7 +91,6 @@ func TestFullDisk(t *testing.T) {
 	defer cancelled()
 	_ = c.proposer.Commit(try, token(2_000_000), nil) // it may be in the middle of a write that fails
 	begun := time.Now()
-	if stop(); time.Since(begun) > 3*time.Second {
-		t.Errorf("stopped after %v", time.Since(begun))
-	}
+	stop()
+	stopwatch.Limit(t, "stopping", time.Since(begun), 3*time.Second)
 }

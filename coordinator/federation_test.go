@@ -19,6 +19,7 @@ import (
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/freeport"
 	"choir.example/internal/jobspec"
 	"choir.example/internal/pause"
 	"choir.example/internal/rpc"
@@ -46,6 +47,7 @@ type testFederation struct {
 	ahead    atomic.Int64 // nanoseconds by which the coordinators are ahead of it
 	tune     func(*Config)
 	observe  Observer
+	memory   *fixture.Network // nil on loopback
 
 	mu      sync.Mutex // guards the fields below
 	running map[string]*testMember
@@ -103,12 +105,26 @@ func algorithmJob(t testing.TB, rounds uint64, s fedavg.Settings) *choirv1.JobSp
 // startFederation starts n coordinators and waits until they have founded the federation.
 func startFederation(t testing.TB, n int, tune func(*Config), observe Observer) *testFederation {
 	t.Helper()
+	return startOn(t, nil, n, tune, observe)
+}
+
+// startInMemory is startFederation without sockets, for tests inside synctest.Test.
+func startInMemory(t testing.TB, n int) *testFederation {
+	t.Helper()
+	t.Cleanup(func() { time.Sleep(time.Minute) }) // virtual; timers of raft and gossip run out
+	return startOn(t, &fixture.Network{}, n, nil, Observer{})
+}
+
+func startOn(
+	t testing.TB, memory *fixture.Network, n int, tune func(*Config), observe Observer,
+) *testFederation {
+	t.Helper()
 	root, err := seal.NewRoot("test", time.Now(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
 	f := &testFederation{t: t, dir: t.TempDir(), root: root, clock: time.Now, tune: tune,
-		observe: observe, running: map[string]*testMember{}}
+		observe: observe, memory: memory, running: map[string]*testMember{}}
 	f.operator = f.certify(seal.RoleOperator, "operator")
 	var members []*testMember
 	for i := range n {
@@ -185,23 +201,38 @@ func (f *testFederation) prepare(name string) *testMember {
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	address := freeport.Address(f.t) // the kernel could give one of its own away during a restart
+	l, err := f.open(address)
 	if err != nil {
 		f.t.Fatal(err)
 	}
 	cfg := DefaultConfig()
 	cfg.Name, cfg.Cluster, cfg.Dir, cfg.Address = name, "test", filepath.Join(f.dir, name),
-		l.Addr().String()
+		address
 	cfg.Heartbeat = fixture.SteadyHeartbeat
 	if f.tune != nil {
 		f.tune(&cfg)
 	}
 	return &testMember{cfg: cfg, deps: Deps{
-		Log: fixture.Quiet(), Listener: l, Dial: dialTCP,
+		Log: fixture.Quiet(), Listener: l, Dial: f.dial,
 		Now: func() time.Time { return f.clock().Add(time.Duration(f.ahead.Load())) }, Rand: rand.Reader,
 		Root: f.root.Certificate(), Credential: f.certify(seal.RoleCoordinator, name),
 		Issuer: &seal.Issuer{Certificate: issuer, Key: key}, Observe: f.observe,
 	}}
+}
+
+func (f *testFederation) open(address string) (net.Listener, error) {
+	if f.memory != nil {
+		return f.memory.Listen(address)
+	}
+	return net.Listen("tcp", address)
+}
+
+func (f *testFederation) dial(ctx context.Context, address string) (net.Conn, error) {
+	if f.memory != nil {
+		return f.memory.Dial(ctx, address)
+	}
+	return dialTCP(ctx, address)
 }
 
 func dialTCP(ctx context.Context, address string) (net.Conn, error) {
@@ -238,7 +269,7 @@ func (f *testFederation) kill(name string) *testMember {
 func (f *testFederation) restart(m *testMember) {
 	f.t.Helper()
 	<-m.done
-	l, err := net.Listen("tcp", m.cfg.Address)
+	l, err := f.open(m.cfg.Address)
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -300,8 +331,6 @@ func (f *testFederation) eventually(what string, cond func() bool) {
 // wait waits for a state on one member.
 func (f *testFederation) wait(name, what string, cond func(*state.State) bool) *state.State {
 	f.t.Helper()
-	ctx, cancel := context.WithTimeout(f.t.Context(), 30*time.Second)
-	defer cancel()
 	var s *state.State
 	f.eventually(what, func() bool {
 		m := f.member(name)
@@ -309,7 +338,7 @@ func (f *testFederation) wait(name, what string, cond func(*state.State) bool) *
 			return false
 		}
 		s = m.replica.State()
-		return cond(s) || ctx.Err() != nil
+		return cond(s)
 	})
 	return s
 }
@@ -344,6 +373,7 @@ func (f *testFederation) connect(name string, cred *seal.Credential) *grpc.Clien
 		}
 	}
 	conn, err := grpc.NewClient("passthrough:///"+address, append(rpc.Client(),
+		grpc.WithContextDialer(f.dial),
 		grpc.WithTransportCredentials(credentials.NewTLS(seal.ClientTLS(cred, f.root.Certificate(),
 			time.Now, cluster.ProtoGRPC, nil))))...)
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"choir.example/privacy/seal"
@@ -72,7 +73,11 @@ func TestEveryCoordinatorTellsWhatWasAcknowledged(t *testing.T) {
 // to the others, says so, and answers again when the disk does.
 func TestCoordinatorThatIsBehindAnswersNobody(t *testing.T) {
 	t.Parallel()
-	f := startFederation(t, 3, nil, Observer{})
+	synctest.Test(t, testCoordinatorThatIsBehindAnswersNobody)
+}
+
+func testCoordinatorThatIsBehindAnswersNobody(t *testing.T) {
+	f := startInMemory(t, 3)
 	node := f.enrol("a")[0]
 	leader := f.leader()
 	behind := f.other(leader)
@@ -186,7 +191,11 @@ func TestCoordinatorThatIsBehindAnswersNobody(t *testing.T) {
 // names no leader.
 func TestWithoutMajority(t *testing.T) {
 	t.Parallel()
-	f := startFederation(t, 3, nil, Observer{})
+	synctest.Test(t, testWithoutMajority)
+}
+
+func testWithoutMajority(t *testing.T) {
+	f := startInMemory(t, 3)
 	node := f.enrol("a")[0]
 	leader := f.leader() // what it knew before counts for nothing
 	f.kill(f.other(leader))
@@ -217,4 +226,28 @@ func TestWithoutMajority(t *testing.T) {
 		&choirv1.RevokeNodeRequest{Name: "a"}); status.Code(err) == codes.OK {
 		t.Error("a minority decided")
 	}
+}
+
+// When no disk takes a write, nobody leads. The status names the disks as the cause.
+func TestStatusNamesDisksWithoutALeader(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := startInMemory(t, 3)
+		leader := f.member(f.leader())
+		for _, v := range f.voters {
+			if err := f.member(v.Name).replica.RaftLog.DB.Close(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		leader.replica.AnnounceCommit()
+		time.Sleep(10 * time.Second)
+		s, err := f.operatorsAt("c1").GetStatus(f.ctx(), &choirv1.StatusRequest{Unconfirmed: true})
+		if err != nil || s.Leader != "" || len(s.Replicas) != 3 {
+			t.Fatal(s, err)
+		}
+		if !slices.ContainsFunc(s.Replicas,
+			func(r *choirv1.ReplicaStatus) bool { return strings.Contains(r.Trouble, "its disk") }) {
+			t.Error(s.Replicas)
+		}
+	})
 }

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"choir.example/coordinator/state"
@@ -81,7 +82,11 @@ func TestUploadAddressesFollowLoad(t *testing.T) {
 // A poll without work comes back after its wait, with what else there is to know.
 func TestPollWithoutWork(t *testing.T) {
 	t.Parallel()
-	f := startFederation(t, 1, nil, Observer{})
+	synctest.Test(t, testPollWithoutWork)
+}
+
+func testPollWithoutWork(t *testing.T) {
+	f := startInMemory(t, 1)
 	n := f.enrol("a")[0]
 	const wait = 100 * time.Millisecond
 	began := time.Now()
@@ -228,7 +233,12 @@ func TestSubmitWhileTheLeaderDies(t *testing.T) {
 
 // Without a majority a command ends with the caller's patience, and the answer says why.
 func TestSubmitWithoutMajority(t *testing.T) {
-	f := startFederation(t, 3, nil, Observer{})
+	t.Parallel()
+	synctest.Test(t, testSubmitWithoutMajority)
+}
+
+func testSubmitWithoutMajority(t *testing.T) {
+	f := startInMemory(t, 3)
 	leader := f.leader()
 	follower := f.other(leader)
 	operators := choirv1.NewOperatorsClient(f.connect(follower, f.operator))

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"choir.example/coordinator/internal/disk"
@@ -26,7 +27,11 @@ import (
 // again.
 func TestRevocationClosesOpenConnections(t *testing.T) {
 	t.Parallel()
-	f := startFederation(t, 1, nil, Observer{})
+	synctest.Test(t, testRevocationClosesOpenConnections)
+}
+
+func testRevocationClosesOpenConnections(t *testing.T) {
+	f := startInMemory(t, 1)
 	node := f.enrol("a", "b")[0]
 	polled := make(chan error, 1)
 	client := node.at("c1")

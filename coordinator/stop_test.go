@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"choir.example/coordinator/internal/disk"
@@ -21,7 +22,11 @@ import (
 // an error.
 func TestLeaderStopsInGoodOrder(t *testing.T) {
 	t.Parallel()
-	f := startFederation(t, 3, nil, Observer{})
+	synctest.Test(t, testLeaderStopsInGoodOrder)
+}
+
+func testLeaderStopsInGoodOrder(t *testing.T) {
+	f := startInMemory(t, 3)
 	node := f.enrol("a")[0]
 	leader := f.leader()
 	m := f.member(leader)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"choir.example/coordinator/internal/fixture"
@@ -21,39 +22,43 @@ func TestStopWhileAMachineIsGone(t *testing.T) {
 	for _, role := range []string{"leader", "follower"} {
 		t.Run(role, func(t *testing.T) {
 			t.Parallel()
-			f := startFederation(t, 3, func(c *Config) { c.Heartbeat = fixture.SteadyHeartbeat }, Observer{})
-			first := f.leader()
-			name := f.other(first)
-			m, hole := f.kill(name), &fixture.Blackhole{Dial: dialTCP}
-			hole.Heal()
-			m.deps.Dial = hole.Open
-			f.restart(m)
-			m = f.member(name)
-			f.wait(name, "back",
-				func(s *state.State) bool { return s.Index >= f.member(first).replica.State().Index })
-			fixture.Eventually(t, "gossip knows all", func() bool { return len(m.members.ByLoad()) == 3 })
-			if role == "leader" {
-				r := f.member(first).replica.Raft
-				fixture.Eventually(t, "it leads", func() bool {
-					_ = r.LeadershipTransferToServer(raft.ServerID(name),
-						raft.ServerAddress(m.cfg.Address)).Error()
-					return m.replica.Raft.State() == raft.Leader
-				})
-			}
-			hole.Swallow() // it reaches nobody any more
-			pause.For(t.Context(), time.Second)
-			f.mu.Lock()
-			delete(f.running, name)
-			f.mu.Unlock()
-			begun := time.Now()
-			m.cancel()
-			if err := <-m.done; err != nil {
-				t.Error(err)
-			}
-			if took := time.Since(begun); took > 3*time.Second {
-				t.Errorf("stopped after %v", took)
-			}
+			synctest.Test(t, func(t *testing.T) { stopWhileAMachineIsGone(t, role) })
 		})
+	}
+}
+
+func stopWhileAMachineIsGone(t *testing.T, role string) {
+	f := startInMemory(t, 3)
+	first := f.leader()
+	name := f.other(first)
+	m, hole := f.kill(name), &fixture.Blackhole{Dial: f.dial}
+	hole.Heal()
+	m.deps.Dial = hole.Open
+	f.restart(m)
+	m = f.member(name)
+	f.wait(name, "back",
+		func(s *state.State) bool { return s.Index >= f.member(first).replica.State().Index })
+	fixture.Eventually(t, "gossip knows all", func() bool { return len(m.members.ByLoad()) == 3 })
+	if role == "leader" {
+		r := f.member(first).replica.Raft
+		fixture.Eventually(t, "it leads", func() bool {
+			_ = r.LeadershipTransferToServer(raft.ServerID(name),
+				raft.ServerAddress(m.cfg.Address)).Error()
+			return m.replica.Raft.State() == raft.Leader
+		})
+	}
+	hole.Swallow() // it reaches nobody any more
+	pause.For(t.Context(), time.Second)
+	f.mu.Lock()
+	delete(f.running, name)
+	f.mu.Unlock()
+	begun := time.Now()
+	m.cancel()
+	if err := <-m.done; err != nil {
+		t.Error(err)
+	}
+	if took := time.Since(begun); took > 3*time.Second {
+		t.Errorf("stopped after %v", took)
 	}
 }
 

@@ -22,6 +22,7 @@ import (
 	"choir.example/internal/freeport"
 	"choir.example/internal/protocol"
 	"choir.example/internal/race"
+	"choir.example/internal/stopwatch"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -202,9 +203,7 @@ func liveOn(t *testing.T, at string) {
 	if most := int64(*years) << 20; metas[0].Size > most {
 		t.Errorf("its snapshot has %d bytes, want %d at most", metas[0].Size, most)
 	}
-	if took > 10*time.Second && !race.Watches {
-		t.Errorf("it was ready after %v, want 10 s at most", took)
-	}
+	stopwatch.Limit(t, "getting ready", took, 10*time.Second)
 	t.Logf("%d thousand rounds: started in %v, snapshot %d MB, memory %d MB at the start, %d MB at most", *years, took, metas[0].Size>>20, begun>>20, peak>>20)
 }
 

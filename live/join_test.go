@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"choir.example/internal/stopwatch"
 )
 
 // A new node gets from its token to its first receipt, including an import, while a job runs.
@@ -44,7 +46,5 @@ func TestTokenToReceipt(t *testing.T) {
 	took := time.Since(start)
 	t.Logf("token in hand, enrolled after %v, data imported after %v, first receipt after %v",
 		enrolled.Round(time.Millisecond), imported.Round(time.Millisecond), took.Round(time.Millisecond))
-	if took > 10*time.Second {
-		t.Errorf("the first receipt took %v, want less than 10s", took)
-	}
+	stopwatch.Limit(t, "the first receipt", took, 10*time.Second)
 }

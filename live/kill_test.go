@@ -7,6 +7,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"choir.example/internal/stopwatch"
 )
 
 // When the leader is killed again and again during uploads, every round commits and each receipt
@@ -44,9 +46,7 @@ func TestLeaderKilled(t *testing.T) {
 		times = append(times, took)
 		t.Logf("kill %d: %s during the uploads of round %d, which closed after %v", i+1, victim, round,
 			took.Round(time.Millisecond))
-		if took > 3*time.Second {
-			t.Errorf("round %d closed %v after the leader's death, want at most 3s", round, took)
-		}
+		stopwatch.Limit(t, "closing the round", took, 3*time.Second)
 		s.again(victim)
 		s.ready(victim)
 		if j, err := s.job("stress"); err == nil {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"choir.example/internal/race"
+	"choir.example/internal/stopwatch"
 	"choir.example/model"
 )
 
@@ -65,7 +66,5 @@ func TestFootprint(t *testing.T) {
 	if peak > 90 {
 		t.Errorf("%.0f MB beyond the data, want at most 90", peak)
 	}
-	if began > 200*time.Millisecond {
-		t.Errorf("the first round begins after %v, want at most .2 s", began)
-	}
+	stopwatch.Limit(t, "the start", began, 200*time.Millisecond)
 }

@@ -100,7 +100,11 @@ func TestTrainerFaults(t *testing.T) {
 					t.Fatalf("before %s: %v, %v", fault, got, err)
 				}
 				lesson.Mu = 1
-				ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+				patience := time.Minute
+				if strings.Contains(want, "deadline") {
+					patience = 2 * time.Second
+				}
+				ctx, cancel := context.WithTimeout(t.Context(), patience)
 				_, _, err := trained(ctx, p, m, "task.corrected = True; "+fault, lesson)
 				cancel()
 				last := "about to   fail"

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/iotest"
 	"time"
+
+	"choir.example/internal/stopwatch"
 )
 
 const visitsHeader = "age,spent,day,member,shop,bought\n"
@@ -113,8 +115,9 @@ func TestReadCSVSpeed(t *testing.T) {
 		func(int, Row) error { n++; return nil }); err != nil {
 		t.Fatal(err)
 	}
-	if took := time.Since(start); n != 100_000 || took > 10*time.Second {
-		t.Errorf("%d rows in %v", n, took)
+	stopwatch.Limit(t, "reading", time.Since(start), 10*time.Second)
+	if n != 100_000 {
+		t.Errorf("%d rows", n)
 	}
 }
 

@@ -19,7 +19,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/race"
+	"choir.example/internal/stopwatch"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 	"choir.example/privacy/seal"
@@ -793,7 +793,5 @@ func TestLargeImportIsQuick(t *testing.T) {
 	}
 	took := time.Since(start)
 	t.Logf("%d rows of %d columns in %v", rows, len(schema.Columns), took)
-	if took > 10*time.Second && !race.Watches {
-		t.Errorf("the import took %v", took)
-	}
+	stopwatch.Limit(t, "the import", took, 10*time.Second)
 }

@@ -19,16 +19,31 @@ type site struct {
 	voters  []Voter
 	creds   map[string]*seal.Credential
 	revoked map[string]bool
+	listen  func(address string) (net.Listener, error)
+	dial    func(ctx context.Context, address string) (net.Conn, error)
 }
 
 func newSite(t *testing.T, names ...string) *site {
 	t.Helper()
 	root, creds := fixture.Credentials(t, names...)
 	s := &site{root: root, creds: creds, revoked: map[string]bool{}}
+	s.listen = func(address string) (net.Listener, error) { return net.Listen("tcp", address) }
+	s.dial = func(ctx context.Context, address string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "tcp", address)
+	}
 	for _, name := range names {
 		s.voters = append(s.voters,
 			Voter{Name: name, Address: freeport.Address(t), Chain: creds[name].Chain})
 	}
+	return s
+}
+
+// newSiteInMemory is newSite without sockets, for tests inside synctest.Test.
+func newSiteInMemory(t *testing.T, names ...string) *site {
+	t.Helper()
+	t.Cleanup(func() { time.Sleep(time.Minute) }) // virtual; raft's timers run out
+	s, network := newSite(t, names...), &fixture.Network{}
+	s.listen, s.dial = network.Listen, network.Dial
 	return s
 }
 
@@ -44,7 +59,7 @@ func (s *site) address(name string) string {
 // wire makes a coordinator's wire, listening but not started.
 func (s *site) wire(t *testing.T, name string) *Wire {
 	t.Helper()
-	l, err := net.Listen("tcp", s.address(name))
+	l, err := s.listen(s.address(name))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,9 +75,7 @@ func (s *site) wire(t *testing.T, name string) *Wire {
 			return proto == ProtoGRPC || role == seal.RoleCoordinator
 		},
 		Listener: l, Log: fixture.Quiet(), CountRefused: func() {}, Address: Address(s.address(name)),
-		DialTCP: func(ctx context.Context, address string) (net.Conn, error) {
-			return new(net.Dialer).DialContext(ctx, "tcp", address)
-		},
+		DialTCP: s.dial,
 		ServerTLS: seal.ServerTLS(s.creds[name], seal.LineageFrom(root), time.Now,
 			[]string{ProtoGRPC, ProtoRaft, ProtoGossip}, admit),
 		ClientTLS: func(proto string, want func(seal.Identity) error) *tls.Config {

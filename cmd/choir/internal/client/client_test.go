@@ -6,7 +6,9 @@ import (
 	"errors"
 	"io"
 	"net"
+	"net/http/httptest"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -14,6 +16,8 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/clock"
+	"choir.example/internal/freeport"
+	"choir.example/internal/stopwatch"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 	"google.golang.org/grpc"
@@ -49,7 +53,7 @@ func unavailableServer(any, grpc.ServerStream) error {
 func TestUnavailableReasons(t *testing.T) {
 	shop, other := newTestRoot(t), newTestRoot(t)
 	nobody := func(seal.Identity) error { return seal.ErrRevoked }
-	silent, busy := "127.0.0.1:1", shop.serve(t, nil)
+	silent, busy := freeport.Address(t), shop.serve(t, nil)
 	closing, foreign := shop.serve(t, nobody), other.serve(t, nil)
 	for name, c := range map[string]struct {
 		addresses  []string
@@ -64,6 +68,9 @@ func TestUnavailableReasons(t *testing.T) {
 			"a majority of them must run"},
 		"revoked": {[]string{silent, closing}, "a coordinator closed the connection: " + silent,
 			"the credential may be revoked"},
+		"a balancer ends TLS": {[]string{endingTLS(t)}, "127.0.0.1:", "must pass TLS through"},
+		"PROXY protocol": {[]string{withProxyHeader(t, busy)},
+			"the connection ended during the TLS handshake", "without the PROXY protocol"},
 		"other federation": {[]string{busy, foreign}, busy + ": ask c2",
 			"use the context of that federation"},
 	} {
@@ -83,6 +90,38 @@ func TestUnavailableReasons(t *testing.T) {
 			}
 		})
 	}
+}
+
+// endingTLS starts a server with an ordinary web certificate.
+func endingTLS(t *testing.T) string {
+	s := httptest.NewUnstartedServer(nil)
+	s.EnableHTTP2 = true
+	s.StartTLS()
+	t.Cleanup(s.Close)
+	return s.Listener.Addr().String()
+}
+
+// withProxyHeader starts a relay that begins each connection with a line of the PROXY protocol.
+func withProxyHeader(t *testing.T, to string) string {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var wg sync.WaitGroup
+	t.Cleanup(func() { _ = l.Close(); wg.Wait() })
+	wg.Go(func() {
+		for in, err := l.Accept(); err == nil; in, err = l.Accept() {
+			if out, err := net.Dial("tcp", to); err == nil {
+				hello := make([]byte, 4096)
+				n, _ := in.Read(hello)
+				_, _ = out.Write(append([]byte("PROXY UNKNOWN\r\n"), hello[:n]...))
+				_, _ = io.Copy(in, out)
+				_ = out.Close()
+			}
+			_ = in.Close()
+		}
+	})
+	return l.Addr().String()
 }
 
 // A silent coordinator is given up within two seconds, once for all calls of a command, and no call
@@ -115,8 +154,9 @@ func TestSilentCoordinator(t *testing.T) {
 			t.Fatal(reply, err)
 		}
 	}
-	if took := time.Since(start); took > 2*awakeTimeout || asked.Load() != 3 {
-		t.Errorf("%d calls in %v, want 3 within %v", asked.Load(), took, 2*awakeTimeout)
+	stopwatch.Limit(t, "calling three times", time.Since(start), 2*awakeTimeout)
+	if asked.Load() != 3 {
+		t.Errorf("%d calls, want 3", asked.Load())
 	}
 }
 
