@@ -59,7 +59,8 @@ type Coordinator struct {
 	epochs        *rounds.Keyring // keys that open what nodes seal to this voter
 	removedKeys   removedKeys
 	roster        atomic.Pointer[signedRoster] // the latest that a majority has signed
-	attested      atomic.Pointer[attested]     // the latest head, for releases
+	rosterOffers  rosterOffers
+	attested      atomic.Pointer[attested] // the latest head, for releases
 	participation rounds.Participation
 	laterRestore  atomic.Bool // a node said that it follows a later restore
 	wire          *cluster.Wire
@@ -283,7 +284,7 @@ func (c *Coordinator) Run(ctx context.Context) error {
 	for _, task := range []func(context.Context){c.watch, c.keepCurrent, c.takeOver, c.warnOfExpiry,
 		c.announce, c.countersign, c.attest, c.upkeep.repair, c.upkeep.scrub, c.scrubLog,
 		c.rounds.SavePresenceLoop, c.upkeep.retain,
-		c.members.Run, c.serveConsole, c.announceOfficer, c.handOverIfUnreachable,
+		c.signChain, c.members.Run, c.serveConsole, c.announceOfficer, c.handOverIfUnreachable,
 		func(ctx context.Context) { c.replica.RunWhileLeader(ctx, c.lead) }} {
 		c.tasks.Spawn(task)
 	}
@@ -324,6 +325,10 @@ func (c *Coordinator) Run(ctx context.Context) error {
 	c.tasks.Wait()
 	server.Stop()
 	<-served
+	if c.onDisk && (errors.Is(err, ErrRemoved) || c.removed(c.cfg.Name, c.publicKey())) &&
+		c.gate.Check() == nil {
+		err = errors.Join(err, destroyKeys(c.cfg.Dir))
+	}
 	return errors.Join(err, c.stop())
 }
 
@@ -361,6 +366,7 @@ func (c *Coordinator) server() *grpc.Server {
 	choirv1.RegisterOfficersServer(s, officersService{Coordinator: c})
 	choirv1.RegisterRolloutsServer(s, rolloutsService{Coordinator: c})
 	choirv1.RegisterRestorationsServer(s, restorationsService{Coordinator: c})
+	choirv1.RegisterRostersServer(s, rostersService{Coordinator: c})
 	choirv1.RegisterPeersServer(s, peersService{Coordinator: c})
 	return s
 }

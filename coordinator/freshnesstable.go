@@ -32,6 +32,7 @@ var freshnessOf = map[string]freshness{
 	choirv1.Enrolment_Membership_FullMethodName: asIs, // it answers only what stays true, or nothing
 
 	choirv1.Restorations_Restoration_FullMethodName: asIs, // the root signed it
+	choirv1.Rosters_CatchUp_FullMethodName:          asIs, // majorities signed it
 
 	choirv1.Nodes_Poll_FullMethodName:       unlessDoubted,
 	choirv1.Nodes_Upload_FullMethodName:     unlessDoubted,

@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net"
 	"os"
 	"path/filepath"
@@ -41,6 +42,7 @@ var ErrNoIdentity = errors.New("no coordinator's identity")
 const (
 	identityFile = "identity" // who this coordinator is, once it is certified
 	joiningFile  = "joining"  // the keys of a coordinator that waits for approval
+	removedFile  = "removed"  // takes the place of the identity after a removal
 	joinAgain    = 2 * time.Second
 )
 
@@ -67,7 +69,24 @@ type identity struct {
 // Furnished reports whether Found or Join has made the directory a coordinator's.
 func Furnished(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, identityFile))
+	return err == nil || wasRemoved(dir)
+}
+
+func wasRemoved(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, removedFile))
 	return err == nil
+}
+
+// destroyKeys overwrites the signing, issuing and epoch keys of a removed coordinator. Nodes that
+// are off still trust them. It marks the directory first, so that the next start completes the work
+// after a crash.
+func destroyKeys(dir string) error {
+	marked := seal.WriteFile(filepath.Join(dir, removedFile), []byte(ErrRemoved.Error()+"\n"))
+	epochs, err := fs.Glob(os.DirFS(dir), "keys/epoch*.key")
+	for _, name := range append(epochs, identityFile, joiningFile) {
+		err = errors.Join(err, disk.Shred(filepath.Join(dir, name)))
+	}
+	return errors.Join(marked, err)
 }
 
 func noIdentity(dir string) error {
@@ -118,7 +137,7 @@ func Join(ctx context.Context, cfg Config, deps Deps, token *seal.Token) error {
 	if err := cfg.checkSelf(); err != nil {
 		return err
 	}
-	if _, err := os.Stat(filepath.Join(cfg.Dir, identityFile)); err == nil {
+	if Furnished(cfg.Dir) {
 		return nil // Open checks it
 	}
 	if token.Role != seal.RoleCoordinator {
@@ -346,6 +365,9 @@ func (id *identity) check(now time.Time) (*x509.Certificate, error) {
 // openIdentity fills in configuration and dependencies from the directory if the caller gives no
 // identity.
 func openIdentity(cfg *Config, deps *Deps, box *seal.Box) (founder bool, since uint64, err error) {
+	if wasRemoved(cfg.Dir) {
+		return false, 0, errors.Join(ErrRemoved, destroyKeys(cfg.Dir))
+	}
 	id := &identity{}
 	ok, err := readSealed(filepath.Join(cfg.Dir, identityFile), identityFile, box, id)
 	if err != nil {

@@ -202,7 +202,7 @@ func (c *Coordinator) follow(ctx context.Context) error {
 		if now := (version{s.Roster, s.Voters, len(s.Revoked), len(s.Officers),
 			s.Cluster != ""}); now != seen {
 			seen = now
-			if c.removedKeys.has(s, c.certificates.Load().key().Public().(ed25519.PublicKey)) {
+			if c.removedKeys.has(s, c.publicKey()) {
 				// time to answer the caller that asked this coordinator to remove itself
 				leaving = time.After(farewellTime / 4)
 			}
@@ -225,7 +225,7 @@ func (c *Coordinator) follow(ctx context.Context) error {
 			return ErrRemoved
 		case <-leaving:
 			// raft's configuration is not part of the state, so it must be checked again and again
-			if c.removed(c.cfg.Name, c.certificates.Load().key().Public().(ed25519.PublicKey)) {
+			if c.removed(c.cfg.Name, c.publicKey()) {
 				return ErrRemoved
 			}
 			leaving = time.After(leavingAgain)

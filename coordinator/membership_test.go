@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -218,9 +219,13 @@ func TestRemovedCoordinatorIsReplaced(t *testing.T) {
 	if err := f.listen("c1", old.Coordinator.deps.Credential); err == nil {
 		t.Error("the removed one's certificate is let in")
 	}
-	if _, err := New(old.cfg, old.deps); err != nil {
-		// it is refused by the others, not by itself
-		t.Error("its directory cannot be opened any more:", err)
+	for _, pattern := range []string{identityFile, "keys/epoch*"} {
+		if left, _ := filepath.Glob(filepath.Join(cfg.Dir, pattern)); len(left) > 0 {
+			t.Errorf("the removed one has kept %s", left)
+		}
+	}
+	if _, err := New(old.cfg, old.deps); !errors.Is(err, ErrRemoved) {
+		t.Errorf("its next start: %v", err)
 	}
 	if err := os.RemoveAll(cfg.Dir); err != nil {
 		t.Fatal(err)

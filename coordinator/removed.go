@@ -40,7 +40,8 @@ func (c enrolmentService) Membership(
 	if err != nil {
 		return nil, status.Errorf(codes.InvalidArgument, "membership: %v", err)
 	}
-	return &choirv1.MembershipReply{Ended: c.ended(id), Lost: c.forgot(id)}, nil
+	return &choirv1.MembershipReply{Ended: c.ended(id), Lost: c.forgot(id),
+		TimeMs: c.deps.Now().UnixMilli()}, nil
 }
 
 // forgot reports whether a restore lost a node's enrolment.
@@ -61,16 +62,25 @@ func asker(
 	if err != nil {
 		return id, err
 	}
-	if now.After(leaf.NotAfter) {
-		now = leaf.NotAfter
-	}
-	if id, err = roots.VerifyChain(req.Chain, now); err != nil {
+	if id, err = roots.VerifyChain(req.Chain, whileValid(leaf, now)); err != nil {
 		return id, err
 	}
 	if !seal.VerifyMembership(id.Key, req.Chain[0], req.Signature) {
 		return id, fmt.Errorf("the question is not signed by the key of %s", cluster.CallerName(id))
 	}
 	return id, nil
+}
+
+// whileValid returns the time nearest to now at which a certificate is valid. It begins in the
+// future if its issuer's clock was ahead.
+func whileValid(leaf *x509.Certificate, now time.Time) time.Time {
+	switch {
+	case now.After(leaf.NotAfter):
+		return leaf.NotAfter
+	case now.Before(leaf.NotBefore):
+		return leaf.NotBefore
+	}
+	return now
 }
 
 // ended reports whether the log here ended somebody's membership. Unlike admit, it does not take a

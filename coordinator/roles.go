@@ -31,6 +31,7 @@ var roles = map[string][]seal.Role{
 	choirv1.Enrolment_Membership_FullMethodName: {seal.RoleNone},
 
 	choirv1.Restorations_Restoration_FullMethodName: {seal.RoleNone},
+	choirv1.Rosters_CatchUp_FullMethodName:          {seal.RoleNone},
 
 	choirv1.Nodes_Poll_FullMethodName:       {seal.RoleNode},
 	choirv1.Nodes_Upload_FullMethodName:     {seal.RoleNode},

@@ -13,16 +13,6 @@ import (
 
 const rosterAgain = time.Second
 
-// rosterOf is the voter list of a state, unsigned.
-func rosterOf(s *state.State) audit.Roster {
-	r := audit.Roster{Cluster: s.Cluster, Version: s.RosterVersion()}
-	for _, v := range s.Coordinators {
-		r.Coordinators = append(r.Coordinators,
-			audit.Coordinator{Name: v.Name, Address: v.Address, Chain: s.Shown(v)})
-	}
-	return r
-}
-
 // countersign gathers the voters' signatures for the voter list whenever it changes. Nodes take a
 // list that a majority has signed. It continues until all have signed, because a node may know only
 // some of them.
@@ -46,8 +36,13 @@ func (c *Coordinator) countersign(ctx context.Context) {
 
 // gatherRoster asks all voters once. The list is handed out when a majority has signed.
 func (c *Coordinator) gatherRoster(ctx context.Context, s *state.State) (signed int) {
-	r := rosterOf(s)
+	r := s.PresentRoster()
 	signatures := map[string][]byte{}
+	if n := len(s.RosterChain); n > 0 {
+		for _, sig := range s.RosterChain[n-1].Roster.Signatures { // also of those that are down
+			signatures[sig.Signer] = sig.Signature
+		}
+	}
 	if c.shows(s) {
 		signatures[c.cfg.Name] = r.Sign(c.cfg.Name, c.certificates.Load().key()).Signature
 	}
@@ -78,15 +73,4 @@ func (c *Coordinator) gatherRoster(ctx context.Context, s *state.State) (signed 
 type signedRoster struct {
 	audit.Roster
 	encoded []byte
-}
-
-// offerRoster adds the voter list to the reply for a node that holds an older one. It reports
-// whether that ends the poll.
-func (c nodesService) offerRoster(
-	_ string, req *choirv1.PollRequest, reply *choirv1.PollReply,
-) bool {
-	if r := c.roster.Load(); r != nil && r.Version > req.Roster {
-		reply.Roster = r.encoded
-	}
-	return len(reply.Roster) > 0
 }

@@ -127,12 +127,8 @@ func (c enrolmentService) renewable(req *choirv1.RenewRequest, now time.Time) er
 		return fmt.Errorf("the certificate of node %s ended at %s, more than 30 days ago; the node needs a new token",
 			req.Name, leaf.NotAfter.UTC().Format(time.DateTime))
 	}
-	at := now
-	if at.After(leaf.NotAfter) {
-		at = leaf.NotAfter
-	}
 	// also by a retired root: the key that signed the request is the enrolled one
-	id, err := c.roots().VerifyChain(req.Chain, at)
+	id, err := c.roots().VerifyChain(req.Chain, whileValid(leaf, now))
 	if err != nil {
 		return fmt.Errorf("certificate of node %s: %w", req.Name, err)
 	}
@@ -196,6 +192,7 @@ func (c operatorsService) createToken(ctx context.Context, role seal.Role,
 	if err != nil {
 		return "", status.Errorf(codes.Internal, "create token: %v", err)
 	}
+	s.PresentRoster().PinIn(token)
 	token.Officers = s.OfficerKeys()
 	hash, uses := token.SecretHash(), req.Uses
 	if uses == 1 {
@@ -363,8 +360,13 @@ func (c operatorsService) RemoveCoordinator(
 			nil)
 	}
 	was := chain(s)
-	cmd := &choirv1.Command{Body: &choirv1.Command_RemoveCoordinator{RemoveCoordinator: &choirv1.RemoveCoordinator{Name: req.Name}}}
-	err := c.proposer.Commit(ctx, cmd,
+	resignation, err := c.resignation(ctx, s, req.Name)
+	if err != nil {
+		return nil, status.Errorf(codes.FailedPrecondition, "remove coordinator %s: %v", req.Name, err)
+	}
+	cmd := &choirv1.Command{Body: &choirv1.Command_RemoveCoordinator{
+		RemoveCoordinator: &choirv1.RemoveCoordinator{Name: req.Name, Resignation: resignation}}}
+	err = c.proposer.Commit(ctx, cmd,
 		func(s *state.State) bool { return !bytes.Equal(chain(s), was) })
 	if err != nil {
 		return nil, rpcError("remove coordinator "+req.Name, err)

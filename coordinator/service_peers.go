@@ -86,12 +86,15 @@ func (c peersService) Presence(
 	} else if req.Job == "" { // rounds ask often, and do not need it
 		reply.Trouble, reply.DiskBytes = c.trouble(), c.usage.look(c.deps.Now()).bytes
 	}
+	if req.Resign {
+		reply.Resignation = c.resign(s)
+	}
 	if req.Canary != nil {
 		reply.Serving = c.canaries.Of(req.Canary, c.deps.Now())
 	}
 	if s.Cluster != "" && c.shows(s) {
 		// nodes that get the list call its signers, which must show their new certificates by then
-		r := rosterOf(s)
+		r := s.PresentRoster()
 		reply.Roster, reply.RosterSignature = r.Version,
 			r.Sign(c.cfg.Name, c.certificates.Load().key()).Signature
 	}

@@ -143,6 +143,9 @@ func Apply(s *State, index, term uint64, command []byte) (*State, error) {
 	if refused == nil {
 		refused = t.apply(c)
 	}
+	if refused == nil {
+		t.extendChain(c.GetRemoveCoordinator().GetResignation())
+	}
 	if refused != nil && !t.incident { // drop everything that the refused command changed
 		undone := *s
 		undone.Index = index
@@ -201,6 +204,8 @@ func (t *transition) apply(c *choirv1.Command) error {
 		return t.approveCoordinator(b.ApproveCoordinator)
 	case *choirv1.Command_RemoveCoordinator:
 		return t.removeCoordinator(b.RemoveCoordinator)
+	case *choirv1.Command_SignRoster:
+		return t.signRoster(b.SignRoster)
 	case *choirv1.Command_ControlJob:
 		return t.controlJob(b.ControlJob)
 	case *choirv1.Command_RotateRoot:

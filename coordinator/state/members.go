@@ -147,6 +147,9 @@ func (t *transition) removeCoordinator(c *choirv1.RemoveCoordinator) error {
 		return fmt.Errorf("coordinator %q is not a voter", c.Name)
 	case len(t.Coordinators) == 1:
 		return errors.New("the last coordinator cannot be removed")
+	case len(c.Resignation) > 0 && !t.PresentRoster().Resigned(c.Name, c.Resignation):
+		return fmt.Errorf("%w: the coordinators have changed since %s was asked to leave; try again",
+			ErrState, c.Name)
 	}
 	gone := t.Coordinators[i]
 	t.Coordinators = slices.Delete(slices.Clone(t.Coordinators), i, i+1)

@@ -98,6 +98,12 @@ var fieldVersions = map[protoreflect.FullName]uint32{
 	"choir.v1.PromoteRelease.forced":   protocol.V2,
 
 	"choir.v1.JobSpec.longest_ms": protocol.V3,
+
+	"choir.v1.RemoveCoordinator.resignation": protocol.V3,
+	"choir.v1.Command.sign_roster":           protocol.V3,
+	"choir.v1.SignRoster.version":            protocol.V3,
+	"choir.v1.SignRoster.signer":             protocol.V3,
+	"choir.v1.SignRoster.signature":          protocol.V3,
 }
 
 // Needs returns the oldest protocol version that has all fields of a command. An older program

@@ -82,6 +82,8 @@ type State struct {
 	Officers map[string]Officer `json:",omitempty"` // by SHA-256 of the public key in hex
 
 	Restored Restoration `json:",omitzero"`
+	// every list of coordinators since protocol V3, oldest first
+	RosterChain []audit.RosterLink `json:",omitempty"`
 
 	Ledger audit.Ledger `json:",omitzero"`
 	Policy Policy       `json:",omitzero"`

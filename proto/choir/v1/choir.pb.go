@@ -392,7 +392,8 @@ type MembershipReply struct {
 	// may be behind.
 	Ended bool `protobuf:"varint,1,opt,name=ended,proto3" json:"ended,omitempty"`
 	// the federation was restored from a backup without this node; the node needs a new token
-	Lost          bool `protobuf:"varint,2,opt,name=lost,proto3" json:"lost,omitempty"`
+	Lost          bool  `protobuf:"varint,2,opt,name=lost,proto3" json:"lost,omitempty"`
+	TimeMs        int64 `protobuf:"varint,3,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // as in PollReply
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -441,6 +442,185 @@ func (x *MembershipReply) GetLost() bool {
 	return false
 }
 
+func (x *MembershipReply) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
+type CatchUpRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Roster        uint64                 `protobuf:"varint,1,opt,name=roster,proto3" json:"roster,omitempty"` // version that the node has
+	Nonce         []byte                 `protobuf:"bytes,2,opt,name=nonce,proto3" json:"nonce,omitempty"`    // 32 random bytes
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CatchUpRequest) Reset() {
+	*x = CatchUpRequest{}
+	mi := &file_choir_v1_choir_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CatchUpRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CatchUpRequest) ProtoMessage() {}
+
+func (x *CatchUpRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CatchUpRequest.ProtoReflect.Descriptor instead.
+func (*CatchUpRequest) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *CatchUpRequest) GetRoster() uint64 {
+	if x != nil {
+		return x.Roster
+	}
+	return 0
+}
+
+func (x *CatchUpRequest) GetNonce() []byte {
+	if x != nil {
+		return x.Nonce
+	}
+	return nil
+}
+
+type CatchUpReply struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Chain         []*RosterLink          `protobuf:"bytes,1,rep,name=chain,proto3" json:"chain,omitempty"`                                      // newer than the node's roster, oldest first
+	Restored      []byte                 `protobuf:"bytes,2,opt,name=restored,proto3" json:"restored,omitempty"`                                // as in RestorationReply
+	TimeMs        int64                  `protobuf:"varint,3,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`                     // Unix time
+	TimeSignature []byte                 `protobuf:"bytes,4,opt,name=time_signature,json=timeSignature,proto3" json:"time_signature,omitempty"` // by the coordinator's key over ("choir/time/v1", nonce, time)
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CatchUpReply) Reset() {
+	*x = CatchUpReply{}
+	mi := &file_choir_v1_choir_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CatchUpReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CatchUpReply) ProtoMessage() {}
+
+func (x *CatchUpReply) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CatchUpReply.ProtoReflect.Descriptor instead.
+func (*CatchUpReply) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *CatchUpReply) GetChain() []*RosterLink {
+	if x != nil {
+		return x.Chain
+	}
+	return nil
+}
+
+func (x *CatchUpReply) GetRestored() []byte {
+	if x != nil {
+		return x.Restored
+	}
+	return nil
+}
+
+func (x *CatchUpReply) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
+func (x *CatchUpReply) GetTimeSignature() []byte {
+	if x != nil {
+		return x.TimeSignature
+	}
+	return nil
+}
+
+type RosterLink struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Roster        []byte                 `protobuf:"bytes,1,opt,name=roster,proto3" json:"roster,omitempty"`           // canonical (privacy/audit)
+	Resignation   []byte                 `protobuf:"bytes,2,opt,name=resignation,proto3" json:"resignation,omitempty"` // as in RemoveCoordinator
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RosterLink) Reset() {
+	*x = RosterLink{}
+	mi := &file_choir_v1_choir_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RosterLink) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RosterLink) ProtoMessage() {}
+
+func (x *RosterLink) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RosterLink.ProtoReflect.Descriptor instead.
+func (*RosterLink) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *RosterLink) GetRoster() []byte {
+	if x != nil {
+		return x.Roster
+	}
+	return nil
+}
+
+func (x *RosterLink) GetResignation() []byte {
+	if x != nil {
+		return x.Resignation
+	}
+	return nil
+}
+
 type JoinRequest struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	TokenId     string                 `protobuf:"bytes,1,opt,name=token_id,json=tokenId,proto3" json:"token_id,omitempty"`
@@ -458,7 +638,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[5]
+	mi := &file_choir_v1_choir_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -470,7 +650,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[5]
+	mi := &file_choir_v1_choir_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -483,7 +663,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{5}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *JoinRequest) GetTokenId() string {
@@ -556,7 +736,7 @@ type JoinReply struct {
 
 func (x *JoinReply) Reset() {
 	*x = JoinReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[6]
+	mi := &file_choir_v1_choir_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -568,7 +748,7 @@ func (x *JoinReply) String() string {
 func (*JoinReply) ProtoMessage() {}
 
 func (x *JoinReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[6]
+	mi := &file_choir_v1_choir_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -581,7 +761,7 @@ func (x *JoinReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinReply.ProtoReflect.Descriptor instead.
 func (*JoinReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{6}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *JoinReply) GetApproved() bool {
@@ -637,7 +817,7 @@ type Signature struct {
 
 func (x *Signature) Reset() {
 	*x = Signature{}
-	mi := &file_choir_v1_choir_proto_msgTypes[7]
+	mi := &file_choir_v1_choir_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -649,7 +829,7 @@ func (x *Signature) String() string {
 func (*Signature) ProtoMessage() {}
 
 func (x *Signature) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[7]
+	mi := &file_choir_v1_choir_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -662,7 +842,7 @@ func (x *Signature) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Signature.ProtoReflect.Descriptor instead.
 func (*Signature) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{7}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Signature) GetSigner() string {
@@ -693,7 +873,7 @@ type EpochKey struct {
 
 func (x *EpochKey) Reset() {
 	*x = EpochKey{}
-	mi := &file_choir_v1_choir_proto_msgTypes[8]
+	mi := &file_choir_v1_choir_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -705,7 +885,7 @@ func (x *EpochKey) String() string {
 func (*EpochKey) ProtoMessage() {}
 
 func (x *EpochKey) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[8]
+	mi := &file_choir_v1_choir_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -718,7 +898,7 @@ func (x *EpochKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EpochKey.ProtoReflect.Descriptor instead.
 func (*EpochKey) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{8}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *EpochKey) GetCoordinator() string {
@@ -768,7 +948,7 @@ type RoundKey struct {
 
 func (x *RoundKey) Reset() {
 	*x = RoundKey{}
-	mi := &file_choir_v1_choir_proto_msgTypes[9]
+	mi := &file_choir_v1_choir_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -780,7 +960,7 @@ func (x *RoundKey) String() string {
 func (*RoundKey) ProtoMessage() {}
 
 func (x *RoundKey) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[9]
+	mi := &file_choir_v1_choir_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -793,7 +973,7 @@ func (x *RoundKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoundKey.ProtoReflect.Descriptor instead.
 func (*RoundKey) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{9}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *RoundKey) GetJob() string {
@@ -846,7 +1026,7 @@ type PollRequest struct {
 
 func (x *PollRequest) Reset() {
 	*x = PollRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[10]
+	mi := &file_choir_v1_choir_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -858,7 +1038,7 @@ func (x *PollRequest) String() string {
 func (*PollRequest) ProtoMessage() {}
 
 func (x *PollRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[10]
+	mi := &file_choir_v1_choir_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -871,7 +1051,7 @@ func (x *PollRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PollRequest.ProtoReflect.Descriptor instead.
 func (*PollRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{10}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *PollRequest) GetDone() *RoundKey {
@@ -992,7 +1172,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_choir_v1_choir_proto_msgTypes[11]
+	mi := &file_choir_v1_choir_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1004,7 +1184,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[11]
+	mi := &file_choir_v1_choir_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1017,7 +1197,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{11}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Progress) GetKey() *RoundKey {
@@ -1061,7 +1241,7 @@ type NodeReport struct {
 
 func (x *NodeReport) Reset() {
 	*x = NodeReport{}
-	mi := &file_choir_v1_choir_proto_msgTypes[12]
+	mi := &file_choir_v1_choir_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1073,7 +1253,7 @@ func (x *NodeReport) String() string {
 func (*NodeReport) ProtoMessage() {}
 
 func (x *NodeReport) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[12]
+	mi := &file_choir_v1_choir_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1086,7 +1266,7 @@ func (x *NodeReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeReport.ProtoReflect.Descriptor instead.
 func (*NodeReport) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{12}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *NodeReport) GetVersion() string {
@@ -1133,7 +1313,7 @@ type ModelReport struct {
 
 func (x *ModelReport) Reset() {
 	*x = ModelReport{}
-	mi := &file_choir_v1_choir_proto_msgTypes[13]
+	mi := &file_choir_v1_choir_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1145,7 +1325,7 @@ func (x *ModelReport) String() string {
 func (*ModelReport) ProtoMessage() {}
 
 func (x *ModelReport) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[13]
+	mi := &file_choir_v1_choir_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1158,7 +1338,7 @@ func (x *ModelReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelReport.ProtoReflect.Descriptor instead.
 func (*ModelReport) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{13}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ModelReport) GetModel() string {
@@ -1218,7 +1398,7 @@ type Serving struct {
 
 func (x *Serving) Reset() {
 	*x = Serving{}
-	mi := &file_choir_v1_choir_proto_msgTypes[14]
+	mi := &file_choir_v1_choir_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1230,7 +1410,7 @@ func (x *Serving) String() string {
 func (*Serving) ProtoMessage() {}
 
 func (x *Serving) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[14]
+	mi := &file_choir_v1_choir_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1243,7 +1423,7 @@ func (x *Serving) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Serving.ProtoReflect.Descriptor instead.
 func (*Serving) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{14}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Serving) GetModel() string {
@@ -1320,7 +1500,7 @@ type Unfit struct {
 
 func (x *Unfit) Reset() {
 	*x = Unfit{}
-	mi := &file_choir_v1_choir_proto_msgTypes[15]
+	mi := &file_choir_v1_choir_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1332,7 +1512,7 @@ func (x *Unfit) String() string {
 func (*Unfit) ProtoMessage() {}
 
 func (x *Unfit) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[15]
+	mi := &file_choir_v1_choir_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1345,7 +1525,7 @@ func (x *Unfit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unfit.ProtoReflect.Descriptor instead.
 func (*Unfit) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{15}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Unfit) GetJob() string {
@@ -1379,7 +1559,7 @@ type Decline struct {
 
 func (x *Decline) Reset() {
 	*x = Decline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[16]
+	mi := &file_choir_v1_choir_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1391,7 +1571,7 @@ func (x *Decline) String() string {
 func (*Decline) ProtoMessage() {}
 
 func (x *Decline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[16]
+	mi := &file_choir_v1_choir_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1404,7 +1584,7 @@ func (x *Decline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decline.ProtoReflect.Descriptor instead.
 func (*Decline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{16}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Decline) GetKey() *RoundKey {
@@ -1436,6 +1616,8 @@ type PollReply struct {
 	Over   bool        `protobuf:"varint,9,opt,name=over,proto3" json:"over,omitempty"`  // the attempt in the request's working takes no more updates
 	// how long answers of this coordinator may take under its load. So much silence is no failure.
 	BusyMs uint32 `protobuf:"varint,10,opt,name=busy_ms,json=busyMs,proto3" json:"busy_ms,omitempty"`
+	// this coordinator's Unix time. A node whose clock differs asks a majority (Rosters.CatchUp).
+	TimeMs int64 `protobuf:"varint,15,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
 	// releases that some nodes got first. While they are listed, the node reports how its own release
 	// of the model does.
 	Canaries      []*ReleaseRef `protobuf:"bytes,20,rep,name=canaries,proto3" json:"canaries,omitempty"`
@@ -1445,7 +1627,7 @@ type PollReply struct {
 
 func (x *PollReply) Reset() {
 	*x = PollReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[17]
+	mi := &file_choir_v1_choir_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1457,7 +1639,7 @@ func (x *PollReply) String() string {
 func (*PollReply) ProtoMessage() {}
 
 func (x *PollReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[17]
+	mi := &file_choir_v1_choir_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1470,7 +1652,7 @@ func (x *PollReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PollReply.ProtoReflect.Descriptor instead.
 func (*PollReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{17}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *PollReply) GetTask() *Task {
@@ -1543,6 +1725,13 @@ func (x *PollReply) GetBusyMs() uint32 {
 	return 0
 }
 
+func (x *PollReply) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
 func (x *PollReply) GetCanaries() []*ReleaseRef {
 	if x != nil {
 		return x.Canaries
@@ -1560,7 +1749,7 @@ type RoundEnd struct {
 
 func (x *RoundEnd) Reset() {
 	*x = RoundEnd{}
-	mi := &file_choir_v1_choir_proto_msgTypes[18]
+	mi := &file_choir_v1_choir_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1572,7 +1761,7 @@ func (x *RoundEnd) String() string {
 func (*RoundEnd) ProtoMessage() {}
 
 func (x *RoundEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[18]
+	mi := &file_choir_v1_choir_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1585,7 +1774,7 @@ func (x *RoundEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoundEnd.ProtoReflect.Descriptor instead.
 func (*RoundEnd) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{18}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RoundEnd) GetKey() *RoundKey {
@@ -1612,7 +1801,7 @@ type UploadAddress struct {
 
 func (x *UploadAddress) Reset() {
 	*x = UploadAddress{}
-	mi := &file_choir_v1_choir_proto_msgTypes[19]
+	mi := &file_choir_v1_choir_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1624,7 +1813,7 @@ func (x *UploadAddress) String() string {
 func (*UploadAddress) ProtoMessage() {}
 
 func (x *UploadAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[19]
+	mi := &file_choir_v1_choir_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1637,7 +1826,7 @@ func (x *UploadAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadAddress.ProtoReflect.Descriptor instead.
 func (*UploadAddress) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{19}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *UploadAddress) GetName() string {
@@ -1664,7 +1853,7 @@ type ReleaseRef struct {
 
 func (x *ReleaseRef) Reset() {
 	*x = ReleaseRef{}
-	mi := &file_choir_v1_choir_proto_msgTypes[20]
+	mi := &file_choir_v1_choir_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1676,7 +1865,7 @@ func (x *ReleaseRef) String() string {
 func (*ReleaseRef) ProtoMessage() {}
 
 func (x *ReleaseRef) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[20]
+	mi := &file_choir_v1_choir_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1689,7 +1878,7 @@ func (x *ReleaseRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRef.ProtoReflect.Descriptor instead.
 func (*ReleaseRef) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{20}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ReleaseRef) GetModel() string {
@@ -1732,7 +1921,7 @@ type Task struct {
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_choir_v1_choir_proto_msgTypes[21]
+	mi := &file_choir_v1_choir_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1744,7 +1933,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[21]
+	mi := &file_choir_v1_choir_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1757,7 +1946,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{21}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Task) GetKey() *RoundKey {
@@ -1945,7 +2134,7 @@ type JobSpec struct {
 
 func (x *JobSpec) Reset() {
 	*x = JobSpec{}
-	mi := &file_choir_v1_choir_proto_msgTypes[22]
+	mi := &file_choir_v1_choir_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1957,7 +2146,7 @@ func (x *JobSpec) String() string {
 func (*JobSpec) ProtoMessage() {}
 
 func (x *JobSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[22]
+	mi := &file_choir_v1_choir_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1970,7 +2159,7 @@ func (x *JobSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobSpec.ProtoReflect.Descriptor instead.
 func (*JobSpec) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{22}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *JobSpec) GetName() string {
@@ -2363,7 +2552,7 @@ type Examples struct {
 
 func (x *Examples) Reset() {
 	*x = Examples{}
-	mi := &file_choir_v1_choir_proto_msgTypes[23]
+	mi := &file_choir_v1_choir_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2375,7 +2564,7 @@ func (x *Examples) String() string {
 func (*Examples) ProtoMessage() {}
 
 func (x *Examples) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[23]
+	mi := &file_choir_v1_choir_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2388,7 +2577,7 @@ func (x *Examples) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Examples.ProtoReflect.Descriptor instead.
 func (*Examples) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{23}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Examples) GetInput() []uint32 {
@@ -2423,7 +2612,7 @@ type LabelMatch struct {
 
 func (x *LabelMatch) Reset() {
 	*x = LabelMatch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[24]
+	mi := &file_choir_v1_choir_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2435,7 +2624,7 @@ func (x *LabelMatch) String() string {
 func (*LabelMatch) ProtoMessage() {}
 
 func (x *LabelMatch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[24]
+	mi := &file_choir_v1_choir_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2448,7 +2637,7 @@ func (x *LabelMatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LabelMatch.ProtoReflect.Descriptor instead.
 func (*LabelMatch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{24}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *LabelMatch) GetLabel() string {
@@ -2478,7 +2667,7 @@ type UploadRequest struct {
 
 func (x *UploadRequest) Reset() {
 	*x = UploadRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[25]
+	mi := &file_choir_v1_choir_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2490,7 +2679,7 @@ func (x *UploadRequest) String() string {
 func (*UploadRequest) ProtoMessage() {}
 
 func (x *UploadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[25]
+	mi := &file_choir_v1_choir_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2503,7 +2692,7 @@ func (x *UploadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadRequest.ProtoReflect.Descriptor instead.
 func (*UploadRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{25}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *UploadRequest) GetBody() isUploadRequest_Body {
@@ -2560,7 +2749,7 @@ type UploadHeader struct {
 
 func (x *UploadHeader) Reset() {
 	*x = UploadHeader{}
-	mi := &file_choir_v1_choir_proto_msgTypes[26]
+	mi := &file_choir_v1_choir_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2572,7 +2761,7 @@ func (x *UploadHeader) String() string {
 func (*UploadHeader) ProtoMessage() {}
 
 func (x *UploadHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[26]
+	mi := &file_choir_v1_choir_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2585,7 +2774,7 @@ func (x *UploadHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadHeader.ProtoReflect.Descriptor instead.
 func (*UploadHeader) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{26}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *UploadHeader) GetKey() *RoundKey {
@@ -2638,7 +2827,7 @@ type UploadReply struct {
 
 func (x *UploadReply) Reset() {
 	*x = UploadReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[27]
+	mi := &file_choir_v1_choir_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2650,7 +2839,7 @@ func (x *UploadReply) String() string {
 func (*UploadReply) ProtoMessage() {}
 
 func (x *UploadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[27]
+	mi := &file_choir_v1_choir_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2663,7 +2852,7 @@ func (x *UploadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadReply.ProtoReflect.Descriptor instead.
 func (*UploadReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{27}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *UploadReply) GetBody() isUploadReply_Body {
@@ -2747,7 +2936,7 @@ type OutcomeRequest struct {
 
 func (x *OutcomeRequest) Reset() {
 	*x = OutcomeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[28]
+	mi := &file_choir_v1_choir_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2759,7 +2948,7 @@ func (x *OutcomeRequest) String() string {
 func (*OutcomeRequest) ProtoMessage() {}
 
 func (x *OutcomeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[28]
+	mi := &file_choir_v1_choir_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2772,7 +2961,7 @@ func (x *OutcomeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutcomeRequest.ProtoReflect.Descriptor instead.
 func (*OutcomeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{28}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *OutcomeRequest) GetKey() *RoundKey {
@@ -2804,7 +2993,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_choir_v1_choir_proto_msgTypes[29]
+	mi := &file_choir_v1_choir_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2816,7 +3005,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[29]
+	mi := &file_choir_v1_choir_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2829,7 +3018,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{29}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Outcome) GetBody() isOutcome_Body {
@@ -2900,7 +3089,7 @@ type Receipt struct {
 
 func (x *Receipt) Reset() {
 	*x = Receipt{}
-	mi := &file_choir_v1_choir_proto_msgTypes[30]
+	mi := &file_choir_v1_choir_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2912,7 +3101,7 @@ func (x *Receipt) String() string {
 func (*Receipt) ProtoMessage() {}
 
 func (x *Receipt) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[30]
+	mi := &file_choir_v1_choir_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2925,7 +3114,7 @@ func (x *Receipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Receipt.ProtoReflect.Descriptor instead.
 func (*Receipt) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{30}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Receipt) GetBody() []byte {
@@ -2961,7 +3150,7 @@ type Refusal struct {
 
 func (x *Refusal) Reset() {
 	*x = Refusal{}
-	mi := &file_choir_v1_choir_proto_msgTypes[31]
+	mi := &file_choir_v1_choir_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2973,7 +3162,7 @@ func (x *Refusal) String() string {
 func (*Refusal) ProtoMessage() {}
 
 func (x *Refusal) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[31]
+	mi := &file_choir_v1_choir_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2986,7 +3175,7 @@ func (x *Refusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refusal.ProtoReflect.Descriptor instead.
 func (*Refusal) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{31}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Refusal) GetBody() []byte {
@@ -3020,7 +3209,7 @@ type BlobRequest struct {
 
 func (x *BlobRequest) Reset() {
 	*x = BlobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[32]
+	mi := &file_choir_v1_choir_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3032,7 +3221,7 @@ func (x *BlobRequest) String() string {
 func (*BlobRequest) ProtoMessage() {}
 
 func (x *BlobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[32]
+	mi := &file_choir_v1_choir_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3045,7 +3234,7 @@ func (x *BlobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlobRequest.ProtoReflect.Descriptor instead.
 func (*BlobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{32}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *BlobRequest) GetId() []byte {
@@ -3074,7 +3263,7 @@ type BlobChunk struct {
 
 func (x *BlobChunk) Reset() {
 	*x = BlobChunk{}
-	mi := &file_choir_v1_choir_proto_msgTypes[33]
+	mi := &file_choir_v1_choir_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3086,7 +3275,7 @@ func (x *BlobChunk) String() string {
 func (*BlobChunk) ProtoMessage() {}
 
 func (x *BlobChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[33]
+	mi := &file_choir_v1_choir_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3099,7 +3288,7 @@ func (x *BlobChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlobChunk.ProtoReflect.Descriptor instead.
 func (*BlobChunk) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{33}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *BlobChunk) GetData() []byte {
@@ -3138,7 +3327,7 @@ type PutBlobReply struct {
 
 func (x *PutBlobReply) Reset() {
 	*x = PutBlobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[34]
+	mi := &file_choir_v1_choir_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3150,7 +3339,7 @@ func (x *PutBlobReply) String() string {
 func (*PutBlobReply) ProtoMessage() {}
 
 func (x *PutBlobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[34]
+	mi := &file_choir_v1_choir_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3163,7 +3352,7 @@ func (x *PutBlobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutBlobReply.ProtoReflect.Descriptor instead.
 func (*PutBlobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{34}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{37}
 }
 
 type ReleaseRequest struct {
@@ -3177,7 +3366,7 @@ type ReleaseRequest struct {
 
 func (x *ReleaseRequest) Reset() {
 	*x = ReleaseRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[35]
+	mi := &file_choir_v1_choir_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3189,7 +3378,7 @@ func (x *ReleaseRequest) String() string {
 func (*ReleaseRequest) ProtoMessage() {}
 
 func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[35]
+	mi := &file_choir_v1_choir_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3202,7 +3391,7 @@ func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{35}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ReleaseRequest) GetModel() string {
@@ -3250,7 +3439,7 @@ type Release struct {
 
 func (x *Release) Reset() {
 	*x = Release{}
-	mi := &file_choir_v1_choir_proto_msgTypes[36]
+	mi := &file_choir_v1_choir_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3262,7 +3451,7 @@ func (x *Release) String() string {
 func (*Release) ProtoMessage() {}
 
 func (x *Release) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[36]
+	mi := &file_choir_v1_choir_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3275,7 +3464,7 @@ func (x *Release) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Release.ProtoReflect.Descriptor instead.
 func (*Release) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{36}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Release) GetModel() string {
@@ -3384,7 +3573,7 @@ type Canary struct {
 
 func (x *Canary) Reset() {
 	*x = Canary{}
-	mi := &file_choir_v1_choir_proto_msgTypes[37]
+	mi := &file_choir_v1_choir_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3396,7 +3585,7 @@ func (x *Canary) String() string {
 func (*Canary) ProtoMessage() {}
 
 func (x *Canary) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[37]
+	mi := &file_choir_v1_choir_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3409,7 +3598,7 @@ func (x *Canary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Canary.ProtoReflect.Descriptor instead.
 func (*Canary) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{37}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Canary) GetPercent() uint32 {
@@ -3465,7 +3654,7 @@ type ServingSum struct {
 
 func (x *ServingSum) Reset() {
 	*x = ServingSum{}
-	mi := &file_choir_v1_choir_proto_msgTypes[38]
+	mi := &file_choir_v1_choir_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3477,7 +3666,7 @@ func (x *ServingSum) String() string {
 func (*ServingSum) ProtoMessage() {}
 
 func (x *ServingSum) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[38]
+	mi := &file_choir_v1_choir_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3490,7 +3679,7 @@ func (x *ServingSum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServingSum.ProtoReflect.Descriptor instead.
 func (*ServingSum) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{38}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ServingSum) GetNodes() uint32 {
@@ -3558,7 +3747,7 @@ type Variant struct {
 
 func (x *Variant) Reset() {
 	*x = Variant{}
-	mi := &file_choir_v1_choir_proto_msgTypes[39]
+	mi := &file_choir_v1_choir_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3570,7 +3759,7 @@ func (x *Variant) String() string {
 func (*Variant) ProtoMessage() {}
 
 func (x *Variant) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[39]
+	mi := &file_choir_v1_choir_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3583,7 +3772,7 @@ func (x *Variant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Variant.ProtoReflect.Descriptor instead.
 func (*Variant) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{39}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Variant) GetName() string {
@@ -3656,7 +3845,7 @@ type EvaluationSum struct {
 
 func (x *EvaluationSum) Reset() {
 	*x = EvaluationSum{}
-	mi := &file_choir_v1_choir_proto_msgTypes[40]
+	mi := &file_choir_v1_choir_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3668,7 +3857,7 @@ func (x *EvaluationSum) String() string {
 func (*EvaluationSum) ProtoMessage() {}
 
 func (x *EvaluationSum) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[40]
+	mi := &file_choir_v1_choir_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3681,7 +3870,7 @@ func (x *EvaluationSum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EvaluationSum.ProtoReflect.Descriptor instead.
 func (*EvaluationSum) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{40}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *EvaluationSum) GetNodes() uint64 {
@@ -3767,7 +3956,7 @@ type Figure struct {
 
 func (x *Figure) Reset() {
 	*x = Figure{}
-	mi := &file_choir_v1_choir_proto_msgTypes[41]
+	mi := &file_choir_v1_choir_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3779,7 +3968,7 @@ func (x *Figure) String() string {
 func (*Figure) ProtoMessage() {}
 
 func (x *Figure) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[41]
+	mi := &file_choir_v1_choir_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3792,7 +3981,7 @@ func (x *Figure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Figure.ProtoReflect.Descriptor instead.
 func (*Figure) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{41}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Figure) GetKey() string {
@@ -3836,7 +4025,7 @@ type CreateTokenRequest struct {
 
 func (x *CreateTokenRequest) Reset() {
 	*x = CreateTokenRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[42]
+	mi := &file_choir_v1_choir_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3848,7 +4037,7 @@ func (x *CreateTokenRequest) String() string {
 func (*CreateTokenRequest) ProtoMessage() {}
 
 func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[42]
+	mi := &file_choir_v1_choir_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3861,7 +4050,7 @@ func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateTokenRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{42}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *CreateTokenRequest) GetLifetimeMs() uint64 {
@@ -3910,7 +4099,7 @@ type CreateTokenReply struct {
 
 func (x *CreateTokenReply) Reset() {
 	*x = CreateTokenReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[43]
+	mi := &file_choir_v1_choir_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3922,7 +4111,7 @@ func (x *CreateTokenReply) String() string {
 func (*CreateTokenReply) ProtoMessage() {}
 
 func (x *CreateTokenReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[43]
+	mi := &file_choir_v1_choir_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3935,7 +4124,7 @@ func (x *CreateTokenReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenReply.ProtoReflect.Descriptor instead.
 func (*CreateTokenReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{43}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *CreateTokenReply) GetToken() string {
@@ -3971,7 +4160,7 @@ type ListTokensRequest struct {
 
 func (x *ListTokensRequest) Reset() {
 	*x = ListTokensRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[44]
+	mi := &file_choir_v1_choir_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3983,7 +4172,7 @@ func (x *ListTokensRequest) String() string {
 func (*ListTokensRequest) ProtoMessage() {}
 
 func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[44]
+	mi := &file_choir_v1_choir_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3996,7 +4185,7 @@ func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensRequest.ProtoReflect.Descriptor instead.
 func (*ListTokensRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{44}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ListTokensRequest) GetPageSize() uint32 {
@@ -4023,7 +4212,7 @@ type ListTokensReply struct {
 
 func (x *ListTokensReply) Reset() {
 	*x = ListTokensReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[45]
+	mi := &file_choir_v1_choir_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4035,7 +4224,7 @@ func (x *ListTokensReply) String() string {
 func (*ListTokensReply) ProtoMessage() {}
 
 func (x *ListTokensReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[45]
+	mi := &file_choir_v1_choir_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4048,7 +4237,7 @@ func (x *ListTokensReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensReply.ProtoReflect.Descriptor instead.
 func (*ListTokensReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{45}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ListTokensReply) GetTokens() []*TokenStatus {
@@ -4082,7 +4271,7 @@ type TokenStatus struct {
 
 func (x *TokenStatus) Reset() {
 	*x = TokenStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[46]
+	mi := &file_choir_v1_choir_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4094,7 +4283,7 @@ func (x *TokenStatus) String() string {
 func (*TokenStatus) ProtoMessage() {}
 
 func (x *TokenStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[46]
+	mi := &file_choir_v1_choir_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4107,7 +4296,7 @@ func (x *TokenStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenStatus.ProtoReflect.Descriptor instead.
 func (*TokenStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{46}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *TokenStatus) GetId() string {
@@ -4182,7 +4371,7 @@ type RevokeTokenRequest struct {
 
 func (x *RevokeTokenRequest) Reset() {
 	*x = RevokeTokenRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[47]
+	mi := &file_choir_v1_choir_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4194,7 +4383,7 @@ func (x *RevokeTokenRequest) String() string {
 func (*RevokeTokenRequest) ProtoMessage() {}
 
 func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[47]
+	mi := &file_choir_v1_choir_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4207,7 +4396,7 @@ func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenRequest.ProtoReflect.Descriptor instead.
 func (*RevokeTokenRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{47}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *RevokeTokenRequest) GetId() string {
@@ -4225,7 +4414,7 @@ type RevokeTokenReply struct {
 
 func (x *RevokeTokenReply) Reset() {
 	*x = RevokeTokenReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[48]
+	mi := &file_choir_v1_choir_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4237,7 +4426,7 @@ func (x *RevokeTokenReply) String() string {
 func (*RevokeTokenReply) ProtoMessage() {}
 
 func (x *RevokeTokenReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[48]
+	mi := &file_choir_v1_choir_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4250,7 +4439,7 @@ func (x *RevokeTokenReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenReply.ProtoReflect.Descriptor instead.
 func (*RevokeTokenReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{48}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{51}
 }
 
 type ListNodesRequest struct {
@@ -4263,7 +4452,7 @@ type ListNodesRequest struct {
 
 func (x *ListNodesRequest) Reset() {
 	*x = ListNodesRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[49]
+	mi := &file_choir_v1_choir_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4275,7 +4464,7 @@ func (x *ListNodesRequest) String() string {
 func (*ListNodesRequest) ProtoMessage() {}
 
 func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[49]
+	mi := &file_choir_v1_choir_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4288,7 +4477,7 @@ func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesRequest.ProtoReflect.Descriptor instead.
 func (*ListNodesRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{49}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ListNodesRequest) GetPageSize() uint32 {
@@ -4315,7 +4504,7 @@ type ListNodesReply struct {
 
 func (x *ListNodesReply) Reset() {
 	*x = ListNodesReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[50]
+	mi := &file_choir_v1_choir_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4327,7 +4516,7 @@ func (x *ListNodesReply) String() string {
 func (*ListNodesReply) ProtoMessage() {}
 
 func (x *ListNodesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[50]
+	mi := &file_choir_v1_choir_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4340,7 +4529,7 @@ func (x *ListNodesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesReply.ProtoReflect.Descriptor instead.
 func (*ListNodesReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{50}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ListNodesReply) GetNodes() []*NodeStatus {
@@ -4381,7 +4570,7 @@ type NodeStatus struct {
 
 func (x *NodeStatus) Reset() {
 	*x = NodeStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[51]
+	mi := &file_choir_v1_choir_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4393,7 +4582,7 @@ func (x *NodeStatus) String() string {
 func (*NodeStatus) ProtoMessage() {}
 
 func (x *NodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[51]
+	mi := &file_choir_v1_choir_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4406,7 +4595,7 @@ func (x *NodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatus.ProtoReflect.Descriptor instead.
 func (*NodeStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{51}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *NodeStatus) GetName() string {
@@ -4530,7 +4719,7 @@ type Uptake struct {
 
 func (x *Uptake) Reset() {
 	*x = Uptake{}
-	mi := &file_choir_v1_choir_proto_msgTypes[52]
+	mi := &file_choir_v1_choir_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4542,7 +4731,7 @@ func (x *Uptake) String() string {
 func (*Uptake) ProtoMessage() {}
 
 func (x *Uptake) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[52]
+	mi := &file_choir_v1_choir_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4555,7 +4744,7 @@ func (x *Uptake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Uptake.ProtoReflect.Descriptor instead.
 func (*Uptake) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{52}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Uptake) GetModel() string {
@@ -4620,7 +4809,7 @@ type UptakeGroup struct {
 
 func (x *UptakeGroup) Reset() {
 	*x = UptakeGroup{}
-	mi := &file_choir_v1_choir_proto_msgTypes[53]
+	mi := &file_choir_v1_choir_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4632,7 +4821,7 @@ func (x *UptakeGroup) String() string {
 func (*UptakeGroup) ProtoMessage() {}
 
 func (x *UptakeGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[53]
+	mi := &file_choir_v1_choir_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4645,7 +4834,7 @@ func (x *UptakeGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UptakeGroup.ProtoReflect.Descriptor instead.
 func (*UptakeGroup) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{53}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *UptakeGroup) GetUptake() *Uptake {
@@ -4686,7 +4875,7 @@ type JobDecline struct {
 
 func (x *JobDecline) Reset() {
 	*x = JobDecline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[54]
+	mi := &file_choir_v1_choir_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4698,7 +4887,7 @@ func (x *JobDecline) String() string {
 func (*JobDecline) ProtoMessage() {}
 
 func (x *JobDecline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[54]
+	mi := &file_choir_v1_choir_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4711,7 +4900,7 @@ func (x *JobDecline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobDecline.ProtoReflect.Descriptor instead.
 func (*JobDecline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{54}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *JobDecline) GetJob() string {
@@ -4737,7 +4926,7 @@ type RevokeNodeRequest struct {
 
 func (x *RevokeNodeRequest) Reset() {
 	*x = RevokeNodeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[55]
+	mi := &file_choir_v1_choir_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4749,7 +4938,7 @@ func (x *RevokeNodeRequest) String() string {
 func (*RevokeNodeRequest) ProtoMessage() {}
 
 func (x *RevokeNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[55]
+	mi := &file_choir_v1_choir_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4762,7 +4951,7 @@ func (x *RevokeNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNodeRequest.ProtoReflect.Descriptor instead.
 func (*RevokeNodeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{55}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *RevokeNodeRequest) GetName() string {
@@ -4780,7 +4969,7 @@ type RevokeNodeReply struct {
 
 func (x *RevokeNodeReply) Reset() {
 	*x = RevokeNodeReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[56]
+	mi := &file_choir_v1_choir_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4792,7 +4981,7 @@ func (x *RevokeNodeReply) String() string {
 func (*RevokeNodeReply) ProtoMessage() {}
 
 func (x *RevokeNodeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[56]
+	mi := &file_choir_v1_choir_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4805,7 +4994,7 @@ func (x *RevokeNodeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNodeReply.ProtoReflect.Descriptor instead.
 func (*RevokeNodeReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{56}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{59}
 }
 
 type RevokePersonRequest struct {
@@ -4817,7 +5006,7 @@ type RevokePersonRequest struct {
 
 func (x *RevokePersonRequest) Reset() {
 	*x = RevokePersonRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[57]
+	mi := &file_choir_v1_choir_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4829,7 +5018,7 @@ func (x *RevokePersonRequest) String() string {
 func (*RevokePersonRequest) ProtoMessage() {}
 
 func (x *RevokePersonRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[57]
+	mi := &file_choir_v1_choir_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4842,7 +5031,7 @@ func (x *RevokePersonRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePersonRequest.ProtoReflect.Descriptor instead.
 func (*RevokePersonRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{57}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *RevokePersonRequest) GetFingerprint() string {
@@ -4860,7 +5049,7 @@ type RevokePersonReply struct {
 
 func (x *RevokePersonReply) Reset() {
 	*x = RevokePersonReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[58]
+	mi := &file_choir_v1_choir_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4872,7 +5061,7 @@ func (x *RevokePersonReply) String() string {
 func (*RevokePersonReply) ProtoMessage() {}
 
 func (x *RevokePersonReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[58]
+	mi := &file_choir_v1_choir_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4885,7 +5074,7 @@ func (x *RevokePersonReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePersonReply.ProtoReflect.Descriptor instead.
 func (*RevokePersonReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{58}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{61}
 }
 
 type ListJoinsRequest struct {
@@ -4896,7 +5085,7 @@ type ListJoinsRequest struct {
 
 func (x *ListJoinsRequest) Reset() {
 	*x = ListJoinsRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[59]
+	mi := &file_choir_v1_choir_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4908,7 +5097,7 @@ func (x *ListJoinsRequest) String() string {
 func (*ListJoinsRequest) ProtoMessage() {}
 
 func (x *ListJoinsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[59]
+	mi := &file_choir_v1_choir_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4921,7 +5110,7 @@ func (x *ListJoinsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJoinsRequest.ProtoReflect.Descriptor instead.
 func (*ListJoinsRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{59}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{62}
 }
 
 type ListJoinsReply struct {
@@ -4933,7 +5122,7 @@ type ListJoinsReply struct {
 
 func (x *ListJoinsReply) Reset() {
 	*x = ListJoinsReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[60]
+	mi := &file_choir_v1_choir_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4945,7 +5134,7 @@ func (x *ListJoinsReply) String() string {
 func (*ListJoinsReply) ProtoMessage() {}
 
 func (x *ListJoinsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[60]
+	mi := &file_choir_v1_choir_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4958,7 +5147,7 @@ func (x *ListJoinsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJoinsReply.ProtoReflect.Descriptor instead.
 func (*ListJoinsReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{60}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ListJoinsReply) GetJoins() []*JoinStatus {
@@ -4981,7 +5170,7 @@ type JoinStatus struct {
 
 func (x *JoinStatus) Reset() {
 	*x = JoinStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[61]
+	mi := &file_choir_v1_choir_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4993,7 +5182,7 @@ func (x *JoinStatus) String() string {
 func (*JoinStatus) ProtoMessage() {}
 
 func (x *JoinStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[61]
+	mi := &file_choir_v1_choir_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5006,7 +5195,7 @@ func (x *JoinStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinStatus.ProtoReflect.Descriptor instead.
 func (*JoinStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{61}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *JoinStatus) GetName() string {
@@ -5055,7 +5244,7 @@ type ApproveCoordinatorRequest struct {
 
 func (x *ApproveCoordinatorRequest) Reset() {
 	*x = ApproveCoordinatorRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[62]
+	mi := &file_choir_v1_choir_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5067,7 +5256,7 @@ func (x *ApproveCoordinatorRequest) String() string {
 func (*ApproveCoordinatorRequest) ProtoMessage() {}
 
 func (x *ApproveCoordinatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[62]
+	mi := &file_choir_v1_choir_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5080,7 +5269,7 @@ func (x *ApproveCoordinatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinatorRequest.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinatorRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{62}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ApproveCoordinatorRequest) GetName() string {
@@ -5112,7 +5301,7 @@ type ApproveCoordinatorReply struct {
 
 func (x *ApproveCoordinatorReply) Reset() {
 	*x = ApproveCoordinatorReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[63]
+	mi := &file_choir_v1_choir_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5124,7 +5313,7 @@ func (x *ApproveCoordinatorReply) String() string {
 func (*ApproveCoordinatorReply) ProtoMessage() {}
 
 func (x *ApproveCoordinatorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[63]
+	mi := &file_choir_v1_choir_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5137,7 +5326,7 @@ func (x *ApproveCoordinatorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinatorReply.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinatorReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{63}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{66}
 }
 
 type RemoveCoordinatorRequest struct {
@@ -5149,7 +5338,7 @@ type RemoveCoordinatorRequest struct {
 
 func (x *RemoveCoordinatorRequest) Reset() {
 	*x = RemoveCoordinatorRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[64]
+	mi := &file_choir_v1_choir_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5161,7 +5350,7 @@ func (x *RemoveCoordinatorRequest) String() string {
 func (*RemoveCoordinatorRequest) ProtoMessage() {}
 
 func (x *RemoveCoordinatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[64]
+	mi := &file_choir_v1_choir_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5174,7 +5363,7 @@ func (x *RemoveCoordinatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinatorRequest.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinatorRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{64}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *RemoveCoordinatorRequest) GetName() string {
@@ -5192,7 +5381,7 @@ type RemoveCoordinatorReply struct {
 
 func (x *RemoveCoordinatorReply) Reset() {
 	*x = RemoveCoordinatorReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[65]
+	mi := &file_choir_v1_choir_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5204,7 +5393,7 @@ func (x *RemoveCoordinatorReply) String() string {
 func (*RemoveCoordinatorReply) ProtoMessage() {}
 
 func (x *RemoveCoordinatorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[65]
+	mi := &file_choir_v1_choir_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5217,7 +5406,7 @@ func (x *RemoveCoordinatorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinatorReply.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinatorReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{65}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{68}
 }
 
 type ListCertificatesRequest struct {
@@ -5228,7 +5417,7 @@ type ListCertificatesRequest struct {
 
 func (x *ListCertificatesRequest) Reset() {
 	*x = ListCertificatesRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[66]
+	mi := &file_choir_v1_choir_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5240,7 +5429,7 @@ func (x *ListCertificatesRequest) String() string {
 func (*ListCertificatesRequest) ProtoMessage() {}
 
 func (x *ListCertificatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[66]
+	mi := &file_choir_v1_choir_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5253,7 +5442,7 @@ func (x *ListCertificatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCertificatesRequest.ProtoReflect.Descriptor instead.
 func (*ListCertificatesRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{66}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{69}
 }
 
 type ListCertificatesReply struct {
@@ -5270,7 +5459,7 @@ type ListCertificatesReply struct {
 
 func (x *ListCertificatesReply) Reset() {
 	*x = ListCertificatesReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[67]
+	mi := &file_choir_v1_choir_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5282,7 +5471,7 @@ func (x *ListCertificatesReply) String() string {
 func (*ListCertificatesReply) ProtoMessage() {}
 
 func (x *ListCertificatesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[67]
+	mi := &file_choir_v1_choir_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5295,7 +5484,7 @@ func (x *ListCertificatesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCertificatesReply.ProtoReflect.Descriptor instead.
 func (*ListCertificatesReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{67}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ListCertificatesReply) GetRoots() []*RootStatus {
@@ -5338,7 +5527,7 @@ type RootStatus struct {
 
 func (x *RootStatus) Reset() {
 	*x = RootStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[68]
+	mi := &file_choir_v1_choir_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5350,7 +5539,7 @@ func (x *RootStatus) String() string {
 func (*RootStatus) ProtoMessage() {}
 
 func (x *RootStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[68]
+	mi := &file_choir_v1_choir_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5363,7 +5552,7 @@ func (x *RootStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RootStatus.ProtoReflect.Descriptor instead.
 func (*RootStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{68}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *RootStatus) GetCertificate() []byte {
@@ -5398,7 +5587,7 @@ type OfficerStatus struct {
 
 func (x *OfficerStatus) Reset() {
 	*x = OfficerStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[69]
+	mi := &file_choir_v1_choir_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5410,7 +5599,7 @@ func (x *OfficerStatus) String() string {
 func (*OfficerStatus) ProtoMessage() {}
 
 func (x *OfficerStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[69]
+	mi := &file_choir_v1_choir_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5423,7 +5612,7 @@ func (x *OfficerStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfficerStatus.ProtoReflect.Descriptor instead.
 func (*OfficerStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{69}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *OfficerStatus) GetKey() []byte {
@@ -5460,7 +5649,7 @@ type RotateRootRequest struct {
 
 func (x *RotateRootRequest) Reset() {
 	*x = RotateRootRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[70]
+	mi := &file_choir_v1_choir_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5472,7 +5661,7 @@ func (x *RotateRootRequest) String() string {
 func (*RotateRootRequest) ProtoMessage() {}
 
 func (x *RotateRootRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[70]
+	mi := &file_choir_v1_choir_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5485,7 +5674,7 @@ func (x *RotateRootRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRootRequest.ProtoReflect.Descriptor instead.
 func (*RotateRootRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{70}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *RotateRootRequest) GetOld() []byte {
@@ -5531,7 +5720,7 @@ type RotateRootReply struct {
 
 func (x *RotateRootReply) Reset() {
 	*x = RotateRootReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[71]
+	mi := &file_choir_v1_choir_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5543,7 +5732,7 @@ func (x *RotateRootReply) String() string {
 func (*RotateRootReply) ProtoMessage() {}
 
 func (x *RotateRootReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[71]
+	mi := &file_choir_v1_choir_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5556,7 +5745,7 @@ func (x *RotateRootReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRootReply.ProtoReflect.Descriptor instead.
 func (*RotateRootReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{71}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{74}
 }
 
 type RenewCoordinatorRequest struct {
@@ -5568,7 +5757,7 @@ type RenewCoordinatorRequest struct {
 
 func (x *RenewCoordinatorRequest) Reset() {
 	*x = RenewCoordinatorRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[72]
+	mi := &file_choir_v1_choir_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5580,7 +5769,7 @@ func (x *RenewCoordinatorRequest) String() string {
 func (*RenewCoordinatorRequest) ProtoMessage() {}
 
 func (x *RenewCoordinatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[72]
+	mi := &file_choir_v1_choir_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5593,7 +5782,7 @@ func (x *RenewCoordinatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinatorRequest.ProtoReflect.Descriptor instead.
 func (*RenewCoordinatorRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{72}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *RenewCoordinatorRequest) GetCoordinator() *CertifiedCoordinator {
@@ -5611,7 +5800,7 @@ type RenewCoordinatorReply struct {
 
 func (x *RenewCoordinatorReply) Reset() {
 	*x = RenewCoordinatorReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[73]
+	mi := &file_choir_v1_choir_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5623,7 +5812,7 @@ func (x *RenewCoordinatorReply) String() string {
 func (*RenewCoordinatorReply) ProtoMessage() {}
 
 func (x *RenewCoordinatorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[73]
+	mi := &file_choir_v1_choir_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5636,7 +5825,7 @@ func (x *RenewCoordinatorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinatorReply.ProtoReflect.Descriptor instead.
 func (*RenewCoordinatorReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{73}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{76}
 }
 
 type AdmitOfficerRequest struct {
@@ -5651,7 +5840,7 @@ type AdmitOfficerRequest struct {
 
 func (x *AdmitOfficerRequest) Reset() {
 	*x = AdmitOfficerRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[74]
+	mi := &file_choir_v1_choir_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5663,7 +5852,7 @@ func (x *AdmitOfficerRequest) String() string {
 func (*AdmitOfficerRequest) ProtoMessage() {}
 
 func (x *AdmitOfficerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[74]
+	mi := &file_choir_v1_choir_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5676,7 +5865,7 @@ func (x *AdmitOfficerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficerRequest.ProtoReflect.Descriptor instead.
 func (*AdmitOfficerRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{74}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *AdmitOfficerRequest) GetKey() []byte {
@@ -5715,7 +5904,7 @@ type AdmitOfficerReply struct {
 
 func (x *AdmitOfficerReply) Reset() {
 	*x = AdmitOfficerReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[75]
+	mi := &file_choir_v1_choir_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5727,7 +5916,7 @@ func (x *AdmitOfficerReply) String() string {
 func (*AdmitOfficerReply) ProtoMessage() {}
 
 func (x *AdmitOfficerReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[75]
+	mi := &file_choir_v1_choir_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5740,7 +5929,7 @@ func (x *AdmitOfficerReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficerReply.ProtoReflect.Descriptor instead.
 func (*AdmitOfficerReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{75}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{78}
 }
 
 type ListJobsRequest struct {
@@ -5753,7 +5942,7 @@ type ListJobsRequest struct {
 
 func (x *ListJobsRequest) Reset() {
 	*x = ListJobsRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[76]
+	mi := &file_choir_v1_choir_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5765,7 +5954,7 @@ func (x *ListJobsRequest) String() string {
 func (*ListJobsRequest) ProtoMessage() {}
 
 func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[76]
+	mi := &file_choir_v1_choir_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5778,7 +5967,7 @@ func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsRequest.ProtoReflect.Descriptor instead.
 func (*ListJobsRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{76}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ListJobsRequest) GetPageSize() uint32 {
@@ -5805,7 +5994,7 @@ type ListJobsReply struct {
 
 func (x *ListJobsReply) Reset() {
 	*x = ListJobsReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[77]
+	mi := &file_choir_v1_choir_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5817,7 +6006,7 @@ func (x *ListJobsReply) String() string {
 func (*ListJobsReply) ProtoMessage() {}
 
 func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[77]
+	mi := &file_choir_v1_choir_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5830,7 +6019,7 @@ func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsReply.ProtoReflect.Descriptor instead.
 func (*ListJobsReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{77}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ListJobsReply) GetJobs() []*JobStatus {
@@ -5859,7 +6048,7 @@ type ControlJobRequest struct {
 
 func (x *ControlJobRequest) Reset() {
 	*x = ControlJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[78]
+	mi := &file_choir_v1_choir_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5871,7 +6060,7 @@ func (x *ControlJobRequest) String() string {
 func (*ControlJobRequest) ProtoMessage() {}
 
 func (x *ControlJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[78]
+	mi := &file_choir_v1_choir_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5884,7 +6073,7 @@ func (x *ControlJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJobRequest.ProtoReflect.Descriptor instead.
 func (*ControlJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{78}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ControlJobRequest) GetName() string {
@@ -5924,7 +6113,7 @@ type ControlJobReply struct {
 
 func (x *ControlJobReply) Reset() {
 	*x = ControlJobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[79]
+	mi := &file_choir_v1_choir_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5936,7 +6125,7 @@ func (x *ControlJobReply) String() string {
 func (*ControlJobReply) ProtoMessage() {}
 
 func (x *ControlJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[79]
+	mi := &file_choir_v1_choir_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5949,7 +6138,7 @@ func (x *ControlJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJobReply.ProtoReflect.Descriptor instead.
 func (*ControlJobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{79}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ControlJobReply) GetRounds() uint64 {
@@ -5968,7 +6157,7 @@ type DeleteJobRequest struct {
 
 func (x *DeleteJobRequest) Reset() {
 	*x = DeleteJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[80]
+	mi := &file_choir_v1_choir_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5980,7 +6169,7 @@ func (x *DeleteJobRequest) String() string {
 func (*DeleteJobRequest) ProtoMessage() {}
 
 func (x *DeleteJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[80]
+	mi := &file_choir_v1_choir_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5993,7 +6182,7 @@ func (x *DeleteJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJobRequest.ProtoReflect.Descriptor instead.
 func (*DeleteJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{80}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *DeleteJobRequest) GetName() string {
@@ -6011,7 +6200,7 @@ type DeleteJobReply struct {
 
 func (x *DeleteJobReply) Reset() {
 	*x = DeleteJobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[81]
+	mi := &file_choir_v1_choir_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6023,7 +6212,7 @@ func (x *DeleteJobReply) String() string {
 func (*DeleteJobReply) ProtoMessage() {}
 
 func (x *DeleteJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[81]
+	mi := &file_choir_v1_choir_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6036,7 +6225,7 @@ func (x *DeleteJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJobReply.ProtoReflect.Descriptor instead.
 func (*DeleteJobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{81}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{84}
 }
 
 type DeleteReleaseRequest struct {
@@ -6049,7 +6238,7 @@ type DeleteReleaseRequest struct {
 
 func (x *DeleteReleaseRequest) Reset() {
 	*x = DeleteReleaseRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[82]
+	mi := &file_choir_v1_choir_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6061,7 +6250,7 @@ func (x *DeleteReleaseRequest) String() string {
 func (*DeleteReleaseRequest) ProtoMessage() {}
 
 func (x *DeleteReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[82]
+	mi := &file_choir_v1_choir_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6074,7 +6263,7 @@ func (x *DeleteReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteReleaseRequest.ProtoReflect.Descriptor instead.
 func (*DeleteReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{82}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *DeleteReleaseRequest) GetModel() string {
@@ -6099,7 +6288,7 @@ type DeleteReleaseReply struct {
 
 func (x *DeleteReleaseReply) Reset() {
 	*x = DeleteReleaseReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[83]
+	mi := &file_choir_v1_choir_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6111,7 +6300,7 @@ func (x *DeleteReleaseReply) String() string {
 func (*DeleteReleaseReply) ProtoMessage() {}
 
 func (x *DeleteReleaseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[83]
+	mi := &file_choir_v1_choir_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6124,7 +6313,7 @@ func (x *DeleteReleaseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteReleaseReply.ProtoReflect.Descriptor instead.
 func (*DeleteReleaseReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{83}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{86}
 }
 
 type PushRequest struct {
@@ -6140,7 +6329,7 @@ type PushRequest struct {
 
 func (x *PushRequest) Reset() {
 	*x = PushRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[84]
+	mi := &file_choir_v1_choir_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6152,7 +6341,7 @@ func (x *PushRequest) String() string {
 func (*PushRequest) ProtoMessage() {}
 
 func (x *PushRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[84]
+	mi := &file_choir_v1_choir_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6165,7 +6354,7 @@ func (x *PushRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushRequest.ProtoReflect.Descriptor instead.
 func (*PushRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{84}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *PushRequest) GetBody() isPushRequest_Body {
@@ -6219,7 +6408,7 @@ type PromoteRequest struct {
 
 func (x *PromoteRequest) Reset() {
 	*x = PromoteRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[85]
+	mi := &file_choir_v1_choir_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6231,7 +6420,7 @@ func (x *PromoteRequest) String() string {
 func (*PromoteRequest) ProtoMessage() {}
 
 func (x *PromoteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[85]
+	mi := &file_choir_v1_choir_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6244,7 +6433,7 @@ func (x *PromoteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRequest.ProtoReflect.Descriptor instead.
 func (*PromoteRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{85}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *PromoteRequest) GetModel() string {
@@ -6272,7 +6461,7 @@ type RollBackRequest struct {
 
 func (x *RollBackRequest) Reset() {
 	*x = RollBackRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[86]
+	mi := &file_choir_v1_choir_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6284,7 +6473,7 @@ func (x *RollBackRequest) String() string {
 func (*RollBackRequest) ProtoMessage() {}
 
 func (x *RollBackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[86]
+	mi := &file_choir_v1_choir_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6297,7 +6486,7 @@ func (x *RollBackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBackRequest.ProtoReflect.Descriptor instead.
 func (*RollBackRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{86}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *RollBackRequest) GetModel() string {
@@ -6331,7 +6520,7 @@ type ListReleasesRequest struct {
 
 func (x *ListReleasesRequest) Reset() {
 	*x = ListReleasesRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[87]
+	mi := &file_choir_v1_choir_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6343,7 +6532,7 @@ func (x *ListReleasesRequest) String() string {
 func (*ListReleasesRequest) ProtoMessage() {}
 
 func (x *ListReleasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[87]
+	mi := &file_choir_v1_choir_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6356,7 +6545,7 @@ func (x *ListReleasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReleasesRequest.ProtoReflect.Descriptor instead.
 func (*ListReleasesRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{87}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *ListReleasesRequest) GetPageSize() uint32 {
@@ -6383,7 +6572,7 @@ type ListReleasesReply struct {
 
 func (x *ListReleasesReply) Reset() {
 	*x = ListReleasesReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[88]
+	mi := &file_choir_v1_choir_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6395,7 +6584,7 @@ func (x *ListReleasesReply) String() string {
 func (*ListReleasesReply) ProtoMessage() {}
 
 func (x *ListReleasesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[88]
+	mi := &file_choir_v1_choir_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6408,7 +6597,7 @@ func (x *ListReleasesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReleasesReply.ProtoReflect.Descriptor instead.
 func (*ListReleasesReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{88}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *ListReleasesReply) GetReleases() []*Release {
@@ -6439,7 +6628,7 @@ type SubmitJobRequest struct {
 
 func (x *SubmitJobRequest) Reset() {
 	*x = SubmitJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[89]
+	mi := &file_choir_v1_choir_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6451,7 +6640,7 @@ func (x *SubmitJobRequest) String() string {
 func (*SubmitJobRequest) ProtoMessage() {}
 
 func (x *SubmitJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[89]
+	mi := &file_choir_v1_choir_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6464,7 +6653,7 @@ func (x *SubmitJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJobRequest.ProtoReflect.Descriptor instead.
 func (*SubmitJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{89}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *SubmitJobRequest) GetSpec() *JobSpec {
@@ -6504,7 +6693,7 @@ type SubmitJobReply struct {
 
 func (x *SubmitJobReply) Reset() {
 	*x = SubmitJobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[90]
+	mi := &file_choir_v1_choir_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6516,7 +6705,7 @@ func (x *SubmitJobReply) String() string {
 func (*SubmitJobReply) ProtoMessage() {}
 
 func (x *SubmitJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[90]
+	mi := &file_choir_v1_choir_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6529,7 +6718,7 @@ func (x *SubmitJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJobReply.ProtoReflect.Descriptor instead.
 func (*SubmitJobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{90}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *SubmitJobReply) GetName() string {
@@ -6552,7 +6741,7 @@ type GetJobRequest struct {
 
 func (x *GetJobRequest) Reset() {
 	*x = GetJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[91]
+	mi := &file_choir_v1_choir_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6564,7 +6753,7 @@ func (x *GetJobRequest) String() string {
 func (*GetJobRequest) ProtoMessage() {}
 
 func (x *GetJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[91]
+	mi := &file_choir_v1_choir_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6577,7 +6766,7 @@ func (x *GetJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetJobRequest.ProtoReflect.Descriptor instead.
 func (*GetJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{91}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *GetJobRequest) GetName() string {
@@ -6637,7 +6826,7 @@ type JobStatus struct {
 
 func (x *JobStatus) Reset() {
 	*x = JobStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[92]
+	mi := &file_choir_v1_choir_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6649,7 +6838,7 @@ func (x *JobStatus) String() string {
 func (*JobStatus) ProtoMessage() {}
 
 func (x *JobStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[92]
+	mi := &file_choir_v1_choir_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6662,7 +6851,7 @@ func (x *JobStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobStatus.ProtoReflect.Descriptor instead.
 func (*JobStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{92}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *JobStatus) GetName() string {
@@ -6810,7 +6999,7 @@ type SlowNode struct {
 
 func (x *SlowNode) Reset() {
 	*x = SlowNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[93]
+	mi := &file_choir_v1_choir_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6822,7 +7011,7 @@ func (x *SlowNode) String() string {
 func (*SlowNode) ProtoMessage() {}
 
 func (x *SlowNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[93]
+	mi := &file_choir_v1_choir_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6835,7 +7024,7 @@ func (x *SlowNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlowNode.ProtoReflect.Descriptor instead.
 func (*SlowNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{93}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *SlowNode) GetNode() string {
@@ -6890,7 +7079,7 @@ type RoundStatus struct {
 
 func (x *RoundStatus) Reset() {
 	*x = RoundStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[94]
+	mi := &file_choir_v1_choir_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6902,7 +7091,7 @@ func (x *RoundStatus) String() string {
 func (*RoundStatus) ProtoMessage() {}
 
 func (x *RoundStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[94]
+	mi := &file_choir_v1_choir_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6915,7 +7104,7 @@ func (x *RoundStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoundStatus.ProtoReflect.Descriptor instead.
 func (*RoundStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{94}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *RoundStatus) GetRound() uint64 {
@@ -7025,7 +7214,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[95]
+	mi := &file_choir_v1_choir_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7037,7 +7226,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[95]
+	mi := &file_choir_v1_choir_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7050,7 +7239,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{95}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *StatusRequest) GetUnconfirmed() bool {
@@ -7082,7 +7271,7 @@ type StatusReply struct {
 
 func (x *StatusReply) Reset() {
 	*x = StatusReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[96]
+	mi := &file_choir_v1_choir_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7094,7 +7283,7 @@ func (x *StatusReply) String() string {
 func (*StatusReply) ProtoMessage() {}
 
 func (x *StatusReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[96]
+	mi := &file_choir_v1_choir_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7107,7 +7296,7 @@ func (x *StatusReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusReply.ProtoReflect.Descriptor instead.
 func (*StatusReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{96}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *StatusReply) GetCluster() string {
@@ -7213,7 +7402,7 @@ type ReplicaStatus struct {
 
 func (x *ReplicaStatus) Reset() {
 	*x = ReplicaStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[97]
+	mi := &file_choir_v1_choir_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7225,7 +7414,7 @@ func (x *ReplicaStatus) String() string {
 func (*ReplicaStatus) ProtoMessage() {}
 
 func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[97]
+	mi := &file_choir_v1_choir_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7238,7 +7427,7 @@ func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaStatus.ProtoReflect.Descriptor instead.
 func (*ReplicaStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{97}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *ReplicaStatus) GetName() string {
@@ -7319,7 +7508,7 @@ type BundleRequest struct {
 
 func (x *BundleRequest) Reset() {
 	*x = BundleRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[98]
+	mi := &file_choir_v1_choir_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7331,7 +7520,7 @@ func (x *BundleRequest) String() string {
 func (*BundleRequest) ProtoMessage() {}
 
 func (x *BundleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[98]
+	mi := &file_choir_v1_choir_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7344,7 +7533,7 @@ func (x *BundleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BundleRequest.ProtoReflect.Descriptor instead.
 func (*BundleRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{98}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{101}
 }
 
 type PolicyRequest struct {
@@ -7355,7 +7544,7 @@ type PolicyRequest struct {
 
 func (x *PolicyRequest) Reset() {
 	*x = PolicyRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[99]
+	mi := &file_choir_v1_choir_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7367,7 +7556,7 @@ func (x *PolicyRequest) String() string {
 func (*PolicyRequest) ProtoMessage() {}
 
 func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[99]
+	mi := &file_choir_v1_choir_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7380,7 +7569,7 @@ func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyRequest.ProtoReflect.Descriptor instead.
 func (*PolicyRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{99}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{102}
 }
 
 type Policy struct {
@@ -7395,7 +7584,7 @@ type Policy struct {
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_choir_v1_choir_proto_msgTypes[100]
+	mi := &file_choir_v1_choir_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7407,7 +7596,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[100]
+	mi := &file_choir_v1_choir_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7420,7 +7609,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{100}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *Policy) GetOfficerRequired() bool {
@@ -7460,7 +7649,7 @@ type DecideRequest struct {
 
 func (x *DecideRequest) Reset() {
 	*x = DecideRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[101]
+	mi := &file_choir_v1_choir_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7472,7 +7661,7 @@ func (x *DecideRequest) String() string {
 func (*DecideRequest) ProtoMessage() {}
 
 func (x *DecideRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[101]
+	mi := &file_choir_v1_choir_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7485,7 +7674,7 @@ func (x *DecideRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideRequest.ProtoReflect.Descriptor instead.
 func (*DecideRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{101}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *DecideRequest) GetRecord() []byte {
@@ -7503,7 +7692,7 @@ type DecideReply struct {
 
 func (x *DecideReply) Reset() {
 	*x = DecideReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[102]
+	mi := &file_choir_v1_choir_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7515,7 +7704,7 @@ func (x *DecideReply) String() string {
 func (*DecideReply) ProtoMessage() {}
 
 func (x *DecideReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[102]
+	mi := &file_choir_v1_choir_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7528,7 +7717,7 @@ func (x *DecideReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideReply.ProtoReflect.Descriptor instead.
 func (*DecideReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{102}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{105}
 }
 
 type ProposeRequest struct {
@@ -7540,7 +7729,7 @@ type ProposeRequest struct {
 
 func (x *ProposeRequest) Reset() {
 	*x = ProposeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[103]
+	mi := &file_choir_v1_choir_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7552,7 +7741,7 @@ func (x *ProposeRequest) String() string {
 func (*ProposeRequest) ProtoMessage() {}
 
 func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[103]
+	mi := &file_choir_v1_choir_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7565,7 +7754,7 @@ func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeRequest.ProtoReflect.Descriptor instead.
 func (*ProposeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{103}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *ProposeRequest) GetCommand() []byte {
@@ -7587,7 +7776,7 @@ type ProposeReply struct {
 
 func (x *ProposeReply) Reset() {
 	*x = ProposeReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[104]
+	mi := &file_choir_v1_choir_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7599,7 +7788,7 @@ func (x *ProposeReply) String() string {
 func (*ProposeReply) ProtoMessage() {}
 
 func (x *ProposeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[104]
+	mi := &file_choir_v1_choir_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7612,7 +7801,7 @@ func (x *ProposeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeReply.ProtoReflect.Descriptor instead.
 func (*ProposeReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{104}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *ProposeReply) GetIndex() uint64 {
@@ -7649,6 +7838,7 @@ type PresenceRequest struct {
 	Job           string                 `protobuf:"bytes,2,opt,name=job,proto3" json:"job,omitempty"`                      // also return which nodes cannot take part in this job
 	SeenMs        uint64                 `protobuf:"varint,3,opt,name=seen_ms,json=seenMs,proto3" json:"seen_ms,omitempty"` // list all nodes heard from within this time, not only those present
 	Reports       bool                   `protobuf:"varint,4,opt,name=reports,proto3" json:"reports,omitempty"`             // sightings come with report and certificate_expires_ms
+	Resign        bool                   `protobuf:"varint,15,opt,name=resign,proto3" json:"resign,omitempty"`              // the called coordinator is about to be removed
 	Canary        *ReleaseRef            `protobuf:"bytes,20,opt,name=canary,proto3" json:"canary,omitempty"`               // also return what nodes reported since this release went to some of them
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -7656,7 +7846,7 @@ type PresenceRequest struct {
 
 func (x *PresenceRequest) Reset() {
 	*x = PresenceRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[105]
+	mi := &file_choir_v1_choir_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7668,7 +7858,7 @@ func (x *PresenceRequest) String() string {
 func (*PresenceRequest) ProtoMessage() {}
 
 func (x *PresenceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[105]
+	mi := &file_choir_v1_choir_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7681,7 +7871,7 @@ func (x *PresenceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceRequest.ProtoReflect.Descriptor instead.
 func (*PresenceRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{105}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *PresenceRequest) GetDeclined() *RoundKey {
@@ -7712,6 +7902,13 @@ func (x *PresenceRequest) GetReports() bool {
 	return false
 }
 
+func (x *PresenceRequest) GetResign() bool {
+	if x != nil {
+		return x.Resign
+	}
+	return false
+}
+
 func (x *PresenceRequest) GetCanary() *ReleaseRef {
 	if x != nil {
 		return x.Canary
@@ -7735,14 +7932,15 @@ type PresenceReply struct {
 	// why it is not ready, or what was wrong with its disk; only if the request names no job and no
 	// attempt
 	Trouble       string         `protobuf:"bytes,14,opt,name=trouble,proto3" json:"trouble,omitempty"`
-	Serving       []*NodeServing `protobuf:"bytes,20,rep,name=serving,proto3" json:"serving,omitempty"` // what nodes reported for the requested canary
+	Resignation   []byte         `protobuf:"bytes,19,opt,name=resignation,proto3" json:"resignation,omitempty"` // after resign, as in RemoveCoordinator
+	Serving       []*NodeServing `protobuf:"bytes,20,rep,name=serving,proto3" json:"serving,omitempty"`         // what nodes reported for the requested canary
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PresenceReply) Reset() {
 	*x = PresenceReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[106]
+	mi := &file_choir_v1_choir_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7754,7 +7952,7 @@ func (x *PresenceReply) String() string {
 func (*PresenceReply) ProtoMessage() {}
 
 func (x *PresenceReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[106]
+	mi := &file_choir_v1_choir_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7767,7 +7965,7 @@ func (x *PresenceReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceReply.ProtoReflect.Descriptor instead.
 func (*PresenceReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{106}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *PresenceReply) GetNodes() []string {
@@ -7854,6 +8052,13 @@ func (x *PresenceReply) GetTrouble() string {
 	return ""
 }
 
+func (x *PresenceReply) GetResignation() []byte {
+	if x != nil {
+		return x.Resignation
+	}
+	return nil
+}
+
 func (x *PresenceReply) GetServing() []*NodeServing {
 	if x != nil {
 		return x.Serving
@@ -7872,7 +8077,7 @@ type NodeServing struct {
 
 func (x *NodeServing) Reset() {
 	*x = NodeServing{}
-	mi := &file_choir_v1_choir_proto_msgTypes[107]
+	mi := &file_choir_v1_choir_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7884,7 +8089,7 @@ func (x *NodeServing) String() string {
 func (*NodeServing) ProtoMessage() {}
 
 func (x *NodeServing) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[107]
+	mi := &file_choir_v1_choir_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7897,7 +8102,7 @@ func (x *NodeServing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeServing.ProtoReflect.Descriptor instead.
 func (*NodeServing) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{107}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *NodeServing) GetNode() string {
@@ -7941,7 +8146,7 @@ type Sighting struct {
 
 func (x *Sighting) Reset() {
 	*x = Sighting{}
-	mi := &file_choir_v1_choir_proto_msgTypes[108]
+	mi := &file_choir_v1_choir_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7953,7 +8158,7 @@ func (x *Sighting) String() string {
 func (*Sighting) ProtoMessage() {}
 
 func (x *Sighting) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[108]
+	mi := &file_choir_v1_choir_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7966,7 +8171,7 @@ func (x *Sighting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sighting.ProtoReflect.Descriptor instead.
 func (*Sighting) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{108}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *Sighting) GetNode() string {
@@ -8056,7 +8261,7 @@ type NodeDecline struct {
 
 func (x *NodeDecline) Reset() {
 	*x = NodeDecline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[109]
+	mi := &file_choir_v1_choir_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8068,7 +8273,7 @@ func (x *NodeDecline) String() string {
 func (*NodeDecline) ProtoMessage() {}
 
 func (x *NodeDecline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[109]
+	mi := &file_choir_v1_choir_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8081,7 +8286,7 @@ func (x *NodeDecline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDecline.ProtoReflect.Descriptor instead.
 func (*NodeDecline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{109}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *NodeDecline) GetNode() string {
@@ -8108,7 +8313,7 @@ type SignHeadRequest struct {
 
 func (x *SignHeadRequest) Reset() {
 	*x = SignHeadRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[110]
+	mi := &file_choir_v1_choir_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8120,7 +8325,7 @@ func (x *SignHeadRequest) String() string {
 func (*SignHeadRequest) ProtoMessage() {}
 
 func (x *SignHeadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[110]
+	mi := &file_choir_v1_choir_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8133,7 +8338,7 @@ func (x *SignHeadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignHeadRequest.ProtoReflect.Descriptor instead.
 func (*SignHeadRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{110}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *SignHeadRequest) GetSize() uint64 {
@@ -8160,7 +8365,7 @@ type SignHeadReply struct {
 
 func (x *SignHeadReply) Reset() {
 	*x = SignHeadReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[111]
+	mi := &file_choir_v1_choir_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8172,7 +8377,7 @@ func (x *SignHeadReply) String() string {
 func (*SignHeadReply) ProtoMessage() {}
 
 func (x *SignHeadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[111]
+	mi := &file_choir_v1_choir_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8185,7 +8390,7 @@ func (x *SignHeadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignHeadReply.ProtoReflect.Descriptor instead.
 func (*SignHeadReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{111}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *SignHeadReply) GetSignature() *Signature {
@@ -8210,7 +8415,7 @@ type CommittedRequest struct {
 
 func (x *CommittedRequest) Reset() {
 	*x = CommittedRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[112]
+	mi := &file_choir_v1_choir_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8222,7 +8427,7 @@ func (x *CommittedRequest) String() string {
 func (*CommittedRequest) ProtoMessage() {}
 
 func (x *CommittedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[112]
+	mi := &file_choir_v1_choir_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8235,7 +8440,7 @@ func (x *CommittedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommittedRequest.ProtoReflect.Descriptor instead.
 func (*CommittedRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{112}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{115}
 }
 
 type CommittedReply struct {
@@ -8247,7 +8452,7 @@ type CommittedReply struct {
 
 func (x *CommittedReply) Reset() {
 	*x = CommittedReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[113]
+	mi := &file_choir_v1_choir_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8259,7 +8464,7 @@ func (x *CommittedReply) String() string {
 func (*CommittedReply) ProtoMessage() {}
 
 func (x *CommittedReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[113]
+	mi := &file_choir_v1_choir_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8272,7 +8477,7 @@ func (x *CommittedReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommittedReply.ProtoReflect.Descriptor instead.
 func (*CommittedReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{113}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *CommittedReply) GetIndex() uint64 {
@@ -8319,6 +8524,7 @@ type Command struct {
 	//	*Command_PromoteRelease
 	//	*Command_Decide
 	//	*Command_RequireOfficer
+	//	*Command_SignRoster
 	Body          isCommand_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -8326,7 +8532,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_choir_v1_choir_proto_msgTypes[114]
+	mi := &file_choir_v1_choir_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8338,7 +8544,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[114]
+	mi := &file_choir_v1_choir_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8351,7 +8557,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{114}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *Command) GetVersion() uint32 {
@@ -8656,6 +8862,15 @@ func (x *Command) GetRequireOfficer() *RequireOfficer {
 	return nil
 }
 
+func (x *Command) GetSignRoster() *SignRoster {
+	if x != nil {
+		if x, ok := x.Body.(*Command_SignRoster); ok {
+			return x.SignRoster
+		}
+	}
+	return nil
+}
+
 type isCommand_Body interface {
 	isCommand_Body()
 }
@@ -8788,6 +9003,10 @@ type Command_RequireOfficer struct {
 	RequireOfficer *RequireOfficer `protobuf:"bytes,44,opt,name=require_officer,json=requireOfficer,proto3,oneof"`
 }
 
+type Command_SignRoster struct {
+	SignRoster *SignRoster `protobuf:"bytes,45,opt,name=sign_roster,json=signRoster,proto3,oneof"`
+}
+
 func (*Command_Genesis) isCommand_Body() {}
 
 func (*Command_AnnounceEpoch) isCommand_Body() {}
@@ -8852,6 +9071,8 @@ func (*Command_Decide) isCommand_Body() {}
 
 func (*Command_RequireOfficer) isCommand_Body() {}
 
+func (*Command_SignRoster) isCommand_Body() {}
+
 // RestoreCluster replaces all coordinators, which are lost, by one new coordinator.
 type RestoreCluster struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -8862,7 +9083,7 @@ type RestoreCluster struct {
 
 func (x *RestoreCluster) Reset() {
 	*x = RestoreCluster{}
-	mi := &file_choir_v1_choir_proto_msgTypes[115]
+	mi := &file_choir_v1_choir_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8874,7 +9095,7 @@ func (x *RestoreCluster) String() string {
 func (*RestoreCluster) ProtoMessage() {}
 
 func (x *RestoreCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[115]
+	mi := &file_choir_v1_choir_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8887,7 +9108,7 @@ func (x *RestoreCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreCluster.ProtoReflect.Descriptor instead.
 func (*RestoreCluster) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{115}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *RestoreCluster) GetRecord() []byte {
@@ -8910,7 +9131,7 @@ type Genesis struct {
 
 func (x *Genesis) Reset() {
 	*x = Genesis{}
-	mi := &file_choir_v1_choir_proto_msgTypes[116]
+	mi := &file_choir_v1_choir_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8922,7 +9143,7 @@ func (x *Genesis) String() string {
 func (*Genesis) ProtoMessage() {}
 
 func (x *Genesis) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[116]
+	mi := &file_choir_v1_choir_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8935,7 +9156,7 @@ func (x *Genesis) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Genesis.ProtoReflect.Descriptor instead.
 func (*Genesis) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{116}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *Genesis) GetCluster() string {
@@ -8984,7 +9205,7 @@ type CoordinatorEntry struct {
 
 func (x *CoordinatorEntry) Reset() {
 	*x = CoordinatorEntry{}
-	mi := &file_choir_v1_choir_proto_msgTypes[117]
+	mi := &file_choir_v1_choir_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8996,7 +9217,7 @@ func (x *CoordinatorEntry) String() string {
 func (*CoordinatorEntry) ProtoMessage() {}
 
 func (x *CoordinatorEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[117]
+	mi := &file_choir_v1_choir_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9009,7 +9230,7 @@ func (x *CoordinatorEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CoordinatorEntry.ProtoReflect.Descriptor instead.
 func (*CoordinatorEntry) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{117}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *CoordinatorEntry) GetName() string {
@@ -9042,7 +9263,7 @@ type AnnounceEpoch struct {
 
 func (x *AnnounceEpoch) Reset() {
 	*x = AnnounceEpoch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[118]
+	mi := &file_choir_v1_choir_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9054,7 +9275,7 @@ func (x *AnnounceEpoch) String() string {
 func (*AnnounceEpoch) ProtoMessage() {}
 
 func (x *AnnounceEpoch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[118]
+	mi := &file_choir_v1_choir_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9067,7 +9288,7 @@ func (x *AnnounceEpoch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnnounceEpoch.ProtoReflect.Descriptor instead.
 func (*AnnounceEpoch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{118}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *AnnounceEpoch) GetKey() *EpochKey {
@@ -9091,7 +9312,7 @@ type CreateToken struct {
 
 func (x *CreateToken) Reset() {
 	*x = CreateToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[119]
+	mi := &file_choir_v1_choir_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9103,7 +9324,7 @@ func (x *CreateToken) String() string {
 func (*CreateToken) ProtoMessage() {}
 
 func (x *CreateToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[119]
+	mi := &file_choir_v1_choir_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9116,7 +9337,7 @@ func (x *CreateToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateToken.ProtoReflect.Descriptor instead.
 func (*CreateToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{119}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *CreateToken) GetId() string {
@@ -9174,7 +9395,7 @@ type Enrol struct {
 
 func (x *Enrol) Reset() {
 	*x = Enrol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[120]
+	mi := &file_choir_v1_choir_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9186,7 +9407,7 @@ func (x *Enrol) String() string {
 func (*Enrol) ProtoMessage() {}
 
 func (x *Enrol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[120]
+	mi := &file_choir_v1_choir_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9199,7 +9420,7 @@ func (x *Enrol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Enrol.ProtoReflect.Descriptor instead.
 func (*Enrol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{120}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *Enrol) GetTokenId() string {
@@ -9249,7 +9470,7 @@ type SubmitJob struct {
 
 func (x *SubmitJob) Reset() {
 	*x = SubmitJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[121]
+	mi := &file_choir_v1_choir_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9261,7 +9482,7 @@ func (x *SubmitJob) String() string {
 func (*SubmitJob) ProtoMessage() {}
 
 func (x *SubmitJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[121]
+	mi := &file_choir_v1_choir_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9274,7 +9495,7 @@ func (x *SubmitJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJob.ProtoReflect.Descriptor instead.
 func (*SubmitJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{121}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *SubmitJob) GetSpec() *JobSpec {
@@ -9317,7 +9538,7 @@ type Prices struct {
 
 func (x *Prices) Reset() {
 	*x = Prices{}
-	mi := &file_choir_v1_choir_proto_msgTypes[122]
+	mi := &file_choir_v1_choir_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9329,7 +9550,7 @@ func (x *Prices) String() string {
 func (*Prices) ProtoMessage() {}
 
 func (x *Prices) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[122]
+	mi := &file_choir_v1_choir_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9342,7 +9563,7 @@ func (x *Prices) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Prices.ProtoReflect.Descriptor instead.
 func (*Prices) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{122}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *Prices) GetEntry() []int64 {
@@ -9387,7 +9608,7 @@ type OpenRound struct {
 
 func (x *OpenRound) Reset() {
 	*x = OpenRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[123]
+	mi := &file_choir_v1_choir_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9399,7 +9620,7 @@ func (x *OpenRound) String() string {
 func (*OpenRound) ProtoMessage() {}
 
 func (x *OpenRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[123]
+	mi := &file_choir_v1_choir_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9412,7 +9633,7 @@ func (x *OpenRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenRound.ProtoReflect.Descriptor instead.
 func (*OpenRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{123}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *OpenRound) GetKey() *RoundKey {
@@ -9507,7 +9728,7 @@ type AcceptBatch struct {
 
 func (x *AcceptBatch) Reset() {
 	*x = AcceptBatch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[124]
+	mi := &file_choir_v1_choir_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9519,7 +9740,7 @@ func (x *AcceptBatch) String() string {
 func (*AcceptBatch) ProtoMessage() {}
 
 func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[124]
+	mi := &file_choir_v1_choir_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9532,7 +9753,7 @@ func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptBatch.ProtoReflect.Descriptor instead.
 func (*AcceptBatch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{124}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *AcceptBatch) GetKey() *RoundKey {
@@ -9595,7 +9816,7 @@ type Accepted struct {
 
 func (x *Accepted) Reset() {
 	*x = Accepted{}
-	mi := &file_choir_v1_choir_proto_msgTypes[125]
+	mi := &file_choir_v1_choir_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9607,7 +9828,7 @@ func (x *Accepted) String() string {
 func (*Accepted) ProtoMessage() {}
 
 func (x *Accepted) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[125]
+	mi := &file_choir_v1_choir_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9620,7 +9841,7 @@ func (x *Accepted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accepted.ProtoReflect.Descriptor instead.
 func (*Accepted) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{125}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *Accepted) GetNode() string {
@@ -9654,7 +9875,7 @@ type CutRound struct {
 
 func (x *CutRound) Reset() {
 	*x = CutRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[126]
+	mi := &file_choir_v1_choir_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9666,7 +9887,7 @@ func (x *CutRound) String() string {
 func (*CutRound) ProtoMessage() {}
 
 func (x *CutRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[126]
+	mi := &file_choir_v1_choir_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9679,7 +9900,7 @@ func (x *CutRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CutRound.ProtoReflect.Descriptor instead.
 func (*CutRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{126}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *CutRound) GetKey() *RoundKey {
@@ -9707,7 +9928,7 @@ type Charge struct {
 
 func (x *Charge) Reset() {
 	*x = Charge{}
-	mi := &file_choir_v1_choir_proto_msgTypes[127]
+	mi := &file_choir_v1_choir_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9719,7 +9940,7 @@ func (x *Charge) String() string {
 func (*Charge) ProtoMessage() {}
 
 func (x *Charge) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[127]
+	mi := &file_choir_v1_choir_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9732,7 +9953,7 @@ func (x *Charge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Charge.ProtoReflect.Descriptor instead.
 func (*Charge) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{127}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *Charge) GetKey() *RoundKey {
@@ -9775,7 +9996,7 @@ type CloseRound struct {
 
 func (x *CloseRound) Reset() {
 	*x = CloseRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[128]
+	mi := &file_choir_v1_choir_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9787,7 +10008,7 @@ func (x *CloseRound) String() string {
 func (*CloseRound) ProtoMessage() {}
 
 func (x *CloseRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[128]
+	mi := &file_choir_v1_choir_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9800,7 +10021,7 @@ func (x *CloseRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseRound.ProtoReflect.Descriptor instead.
 func (*CloseRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{128}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *CloseRound) GetKey() *RoundKey {
@@ -9872,7 +10093,7 @@ type AbandonRound struct {
 
 func (x *AbandonRound) Reset() {
 	*x = AbandonRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[129]
+	mi := &file_choir_v1_choir_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9884,7 +10105,7 @@ func (x *AbandonRound) String() string {
 func (*AbandonRound) ProtoMessage() {}
 
 func (x *AbandonRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[129]
+	mi := &file_choir_v1_choir_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9897,7 +10118,7 @@ func (x *AbandonRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbandonRound.ProtoReflect.Descriptor instead.
 func (*AbandonRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{129}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *AbandonRound) GetKey() *RoundKey {
@@ -9947,7 +10168,7 @@ type PublishRelease struct {
 
 func (x *PublishRelease) Reset() {
 	*x = PublishRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[130]
+	mi := &file_choir_v1_choir_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9959,7 +10180,7 @@ func (x *PublishRelease) String() string {
 func (*PublishRelease) ProtoMessage() {}
 
 func (x *PublishRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[130]
+	mi := &file_choir_v1_choir_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9972,7 +10193,7 @@ func (x *PublishRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishRelease.ProtoReflect.Descriptor instead.
 func (*PublishRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{130}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *PublishRelease) GetJob() string {
@@ -10051,7 +10272,7 @@ type RecordIncident struct {
 
 func (x *RecordIncident) Reset() {
 	*x = RecordIncident{}
-	mi := &file_choir_v1_choir_proto_msgTypes[131]
+	mi := &file_choir_v1_choir_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10063,7 +10284,7 @@ func (x *RecordIncident) String() string {
 func (*RecordIncident) ProtoMessage() {}
 
 func (x *RecordIncident) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[131]
+	mi := &file_choir_v1_choir_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10076,7 +10297,7 @@ func (x *RecordIncident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordIncident.ProtoReflect.Descriptor instead.
 func (*RecordIncident) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{131}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *RecordIncident) GetKey() *RoundKey {
@@ -10123,7 +10344,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[132]
+	mi := &file_choir_v1_choir_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10135,7 +10356,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[132]
+	mi := &file_choir_v1_choir_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10148,7 +10369,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{132}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *RevokeToken) GetId() string {
@@ -10167,7 +10388,7 @@ type RevokeNode struct {
 
 func (x *RevokeNode) Reset() {
 	*x = RevokeNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[133]
+	mi := &file_choir_v1_choir_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10179,7 +10400,7 @@ func (x *RevokeNode) String() string {
 func (*RevokeNode) ProtoMessage() {}
 
 func (x *RevokeNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[133]
+	mi := &file_choir_v1_choir_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10192,7 +10413,7 @@ func (x *RevokeNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNode.ProtoReflect.Descriptor instead.
 func (*RevokeNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{133}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *RevokeNode) GetName() string {
@@ -10211,7 +10432,7 @@ type RevokePerson struct {
 
 func (x *RevokePerson) Reset() {
 	*x = RevokePerson{}
-	mi := &file_choir_v1_choir_proto_msgTypes[134]
+	mi := &file_choir_v1_choir_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10223,7 +10444,7 @@ func (x *RevokePerson) String() string {
 func (*RevokePerson) ProtoMessage() {}
 
 func (x *RevokePerson) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[134]
+	mi := &file_choir_v1_choir_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10236,7 +10457,7 @@ func (x *RevokePerson) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePerson.ProtoReflect.Descriptor instead.
 func (*RevokePerson) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{134}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *RevokePerson) GetFingerprint() []byte {
@@ -10261,7 +10482,7 @@ type RequestJoin struct {
 
 func (x *RequestJoin) Reset() {
 	*x = RequestJoin{}
-	mi := &file_choir_v1_choir_proto_msgTypes[135]
+	mi := &file_choir_v1_choir_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10273,7 +10494,7 @@ func (x *RequestJoin) String() string {
 func (*RequestJoin) ProtoMessage() {}
 
 func (x *RequestJoin) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[135]
+	mi := &file_choir_v1_choir_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10286,7 +10507,7 @@ func (x *RequestJoin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestJoin.ProtoReflect.Descriptor instead.
 func (*RequestJoin) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{135}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *RequestJoin) GetTokenId() string {
@@ -10350,7 +10571,7 @@ type ApproveCoordinator struct {
 
 func (x *ApproveCoordinator) Reset() {
 	*x = ApproveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[136]
+	mi := &file_choir_v1_choir_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10362,7 +10583,7 @@ func (x *ApproveCoordinator) String() string {
 func (*ApproveCoordinator) ProtoMessage() {}
 
 func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[136]
+	mi := &file_choir_v1_choir_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10375,7 +10596,7 @@ func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinator.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{136}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *ApproveCoordinator) GetName() string {
@@ -10409,13 +10630,14 @@ func (x *ApproveCoordinator) GetTimeMs() int64 {
 type RemoveCoordinator struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Resignation   []byte                 `protobuf:"bytes,2,opt,name=resignation,proto3" json:"resignation,omitempty"` // its signature for the roster without it; empty if it gave none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RemoveCoordinator) Reset() {
 	*x = RemoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[137]
+	mi := &file_choir_v1_choir_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10427,7 +10649,7 @@ func (x *RemoveCoordinator) String() string {
 func (*RemoveCoordinator) ProtoMessage() {}
 
 func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[137]
+	mi := &file_choir_v1_choir_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10440,7 +10662,7 @@ func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinator.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{137}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *RemoveCoordinator) GetName() string {
@@ -10448,6 +10670,74 @@ func (x *RemoveCoordinator) GetName() string {
 		return x.Name
 	}
 	return ""
+}
+
+func (x *RemoveCoordinator) GetResignation() []byte {
+	if x != nil {
+		return x.Resignation
+	}
+	return nil
+}
+
+// SignRoster keeps a coordinator's signature of a roster that lists it.
+type SignRoster struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Version       uint64                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	Signer        string                 `protobuf:"bytes,2,opt,name=signer,proto3" json:"signer,omitempty"`
+	Signature     []byte                 `protobuf:"bytes,3,opt,name=signature,proto3" json:"signature,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SignRoster) Reset() {
+	*x = SignRoster{}
+	mi := &file_choir_v1_choir_proto_msgTypes[141]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SignRoster) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SignRoster) ProtoMessage() {}
+
+func (x *SignRoster) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[141]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SignRoster.ProtoReflect.Descriptor instead.
+func (*SignRoster) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{141}
+}
+
+func (x *SignRoster) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *SignRoster) GetSigner() string {
+	if x != nil {
+		return x.Signer
+	}
+	return ""
+}
+
+func (x *SignRoster) GetSignature() []byte {
+	if x != nil {
+		return x.Signature
+	}
+	return nil
 }
 
 type ControlJob struct {
@@ -10464,7 +10754,7 @@ type ControlJob struct {
 
 func (x *ControlJob) Reset() {
 	*x = ControlJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[138]
+	mi := &file_choir_v1_choir_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10476,7 +10766,7 @@ func (x *ControlJob) String() string {
 func (*ControlJob) ProtoMessage() {}
 
 func (x *ControlJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[138]
+	mi := &file_choir_v1_choir_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10489,7 +10779,7 @@ func (x *ControlJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJob.ProtoReflect.Descriptor instead.
 func (*ControlJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{138}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *ControlJob) GetJob() string {
@@ -10546,7 +10836,7 @@ type EndJob struct {
 
 func (x *EndJob) Reset() {
 	*x = EndJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[139]
+	mi := &file_choir_v1_choir_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10558,7 +10848,7 @@ func (x *EndJob) String() string {
 func (*EndJob) ProtoMessage() {}
 
 func (x *EndJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[139]
+	mi := &file_choir_v1_choir_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10571,7 +10861,7 @@ func (x *EndJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndJob.ProtoReflect.Descriptor instead.
 func (*EndJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{139}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *EndJob) GetJob() string {
@@ -10621,7 +10911,7 @@ type RotateRoot struct {
 
 func (x *RotateRoot) Reset() {
 	*x = RotateRoot{}
-	mi := &file_choir_v1_choir_proto_msgTypes[140]
+	mi := &file_choir_v1_choir_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10633,7 +10923,7 @@ func (x *RotateRoot) String() string {
 func (*RotateRoot) ProtoMessage() {}
 
 func (x *RotateRoot) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[140]
+	mi := &file_choir_v1_choir_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10646,7 +10936,7 @@ func (x *RotateRoot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRoot.ProtoReflect.Descriptor instead.
 func (*RotateRoot) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{140}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *RotateRoot) GetOld() []byte {
@@ -10703,7 +10993,7 @@ type CertifiedCoordinator struct {
 
 func (x *CertifiedCoordinator) Reset() {
 	*x = CertifiedCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[141]
+	mi := &file_choir_v1_choir_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10715,7 +11005,7 @@ func (x *CertifiedCoordinator) String() string {
 func (*CertifiedCoordinator) ProtoMessage() {}
 
 func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[141]
+	mi := &file_choir_v1_choir_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10728,7 +11018,7 @@ func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertifiedCoordinator.ProtoReflect.Descriptor instead.
 func (*CertifiedCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{141}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *CertifiedCoordinator) GetName() string {
@@ -10763,7 +11053,7 @@ type RenewCoordinator struct {
 
 func (x *RenewCoordinator) Reset() {
 	*x = RenewCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[142]
+	mi := &file_choir_v1_choir_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10775,7 +11065,7 @@ func (x *RenewCoordinator) String() string {
 func (*RenewCoordinator) ProtoMessage() {}
 
 func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[142]
+	mi := &file_choir_v1_choir_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10788,7 +11078,7 @@ func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinator.ProtoReflect.Descriptor instead.
 func (*RenewCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{142}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *RenewCoordinator) GetCoordinator() *CertifiedCoordinator {
@@ -10818,7 +11108,7 @@ type AdmitOfficer struct {
 
 func (x *AdmitOfficer) Reset() {
 	*x = AdmitOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[143]
+	mi := &file_choir_v1_choir_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10830,7 +11120,7 @@ func (x *AdmitOfficer) String() string {
 func (*AdmitOfficer) ProtoMessage() {}
 
 func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[143]
+	mi := &file_choir_v1_choir_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10843,7 +11133,7 @@ func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficer.ProtoReflect.Descriptor instead.
 func (*AdmitOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{143}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *AdmitOfficer) GetKey() []byte {
@@ -10885,7 +11175,7 @@ type DeleteJob struct {
 
 func (x *DeleteJob) Reset() {
 	*x = DeleteJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[144]
+	mi := &file_choir_v1_choir_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10897,7 +11187,7 @@ func (x *DeleteJob) String() string {
 func (*DeleteJob) ProtoMessage() {}
 
 func (x *DeleteJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[144]
+	mi := &file_choir_v1_choir_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10910,7 +11200,7 @@ func (x *DeleteJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJob.ProtoReflect.Descriptor instead.
 func (*DeleteJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{144}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *DeleteJob) GetJob() string {
@@ -10939,7 +11229,7 @@ type DeleteRelease struct {
 
 func (x *DeleteRelease) Reset() {
 	*x = DeleteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[145]
+	mi := &file_choir_v1_choir_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10951,7 +11241,7 @@ func (x *DeleteRelease) String() string {
 func (*DeleteRelease) ProtoMessage() {}
 
 func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[145]
+	mi := &file_choir_v1_choir_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10964,7 +11254,7 @@ func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRelease.ProtoReflect.Descriptor instead.
 func (*DeleteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{145}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *DeleteRelease) GetModel() string {
@@ -11001,7 +11291,7 @@ type RollBack struct {
 
 func (x *RollBack) Reset() {
 	*x = RollBack{}
-	mi := &file_choir_v1_choir_proto_msgTypes[146]
+	mi := &file_choir_v1_choir_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11013,7 +11303,7 @@ func (x *RollBack) String() string {
 func (*RollBack) ProtoMessage() {}
 
 func (x *RollBack) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[146]
+	mi := &file_choir_v1_choir_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11026,7 +11316,7 @@ func (x *RollBack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBack.ProtoReflect.Descriptor instead.
 func (*RollBack) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{146}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *RollBack) GetModel() string {
@@ -11070,7 +11360,7 @@ type PromoteRelease struct {
 
 func (x *PromoteRelease) Reset() {
 	*x = PromoteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[147]
+	mi := &file_choir_v1_choir_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11082,7 +11372,7 @@ func (x *PromoteRelease) String() string {
 func (*PromoteRelease) ProtoMessage() {}
 
 func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[147]
+	mi := &file_choir_v1_choir_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11095,7 +11385,7 @@ func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRelease.ProtoReflect.Descriptor instead.
 func (*PromoteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{147}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *PromoteRelease) GetModel() string {
@@ -11137,7 +11427,7 @@ type Decide struct {
 
 func (x *Decide) Reset() {
 	*x = Decide{}
-	mi := &file_choir_v1_choir_proto_msgTypes[148]
+	mi := &file_choir_v1_choir_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11149,7 +11439,7 @@ func (x *Decide) String() string {
 func (*Decide) ProtoMessage() {}
 
 func (x *Decide) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[148]
+	mi := &file_choir_v1_choir_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11162,7 +11452,7 @@ func (x *Decide) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decide.ProtoReflect.Descriptor instead.
 func (*Decide) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{148}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *Decide) GetRecord() []byte {
@@ -11189,7 +11479,7 @@ type RequireOfficer struct {
 
 func (x *RequireOfficer) Reset() {
 	*x = RequireOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[149]
+	mi := &file_choir_v1_choir_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11201,7 +11491,7 @@ func (x *RequireOfficer) String() string {
 func (*RequireOfficer) ProtoMessage() {}
 
 func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[149]
+	mi := &file_choir_v1_choir_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11214,7 +11504,7 @@ func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequireOfficer.ProtoReflect.Descriptor instead.
 func (*RequireOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{149}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *RequireOfficer) GetCoordinator() string {
@@ -11237,7 +11527,7 @@ type AdoptProtocol struct {
 
 func (x *AdoptProtocol) Reset() {
 	*x = AdoptProtocol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[150]
+	mi := &file_choir_v1_choir_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11249,7 +11539,7 @@ func (x *AdoptProtocol) String() string {
 func (*AdoptProtocol) ProtoMessage() {}
 
 func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[150]
+	mi := &file_choir_v1_choir_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11262,7 +11552,7 @@ func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptProtocol.ProtoReflect.Descriptor instead.
 func (*AdoptProtocol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{150}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *AdoptProtocol) GetVersion() uint32 {
@@ -11288,7 +11578,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[151]
+	mi := &file_choir_v1_choir_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11300,7 +11590,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[151]
+	mi := &file_choir_v1_choir_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11313,7 +11603,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{151}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *BackupRequest) GetUnconfirmed() bool {
@@ -11334,7 +11624,7 @@ type RestorationRequest struct {
 
 func (x *RestorationRequest) Reset() {
 	*x = RestorationRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[152]
+	mi := &file_choir_v1_choir_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11346,7 +11636,7 @@ func (x *RestorationRequest) String() string {
 func (*RestorationRequest) ProtoMessage() {}
 
 func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[152]
+	mi := &file_choir_v1_choir_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11359,7 +11649,7 @@ func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationRequest.ProtoReflect.Descriptor instead.
 func (*RestorationRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{152}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *RestorationRequest) GetLater() uint64 {
@@ -11379,7 +11669,7 @@ type RestorationReply struct {
 
 func (x *RestorationReply) Reset() {
 	*x = RestorationReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[153]
+	mi := &file_choir_v1_choir_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11391,7 +11681,7 @@ func (x *RestorationReply) String() string {
 func (*RestorationReply) ProtoMessage() {}
 
 func (x *RestorationReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[153]
+	mi := &file_choir_v1_choir_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11404,7 +11694,7 @@ func (x *RestorationReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationReply.ProtoReflect.Descriptor instead.
 func (*RestorationReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{153}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *RestorationReply) GetRecord() []byte {
@@ -11437,10 +11727,23 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x05chain\x18\x04 \x03(\fR\x05chain\"G\n" +
 	"\x11MembershipRequest\x12\x14\n" +
 	"\x05chain\x18\x01 \x03(\fR\x05chain\x12\x1c\n" +
-	"\tsignature\x18\x02 \x01(\fR\tsignature\";\n" +
+	"\tsignature\x18\x02 \x01(\fR\tsignature\"T\n" +
 	"\x0fMembershipReply\x12\x14\n" +
 	"\x05ended\x18\x01 \x01(\bR\x05ended\x12\x12\n" +
-	"\x04lost\x18\x02 \x01(\bR\x04lost\"\xe9\x01\n" +
+	"\x04lost\x18\x02 \x01(\bR\x04lost\x12\x17\n" +
+	"\atime_ms\x18\x03 \x01(\x03R\x06timeMs\">\n" +
+	"\x0eCatchUpRequest\x12\x16\n" +
+	"\x06roster\x18\x01 \x01(\x04R\x06roster\x12\x14\n" +
+	"\x05nonce\x18\x02 \x01(\fR\x05nonce\"\x96\x01\n" +
+	"\fCatchUpReply\x12*\n" +
+	"\x05chain\x18\x01 \x03(\v2\x14.choir.v1.RosterLinkR\x05chain\x12\x1a\n" +
+	"\brestored\x18\x02 \x01(\fR\brestored\x12\x17\n" +
+	"\atime_ms\x18\x03 \x01(\x03R\x06timeMs\x12%\n" +
+	"\x0etime_signature\x18\x04 \x01(\fR\rtimeSignature\"F\n" +
+	"\n" +
+	"RosterLink\x12\x16\n" +
+	"\x06roster\x18\x01 \x01(\fR\x06roster\x12 \n" +
+	"\vresignation\x18\x02 \x01(\fR\vresignation\"\xe9\x01\n" +
 	"\vJoinRequest\x12\x19\n" +
 	"\btoken_id\x18\x01 \x01(\tR\atokenId\x12!\n" +
 	"\ftoken_secret\x18\x02 \x01(\fR\vtokenSecret\x12\x12\n" +
@@ -11525,7 +11828,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x05spent\x18\x03 \x01(\bR\x05spent\"G\n" +
 	"\aDecline\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason\"\x8b\x03\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xa4\x03\n" +
 	"\tPollReply\x12\"\n" +
 	"\x04task\x18\x01 \x01(\v2\x0e.choir.v1.TaskR\x04task\x125\n" +
 	"\taddresses\x18\x02 \x03(\v2\x17.choir.v1.UploadAddressR\taddresses\x12 \n" +
@@ -11538,7 +11841,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x05ended\x18\b \x03(\v2\x12.choir.v1.RoundEndR\x05ended\x12\x12\n" +
 	"\x04over\x18\t \x01(\bR\x04over\x12\x17\n" +
 	"\abusy_ms\x18\n" +
-	" \x01(\rR\x06busyMs\x120\n" +
+	" \x01(\rR\x06busyMs\x12\x17\n" +
+	"\atime_ms\x18\x0f \x01(\x03R\x06timeMs\x120\n" +
 	"\bcanaries\x18\x14 \x03(\v2\x14.choir.v1.ReleaseRefR\bcanaries\"H\n" +
 	"\bRoundEnd\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x16\n" +
@@ -12046,13 +12350,14 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
 	"duplicates\x18\x03 \x03(\tR\n" +
 	"duplicates\x12\x14\n" +
-	"\x05stale\x18\x04 \x01(\bR\x05stale\"\xb4\x01\n" +
+	"\x05stale\x18\x04 \x01(\bR\x05stale\"\xcc\x01\n" +
 	"\x0fPresenceRequest\x12.\n" +
 	"\bdeclined\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\bdeclined\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x17\n" +
 	"\aseen_ms\x18\x03 \x01(\x04R\x06seenMs\x12\x18\n" +
-	"\areports\x18\x04 \x01(\bR\areports\x12,\n" +
-	"\x06canary\x18\x14 \x01(\v2\x14.choir.v1.ReleaseRefR\x06canary\"\xbd\x03\n" +
+	"\areports\x18\x04 \x01(\bR\areports\x12\x16\n" +
+	"\x06resign\x18\x0f \x01(\bR\x06resign\x12,\n" +
+	"\x06canary\x18\x14 \x01(\v2\x14.choir.v1.ReleaseRefR\x06canary\"\xdf\x03\n" +
 	"\rPresenceReply\x12\x14\n" +
 	"\x05nodes\x18\x01 \x03(\tR\x05nodes\x12\x18\n" +
 	"\aapplied\x18\x02 \x01(\x04R\aapplied\x12\x16\n" +
@@ -12067,7 +12372,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	" \x03(\v2\x12.choir.v1.SightingR\tsightings\x12\x1d\n" +
 	"\n" +
 	"disk_bytes\x18\f \x01(\x04R\tdiskBytes\x12\x18\n" +
-	"\atrouble\x18\x0e \x01(\tR\atrouble\x12/\n" +
+	"\atrouble\x18\x0e \x01(\tR\atrouble\x12 \n" +
+	"\vresignation\x18\x13 \x01(\fR\vresignation\x12/\n" +
 	"\aserving\x18\x14 \x03(\v2\x15.choir.v1.NodeServingR\aserving\"e\n" +
 	"\vNodeServing\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x15\n" +
@@ -12098,7 +12404,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x05chain\x18\x02 \x03(\fR\x05chain\"\x12\n" +
 	"\x10CommittedRequest\"&\n" +
 	"\x0eCommittedReply\x12\x14\n" +
-	"\x05index\x18\x01 \x01(\x04R\x05index\"\xaa\x0f\n" +
+	"\x05index\x18\x01 \x01(\x04R\x05index\"\xe3\x0f\n" +
 	"\aCommand\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12-\n" +
 	"\agenesis\x18\x02 \x01(\v2\x11.choir.v1.GenesisH\x00R\agenesis\x12@\n" +
@@ -12140,7 +12446,9 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\troll_back\x18) \x01(\v2\x12.choir.v1.RollBackH\x00R\brollBack\x12C\n" +
 	"\x0fpromote_release\x18* \x01(\v2\x18.choir.v1.PromoteReleaseH\x00R\x0epromoteRelease\x12*\n" +
 	"\x06decide\x18+ \x01(\v2\x10.choir.v1.DecideH\x00R\x06decide\x12C\n" +
-	"\x0frequire_officer\x18, \x01(\v2\x18.choir.v1.RequireOfficerH\x00R\x0erequireOfficerB\x06\n" +
+	"\x0frequire_officer\x18, \x01(\v2\x18.choir.v1.RequireOfficerH\x00R\x0erequireOfficer\x127\n" +
+	"\vsign_roster\x18- \x01(\v2\x14.choir.v1.SignRosterH\x00R\n" +
+	"signRosterB\x06\n" +
 	"\x04body\"(\n" +
 	"\x0eRestoreCluster\x12\x16\n" +
 	"\x06record\x18\x01 \x01(\fR\x06record\"\xac\x01\n" +
@@ -12279,9 +12587,15 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05chain\x18\x02 \x03(\fR\x05chain\x12\x16\n" +
 	"\x06issuer\x18\x03 \x01(\fR\x06issuer\x12\x17\n" +
-	"\atime_ms\x18\x04 \x01(\x03R\x06timeMs\"'\n" +
+	"\atime_ms\x18\x04 \x01(\x03R\x06timeMs\"I\n" +
 	"\x11RemoveCoordinator\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"\x9c\x01\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
+	"\vresignation\x18\x02 \x01(\fR\vresignation\"\\\n" +
+	"\n" +
+	"SignRoster\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x16\n" +
+	"\x06signer\x18\x02 \x01(\tR\x06signer\x12\x1c\n" +
+	"\tsignature\x18\x03 \x01(\fR\tsignature\"\x9c\x01\n" +
 	"\n" +
 	"ControlJob\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
@@ -12413,7 +12727,9 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\tGetPolicy\x12\x17.choir.v1.PolicyRequest\x1a\x10.choir.v1.Policy\x128\n" +
 	"\x06Decide\x12\x17.choir.v1.DecideRequest\x1a\x15.choir.v1.DecideReply2W\n" +
 	"\fRestorations\x12G\n" +
-	"\vRestoration\x12\x1c.choir.v1.RestorationRequest\x1a\x1a.choir.v1.RestorationReply2\xfc\x02\n" +
+	"\vRestoration\x12\x1c.choir.v1.RestorationRequest\x1a\x1a.choir.v1.RestorationReply2F\n" +
+	"\aRosters\x12;\n" +
+	"\aCatchUp\x12\x18.choir.v1.CatchUpRequest\x1a\x16.choir.v1.CatchUpReply2\xfc\x02\n" +
 	"\x05Peers\x12;\n" +
 	"\aPropose\x12\x18.choir.v1.ProposeRequest\x1a\x16.choir.v1.ProposeReply\x128\n" +
 	"\aPutBlob\x12\x13.choir.v1.BlobChunk\x1a\x16.choir.v1.PutBlobReply(\x01\x129\n" +
@@ -12435,7 +12751,7 @@ func file_choir_v1_choir_proto_rawDescGZIP() []byte {
 }
 
 var file_choir_v1_choir_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 159)
+var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 163)
 var file_choir_v1_choir_proto_goTypes = []any{
 	(RoundKind)(0),                    // 0: choir.v1.RoundKind
 	(Stage)(0),                        // 1: choir.v1.Stage
@@ -12444,394 +12760,402 @@ var file_choir_v1_choir_proto_goTypes = []any{
 	(*RenewRequest)(nil),              // 4: choir.v1.RenewRequest
 	(*MembershipRequest)(nil),         // 5: choir.v1.MembershipRequest
 	(*MembershipReply)(nil),           // 6: choir.v1.MembershipReply
-	(*JoinRequest)(nil),               // 7: choir.v1.JoinRequest
-	(*JoinReply)(nil),                 // 8: choir.v1.JoinReply
-	(*Signature)(nil),                 // 9: choir.v1.Signature
-	(*EpochKey)(nil),                  // 10: choir.v1.EpochKey
-	(*RoundKey)(nil),                  // 11: choir.v1.RoundKey
-	(*PollRequest)(nil),               // 12: choir.v1.PollRequest
-	(*Progress)(nil),                  // 13: choir.v1.Progress
-	(*NodeReport)(nil),                // 14: choir.v1.NodeReport
-	(*ModelReport)(nil),               // 15: choir.v1.ModelReport
-	(*Serving)(nil),                   // 16: choir.v1.Serving
-	(*Unfit)(nil),                     // 17: choir.v1.Unfit
-	(*Decline)(nil),                   // 18: choir.v1.Decline
-	(*PollReply)(nil),                 // 19: choir.v1.PollReply
-	(*RoundEnd)(nil),                  // 20: choir.v1.RoundEnd
-	(*UploadAddress)(nil),             // 21: choir.v1.UploadAddress
-	(*ReleaseRef)(nil),                // 22: choir.v1.ReleaseRef
-	(*Task)(nil),                      // 23: choir.v1.Task
-	(*JobSpec)(nil),                   // 24: choir.v1.JobSpec
-	(*Examples)(nil),                  // 25: choir.v1.Examples
-	(*LabelMatch)(nil),                // 26: choir.v1.LabelMatch
-	(*UploadRequest)(nil),             // 27: choir.v1.UploadRequest
-	(*UploadHeader)(nil),              // 28: choir.v1.UploadHeader
-	(*UploadReply)(nil),               // 29: choir.v1.UploadReply
-	(*OutcomeRequest)(nil),            // 30: choir.v1.OutcomeRequest
-	(*Outcome)(nil),                   // 31: choir.v1.Outcome
-	(*Receipt)(nil),                   // 32: choir.v1.Receipt
-	(*Refusal)(nil),                   // 33: choir.v1.Refusal
-	(*BlobRequest)(nil),               // 34: choir.v1.BlobRequest
-	(*BlobChunk)(nil),                 // 35: choir.v1.BlobChunk
-	(*PutBlobReply)(nil),              // 36: choir.v1.PutBlobReply
-	(*ReleaseRequest)(nil),            // 37: choir.v1.ReleaseRequest
-	(*Release)(nil),                   // 38: choir.v1.Release
-	(*Canary)(nil),                    // 39: choir.v1.Canary
-	(*ServingSum)(nil),                // 40: choir.v1.ServingSum
-	(*Variant)(nil),                   // 41: choir.v1.Variant
-	(*EvaluationSum)(nil),             // 42: choir.v1.EvaluationSum
-	(*Figure)(nil),                    // 43: choir.v1.Figure
-	(*CreateTokenRequest)(nil),        // 44: choir.v1.CreateTokenRequest
-	(*CreateTokenReply)(nil),          // 45: choir.v1.CreateTokenReply
-	(*ListTokensRequest)(nil),         // 46: choir.v1.ListTokensRequest
-	(*ListTokensReply)(nil),           // 47: choir.v1.ListTokensReply
-	(*TokenStatus)(nil),               // 48: choir.v1.TokenStatus
-	(*RevokeTokenRequest)(nil),        // 49: choir.v1.RevokeTokenRequest
-	(*RevokeTokenReply)(nil),          // 50: choir.v1.RevokeTokenReply
-	(*ListNodesRequest)(nil),          // 51: choir.v1.ListNodesRequest
-	(*ListNodesReply)(nil),            // 52: choir.v1.ListNodesReply
-	(*NodeStatus)(nil),                // 53: choir.v1.NodeStatus
-	(*Uptake)(nil),                    // 54: choir.v1.Uptake
-	(*UptakeGroup)(nil),               // 55: choir.v1.UptakeGroup
-	(*JobDecline)(nil),                // 56: choir.v1.JobDecline
-	(*RevokeNodeRequest)(nil),         // 57: choir.v1.RevokeNodeRequest
-	(*RevokeNodeReply)(nil),           // 58: choir.v1.RevokeNodeReply
-	(*RevokePersonRequest)(nil),       // 59: choir.v1.RevokePersonRequest
-	(*RevokePersonReply)(nil),         // 60: choir.v1.RevokePersonReply
-	(*ListJoinsRequest)(nil),          // 61: choir.v1.ListJoinsRequest
-	(*ListJoinsReply)(nil),            // 62: choir.v1.ListJoinsReply
-	(*JoinStatus)(nil),                // 63: choir.v1.JoinStatus
-	(*ApproveCoordinatorRequest)(nil), // 64: choir.v1.ApproveCoordinatorRequest
-	(*ApproveCoordinatorReply)(nil),   // 65: choir.v1.ApproveCoordinatorReply
-	(*RemoveCoordinatorRequest)(nil),  // 66: choir.v1.RemoveCoordinatorRequest
-	(*RemoveCoordinatorReply)(nil),    // 67: choir.v1.RemoveCoordinatorReply
-	(*ListCertificatesRequest)(nil),   // 68: choir.v1.ListCertificatesRequest
-	(*ListCertificatesReply)(nil),     // 69: choir.v1.ListCertificatesReply
-	(*RootStatus)(nil),                // 70: choir.v1.RootStatus
-	(*OfficerStatus)(nil),             // 71: choir.v1.OfficerStatus
-	(*RotateRootRequest)(nil),         // 72: choir.v1.RotateRootRequest
-	(*RotateRootReply)(nil),           // 73: choir.v1.RotateRootReply
-	(*RenewCoordinatorRequest)(nil),   // 74: choir.v1.RenewCoordinatorRequest
-	(*RenewCoordinatorReply)(nil),     // 75: choir.v1.RenewCoordinatorReply
-	(*AdmitOfficerRequest)(nil),       // 76: choir.v1.AdmitOfficerRequest
-	(*AdmitOfficerReply)(nil),         // 77: choir.v1.AdmitOfficerReply
-	(*ListJobsRequest)(nil),           // 78: choir.v1.ListJobsRequest
-	(*ListJobsReply)(nil),             // 79: choir.v1.ListJobsReply
-	(*ControlJobRequest)(nil),         // 80: choir.v1.ControlJobRequest
-	(*ControlJobReply)(nil),           // 81: choir.v1.ControlJobReply
-	(*DeleteJobRequest)(nil),          // 82: choir.v1.DeleteJobRequest
-	(*DeleteJobReply)(nil),            // 83: choir.v1.DeleteJobReply
-	(*DeleteReleaseRequest)(nil),      // 84: choir.v1.DeleteReleaseRequest
-	(*DeleteReleaseReply)(nil),        // 85: choir.v1.DeleteReleaseReply
-	(*PushRequest)(nil),               // 86: choir.v1.PushRequest
-	(*PromoteRequest)(nil),            // 87: choir.v1.PromoteRequest
-	(*RollBackRequest)(nil),           // 88: choir.v1.RollBackRequest
-	(*ListReleasesRequest)(nil),       // 89: choir.v1.ListReleasesRequest
-	(*ListReleasesReply)(nil),         // 90: choir.v1.ListReleasesReply
-	(*SubmitJobRequest)(nil),          // 91: choir.v1.SubmitJobRequest
-	(*SubmitJobReply)(nil),            // 92: choir.v1.SubmitJobReply
-	(*GetJobRequest)(nil),             // 93: choir.v1.GetJobRequest
-	(*JobStatus)(nil),                 // 94: choir.v1.JobStatus
-	(*SlowNode)(nil),                  // 95: choir.v1.SlowNode
-	(*RoundStatus)(nil),               // 96: choir.v1.RoundStatus
-	(*StatusRequest)(nil),             // 97: choir.v1.StatusRequest
-	(*StatusReply)(nil),               // 98: choir.v1.StatusReply
-	(*ReplicaStatus)(nil),             // 99: choir.v1.ReplicaStatus
-	(*BundleRequest)(nil),             // 100: choir.v1.BundleRequest
-	(*PolicyRequest)(nil),             // 101: choir.v1.PolicyRequest
-	(*Policy)(nil),                    // 102: choir.v1.Policy
-	(*DecideRequest)(nil),             // 103: choir.v1.DecideRequest
-	(*DecideReply)(nil),               // 104: choir.v1.DecideReply
-	(*ProposeRequest)(nil),            // 105: choir.v1.ProposeRequest
-	(*ProposeReply)(nil),              // 106: choir.v1.ProposeReply
-	(*PresenceRequest)(nil),           // 107: choir.v1.PresenceRequest
-	(*PresenceReply)(nil),             // 108: choir.v1.PresenceReply
-	(*NodeServing)(nil),               // 109: choir.v1.NodeServing
-	(*Sighting)(nil),                  // 110: choir.v1.Sighting
-	(*NodeDecline)(nil),               // 111: choir.v1.NodeDecline
-	(*SignHeadRequest)(nil),           // 112: choir.v1.SignHeadRequest
-	(*SignHeadReply)(nil),             // 113: choir.v1.SignHeadReply
-	(*CommittedRequest)(nil),          // 114: choir.v1.CommittedRequest
-	(*CommittedReply)(nil),            // 115: choir.v1.CommittedReply
-	(*Command)(nil),                   // 116: choir.v1.Command
-	(*RestoreCluster)(nil),            // 117: choir.v1.RestoreCluster
-	(*Genesis)(nil),                   // 118: choir.v1.Genesis
-	(*CoordinatorEntry)(nil),          // 119: choir.v1.CoordinatorEntry
-	(*AnnounceEpoch)(nil),             // 120: choir.v1.AnnounceEpoch
-	(*CreateToken)(nil),               // 121: choir.v1.CreateToken
-	(*Enrol)(nil),                     // 122: choir.v1.Enrol
-	(*SubmitJob)(nil),                 // 123: choir.v1.SubmitJob
-	(*Prices)(nil),                    // 124: choir.v1.Prices
-	(*OpenRound)(nil),                 // 125: choir.v1.OpenRound
-	(*AcceptBatch)(nil),               // 126: choir.v1.AcceptBatch
-	(*Accepted)(nil),                  // 127: choir.v1.Accepted
-	(*CutRound)(nil),                  // 128: choir.v1.CutRound
-	(*Charge)(nil),                    // 129: choir.v1.Charge
-	(*CloseRound)(nil),                // 130: choir.v1.CloseRound
-	(*AbandonRound)(nil),              // 131: choir.v1.AbandonRound
-	(*PublishRelease)(nil),            // 132: choir.v1.PublishRelease
-	(*RecordIncident)(nil),            // 133: choir.v1.RecordIncident
-	(*RevokeToken)(nil),               // 134: choir.v1.RevokeToken
-	(*RevokeNode)(nil),                // 135: choir.v1.RevokeNode
-	(*RevokePerson)(nil),              // 136: choir.v1.RevokePerson
-	(*RequestJoin)(nil),               // 137: choir.v1.RequestJoin
-	(*ApproveCoordinator)(nil),        // 138: choir.v1.ApproveCoordinator
-	(*RemoveCoordinator)(nil),         // 139: choir.v1.RemoveCoordinator
-	(*ControlJob)(nil),                // 140: choir.v1.ControlJob
-	(*EndJob)(nil),                    // 141: choir.v1.EndJob
-	(*RotateRoot)(nil),                // 142: choir.v1.RotateRoot
-	(*CertifiedCoordinator)(nil),      // 143: choir.v1.CertifiedCoordinator
-	(*RenewCoordinator)(nil),          // 144: choir.v1.RenewCoordinator
-	(*AdmitOfficer)(nil),              // 145: choir.v1.AdmitOfficer
-	(*DeleteJob)(nil),                 // 146: choir.v1.DeleteJob
-	(*DeleteRelease)(nil),             // 147: choir.v1.DeleteRelease
-	(*RollBack)(nil),                  // 148: choir.v1.RollBack
-	(*PromoteRelease)(nil),            // 149: choir.v1.PromoteRelease
-	(*Decide)(nil),                    // 150: choir.v1.Decide
-	(*RequireOfficer)(nil),            // 151: choir.v1.RequireOfficer
-	(*AdoptProtocol)(nil),             // 152: choir.v1.AdoptProtocol
-	(*BackupRequest)(nil),             // 153: choir.v1.BackupRequest
-	(*RestorationRequest)(nil),        // 154: choir.v1.RestorationRequest
-	(*RestorationReply)(nil),          // 155: choir.v1.RestorationReply
-	nil,                               // 156: choir.v1.PollRequest.VersionsEntry
-	nil,                               // 157: choir.v1.CreateTokenRequest.LabelsEntry
-	nil,                               // 158: choir.v1.TokenStatus.LabelsEntry
-	nil,                               // 159: choir.v1.NodeStatus.LabelsEntry
-	nil,                               // 160: choir.v1.CreateToken.LabelsEntry
+	(*CatchUpRequest)(nil),            // 7: choir.v1.CatchUpRequest
+	(*CatchUpReply)(nil),              // 8: choir.v1.CatchUpReply
+	(*RosterLink)(nil),                // 9: choir.v1.RosterLink
+	(*JoinRequest)(nil),               // 10: choir.v1.JoinRequest
+	(*JoinReply)(nil),                 // 11: choir.v1.JoinReply
+	(*Signature)(nil),                 // 12: choir.v1.Signature
+	(*EpochKey)(nil),                  // 13: choir.v1.EpochKey
+	(*RoundKey)(nil),                  // 14: choir.v1.RoundKey
+	(*PollRequest)(nil),               // 15: choir.v1.PollRequest
+	(*Progress)(nil),                  // 16: choir.v1.Progress
+	(*NodeReport)(nil),                // 17: choir.v1.NodeReport
+	(*ModelReport)(nil),               // 18: choir.v1.ModelReport
+	(*Serving)(nil),                   // 19: choir.v1.Serving
+	(*Unfit)(nil),                     // 20: choir.v1.Unfit
+	(*Decline)(nil),                   // 21: choir.v1.Decline
+	(*PollReply)(nil),                 // 22: choir.v1.PollReply
+	(*RoundEnd)(nil),                  // 23: choir.v1.RoundEnd
+	(*UploadAddress)(nil),             // 24: choir.v1.UploadAddress
+	(*ReleaseRef)(nil),                // 25: choir.v1.ReleaseRef
+	(*Task)(nil),                      // 26: choir.v1.Task
+	(*JobSpec)(nil),                   // 27: choir.v1.JobSpec
+	(*Examples)(nil),                  // 28: choir.v1.Examples
+	(*LabelMatch)(nil),                // 29: choir.v1.LabelMatch
+	(*UploadRequest)(nil),             // 30: choir.v1.UploadRequest
+	(*UploadHeader)(nil),              // 31: choir.v1.UploadHeader
+	(*UploadReply)(nil),               // 32: choir.v1.UploadReply
+	(*OutcomeRequest)(nil),            // 33: choir.v1.OutcomeRequest
+	(*Outcome)(nil),                   // 34: choir.v1.Outcome
+	(*Receipt)(nil),                   // 35: choir.v1.Receipt
+	(*Refusal)(nil),                   // 36: choir.v1.Refusal
+	(*BlobRequest)(nil),               // 37: choir.v1.BlobRequest
+	(*BlobChunk)(nil),                 // 38: choir.v1.BlobChunk
+	(*PutBlobReply)(nil),              // 39: choir.v1.PutBlobReply
+	(*ReleaseRequest)(nil),            // 40: choir.v1.ReleaseRequest
+	(*Release)(nil),                   // 41: choir.v1.Release
+	(*Canary)(nil),                    // 42: choir.v1.Canary
+	(*ServingSum)(nil),                // 43: choir.v1.ServingSum
+	(*Variant)(nil),                   // 44: choir.v1.Variant
+	(*EvaluationSum)(nil),             // 45: choir.v1.EvaluationSum
+	(*Figure)(nil),                    // 46: choir.v1.Figure
+	(*CreateTokenRequest)(nil),        // 47: choir.v1.CreateTokenRequest
+	(*CreateTokenReply)(nil),          // 48: choir.v1.CreateTokenReply
+	(*ListTokensRequest)(nil),         // 49: choir.v1.ListTokensRequest
+	(*ListTokensReply)(nil),           // 50: choir.v1.ListTokensReply
+	(*TokenStatus)(nil),               // 51: choir.v1.TokenStatus
+	(*RevokeTokenRequest)(nil),        // 52: choir.v1.RevokeTokenRequest
+	(*RevokeTokenReply)(nil),          // 53: choir.v1.RevokeTokenReply
+	(*ListNodesRequest)(nil),          // 54: choir.v1.ListNodesRequest
+	(*ListNodesReply)(nil),            // 55: choir.v1.ListNodesReply
+	(*NodeStatus)(nil),                // 56: choir.v1.NodeStatus
+	(*Uptake)(nil),                    // 57: choir.v1.Uptake
+	(*UptakeGroup)(nil),               // 58: choir.v1.UptakeGroup
+	(*JobDecline)(nil),                // 59: choir.v1.JobDecline
+	(*RevokeNodeRequest)(nil),         // 60: choir.v1.RevokeNodeRequest
+	(*RevokeNodeReply)(nil),           // 61: choir.v1.RevokeNodeReply
+	(*RevokePersonRequest)(nil),       // 62: choir.v1.RevokePersonRequest
+	(*RevokePersonReply)(nil),         // 63: choir.v1.RevokePersonReply
+	(*ListJoinsRequest)(nil),          // 64: choir.v1.ListJoinsRequest
+	(*ListJoinsReply)(nil),            // 65: choir.v1.ListJoinsReply
+	(*JoinStatus)(nil),                // 66: choir.v1.JoinStatus
+	(*ApproveCoordinatorRequest)(nil), // 67: choir.v1.ApproveCoordinatorRequest
+	(*ApproveCoordinatorReply)(nil),   // 68: choir.v1.ApproveCoordinatorReply
+	(*RemoveCoordinatorRequest)(nil),  // 69: choir.v1.RemoveCoordinatorRequest
+	(*RemoveCoordinatorReply)(nil),    // 70: choir.v1.RemoveCoordinatorReply
+	(*ListCertificatesRequest)(nil),   // 71: choir.v1.ListCertificatesRequest
+	(*ListCertificatesReply)(nil),     // 72: choir.v1.ListCertificatesReply
+	(*RootStatus)(nil),                // 73: choir.v1.RootStatus
+	(*OfficerStatus)(nil),             // 74: choir.v1.OfficerStatus
+	(*RotateRootRequest)(nil),         // 75: choir.v1.RotateRootRequest
+	(*RotateRootReply)(nil),           // 76: choir.v1.RotateRootReply
+	(*RenewCoordinatorRequest)(nil),   // 77: choir.v1.RenewCoordinatorRequest
+	(*RenewCoordinatorReply)(nil),     // 78: choir.v1.RenewCoordinatorReply
+	(*AdmitOfficerRequest)(nil),       // 79: choir.v1.AdmitOfficerRequest
+	(*AdmitOfficerReply)(nil),         // 80: choir.v1.AdmitOfficerReply
+	(*ListJobsRequest)(nil),           // 81: choir.v1.ListJobsRequest
+	(*ListJobsReply)(nil),             // 82: choir.v1.ListJobsReply
+	(*ControlJobRequest)(nil),         // 83: choir.v1.ControlJobRequest
+	(*ControlJobReply)(nil),           // 84: choir.v1.ControlJobReply
+	(*DeleteJobRequest)(nil),          // 85: choir.v1.DeleteJobRequest
+	(*DeleteJobReply)(nil),            // 86: choir.v1.DeleteJobReply
+	(*DeleteReleaseRequest)(nil),      // 87: choir.v1.DeleteReleaseRequest
+	(*DeleteReleaseReply)(nil),        // 88: choir.v1.DeleteReleaseReply
+	(*PushRequest)(nil),               // 89: choir.v1.PushRequest
+	(*PromoteRequest)(nil),            // 90: choir.v1.PromoteRequest
+	(*RollBackRequest)(nil),           // 91: choir.v1.RollBackRequest
+	(*ListReleasesRequest)(nil),       // 92: choir.v1.ListReleasesRequest
+	(*ListReleasesReply)(nil),         // 93: choir.v1.ListReleasesReply
+	(*SubmitJobRequest)(nil),          // 94: choir.v1.SubmitJobRequest
+	(*SubmitJobReply)(nil),            // 95: choir.v1.SubmitJobReply
+	(*GetJobRequest)(nil),             // 96: choir.v1.GetJobRequest
+	(*JobStatus)(nil),                 // 97: choir.v1.JobStatus
+	(*SlowNode)(nil),                  // 98: choir.v1.SlowNode
+	(*RoundStatus)(nil),               // 99: choir.v1.RoundStatus
+	(*StatusRequest)(nil),             // 100: choir.v1.StatusRequest
+	(*StatusReply)(nil),               // 101: choir.v1.StatusReply
+	(*ReplicaStatus)(nil),             // 102: choir.v1.ReplicaStatus
+	(*BundleRequest)(nil),             // 103: choir.v1.BundleRequest
+	(*PolicyRequest)(nil),             // 104: choir.v1.PolicyRequest
+	(*Policy)(nil),                    // 105: choir.v1.Policy
+	(*DecideRequest)(nil),             // 106: choir.v1.DecideRequest
+	(*DecideReply)(nil),               // 107: choir.v1.DecideReply
+	(*ProposeRequest)(nil),            // 108: choir.v1.ProposeRequest
+	(*ProposeReply)(nil),              // 109: choir.v1.ProposeReply
+	(*PresenceRequest)(nil),           // 110: choir.v1.PresenceRequest
+	(*PresenceReply)(nil),             // 111: choir.v1.PresenceReply
+	(*NodeServing)(nil),               // 112: choir.v1.NodeServing
+	(*Sighting)(nil),                  // 113: choir.v1.Sighting
+	(*NodeDecline)(nil),               // 114: choir.v1.NodeDecline
+	(*SignHeadRequest)(nil),           // 115: choir.v1.SignHeadRequest
+	(*SignHeadReply)(nil),             // 116: choir.v1.SignHeadReply
+	(*CommittedRequest)(nil),          // 117: choir.v1.CommittedRequest
+	(*CommittedReply)(nil),            // 118: choir.v1.CommittedReply
+	(*Command)(nil),                   // 119: choir.v1.Command
+	(*RestoreCluster)(nil),            // 120: choir.v1.RestoreCluster
+	(*Genesis)(nil),                   // 121: choir.v1.Genesis
+	(*CoordinatorEntry)(nil),          // 122: choir.v1.CoordinatorEntry
+	(*AnnounceEpoch)(nil),             // 123: choir.v1.AnnounceEpoch
+	(*CreateToken)(nil),               // 124: choir.v1.CreateToken
+	(*Enrol)(nil),                     // 125: choir.v1.Enrol
+	(*SubmitJob)(nil),                 // 126: choir.v1.SubmitJob
+	(*Prices)(nil),                    // 127: choir.v1.Prices
+	(*OpenRound)(nil),                 // 128: choir.v1.OpenRound
+	(*AcceptBatch)(nil),               // 129: choir.v1.AcceptBatch
+	(*Accepted)(nil),                  // 130: choir.v1.Accepted
+	(*CutRound)(nil),                  // 131: choir.v1.CutRound
+	(*Charge)(nil),                    // 132: choir.v1.Charge
+	(*CloseRound)(nil),                // 133: choir.v1.CloseRound
+	(*AbandonRound)(nil),              // 134: choir.v1.AbandonRound
+	(*PublishRelease)(nil),            // 135: choir.v1.PublishRelease
+	(*RecordIncident)(nil),            // 136: choir.v1.RecordIncident
+	(*RevokeToken)(nil),               // 137: choir.v1.RevokeToken
+	(*RevokeNode)(nil),                // 138: choir.v1.RevokeNode
+	(*RevokePerson)(nil),              // 139: choir.v1.RevokePerson
+	(*RequestJoin)(nil),               // 140: choir.v1.RequestJoin
+	(*ApproveCoordinator)(nil),        // 141: choir.v1.ApproveCoordinator
+	(*RemoveCoordinator)(nil),         // 142: choir.v1.RemoveCoordinator
+	(*SignRoster)(nil),                // 143: choir.v1.SignRoster
+	(*ControlJob)(nil),                // 144: choir.v1.ControlJob
+	(*EndJob)(nil),                    // 145: choir.v1.EndJob
+	(*RotateRoot)(nil),                // 146: choir.v1.RotateRoot
+	(*CertifiedCoordinator)(nil),      // 147: choir.v1.CertifiedCoordinator
+	(*RenewCoordinator)(nil),          // 148: choir.v1.RenewCoordinator
+	(*AdmitOfficer)(nil),              // 149: choir.v1.AdmitOfficer
+	(*DeleteJob)(nil),                 // 150: choir.v1.DeleteJob
+	(*DeleteRelease)(nil),             // 151: choir.v1.DeleteRelease
+	(*RollBack)(nil),                  // 152: choir.v1.RollBack
+	(*PromoteRelease)(nil),            // 153: choir.v1.PromoteRelease
+	(*Decide)(nil),                    // 154: choir.v1.Decide
+	(*RequireOfficer)(nil),            // 155: choir.v1.RequireOfficer
+	(*AdoptProtocol)(nil),             // 156: choir.v1.AdoptProtocol
+	(*BackupRequest)(nil),             // 157: choir.v1.BackupRequest
+	(*RestorationRequest)(nil),        // 158: choir.v1.RestorationRequest
+	(*RestorationReply)(nil),          // 159: choir.v1.RestorationReply
+	nil,                               // 160: choir.v1.PollRequest.VersionsEntry
+	nil,                               // 161: choir.v1.CreateTokenRequest.LabelsEntry
+	nil,                               // 162: choir.v1.TokenStatus.LabelsEntry
+	nil,                               // 163: choir.v1.NodeStatus.LabelsEntry
+	nil,                               // 164: choir.v1.CreateToken.LabelsEntry
 }
 var file_choir_v1_choir_proto_depIdxs = []int32{
-	119, // 0: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
-	11,  // 1: choir.v1.PollRequest.done:type_name -> choir.v1.RoundKey
-	156, // 2: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
-	11,  // 3: choir.v1.PollRequest.finished:type_name -> choir.v1.RoundKey
-	18,  // 4: choir.v1.PollRequest.declined:type_name -> choir.v1.Decline
-	11,  // 5: choir.v1.PollRequest.uncertain:type_name -> choir.v1.RoundKey
-	17,  // 6: choir.v1.PollRequest.unfit:type_name -> choir.v1.Unfit
-	13,  // 7: choir.v1.PollRequest.working:type_name -> choir.v1.Progress
-	14,  // 8: choir.v1.PollRequest.report:type_name -> choir.v1.NodeReport
-	16,  // 9: choir.v1.PollRequest.serving:type_name -> choir.v1.Serving
-	11,  // 10: choir.v1.Progress.key:type_name -> choir.v1.RoundKey
-	1,   // 11: choir.v1.Progress.stage:type_name -> choir.v1.Stage
-	15,  // 12: choir.v1.NodeReport.models:type_name -> choir.v1.ModelReport
-	11,  // 13: choir.v1.Decline.key:type_name -> choir.v1.RoundKey
-	23,  // 14: choir.v1.PollReply.task:type_name -> choir.v1.Task
-	21,  // 15: choir.v1.PollReply.addresses:type_name -> choir.v1.UploadAddress
-	22,  // 16: choir.v1.PollReply.releases:type_name -> choir.v1.ReleaseRef
-	20,  // 17: choir.v1.PollReply.ended:type_name -> choir.v1.RoundEnd
-	22,  // 18: choir.v1.PollReply.canaries:type_name -> choir.v1.ReleaseRef
-	11,  // 19: choir.v1.RoundEnd.key:type_name -> choir.v1.RoundKey
-	11,  // 20: choir.v1.Task.key:type_name -> choir.v1.RoundKey
-	0,   // 21: choir.v1.Task.kind:type_name -> choir.v1.RoundKind
-	24,  // 22: choir.v1.Task.job:type_name -> choir.v1.JobSpec
-	10,  // 23: choir.v1.Task.keys:type_name -> choir.v1.EpochKey
-	9,   // 24: choir.v1.Task.signatures:type_name -> choir.v1.Signature
-	26,  // 25: choir.v1.JobSpec.where:type_name -> choir.v1.LabelMatch
-	25,  // 26: choir.v1.JobSpec.examples:type_name -> choir.v1.Examples
-	22,  // 27: choir.v1.JobSpec.start:type_name -> choir.v1.ReleaseRef
-	28,  // 28: choir.v1.UploadRequest.header:type_name -> choir.v1.UploadHeader
-	11,  // 29: choir.v1.UploadHeader.key:type_name -> choir.v1.RoundKey
-	31,  // 30: choir.v1.UploadReply.outcome:type_name -> choir.v1.Outcome
-	11,  // 31: choir.v1.OutcomeRequest.key:type_name -> choir.v1.RoundKey
-	32,  // 32: choir.v1.Outcome.receipt:type_name -> choir.v1.Receipt
-	33,  // 33: choir.v1.Outcome.refusal:type_name -> choir.v1.Refusal
-	9,   // 34: choir.v1.Receipt.signatures:type_name -> choir.v1.Signature
-	9,   // 35: choir.v1.Refusal.signatures:type_name -> choir.v1.Signature
-	41,  // 36: choir.v1.Release.variants:type_name -> choir.v1.Variant
-	9,   // 37: choir.v1.Release.signatures:type_name -> choir.v1.Signature
-	39,  // 38: choir.v1.Release.canary:type_name -> choir.v1.Canary
-	55,  // 39: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
-	40,  // 40: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
-	40,  // 41: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
-	42,  // 42: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
-	43,  // 43: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
-	157, // 44: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
-	48,  // 45: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
-	158, // 46: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
-	53,  // 47: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
-	159, // 48: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
-	56,  // 49: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
-	14,  // 50: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
-	54,  // 51: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
-	54,  // 52: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
-	63,  // 53: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
-	70,  // 54: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
-	143, // 55: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	71,  // 56: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
-	143, // 57: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	143, // 58: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	94,  // 59: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
-	91,  // 60: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
-	35,  // 61: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
-	38,  // 62: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
-	24,  // 63: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
-	96,  // 64: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
-	111, // 65: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
-	41,  // 66: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
-	95,  // 67: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
-	13,  // 68: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
-	0,   // 69: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
-	42,  // 70: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
-	99,  // 71: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
-	11,  // 72: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
-	22,  // 73: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
-	111, // 74: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
-	110, // 75: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
-	109, // 76: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
-	16,  // 77: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
-	13,  // 78: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
-	14,  // 79: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
-	9,   // 80: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
-	118, // 81: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
-	120, // 82: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
-	121, // 83: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
-	122, // 84: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
-	123, // 85: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
-	125, // 86: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
-	126, // 87: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
-	128, // 88: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
-	129, // 89: choir.v1.Command.charge:type_name -> choir.v1.Charge
-	130, // 90: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
-	131, // 91: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
-	132, // 92: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
-	133, // 93: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
-	141, // 94: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
-	134, // 95: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
-	135, // 96: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
-	136, // 97: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
-	137, // 98: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
-	138, // 99: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
-	139, // 100: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
-	140, // 101: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
-	142, // 102: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
-	144, // 103: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
-	145, // 104: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
-	152, // 105: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
-	146, // 106: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
-	147, // 107: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
-	117, // 108: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
-	148, // 109: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
-	149, // 110: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
-	150, // 111: choir.v1.Command.decide:type_name -> choir.v1.Decide
-	151, // 112: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
-	119, // 113: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
-	10,  // 114: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
-	160, // 115: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
-	24,  // 116: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
-	124, // 117: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
-	11,  // 118: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
-	0,   // 119: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
-	11,  // 120: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
-	127, // 121: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
-	11,  // 122: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
-	11,  // 123: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
-	11,  // 124: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
-	42,  // 125: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
-	11,  // 126: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
-	11,  // 127: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
-	41,  // 128: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
-	42,  // 129: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
-	11,  // 130: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
-	143, // 131: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	143, // 132: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	2,   // 133: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
-	4,   // 134: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
-	7,   // 135: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
-	5,   // 136: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
-	12,  // 137: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
-	27,  // 138: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
-	30,  // 139: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
-	34,  // 140: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
-	37,  // 141: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
-	44,  // 142: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
-	46,  // 143: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
-	49,  // 144: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
-	51,  // 145: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
-	57,  // 146: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
-	59,  // 147: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
-	61,  // 148: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
-	64,  // 149: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
-	68,  // 150: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
-	72,  // 151: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
-	74,  // 152: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
-	76,  // 153: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
-	66,  // 154: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
-	78,  // 155: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
-	80,  // 156: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
-	89,  // 157: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
-	91,  // 158: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
-	93,  // 159: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
-	93,  // 160: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
-	37,  // 161: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
-	34,  // 162: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
-	97,  // 163: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
-	100, // 164: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
-	82,  // 165: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
-	84,  // 166: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
-	153, // 167: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
-	88,  // 168: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
-	87,  // 169: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
-	86,  // 170: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
-	101, // 171: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
-	103, // 172: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
-	154, // 173: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
-	105, // 174: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
-	35,  // 175: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
-	34,  // 176: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
-	107, // 177: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
-	112, // 178: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
-	114, // 179: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
-	3,   // 180: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
-	3,   // 181: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
-	8,   // 182: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
-	6,   // 183: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
-	19,  // 184: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
-	29,  // 185: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
-	31,  // 186: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
-	35,  // 187: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
-	38,  // 188: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
-	45,  // 189: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
-	47,  // 190: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
-	50,  // 191: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
-	52,  // 192: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
-	58,  // 193: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
-	60,  // 194: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
-	62,  // 195: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
-	65,  // 196: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
-	69,  // 197: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
-	73,  // 198: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
-	75,  // 199: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
-	77,  // 200: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
-	67,  // 201: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
-	79,  // 202: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
-	81,  // 203: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
-	90,  // 204: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
-	92,  // 205: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
-	94,  // 206: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
-	94,  // 207: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
-	38,  // 208: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
-	35,  // 209: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
-	98,  // 210: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
-	35,  // 211: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
-	83,  // 212: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
-	85,  // 213: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
-	35,  // 214: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
-	38,  // 215: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
-	38,  // 216: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
-	92,  // 217: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
-	102, // 218: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
-	104, // 219: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
-	155, // 220: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
-	106, // 221: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
-	36,  // 222: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
-	35,  // 223: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
-	108, // 224: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
-	113, // 225: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
-	115, // 226: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
-	180, // [180:227] is the sub-list for method output_type
-	133, // [133:180] is the sub-list for method input_type
-	133, // [133:133] is the sub-list for extension type_name
-	133, // [133:133] is the sub-list for extension extendee
-	0,   // [0:133] is the sub-list for field type_name
+	9,   // 0: choir.v1.CatchUpReply.chain:type_name -> choir.v1.RosterLink
+	122, // 1: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
+	14,  // 2: choir.v1.PollRequest.done:type_name -> choir.v1.RoundKey
+	160, // 3: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
+	14,  // 4: choir.v1.PollRequest.finished:type_name -> choir.v1.RoundKey
+	21,  // 5: choir.v1.PollRequest.declined:type_name -> choir.v1.Decline
+	14,  // 6: choir.v1.PollRequest.uncertain:type_name -> choir.v1.RoundKey
+	20,  // 7: choir.v1.PollRequest.unfit:type_name -> choir.v1.Unfit
+	16,  // 8: choir.v1.PollRequest.working:type_name -> choir.v1.Progress
+	17,  // 9: choir.v1.PollRequest.report:type_name -> choir.v1.NodeReport
+	19,  // 10: choir.v1.PollRequest.serving:type_name -> choir.v1.Serving
+	14,  // 11: choir.v1.Progress.key:type_name -> choir.v1.RoundKey
+	1,   // 12: choir.v1.Progress.stage:type_name -> choir.v1.Stage
+	18,  // 13: choir.v1.NodeReport.models:type_name -> choir.v1.ModelReport
+	14,  // 14: choir.v1.Decline.key:type_name -> choir.v1.RoundKey
+	26,  // 15: choir.v1.PollReply.task:type_name -> choir.v1.Task
+	24,  // 16: choir.v1.PollReply.addresses:type_name -> choir.v1.UploadAddress
+	25,  // 17: choir.v1.PollReply.releases:type_name -> choir.v1.ReleaseRef
+	23,  // 18: choir.v1.PollReply.ended:type_name -> choir.v1.RoundEnd
+	25,  // 19: choir.v1.PollReply.canaries:type_name -> choir.v1.ReleaseRef
+	14,  // 20: choir.v1.RoundEnd.key:type_name -> choir.v1.RoundKey
+	14,  // 21: choir.v1.Task.key:type_name -> choir.v1.RoundKey
+	0,   // 22: choir.v1.Task.kind:type_name -> choir.v1.RoundKind
+	27,  // 23: choir.v1.Task.job:type_name -> choir.v1.JobSpec
+	13,  // 24: choir.v1.Task.keys:type_name -> choir.v1.EpochKey
+	12,  // 25: choir.v1.Task.signatures:type_name -> choir.v1.Signature
+	29,  // 26: choir.v1.JobSpec.where:type_name -> choir.v1.LabelMatch
+	28,  // 27: choir.v1.JobSpec.examples:type_name -> choir.v1.Examples
+	25,  // 28: choir.v1.JobSpec.start:type_name -> choir.v1.ReleaseRef
+	31,  // 29: choir.v1.UploadRequest.header:type_name -> choir.v1.UploadHeader
+	14,  // 30: choir.v1.UploadHeader.key:type_name -> choir.v1.RoundKey
+	34,  // 31: choir.v1.UploadReply.outcome:type_name -> choir.v1.Outcome
+	14,  // 32: choir.v1.OutcomeRequest.key:type_name -> choir.v1.RoundKey
+	35,  // 33: choir.v1.Outcome.receipt:type_name -> choir.v1.Receipt
+	36,  // 34: choir.v1.Outcome.refusal:type_name -> choir.v1.Refusal
+	12,  // 35: choir.v1.Receipt.signatures:type_name -> choir.v1.Signature
+	12,  // 36: choir.v1.Refusal.signatures:type_name -> choir.v1.Signature
+	44,  // 37: choir.v1.Release.variants:type_name -> choir.v1.Variant
+	12,  // 38: choir.v1.Release.signatures:type_name -> choir.v1.Signature
+	42,  // 39: choir.v1.Release.canary:type_name -> choir.v1.Canary
+	58,  // 40: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
+	43,  // 41: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
+	43,  // 42: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
+	45,  // 43: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
+	46,  // 44: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
+	161, // 45: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
+	51,  // 46: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
+	162, // 47: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
+	56,  // 48: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
+	163, // 49: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
+	59,  // 50: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
+	17,  // 51: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
+	57,  // 52: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
+	57,  // 53: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
+	66,  // 54: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
+	73,  // 55: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
+	147, // 56: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	74,  // 57: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
+	147, // 58: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	147, // 59: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	97,  // 60: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
+	94,  // 61: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
+	38,  // 62: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
+	41,  // 63: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
+	27,  // 64: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
+	99,  // 65: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
+	114, // 66: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
+	44,  // 67: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
+	98,  // 68: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
+	16,  // 69: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
+	0,   // 70: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
+	45,  // 71: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
+	102, // 72: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
+	14,  // 73: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
+	25,  // 74: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
+	114, // 75: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
+	113, // 76: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
+	112, // 77: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
+	19,  // 78: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
+	16,  // 79: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
+	17,  // 80: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
+	12,  // 81: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
+	121, // 82: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
+	123, // 83: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
+	124, // 84: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
+	125, // 85: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
+	126, // 86: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
+	128, // 87: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
+	129, // 88: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
+	131, // 89: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
+	132, // 90: choir.v1.Command.charge:type_name -> choir.v1.Charge
+	133, // 91: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
+	134, // 92: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
+	135, // 93: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
+	136, // 94: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
+	145, // 95: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
+	137, // 96: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
+	138, // 97: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
+	139, // 98: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
+	140, // 99: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
+	141, // 100: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
+	142, // 101: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
+	144, // 102: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
+	146, // 103: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
+	148, // 104: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
+	149, // 105: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
+	156, // 106: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
+	150, // 107: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
+	151, // 108: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
+	120, // 109: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
+	152, // 110: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
+	153, // 111: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
+	154, // 112: choir.v1.Command.decide:type_name -> choir.v1.Decide
+	155, // 113: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
+	143, // 114: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
+	122, // 115: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
+	13,  // 116: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
+	164, // 117: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
+	27,  // 118: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
+	127, // 119: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
+	14,  // 120: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
+	0,   // 121: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
+	14,  // 122: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
+	130, // 123: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
+	14,  // 124: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
+	14,  // 125: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
+	14,  // 126: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
+	45,  // 127: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
+	14,  // 128: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
+	14,  // 129: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
+	44,  // 130: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
+	45,  // 131: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
+	14,  // 132: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
+	147, // 133: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	147, // 134: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	2,   // 135: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
+	4,   // 136: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
+	10,  // 137: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
+	5,   // 138: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
+	15,  // 139: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
+	30,  // 140: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
+	33,  // 141: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
+	37,  // 142: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
+	40,  // 143: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
+	47,  // 144: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
+	49,  // 145: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
+	52,  // 146: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
+	54,  // 147: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
+	60,  // 148: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
+	62,  // 149: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
+	64,  // 150: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
+	67,  // 151: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
+	71,  // 152: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
+	75,  // 153: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
+	77,  // 154: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
+	79,  // 155: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
+	69,  // 156: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
+	81,  // 157: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
+	83,  // 158: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
+	92,  // 159: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
+	94,  // 160: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
+	96,  // 161: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
+	96,  // 162: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
+	40,  // 163: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
+	37,  // 164: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
+	100, // 165: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
+	103, // 166: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
+	85,  // 167: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
+	87,  // 168: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
+	157, // 169: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
+	91,  // 170: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
+	90,  // 171: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
+	89,  // 172: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
+	104, // 173: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
+	106, // 174: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
+	158, // 175: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
+	7,   // 176: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
+	108, // 177: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
+	38,  // 178: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
+	37,  // 179: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
+	110, // 180: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
+	115, // 181: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
+	117, // 182: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
+	3,   // 183: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
+	3,   // 184: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
+	11,  // 185: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
+	6,   // 186: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
+	22,  // 187: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
+	32,  // 188: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
+	34,  // 189: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
+	38,  // 190: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
+	41,  // 191: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
+	48,  // 192: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
+	50,  // 193: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
+	53,  // 194: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
+	55,  // 195: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
+	61,  // 196: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
+	63,  // 197: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
+	65,  // 198: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
+	68,  // 199: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
+	72,  // 200: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
+	76,  // 201: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
+	78,  // 202: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
+	80,  // 203: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
+	70,  // 204: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
+	82,  // 205: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
+	84,  // 206: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
+	93,  // 207: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
+	95,  // 208: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
+	97,  // 209: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
+	97,  // 210: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
+	41,  // 211: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
+	38,  // 212: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
+	101, // 213: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
+	38,  // 214: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
+	86,  // 215: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
+	88,  // 216: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
+	38,  // 217: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
+	41,  // 218: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
+	41,  // 219: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
+	95,  // 220: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
+	105, // 221: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
+	107, // 222: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
+	159, // 223: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
+	8,   // 224: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
+	109, // 225: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
+	39,  // 226: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
+	38,  // 227: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
+	111, // 228: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
+	116, // 229: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
+	118, // 230: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
+	183, // [183:231] is the sub-list for method output_type
+	135, // [135:183] is the sub-list for method input_type
+	135, // [135:135] is the sub-list for extension type_name
+	135, // [135:135] is the sub-list for extension extendee
+	0,   // [0:135] is the sub-list for field type_name
 }
 
 func init() { file_choir_v1_choir_proto_init() }
@@ -12839,26 +13163,26 @@ func file_choir_v1_choir_proto_init() {
 	if File_choir_v1_choir_proto != nil {
 		return
 	}
-	file_choir_v1_choir_proto_msgTypes[25].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[28].OneofWrappers = []any{
 		(*UploadRequest_Header)(nil),
 		(*UploadRequest_Chunk)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[27].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[30].OneofWrappers = []any{
 		(*UploadReply_Acknowledged)(nil),
 		(*UploadReply_Outcome)(nil),
 		(*UploadReply_Offset)(nil),
 		(*UploadReply_Wait)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[29].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[32].OneofWrappers = []any{
 		(*Outcome_Receipt)(nil),
 		(*Outcome_Refusal)(nil),
 		(*Outcome_Pending)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[84].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[87].OneofWrappers = []any{
 		(*PushRequest_Job)(nil),
 		(*PushRequest_Model)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[114].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[117].OneofWrappers = []any{
 		(*Command_Genesis)(nil),
 		(*Command_AnnounceEpoch)(nil),
 		(*Command_CreateToken)(nil),
@@ -12891,6 +13215,7 @@ func file_choir_v1_choir_proto_init() {
 		(*Command_PromoteRelease)(nil),
 		(*Command_Decide)(nil),
 		(*Command_RequireOfficer)(nil),
+		(*Command_SignRoster)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -12898,9 +13223,9 @@ func file_choir_v1_choir_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_choir_v1_choir_proto_rawDesc), len(file_choir_v1_choir_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   159,
+			NumMessages:   163,
 			NumExtensions: 0,
-			NumServices:   8,
+			NumServices:   9,
 		},
 		GoTypes:           file_choir_v1_choir_proto_goTypes,
 		DependencyIndexes: file_choir_v1_choir_proto_depIdxs,

@@ -2152,6 +2152,116 @@ var Restorations_ServiceDesc = grpc.ServiceDesc{
 }
 
 const (
+	Rosters_CatchUp_FullMethodName = "/choir.v1.Rosters/CatchUp"
+)
+
+// RostersClient is the client API for Rosters service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// Rosters needs no client certificate: a node calls it before it trusts the coordinator or its own
+// clock.
+type RostersClient interface {
+	// CatchUp returns the coordinator's time, and the rosters from the node's to the present one.
+	CatchUp(ctx context.Context, in *CatchUpRequest, opts ...grpc.CallOption) (*CatchUpReply, error)
+}
+
+type rostersClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewRostersClient(cc grpc.ClientConnInterface) RostersClient {
+	return &rostersClient{cc}
+}
+
+func (c *rostersClient) CatchUp(ctx context.Context, in *CatchUpRequest, opts ...grpc.CallOption) (*CatchUpReply, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CatchUpReply)
+	err := c.cc.Invoke(ctx, Rosters_CatchUp_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// RostersServer is the server API for Rosters service.
+// All implementations must embed UnimplementedRostersServer
+// for forward compatibility.
+//
+// Rosters needs no client certificate: a node calls it before it trusts the coordinator or its own
+// clock.
+type RostersServer interface {
+	// CatchUp returns the coordinator's time, and the rosters from the node's to the present one.
+	CatchUp(context.Context, *CatchUpRequest) (*CatchUpReply, error)
+	mustEmbedUnimplementedRostersServer()
+}
+
+// UnimplementedRostersServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedRostersServer struct{}
+
+func (UnimplementedRostersServer) CatchUp(context.Context, *CatchUpRequest) (*CatchUpReply, error) {
+	return nil, status.Error(codes.Unimplemented, "method CatchUp not implemented")
+}
+func (UnimplementedRostersServer) mustEmbedUnimplementedRostersServer() {}
+func (UnimplementedRostersServer) testEmbeddedByValue()                 {}
+
+// UnsafeRostersServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to RostersServer will
+// result in compilation errors.
+type UnsafeRostersServer interface {
+	mustEmbedUnimplementedRostersServer()
+}
+
+func RegisterRostersServer(s grpc.ServiceRegistrar, srv RostersServer) {
+	// If the following call panics, it indicates UnimplementedRostersServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&Rosters_ServiceDesc, srv)
+}
+
+func _Rosters_CatchUp_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CatchUpRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RostersServer).CatchUp(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Rosters_CatchUp_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RostersServer).CatchUp(ctx, req.(*CatchUpRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// Rosters_ServiceDesc is the grpc.ServiceDesc for Rosters service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var Rosters_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "choir.v1.Rosters",
+	HandlerType: (*RostersServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "CatchUp",
+			Handler:    _Rosters_CatchUp_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
+	Metadata: "choir/v1/choir.proto",
+}
+
+const (
 	Peers_Propose_FullMethodName   = "/choir.v1.Peers/Propose"
 	Peers_PutBlob_FullMethodName   = "/choir.v1.Peers/PutBlob"
 	Peers_FetchBlob_FullMethodName = "/choir.v1.Peers/FetchBlob"

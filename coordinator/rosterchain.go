@@ -1,0 +1,154 @@
+package coordinator
+
+import (
+	"context"
+	"crypto/ed25519"
+	"errors"
+	"fmt"
+	"time"
+
+	"choir.example/coordinator/internal/cluster"
+	"choir.example/coordinator/state"
+	"choir.example/internal/pause"
+	"choir.example/internal/protocol"
+	"choir.example/privacy/audit"
+	"choir.example/privacy/seal"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+const (
+	nonceBytes  = 32
+	resignAgain = 100 * time.Millisecond
+)
+
+// signChain commits this coordinator's signature for each roster that lists it. The signatures then
+// outlive it, for nodes that are off now.
+func (c *Coordinator) signChain(ctx context.Context) {
+	for ctx.Err() == nil {
+		changed := c.replica.Changed()
+		s := c.replica.State()
+		r, ok := c.unsignedRoster(s)
+		if !ok {
+			select {
+			case <-ctx.Done():
+			case <-changed:
+			}
+			continue
+		}
+		if !c.shows(s) { // nodes that get the roster expect its certificates in handshakes
+			pause.For(ctx, resignAgain)
+			continue
+		}
+		sign := &choirv1.SignRoster{Version: r.Version, Signer: c.cfg.Name,
+			Signature: r.Sign(c.cfg.Name, c.certificates.Load().key()).Signature}
+		cmd := &choirv1.Command{Body: &choirv1.Command_SignRoster{SignRoster: sign}}
+		if err := c.proposer.Commit(ctx, cmd, nil); err != nil && ctx.Err() == nil {
+			c.deps.Log.Warn("roster not signed yet", "roster", r.Version, "error", err)
+			pause.For(ctx, rosterAgain)
+		}
+	}
+}
+
+// unsignedRoster returns the oldest roster in the chain that lacks this coordinator's signature.
+func (c *Coordinator) unsignedRoster(s *state.State) (audit.Roster, bool) {
+	for _, l := range s.RosterChain {
+		if l.Roster.SignatureOf(c.cfg.Name) == nil && l.Roster.Lists(c.cfg.Name, c.publicKey()) {
+			return l.Roster, true
+		}
+	}
+	return audit.Roster{}, false
+}
+
+func (c *Coordinator) publicKey() ed25519.PublicKey {
+	return c.certificates.Load().key().Public().(ed25519.PublicKey)
+}
+
+// resign returns this coordinator's consent to its removal. It returns nil while the chain lacks
+// one of its signatures, which it could not give later.
+func (c *Coordinator) resign(s *state.State) []byte {
+	if _, owes := c.unsignedRoster(s); owes {
+		return nil
+	}
+	return s.PresentRoster().Resign(c.certificates.Load().key())
+}
+
+// resignation asks a coordinator to consent to its removal. Nodes follow only a majority of their
+// roster, so the removal goes without consent only if those that stay are such a majority.
+func (c operatorsService) resignation(
+	ctx context.Context, s *state.State, leaving string,
+) ([]byte, error) {
+	if s.Speaks() < protocol.V3 {
+		if len(s.Coordinators)-1 < s.Majority() {
+			return nil, errors.New("nodes could not follow the one that stays; " +
+				"first upgrade both coordinators, or let a third one join")
+		}
+		return nil, nil
+	}
+	if signature := c.awaitResignation(ctx, s, leaving); signature != nil {
+		return signature, nil
+	}
+	if stay := c.answering(ctx, s, leaving); stay < s.Majority() {
+		return nil, fmt.Errorf("it has not signed the next roster, and nodes would not follow the "+
+			"%d of %d that can; start the coordinators that are down, and try again",
+			stay, len(s.Coordinators))
+	}
+	return nil, nil
+}
+
+// awaitResignation returns nil if the coordinator does not answer, or does not sign in time.
+func (c operatorsService) awaitResignation(
+	ctx context.Context, s *state.State, leaving string,
+) []byte {
+	ctx, cancel := context.WithTimeout(ctx, cluster.PeerTimeout)
+	defer cancel()
+	v, _ := s.Coordinator(leaving)
+	for {
+		reply := c.peers.Ask(ctx, []state.Coordinator{v}, &choirv1.PresenceRequest{Resign: true})[leaving]
+		if leaving == c.cfg.Name {
+			reply = &choirv1.PresenceReply{Resignation: c.resign(c.replica.State())}
+		}
+		if s.PresentRoster().Resigned(leaving, reply.GetResignation()) {
+			return reply.Resignation
+		}
+		if reply == nil || pause.For(ctx, resignAgain) != nil {
+			return nil
+		}
+	}
+}
+
+// rostersService answers nodes that have lost track of the coordinators or of the time.
+type rostersService struct {
+	choirv1.UnimplementedRostersServer
+	*Coordinator
+}
+
+// CatchUp returns this coordinator's time, and the rosters from the node's to the present one.
+func (c rostersService) CatchUp(
+	_ context.Context, req *choirv1.CatchUpRequest,
+) (*choirv1.CatchUpReply, error) {
+	if len(req.Nonce) != nonceBytes {
+		return nil, status.Errorf(codes.InvalidArgument, "catch up: nonce of %d bytes, want %d",
+			len(req.Nonce), nonceBytes)
+	}
+	present, s, now := c.roster.Load(), c.replica.State(), c.deps.Now().UnixMilli()
+	reply := &choirv1.CatchUpReply{TimeMs: now, Restored: s.Restored.Record,
+		TimeSignature: seal.SignTime(c.certificates.Load().key(), req.Nonce, now)}
+	if present == nil || present.Version <= req.Roster {
+		return reply, nil
+	}
+	last := &choirv1.RosterLink{Roster: present.encoded}
+	for _, l := range s.RosterChain {
+		switch v := l.Roster.Version; {
+		case v == present.Version:
+			last.Resignation = l.Resignation
+		case req.Roster < v && v < present.Version:
+			reply.Chain = append(reply.Chain,
+				&choirv1.RosterLink{Roster: l.Roster.Encode(), Resignation: l.Resignation})
+		}
+	}
+	reply.Chain = append(reply.Chain, last)
+	return reply, nil
+}

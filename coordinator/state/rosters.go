@@ -1,0 +1,62 @@
+package state
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"choir.example/internal/protocol"
+	"choir.example/internal/slim"
+	"choir.example/privacy/audit"
+	"choir.example/privacy/seal"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// PresentRoster returns the list of coordinators, unsigned.
+func (s *State) PresentRoster() audit.Roster {
+	r := audit.Roster{Cluster: s.Cluster, Version: s.RosterVersion()}
+	for _, v := range s.Coordinators {
+		r.Coordinators = append(r.Coordinators,
+			audit.Coordinator{Name: v.Name, Address: v.Address, Chain: s.Shown(v)})
+	}
+	return r
+}
+
+// extendChain adds the present roster to the chain, unless it is there. The founders' roster needs
+// no link, because no node has an older one.
+func (t *transition) extendChain(resignation []byte) {
+	n := len(t.RosterChain)
+	if t.Speaks() < protocol.V3 || t.Voters == 0 ||
+		n > 0 && t.RosterChain[n-1].Roster.Version == t.Voters {
+		return
+	}
+	t.RosterChain = append(slices.Clone(t.RosterChain),
+		audit.RosterLink{Roster: t.PresentRoster(), Resignation: resignation})
+}
+
+// signRoster adds the signature of one of its coordinators to a roster in the chain.
+func (t *transition) signRoster(c *choirv1.SignRoster) error {
+	i := slices.IndexFunc(t.RosterChain,
+		func(l audit.RosterLink) bool { return l.Roster.Version == c.Version })
+	if i < 0 {
+		return fmt.Errorf("roster %d is not in the chain", c.Version)
+	}
+	r := t.RosterChain[i].Roster
+	signer, ok := r.Find(c.Signer)
+	if !ok {
+		return fmt.Errorf("coordinator %q is not in roster %d", c.Signer, c.Version)
+	}
+	keys, err := audit.Issued(signer.Chain, nil)
+	if err != nil || !seal.Verify(keys.Key, audit.DomainRoster, r.Message(), c.Signature) {
+		return fmt.Errorf("roster %d is not signed by the key of %s", c.Version, c.Signer)
+	}
+	if r.SignatureOf(c.Signer) != nil {
+		return nil // signed before
+	}
+	r.Signatures = append(slices.Clone(r.Signatures),
+		audit.Signature{Signer: c.Signer, Signature: c.Signature})
+	slim.Sort(r.Signatures, func(a, b audit.Signature) int { return cmp.Compare(a.Signer, b.Signer) })
+	t.RosterChain = slices.Clone(t.RosterChain)
+	t.RosterChain[i].Roster = r
+	return nil
+}

@@ -1,0 +1,27 @@
+package seal
+
+import (
+	"crypto/ed25519"
+
+	"choir.example/internal/canon"
+)
+
+const domainTime = "choir/time/v1"
+
+// SignTime returns a coordinator's signature over its time, in Unix milliseconds, and the nonce of
+// the node that asked for it.
+func SignTime(key ed25519.PrivateKey, nonce []byte, timeMS int64) []byte {
+	return Sign(key, domainTime, timeMessage(nonce, timeMS))
+}
+
+// VerifyTime checks what SignTime returned.
+func VerifyTime(key ed25519.PublicKey, nonce []byte, timeMS int64, signature []byte) bool {
+	return Verify(key, domainTime, timeMessage(nonce, timeMS), signature)
+}
+
+func timeMessage(nonce []byte, timeMS int64) []byte {
+	var w canon.Writer
+	w.Bytes(nonce)
+	w.Int(timeMS)
+	return w.Buf
+}
