@@ -32,28 +32,44 @@ func rankAddresses(node string, addresses []string) []string {
 }
 
 // firstAddresses returns the addresses with which a node starts.
-func firstAddresses(id *identity) []string { return rankAddresses(id.name, id.addresses) }
+func firstAddresses(id *identity) []string { return id.addressesFrom(id.roster.addresses()) }
 
-// setAddresses takes the addresses that a coordinator recommends. They leave out coordinators that
-// cannot open the task's updates. The addresses from the node's token come last.
+// addressesFrom returns some preferred addresses, then the others in the roster, then those with
+// which the node enrolled.
+func (id *identity) addressesFrom(preferred []string) (all []string) {
+	for _, some := range [][]string{preferred, id.roster.addresses(), id.addresses} {
+		all = append(all, rankAddresses(id.name, unknownAddresses(some, all))...)
+	}
+	return all
+}
+
+// unknownAddresses returns those that are not known yet, each once, and at most maxAddresses.
+func unknownAddresses(addresses, known []string) (out []string) {
+	for _, a := range addresses {
+		if a != "" && !slices.Contains(known, a) && !slices.Contains(out, a) && len(out) < maxAddresses {
+			out = append(out, a)
+		}
+	}
+	return out
+}
+
+// setAddresses prefers the addresses that a coordinator recommends. They leave out coordinators
+// that cannot open the task's updates.
 func (c *client) setAddresses(advised []*choirv1.UploadAddress) {
-	if len(advised) == 0 {
-		return
-	}
-	var named, rest []string
+	var named []string
 	for _, a := range advised {
-		if a.Address != "" && !slices.Contains(named, a.Address) && len(named) < maxAddresses {
-			named = append(named, a.Address)
-		}
+		named = append(named, a.Address)
 	}
-	for _, a := range c.id.addresses {
-		if !slices.Contains(named, a) {
-			rest = append(rest, a)
-		}
+	if len(named) > 0 {
+		c.useAddresses(named)
 	}
+}
+
+func (c *client) useAddresses(preferred []string) {
+	all := c.id.addressesFrom(preferred)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.addresses = append(rankAddresses(c.id.name, named), rankAddresses(c.id.name, rest)...)
+	c.addresses = all
 	gone := func(address string) bool { return !slices.Contains(c.addresses, address) }
 	c.hangUp(gone) // these are not used any more
 	c.failed = slices.DeleteFunc(c.failed, func(f failure) bool { return gone(f.address) })
@@ -72,7 +88,7 @@ func (c *client) order() []string {
 	now := c.now()
 	var last []string
 	for _, f := range c.failed {
-		if now.Sub(f.at) < failureMemory && slices.Contains(c.addresses, f.address) {
+		if now.Sub(f.at).Abs() < failureMemory && slices.Contains(c.addresses, f.address) {
 			last = append(last, f.address)
 		}
 	}

@@ -5,11 +5,16 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
 	"runtime/debug"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
+	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 )
 
@@ -22,13 +27,34 @@ func clockError(err error, now time.Time) error {
 		now.UTC().Format("2006-01-02 15:04:05 MST"))
 }
 
-// clock is the machine's clock with a lower bound: it never returns a time before this program was
-// built or the node was certified. So a machine without a battery clock can connect before it has
-// reached a time server.
+const (
+	clockFile = "clock"
+	// clockTolerance is how far two clocks may differ and still agree. Certificates are backdated by
+	// five minutes.
+	clockTolerance = 2 * time.Minute
+)
+
+func isNear(a, b time.Time) bool { return a.Sub(b).Abs() <= clockTolerance }
+
+// clock is the node's time. That is the machine's, unless a majority of the coordinators has told
+// another, or it precedes something that the node has verified. The node never sets the machine's
+// clock.
 type clock struct {
-	now   func() time.Time
-	floor atomic.Int64 // Unix milliseconds
+	now     func() time.Time // the machine's
+	doubted atomic.Bool      // the coordinators should be asked
+	path    string           // keeps the last borrowed time
+	box     *seal.Box
+
+	mu sync.Mutex // guards the fields below
+	// the latest of: the program's build, the node's certificate, the last borrowed time
+	floor    clockReading
+	borrowed clockReading // zero while the machine's clock counts
 }
+
+// clockReading is a time that goes on with the running time, whatever happens to the machine's clock.
+type clockReading struct{ was, taken time.Time }
+
+func (r clockReading) now() time.Time { return r.was.Add(time.Since(r.taken)) }
 
 func newClock(now func() time.Time, floor time.Time) *clock {
 	c := &clock{now: now}
@@ -37,20 +63,102 @@ func newClock(now func() time.Time, floor time.Time) *clock {
 	return c
 }
 
+// keepIn reads the last borrowed time from a directory, and saves later ones there.
+func (c *clock) keepIn(dir string, box *seal.Box) error {
+	c.path, c.box = filepath.Join(dir, clockFile), box
+	plain, ok, err := readSealed(c.path, box)
+	if err != nil {
+		return err
+	}
+	var last time.Time
+	if err := last.UnmarshalText(plain); ok && err != nil {
+		return fmt.Errorf("clock %s: %w; remove it", c.path, err)
+	}
+	c.atLeast(last)
+	c.doubted.Store(c.now().Before(c.floor.was))
+	return nil
+}
+
 // atLeast raises the lower bound.
 func (c *clock) atLeast(t time.Time) {
-	for old := c.floor.Load(); t.UnixMilli() > old &&
-		!c.floor.CompareAndSwap(old, t.UnixMilli()); old = c.floor.Load() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if t.After(c.floor.was) {
+		c.floor = clockReading{t, time.Now()}
 	}
 }
 
 // Now returns the time.
 func (c *clock) Now() time.Time {
-	now, floor := c.now(), time.UnixMilli(c.floor.Load())
-	if now.Before(floor) {
-		return floor
+	now := c.now()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case !c.borrowed.was.IsZero():
+		return c.borrowed.now()
+	case now.Before(c.floor.was):
+		return c.floor.now()
 	}
 	return now
+}
+
+// compare doubts the clock if one coordinator's time differs. 0 is no time.
+func (c *clock) compare(unixMS int64) {
+	if c != nil && unixMS != 0 && !isNear(c.Now(), time.UnixMilli(unixMS)) {
+		c.doubted.Store(true)
+	}
+}
+
+// blame doubts the clock if a certificate is not valid by it, and adds the time to the error.
+func (c *clock) blame(err error) error {
+	if c == nil || !errors.Is(err, seal.ErrExpired) {
+		return err
+	}
+	c.doubted.Store(true)
+	return clockError(err, c.Now())
+}
+
+// borrow takes the time of a majority. If the machine agrees, its clock counts again, even below
+// the bound: so nodes recover after the coordinators' own clocks were ahead.
+func (c *clock) borrow(t time.Time) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if isNear(c.now(), t) {
+		c.borrowed, c.floor = clockReading{}, clockReading{t.Add(-clockTolerance), time.Now()}
+		c.doubted.Store(false)
+		return os.RemoveAll(c.path)
+	}
+	if t.Add(clockTolerance).Before(c.floor.was) {
+		return fmt.Errorf("their time is before %s, which this node has verified; "+
+			"set this machine's clock, or theirs", c.floor.was.UTC().Format(time.DateTime))
+	}
+	if c.borrowed = (clockReading{t, time.Now()}); t.After(c.floor.was) {
+		c.floor = c.borrowed
+	}
+	c.doubted.Store(false)
+	text := c.floor.was.UTC().AppendFormat(nil, time.RFC3339)
+	return seal.WriteFile(c.path, c.box.Seal([]byte(clockFile), text))
+}
+
+// majorityTime returns the median of the times on which a majority of a roster agrees. A
+// coordinator counts once, and only if its certificate is valid at the time that it tells.
+func majorityTime(r audit.Roster, heard []testimony) (time.Time, error) {
+	told := map[string]time.Time{}
+	for _, t := range heard {
+		now := t.now()
+		if r.Lists(t.who.Name, t.who.Key) && !now.Before(newestStart(t.shown)) &&
+			!now.After(t.who.Certificate.NotAfter) {
+			told[t.who.Name] = now
+		}
+	}
+	times, majority := slices.SortedFunc(maps.Values(told), time.Time.Compare), len(r.Coordinators)/2+1
+	for ; len(times) >= majority; times = times[1:] {
+		if isNear(times[0], times[majority-1]) {
+			return times[majority/2], nil
+		}
+	}
+	return time.Time{}, fmt.Errorf("no %d of the %d coordinators tell the same time; "+
+		"check that they run, and their clocks", majority, len(r.Coordinators))
 }
 
 // builtAt returns the time of the commit from which this program was built, zero if unknown.
@@ -89,14 +197,12 @@ func sayClock(config *tls.Config, now func() time.Time) *tls.Config {
 	return config
 }
 
-// openClock makes the node tell the time by its clock.
-func (n *Node) openClock() error {
-	n.clock = newClock(n.deps.Now, issued(n.id.chain))
-	if taken, now := n.clock.Now(), n.deps.Now(); taken.After(now) {
-		// read in this order: a correct clock advances in between
-		n.deps.Log.Warn("this machine's clock must be wrong; using a later time", "clock", now,
-			"taken", taken)
+// newestStart is issued for parsed certificates.
+func newestStart(certificates []*x509.Certificate) (t time.Time) {
+	for _, c := range certificates {
+		if c.NotBefore.After(t) {
+			t = c.NotBefore
+		}
 	}
-	n.deps.Now = n.clock.Now
-	return nil
+	return t
 }

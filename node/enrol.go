@@ -32,8 +32,9 @@ type identity struct {
 	root      *x509.Certificate
 	addresses []string // of coordinators
 
-	roster *rosterBook // trusted coordinators; not in the file, like the next field
+	roster *rosterBook // trusted coordinators; not in the file, like the next fields
 	roots  *rootBook   // newer roots
+	clock  *clock
 	// cache of verified coordinators; nil: no cache
 	known *seal.Known
 }
@@ -119,10 +120,12 @@ func (id *identity) mustEnrolAgain(now time.Time) bool {
 }
 
 // Enrol makes the node a member of the token's federation: it makes a key, proves that it has it,
-// and saves the certificate. An enrolled node does not change, unless its certificate has expired
-// and cannot be renewed, or the federation was restored from a backup that does not have the node.
-// Enrol may be repeated with the same token and, until it succeeds, with another token or name. The
-// key stays the same.
+// and saves the certificate. Enrol may be repeated with the same token and, until it succeeds, with
+// another token or name. The key stays the same.
+//
+// An enrolled node keeps the token, to find and trust the coordinators that made it if it has lost
+// track of them. It enrols again only if its certificate is too old to renew, or the federation was
+// restored from a backup that does not have the node.
 func Enrol(ctx context.Context, cfg Config, deps Deps, token *seal.Token) error {
 	if err := cfg.Validate(); err != nil {
 		return err
@@ -137,25 +140,7 @@ func Enrol(ctx context.Context, cfg Config, deps Deps, token *seal.Token) error 
 		return err
 	}
 	if id != nil && len(id.chain) > 0 {
-		if err := id.checkName(cfg); err != nil {
-			return err
-		}
-		if id.roots, err = openRoots(cfg.Dir, id.root, box, deps.Log); err != nil {
-			return err
-		}
-		if !id.mustEnrolAgain(deps.Now()) {
-			if err := id.sameFederation(token); err != nil {
-				return err
-			}
-			if token.Check(deps.Now()) == nil && id.isForgotten(ctx, deps, token) {
-				return id.join(ctx, cfg, deps, box, token)
-			}
-			deps.Log.Info("this node is enrolled already; the token is not used")
-			return nil
-		}
-	}
-	if err := token.Check(deps.Now()); err != nil {
-		return fmt.Errorf("enrol %s: %w", cfg.Name, clockError(err, deps.Now()))
+		return id.takeToken(ctx, cfg, deps, box, token)
 	}
 	if token.Role != seal.RoleNode {
 		return kind.Of(fmt.Errorf("enrol %s: the token is for the role %s, not node: %w", cfg.Name,
@@ -167,34 +152,47 @@ func Enrol(ctx context.Context, cfg Config, deps Deps, token *seal.Token) error 
 			return err
 		}
 	}
-	return id.join(ctx, cfg, deps, box, token)
+	id.name, id.addresses = cfg.Name, token.Addresses
+	s, err := openScout(cfg.Dir, box, id, deps)
+	if err != nil {
+		return err
+	}
+	s.token, deps.Now = token, id.clock.Now
+	err = id.join(ctx, cfg, deps, box, token)
+	if errors.Is(err, seal.ErrExpired) {
+		id.root = nil
+		id.clock.doubted.Store(true)
+		if s.search(ctx, token.Addresses, unmeasured).clockMoved {
+			return id.join(ctx, cfg, deps, box, token)
+		}
+	}
+	return err
 }
 
-// isForgotten reports whether the federation was restored from a backup that does not have the
-// node.
-func (id *identity) isForgotten(ctx context.Context, deps Deps, token *seal.Token) bool {
-	asking := *id
-	asking.addresses = token.Addresses
-	c := newClient(&asking, deps)
-	return errors.Is(c.askExclusion(ctx), errForgotten)
-}
+// unmeasured is the patience of a node that does not run, and so has not measured its line.
+func unmeasured(base time.Duration) time.Duration { return base }
 
 // join enrols with a token and saves the result.
 func (id *identity) join(
 	ctx context.Context, cfg Config, deps Deps, box *seal.Box, token *seal.Token,
 ) error {
-	id.name, id.addresses = cfg.Name, token.Addresses
-	err := id.save(cfg.Dir, box)
-	if err != nil {
+	if err := token.Check(deps.Now()); err != nil {
+		return fmt.Errorf("enrol %s: %w", cfg.Name, clockError(err, deps.Now()))
+	}
+	if err := id.save(cfg.Dir, box); err != nil {
 		return err
 	}
+	first := len(id.chain) == 0
 	if err := id.enrol(ctx, deps, token); err != nil {
 		return fmt.Errorf("enrol %s: %w", cfg.Name, err)
 	}
-	if err := (officers{known: true, keys: token.Officers}).save(cfg.Dir, box); err != nil {
-		return err
+	if first { // later the node warns of other officers than those that it knows
+		if err := (officers{known: true, keys: token.Officers}).save(cfg.Dir, box); err != nil {
+			return err
+		}
 	}
-	if err := id.save(cfg.Dir, box); err != nil {
+	id.addresses = token.Addresses
+	if err := errors.Join(saveToken(cfg.Dir, box, token), id.save(cfg.Dir, box)); err != nil {
 		return err
 	}
 	deps.Log.Info("node is enrolled")
@@ -243,12 +241,13 @@ func (id *identity) enrolAt(
 	ctx context.Context, deps Deps, token *seal.Token, address string, req *choirv1.EnrolRequest,
 ) error {
 	var present atomic.Pointer[x509.Certificate]
-	conn, err := rpc.DialOnce(address, deps.Dial, sayClock(id.pinned(token, deps, &present), deps.Now))
+	conn, err := rpc.DialOnce(address, dialWithin(callTimeout, deps.Dial),
+		sayClock(id.pinned(token, deps, &present), deps.Now))
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	ctx, cancel := context.WithTimeout(ctx, inquiryTimeout)
 	defer cancel()
 	reply, err := choirv1.NewEnrolmentClient(conn).Enrol(ctx, req)
 	if err != nil {
@@ -275,7 +274,7 @@ func (id *identity) pinned(
 ) *tls.Config {
 	config := seal.PinnedTLS(token.Root, deps.Now, "h2",
 		func(l seal.Lineage) { present.Store(l.Present()) })
-	verify := config.VerifyConnection
+	verify, roots := config.VerifyConnection, id.roots
 	config.VerifyConnection = func(cs tls.ConnectionState) error {
 		if err := verify(cs); err != nil || id.root == nil {
 			return err
@@ -284,17 +283,12 @@ func (id *identity) pinned(
 		if !known.Present().Equal(present.Load()) {
 			return foreignToken(id, token)
 		}
+		if roots != nil {
+			roots.learn(cs.PeerCertificates, deps.Now())
+		}
 		return nil
 	}
 	return config
-}
-
-// sameFederation refuses a token whose root the node does not know.
-func (id *identity) sameFederation(token *seal.Token) error {
-	if id.roots.knows(token.Root) {
-		return nil
-	}
-	return foreignToken(id, token)
 }
 
 func foreignToken(id *identity, token *seal.Token) error {

@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"choir.example/internal/rpc"
@@ -18,35 +17,24 @@ import (
 // If a federation loses all coordinators, a new one restores it from a backup. No roster that the
 // old coordinators signed has the new one, so the root signs it instead.
 
-const (
-	restoredAgain   = time.Second // minimum time between two searches
-	restoredTimeout = 3 * time.Second
-)
-
-// findRestored checks whether the root has restored the federation with another coordinator. It
-// does so only after a coordinator was refused because it is not in the roster.
-func (n *Node) findRestored(ctx context.Context) {
-	now := n.deps.Now()
-	if !n.id.roster.sawUnlisted.Load() || now.Sub(n.restoreChecked) < restoredAgain {
-		return
+// findRestored asks unlisted coordinators for the root's record of a restore. Those of protocol 2
+// have no chain of rosters.
+func (n *Node) findRestored(ctx context.Context, addresses []string) {
+	ask := func(ctx context.Context, address string) restoration {
+		answer, _ := n.client.restorationAt(ctx, address, 0) // it then has no record
+		return answer
 	}
-	n.id.roster.sawUnlisted.Store(false)
-	n.restoreChecked = now
-	for _, answer := range n.client.restorations(ctx) {
-		taken, err := n.id.roster.restore(answer, n.id, now)
+	for answer := range inquireAll(ctx, addresses, ask) {
+		if len(answer.record) == 0 {
+			continue
+		}
+		err := n.id.roster.restore(answer, n.id, n.deps.Now())
 		if later, ok := errors.AsType[*laterRestore](err); ok {
 			// tells the coordinator, and so the operator
 			_, _ = n.client.restorationAt(ctx, answer.address, later.followed)
 		}
-		if err != nil && n.rosterWarning != err.Error() {
-			n.rosterWarning = err.Error()
-			n.deps.Log.Warn("restored federation refused", "error", err)
-		}
-		if taken {
-			n.deps.Log.Warn("the federation was restored: the old coordinators are not trusted any more",
-				"roster", n.id.roster.version())
-			n.client.hangUpAll()
-			n.client.reachability.askAgain()
+		if err != nil {
+			n.warnOnce("restored federation refused", err)
 		}
 	}
 }
@@ -68,23 +56,23 @@ func (e *laterRestore) Error() string {
 
 // restore trusts the coordinator of a restore instead of the present roster, if the present root
 // signed the restore and it is newer than the roster.
-func (b *rosterBook) restore(answer restoration, id *identity, now time.Time) (bool, error) {
+func (b *rosterBook) restore(answer restoration, id *identity, now time.Time) error {
 	r, err := audit.Decode(answer.record)
 	if err != nil {
-		return false, err
+		return err
 	}
 	restored, ok := r.(*audit.Restored)
 	if !ok {
-		return false, fmt.Errorf("the answer is another record: %v", r.Kind())
+		return fmt.Errorf("the answer is another record: %v", r.Kind())
 	}
 	if err := restored.Verify(id.trusted()); err != nil {
-		return false, clockError(err, now)
+		return clockError(err, now)
 	}
 	next := restored.Roster()
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.current == nil {
-		return false, nil
+		return nil
 	}
 	if next.Version <= b.current.Version {
 		key, err := audit.Issued(restored.Coordinator.Chain, nil)
@@ -92,43 +80,9 @@ func (b *rosterBook) restore(answer restoration, id *identity, now time.Time) (b
 			!b.current.Lists(restored.Coordinator.Name, key.Key) {
 			err = &laterRestore{restored.Number, audit.RestoreBefore(b.current.Version)}
 		}
-		return false, err
-	}
-	if err := b.keep(next, next.Encode()); err != nil {
-		return false, err
-	}
-	return true, nil
-}
-
-// keep saves and uses a new roster. The caller holds b.mu.
-func (b *rosterBook) keep(next audit.Roster, encoded []byte) error {
-	if err := seal.WriteFile(b.path, b.box.Seal([]byte(rosterFile), encoded)); err != nil {
 		return err
 	}
-	b.current = &next
-	return nil
-}
-
-// restorations asks all coordinators at once about the last restore, including those that are not
-// in the roster.
-func (c *client) restorations(ctx context.Context) (answers []restoration) {
-	ctx, cancel := context.WithTimeout(ctx, restoredTimeout)
-	defer cancel()
-	var mu sync.Mutex // guards answers
-	var wg sync.WaitGroup
-	for _, address := range c.addressesInOrder() {
-		wg.Go(func() {
-			answer, err := c.restorationAt(ctx, address, 0)
-			if err != nil || len(answer.record) == 0 {
-				return
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			answers = append(answers, answer)
-		})
-	}
-	wg.Wait()
-	return answers
+	return b.keep(next)
 }
 
 // restorationAt asks one coordinator without presenting a certificate, because it is not trusted
@@ -154,6 +108,8 @@ func (c *client) restorationAt(
 		return answer, err
 	}
 	defer conn.Close()
+	ctx, cancel := context.WithTimeout(ctx, c.patience(inquiryTimeout))
+	defer cancel()
 	reply, err := choirv1.NewRestorationsClient(conn).Restoration(ctx,
 		&choirv1.RestorationRequest{Later: later})
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"choir.example/internal/pause"
@@ -14,39 +15,57 @@ import (
 )
 
 const (
-	// how often a node without an answer from coordinators asks whether it was revoked
-	membershipAgain   = 30 * time.Second
-	membershipTimeout = 3 * time.Second
+	// first pause until a node without an answer from coordinators asks again whether it was revoked
+	membershipAgain = 30 * time.Second
+	// for the first question, which must not hold the node up while coordinators elect a leader
+	membershipTimeout = time.Second
 	revokedAgain      = time.Minute // how often a revoked node still polls
 )
 
 // reachability says whether coordinators answer the node's polls.
 type reachability struct {
+	handshakes atomic.Int64 // counts them, refused ones too
+
 	mu       sync.Mutex // guards the fields below
 	answered bool       // one did, and since then not all of them failed
 	// the reason from the coordinators: the node was revoked, or its enrolment is lost
 	excluded error
 	why      error // last error when no coordinator answered
-	asked    time.Time
+	asked    inquiryPace
 }
 
 func (c *reachability) noteAnswer() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.answered, c.excluded, c.why, c.asked = true, nil, nil, time.Time{}
+	c.answered, c.excluded, c.why, c.asked = true, nil, nil, inquiryPace{}
 }
 
-// noteNoAnswer records that all coordinators failed. It reports whether to ask now if the node is
-// still a member.
-func (c *reachability) noteNoAnswer(why error, now time.Time) (ask bool) {
+// noteNoAnswer records that all coordinators failed. It returns how long to ask now whether the
+// node is still a member; 0 means not at all.
+func (c *reachability) noteNoAnswer(why error) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.answered, c.why = false, why
-	if errors.Is(c.excluded, errRevoked) || now.Sub(c.asked) < membershipAgain {
-		return false
+	switch {
+	case errors.Is(c.excluded, errRevoked) || !c.asked.isDue():
+		return 0
+	case c.asked.wait == 0:
+		return membershipTimeout
 	}
-	c.asked = now
-	return true
+	return callTimeout
+}
+
+func (c *reachability) noteAsked(reached bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.asked.postpone(membershipAgain, reached)
+}
+
+// hasFailed reports whether the last poll failed at all coordinators.
+func (c *reachability) hasFailed() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.why != nil
 }
 
 // askAgain makes the node ask at once whether it is a member, should it be refused, because the
@@ -54,7 +73,7 @@ func (c *reachability) noteNoAnswer(why error, now time.Time) (ask bool) {
 func (c *reachability) askAgain() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.asked = time.Time{}
+	c.asked = inquiryPace{}
 }
 
 func (c *reachability) isUnreachable() bool {
@@ -94,8 +113,11 @@ func (c *reachability) check() error {
 // handleNoAnswer records that a poll failed at all coordinators, and asks whether the node is a
 // member, because a failed handshake does not tell. A revoked node waits before it polls again.
 func (c *client) handleNoAnswer(ctx context.Context, why error) {
-	if c.reachability.noteNoAnswer(why, c.now()) {
-		if err := c.askExclusion(ctx); err != nil {
+	if timeout := c.reachability.noteNoAnswer(why); timeout > 0 {
+		handshakes := c.reachability.handshakes.Load()
+		err := c.askExclusion(ctx, timeout)
+		c.reachability.noteAsked(c.reachability.handshakes.Load() > handshakes)
+		if err != nil {
 			c.reachability.exclude(err)
 			c.log.Error("this node can no longer take part", "error", err)
 		}
@@ -105,22 +127,25 @@ func (c *client) handleNoAnswer(ctx context.Context, why error) {
 	}
 }
 
-// askExclusion asks the coordinators one after the other, without a certificate, why they refuse
+// askExclusion asks all coordinators at once, without a certificate, why they refuse
 // the node. It returns nil if none gives a reason. One answer is enough, because a revocation in
 // the log is permanent.
-func (c *client) askExclusion(ctx context.Context) (why error) {
-	ctx, cancel := context.WithTimeout(ctx, membershipTimeout)
+func (c *client) askExclusion(ctx context.Context, timeout time.Duration) (why error) {
+	ctx, cancel := context.WithTimeout(ctx, c.patience(timeout))
 	defer cancel()
 	chain := c.certificate()
 	req := &choirv1.MembershipRequest{Chain: chain,
 		Signature: seal.ProveMembership(c.id.key, chain[0])}
-	for _, address := range c.addressesInOrder() {
-		reply, err := c.membershipAt(ctx, address, req)
+	ask := func(ctx context.Context, address string) *choirv1.MembershipReply {
+		reply, _ := c.membershipAt(ctx, address, req) // no answer is no reason
+		return reply
+	}
+	for reply := range inquireAll(ctx, c.addressesInOrder(), ask) {
+		c.id.clock.compare(reply.GetTimeMs())
 		switch {
-		case err != nil:
-		case reply.Ended:
+		case reply.GetEnded():
 			return errRevoked
-		case reply.Lost:
+		case reply.GetLost():
 			why = errForgotten
 		}
 	}
@@ -130,7 +155,7 @@ func (c *client) askExclusion(ctx context.Context) (why error) {
 func (c *client) membershipAt(
 	ctx context.Context, address string, req *choirv1.MembershipRequest,
 ) (*choirv1.MembershipReply, error) {
-	conn, err := rpc.Dial(address, c.dial, c.tls(nil))
+	conn, err := rpc.Dial(address, dialWithin(c.patience(inquiryDial), c.dial), c.tls(nil))
 	if err != nil {
 		return nil, err
 	}

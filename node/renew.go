@@ -13,12 +13,13 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// renewAgain is the pause after a failed renewal.
+// renewAgain is the first pause after a failed renewal.
 const renewAgain = time.Minute
 
 // renewal is the state of renewing the certificate.
 type renewal struct {
 	due    time.Time
+	pace   inquiryPace
 	root   *x509.Certificate
 	warned time.Time // last warning that the root expires soon
 }
@@ -41,9 +42,9 @@ func (n *Node) warnOfRootExpiry() {
 }
 
 // renewIfDue renews the certificate if it is due or the federation has a new root. It also runs
-// after each failed call. It first checks whether the federation was restored.
+// after each failed call. It first catches up with rosters and the time.
 func (n *Node) renewIfDue(ctx context.Context) {
-	n.findRestored(ctx)
+	n.catchUpIfDue(ctx)
 	if n.renewal.root == n.id.trusted() && n.deps.Now().Before(n.renewal.due) {
 		return
 	}
@@ -62,9 +63,11 @@ func renewDue(leaf *x509.Certificate) time.Time {
 // until its certificate expires.
 func (n *Node) renew(ctx context.Context) (again time.Time) {
 	leaf, now := n.client.leaf(), n.deps.Now()
-	if due := renewDue(leaf); now.Before(due) && !n.id.hasOldRoot(n.client.certificate(), now) {
+	if due := renewDue(leaf); now.Before(due) && !now.Before(leaf.NotBefore) &&
+		!n.id.hasOldRoot(n.client.certificate(), now) {
 		return due
 	}
+	handshakes := n.client.reachability.handshakes.Load()
 	chain, err := n.renewed(ctx, now)
 	if err == nil {
 		err = n.saveCertificate(chain)
@@ -73,8 +76,10 @@ func (n *Node) renew(ctx context.Context) (again time.Time) {
 		if ctx.Err() == nil {
 			n.deps.Log.Warn("certificate not renewed", "expires", leaf.NotAfter, "error", err)
 		}
-		return now.Add(renewAgain)
+		reached := n.client.reachability.handshakes.Load() > handshakes
+		return now.Add(n.renewal.pace.postpone(renewAgain, reached))
 	}
+	n.renewal.pace = inquiryPace{}
 	leaf = n.client.leaf()
 	n.deps.Log.Info("certificate renewed", "expires", leaf.NotAfter)
 	return renewDue(leaf)
@@ -115,12 +120,13 @@ func (n *Node) renewed(ctx context.Context, now time.Time) ([][]byte, error) {
 func (n *Node) renewalAt(
 	ctx context.Context, address string, req *choirv1.RenewRequest,
 ) ([][]byte, error) {
-	conn, err := rpc.Dial(address, n.deps.Dial, n.client.tls(nil))
+	conn, err := rpc.Dial(address, dialWithin(n.client.patience(inquiryDial), n.deps.Dial),
+		n.client.tls(nil))
 	if err != nil {
 		return nil, err
 	}
 	defer conn.Close()
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	ctx, cancel := context.WithTimeout(ctx, n.client.patience(callTimeout))
 	defer cancel()
 	reply, err := choirv1.NewEnrolmentClient(conn).Renew(ctx, req)
 	if err != nil {

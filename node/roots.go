@@ -68,6 +68,12 @@ func (b *rootBook) present() *x509.Certificate {
 	return b.roots.Present()
 }
 
+func (b *rootBook) lineage() seal.Lineage {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.roots
+}
+
 // knows reports whether a fingerprint belongs to a present or past root.
 func (b *rootBook) knows(fingerprint string) bool {
 	b.mu.Lock()
@@ -123,14 +129,15 @@ func (id *identity) hasOldRoot(chain [][]byte, now time.Time) bool {
 func (c *client) tls(cred *seal.Credential) *tls.Config {
 	config := seal.ClientTLS(cred, c.id.trusted(), c.now, "h2", nil)
 	config.VerifyConnection = func(cs tls.ConnectionState) error {
+		c.reachability.handshakes.Add(1)
 		judge := seal.ClientTLS(nil, c.id.trusted(), c.now, "h2", c.id.roster.check)
 		if err := judge.VerifyConnection(cs); err != nil {
-			return err
+			return c.id.clock.blame(err)
 		}
 		if c.id.roots != nil {
 			c.id.roots.learn(cs.PeerCertificates, c.now())
 		}
 		return nil
 	}
-	return sayClock(config, c.now)
+	return config
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -25,9 +26,11 @@ type rosterBook struct {
 	box  *seal.Box
 
 	sawUnlisted atomic.Bool // a coordinator outside the roster was refused
+	sawNewKey   atomic.Bool // one was refused for the first time
 
-	mu      sync.Mutex // guards held
-	current *audit.Roster
+	mu       sync.Mutex // guards the fields below
+	current  *audit.Roster
+	unlisted []string // keys that were refused since the roster came, at most maxAddresses
 }
 
 func openRoster(dir string, box *seal.Box) (*rosterBook, error) {
@@ -49,16 +52,28 @@ func openRoster(dir string, box *seal.Box) (*rosterBook, error) {
 
 // version returns the version of the roster, 0 if there is none.
 func (b *rosterBook) version() uint64 {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.current == nil {
-		return 0
+	r, _ := b.latest()
+	return r.Version
+}
+
+// addresses returns where the roster's coordinators are.
+func (b *rosterBook) addresses() []string {
+	r, _ := b.latest()
+	return addressesOf(r)
+}
+
+func addressesOf(r audit.Roster) (addresses []string) {
+	for _, c := range r.Coordinators {
+		addresses = append(addresses, c.Address)
 	}
-	return b.current.Version
+	return addresses
 }
 
 // latest returns the roster; ok is false if there is none.
 func (b *rosterBook) latest() (r audit.Roster, ok bool) {
+	if b == nil {
+		return r, false
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.current == nil {
@@ -81,16 +96,31 @@ func (b *rosterBook) take(encoded []byte, id *identity, now time.Time) (bool, er
 		return false, nil
 	}
 	if err := next.Verify(id.trusted(), now); err != nil {
-		return false, clockError(err, now)
+		return false, id.clock.blame(err)
 	}
 	if b.current != nil && !next.SignedByMajorityOf(*b.current) {
-		return false, fmt.Errorf("roster %d is not signed by a majority of roster %d; if most coordinators were replaced while this node was away, ask the operator, then remove %s",
-			next.Version, b.current.Version, b.path)
+		return false, brokenChain(next.Version, b.current.Version)
 	}
-	if err := b.keep(next, encoded); err != nil {
+	if err := b.keep(next); err != nil {
 		return false, err
 	}
 	return true, nil
+}
+
+// advance saves and uses a newer roster that the caller has verified.
+func (b *rosterBook) advance(next audit.Roster) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.keep(next)
+}
+
+// keep is advance for a caller that holds b.mu.
+func (b *rosterBook) keep(next audit.Roster) error {
+	if err := seal.WriteFile(b.path, b.box.Seal([]byte(rosterFile), next.Encode())); err != nil {
+		return err
+	}
+	b.current, b.unlisted = &next, nil
+	return nil
 }
 
 // check refuses a coordinator that is not in the roster.
@@ -102,6 +132,10 @@ func (b *rosterBook) check(who seal.Identity) error {
 	defer b.mu.Unlock()
 	if b.current != nil && !b.current.Lists(who.Name, who.Key) {
 		b.sawUnlisted.Store(true)
+		if key := string(who.Key); len(b.unlisted) < maxAddresses && !slices.Contains(b.unlisted, key) {
+			b.unlisted = append(b.unlisted, key)
+			b.sawNewKey.Store(true)
+		}
 		return fmt.Errorf("coordinator %s: %w", who.Name, errNotListed)
 	}
 	return nil

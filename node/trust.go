@@ -2,43 +2,165 @@ package node
 
 import (
 	"context"
+	"errors"
+	"sync/atomic"
 	"time"
 
+	"choir.example/privacy/audit"
+	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// trust is what a running node remembers about following the coordinators.
+// trust is what a running node remembers about following the coordinators. All but refusal belongs
+// to the polling goroutine.
 type trust struct {
-	rosterWarning  string    // last logged warning about a roster
-	restoreChecked time.Time // last check whether the federation was restored
+	scout    *scout
+	searches inquiryPace
+	refusal  atomic.Pointer[unfitError] // why the node does not follow a roster
+	// version of a roster that a poll brought in vain. Polls name it, so that it is not sent again.
+	declinedRoster uint64
+	trustWarning   string // the last one that was logged
 }
 
-// tellRoster says in a poll which roster the node has.
-func (n *Node) tellRoster(req *choirv1.PollRequest) { req.Roster = n.id.roster.version() }
+// openClock makes the node tell the time by its clock, and prepares the scout that sets it.
+func (n *Node) openClock() (err error) {
+	if n.scout, err = openScout(n.cfg.Dir, n.box, n.id, n.deps); err != nil {
+		return err
+	}
+	n.clock = n.id.clock
+	if n.clock.doubted.Load() {
+		n.deps.Log.Warn("this machine's clock must be wrong; using a later time", "clock", n.deps.Now(),
+			"taken", n.clock.Now())
+	}
+	n.deps.Now = n.clock.Now
+	return nil
+}
+
+// tellRoster says in a poll which roster the node needs no more.
+func (n *Node) tellRoster(req *choirv1.PollRequest) {
+	req.Roster = max(n.id.roster.version(), n.declinedRoster)
+}
 
 // trustTrouble explains why the node cannot verify releases, nil if it can. It is safe for
 // concurrent use.
 func (n *Node) trustTrouble() *unfitError {
+	if why := n.refusal.Load(); why != nil {
+		return why
+	}
 	if n.id.roster.version() == 0 {
 		return &unfitError{"the node has no roster of coordinators yet", "it has no roster yet"}
 	}
 	return nil
 }
 
-// updateRoster takes a newer roster and closes all connections, because coordinators may have been
-// removed.
-func (n *Node) updateRoster(_ context.Context, reply *choirv1.PollReply) {
-	roster := reply.Roster
-	if len(roster) == 0 {
+// updateRoster takes a newer roster from the reply to a poll, by way of the chain if necessary.
+func (n *Node) updateRoster(ctx context.Context, reply *choirv1.PollReply) {
+	n.clock.compare(reply.TimeMs)
+	if len(reply.Roster) == 0 {
+		if n.declinedRoster == 0 {
+			n.refusal.Store(nil)
+		}
 		return
 	}
-	taken, err := n.id.roster.take(roster, n.id, n.deps.Now())
-	if err != nil && n.rosterWarning != err.Error() { // log it once
-		n.rosterWarning = err.Error()
-		n.deps.Log.Warn("roster not taken", "error", err)
-	}
+	was := n.id.roster.version()
+	taken, err := n.id.roster.take(reply.Roster, n.id, n.deps.Now())
 	if taken {
-		n.deps.Log.Info("the coordinators changed", "roster", n.id.roster.version())
-		n.client.hangUpAll() // the next calls connect again
+		n.rosterChanged(was)
+	}
+	if err == nil {
+		return
+	}
+	if n.refusal.Load() == nil {
+		n.search(ctx, n.client.addressesInOrder())
+	}
+	if n.id.roster.version() == was {
+		offered, _ := audit.DecodeRoster(reply.Roster) // err says if it is malformed
+		n.declinedRoster = offered.Version
+		n.refuseRoster(err)
+	}
+}
+
+// catchUpIfDue searches for newer rosters and the time if something suggests that the node has lost
+// track of them.
+func (n *Node) catchUpIfDue(ctx context.Context) {
+	if n.id.roster.sawNewKey.Swap(false) {
+		n.searches = inquiryPace{}
+	}
+	var addresses []string
+	known := n.client.addressesInOrder()
+	if n.id.roster.sawUnlisted.Load() || n.refusal.Load() != nil || n.clock.doubted.Load() {
+		addresses = known
+	}
+	if len(addresses) > 0 || n.client.reachability.hasFailed() {
+		addresses = append(addresses, unknownAddresses(n.scout.token.Addresses, known)...)
+	}
+	if len(addresses) > 0 && n.searches.isDue() {
+		n.search(ctx, addresses)
+	}
+}
+
+// search sends the scout to some addresses, and makes the node use what it found.
+func (n *Node) search(ctx context.Context, addresses []string) {
+	was := n.id.roster.version()
+	n.declinedRoster = 0 // it may have more signatures by now
+	n.id.roster.sawUnlisted.Store(false)
+	n.id.roster.sawNewKey.Store(false)
+	found := n.scout.search(ctx, addresses, n.client.patience)
+	if n.id.roster.version() == was {
+		n.findRestored(ctx, found.mayBeRestored)
+	}
+	n.searches.postpone(time.Second, found.reached)
+	switch {
+	case n.id.roster.version() != was:
+		n.rosterChanged(was)
+	case found.rosterErr != nil:
+		n.refuseRoster(found.rosterErr)
+	case found.timeErr != nil:
+		n.warnOnce("time not taken from the coordinators", found.timeErr)
+	}
+	if found.clockMoved {
+		n.startOver()
+	}
+}
+
+func (n *Node) rosterChanged(was uint64) {
+	if is := n.id.roster.version(); was > 0 && audit.RestoreBefore(is) > audit.RestoreBefore(was) {
+		n.deps.Log.Warn("the federation was restored: the old coordinators are not trusted any more",
+			"roster", is)
+	} else {
+		n.deps.Log.Info("the coordinators changed", "roster", is)
+	}
+	n.refusal.Store(nil)
+	n.declinedRoster, n.trustWarning = 0, ""
+	n.id.roster.sawUnlisted.Store(false)
+	n.client.useAddresses(n.id.roster.addresses())
+	n.startOver()
+}
+
+// startOver closes all connections, which were judged by another roster or time, and ends the
+// pauses after calls that may have failed for that reason.
+func (n *Node) startOver() {
+	n.client.hangUpAll()
+	n.client.reachability.askAgain()
+	n.searches, n.renewal.pace = inquiryPace{}, inquiryPace{}
+	n.renewal.root = nil
+}
+
+func (n *Node) refuseRoster(err error) {
+	public := "it cannot take the roster; see its log"
+	switch {
+	case errors.Is(err, errBrokenChain):
+		public = "it refuses the roster and needs a new token"
+	case errors.Is(err, seal.ErrExpired):
+		public = "by its clock the roster's certificates are not valid"
+	}
+	n.refusal.Store(&unfitError{"the node refuses the coordinators' roster: " + err.Error(), public})
+	n.warnOnce("roster not taken", err)
+}
+
+func (n *Node) warnOnce(message string, err error) {
+	if n.trustWarning != err.Error() {
+		n.trustWarning = err.Error()
+		n.deps.Log.Warn(message, "error", err)
 	}
 }
