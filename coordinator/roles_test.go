@@ -33,6 +33,7 @@ var mayCall = map[string][]seal.Role{
 	"choir.v1.Officers":  {seal.RoleOfficer},
 	"choir.v1.Peers":     {seal.RoleCoordinator},
 
+	"choir.v1.Rosters":      {seal.RoleNone},
 	"choir.v1.Restorations": {seal.RoleNone}, // whoever gets in by a certificate need not ask
 }
 

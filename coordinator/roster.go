@@ -7,7 +7,6 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/internal/pause"
 	"choir.example/privacy/audit"
-	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -52,10 +51,8 @@ func (c *Coordinator) gatherRoster(ctx context.Context, s *state.State) (signed 
 		}
 	}
 	for _, v := range s.Coordinators {
-		key, err := keyOf(v.Chain)
-		if sig := signatures[v.Name]; err == nil &&
-			seal.Verify(key, audit.DomainRoster, r.Message(), sig) {
-			r.Signatures = append(r.Signatures, audit.Signature{Signer: v.Name, Signature: sig})
+		if sig := (audit.Signature{Signer: v.Name, Signature: signatures[v.Name]}); r.Accepts(sig) {
+			r.Signatures = append(r.Signatures, sig)
 		}
 	}
 	if len(r.Signatures) < s.Majority() {

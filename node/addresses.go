@@ -12,14 +12,21 @@ import (
 // maxAddresses is the maximum number of known coordinators. A federation has at most seven.
 const maxAddresses = 16
 
-// failureMemory is how long a coordinator that failed is tried after all others.
-const failureMemory = 30 * time.Second
+// A coordinator that failed is tried after all others for some time. That time doubles if it then
+// fails again, because each try may cost a handshake.
+const (
+	failureMemory        = 30 * time.Second
+	longestFailureMemory = time.Hour
+)
 
 // failure is a failed call to a coordinator.
 type failure struct {
 	address string
-	at      time.Time
+	at      time.Time // running time
+	memory  time.Duration
 }
+
+func (f failure) isRecent() bool { return time.Since(f.at) < f.memory }
 
 // rankAddresses sorts addresses in an order that depends on the node, so that nodes spread over the
 // coordinators (rendezvous hashing; Thaler and Ravishankar 1998, "Using Name-Based Mappings to
@@ -85,10 +92,9 @@ func (c *client) addressesInOrder() []string {
 // order puts addresses that failed lately last, the latest failure at the end. The caller holds
 // c.mu.
 func (c *client) order() []string {
-	now := c.now()
 	var last []string
 	for _, f := range c.failed {
-		if now.Sub(f.at).Abs() < failureMemory && slices.Contains(c.addresses, f.address) {
+		if f.isRecent() && slices.Contains(c.addresses, f.address) {
 			last = append(last, f.address)
 		}
 	}
@@ -108,8 +114,14 @@ func (c *client) lastCallFailed(address string) bool {
 func (c *client) noteFailure(address string) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	memory := failureMemory
+	if i := slices.IndexFunc(c.failed, func(f failure) bool { return f.address == address }); i >= 0 {
+		if memory = c.failed[i].memory; !c.failed[i].isRecent() {
+			memory = min(2*memory, longestFailureMemory)
+		}
+	}
 	c.clearFailure(address)
-	c.failed = append(c.failed, failure{address, c.now()})
+	c.failed = append(c.failed, failure{address, time.Now(), memory})
 	return len(c.addresses)
 }
 

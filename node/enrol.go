@@ -241,13 +241,13 @@ func (id *identity) enrolAt(
 	ctx context.Context, deps Deps, token *seal.Token, address string, req *choirv1.EnrolRequest,
 ) error {
 	var present atomic.Pointer[x509.Certificate]
-	conn, err := rpc.DialOnce(address, dialWithin(callTimeout, deps.Dial),
+	conn, err := rpc.DialOnce(address, deps.Dial,
 		sayClock(id.pinned(token, deps, &present), deps.Now))
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	ctx, cancel := context.WithTimeout(ctx, inquiryTimeout)
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	reply, err := choirv1.NewEnrolmentClient(conn).Enrol(ctx, req)
 	if err != nil {

@@ -107,7 +107,8 @@ func (c *reachability) check() error {
 	case c.why == nil:
 		return errors.New("no coordinator has answered yet")
 	}
-	return fmt.Errorf("no coordinator answers: %w", c.why)
+	return fmt.Errorf("no coordinator answers: %w; if all were replaced, "+
+		"start this node with --join-file and a new token", c.why)
 }
 
 // handleNoAnswer records that a poll failed at all coordinators, and asks whether the node is a

@@ -34,6 +34,7 @@ var recorded = map[string]string{
 	"testdata/v1-withheld.log":   "withheld",
 	"testdata/v2-ledger.log":     "ledger",
 	"testdata/v2-protocol.log":   "protocol",
+	"testdata/v3-rosters.log":    "rosters",
 }
 
 func TestAnOldLogReplays(t *testing.T) {

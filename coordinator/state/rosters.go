@@ -8,7 +8,6 @@ import (
 	"choir.example/internal/protocol"
 	"choir.example/internal/slim"
 	"choir.example/privacy/audit"
-	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -42,19 +41,14 @@ func (t *transition) signRoster(c *choirv1.SignRoster) error {
 		return fmt.Errorf("roster %d is not in the chain", c.Version)
 	}
 	r := t.RosterChain[i].Roster
-	signer, ok := r.Find(c.Signer)
-	if !ok {
-		return fmt.Errorf("coordinator %q is not in roster %d", c.Signer, c.Version)
-	}
-	keys, err := audit.Issued(signer.Chain, nil)
-	if err != nil || !seal.Verify(keys.Key, audit.DomainRoster, r.Message(), c.Signature) {
-		return fmt.Errorf("roster %d is not signed by the key of %s", c.Version, c.Signer)
+	sig := audit.Signature{Signer: c.Signer, Signature: c.Signature}
+	if !r.Accepts(sig) {
+		return fmt.Errorf("roster %d lists no %q with the key that signed", c.Version, c.Signer)
 	}
 	if r.SignatureOf(c.Signer) != nil {
 		return nil // signed before
 	}
-	r.Signatures = append(slices.Clone(r.Signatures),
-		audit.Signature{Signer: c.Signer, Signature: c.Signature})
+	r.Signatures = append(slices.Clone(r.Signatures), sig)
 	slim.Sort(r.Signatures, func(a, b audit.Signature) int { return cmp.Compare(a.Signer, b.Signer) })
 	t.RosterChain = slices.Clone(t.RosterChain)
 	t.RosterChain[i].Roster = r

@@ -104,7 +104,7 @@ func (tr transcript) from(
 		switch word {
 		case ">":
 			e.index++
-			if e.data, err = command(e.privacy(e.restored(rest))); err == nil {
+			if e.data, err = command(e.privacy(e.restored(e.signed(rest)))); err == nil {
 				below = f(stage, e.entry)
 				e.before, _ = state.Apply(e.before, e.index, e.term, e.data) // f tells of refusals
 			}
@@ -129,6 +129,20 @@ func (tr transcript) from(
 		told = append(append(told, line), below...)
 	}
 	return told
+}
+
+var signedForm = regexp.MustCompile(`\$(signs|resigns)\(([a-z]+)\)`)
+
+// signed replaces $signs(bob) and $resigns(bob): bob's signatures over the present roster.
+func (e *telling) signed(text string) string {
+	return signedForm.ReplaceAllStringFunc(text, func(m string) string {
+		p := signedForm.FindStringSubmatch(m)
+		key := ed25519.NewKeyFromSeed(digestOf("key of " + p[2]))
+		if p[1] == "resigns" {
+			return quoted(e.before.PresentRoster().Resign(key))
+		}
+		return quoted(e.before.PresentRoster().Sign(p[2], key).Signature)
+	})
 }
 
 var restoredForm = regexp.MustCompile(`\$restored\(([0-9]+); ([a-z]+)\)`)

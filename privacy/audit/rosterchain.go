@@ -59,6 +59,12 @@ func (r Roster) SignatureOf(name string) []byte {
 	return nil
 }
 
+// Accepts reports whether one of the roster's coordinators made a signature over it.
+func (r Roster) Accepts(s Signature) bool {
+	c, _ := r.Find(s.Signer)
+	return c.signed(DomainRoster, r.Message(), s.Signature)
+}
+
 // Resign returns a coordinator's consent to the roster that is this one without it. It signs before
 // its removal, when the version of that roster is not known yet.
 func (r Roster) Resign(key ed25519.PrivateKey) []byte {
