@@ -136,6 +136,7 @@ var contained = map[string][]string{
 		"internal/scrape"},
 	"filippo.io/age":                 {"privacy/seal", "node/internal/nodetest"},
 	"golang.org/x/mod":               {"privacy/audit"},
+	"golang.org/x/time":              {"node"},
 	"golang.org/x/sys":               {"model/kernel"},
 	"gonum.org/v1/gonum":             {"model/kernel", "simulate"},
 	"github.com/alecthomas/kong":     {"cmd/choir"},

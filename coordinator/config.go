@@ -46,7 +46,7 @@ type Config struct {
 	BatchUpdates int           // a batch is cut at this many updates, in [1, 64]; default 8
 	// or when its first update has waited this long, in [1 ms, 10 s]; default 500 ms
 	BatchDelay time.Duration
-	Uploads    int // uploads received at once; more wait, in [1, 1024]; default 16
+	Uploads    int // updates verified at once; more wait, in [1, 1024]; default 16
 	// age at which the newest epoch key is replaced, in [1 min, 30 d]; default 24 h
 	EpochLife time.Duration
 	MaxUpdate int64 // largest envelope in bytes, in [1 KiB, 1 GiB]; default 1 GiB

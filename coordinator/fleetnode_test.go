@@ -3,6 +3,7 @@ package coordinator
 import (
 	"context"
 	"crypto/sha256"
+	"crypto/x509"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -80,7 +81,8 @@ func (n *fleetNode) live(ctx context.Context) {
 
 // run polls and works until the node is killed, or switched off for some time.
 func (n *fleetNode) run(ctx context.Context) (away time.Duration) {
-	ctx = context.WithValue(ctx, identityKey{}, seal.Identity{Role: seal.RoleNode, Name: n.name})
+	ctx = context.WithValue(ctx, identityKey{}, seal.Identity{Role: seal.RoleNode, Name: n.name,
+		Certificate: &x509.Certificate{}})
 	var finished []*choirv1.RoundKey
 	var declined []*choirv1.Decline
 	for ctx.Err() == nil {

@@ -51,9 +51,9 @@ func (c operatorsService) WatchJob(
 		if !ok {
 			return status.Errorf(codes.NotFound, "job %q does not exist", req.Name)
 		}
-		if j != sent || due {
+		if j != sent && !onlyCounted(sent, j) || due {
 			now := c.statuses(stream.Context(), s, j)[0]
-			if j != sent || now.Reason != said {
+			if j != sent || now.Reason != said || len(now.Slow) > 0 {
 				attempts := window(req, j)
 				if req.Changes && sent != nil {
 					attempts = span{settled(sent.Rounds), len(j.Rounds)}
@@ -72,13 +72,24 @@ func (c operatorsService) WatchJob(
 		case <-changed:
 		case <-turned:
 		case <-tick.C:
-			due = rounds.WaitsForNodes(j)
+			due = rounds.WaitsForNodes(j) || j.Active() != nil
 		case <-stream.Context().Done():
 			return stream.Context().Err()
 		case <-c.stopping:
 			return status.Error(codes.Unavailable, "this coordinator is stopping")
 		}
 	}
+}
+
+// manyInvited is the size of a cohort from which a watcher does not hear of each batch. Each status
+// asks all coordinators about all nodes.
+const manyInvited = 100
+
+// onlyCounted reports whether a large round that was open is open still.
+func onlyCounted(was, now *state.Job) bool {
+	r := now.Active()
+	return was != nil && len(was.Rounds) == len(now.Rounds) && !now.Ended() && r != nil &&
+		r.Phase == state.PhaseOpen && r.Invited >= manyInvited
 }
 
 // span is a part of a job's attempts at rounds: from the first to before the second.
@@ -178,6 +189,7 @@ func (c *Coordinator) statuses(
 		if spec := j.MustSpec(); rounds.HasWork(j) || len(jobs) == 1 {
 			all := c.rounds.Sightings(ctx, s, j.Name, rounds.SeenWindow(spec))
 			status.LeftOut = rounds.LeftOut(s, spec, all)
+			status.Slow, status.SlowNodes = c.rounds.SlowNodes(ctx, s, j)
 			if rounds.WaitsForNodes(j) {
 				status.Reason = rounds.WaitReason(s, j, all)
 			}

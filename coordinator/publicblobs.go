@@ -51,5 +51,12 @@ func (c *Coordinator) streamPublic(
 	if err != nil {
 		return status.Errorf(codes.Unavailable, "blob %x: %v", req.Id, err)
 	}
-	return blobs.Send(req.Id, body, send)
+	if req.Offset > uint64(len(body)) {
+		return status.Errorf(codes.OutOfRange, "blob %x has only %d bytes", req.Id, len(body))
+	}
+	return blobs.SendFrom(req.Id, body, req.Offset, publicChunk, send)
 }
+
+// publicChunk is the size of a chunk for nodes, in bytes. A cut connection loses the chunk under way;
+// at 64 kbit/s this is two seconds.
+const publicChunk = 16 << 10

@@ -38,7 +38,7 @@ func (c nodesService) Poll(
 ) (*choirv1.PollReply, error) {
 	node := caller(ctx).Name
 	defer c.rounds.Presence.BeginCall(node, c.deps.Now)()
-	c.rounds.Presence.NotePoll(node, req)
+	c.rounds.Presence.NotePoll(node, req, c.deps.Now())
 	c.rounds.Presence.NoteReport(node, req.Report, caller(ctx).Certificate.NotAfter)
 	c.canaries.Note(c.replica.State(), node, req.Serving, c.deps.Now())
 	if len(req.Declined) > 0 {
@@ -55,26 +55,15 @@ func (c nodesService) Poll(
 		if doubt != nil {
 			return nil, status.Errorf(codes.Unavailable, "poll: %v", doubt)
 		}
-		changed, news := c.replica.Changed(), c.rounds.News.Next()
-		s := c.replica.State()
-		reply := &choirv1.PollReply{Releases: newer(s, node, req.Versions, protocol.Of(req.Protocol)),
-			Officers: s.OfficerKeys()}
-		roster := c.offerRoster(node, req, reply)
-		var err error
-		if reply.Task, err = c.taskFor(s, node, req); err != nil {
+		news := c.rounds.News.Next()
+		reply, err := c.answer(c.replica.State(), node, req, ctx.Err() != nil)
+		if err != nil {
 			return nil, status.Errorf(codes.Internal, "poll: %v", err)
 		}
-		if reply.Task != nil {
-			c.rounds.Presence.NoteTask(node, reply.Task.Key.Job)
-		}
-		if reply.Task != nil || len(reply.Releases) > 0 || roster || ctx.Err() != nil {
-			reply.Addresses, reply.Head, reply.Ended = c.addresses(s, reply.Task), c.ownHead(s),
-				ended(s, req.Uncertain)
-			reply.Canaries = canary.Running(s)
+		if reply != nil {
 			return reply, nil
 		}
 		select {
-		case <-changed:
 		case <-news:
 		case <-turned:
 		case <-ctx.Done():
@@ -82,6 +71,39 @@ func (c nodesService) Poll(
 			return nil, status.Error(codes.Unavailable, "this coordinator is stopping")
 		}
 	}
+}
+
+// answer returns the reply to a poll. It returns nil if there is no news, unless the reply is due.
+func (c nodesService) answer(
+	s *state.State, node string, req *choirv1.PollRequest, due bool,
+) (_ *choirv1.PollReply, err error) {
+	reply := &choirv1.PollReply{Releases: newer(s, node, req.Versions, protocol.Of(req.Protocol)),
+		Over: req.Working != nil && isOver(s, rounds.AttemptOf(req.Working.Key))}
+	roster := c.offerRoster(node, req, reply)
+	if reply.Task, err = c.taskFor(s, node, req); err != nil {
+		return nil, err
+	}
+	if reply.Task != nil {
+		c.rounds.Presence.NoteTask(node, reply.Task.Key, c.deps.Now())
+	} else if len(reply.Releases) == 0 && !reply.Over && !roster && !due {
+		return nil, nil
+	}
+	reply.Addresses, reply.Head = c.addresses(s, reply.Task), c.ownHead(s)
+	reply.Ended, reply.Officers = ended(s, req.Uncertain), s.OfficerKeys()
+	reply.Canaries = canary.Running(s)
+	reply.BusyMs = uint32(c.rounds.Presence.Busy() / time.Millisecond)
+	return reply, nil
+}
+
+// isOver reports whether an attempt takes no more updates. One that this replica does not know yet
+// is not over.
+func isOver(s *state.State, key rounds.Attempt) bool {
+	j := s.Jobs[key.Job]
+	if gone := s.Deleted[key.Job] || lost(s, key) > 0; gone || j == nil {
+		return gone
+	}
+	r := j.Find(key.Round, key.Number)
+	return r != nil && (r.Phase != state.PhaseOpen || j.Ended())
 }
 
 // replayed waits, after a start, for the first check whether this coordinator is up to date. A log
@@ -145,11 +167,11 @@ func newer(
 	return out
 }
 
-// taskFor is the task that answers a poll, or nil if there is none or the node rests.
+// taskFor is the task that answers a poll, or nil if there is none or the node rests or works.
 func (c nodesService) taskFor(
 	s *state.State, node string, req *choirv1.PollRequest,
 ) (*choirv1.Task, error) {
-	if req.Resting || req.Leaving {
+	if req.Resting || req.Leaving || req.Working != nil {
 		return nil, nil
 	}
 	return c.task(s, node, protocol.Of(req.Protocol), append(req.Finished, req.Done))
@@ -178,7 +200,7 @@ func (c nodesService) task(
 		}
 		t := &choirv1.Task{
 			Key: r.Key(name), Kind: r.Kind, Plan: r.Plan[:], Job: spec, Seed: r.Seed, Keys: epochKeys(s, r),
-			RemainingMs: c.rounds.RemainingMs(spec, r.Key(name)), Cluster: s.Cluster,
+			RemainingMs: c.rounds.RemainingMs(spec, r.Key(name), speaks), Cluster: s.Cluster,
 			Protocol: min(speaks, protocol.Of(r.Protocol)),
 		}
 		if !r.Model.IsZero() {

@@ -150,6 +150,9 @@ func (c *Coordinator) submit(
 			return nil, rpcError("submit job", err)
 		}
 	}
+	if req.FitDuration && c.replica.State().Speaks() >= protocol.V3 {
+		req.Spec.LongestMs = uint64(rounds.LongestAttempt.Milliseconds())
+	}
 	cmd := &choirv1.SubmitJob{Spec: req.Spec, TimeMs: c.deps.Now().UnixMilli()}
 	if len(req.Spec.StartModel) > 0 || jobspec.IsPrivate(req.Spec) ||
 		c.replica.State().Speaks() >= protocol.V2 {

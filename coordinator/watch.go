@@ -16,6 +16,9 @@ func (c *Coordinator) watch(ctx context.Context) {
 		changed := c.replica.Changed()
 		now := c.replica.State()
 		c.report(seen, now)
+		if rounds.IsNews(seen, now) {
+			c.rounds.News.Tell()
+		}
 		seen = now
 		select {
 		case <-ctx.Done():

@@ -461,7 +461,7 @@ func TestFetchTakesTheBlobOnly(t *testing.T) {
 				p.coordinator("c1", &service{blob: c.blob})
 				p.coordinator("c2", &service{blob: blobs(uint64(len(body)), body[:200_000], body[200_000:])})
 				start := time.Now()
-				got, err := p.client("c1", "c2").fetch(t.Context(), id[:])
+				got, err := p.client("c1", "c2").fetch(t.Context(), &download{id: id[:]})
 				if err != nil || !bytes.Equal(got, body) {
 					t.Fatalf("%d bytes, %v", len(got), err)
 				}
@@ -472,7 +472,7 @@ func TestFetchTakesTheBlobOnly(t *testing.T) {
 					t.Errorf("it took %v", time.Since(start))
 				}
 				start = time.Now()
-				_, err = p.client("c1").fetch(t.Context(), id[:])
+				_, err = p.client("c1").fetch(t.Context(), &download{id: id[:]})
 				nodetest.WantError(t, err, fmt.Sprintf("fetch blob %x", id))
 				if took := time.Since(start); took > fetchTimeout {
 					t.Errorf("it gave up after %v", took)
@@ -480,7 +480,7 @@ func TestFetchTakesTheBlobOnly(t *testing.T) {
 			})
 		})
 	}
-	_, err := newTestFederation(t, "test").client("c1").fetch(t.Context(), []byte("short"))
+	_, err := newTestFederation(t, "test").client("c1").fetch(t.Context(), &download{id: []byte("short")})
 	nodetest.WantError(t, err, "id of 5 bytes")
 }
 

@@ -50,6 +50,10 @@ type Config struct {
 	// origin.
 	Origins string
 
+	// most that the node sends to coordinators, and most that it receives, such as "256kbit/s"; empty:
+	// no limit
+	Bandwidth string
+
 	// hours of the day in which it trains, in local time, such as "22-6"; empty: all
 	Hours       string
 	OnlyOnPower bool // train only while the machine is not on battery
@@ -95,6 +99,9 @@ func (c Config) check() error {
 	}
 	if _, err := parseHours(c.Hours); err != nil {
 		return setting.Errorf("Hours", " is %q, %w", c.Hours, err)
+	}
+	if _, err := parseBandwidth(c.Bandwidth); err != nil {
+		return setting.Errorf("Bandwidth", " is %q, %w", c.Bandwidth, err)
 	}
 	if c.Health != "" {
 		if loopback, err := inference.IsLoopbackAddress(c.Health); err != nil || !loopback {

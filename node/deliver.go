@@ -8,6 +8,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/pause"
+	"choir.example/internal/protocol"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -143,28 +144,27 @@ func verifySigned(
 const grace = time.Minute
 
 // deliver sends a payload until a coordinator returns a signed answer. It sends the same signed
-// payload each time, sealed anew, to any coordinator. It gives up some time after the round must
-// have ended.
+// payload each time, to any coordinator. It gives up some time after the round must have ended.
 func (n *Node) deliver(
 	ctx context.Context, t *choirv1.Task, h fedavg.Header, payload []byte, to []string,
 ) (*answer, error) {
-	envelope, digest, err := seal.SealUpdate(payload, n.id.key, to)
-	if err != nil {
+	u := &upload{key: t.Key, to: to, resumes: t.Protocol >= protocol.V3, disk: n.partialsOf(ofTask),
+		progress: n.progress.in(choirv1.Stage_STAGE_UPLOADING)}
+	if err := u.seal(payload, n.id.key); err != nil {
 		return nil, err
 	}
-	if err := n.journal.sending(t, digest, len(envelope), n.deps.Now()); err != nil {
+	u.progress(0, uint64(len(u.envelope)))
+	if err := n.journal.sending(t, u.update, len(u.envelope), n.deps.Now()); err != nil {
 		return nil, err
 	}
-	n.metrics.sending(len(envelope))
+	n.metrics.sending(len(u.envelope))
 	if f := n.deps.Observe.Sending; f != nil {
 		f(h.Job, h.Round, h.Attempt, payload)
 	}
 	ctx, cancel := context.WithTimeout(ctx,
 		time.Duration(min(t.RemainingMs, maxRoundMs))*time.Millisecond+grace)
 	defer cancel()
-	return n.ask(ctx, h, digest, func(ctx context.Context, l *link) (*choirv1.Outcome, error) {
-		return upload(ctx, l, &choirv1.UploadHeader{Key: t.Key, Update: digest[:]}, envelope)
-	})
+	return n.ask(ctx, h, u)
 }
 
 // settleTimeout is how long settle tries.
@@ -178,14 +178,12 @@ const maxRoundMs = 7 * 24 * 3600 * 1000
 func (n *Node) settle(ctx context.Context, h fedavg.Header, payload []byte) (*answer, error) {
 	digest := seal.UpdateDigest(payload)
 	key := &choirv1.RoundKey{Job: h.Job, Round: h.Round, Attempt: h.Attempt}
-	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
+	ctx, cancel := context.WithTimeout(ctx, n.client.patience(settleTimeout))
 	defer cancel()
 	var got *answer
-	err := n.client.try(ctx, func(ctx context.Context, l *link) error {
-		ctx, cancel := context.WithTimeout(ctx, callTimeout)
-		defer cancel()
+	err := n.client.try(ctx, &route{}, func(ctx context.Context, l *link) error {
 		var out *choirv1.Outcome
-		err := l.callUnlessSilent(ctx, callTimeout, func(ctx context.Context) (err error) {
+		err := l.call(ctx, callTimeout, always, func(ctx context.Context, _ *watchdog) (err error) {
 			out, err = l.GetOutcome(ctx, &choirv1.OutcomeRequest{Key: key, Update: digest[:]})
 			return err
 		})
@@ -200,15 +198,12 @@ func (n *Node) settle(ctx context.Context, h fedavg.Header, payload []byte) (*an
 	return got, err
 }
 
-// ask repeats a call until it returns a verified answer.
-func (n *Node) ask(
-	ctx context.Context, h fedavg.Header, digest [32]byte,
-	call func(context.Context, *link) (*choirv1.Outcome, error),
-) (got *answer, err error) {
-	err = n.client.try(ctx, func(ctx context.Context, l *link) error {
-		out, err := call(ctx, l)
+// ask repeats an upload until it brings a verified answer.
+func (n *Node) ask(ctx context.Context, h fedavg.Header, u *upload) (got *answer, err error) {
+	err = n.client.try(ctx, &u.route, func(ctx context.Context, l *link) error {
+		out, err := u.send(ctx, l)
 		if err == nil {
-			got, err = verifyAnswer(n.id, n.deps, h, digest, out)
+			got, err = verifyAnswer(n.id, n.deps, h, u.update, out)
 		}
 		if err == nil && got == nil {
 			err = errors.New("the outcome is still pending")

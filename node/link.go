@@ -2,9 +2,9 @@ package node
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -16,54 +16,51 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/status"
 )
 
 // link is the connection to one coordinator. The kernel keeps the connections of a stopped or
-// hanging process alive. So if no data arrives for a while during a call, the node sends a small
-// request, and gives up the call if nothing answers that either.
+// hanging process alive. So if no data arrives for a while during a call, the node sends a probe. If
+// nothing answers that either, the call moves to another coordinator. The connection stays until
+// the silence is much longer, because the line may be slow or the coordinator busy.
 type link struct {
 	choirv1.NodesClient
-	address       string
-	conn          *grpc.ClientConn
-	ignoreSilence bool // never give up, as in an experiment, where all nodes share the processors
-	activity      activity
+	address string
+	conn    *grpc.ClientConn
+	client  *client
+
+	dials    atomic.Int64 // counts its connections
+	cuts     atomic.Int64 // counts those that ended after they had lasted
+	received atomic.Int64 // bytes
+
+	mu     sync.Mutex // guards the fields below
+	heard  time.Time  // when data last arrived
+	probed time.Time  // when the probe under way was sent; zero without one
+	dead   bool       // it was closed for its silence
 }
-
-// activity is the time of the last received data.
-type activity struct {
-	since time.Time    // start of the count; monotonic, so that setting the clock has no effect
-	last  atomic.Int64 // nanoseconds since then
-}
-
-func (e *activity) now() time.Duration { return time.Since(e.since) }
-
-const (
-	quiet         = time.Second            // without data, until the node sends a request
-	answerTimeout = 800 * time.Millisecond // for any data after that
-)
 
 // errSilent ends a call to a coordinator that stopped answering.
 var errSilent = status.Error(codes.DeadlineExceeded, "the coordinator has fallen silent")
 
 // connect returns a link. It uses the network only at the first call.
 func (c *client) connect(address string) (*link, error) {
-	l := &link{address: address, ignoreSilence: c.ignoreSilence, activity: activity{since: time.Now()}}
+	l := &link{address: address, client: c}
 	dial := func(ctx context.Context, address string) (net.Conn, error) {
 		conn, err := c.dial(ctx, address)
 		if err != nil {
 			return nil, err
 		}
-		return &watchedConn{conn, &l.activity}, nil
+		l.dials.Add(1)
+		return &watchedConn{conn, l, time.Now()}, nil
 	}
 	cred := &seal.Credential{Chain: c.chain, Key: c.id.key}
+	// The node's own timeouts and back-off decide, not gRPC's.
+	params := grpc.ConnectParams{MinConnectTimeout: longestBusy, Backoff: backoff.Config{
+		BaseDelay: refusedBackoff, Multiplier: 1, MaxDelay: refusedBackoff}}
 	var err error
-	l.conn, err = rpc.Dial(address, dial, c.tls(cred), append(rpc.Client(),
-		grpc.WithConnectParams(grpc.ConnectParams{
-			Backoff: backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 1.6,
-				Jitter: 0.5, MaxDelay: 10 * time.Second},
-			MinConnectTimeout: 5 * time.Second,
-		}))...)
+	l.conn, err = rpc.Dial(address, dial, c.tls(cred),
+		append(rpc.EdgeClient(), grpc.WithConnectParams(params))...)
 	if err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", address, err)
 	}
@@ -71,75 +68,98 @@ func (c *client) connect(address string) (*link, error) {
 	return l, nil
 }
 
-// watchedConn records when data arrives, so that a slow network does not look like silence.
+// isUsable reports whether a call would find a connection, or make one.
+func (l *link) isUsable() bool {
+	s := l.conn.GetState()
+	return s != connectivity.TransientFailure && s != connectivity.Shutdown
+}
+
+// watchedConn records when data arrives, so that a slow line does not look like silence.
 type watchedConn struct {
 	net.Conn
-	activity *activity
+	link   *link
+	opened time.Time
 }
 
 func (c *watchedConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	if n > 0 {
-		c.activity.last.Store(int64(c.activity.now()))
+		c.link.received.Add(int64(n))
+		c.link.mu.Lock()
+		c.link.heard = time.Now()
+		c.link.mu.Unlock()
 	}
 	return n, err
 }
 
-// callUnlessSilent makes a call, and gives it up if the coordinator falls silent within d from now.
-func (l *link) callUnlessSilent(
-	ctx context.Context, d time.Duration, call func(ctx context.Context) error,
-) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	defer l.watchSilence(ctx, d, cancel)()
-	err := call(ctx)
-	if err != nil && errors.Is(context.Cause(ctx), errSilent) {
-		return errSilent
+func (c *watchedConn) Close() error {
+	if time.Since(c.opened) > quiet {
+		c.link.cuts.Add(1)
 	}
-	return err
+	return c.Conn.Close()
 }
 
-// watchSilence calls silent with errSilent if the coordinator falls silent within d and before stop
-// is called.
-func (l *link) watchSilence(
-	ctx context.Context, d time.Duration, silent func(error),
-) (stop func()) {
-	if d <= 0 || l.ignoreSilence {
-		return func() {}
+// silence returns the time since data arrived, and how long the probe under way has had none.
+func (l *link) silence() (all, probed time.Duration, probing bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	all = time.Since(l.heard)
+	return all, min(all, time.Since(l.probed)), !l.probed.IsZero()
+}
+
+func (l *link) isDead() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.dead
+}
+
+// probe sends a request that every version of a coordinator answers at once, even if with an error.
+// The probe outlives the call that asked for it: a late answer measures the line, and if no data
+// comes at all, the link is dead.
+func (l *link) probe() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.probed.IsZero() {
+		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, d)
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		for from := l.activity.now(); pause.For(ctx, l.quietFor(from)) == nil; {
-			if l.quietFor(from) > 0 {
-				continue // data arrived meanwhile
-			}
-			if !l.isAlive(ctx) {
-				silent(errSilent)
+	l.probed = time.Now()
+	open, answered := context.WithCancel(context.Background())
+	l.client.probes.Go(func() {
+		defer answered()
+		ready := l.conn.GetState() == connectivity.Ready
+		_, _ = choirv1.NewEnrolmentClient(l.conn).Membership(open, &choirv1.MembershipRequest{})
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		if ready && !l.heard.Before(l.probed) {
+			l.client.line.noteRoundTrip(l.heard.Sub(l.probed))
+		}
+		l.probed = time.Time{}
+	})
+	l.client.probes.Go(func() {
+		for left := deadTimeout; pause.For(open, left) == nil; {
+			_, silent, _ := l.silence()
+			if left = l.client.line.deadTimeout() - silent; left <= 0 {
+				l.bury(silent)
 				return
 			}
-			from = l.activity.now()
 		}
-	}()
-	return func() {
-		cancel()
-		<-done
+	})
+}
+
+// bury closes a link that has been silent for so long. If all others have been, too, it closes them:
+// the node's address may have changed, which breaks all connections.
+func (l *link) bury(silent time.Duration) {
+	c := l.client
+	c.line.deaths.Add(1)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	all := true
+	for _, other := range c.links {
+		d, _, _ := other.silence()
+		all = all && d >= silent
 	}
-}
-
-// quietFor returns how long to wait for data until the next request. from is when the waiting
-// began.
-func (l *link) quietFor(from time.Duration) time.Duration {
-	return max(from, time.Duration(l.activity.last.Load())) + quiet - l.activity.now()
-}
-
-// isAlive sends a request that every version of a coordinator answers at once, even if with an
-// error. Any other data counts, too: on a slow network the answer may come after a large blob.
-func (l *link) isAlive(ctx context.Context) bool {
-	from := l.activity.now()
-	asked, cancel := context.WithTimeout(ctx, answerTimeout)
-	defer cancel()
-	_, _ = choirv1.NewEnrolmentClient(l.conn).Membership(asked, &choirv1.MembershipRequest{})
-	return asked.Err() == nil || ctx.Err() != nil || time.Duration(l.activity.last.Load()) >= from
+	l.mu.Lock()
+	l.dead = true
+	l.mu.Unlock()
+	c.hangUp(func(address string) bool { return all || c.links[address] == l })
 }

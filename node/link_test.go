@@ -110,7 +110,7 @@ func TestSilentCoordinatorIsLeft(t *testing.T) {
 			return err
 		},
 		"blob": func(t *testing.T, p *testFederation, n *Node, halt *halt) error {
-			got, err := n.client.fetch(t.Context(), id[:])
+			got, err := n.client.fetch(t.Context(), &download{id: id[:]})
 			if !bytes.Equal(got, body) {
 				t.Error("another blob")
 			}
@@ -192,7 +192,7 @@ func TestSlowIsNotSilent(t *testing.T) {
 				return nil
 			},
 		})
-		if got, err := p.client("c1").fetch(t.Context(), id[:]); err != nil || !bytes.Equal(got, body) ||
+		if got, err := p.client("c1").fetch(t.Context(), &download{id: id[:]}); err != nil || !bytes.Equal(got, body) ||
 			calls != 1 {
 			t.Errorf("%q after %d calls, %v", got, calls, err)
 		}

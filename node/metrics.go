@@ -203,5 +203,11 @@ func (n *Node) ready() error {
 	if err := n.store.Ready(); err != nil {
 		return err
 	}
-	return n.client.reachability.check()
+	if err := n.client.reachability.check(); err != nil {
+		return err
+	}
+	if why := n.releaseTrouble(); why != nil {
+		return fmt.Errorf("the node cannot take releases: %w", why)
+	}
+	return nil
 }

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -49,41 +48,6 @@ func (n *Node) savedPath(model, variant string) string {
 	return n.replacementPath(model)
 }
 
-// releaseVersions returns the newest version of each model that the node has or does not want.
-func (n *Node) releaseVersions() map[string]uint64 {
-	if n.server == nil {
-		return maps.Clone(n.passedReleases)
-	}
-	return n.server.Versions()
-}
-
-// follow fetches newer releases and uses them. It reports whether one was settled: in use, or
-// unusable, so that it is not fetched again. Without a prediction server it only remembers the
-// versions, so that the next poll waits for work.
-func (n *Node) follow(ctx context.Context, refs []*choirv1.ReleaseRef) (settled bool) {
-	if n.server == nil {
-		for _, ref := range refs {
-			n.passedReleases[ref.Model] = ref.Version
-		}
-		return len(refs) > 0
-	}
-	for _, ref := range refs {
-		err := n.adopt(ctx, ref)
-		if ctx.Err() != nil {
-			return false
-		}
-		if err != nil {
-			n.metrics.refused.Inc()
-			n.complain(ref, "release refused; the old one stays in use", "error", err)
-		}
-		if isFinal(err) {
-			n.server.Skip(ref.Model, ref.Version)
-		}
-		settled = settled || err == nil || isFinal(err)
-	}
-	return settled
-}
-
 // maxComplaints is the maximum number of remembered warnings about releases.
 const maxComplaints = 64
 
@@ -118,25 +82,43 @@ func (n *Node) adopt(ctx context.Context, ref *choirv1.ReleaseRef) error {
 		return err
 	})
 	if err != nil {
-		return err
+		return because(err, "no coordinator proves the release to it")
 	}
 	v, err := n.variantOf(rel)
 	if err != nil {
-		return err
+		return because(err, "the release has no variant for it")
 	}
 	if v.Name != n.cfg.Variant && len(rel.Variants) > 1 {
 		n.complain(ref, "the release was not published in the configured variant", "variant",
 			n.cfg.Variant, "instead", v.Name)
 	}
-	body, ok := n.savedModel(ref.Model, v)
+	disk := n.partialsOf(releasePrefix + hex.EncodeToString([]byte(ref.Model)))
+	body, err := n.fetchRelease(ctx, ref.Model, v, disk)
+	if err != nil {
+		return because(err, "it cannot download the release")
+	}
+	disk.keepOnly()
+	delete(n.fetched, ref.Model)
+	if err = n.install(ref, body, v.Name, rollback); err != nil && !isFinal(err) {
+		n.fetched[ref.Model] = body
+	}
+	return err
+}
+
+// fetchRelease returns the file of a variant.
+func (n *Node) fetchRelease(
+	ctx context.Context, model string, v *audit.Variant, disk partials,
+) ([]byte, error) {
+	if body := n.fetched[model]; blob.ID(body) == v.Blob {
+		return body, nil
+	}
 	// A rollback may bring back what the node serves. Not to fetch it would tell that its rows made
 	// it refuse the release in between.
-	if !ok || n.hidesRows(ref.Model) {
-		if body, err = n.client.fetch(ctx, v.Blob[:]); err != nil {
-			return err
-		}
+	if body, ok := n.savedModel(model, v); ok && !n.hidesRows(model) {
+		return body, nil
 	}
-	return n.install(ref, body, v.Name, rollback)
+	disk.keepOnly(hex.EncodeToString(v.Blob[:]))
+	return n.client.fetch(ctx, &download{id: v.Blob[:], disk: disk})
 }
 
 // variantOf returns the configured variant of a release, or if that was not published, int8 or
@@ -195,12 +177,9 @@ func (n *Node) install(
 	m, err := model.DecodeAny(body)
 	switch {
 	case err != nil:
-		return &finalError{err}
+		return &finalError{because(err, "its program cannot read the release")}
 	case m.Schema == nil && m.External != nil:
-		n.deps.Log.Info("release not served: without a schema nobody knows its inputs", "model",
-			ref.Model)
-		n.server.Skip(ref.Model, ref.Version)
-		return nil
+		return &finalError{errNoSchema}
 	}
 	if m.Name != ref.Model || m.Variant != variant {
 		return &finalError{fmt.Errorf("the file holds variant %s of model %q", m.Variant, m.Name)}
@@ -210,21 +189,42 @@ func (n *Node) install(
 	} else if err != nil {
 		return err
 	}
-	if err := n.server.SelfTest(m); err != nil {
-		return &finalError{fmt.Errorf("its self-test: %w", err)}
-	}
-	if !rollback {
-		if err := n.checkWorse(m, ref.Version); err != nil {
-			return err
-		}
-	}
-	id := blob.ID(body)
+	// The file is written before the model is judged, so that a full disk tells nothing about rows.
+	id, path := blob.ID(body), n.savedPath(m.Name, variant)
 	version := binary.BigEndian.AppendUint64(nil, ref.Version)
-	if err := seal.WriteParts(n.savedPath(m.Name, variant), version, id[:], body); err != nil {
+	if err := seal.WriteParts(path+".new", version, id[:], body); err != nil {
 		return err
 	}
+	defer os.Remove(path + ".new")
+	n.offers.verify(ref)
+	if err := n.judge(m, ref.Version, rollback); err != nil {
+		return err
+	}
+	if err := os.Rename(path+".new", path); err != nil { // if a crash undoes it, the node fetches again
+		return err
+	}
+	n.swap(m, ref, id)
+	return nil
+}
+
+// worseReason tells coordinators why a node keeps an older release.
+const worseReason = "it does worse on the node's validation rows than the release in use"
+
+// judge refuses a model that fails its self-test, or does worse than the one in use.
+func (n *Node) judge(m *model.Model, version uint64, rollback bool) error {
+	if err := n.server.SelfTest(m); err != nil {
+		return &finalError{because(fmt.Errorf("its self-test: %w", err), "it fails the node's self-test")}
+	}
+	if rollback {
+		return nil
+	}
+	return because(n.checkWorse(m, version), worseReason)
+}
+
+// swap serves a saved model.
+func (n *Node) swap(m *model.Model, ref *choirv1.ReleaseRef, id [32]byte) {
 	for _, path := range []string{n.releasePath(m.Name), n.replacementPath(m.Name)} {
-		if path != n.savedPath(m.Name, variant) {
+		if path != n.savedPath(m.Name, m.Variant) {
 			_ = os.Remove(path) // of an older release; if it stays, the node fetches the newer one again
 		}
 	}
@@ -235,7 +235,6 @@ func (n *Node) install(
 	if f := n.deps.Observe.Released; f != nil {
 		f(m.Name, ref.Version, m.Variant)
 	}
-	return nil
 }
 
 // savedModel returns the saved file of a model if it is this variant.

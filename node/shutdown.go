@@ -15,14 +15,15 @@ const goodbyeTimeout = 250 * time.Millisecond
 // may be in the spool. If the attempt still runs when the node starts again, the node sends it.
 const stopped = "it was stopped"
 
-// sayGoodbye tells a coordinator that the node stops, so that no round waits for it. A node of an
-// experiment does not: when the experiment continues, the node works as if it had never stopped.
+// sayGoodbye tells a coordinator that the node stops, so that no round waits for it, unless it has a
+// slow transfer to resume. A node of an experiment does not: when the experiment continues, the node
+// works as if it had never stopped.
 func (n *Node) sayGoodbye(ctx context.Context, finished []*choirv1.RoundKey) {
 	if n.deps.Lab != nil {
 		return
 	}
 	req := n.request(finished)
-	req.WaitMs, req.Leaving = 0, true
+	req.WaitMs, req.Leaving, req.Working = 0, true, n.paused
 	req.Resting = true // for older coordinators, which do not know Leaving
 	n.client.goodbye(context.WithoutCancel(ctx), req)
 }

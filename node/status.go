@@ -3,15 +3,12 @@ package node
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"choir.example/internal/slim"
 	"choir.example/node/inference"
 	"choir.example/node/store"
-	choirv1 "choir.example/proto/choir/v1"
 )
 
 // Status is the state of a node and what left its machine.
@@ -67,34 +64,6 @@ type Declined struct {
 	Reason  string    `json:"reason"`  // for the owner
 }
 
-const maxDeclined = 100
-
-// progress is what the node is doing.
-type progress struct {
-	mu       sync.Mutex // guards the fields below
-	doing    string
-	declined []Declined
-}
-
-func (p *progress) begin(t *choirv1.Task) (end func()) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.doing = fmt.Sprintf("round %d of job %s, attempt %d: %s", t.Key.GetRound(), t.Key.GetJob(),
-		t.Key.GetAttempt(), kindName(t.Kind))
-	return func() {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		p.doing = ""
-	}
-}
-
-func (p *progress) decline(t *choirv1.Task, now time.Time, why error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	d := Declined{t.Key.GetJob(), t.Key.GetRound(), t.Key.GetAttempt(), now.UTC(), why.Error()}
-	p.declined = append(p.declined[max(0, len(p.declined)-maxDeclined+1):], d)
-}
-
 // Status returns the node's status.
 func (n *Node) Status() (*Status, error) {
 	s := &Status{
@@ -121,9 +90,7 @@ func (n *Node) Status() (*Status, error) {
 		s.Models, s.Serving = n.server.InUse(), n.reports()
 	}
 	s.Jobs = jobParts(s.Sent)
-	n.progress.mu.Lock()
-	defer n.progress.mu.Unlock()
-	s.Doing, s.Declined = n.progress.doing, slices.Clone(n.progress.declined)
+	s.Doing, s.Declined = n.progress.status()
 	return s, errors.Join(errs...)
 }
 

@@ -108,6 +108,9 @@ type jobView struct {
 	Rounds  []roundView `json:"rounds"`
 	LeftOut []leftOut   `json:"left_out,omitempty"`
 
+	Slow      []slowNode `json:"slow,omitempty"`       // the least advanced of SlowNodes
+	SlowNodes uint32     `json:"slow_nodes,omitempty"` // for which the open round waits
+
 	EarlyRound uint64 `json:"early_round,omitempty"` // after which stop_early ended the training
 	BestRound  uint64 `json:"best_round,omitempty"`
 
@@ -159,6 +162,7 @@ func newJobView(s *choirv1.JobStatus) jobView {
 	for _, n := range s.LeftOut {
 		v.LeftOut = append(v.LeftOut, leftOut{n.Node, n.Reason})
 	}
+	v.Slow, v.SlowNodes = newSlowNodes(s), s.SlowNodes
 	v.Variants = newVariantViews(s.Variants)
 	return v
 }
@@ -255,6 +259,9 @@ func (c *jobShow) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	if v.EarlyRound > 0 {
 		fmt.Fprintln(t.Out, v.earlyText())
+	}
+	for _, line := range v.slowText() {
+		fmt.Fprintln(t.Out, line)
 	}
 	for _, n := range v.LeftOut {
 		fmt.Fprintf(t.Out, "%s is left out: %s\n", n.Node, n.Reason)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,6 +36,8 @@ exits 0 when the job has finished, and 1 when the job failed, was stopped, or sh
 published a release and did not. A job with the key every rests between its runs, and this command
 waits.
 
+When a round takes more than five seconds, it names the slow nodes and shows their progress.
+
 Example: choir job watch purchase`
 }
 
@@ -49,7 +52,8 @@ func (c *jobWatch) Run(ctx context.Context, t *cli.Terminal) error {
 		if c.JSON() {
 			return cli.PrintJSON(t.Out, newJobView(s))
 		}
-		return w.print(newJobView(s))
+		v := newJobView(s)
+		return cmp.Or(w.print(v), w.printSlow(v, time.Now()))
 	})
 	if err != nil {
 		return err
@@ -84,6 +88,8 @@ type jobNews struct {
 	state   string // last printed state
 	printed map[[2]uint64]bool
 	left    map[leftOut]bool // nodes that were printed as left out
+	slow    []string         // last printed lines about slow nodes
+	slowAt  time.Time
 }
 
 // print prints the job's state and the finished attempts that it has not printed before.

@@ -65,6 +65,7 @@ type nodeFile struct {
 	ServeWorse  bool               `yaml:"serve_worse"`
 	Replies     string             `yaml:"replies"`
 	Hours       string             `yaml:"hours"`
+	Bandwidth   string             `yaml:"bandwidth"`
 	OnlyOnPower bool               `yaml:"only_on_power"`
 	Health      string             `yaml:"health"`
 	Poll        time.Duration      `yaml:"poll"`
@@ -131,7 +132,7 @@ func (f nodeFile) config() node.Config {
 		f.Key, f.Variant
 	c.GRPC, c.Origins, c.ServeWorse = f.GRPC, strings.Join(f.Origins, ","), f.ServeWorse
 	c.Hours, c.OnlyOnPower, c.Health, c.Poll = f.Hours, f.OnlyOnPower, f.Health, f.Poll
-	c.Metrics, c.Policy = scrape.Config(f.Metrics), f.Policy
+	c.Metrics, c.Policy, c.Bandwidth = scrape.Config(f.Metrics), f.Policy, f.Bandwidth
 	return c
 }
 

@@ -142,6 +142,7 @@ func checkRunnable(s *choirv1.JobSpec, inside bool) error {
 		{"minimum_cohort", float64(s.MinimumCohort), 1, 1 << 16},
 		{"goal", float64(s.Goal), 0, 1 << 16},
 		{"duration_ms", float64(s.DurationMs), 100, 7 * 24 * 3600e3},
+		{"longest_ms", float64(s.LongestMs), 0, 7 * 24 * 3600e3},
 		{"max_attempts", float64(s.MaxAttempts), 1, 1000},
 		{"wait_ms", float64(s.WaitMs), 0, 24 * 3600e3},
 		{"where.number of labels", float64(len(s.Where)), 0, 64},

@@ -2,10 +2,12 @@ package rpc
 
 import (
 	"slices"
+	"time"
 
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/durationpb"
 )
 
 // Reasons; docs/wire.md lists all of them.
@@ -62,3 +64,22 @@ type said struct{ status *status.Status }
 
 func (s said) Error() string              { return s.status.Message() }
 func (s said) GRPCStatus() *status.Status { return s.status }
+
+// Wait returns the error of a busy server: the caller keeps its connection, and calls again after d.
+func Wait(d time.Duration, text string) error {
+	s := status.New(codes.ResourceExhausted, text)
+	if with, err := s.WithDetails(&errdetails.RetryInfo{RetryDelay: durationpb.New(d)}); err == nil {
+		s = with
+	}
+	return s.Err()
+}
+
+// WaitOf returns how long a busy server asked the caller to wait; 0 for any other error.
+func WaitOf(err error) time.Duration {
+	for _, detail := range status.Convert(err).Details() {
+		if info, ok := detail.(*errdetails.RetryInfo); ok {
+			return max(info.RetryDelay.AsDuration(), 0)
+		}
+	}
+	return 0
+}

@@ -39,10 +39,16 @@ func Server() []grpc.ServerOption {
 	}
 }
 
-// Client returns the options for clients that move models or updates.
+// Client returns the options for clients that move models or updates over a fast line.
 func Client() []grpc.DialOption {
+	return append(EdgeClient(), grpc.WithInitialWindowSize(streamWindow),
+		grpc.WithInitialConnWindowSize(connWindow))
+}
+
+// EdgeClient is Client for a line that may be slow. Its windows start at 64 KiB and follow the line,
+// so that answers do not queue behind a megabyte of a download.
+func EdgeClient() []grpc.DialOption {
 	return []grpc.DialOption{
-		grpc.WithInitialWindowSize(streamWindow), grpc.WithInitialConnWindowSize(connWindow),
 		experimental.WithBufferPool(newBuffers()),
 		grpc.WithReadBufferSize(readBytes), grpc.WithWriteBufferSize(writeBytes),
 		grpc.WithDefaultCallOptions(grpc.ForceCodecV2(newCodec())), grpc.WithKeepaliveParams(alive),

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -21,10 +22,8 @@ import (
 )
 
 const (
-	handshakeTimeout = 10 * time.Second
-	// handshakes under way; a further one closes the oldest, so nobody can block the port
-	maxHandshakes = 128
-	acceptPause   = 5 * time.Millisecond // after a failed accept; it doubles up to a second
+	handshakeTimeout = time.Minute          // a fleet that returns at once queues for the processors
+	acceptPause      = 5 * time.Millisecond // after a failed accept; it doubles up to a second
 )
 
 // peerBackoff reconnects to a peer quickly, as it may only have restarted and rounds wait for it.
@@ -52,6 +51,9 @@ type Wire struct {
 	queues        map[string]*connQueue
 	wg            sync.WaitGroup
 	killed        chan struct{} // closed by kill
+	// most handshakes under way; a further one closes the oldest, so nobody can block the port
+	maxHandshakes int
+	turns         chan struct{} // one for each handshake that computes
 
 	mu      sync.Mutex // guards the fields below
 	conns   map[*trackedConn]bool
@@ -69,6 +71,8 @@ func (a Address) String() string  { return string(a) }
 func (w *Wire) Prepare() {
 	w.conns = map[*trackedConn]bool{}
 	w.killed = make(chan struct{})
+	w.turns = make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))
+	w.maxHandshakes = handshakeLimit()
 	w.queues = map[string]*connQueue{}
 	for _, proto := range Protocols() {
 		w.queues[proto] = &connQueue{address: w.Address, conns: make(chan net.Conn),
@@ -114,7 +118,7 @@ func (w *Wire) beginHandshake(t *trackedConn) {
 	w.mu.Lock()
 	w.waiting = append(w.waiting, t)
 	var oldest *trackedConn
-	if len(w.waiting) > maxHandshakes {
+	if len(w.waiting) > w.maxHandshakes {
 		oldest = w.waiting[0]
 		w.waiting = w.waiting[1:]
 	}
@@ -135,8 +139,10 @@ func (w *Wire) endHandshake(t *trackedConn) {
 func (w *Wire) handshake(conn *trackedConn) {
 	ctx, cancel := context.WithTimeout(context.Background(), handshakeTimeout)
 	defer cancel()
-	tc := tls.Server(conn, w.ServerTLS)
+	turns := &turnConn{Conn: conn, turns: w.turns}
+	tc := tls.Server(turns, w.ServerTLS)
 	err := tc.HandshakeContext(ctx)
+	turns.end()
 	w.endHandshake(conn)
 	if err != nil {
 		w.CountRefused()

@@ -249,8 +249,9 @@ func TestIdleCallersDoNotBlockTheDoor(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, "ada", "bob")
 	ada, bob := s.wire(t, "ada"), s.wire(t, "bob")
+	ada.maxHandshakes = 128
 	ada.Start()
-	for range maxHandshakes + 20 {
+	for range ada.maxHandshakes + 20 {
 		raw, err := net.Dial("tcp", s.address("ada"))
 		if err != nil {
 			t.Fatal(err)

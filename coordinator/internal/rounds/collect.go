@@ -35,7 +35,8 @@ type Collector struct {
 	rounds *Rounds
 	key    Attempt
 	shape  fedavg.Shape
-	each   bool // batches keep each update, not their sum
+	each   bool   // batches keep each update, not their sum
+	room   places // for updates in memory; more wait in the spool
 
 	mu        sync.Mutex // guards the fields below
 	receiving int        // uploads that are not verified yet
@@ -52,11 +53,13 @@ func (rs *Rounds) Collector(key Attempt, shape fedavg.Shape, each bool) *Collect
 		return k
 	}
 	k := &Collector{rounds: rs, key: key, shape: shape, each: each,
+		room:  make(places, 2*rs.Config.BatchUpdates),
 		taken: map[string]*VerifiedUpdate{},
 		wake:  make(chan struct{}, 1)}
 	rs.collectors[key] = k
 	rs.tasks.Spawn(func(ctx context.Context) {
 		k.run(ctx)
+		rs.spool.dropAttempt(key)
 		rs.mu.Lock()
 		delete(rs.collectors, key)
 		rs.mu.Unlock()
@@ -152,12 +155,15 @@ func (k *Collector) settle(batch []*VerifiedUpdate, err error) {
 	}
 	k.rounds.Config.CountUpdates(outcome, len(batch))
 	for _, u := range batch {
-		k.rounds.spool.drop(u.Digest)
+		if u.leave != nil {
+			u.leave()
+		}
 		if err != nil {
 			delete(k.taken, u.Payload.Node)
 			close(u.Dropped)
 			continue
 		}
+		k.rounds.spool.drop(sender{k.key, u.Payload.Node})
 		k.taken[u.Payload.Node] = &VerifiedUpdate{Digest: u.Digest, Dropped: u.Dropped}
 	}
 }

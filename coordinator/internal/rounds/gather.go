@@ -3,8 +3,7 @@ package rounds
 import (
 	"context"
 	"fmt"
-	"maps"
-	"sync"
+	"slices"
 	"time"
 
 	"choir.example/coordinator/state"
@@ -38,126 +37,60 @@ func (rs *Rounds) collect(ctx context.Context, job string, r *state.Round) error
 	return nil
 }
 
-// gather waits for updates. After the minimum cohort has answered, it waits for each other node
-// only a few times as long as that node needed before. If the round's duration ended the waiting,
-// within says how long it was.
+// gather waits for updates: as long as nodes usually take, and then for those that make progress, up
+// to the job's limit. If time ended the waiting, within says how long it was.
 func (rs *Rounds) gather(
 	ctx context.Context, job string, r *state.Round, spec *choirv1.JobSpec,
 ) (within string, err error) {
 	duration := time.Duration(spec.DurationMs) * time.Millisecond
-	began, fresh := time.Now(), r.Count == 0
-	over := time.NewTimer(duration)
+	longest := max(duration, time.Duration(spec.LongestMs)*time.Millisecond)
+	over := time.NewTimer(longest)
 	defer over.Stop()
 	ask := time.NewTicker(declinesAgain)
 	defer ask.Stop()
-	key, absent, batches := r.Key(job), map[string]bool{}, len(r.Batches)
+	began, fresh, key, batches := time.Now(), r.Count == 0, r.Key(job), len(r.Batches)
+	p := patience{key: AttemptOf(key), busy: time.Duration(len(r.Cohort)) * nodeLoad}
 	for {
 		changed, declined := rs.Replica.Changed(), rs.Declines.changed()
 		s := rs.Replica.State()
 		now := s.Jobs[job].Find(r.Number, r.Attempt)
+		p.note(time.Since(began), len(now.Batches) > batches, now.Count >= spec.MinimumCohort)
 		if fresh {
-			rs.responseTimes.note(s, job, r.Kind, now.Batches[batches:], time.Since(began))
+			rs.responseTimes.note(s, job, r.Kind, now.Batches[batches:], p.open)
 		}
 		batches = len(now.Batches)
-		left := rs.awaited(s, now, AttemptOf(key), absent)
-		enough := now.Count >= spec.MinimumCohort
+		left := slices.DeleteFunc(rs.awaited(s, now, p.key, p.declined), p.isGone)
 		if now.Phase != state.PhaseOpen || now.Full() || len(left) == 0 {
 			return "", nil
 		}
-		if waited := time.Since(began); enough && rs.Config.Available == nil &&
-			waited > rs.responseTimes.waitLimit(job, r.Kind, left, duration) {
-			rs.responseTimes.cut(job, r.Kind, left, waited)
-			return "", nil
+		usual := duration
+		if p.enough && rs.Config.Available == nil {
+			usual = rs.responseTimes.waitLimit(job, r.Kind, left, duration)
+		}
+		if p.open > usual && p.open < longest && !p.lasts(left) {
+			rs.responseTimes.cut(job, r.Kind, left, p.open)
+			return " in " + p.open.Truncate(time.Second).String(), nil
 		}
 		select {
 		case <-ctx.Done():
 			return "", ctx.Err()
 		case <-over.C:
-			return " in " + duration.String(), nil
+			return " in " + longest.String(), nil
 		case <-changed:
 		case <-declined:
 		case <-ask.C:
-			absent = rs.absent(ctx, s, key, time.Since(began))
+			p.cohortView = rs.look(ctx, s, key, time.Since(began))
 		}
 	}
-}
-
-// responseTimes records how long each node needed for its last update of a job, from the opening of
-// the round.
-type responseTimes struct {
-	mu    sync.Mutex // guards byJob
-	byJob map[string]map[responseKey]time.Duration
-}
-
-// responseKey names a node and a kind of round, as statistics take another time than training.
-type responseKey struct {
-	kind choirv1.RoundKind
-	node string
-}
-
-// note records the response time of the nodes in some batches, and forgets ended jobs.
-func (p *responseTimes) note(
-	s *state.State, job string, kind choirv1.RoundKind, batches []state.Batch, needed time.Duration,
-) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	maps.DeleteFunc(p.byJob,
-		func(name string, _ map[responseKey]time.Duration) bool {
-			return s.Jobs[name] == nil || s.Jobs[name].Ended()
-		})
-	if p.byJob == nil {
-		p.byJob = map[string]map[responseKey]time.Duration{}
-	}
-	if p.byJob[job] == nil {
-		p.byJob[job] = map[responseKey]time.Duration{}
-	}
-	for _, b := range batches {
-		for _, node := range b.Nodes {
-			p.byJob[job][responseKey{kind, node}] = needed
-		}
-	}
-}
-
-// cut raises the response times of nodes that a round stopped waiting for, so that a node that has
-// become slower gets a longer chance next time.
-func (p *responseTimes) cut(
-	job string, kind choirv1.RoundKind, nodes []string, waited time.Duration,
-) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, node := range nodes {
-		if needed, known := p.byJob[job][responseKey{kind, node}]; known {
-			p.byJob[job][responseKey{kind, node}] = max(needed, waited)
-		}
-	}
-}
-
-// waitLimit returns how long a round waits for nodes, from its opening: a few times the slowest
-// one's last response time, and at most the round's duration. It returns the duration if a node's
-// response time is unknown.
-func (p *responseTimes) waitLimit(
-	job string, kind choirv1.RoundKind, nodes []string, duration time.Duration,
-) time.Duration {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	most := minimumWait
-	for _, node := range nodes {
-		needed, known := p.byJob[job][responseKey{kind, node}]
-		if !known {
-			return duration
-		}
-		most = max(most, waitFactor*needed)
-	}
-	return min(most, duration)
 }
 
 // awaited lists the nodes that may still send an update in an open attempt: those invited that have
-// not sent one, declined, left or been revoked.
+// not sent one, declined or been revoked.
 func (rs *Rounds) awaited(
-	s *state.State, r *state.Round, key Attempt, absent map[string]bool,
+	s *state.State, r *state.Round, key Attempt, declinedElsewhere []string,
 ) (nodes []string) {
-	declined := maps.Clone(absent)
-	for _, node := range rs.Declines.Nodes(key) {
+	declined := map[string]bool{}
+	for _, node := range append(rs.Declines.Nodes(key), declinedElsewhere...) {
 		declined[node] = true
 	}
 	for _, node := range r.Cohort {
@@ -168,27 +101,32 @@ func (rs *Rounds) awaited(
 	return nodes
 }
 
-// absent asks the other coordinators which nodes declined an open attempt or have left since it
-// opened. A working node makes no calls, so only the end of its connection shows that it has left.
-// Calls from before the attempt do not count: the node may have got its task from a coordinator
-// that is gone. In an experiment no node leaves, as a stopped one is started again.
-func (rs *Rounds) absent(
+// cohortView is what coordinators know of the nodes of an open attempt.
+type cohortView struct {
+	declined []string // at other coordinators
+	nodes    Sightings
+}
+
+// look asks the other coordinators which nodes declined an open attempt, how far the others are, and
+// which have left since it opened. Calls from before the attempt do not count: the node may have got
+// its task from a coordinator that is gone. In an experiment no node leaves, as a stopped one is
+// started again.
+func (rs *Rounds) look(
 	ctx context.Context, s *state.State, key *choirv1.RoundKey, open time.Duration,
-) map[string]bool {
+) cohortView {
 	within := open + ReturnWindow
-	nodes, all := map[string]bool{}, rs.Presence.Recent(rs.Config.Now(), within, key.Job)
+	v := cohortView{nodes: rs.Presence.Recent(rs.Config.Now(), within, key.Job)}
 	for _, reply := range rs.Peers.AskResponsive(ctx, s.Coordinators,
 		&choirv1.PresenceRequest{Declined: key, Job: key.Job,
 			SeenMs: uint64(within / time.Millisecond)}) {
-		for _, node := range reply.Declining {
-			nodes[node] = true
-		}
-		all.take(reply)
+		v.declined = append(v.declined, reply.Declining...)
+		v.nodes.take(reply)
 	}
-	for name, one := range all {
-		if one.Left && !one.Recalled && one.Ago <= within && rs.Config.Available == nil {
-			nodes[name] = true
+	for name, one := range v.nodes {
+		if one.Left && (one.Recalled || one.Ago > within || rs.Config.Available != nil) {
+			one.Left = false
+			v.nodes[name] = one
 		}
 	}
-	return nodes
+	return v
 }

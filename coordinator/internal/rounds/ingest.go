@@ -3,12 +3,8 @@ package rounds
 import (
 	"bytes"
 	"crypto/ed25519"
-	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 
-	"choir.example/coordinator/internal/disk"
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
 	"choir.example/privacy/audit"
@@ -23,6 +19,7 @@ type VerifiedUpdate struct {
 	envelope []byte // as received, kept until the batch is on a quorum
 	SealedTo func(recipients []string) bool
 	Dropped  chan struct{} // closed if the batch was not committed here; the node then sends again
+	leave    func()        // frees its place in the collector; may be nil
 }
 
 // refusedUpdate is the error of a refused update: the reason that is recorded and the text for the
@@ -101,55 +98,4 @@ func (rs *Rounds) verify(
 		return nil, refuse(audit.ReasonShape, "%w", err)
 	}
 	return u, nil
-}
-
-// spool keeps received envelopes on disk until their batch is on a quorum. Spooled updates have no
-// receipt yet. After a crash the next start deletes them, and the nodes send again.
-type spool struct {
-	*disk.Gate
-	dir string
-}
-
-func openSpool(dir string, g *disk.Gate) (*spool, error) {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, fmt.Errorf("make spool: %w", err)
-	}
-	entries, err := os.ReadDir(dir)
-	if err != nil {
-		return nil, fmt.Errorf("read spool: %w", err)
-	}
-	for _, e := range entries {
-		if err := os.Remove(filepath.Join(dir, e.Name())); err != nil {
-			return nil, fmt.Errorf("sweep spool: %w", err)
-		}
-	}
-	return &spool{g, dir}, nil
-}
-
-func (s *spool) path(d state.Digest) string { return filepath.Join(s.dir, d.String()) }
-
-// put writes an envelope and syncs it.
-func (s *spool) put(d state.Digest, envelope []byte) (err error) {
-	if err := s.Check(); err != nil {
-		return err
-	}
-	f, err := os.OpenFile(s.path(d), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return fmt.Errorf("spool update: %w", err)
-	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	if _, err := f.Write(envelope); err != nil {
-		return fmt.Errorf("spool update: %w", err)
-	}
-	if err := f.Sync(); err != nil {
-		return fmt.Errorf("spool update: %w", err)
-	}
-	return nil
-}
-
-// drop deletes an update whose batch was committed or refused.
-func (s *spool) drop(d state.Digest) {
-	if s.Check() == nil {
-		_ = os.Remove(s.path(d)) // the next start deletes what remains
-	}
 }

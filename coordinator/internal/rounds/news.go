@@ -1,6 +1,11 @@
 package rounds
 
-import "sync"
+import (
+	"maps"
+	"sync"
+
+	"choir.example/coordinator/state"
+)
 
 // News wakes the polls that a coordinator holds. The zero value is ready.
 type News struct {
@@ -26,4 +31,23 @@ func (n *News) Tell() {
 		close(n.next)
 		n.next = nil
 	}
+}
+
+// IsNews reports whether a change of the state can end a poll. Batches and enrolments cannot, and in a
+// large fleet they are nearly all changes.
+func IsNews(old, now *state.State) bool {
+	sameRound := func(a, b *state.Job) bool {
+		return len(a.Rounds) == len(b.Rounds) && collects(a) == collects(b)
+	}
+	sameList := func(a, b []state.Release) bool { // states share what has not changed
+		return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0])
+	}
+	return !maps.EqualFunc(old.Jobs, now.Jobs, sameRound) ||
+		!maps.EqualFunc(old.Releases, now.Releases, sameList)
+}
+
+// collects reports whether a job has a round that takes updates.
+func collects(j *state.Job) bool {
+	r := j.Active()
+	return r != nil && r.Phase == state.PhaseOpen && !j.Ended()
 }

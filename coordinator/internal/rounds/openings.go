@@ -4,6 +4,7 @@ import (
 	"sync"
 	"time"
 
+	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -45,13 +46,17 @@ func (o *Openings) Of(key *choirv1.RoundKey) Opening {
 	return Opening{}
 }
 
-// RemainingMs returns how many milliseconds of an attempt's time are left. It returns at least 1,
-// as 0 means unknown.
-func (rs *Rounds) RemainingMs(job *choirv1.JobSpec, key *choirv1.RoundKey) uint64 {
+// RemainingMs returns how many milliseconds a node that speaks a protocol version has at most for an
+// attempt. It returns at least 1, as 0 means unknown.
+func (rs *Rounds) RemainingMs(job *choirv1.JobSpec, key *choirv1.RoundKey, speaks uint32) uint64 {
+	whole := job.DurationMs
+	if speaks >= protocol.V3 { // an older node would not hear that the attempt is over
+		whole = max(whole, job.LongestMs)
+	}
 	open := rs.Openings.Of(key)
 	if open.At.IsZero() || open.term != rs.Replica.Term() {
-		return job.DurationMs
+		return whole
 	}
 	gone := uint64(max(0, rs.Config.Now().Sub(open.At)) / time.Millisecond)
-	return max(1, job.DurationMs-min(gone, job.DurationMs))
+	return max(1, whole-min(gone, whole))
 }

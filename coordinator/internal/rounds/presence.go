@@ -3,6 +3,7 @@ package rounds
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"choir.example/coordinator/state"
@@ -15,8 +16,9 @@ const (
 	// how long a node counts as present after its last call, while it has an open connection
 	presenceWindow = MaxPoll + 15*time.Second
 	// how long it counts as present after its last connection ended, as it may be changing
-	// coordinators
+	// coordinators; on a slow line, returnTrips round trips longer
 	ReturnWindow = 2 * time.Second
+	returnTrips  = 5
 	memoryWindow = 365 * 24 * time.Hour // how long a coordinator remembers a node
 	// gRPC closes a connection without calls after this time, even if the node is alive
 	idleClose = 30 * time.Minute
@@ -34,6 +36,9 @@ type Sighting struct {
 
 	Report  *choirv1.NodeReport // its latest; nil before protocol 3
 	Expires int64               // end of its certificate, Unix milliseconds; 0 if unknown
+
+	Progress *choirv1.Progress // with its latest task; nil if unknown
+	Stalled  time.Duration     // time since that advanced
 }
 
 // Present reports whether the node can be given a task soon.
@@ -48,11 +53,21 @@ func (s Sightings) Present(node string) bool {
 	return known && one.Present()
 }
 
-// add merges what another coordinator knows of a node. The most recent call counts.
+// add merges what another coordinator knows of a node. The most recent call counts. But a node may
+// poll one coordinator and upload to another, so each may know what the other does not.
 func (s Sightings) add(node string, other Sighting) {
-	if own, known := s[node]; !known || other.Ago < own.Ago || other.Ago == own.Ago && own.Left {
-		s[node] = other
+	own, known := s[node]
+	if !known || other.Ago < own.Ago || other.Ago == own.Ago && own.Left {
+		own, other = other, own
 	}
+	if other.knowsProgressBetter(own) {
+		own.Progress, own.Stalled = other.Progress, other.Stalled
+	}
+	if own.Report == nil && own.Expires == 0 { // it has only uploaded there
+		own.Report, own.Protocol = other.Report, max(own.Protocol, other.Protocol)
+	}
+	own.Expires = max(own.Expires, other.Expires)
+	s[node] = own
 }
 
 // take merges everything that another coordinator knows.
@@ -62,6 +77,7 @@ func (s Sightings) take(reply *choirv1.PresenceReply) {
 			Ago: time.Duration(x.AgoMs) * time.Millisecond, Protocol: protocol.Of(x.Protocol),
 			Working: x.Working, Left: x.Left, Unfit: printable(x.Unfit), Spent: x.Spent,
 			Report: x.Report, Expires: x.CertificateExpiresMs,
+			Progress: x.Progress, Stalled: time.Duration(x.StalledMs) * time.Millisecond,
 		})
 	}
 	if reply.Protocol == 0 { // older coordinators only list the present nodes
@@ -73,23 +89,27 @@ func (s Sightings) take(reply *choirv1.PresenceReply) {
 
 // Presence remembers the calls of nodes to this coordinator.
 type Presence struct {
+	connections atomic.Int64 // of all nodes
+
 	mu    sync.Mutex // guards nodes
 	nodes map[string]*record
 }
 
 // record is what presence keeps of a node.
 type record struct {
-	calls    int       // calls under way
-	open     int       // open connections
-	last     time.Time // end of the last call
-	ended    time.Time // end of the last connection
-	protocol uint32
-	working  string
-	leaving  bool                      // it said goodbye, or takes no tasks now
-	recalled bool                      // an earlier process heard it, this one did not
-	unfit    map[string]*choirv1.Unfit // by job: why it cannot take part
-	report   *choirv1.NodeReport
-	expires  int64 // as in Sighting
+	calls     int       // calls under way
+	open      int       // open connections
+	last      time.Time // end of the last call
+	ended     time.Time // end of the last connection
+	protocol  uint32
+	working   string
+	leaving   bool                      // it said goodbye, or takes no tasks now
+	recalled  bool                      // an earlier process heard it, this one did not
+	unfit     map[string]*choirv1.Unfit // by job: why it cannot take part
+	report    *choirv1.NodeReport
+	expires   int64         // as in Sighting
+	roundTrip time.Duration // of its line
+	task      taskProgress
 }
 
 // NewPresence returns an empty Presence.
@@ -121,11 +141,16 @@ func (p *Presence) BeginCall(node string, now func() time.Time) (done func()) {
 }
 
 // NotePoll records what a node says about itself in a poll.
-func (p *Presence) NotePoll(node string, req *choirv1.PollRequest) {
+func (p *Presence) NotePoll(node string, req *choirv1.PollRequest, now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	r := p.of(node)
-	r.protocol, r.leaving, r.unfit = protocol.Of(req.Protocol), req.Resting || req.Leaving, nil
+	r.protocol, r.unfit = protocol.Of(req.Protocol), nil
+	r.leaving = req.Leaving || req.Resting && req.Working == nil
+	r.roundTrip = min(time.Duration(req.RoundTripMs)*time.Millisecond, presenceWindow/returnTrips)
+	if req.Working != nil {
+		r.task.reported(req.Working, now)
+	}
 	for _, u := range req.Unfit[:min(len(req.Unfit), declineTold)] {
 		if r.unfit == nil {
 			r.unfit = map[string]*choirv1.Unfit{}
@@ -134,12 +159,21 @@ func (p *Presence) NotePoll(node string, req *choirv1.PollRequest) {
 	}
 }
 
-// NoteTask records that a node got a task of a job.
-func (p *Presence) NoteTask(node, job string) {
+// NoteTask records that a node got a task.
+func (p *Presence) NoteTask(node string, key *choirv1.RoundKey, now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.of(node).working = job
+	r := p.of(node)
+	if r.working = key.Job; r.report != nil { // other nodes tell no progress
+		r.task.begin(key, now)
+	}
 }
+
+// nodeLoad is the time that one node may cost a busy coordinator in a round.
+const nodeLoad = 5 * time.Millisecond
+
+// Busy returns how long an answer may take if all connected nodes call at once.
+func (p *Presence) Busy() time.Duration { return time.Duration(p.connections.Load()) * nodeLoad }
 
 // OnConnection returns a function that the wire calls when a node's connection begins or ends.
 func (p *Presence) OnConnection(now func() time.Time) func(node string, connected bool) {
@@ -149,9 +183,11 @@ func (p *Presence) OnConnection(now func() time.Time) func(node string, connecte
 		r := p.of(node)
 		if connected {
 			r.open++
+			p.connections.Add(1)
 			return
 		}
 		r.open--
+		p.connections.Add(-1)
 		r.ended = now()
 	}
 }
@@ -166,10 +202,11 @@ func (p *Presence) Recent(now time.Time, within time.Duration, job string) Sight
 		s := Sighting{Protocol: protocol.Of(r.protocol), Working: r.working, Left: r.leaving,
 			Unfit: r.unfit[job].GetReason(), Spent: r.unfit[job].GetSpent(), Recalled: r.recalled,
 			Report: r.report, Expires: r.expires}
+		s.Progress, s.Stalled = r.task.at(now)
 		if r.calls == 0 {
 			s.Ago = max(now.Sub(r.last), 1)
-			s.Left = s.Left || r.open == 0 && !r.ended.IsZero() && now.Sub(r.ended) > ReturnWindow &&
-				r.ended.Sub(r.last) < idleClose
+			s.Left = s.Left || r.open == 0 && !r.ended.IsZero() &&
+				now.Sub(r.ended) > ReturnWindow+returnTrips*r.roundTrip && r.ended.Sub(r.last) < idleClose
 		}
 		if s.Ago <= max(within, presenceWindow) {
 			set[name] = s
@@ -190,6 +227,9 @@ func (p *Presence) Tell(now time.Time, req *choirv1.PresenceRequest, reply *choi
 			Node: name, AgoMs: uint64((one.Ago + time.Millisecond - 1) / time.Millisecond),
 			Protocol: one.Protocol, Working: one.Working, Left: one.Left, Unfit: one.Unfit,
 			Spent: one.Spent,
+		}
+		if req.Job != "" {
+			told.Progress, told.StalledMs = one.Progress, uint64(one.Stalled/time.Millisecond)
 		}
 		if req.Reports {
 			told.Report, told.CertificateExpiresMs = one.Report, one.Expires

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -18,6 +19,8 @@ func (p *Presence) NoteReport(node string, report *choirv1.NodeReport, expires t
 	r := p.of(node)
 	if r.expires = expires.UnixMilli(); report != nil {
 		r.report = cleanReport(report)
+	} else if r.protocol < protocol.V3 { // it may have been downgraded
+		r.report = nil
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"log/slog"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"choir.example/coordinator/internal/blobs"
@@ -41,7 +42,7 @@ type Config struct {
 	// StepFailed is called when no model could be made from an attempt's updates; may be nil.
 	StepFailed     func(job string, r *state.Round, err error)
 	MaxUpdateBytes int64 // bytes of an update's envelope
-	MaxUploads     int   // received at once
+	MaxUploads     int   // verified at once
 
 	// ReserveUpload counts the bytes that a node is sending, and refuses too many.
 	ReserveUpload func(node string, bytes int64) (done func(), err error)
@@ -71,7 +72,8 @@ type Rounds struct {
 	responseTimes responseTimes
 	Openings      Openings
 	spool         *spool
-	uploads       chan struct{} // one slot for each upload being received
+	verifying     places       // one for each update being verified
+	turns         atomic.Int64 // counts the updates that had their turn at that
 	PartialSums   PartialSums
 	jobs          jobCache
 	diskFailed    func(error) // logs, at a limited rate, that the disk takes no blob
@@ -91,13 +93,14 @@ func New(
 		Presence: NewPresence(), Declines: newDeclines(),
 		PartialSums: PartialSums{byJob: map[string]*attemptPartials{}},
 		jobs:        jobCache{byJob: map[string]cachedJob{}},
-		uploads:     make(chan struct{}, cfg.MaxUploads), collectors: map[Attempt]*Collector{},
+		verifying:   make(places, cfg.MaxUploads), collectors: map[Attempt]*Collector{},
 		offences: map[offence]bool{}, leftOut: map[string]string{},
 	}
 	rs.diskFailed = disk.RateLimitedError(cfg.Log,
 		"the disk takes no model, so this coordinator does not lead; is the disk full?")
 	var err error
-	if rs.spool, err = openSpool(filepath.Join(cfg.Dir, "spool"), cfg.Gate); err != nil {
+	rs.spool, err = openSpool(filepath.Join(cfg.Dir, "spool"), cfg.Gate, spoolQuota)
+	if err != nil {
 		return nil, err
 	}
 	rs.loadPresence()

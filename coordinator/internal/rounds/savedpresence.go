@@ -1,6 +1,7 @@
 package rounds
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -12,11 +13,13 @@ import (
 	"choir.example/coordinator/internal/disk"
 	"choir.example/internal/pause"
 	"choir.example/privacy/seal"
+	choirv1 "choir.example/proto/choir/v1"
 )
 
 const (
-	seenFile  = "seen"      // sealed file with the time of each node's last call
-	seenEvery = time.Minute // how often it is written
+	seenFile    = "seen"      // sealed file with the time of each node's last call
+	reportsFile = "reports"   // sealed file with each node's report
+	seenEvery   = time.Minute // how often they are written
 )
 
 // SavePresenceLoop saves regularly, and at the end, when nodes were last heard. Without that, the
@@ -30,39 +33,49 @@ func (rs *Rounds) SavePresenceLoop(ctx context.Context) {
 	}
 }
 
-// SavePresence saves when nodes were last heard.
+// SavePresence saves when nodes were last heard, and what they reported.
 func (rs *Rounds) SavePresence() error {
-	b, err := json.Marshal(rs.Presence.times(rs.Config.Now()))
+	return cmp.Or(rs.save(seenFile, rs.Presence.times(rs.Config.Now())),
+		rs.save(reportsFile, rs.Presence.reports()))
+}
+
+func (rs *Rounds) save(file string, v any) error {
+	b, err := json.Marshal(v)
 	if err != nil {
 		return err
 	}
 	return rs.Config.Gate.Write(func() error {
-		return seal.WriteFile(filepath.Join(rs.Config.Dir, seenFile),
-			rs.Config.Box.Sub("seen").Seal([]byte(seenFile), b))
+		return seal.WriteFile(filepath.Join(rs.Config.Dir, file),
+			rs.Config.Box.Sub("seen").Seal([]byte(file), b))
 	})
 }
 
-// loadPresence reads the file of SavePresence. A damaged file does not prevent the start, as nodes
+// loadPresence reads the files of SavePresence. A damaged file does not prevent the start, as nodes
 // will call again.
 func (rs *Rounds) loadPresence() {
-	sealed, err := os.ReadFile(filepath.Join(rs.Config.Dir, seenFile))
-	if errors.Is(err, os.ErrNotExist) {
-		return
-	}
-	var b []byte
-	if err == nil {
-		b, err = rs.Config.Box.Sub("seen").Open([]byte(seenFile), sealed)
-	}
-	times := map[string]time.Time{}
-	if err == nil {
-		err = json.Unmarshal(b, &times)
-	}
-	if err != nil {
-		rs.Config.Log.Warn("the times of the nodes' last calls cannot be read", "error",
-			fmt.Errorf("read %s: %w", seenFile, err))
-		return
+	times, reports := map[string]time.Time{}, map[string]savedReport{}
+	if err := cmp.Or(rs.load(seenFile, &times), rs.load(reportsFile, &reports)); err != nil {
+		rs.Config.Log.Warn("the times of the nodes' last calls cannot be read", "error", err)
 	}
 	rs.Presence.recall(times)
+	rs.Presence.recallReports(reports)
+}
+
+func (rs *Rounds) load(file string, into any) error {
+	b, err := os.ReadFile(filepath.Join(rs.Config.Dir, file))
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	if err == nil {
+		b, err = rs.Config.Box.Sub("seen").Open([]byte(file), b)
+	}
+	if err == nil {
+		err = json.Unmarshal(b, into)
+	}
+	if err != nil {
+		return fmt.Errorf("read %s: %w", file, err)
+	}
+	return nil
 }
 
 // times returns when each node was last heard.
@@ -85,5 +98,32 @@ func (p *Presence) recall(times map[string]time.Time) {
 	for name, t := range times {
 		r := p.of(name)
 		r.last, r.ended, r.recalled = t, t, true
+	}
+}
+
+// savedReport is what a node's last poll said about it.
+type savedReport struct {
+	Protocol uint32
+	Expires  int64
+	Report   *choirv1.NodeReport `json:",omitempty"`
+}
+
+func (p *Presence) reports() map[string]savedReport {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	out := map[string]savedReport{}
+	for name, r := range p.nodes {
+		out[name] = savedReport{r.protocol, r.expires, r.report}
+	}
+	return out
+}
+
+// recallReports adds reports from an earlier process to the nodes that recall has added.
+func (p *Presence) recallReports(reports map[string]savedReport) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for name, r := range p.nodes {
+		saved := reports[name]
+		r.protocol, r.expires, r.report = saved.Protocol, saved.Expires, saved.Report
 	}
 }

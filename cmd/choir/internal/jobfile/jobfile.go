@@ -41,30 +41,30 @@ type File struct {
 
 	fedavg.Settings
 
-	WeightCap       int64         `yaml:"weight_cap"`
-	MinimumCohort   uint32        `yaml:"minimum_cohort"`
-	MinimumExamples int64         `yaml:"minimum_examples"`
-	Goal            uint32        `yaml:"goal"`
-	OverSelection   uint32        `yaml:"over_selection_percent"`
-	Where           string        `yaml:"where"`
-	Duration        time.Duration `yaml:"duration"`
-	Wait            time.Duration `yaml:"wait"`
-	MaxAttempts     uint32        `yaml:"max_attempts"`
-	Seed            uint64        `yaml:"seed"`
-	BudgetRounds    uint32        `yaml:"budget_rounds"`
-	StopEarly       stopEarly     `yaml:"stop_early"`
-	Every           time.Duration `yaml:"every"`
-	Publish         string        `yaml:"publish"`
-	Release         string        `yaml:"release"`
-	Canary          cli.Percent   `yaml:"canary"`
-	Purpose         string        `yaml:"purpose"`
-	Start           string        `yaml:"start"`
-	Unseen          string        `yaml:"unseen"`
-	Alert           float64       `yaml:"alert"`
-	Unsure          float64       `yaml:"unsure"`
-	Validation      string        `yaml:"validation"`
-	Public          string        `yaml:"public"`
-	Read            data.Options  `yaml:"read"`
+	WeightCap       int64          `yaml:"weight_cap"`
+	MinimumCohort   uint32         `yaml:"minimum_cohort"`
+	MinimumExamples int64          `yaml:"minimum_examples"`
+	Goal            uint32         `yaml:"goal"`
+	OverSelection   uint32         `yaml:"over_selection_percent"`
+	Where           string         `yaml:"where"`
+	Duration        *time.Duration `yaml:"duration"` // nil: attempts fit the fleet
+	Wait            time.Duration  `yaml:"wait"`
+	MaxAttempts     uint32         `yaml:"max_attempts"`
+	Seed            uint64         `yaml:"seed"`
+	BudgetRounds    uint32         `yaml:"budget_rounds"`
+	StopEarly       stopEarly      `yaml:"stop_early"`
+	Every           time.Duration  `yaml:"every"`
+	Publish         string         `yaml:"publish"`
+	Release         string         `yaml:"release"`
+	Canary          cli.Percent    `yaml:"canary"`
+	Purpose         string         `yaml:"purpose"`
+	Start           string         `yaml:"start"`
+	Unseen          string         `yaml:"unseen"`
+	Alert           float64        `yaml:"alert"`
+	Unsure          float64        `yaml:"unsure"`
+	Validation      string         `yaml:"validation"`
+	Public          string         `yaml:"public"`
+	Read            data.Options   `yaml:"read"`
 	variants
 	Protocol       uint32        `yaml:"protocol"`
 	PresentPercent uint32        `yaml:"present_percent"`
@@ -84,10 +84,13 @@ const defaultRelease = "last"
 // know.
 const defaultUnseen = "answer"
 
+// usualDuration is how long a job without a duration waits for nodes that show no progress.
+const usualDuration = 30 * time.Second
+
 // defaults is the job of an empty file. It trains with federated averaging.
 func defaults() File {
 	return File{
-		Rounds: 20, WeightCap: 1 << 20, MinimumCohort: 2, Duration: 30 * time.Second,
+		Rounds: 20, WeightCap: 1 << 20, MinimumCohort: 2,
 		Wait: 20 * time.Second, MaxAttempts: 5,
 		Release: defaultRelease, Unseen: defaultUnseen,
 		variants:       usualVariants(),
@@ -200,7 +203,7 @@ func (j *File) submission(path string, talk io.Writer) (_ *Submission, err error
 		}
 		return nil, yamlfile.Locate(path, err)
 	}
-	req := &choirv1.SubmitJobRequest{Spec: spec}
+	req := &choirv1.SubmitJobRequest{Spec: spec, FitDuration: j.Duration == nil}
 	return &Submission{req, start, yamlfile.Beside(path, j.Schema)}, j.readSets(path, schema, req)
 }
 
@@ -218,10 +221,11 @@ func (j *File) spec() (*choirv1.JobSpec, error) {
 		return nil, setting.Errorf("publish", " is %s, but validation is only for releases",
 			jobspec.PublishNone)
 	}
+	duration := *cmp.Or(j.Duration, new(usualDuration))
 	for _, d := range []struct {
 		key              string
 		value, low, most time.Duration
-	}{{"duration", j.Duration, 100 * time.Millisecond, 7 * 24 * time.Hour},
+	}{{"duration", duration, 100 * time.Millisecond, 7 * 24 * time.Hour},
 		{"wait", j.Wait, 0, 24 * time.Hour}, {"seen", j.Seen, 0, 7 * 24 * time.Hour}} {
 		if d.value < d.low || d.value > d.most {
 			return nil, setting.Errorf(d.key, " is %v, want %v to %v", d.value, d.low, d.most)
@@ -241,7 +245,7 @@ func (j *File) spec() (*choirv1.JobSpec, error) {
 		WeightCap:     j.WeightCap,
 		MinimumCohort: j.MinimumCohort, MinimumExamples: j.MinimumExamples, Goal: j.Goal,
 		OverSelectionPercent: j.OverSelection,
-		Where:                where, DurationMs: uint64(j.Duration / time.Millisecond),
+		Where:                where, DurationMs: uint64(duration / time.Millisecond),
 		WaitMs:      uint64(j.Wait / time.Millisecond),
 		MaxAttempts: j.MaxAttempts, Seed: j.Seed, BudgetRounds: j.BudgetRounds,
 		Protocol: j.Protocol, PresentPercent: omitDefault(j.PresentPercent, 50),

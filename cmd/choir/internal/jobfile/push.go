@@ -33,7 +33,7 @@ func (p *Pushed) Job() (req *choirv1.SubmitJobRequest, file []byte, err error) {
 	j.Model, j.Rounds, j.Canary, j.Prune = p.Name, 0, p.Canary, p.Prune
 	j.Architecture = model.Architecture{Layers: network.Layers, Loss: network.Loss}
 	j.Unseen, j.Alert, j.Unsure = p.Model.Unseen, p.Model.Alert, p.Model.Unsure
-	req = &choirv1.SubmitJobRequest{}
+	req = &choirv1.SubmitJobRequest{FitDuration: true}
 	if p.Validation != "" {
 		req.Validation, err = readSet(p.Validation, p.Model.Schema, p.Format, p.How, maxSets)
 		if err != nil {

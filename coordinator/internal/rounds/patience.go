@@ -1,0 +1,71 @@
+package rounds
+
+import (
+	"slices"
+	"time"
+
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// LongestAttempt bounds an attempt of a job that names no duration. A line of 64 kbit/s carries 57
+// MB in that time.
+const LongestAttempt = 2 * time.Hour
+
+// A node may stall for waitFactor times as long as it has worked on the attempt, within these
+// bounds. The longer ones hold while the minimum cohort is missing; they let a router reboot.
+const (
+	leastStall, mostStall             = 3 * time.Second, time.Minute
+	leastStallNeeded, mostStallNeeded = 30 * time.Second, 5 * time.Minute
+)
+
+// patience decides for which nodes an open attempt goes on waiting. Its times count from the
+// attempt's opening.
+type patience struct {
+	cohortView
+	key  Attempt
+	busy time.Duration // how long coordinators may need for a call of each invited node
+
+	open      time.Duration // now
+	lastBatch time.Duration
+	enough    bool          // the minimum cohort has answered
+	enoughAt  time.Duration // since then
+}
+
+// note records the time, whether a batch came, and whether the minimum cohort has answered.
+func (p *patience) note(open time.Duration, batch, enough bool) {
+	if p.open = open; batch {
+		p.lastBatch = open
+	}
+	if !p.enough {
+		p.enough, p.enoughAt = enough, open
+	}
+}
+
+// lasts reports whether the attempt should go on for some nodes beyond the usual time.
+func (p *patience) lasts(nodes []string) bool {
+	return p.open-p.lastBatch < p.busy || slices.ContainsFunc(nodes, p.advances)
+}
+
+// isGone reports whether a node has left, and is not expected back.
+func (p *patience) isGone(node string) bool { return p.nodes[node].Left && !p.advances(node) }
+
+// advances reports whether a node has made progress lately. While the minimum cohort is missing, work
+// for another job counts, and so does an external trainer, which may hang.
+func (p *patience) advances(node string) bool {
+	one := p.nodes[node]
+	if one.Progress == nil {
+		return false
+	}
+	own := AttemptOf(one.Progress.Key) == p.key
+	earned := waitFactor * (p.open - one.Stalled)
+	switch stage := one.Progress.Stage; {
+	case !own && (p.enough || one.Left):
+		return false
+	case !p.enough:
+		return one.Stalled < min(max(earned, leastStallNeeded), mostStallNeeded)+p.busy
+	case stage == choirv1.Stage_STAGE_UNSPECIFIED,
+		stage == choirv1.Stage_STAGE_TRAINER && p.open > waitFactor*p.enoughAt:
+		return false
+	}
+	return one.Stalled < min(max(earned, leastStall), mostStall)+p.busy
+}

@@ -1,0 +1,128 @@
+package rounds
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"choir.example/coordinator/state"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// taskProgress is how far a node is with its latest task, as one coordinator knows it.
+type taskProgress struct {
+	last     *choirv1.Progress // nil before the first task; never changed in place
+	advanced time.Time
+	received uint64 // most bytes of the update that this coordinator has had
+}
+
+// begin starts anew if the attempt is another than before.
+func (t *taskProgress) begin(key *choirv1.RoundKey, now time.Time) {
+	if t.last == nil || AttemptOf(t.last.Key) != AttemptOf(key) {
+		own := &choirv1.RoundKey{Job: printable(key.GetJob()), Round: key.GetRound(),
+			Attempt: key.GetAttempt()}
+		*t = taskProgress{last: &choirv1.Progress{Key: own}, advanced: now}
+	}
+}
+
+func (t *taskProgress) set(p *choirv1.Progress, advanced bool, now time.Time) {
+	t.last = &choirv1.Progress{Key: t.last.Key, Stage: p.Stage, Done: min(p.Done, p.Total),
+		Total: p.Total}
+	if advanced {
+		t.advanced = now
+	}
+}
+
+// reported records what a node says in a poll. A node that computes advances as long as it says so.
+// Whether an upload advances, the receiving coordinator knows.
+func (t *taskProgress) reported(p *choirv1.Progress, now time.Time) {
+	t.begin(p.Key, now)
+	switch same := p.Stage == t.last.Stage; p.Stage {
+	case choirv1.Stage_STAGE_COMPUTING, choirv1.Stage_STAGE_TRAINER:
+		t.set(p, true, now)
+	case choirv1.Stage_STAGE_DOWNLOADING:
+		t.set(p, !same || p.Done != t.last.Done, now)
+	case choirv1.Stage_STAGE_UPLOADING:
+		if t.received == 0 {
+			t.set(p, !same, now)
+		}
+	}
+}
+
+// at returns the progress and the time since it advanced.
+func (t *taskProgress) at(now time.Time) (*choirv1.Progress, time.Duration) {
+	if t.last == nil {
+		return nil, 0
+	}
+	return t.last, max(now.Sub(t.advanced), 0)
+}
+
+// noteReceived records a chunk of an upload. Bytes that came before are no progress.
+func (p *Presence) noteReceived(node string, upload *choirv1.Progress, now time.Time) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	t := &p.of(node).task
+	t.begin(upload.Key, now)
+	t.set(upload, upload.Done > t.received, now)
+	t.received = max(t.received, upload.Done)
+}
+
+// noteWait records that this coordinator makes an upload wait. That is not held against the node.
+func (p *Presence) noteWait(node string, upload *choirv1.Progress, now time.Time) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	t := &p.of(node).task
+	t.begin(upload.Key, now)
+	t.set(upload, true, now)
+	t.received = upload.Done
+}
+
+// knowsProgressBetter reports whether a sighting has later progress than another. That a node got
+// the same task again says less than how far it was.
+func (s Sighting) knowsProgressBetter(than Sighting) bool {
+	if s.Progress == nil || than.Progress == nil {
+		return s.Progress != nil
+	}
+	begun := s.Progress.Stage != choirv1.Stage_STAGE_UNSPECIFIED
+	if AttemptOf(s.Progress.Key) == AttemptOf(than.Progress.Key) &&
+		begun != (than.Progress.Stage != choirv1.Stage_STAGE_UNSPECIFIED) {
+		return begun
+	}
+	return s.Stalled < than.Stalled
+}
+
+const (
+	slowFrom = 5 * time.Second // age of an attempt from which the nodes that it waits for are slow
+	slowTold = 16
+)
+
+// SlowNodes returns the least advanced nodes for which a job's open round waits, and the number of
+// all.
+func (rs *Rounds) SlowNodes(
+	ctx context.Context, s *state.State, j *state.Job,
+) (slow []*choirv1.SlowNode, all uint32) {
+	r := j.Active()
+	if r == nil || r.Phase != state.PhaseOpen {
+		return nil, 0
+	}
+	key := r.Key(j.Name)
+	open := rs.Config.Now().Sub(rs.Openings.Of(key).At)
+	if open < slowFrom || rs.Openings.Of(key).At.IsZero() {
+		return nil, 0
+	}
+	view := rs.look(ctx, s, key, open)
+	for _, node := range rs.awaited(s, r, AttemptOf(key), view.declined) {
+		one := view.nodes[node]
+		slow = append(slow, &choirv1.SlowNode{Node: node, Progress: one.Progress,
+			StalledMs: uint64(one.Stalled / time.Millisecond), Away: one.Left})
+		if k := one.Progress.GetKey(); k.GetJob() == j.Name && AttemptOf(k) != AttemptOf(key) {
+			slow[len(slow)-1] = &choirv1.SlowNode{Node: node, Away: one.Left} // of an earlier round
+		}
+	}
+	slices.SortStableFunc(slow, func(a, b *choirv1.SlowNode) int {
+		return cmp.Or(cmp.Compare(a.Progress.GetStage(), b.Progress.GetStage()),
+			cmp.Compare(a.Progress.GetDone(), b.Progress.GetDone()))
+	})
+	return slow[:min(len(slow), slowTold)], uint32(len(slow))
+}

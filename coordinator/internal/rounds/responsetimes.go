@@ -1,0 +1,79 @@
+package rounds
+
+import (
+	"maps"
+	"sync"
+	"time"
+
+	"choir.example/coordinator/state"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// responseTimes records how long each node needed for its last update of a job, from the opening of
+// the round.
+type responseTimes struct {
+	mu    sync.Mutex // guards byJob
+	byJob map[string]map[responseKey]time.Duration
+}
+
+// responseKey names a node and a kind of round, as statistics take another time than training.
+type responseKey struct {
+	kind choirv1.RoundKind
+	node string
+}
+
+// note records the response time of the nodes in some batches, and forgets ended jobs.
+func (p *responseTimes) note(
+	s *state.State, job string, kind choirv1.RoundKind, batches []state.Batch, needed time.Duration,
+) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	maps.DeleteFunc(p.byJob,
+		func(name string, _ map[responseKey]time.Duration) bool {
+			return s.Jobs[name] == nil || s.Jobs[name].Ended()
+		})
+	if p.byJob == nil {
+		p.byJob = map[string]map[responseKey]time.Duration{}
+	}
+	if p.byJob[job] == nil {
+		p.byJob[job] = map[responseKey]time.Duration{}
+	}
+	for _, b := range batches {
+		for _, node := range b.Nodes {
+			p.byJob[job][responseKey{kind, node}] = needed
+		}
+	}
+}
+
+// cut raises the response times of nodes that a round stopped waiting for, so that a node that has
+// become slower gets a longer chance next time.
+func (p *responseTimes) cut(
+	job string, kind choirv1.RoundKind, nodes []string, waited time.Duration,
+) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, node := range nodes {
+		if needed, known := p.byJob[job][responseKey{kind, node}]; known {
+			p.byJob[job][responseKey{kind, node}] = max(needed, waited)
+		}
+	}
+}
+
+// waitLimit returns how long a round waits for nodes, from its opening: a few times the slowest
+// one's last response time, and at most the round's duration. It returns the duration if a node's
+// response time is unknown.
+func (p *responseTimes) waitLimit(
+	job string, kind choirv1.RoundKind, nodes []string, duration time.Duration,
+) time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	most := minimumWait
+	for _, node := range nodes {
+		needed, known := p.byJob[job][responseKey{kind, node}]
+		if !known {
+			return duration
+		}
+		most = max(most, waitFactor*needed)
+	}
+	return min(most, duration)
+}

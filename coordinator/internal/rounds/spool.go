@@ -1,0 +1,276 @@
+package rounds
+
+import (
+	"cmp"
+	"crypto/rand"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"choir.example/coordinator/internal/disk"
+	"choir.example/internal/rpc"
+	choirv1 "choir.example/proto/choir/v1"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+const (
+	spoolQuota  = 4 << 30          // bytes; the largest envelope has a quarter of that
+	partialLife = 15 * time.Minute // a partial upload expires this long after its stream ended
+	slowAfter   = 10 * time.Second // an upload that is incomplete after this time is slow
+	roomAgain   = 5 * time.Second  // a node waits so long when the quota is used up
+)
+
+// spool keeps envelopes on disk from their first byte until their batch is committed. So an upload
+// needs no memory while it arrives, and resumes after a cut. Spooled updates have no receipt yet:
+// the next start deletes them, and the nodes send again.
+//
+// Each upload reserves its whole size of the quota. Slow uploads are sure of only half of the
+// quota, so that they cannot keep fast ones out.
+type spool struct {
+	*disk.Gate
+	dir   string
+	quota int64 // bytes
+
+	mu       sync.Mutex // guards the fields below, and those of the partials
+	partials map[sender][]*partial
+	used     int64           // of the quota
+	evicted  map[sender]bool // known to be slow
+}
+
+// sender is a node in an attempt.
+type sender struct {
+	Attempt
+	node string
+}
+
+// partial is an envelope that has arrived in part or whole.
+type partial struct {
+	sender
+	digest     string // SHA-256 of the envelope; empty: the upload cannot resume
+	path       string
+	size, have int64
+	slowFrom   time.Time
+	writer     *spooling   // nil between streams
+	expiry     *time.Timer // runs between streams
+}
+
+// spooling is one stream's access to a partial.
+type spooling struct {
+	spool  *spool
+	part   *partial
+	file   *os.File
+	offset int64       // of the next chunk
+	stop   func(error) // ends the stream
+}
+
+func openSpool(dir string, g *disk.Gate, quota int64) (*spool, error) {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return nil, fmt.Errorf("make spool: %w", err)
+	}
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return nil, fmt.Errorf("read spool: %w", err)
+	}
+	for _, e := range entries {
+		if err := os.Remove(filepath.Join(dir, e.Name())); err != nil {
+			return nil, fmt.Errorf("sweep spool: %w", err)
+		}
+	}
+	return &spool{Gate: g, dir: dir, quota: quota, partials: map[sender][]*partial{},
+		evicted: map[sender]bool{}}, nil
+}
+
+var (
+	errNoRoom    = rpc.Wait(roomAgain, "upload: the quota for partial uploads is used up")
+	errTakenOver = status.Error(codes.Aborted, "upload: another stream continues it")
+)
+
+// begin starts an upload, or resumes it if the header asks for that. The spool calls stop when the
+// stream must end. The caller calls end.
+func (s *spool) begin(from sender, h *choirv1.UploadHeader, stop func(error)) (*spooling, error) {
+	if err := s.Check(); err != nil {
+		return nil, err
+	}
+	s.mu.Lock()
+	p, err := s.partialFor(from, string(h.Envelope), int64(h.Size))
+	if err != nil {
+		s.mu.Unlock()
+		return nil, err
+	}
+	if !h.Resume {
+		p.have = 0
+	}
+	w := &spooling{spool: s, part: p, offset: p.have, stop: stop}
+	p.detach(errTakenOver) // the earlier stream's connection may have broken unnoticed
+	p.writer = w
+	w.file, err = os.OpenFile(p.path, os.O_RDWR|os.O_CREATE, 0o600)
+	s.mu.Unlock()
+	if err != nil {
+		w.end(false)
+		return nil, fmt.Errorf("spool update: %w", err)
+	}
+	return w, nil
+}
+
+// partialFor returns a sender's partial of an envelope. A new one replaces those that the sender
+// has abandoned. s.mu must be held.
+func (s *spool) partialFor(from sender, digest string, size int64) (*partial, error) {
+	for _, p := range slices.Clone(s.partials[from]) {
+		if digest != "" && p.digest == digest && p.size == size {
+			return p, nil
+		}
+		if p.writer == nil {
+			s.remove(p, nil)
+		}
+	}
+	p := &partial{sender: from, digest: digest, size: size, path: filepath.Join(s.dir, rand.Text())}
+	if !s.evicted[from] {
+		p.slowFrom = time.Now().Add(slowAfter)
+	}
+	if !s.makeRoom(size, s.evicted[from]) {
+		return nil, errNoRoom
+	}
+	s.partials[from], s.used = append(s.partials[from], p), s.used+size
+	return p, nil
+}
+
+// makeRoom reports whether an upload fits the quota. For one that is not known to be slow, it evicts
+// slow uploads beyond their half, the least advanced first. s.mu must be held.
+func (s *spool) makeRoom(size int64, isSlow bool) bool {
+	if !isSlow && s.used+size <= s.quota {
+		return true
+	}
+	slow, taken := s.slow()
+	if isSlow {
+		return s.used+size <= s.quota && taken+size <= s.quota/2
+	}
+	for _, p := range slow {
+		if s.used+size <= s.quota || taken <= s.quota/2 {
+			break
+		}
+		taken -= p.size
+		s.evicted[p.sender] = true
+		s.remove(p, errNoRoom)
+	}
+	return s.used+size <= s.quota
+}
+
+// slow returns the slow uploads, least advanced first, and their size. s.mu must be held.
+func (s *spool) slow() (slow []*partial, size int64) {
+	now := time.Now()
+	for _, all := range s.partials {
+		for _, p := range all {
+			if p.have < p.size && now.After(p.slowFrom) {
+				slow, size = append(slow, p), size+p.size
+			}
+		}
+	}
+	slices.SortFunc(slow, func(a, b *partial) int { return cmp.Compare(a.have, b.have) })
+	return slow, size
+}
+
+// detach ends a partial's stream, or stops its expiry.
+func (p *partial) detach(why error) {
+	if p.writer != nil {
+		p.writer.stop(why)
+	}
+	if p.expiry != nil {
+		p.expiry.Stop()
+	}
+	p.writer, p.expiry = nil, nil
+}
+
+// remove deletes a partial. s.mu must be held.
+func (s *spool) remove(p *partial, why error) {
+	p.detach(why)
+	s.used -= p.size
+	rest := slices.DeleteFunc(s.partials[p.sender], func(o *partial) bool { return o == p })
+	if s.partials[p.sender] = rest; len(rest) == 0 {
+		delete(s.partials, p.sender)
+	}
+	if s.Check() == nil {
+		_ = os.Remove(p.path) // the next start deletes what remains
+	}
+}
+
+// drop deletes what a sender has left. A partial with a stream goes when that ends.
+func (s *spool) drop(from sender) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.dropLocked(from)
+}
+
+func (s *spool) dropLocked(from sender) {
+	for _, p := range slices.Clone(s.partials[from]) {
+		if p.digest = ""; p.writer == nil {
+			s.remove(p, nil)
+		}
+	}
+}
+
+// dropAttempt is drop for all senders of an attempt.
+func (s *spool) dropAttempt(key Attempt) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	maps.DeleteFunc(s.evicted, func(from sender, _ bool) bool { return from.Attempt == key })
+	for from := range s.partials {
+		if from.Attempt == key {
+			s.dropLocked(from)
+		}
+	}
+}
+
+// write appends a chunk.
+func (w *spooling) write(chunk []byte) error {
+	if err := w.spool.Check(); err != nil {
+		return err
+	}
+	if _, err := w.file.WriteAt(chunk, w.offset); err != nil {
+		return fmt.Errorf("spool update: %w", err)
+	}
+	w.offset += int64(len(chunk))
+	w.spool.mu.Lock()
+	defer w.spool.mu.Unlock()
+	if w.part.writer == w {
+		w.part.have = w.offset
+	}
+	return nil
+}
+
+// read returns the complete envelope.
+func (w *spooling) read() ([]byte, error) {
+	envelope := make([]byte, w.part.size)
+	if _, err := w.file.ReadAt(envelope, 0); err != nil {
+		return nil, fmt.Errorf("read spooled update: %w", err)
+	}
+	return envelope, nil
+}
+
+// end ends the stream's access. With keep, an upload that can resume stays until it expires.
+func (w *spooling) end(keep bool) {
+	_ = w.file.Close() // nothing has to be durable
+	s, p := w.spool, w.part
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if p.writer != w {
+		return
+	}
+	if p.writer = nil; !keep || p.digest == "" {
+		s.remove(p, nil)
+		return
+	}
+	var expiry *time.Timer
+	expiry = time.AfterFunc(partialLife, func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if p.expiry == expiry {
+			s.remove(p, nil)
+		}
+	})
+	p.expiry = expiry
+}

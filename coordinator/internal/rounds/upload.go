@@ -1,0 +1,194 @@
+package rounds
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"io"
+	"io/fs"
+	"time"
+
+	"choir.example/internal/rpc"
+	"choir.example/privacy/audit"
+	choirv1 "choir.example/proto/choir/v1"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+const (
+	// how long an upload may pause between chunks: the largest takes that long at 35 kbit/s
+	chunkStall = time.Minute
+	waitEvery  = 3 * time.Second // how often a node hears that its update waits for its turn
+)
+
+// places is a semaphore.
+type places chan struct{}
+
+// upload is the stream of one update.
+type upload struct {
+	rounds *Rounds
+	stream choirv1.Nodes_UploadServer
+	header *choirv1.UploadHeader
+	node   string
+}
+
+// take spools the envelope, waits for a place in room and a turn to verify, and verifies it.
+func (u *upload) take(
+	room places, verify func(envelope []byte) (*VerifiedUpdate, error),
+) (*VerifiedUpdate, error) {
+	ctx, stop := context.WithCancelCause(u.stream.Context())
+	defer stop(nil)
+	w, err := u.rounds.spool.begin(sender{AttemptOf(u.header.Key), u.node}, u.header, stop)
+	if errors.Is(err, errNoRoom) {
+		u.rounds.Presence.noteWait(u.node, u.progress(0), u.rounds.Config.Now())
+	}
+	if err != nil {
+		return nil, err
+	}
+	resumed := w.offset > 0
+	if err = u.receive(ctx, w); err == nil {
+		err = u.await(ctx, room)
+	}
+	if err != nil {
+		_, refused := errors.AsType[*refusedUpdate](err)
+		_, diskFailed := errors.AsType[*fs.PathError](err)
+		w.end(!refused && !diskFailed)
+		return nil, err
+	}
+	verified, err := u.open(ctx, w, resumed, verify)
+	if w.end(err == nil || ctx.Err() != nil); err != nil {
+		<-room
+		return nil, err
+	}
+	verified.leave = func() { <-room }
+	return verified, nil
+}
+
+func (u *upload) progress(done int64) *choirv1.Progress {
+	return &choirv1.Progress{Key: u.header.Key, Stage: choirv1.Stage_STAGE_UPLOADING,
+		Done: uint64(done), Total: u.header.Size}
+}
+
+// receive spools the rest of the envelope, and acknowledges each chunk.
+func (u *upload) receive(ctx context.Context, w *spooling) error {
+	if u.header.Resume {
+		offset := &choirv1.UploadReply_Offset{Offset: uint64(w.offset)}
+		if err := u.stream.Send(&choirv1.UploadReply{Body: offset}); err != nil {
+			return err
+		}
+	}
+	in := newTimedUpload(u.stream, chunkStall)
+	for size := int64(u.header.Size); w.offset < size; {
+		m, err := in.next(ctx)
+		if errors.Is(err, io.EOF) {
+			return status.Errorf(codes.DataLoss, "upload ended after %d of %d bytes", w.offset, size)
+		}
+		if err != nil {
+			return err
+		}
+		chunk := m.GetChunk()
+		if len(chunk) == 0 || len(chunk) > rpc.ChunkBytes || w.offset+int64(len(chunk)) > size {
+			return refuse(audit.ReasonEncoding, "chunk of %d bytes after %d of %d", len(chunk),
+				w.offset, size)
+		}
+		if err := w.write(chunk); err != nil {
+			return err
+		}
+		u.rounds.Presence.noteReceived(u.node, u.progress(w.offset), u.rounds.Config.Now())
+		ack := &choirv1.UploadReply_Acknowledged{Acknowledged: uint64(w.offset)}
+		if err := u.stream.Send(&choirv1.UploadReply{Body: ack}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// await takes a place. Meanwhile it tells the node to wait, but only while the queue moves: from a
+// coordinator that is stuck, the node should move on.
+func (u *upload) await(ctx context.Context, p places) error {
+	tick := time.NewTicker(waitEvery)
+	defer tick.Stop()
+	for before := u.rounds.turns.Load(); ; {
+		select {
+		case p <- struct{}{}:
+			return nil
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-tick.C:
+		}
+		now := u.rounds.turns.Load()
+		if now == before || len(u.header.Envelope) == 0 { // older nodes do not know the reply
+			continue
+		}
+		before = now
+		u.rounds.Presence.noteWait(u.node, u.progress(int64(u.header.Size)), u.rounds.Config.Now())
+		wait := &choirv1.UploadReply{Body: &choirv1.UploadReply_Wait{Wait: true}}
+		if err := u.stream.Send(wait); err != nil {
+			return err
+		}
+	}
+}
+
+// open reads and verifies the envelope when its turn has come.
+func (u *upload) open(
+	ctx context.Context, w *spooling, resumed bool, verify func([]byte) (*VerifiedUpdate, error),
+) (*VerifiedUpdate, error) {
+	if err := u.await(ctx, u.rounds.verifying); err != nil {
+		return nil, err
+	}
+	defer func() { <-u.rounds.verifying; u.rounds.turns.Add(1) }()
+	envelope, err := w.read()
+	if err != nil {
+		return nil, err
+	}
+	if resumed && sha256.Sum256(envelope) != [sha256.Size]byte(u.header.Envelope) {
+		return nil, status.Error(codes.DataLoss, "upload: its parts do not fit together; send again")
+	}
+	return verify(envelope)
+}
+
+// timedUpload is an upload whose next message must arrive in time, so that a stalled one ends.
+type timedUpload struct {
+	messages chan received
+	within   time.Duration
+}
+
+type received struct {
+	m   *choirv1.UploadRequest
+	err error
+}
+
+// newTimedUpload reads one message ahead. Its goroutine ends with the stream, when the handler
+// returns.
+func newTimedUpload(stream choirv1.Nodes_UploadServer, within time.Duration) *timedUpload {
+	p := &timedUpload{messages: make(chan received), within: within}
+	go func() {
+		for {
+			m, err := stream.Recv()
+			select {
+			case p.messages <- received{m, err}:
+			case <-stream.Context().Done():
+				return
+			}
+			if err != nil {
+				return
+			}
+		}
+	}()
+	return p
+}
+
+// next returns the next message.
+func (p *timedUpload) next(ctx context.Context) (*choirv1.UploadRequest, error) {
+	timer := time.NewTimer(p.within)
+	defer timer.Stop()
+	select {
+	case r := <-p.messages:
+		return r.m, r.err
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	case <-timer.C:
+		return nil, status.Errorf(codes.DeadlineExceeded, "upload: nothing came for %v; send again",
+			p.within)
+	}
+}

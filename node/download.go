@@ -1,0 +1,140 @@
+package node
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"time"
+
+	"choir.example/internal/blob"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+const (
+	// without data of a blob on a fast line, until it is fetched from another coordinator
+	stallTimeout = 5 * time.Second
+	fetchTimeout = 5 * time.Minute // without progress at any coordinator
+	maxBlob      = min(2<<30, math.MaxInt)
+)
+
+// download is a blob on its way. It resumes at any coordinator.
+type download struct {
+	id       []byte
+	disk     partials
+	progress func(done, total uint64) // may be nil
+
+	route   route
+	giveUp  *time.Timer
+	body    []byte
+	most    int // that body has had
+	written int // to disk
+	wrote   time.Time
+}
+
+// fetch returns a blob. It verifies the blob's id.
+func (c *client) fetch(ctx context.Context, d *download) ([]byte, error) {
+	if len(d.id) != 32 {
+		return nil, fmt.Errorf("fetch blob: id of %d bytes", len(d.id))
+	}
+	if d.body = d.disk.read(hex.EncodeToString(d.id)); d.isComplete() {
+		return d.body, nil
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	d.giveUp, d.written, d.wrote = time.AfterFunc(fetchTimeout, cancel), len(d.body), time.Now()
+	defer d.giveUp.Stop()
+	err := c.try(ctx, &d.route, func(ctx context.Context, l *link) error {
+		return l.call(ctx, stallTimeout, always, d.resume)
+	})
+	if d.written > 0 {
+		d.save()
+	}
+	if err != nil {
+		return nil, fmt.Errorf("fetch blob %x: %w", d.id, err)
+	}
+	freeIfLarge(len(d.body))
+	return d.body, nil
+}
+
+func (d *download) isComplete() bool { return blob.ID(d.body) == [32]byte(d.id) }
+
+func (d *download) restart() { d.body, d.written = nil, 0 }
+
+func (d *download) save() {
+	d.disk.write(hex.EncodeToString(d.id), d.written, d.body[d.written:])
+	d.written, d.wrote = len(d.body), time.Now()
+}
+
+// resume fetches the rest of the blob from one coordinator.
+func (d *download) resume(ctx context.Context, w *watchdog) error {
+	resumed := len(d.body) > 0
+	err := d.receive(ctx, w)
+	if err == nil && d.isComplete() || err != nil && status.Code(err) != codes.OutOfRange {
+		return err
+	}
+	if d.restart(); resumed { // the beginning may have been wrong, which is not this coordinator's fault
+		return d.resume(ctx, w)
+	}
+	return errors.New("the coordinator sent another blob than requested")
+}
+
+// receive reads one stream to its end.
+func (d *download) receive(ctx context.Context, w *watchdog) error {
+	stream, err := w.link.GetBlob(ctx, &choirv1.BlobRequest{Id: d.id, Offset: uint64(len(d.body))})
+	if err != nil {
+		return err
+	}
+	var total uint64
+	for first := true; first || uint64(len(d.body)) < total; first = false {
+		m, err := stream.Recv()
+		if errors.Is(err, io.EOF) {
+			return fmt.Errorf("stream ended after %d of %d bytes", len(d.body), total)
+		}
+		if err != nil {
+			return err
+		}
+		if first {
+			if total = m.Total; m.Offset == 0 { // older coordinators ignore the offset
+				d.restart()
+			}
+		}
+		if err := d.add(m.Data, total); err != nil {
+			return err
+		}
+		w.expect(stallTimeout, "the coordinator stopped sending")
+	}
+	return nil
+}
+
+// add appends a chunk.
+func (d *download) add(chunk []byte, total uint64) error {
+	size := uint64(len(d.body)) + uint64(len(chunk))
+	switch {
+	case total > maxBlob:
+		return fmt.Errorf("blob of %d bytes is too large", total)
+	case size > total || len(chunk) == 0 && size < total:
+		return fmt.Errorf("chunk of %d bytes after %d of %d", len(chunk), len(d.body), total)
+	case size <= uint64(cap(d.body)):
+	case size <= large:
+		d.body = append(make([]byte, 0, min(total, large)), d.body...)
+	default: // so much has come that the size is believed
+		d.body = append(make([]byte, 0, total), d.body...)
+	}
+	freeIfLarge(len(d.body)%large + len(chunk)) // the chunks so far
+	if d.body = append(d.body, chunk...); time.Since(d.wrote) > keepAfter && size < total {
+		d.save()
+	}
+	if len(d.body) > d.most {
+		d.most, d.route.advanced = len(d.body), true
+		if d.giveUp.Reset(fetchTimeout); d.progress != nil {
+			d.progress(size, total)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,87 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"choir.example/internal/pause"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/protobuf/proto"
+)
+
+const (
+	listenAfter   = 250 * time.Millisecond // a shorter task costs no poll
+	progressEvery = 5 * time.Second        // in a long task; at first more often
+)
+
+// errRoundOver ends a task whose attempt takes no more updates.
+var errRoundOver = errors.New("the round ended before this node was done")
+
+// work does a task and reports whether to poll again at once. Meanwhile the node goes on polling: it tells its
+// progress, follows releases, and stops the task when its round is over. The rounds of an experiment
+// wait for all nodes, so these need not listen.
+func (n *Node) work(ctx context.Context, t *choirv1.Task, finished []*choirv1.RoundKey) (ok bool) {
+	defer func() { n.client.worked = time.Now() }()
+	if n.deps.Lab != nil {
+		return n.handleTask(ctx, t)
+	}
+	_, unfit := n.checkUnfitJobs()
+	task, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	working, done := context.WithCancel(ctx)
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		defer done()
+		ok = n.handleTask(task, t)
+	})
+	over := n.listen(ctx, working, t.Key, func() *choirv1.PollRequest {
+		req := n.requestDuringTask(finished)
+		req.Unfit = unfit
+		return req
+	})
+	if over {
+		if n.progress.of(t.Key).Stage == choirv1.Stage_STAGE_UPLOADING {
+			_ = pause.For(working, answerTimeout) // its update may have closed the round
+		}
+		stop(errRoundOver)
+	}
+	if wg.Wait(); over && n.unanswered {
+		if err := n.resume(ctx); err != nil && ctx.Err() == nil {
+			n.deps.Log.Warn("spooled updates not settled", "error", err)
+		}
+	}
+	return ok || over
+}
+
+// listen polls until working ends or the attempt is over, and reports whether it is.
+func (n *Node) listen(
+	ctx, working context.Context, key *choirv1.RoundKey, request func() *choirv1.PollRequest,
+) (over bool) {
+	began := time.Now()
+	_, busy := n.client.line.state()
+	for wait := listenAfter + busy/2; pause.For(working, wait) == nil && working.Err() == nil; {
+		current, cancel := n.beforePoll(ctx)
+		release := context.AfterFunc(working, cancel)
+		req, hold := request(), min(max(time.Since(began), time.Second), progressEvery)+busy/2
+		req.Working, req.WaitMs = n.progress.of(key), uint64(hold.Milliseconds())
+		reply, err := n.client.poll(current, req)
+		release()
+		cancel()
+		if wait = firstBackoff; err != nil {
+			continue
+		}
+		n.hear(ctx, req, reply)
+		// Older coordinators do not say that an attempt is over, but offer the next task at once.
+		if reply.Over || reply.Task != nil && reply.Task.Key.GetJob() == key.GetJob() &&
+			!proto.Equal(reply.Task.Key, key) {
+			return true
+		}
+		if wait = n.idle(reply); reply.Task != nil {
+			wait = n.cfg.Poll
+		}
+	}
+	return false
+}

@@ -1,0 +1,220 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+const (
+	maxOffers   = 256              // models whose releases wait or have failed
+	lastRefetch = 30 * time.Minute // longest pause before a release is tried again
+)
+
+// offers are the releases that coordinators have offered and the node does not serve. Polls add them,
+// and another goroutine takes them, so that neither a task nor a slow download holds up the other.
+// Polls name an offer as if the node had it, so that they wait for news.
+type offers struct {
+	added chan struct{} // signals a new offer; buffers one
+
+	mu        sync.Mutex        // guards the fields below
+	all       []*offer          // one for each model, the latest first
+	verified  map[string]uint64 // by model: the newest version that the node came to judge
+	roster    uint64            // version at the last poll
+	interrupt func()            // stops the download under way
+	news      func()            // ends the poll under way
+}
+
+// offer is a release that the node does not serve.
+type offer struct {
+	*choirv1.ReleaseRef
+	queued   bool
+	err      error // of the last try
+	failures int
+	again    time.Time // when polls ask for it again; zero if they do, or never will
+}
+
+func newOffers() offers {
+	return offers{added: make(chan struct{}, 1), verified: map[string]uint64{}, interrupt: func() {},
+		news: func() {}}
+}
+
+// isAskedFor reports whether a failed offer waits for a coordinator to repeat it.
+func (o *offer) isAskedFor() bool { return !o.queued && !isFinal(o.err) && o.again.IsZero() }
+
+// onNews sets the function that ends the next poll.
+func (o *offers) onNews(f func()) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.news = f
+}
+
+// take queues the releases in the reply to a poll that named some versions. It forgets failed ones
+// that were withdrawn, and tries them again if the roster has changed.
+func (o *offers) take(named map[string]uint64, refs []*choirv1.ReleaseRef, roster uint64) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for _, ref := range refs {
+		o.queue(ref)
+	}
+	o.all = slices.DeleteFunc(o.all,
+		func(one *offer) bool { return one.isAskedFor() && named[one.Model] < one.Version })
+	for _, one := range o.all {
+		if roster != o.roster {
+			one.again = time.Time{}
+		}
+	}
+	o.roster = roster
+}
+
+// queue puts a release first: it may be a rollback. o.mu must be held.
+func (o *offers) queue(ref *choirv1.ReleaseRef) {
+	one := &offer{ReleaseRef: ref}
+	if i := slices.IndexFunc(o.all, func(x *offer) bool { return x.Model == ref.Model }); i >= 0 {
+		if ref.Version <= o.all[i].Version && !o.all[i].isAskedFor() {
+			return
+		}
+		if ref.Version == o.all[i].Version {
+			one = o.all[i]
+		}
+		o.all = slices.Delete(o.all, i, i+1)
+	}
+	if one.queued = true; one.failures == 0 {
+		o.interrupt()
+	}
+	o.all = slices.Insert(o.all[:min(len(o.all), maxOffers-1)], 0, one)
+	select {
+	case o.added <- struct{}{}:
+	default:
+	}
+}
+
+// next returns the release to take now; a new offer calls interrupt. Without one it returns when to
+// look again.
+func (o *offers) next(interrupt func()) (_ *choirv1.ReleaseRef, wait time.Duration) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.interrupt, wait = interrupt, lastRefetch
+	for _, one := range o.all {
+		switch left := time.Until(one.again); {
+		case one.queued:
+			return one.ReleaseRef, 0
+		case left > 0:
+			wait = min(wait, left)
+		case !one.again.IsZero():
+			one.again = time.Time{}
+			o.news()
+		}
+	}
+	return nil, wait
+}
+
+// verify records that a release is proven, downloaded and readable.
+func (o *offers) verify(ref *choirv1.ReleaseRef) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.verified[ref.Model] = ref.Version
+}
+
+// settle records how a try ended.
+func (o *offers) settle(ref *choirv1.ReleaseRef, err error, jitter func(time.Duration) time.Duration) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	defer o.news()
+	i := slices.IndexFunc(o.all, func(one *offer) bool { return one.ReleaseRef == ref })
+	if i < 0 {
+		return // a newer one has replaced it
+	}
+	one := o.all[i]
+	one.queued, one.err, one.failures = false, err, one.failures+1
+	if err == nil {
+		o.all = slices.Delete(o.all, i, i+1)
+	} else if !isFinal(err) {
+		one.again = time.Now().Add(jitter(min(time.Second<<min(one.failures, 16), lastRefetch)))
+	}
+}
+
+// list returns copies of the offers and of the verified versions.
+func (o *offers) list() (all []offer, verified map[string]uint64) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for _, one := range o.all {
+		all = append(all, *one)
+	}
+	return all, maps.Clone(o.verified)
+}
+
+// releaseVersions returns the newest version of each model that the node has, or need not hear of.
+func (n *Node) releaseVersions() map[string]uint64 {
+	all, _ := n.offers.list() // first: an offer goes after the server has it
+	versions := map[string]uint64{}
+	if n.server != nil {
+		versions = n.server.Versions()
+	}
+	for _, one := range all {
+		if !one.isAskedFor() {
+			versions[one.Model] = max(versions[one.Model], one.Version)
+		}
+	}
+	return versions
+}
+
+// startFollowing takes offered releases until ctx ends or the returned function is called. Without a
+// prediction server they stay offers.
+func (n *Node) startFollowing(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		for n.server != nil && ctx.Err() == nil {
+			n.followNext(ctx)
+		}
+	})
+	return func() {
+		cancel()
+		wg.Wait()
+	}
+}
+
+// followNext takes the next offer, or waits for one.
+func (n *Node) followNext(ctx context.Context) {
+	ctx, interrupt := context.WithCancel(ctx)
+	defer interrupt()
+	ref, wait := n.offers.next(interrupt)
+	if ref != nil {
+		n.follow(ctx, ref)
+		return
+	}
+	select {
+	case <-ctx.Done():
+	case <-n.offers.added:
+	case <-time.After(wait):
+	}
+}
+
+var errNoSchema = &unfitError{"without a schema nobody knows its inputs", "the release has no schema"}
+
+// follow fetches a release and uses it. It reports whether the release is settled: in use, or
+// unusable, so that it is not fetched again.
+func (n *Node) follow(ctx context.Context, ref *choirv1.ReleaseRef) (settled bool) {
+	err := n.adopt(ctx, ref)
+	settled = err == nil || isFinal(err)
+	switch {
+	case !settled && ctx.Err() != nil:
+		return false // it stays queued
+	case errors.Is(err, errNoSchema):
+		n.deps.Log.Info("release not served: "+errNoSchema.text, "model", ref.Model)
+	case err != nil:
+		n.metrics.refused.Inc()
+		n.complain(ref, "release refused; the old one stays in use", "error", err)
+	}
+	if isFinal(err) {
+		n.server.Skip(ref.Model, ref.Version)
+	}
+	n.offers.settle(ref, err, n.client.jitter)
+	return settled
+}

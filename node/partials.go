@@ -1,0 +1,103 @@
+package node
+
+import (
+	"encoding/binary"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"choir.example/privacy/seal"
+)
+
+// keepAfter is the time from which a transfer is worth keeping on disk, and how often a download is
+// written. On a fast line the disk sees nothing.
+const keepAfter = time.Second
+
+// partials is a directory with the transfers of one task or release, so that they resume after a
+// restart. A file is a row of sealed segments, each behind its big-endian 32-bit length. Nothing is
+// synced and no failure is reported: what is lost or torn is transferred again. The zero value keeps
+// nothing.
+type partials struct {
+	dir string
+	box *seal.Box
+}
+
+// partialsOf returns the directory of a task's or a release's transfers.
+func (n *Node) partialsOf(owner string) partials {
+	if n.box == nil || n.deps.Lab != nil {
+		return partials{}
+	}
+	return partials{filepath.Join(n.cfg.Dir, "transfers", owner), n.box}
+}
+
+// ofTask names the partials of the task under way.
+const ofTask = "task"
+
+const segmentBytes = 1 << 20
+
+func segmentPlace(name string, offset int) []byte {
+	return fmt.Appendf(nil, "transfer|%s|%d", name, offset)
+}
+
+// write adds the bytes at an offset to a file that ends there. At offset 0 it replaces the file.
+func (p partials) write(name string, offset int, b []byte) {
+	if p.dir == "" || os.MkdirAll(p.dir, 0o700) != nil {
+		return
+	}
+	flags := os.O_WRONLY | os.O_APPEND
+	if offset == 0 {
+		flags |= os.O_CREATE | os.O_TRUNC
+	}
+	f, err := os.OpenFile(filepath.Join(p.dir, name), flags, 0o600)
+	if err != nil {
+		return
+	}
+	defer f.Close()
+	for part := range slices.Chunk(b, segmentBytes) {
+		sealed := p.box.Seal(segmentPlace(name, offset), part)
+		length := binary.BigEndian.AppendUint32(nil, uint32(len(sealed)))
+		if _, err := f.Write(append(length, sealed...)); err != nil {
+			_ = os.Remove(f.Name()) // a full disk has better uses
+			return
+		}
+		offset += len(part)
+	}
+}
+
+// read returns a file's contents up to its first damage, and cuts the file there.
+func (p partials) read(name string) (body []byte) {
+	if p.dir == "" {
+		return nil
+	}
+	path := filepath.Join(p.dir, name)
+	file, _ := os.ReadFile(path)
+	rest := file
+	for len(rest) >= 4 && uint64(binary.BigEndian.Uint32(rest)) <= uint64(len(rest)-4) {
+		end := 4 + int(binary.BigEndian.Uint32(rest))
+		part, err := p.box.Open(segmentPlace(name, len(body)), rest[4:end])
+		if err != nil {
+			break
+		}
+		body, rest = append(body, part...), rest[end:]
+	}
+	if len(rest) > 0 {
+		_ = os.Truncate(path, int64(len(file)-len(rest)))
+	}
+	return body
+}
+
+func (p partials) files() []os.DirEntry {
+	entries, _ := os.ReadDir(p.dir)
+	return entries
+}
+
+// keepOnly removes all other files.
+func (p partials) keepOnly(names ...string) {
+	for _, e := range p.files() {
+		if !slices.Contains(names, e.Name()) {
+			_ = os.Remove(filepath.Join(p.dir, e.Name()))
+		}
+	}
+}

@@ -1,0 +1,81 @@
+package node
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"choir.example/internal/protocol"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// maxFinished is the maximum number of jobs in a poll.
+const maxFinished = 64
+
+// finish records the last finished attempt of a job. The latest one is last.
+func finish(finished []*choirv1.RoundKey, key *choirv1.RoundKey) []*choirv1.RoundKey {
+	finished = slices.DeleteFunc(finished,
+		func(k *choirv1.RoundKey) bool { return k.GetJob() == key.GetJob() })
+	return append(finished[max(0, len(finished)-maxFinished+1):], key)
+}
+
+// request returns a poll request with the node's state.
+func (n *Node) request(finished []*choirv1.RoundKey) *choirv1.PollRequest {
+	req := n.requestDuringTask(finished)
+	req.Declined, req.Uncertain = n.declined, n.trainer.strategyState.unsettledKeys()
+	n.unfitJobs, req.Unfit = n.checkUnfitJobs()
+	return req
+}
+
+// requestDuringTask returns a request without the state that a task changes.
+func (n *Node) requestDuringTask(finished []*choirv1.RoundKey) *choirv1.PollRequest {
+	req := &choirv1.PollRequest{
+		Finished: finished, WaitMs: uint64(n.cfg.Poll.Milliseconds()), Versions: n.releaseVersions(),
+		Resting: n.rests() != "", Protocol: protocol.Current, Serving: n.serving(), Report: n.report(),
+	}
+	n.tellRoster(req)
+	if len(finished) > 0 {
+		req.Done = finished[len(finished)-1]
+	}
+	return req
+}
+
+// poll asks for work until there is an answer, the request is no longer true, or ctx ends.
+func (n *Node) poll(ctx context.Context, finished []*choirv1.RoundKey) (*choirv1.PollReply, error) {
+	current, cancel := n.beforePoll(ctx)
+	defer cancel()
+	req := n.request(finished)
+	current, stop := n.untilDataChange(current, req.Unfit)
+	reply, err := n.client.poll(current, req)
+	if stop(); err == nil {
+		n.declined = nil
+		n.hear(ctx, req, reply)
+	}
+	return reply, err
+}
+
+// beforePoll renews the certificate if that is due. It returns a context for the poll, which ends
+// when the next renewal is due, or when the node has news about a release.
+func (n *Node) beforePoll(ctx context.Context) (context.Context, context.CancelFunc) {
+	n.renewIfDue(ctx)
+	n.warnOfRootExpiry()
+	due := max(n.renewal.due.Sub(n.deps.Now()), n.client.patience(time.Second))
+	ctx, cancel := context.WithTimeout(ctx, due)
+	n.offers.onNews(cancel)
+	return ctx, cancel
+}
+
+// hear takes what a reply says apart from tasks.
+func (n *Node) hear(ctx context.Context, req *choirv1.PollRequest, reply *choirv1.PollReply) {
+	n.updateRoster(ctx, reply)
+	n.updateOfficers(reply.Officers)
+	n.client.setAddresses(reply.Addresses)
+	n.offers.take(req.Versions, reply.Releases, n.id.roster.version())
+	n.measure(reply.Canaries)
+}
+
+// idle returns how long to wait after a poll without finished work: as long as the coordinator
+// asked, but at least firstBackoff, so that the node does not spin.
+func (n *Node) idle(reply *choirv1.PollReply) time.Duration {
+	return max(time.Duration(min(reply.ComeBackMs, 30_000))*time.Millisecond, firstBackoff)
+}

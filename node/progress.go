@@ -1,0 +1,84 @@
+package node
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"choir.example/internal/jobspec"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+const maxDeclined = 100
+
+// progress is what the node is doing.
+type progress struct {
+	mu          sync.Mutex // guards the fields below
+	doing       string
+	stage       choirv1.Stage
+	computing   choirv1.Stage // the task's stage between transfers
+	done, total uint64        // bytes of the transfer
+	declined    []Declined
+}
+
+func (p *progress) begin(t *choirv1.Task) (end func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.doing = fmt.Sprintf("round %d of job %s, attempt %d: %s", t.Key.GetRound(), t.Key.GetJob(),
+		t.Key.GetAttempt(), kindName(t.Kind))
+	if p.computing = choirv1.Stage_STAGE_COMPUTING; t.Job != nil && jobspec.IsExternal(t.Job) {
+		p.computing = choirv1.Stage_STAGE_TRAINER
+	}
+	p.stage, p.done, p.total = p.computing, 0, 0
+	return func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.doing = ""
+	}
+}
+
+func (p *progress) decline(t *choirv1.Task, now time.Time, why error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	d := Declined{t.Key.GetJob(), t.Key.GetRound(), t.Key.GetAttempt(), now.UTC(), why.Error()}
+	p.declined = append(p.declined[max(0, len(p.declined)-maxDeclined+1):], d)
+}
+
+// in returns a function that records how far a transfer is.
+func (p *progress) in(stage choirv1.Stage) func(done, total uint64) {
+	return func(done, total uint64) {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.stage, p.done, p.total = stage, done, total
+	}
+}
+
+// compute records that a transfer has ended.
+func (p *progress) compute() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.stage, p.done, p.total = p.computing, 0, 0
+}
+
+// of returns the progress for coordinators. It counts no training steps, which would tell the number
+// of rows.
+func (p *progress) of(key *choirv1.RoundKey) *choirv1.Progress {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return &choirv1.Progress{Key: key, Stage: p.stage, Done: p.done, Total: p.total}
+}
+
+// status returns the task under way and the declined ones, for the owner.
+func (p *progress) status() (doing string, declined []Declined) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if doing = p.doing; doing != "" && p.total > 0 {
+		verb := "downloaded"
+		if p.stage == choirv1.Stage_STAGE_UPLOADING {
+			verb = "uploaded"
+		}
+		doing += fmt.Sprintf(", %d of %d bytes %s", p.done, p.total, verb)
+	}
+	return doing, slices.Clone(p.declined)
+}

@@ -1,0 +1,92 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"choir.example/node/store"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// because adds a reason for coordinators to an error, unless that is nil.
+func because(err error, public string) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%w%w", err, &unfitError{public: public})
+}
+
+// publicReason tells coordinators why a release was not taken.
+func publicReason(err error) string {
+	if why, ok := errors.AsType[*unfitError](err); ok {
+		return why.public
+	}
+	if store.IsDiskFull(err) {
+		return "its disk is full"
+	}
+	return "it cannot install the release; its log says why"
+}
+
+// releaseTrouble explains why the node cannot take releases, nil if it can. That one release does not
+// suit the node is no such trouble, nor is a single failure.
+func (n *Node) releaseTrouble() *unfitError {
+	if why := n.trustTrouble(); why != nil {
+		return why
+	}
+	all, _ := n.offers.list()
+	for _, one := range all {
+		if one.failures > 1 && !isFinal(one.err) {
+			return &unfitError{fmt.Sprintf("release %d of %s: %v", one.Version, one.Model, one.err),
+				publicReason(one.err)}
+		}
+	}
+	return nil
+}
+
+// report returns what operators see of the node.
+func (n *Node) report() *choirv1.NodeReport {
+	r := &choirv1.NodeReport{Version: n.deps.Version, Predicts: n.server != nil}
+	if why := n.releaseTrouble(); why != nil {
+		r.Trouble = why.public
+	}
+	if n.server == nil {
+		return r
+	}
+	all, verified := n.offers.list()
+	offered := map[string]*offer{}
+	for name := range n.server.Versions() {
+		offered[name] = nil
+	}
+	for _, one := range all {
+		offered[one.Model] = &one
+	}
+	for _, name := range slices.Sorted(maps.Keys(offered)) {
+		r.Models = append(r.Models, n.modelReport(name, offered[name], verified[name]))
+	}
+	return r
+}
+
+// modelReport says which release of a model the node serves, and why not a newer one. That it kept an
+// older release says something about its rows. So where these are protected, it names the release
+// that it verified.
+func (n *Node) modelReport(name string, newer *offer, verified uint64) *choirv1.ModelReport {
+	m := &choirv1.ModelReport{Model: name, VerifiedOnly: n.hidesRows(name)}
+	_, m.Version = n.server.Model(name)
+	if worse := n.worths.of(name).Refused; worse != nil {
+		m.Offered, m.Reason, verified = worse.Release, worseReason, max(verified, worse.Release)
+	}
+	if newer != nil {
+		if m.Offered, m.Reason = newer.Version, ""; newer.err != nil {
+			m.Reason = publicReason(newer.err)
+		}
+	}
+	if m.VerifiedOnly {
+		m.Version = max(m.Version, verified)
+	}
+	if m.Offered <= m.Version {
+		m.Offered, m.Reason = 0, ""
+	}
+	return m
+}

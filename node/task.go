@@ -1,0 +1,244 @@
+package node
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+
+	"choir.example/fedavg"
+	"choir.example/node/store"
+	"choir.example/privacy/seal"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/protobuf/proto"
+)
+
+// handleTask does a task and reports whether it succeeded. If earlier updates have no answer yet,
+// it asks for them afterwards.
+func (n *Node) handleTask(ctx context.Context, t *choirv1.Task) bool {
+	defer n.progress.begin(t)()
+	disk := n.partialsOf(ofTask)
+	disk.keepOnly(transfersOf(t)...)
+	err := n.perform(ctx, t)
+	over := errors.Is(context.Cause(ctx), errRoundOver)
+	switch {
+	case err != nil && over:
+		err = errRoundOver // the next attempt may need the same model, so its download stays
+	case err != nil && ctx.Err() != nil && len(disk.files()) > 0:
+		n.paused = n.progress.of(t.Key)
+	case err != nil && ctx.Err() != nil:
+		n.decline(t, stopped)
+	case err == nil:
+		disk.keepOnly()
+		n.keepJob(t.Job)
+	}
+	if err == nil && n.unanswered && !over {
+		err = n.resume(ctx)
+	}
+	n.metrics.task(t.Kind, err)
+	if err != nil && (ctx.Err() == nil || over) {
+		n.progress.decline(t, n.deps.Now(), err)
+		n.deps.Log.Warn("task not done", "job", t.Key.GetJob(), "round", t.Key.GetRound(), "attempt",
+			t.Key.GetAttempt(), "error", err)
+	}
+	return err == nil
+}
+
+// transfersOf returns the names of the partials that a task can use.
+func transfersOf(t *choirv1.Task) []string {
+	names := []string{envelopeFile, holderFile}
+	for _, id := range append([][]byte{t.Model, t.Statistics, t.StrategyState}, t.Candidates...) {
+		names = append(names, hex.EncodeToString(id))
+	}
+	return names
+}
+
+// fetchForTask fetches a blob that the task under way needs.
+func (n *Node) fetchForTask(ctx context.Context, id []byte) ([]byte, error) {
+	d := &download{id: id, disk: n.partialsOf(ofTask),
+		progress: n.progress.in(choirv1.Stage_STAGE_DOWNLOADING)}
+	d.progress(0, 0)
+	defer n.progress.compute()
+	return n.client.fetch(ctx, d)
+}
+
+// perform does a task.
+func (n *Node) perform(ctx context.Context, t *choirv1.Task) error {
+	h, err := headerOf(t, n.id)
+	if err != nil {
+		return err
+	}
+	to, err := recipients(n.id, t.Cluster, t.Keys, n.deps)
+	if err != nil {
+		return err
+	}
+	payload, err := n.payload(ctx, t, h)
+	if err != nil {
+		n.declineBecause(ctx, t, err)
+		return err
+	}
+	defer freeIfLarge(len(payload))
+	got, err := n.deliver(ctx, t, h, payload, to)
+	if err != nil {
+		n.unanswered = true
+		if store.IsDiskFull(err) {
+			n.declineBecause(ctx, t, err)
+		}
+		return fmt.Errorf("deliver update; it stays in the spool: %w", err)
+	}
+	return n.answered(h, payload, got)
+}
+
+// payload returns the attempt's signed payload. It uses the one in the spool, so that the same
+// bytes are sent after a restart. If there is none, it makes one and saves it first.
+func (n *Node) payload(ctx context.Context, t *choirv1.Task, h fedavg.Header) ([]byte, error) {
+	payload, err := n.spool.get(h)
+	if err != nil || payload != nil {
+		return payload, err
+	}
+	if why := n.rests(); why != "" {
+		return nil, &unfitError{why, "it rests"}
+	}
+	if err := n.awaitStrategyState(ctx, t); err != nil {
+		return nil, err
+	}
+	err = n.trainer.work(ctx, t, func(u *fedavg.Update) error {
+		payload = (&fedavg.Payload{Header: h, Update: *u}).Encode()
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	freeIfLarge(len(payload))
+	defer freeIfLarge(len(payload))
+	return payload, n.spool.put(h, payload)
+}
+
+// settleStrategyState handles the ends of attempts. It commits or discards the strategy state of
+// the node's update. If the node has no receipt for the update yet, it waits for that.
+func (n *Node) settleStrategyState(ended []*choirv1.RoundEnd) error {
+	for _, e := range ended {
+		k := n.trainer.strategyState.unsettled[e.Key.GetJob()]
+		if !proto.Equal(k, e.Key) {
+			continue
+		}
+		payload, err := n.spool.get(fedavg.Header{Job: k.Job, Round: k.Round, Attempt: k.Attempt})
+		switch {
+		case err != nil:
+			return err
+		case payload != nil:
+			n.unanswered = true
+		case e.Closed:
+			err = n.trainer.strategyState.commit(k.Job)
+		default:
+			err = n.trainer.strategyState.discard(k.Job)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// awaitStrategyState makes sure that the outcome of the node's last update in the job is known,
+// because it decides the strategy state for the next one.
+func (n *Node) awaitStrategyState(ctx context.Context, t *choirv1.Task) error {
+	k := n.trainer.strategyState.unsettled[t.Key.Job]
+	if k == nil || proto.Equal(k, t.Key) {
+		return nil
+	}
+	if n.unanswered {
+		if err := n.resume(ctx); err != nil {
+			return err
+		}
+	}
+	if n.trainer.strategyState.unsettled[t.Key.Job] == nil {
+		// the update was refused, and its state discarded
+		return nil
+	}
+	return fmt.Errorf("the strategy needs the outcome of the update of round %d attempt %d, which is not known yet", k.Round, k.Attempt)
+}
+
+// answered handles a signed answer: it informs the observer, updates the journal and removes the
+// payload.
+func (n *Node) answered(h fedavg.Header, payload []byte, a *answer) error {
+	switch {
+	case a.receipt != nil:
+		n.deps.Log.Debug("update counted", "round", h.Round, "attempt", h.Attempt, "index",
+			a.receipt.Index)
+		if f := n.deps.Observe.Receipt; f != nil {
+			f(*a.receipt, payload)
+		}
+	case a.refusal != nil:
+		n.deps.Log.Info("update not counted", "round", h.Round, "attempt", h.Attempt, "reason",
+			a.refusal.Reason)
+		if k := n.trainer.strategyState.unsettled[h.Job]; k.GetRound() == h.Round &&
+			k.GetAttempt() == h.Attempt {
+			if err := n.trainer.strategyState.discard(h.Job); err != nil {
+				return err
+			}
+		}
+		if f := n.deps.Observe.Refused; f != nil {
+			f(*a.refusal)
+		}
+	}
+	n.metrics.answered(a)
+	if err := n.journal.answered(h, a.update(), a); err != nil {
+		return err
+	}
+	return n.spool.drop(h)
+}
+
+// resume asks for the outcomes of updates in the spool. Pending ones stay there, and are sent again
+// with the next task of their attempt.
+func (n *Node) resume(ctx context.Context) error {
+	n.unanswered = false
+	names, err := n.spool.names()
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		p, payload, err := n.spooled(name)
+		if err != nil {
+			return err
+		}
+		if p == nil {
+			continue
+		}
+		got, err := n.settle(ctx, p.Header, payload)
+		switch final := (*finalError)(nil); {
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case errors.As(err, &final): // the coordinators do not know the round yet
+		case err != nil:
+			n.unanswered = true
+			n.deps.Log.Warn("no answer yet about a spooled update", "job", p.Job, "round", p.Round,
+				"attempt", p.Attempt, "error", err)
+		case got != nil:
+			if err := n.answered(p.Header, payload, got); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// spooled reads a payload from the spool. It returns nil if the payload cannot be read, and removes
+// it if it is damaged.
+func (n *Node) spooled(name string) (*fedavg.Payload, []byte, error) {
+	payload, err := n.spool.read(name)
+	if err != nil && !errors.Is(err, seal.ErrSealed) {
+		n.deps.Log.Error("spooled update cannot be read", "file", name, "error", err)
+		return nil, nil, nil
+	}
+	var p *fedavg.Payload
+	if err == nil && payload != nil {
+		p, err = fedavg.DecodePayload(payload)
+	}
+	if err == nil && (p == nil || p.Node == n.id.name && spoolName(p.Header) == name) {
+		return p, payload, nil
+	}
+	n.deps.Log.Error("spooled update is damaged and is removed", "file", name, "error", err)
+	return nil, nil, n.spool.remove(name)
+}

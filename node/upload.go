@@ -1,0 +1,187 @@
+package node
+
+import (
+	"context"
+	"crypto/ed25519"
+	"crypto/sha256"
+	"fmt"
+	"strings"
+	"time"
+
+	"choir.example/privacy/seal"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// Timeouts on a fast line, after which an upload moves to another coordinator.
+const (
+	ackTimeout  = 2 * time.Second  // for the acknowledgement of a chunk
+	waitTimeout = 10 * time.Second // for the outcome after the last chunk, or after "wait"
+)
+
+// Files of an upload among a task's partials.
+const (
+	envelopeFile = "envelope"
+	holderFile   = "holder" // says what the envelope is, and which coordinator has its beginning
+)
+
+// upload is a sealed update on its way. It resumes at the coordinator that has its beginning. Only
+// the same ciphertext resumes, identified by its digest.
+type upload struct {
+	key      *choirv1.RoundKey
+	update   [32]byte // digest of the payload
+	to       []string // recipients
+	resumes  bool     // the coordinators can resume
+	disk     partials
+	progress func(done, total uint64)
+
+	envelope []byte
+	digest   [32]byte // of the envelope
+	route    route
+	began    time.Time
+	sent     bool   // some coordinator may have a part
+	most     uint64 // that a coordinator has acknowledged
+	saved    string // the holder on disk; empty: the envelope is not there
+	wentBack bool   // since the last progress
+}
+
+// seal makes the envelope, or takes the one that an earlier process began to send.
+func (u *upload) seal(payload []byte, key ed25519.PrivateKey) (err error) {
+	u.began = time.Now()
+	if saved := u.disk.read(holderFile); saved != nil {
+		u.update, u.envelope = seal.UpdateDigest(payload), u.disk.read(envelopeFile)
+		u.digest = sha256.Sum256(u.envelope)
+		if holder, same := strings.CutPrefix(string(saved), u.identity()); same {
+			u.route.first, u.saved, u.sent = holder, holder, true
+			return nil
+		}
+	}
+	u.envelope, u.update, err = seal.SealUpdate(payload, key, u.to)
+	u.digest = sha256.Sum256(u.envelope)
+	return err
+}
+
+func (u *upload) identity() string { return fmt.Sprintf("%x %x %q ", u.update, u.digest, u.to) }
+
+// acknowledged records how much a coordinator has.
+func (u *upload) acknowledged(address string, bytes uint64) {
+	size := uint64(len(u.envelope))
+	if u.progress(bytes, size); !u.resumes {
+		return
+	}
+	if u.route.first, u.wentBack = address, false; bytes > u.most {
+		u.most, u.route.advanced = bytes, true
+	}
+	if u.saved == address || size-bytes < tlsRecord || time.Since(u.began) < keepAfter {
+		return
+	}
+	if u.saved == "" {
+		u.disk.write(envelopeFile, 0, u.envelope)
+	}
+	u.disk.write(holderFile, 0, []byte(u.identity()+address))
+	u.saved = address
+}
+
+// send sends the rest of the envelope to one coordinator, and returns the outcome.
+func (u *upload) send(ctx context.Context, l *link) (out *choirv1.Outcome, err error) {
+	err = l.call(ctx, ackTimeout, always, func(ctx context.Context, w *watchdog) error {
+		stream, err := l.Upload(ctx)
+		if err != nil {
+			return err
+		}
+		s := &uploadStream{upload: u, stream: stream, watchdog: w, size: uint64(len(u.envelope))}
+		out, err = s.run()
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("upload: %w", err)
+	}
+	return out, nil
+}
+
+// uploadStream is one try of an upload.
+type uploadStream struct {
+	*upload
+	stream   choirv1.Nodes_UploadClient
+	watchdog *watchdog
+	window   window
+
+	size, next, arrived uint64 // bytes: of the envelope, sent, acknowledged
+}
+
+// run sends chunks as their acknowledgements allow. Errors of sending appear when the stream is read.
+func (s *uploadStream) run() (*choirv1.Outcome, error) {
+	asking := s.sent && s.resumes
+	_ = s.stream.Send(&choirv1.UploadRequest{Body: &choirv1.UploadRequest_Header{
+		Header: &choirv1.UploadHeader{Key: s.key, Update: s.update[:], Size: s.size,
+			Envelope: s.digest[:], Resume: asking}}})
+	s.sent = true
+	for s.expect(); ; {
+		if !asking {
+			s.fill()
+		}
+		m, err := s.stream.Recv()
+		switch body := m.GetBody().(type) {
+		case *choirv1.UploadReply_Outcome:
+			return body.Outcome, nil
+		case *choirv1.UploadReply_Offset:
+			asking, err = false, s.resumeAt(body.Offset, asking)
+		case *choirv1.UploadReply_Acknowledged:
+			err = s.advance(body.Acknowledged)
+		case *choirv1.UploadReply_Wait:
+			s.expect()
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+}
+
+func (s *uploadStream) expect() {
+	if s.arrived < s.size {
+		s.watchdog.expect(ackTimeout, "the coordinator does not acknowledge the update")
+	} else {
+		s.watchdog.expect(waitTimeout, "the coordinator does not decide about the update")
+	}
+}
+
+// resumeAt goes on where the coordinator says.
+func (s *uploadStream) resumeAt(offset uint64, asked bool) error {
+	if !asked || offset > s.size {
+		return fmt.Errorf("unexpected offset %d of %d bytes", offset, s.size)
+	}
+	if s.saved != "" && s.watchdog.link.address != s.route.first && !s.wentBack {
+		s.wentBack = true
+		return errGoBack
+	}
+	s.next, s.arrived = offset, offset
+	s.expect()
+	return nil
+}
+
+// advance takes an acknowledgement.
+func (s *uploadStream) advance(arrived uint64) error {
+	if arrived > s.next {
+		return fmt.Errorf("%d of %d bytes acknowledged", arrived, s.next)
+	}
+	if l := s.watchdog.link; arrived > s.arrived {
+		s.window.acknowledged(arrived-s.arrived, &l.client.line)
+		s.arrived = arrived
+		s.acknowledged(l.address, arrived)
+		s.expect()
+	}
+	return nil
+}
+
+// fill sends what the window allows.
+func (s *uploadStream) fill() {
+	for window, chunk := s.window.size(); s.next < s.size && s.next-s.arrived < window; {
+		end := min(s.next+chunk, s.size)
+		body := &choirv1.UploadRequest_Chunk{Chunk: s.envelope[s.next:end]}
+		if s.stream.Send(&choirv1.UploadRequest{Body: body}) != nil {
+			return
+		}
+		if s.next = end; end == s.size {
+			_ = s.stream.CloseSend()
+		}
+	}
+}
