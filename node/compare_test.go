@@ -12,6 +12,7 @@ import (
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/store"
+	choirv1 "choir.example/proto/choir/v1"
 )
 
 // members returns a file of rows whose label is whether the visitor is a member.
@@ -117,7 +118,7 @@ func TestAWorseReleaseIsNotServed(t *testing.T) {
 				t.Errorf("serves release %d, holds %v", v, n.releaseVersions())
 			}
 			for _, canary := range []uint64{2, 3} { // neither silence nor release 1 gives it away
-				n.measure(ref("toy", canary))
+				n.measure([]*choirv1.ReleaseRef{ref("toy", canary)})
 				if told := n.serving(); len(told) != 1 || told[0].Version != 2 || told[0].Canary != canary {
 					t.Errorf("coordinators hear about canary %d: %v", canary, n.serving())
 				}

@@ -105,6 +105,7 @@ func TestSilentCoordinatorIsLeft(t *testing.T) {
 	for name, call := range map[string]func(t *testing.T, p *testFederation, n *Node,
 		halt *halt) error{
 		"outcome": func(t *testing.T, p *testFederation, n *Node, halt *halt) error {
+			n.client.line.noteRoundTrip(0) // as at an earlier call
 			halt.stopped.Store(true)
 			_, err := n.settle(t.Context(), header("node-01"), []byte("payload"))
 			return err

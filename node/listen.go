@@ -79,7 +79,7 @@ func (n *Node) listen(
 			!proto.Equal(reply.Task.Key, key) {
 			return true
 		}
-		if wait = n.idle(reply); reply.Task != nil {
+		if wait = idle(reply); reply.Task != nil {
 			wait = n.cfg.Poll
 		}
 	}

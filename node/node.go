@@ -269,7 +269,7 @@ func (n *Node) Run(ctx context.Context) error {
 			busy = n.work(ctx, reply.Task, finished)
 		}
 		if !busy && len(n.declined) == 0 { // send declines at once: the round may wait for them
-			_ = pause.For(ctx, n.idle(reply)) // ctx ends the loop
+			_ = pause.For(ctx, idle(reply)) // ctx ends the loop
 		}
 	}
 	n.sayGoodbye(ctx, finished)

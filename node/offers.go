@@ -60,7 +60,9 @@ func (o *offers) take(named map[string]uint64, refs []*choirv1.ReleaseRef, roste
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for _, ref := range refs {
-		o.queue(ref)
+		if ref.Version > named[ref.Model] {
+			o.queue(ref)
+		}
 	}
 	o.all = slices.DeleteFunc(o.all,
 		func(one *offer) bool { return one.isAskedFor() && named[one.Model] < one.Version })

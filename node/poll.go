@@ -72,10 +72,14 @@ func (n *Node) hear(ctx context.Context, req *choirv1.PollRequest, reply *choirv
 	n.client.setAddresses(reply.Addresses)
 	n.offers.take(req.Versions, reply.Releases, n.id.roster.version())
 	n.measure(reply.Canaries)
+	known := func(r *choirv1.ReleaseRef) bool { return r.Version <= req.Versions[r.Model] }
+	if slices.ContainsFunc(reply.Releases, known) { // a faulty coordinator would repeat it at once
+		reply.ComeBackMs = max(reply.ComeBackMs, uint64(n.cfg.Poll.Milliseconds()))
+	}
 }
 
 // idle returns how long to wait after a poll without finished work: as long as the coordinator
 // asked, but at least firstBackoff, so that the node does not spin.
-func (n *Node) idle(reply *choirv1.PollReply) time.Duration {
+func idle(reply *choirv1.PollReply) time.Duration {
 	return max(time.Duration(min(reply.ComeBackMs, 30_000))*time.Millisecond, firstBackoff)
 }

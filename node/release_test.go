@@ -118,8 +118,8 @@ func (p *testFederation) follower(s *publisher, dir string, addresses ...string)
 	return n
 }
 
-func ref(model string, version uint64) []*choirv1.ReleaseRef {
-	return []*choirv1.ReleaseRef{{Model: model, Version: version}}
+func ref(model string, version uint64) *choirv1.ReleaseRef {
+	return &choirv1.ReleaseRef{Model: model, Version: version}
 }
 
 // serves fails unless the node serves a model in a version.
@@ -138,12 +138,11 @@ func serves(t testing.TB, n *Node, m *model.Model, version uint64) {
 func TestReleasesArePassedWithoutAServer(t *testing.T) {
 	n := newTestFederation(t, "test").node(t.TempDir(), nil, "c1")
 	for _, version := range []uint64{1, 2} {
-		if !n.follow(t.Context(), ref("toy", version)) || n.request(nil).Versions["toy"] != version {
+		n.hear(t.Context(), n.request(nil),
+			&choirv1.PollReply{Releases: []*choirv1.ReleaseRef{ref("toy", version)}})
+		if n.request(nil).Versions["toy"] != version {
 			t.Errorf("release %d: the next poll says %v", version, n.request(nil).Versions)
 		}
-	}
-	if n.follow(t.Context(), nil) {
-		t.Error("nothing was settled")
 	}
 }
 

@@ -1,8 +1,6 @@
 package rounds
 
 import (
-	"maps"
-	"slices"
 	"testing"
 	"time"
 
@@ -38,9 +36,9 @@ func TestAbsent(t *testing.T) {
 		rs := &Rounds{Proposer: &cluster.Proposer{Peers: cluster.NewPeers("c1", nil, nil)},
 			Presence: NewPresence(), Config: Config{Now: func() time.Time { return now }}}
 		rs.Presence.nodes["a"] = &tt.record
-		got := rs.absent(t.Context(), state.New(), &choirv1.RoundKey{Job: "job"}, tt.open)
-		if got["a"] != tt.absent {
-			t.Errorf("%s: absent are %v", tt.name, slices.Collect(maps.Keys(got)))
+		got := rs.look(t.Context(), state.New(), &choirv1.RoundKey{Job: "job"}, tt.open)
+		if got.nodes["a"].Left != tt.absent {
+			t.Errorf("%s: %+v", tt.name, got.nodes)
 		}
 	}
 }
