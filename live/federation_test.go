@@ -88,10 +88,7 @@ func found(t *testing.T) *site {
 // running.
 func (s *site) foundAll() {
 	s.t.Helper()
-	write(s.t, s.path("pass"), passphrase+"\n")
-	s.start("c1", "coordinator", "--bootstrap", "--config", "c1.yaml", "--root-key", "root.key",
-		"--passphrase-file", "pass")
-	s.ready("c1")
+	s.bootstrap()
 	for _, c := range coordinators[1:] {
 		s.join(c)
 	}

@@ -137,6 +137,8 @@ type Deps struct {
 	Observe Observer
 	Version string        // of the program, for display
 	Trainer TrainerConfig // of external models; the zero value for none
+	// takes the place of the port Config.HTTP, and is closed with the node; may be nil
+	Listener net.Listener
 
 	// For experiments, whose nodes have no data of their own and may use algorithms from outside
 	// choir; nil in a deployment.

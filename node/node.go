@@ -150,7 +150,7 @@ func (n *Node) open(box *seal.Box) (err error) {
 	if n.cfg.HTTP != "" {
 		n.server, err = inference.New(n.cfg.server(), inference.Deps{Log: n.deps.Log, Now: n.deps.Now,
 			Rand: n.deps.Rand, Store: n.store, Metrics: n.metrics.predictions,
-			Replies: n.deps.Replies})
+			Replies: n.deps.Replies, Listener: n.deps.Listener})
 		if err != nil {
 			return err
 		}

@@ -31,7 +31,7 @@ func TestGoodbye(t *testing.T) {
 		stop := started(t, n)
 		time.Sleep(time.Second) // of the bubble: the upload is under way
 		stop()
-		if all := heard.all(); len(all) != 2 || all[0].Leaving {
+		if all := heard.all(); len(all) != 3 || all[0].Leaving || all[1].Working == nil {
 			t.Fatalf("polled %v", all)
 		}
 		last := heard.last()

@@ -29,7 +29,7 @@ level: info
 # heartbeat: 500ms     # raft's timer; a dead leader is noticed after about two
 # batch_updates: 8     # a batch of updates is committed at this many,
 # batch_delay: 500ms   # or when its first has waited this long
-# uploads: 16          # updates received at once; more wait
+# uploads: 16          # updates verified at once; more wait
 # max_update: 268435456 # largest update in bytes
 # epoch_life: 24h        # a new key for updates is made so often, and after each finished job
 # officer: optional      # required: no job opens a round before an officer approves it; only an officer can take that back

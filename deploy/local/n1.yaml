@@ -31,6 +31,7 @@ level: info
 # key: server.key         # mode 0600
 # hours: 22-6             # hours of the day, on the local clock, in which it trains
 # only_on_power: false    # true: trains only while the machine is not on battery
+# bandwidth: 256kbit/s    # most that it sends to coordinators, and most that it receives; left out: no limit
 # poll: 20s               # how long it waits at a coordinator for something to do
 #
 # A second listener, for a Prometheus on another machine: it answers /metrics alone, to those who show the token.

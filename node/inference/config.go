@@ -30,6 +30,8 @@ type Deps struct {
 	Store   *store.Store // stores feedback
 	Metrics *Metrics
 	Replies Replies // may be nil
+	// takes the place of the port Config.HTTP, and is closed with the server; may be nil
+	Listener net.Listener
 }
 
 // Validate returns an error that names the first bad field. Beyond loopback it requires TLS.

@@ -101,7 +101,10 @@ func New(cfg Config, deps Deps) (*Server, error) {
 		s.http.TLSConfig = &tls.Config{Certificates: []tls.Certificate{pair},
 			MinVersion: tls.VersionTLS12}
 	}
-	if s.listener, err = net.Listen("tcp", cfg.HTTP); err != nil {
+	if s.listener = deps.Listener; s.listener == nil {
+		s.listener, err = net.Listen("tcp", cfg.HTTP)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("listen for predictions on %s (is the port in use?): %w", cfg.HTTP, err)
 	}
 	if cfg.GRPC != "" {

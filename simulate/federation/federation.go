@@ -72,6 +72,8 @@ type FederationConfig struct {
 	// Dir then holds all that a restart needs, including the keys of coordinators and operator in
 	// files of mode 0600, but not the root's key. The caller must keep others out of Dir.
 	Lasting string
+
+	tuneNode func(*node.Config, *node.Deps) // lets tests change a node; may be nil
 }
 
 // Federation is a running federation.

@@ -113,6 +113,9 @@ func (f *Federation) newNode(name string) *runningNode {
 	if f.cfg.Node != nil {
 		deps.Observe = f.cfg.Node(name)
 	}
+	if f.cfg.tuneNode != nil {
+		f.cfg.tuneNode(&config, &deps)
+	}
 	return &runningNode{config: config, deps: deps}
 }
 

@@ -1,0 +1,138 @@
+//go:build linux
+
+package live_test
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/rand"
+	"flag"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"choir.example/internal/tunnel"
+	"choir.example/model/data"
+	"choir.example/node"
+	"choir.example/node/store"
+	"choir.example/privacy/seal"
+
+	"golang.org/x/sync/errgroup"
+)
+
+var (
+	fleetSize         = flag.Int("fleet", 0, "nodes of TestLargeFleet; 5000 need 6 GB and some minutes")
+	fleetCoordinators = flag.Int("fleet-coordinators", 1, "its coordinators, at most 3")
+	fleetPart         = flag.Int("fleet-part", -1, "set by TestLargeFleet for its own processes")
+)
+
+const nodesInProcess = 2500
+
+// All nodes of a large fleet are invited to each round of a job without a duration. Then a coordinator
+// is killed and starts again, so that its nodes all connect at once, and a second job runs.
+func TestLargeFleet(t *testing.T) {
+	if *fleetSize == 0 {
+		t.Skip("-fleet is 0")
+	}
+	if *fleetPart >= 0 {
+		runFleetPart(t)
+	}
+	s := newSite(t)
+	s.bootstrap()
+	for _, c := range coordinators[1:*fleetCoordinators] {
+		s.join(c)
+	}
+	s.choir("token", "create", "--uses", fmt.Sprint(*fleetSize), "--out", "all.token")
+	s.choir("data", "generate", "shop", "--sessions", "60", "--to", "rows")
+	self, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for from := 0; from < *fleetSize; from += nodesInProcess {
+		p := spawn(t, "fleet", s.dir, s.env(), self, "-test.run=TestLargeFleet", "-binary="+choir,
+			fmt.Sprint("-fleet=", *fleetSize), fmt.Sprint("-fleet-part=", from))
+		eventually(t, 20*time.Minute, "nodes enrol", func() error {
+			if !p.running() {
+				return errEnded
+			}
+			_, err := os.Stat(s.path(fmt.Sprint("running-", from)))
+			return err
+		})
+	}
+	s.trainAll("first", 5)
+	s.procs["c1"].kill()
+	killed := time.Now()
+	s.again("c1")
+	eventually(t, 5*time.Minute, "all nodes are back", func() error {
+		out, errs, _ := s.try("cluster", "nodes", "-o", "json")
+		if n := len(regexp.MustCompile(`"present": ?true`).FindAllString(out, -1)); n < *fleetSize {
+			return fmt.Errorf("%d are present %s", n, errs)
+		}
+		return nil
+	})
+	t.Logf("all were back %v after the kill", time.Since(killed).Round(time.Second))
+	s.trainAll("second", 1)
+}
+
+// trainAll runs a job. Each round must count 99 % of the fleet.
+func (s *site) trainAll(name string, rounds int) {
+	began := time.Now()
+	s.submitText(name, fmt.Sprintf("schema: shop.yaml\nrounds: %d\npublish: none\n"+
+		"architecture: {name: mlp, hidden: [4]}\n", rounds))
+	s.watchJob(name)
+	s.t.Logf("%s: %v; c1 had at most %d MB", name, time.Since(began).Round(time.Second),
+		s.procs["c1"].status(s.t, "VmHWM:")/1e6)
+	for _, r := range s.ended(name, time.Minute).Rounds {
+		if s.t.Logf("%+v", r); r.State != "closed" || r.Accepted < *fleetSize*99/100 {
+			s.t.Fail()
+		}
+	}
+}
+
+// runFleetPart runs ordinary nodes in this process until it is killed.
+func runFleetPart(t *testing.T) {
+	var g errgroup.Group
+	g.SetLimit(8)
+	for i := *fleetPart; i < min(*fleetPart+nodesInProcess, *fleetSize); i++ {
+		g.Go(func() error { return startShop(t.Context(), fmt.Sprintf("shop-%05d", i)) })
+	}
+	if err := g.Wait(); err != nil {
+		t.Fatal(err)
+	}
+	write(t, fmt.Sprint("running-", *fleetPart), "")
+	select {}
+}
+
+func startShop(ctx context.Context, name string) error {
+	text, errText := os.ReadFile("all.token")
+	token, errToken := seal.ParseToken(strings.TrimSpace(string(text)))
+	rows, errRows := os.ReadFile("rows/sessions.csv")
+	schema, errSchema := data.ShopSchema()
+	if err := cmp.Or(errText, errToken, errRows, errSchema); err != nil {
+		return err
+	}
+	cfg := node.DefaultConfig()
+	cfg.Name, cfg.Dir, cfg.Control = name, filepath.Join("shops", name), false
+	deps := node.Deps{Now: time.Now, Rand: rand.Reader, Dial: tunnel.Dial,
+		Log: slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))}
+	if err := node.Enrol(ctx, cfg, deps, token); err != nil {
+		return err
+	}
+	n, err := node.New(cfg, deps)
+	if err == nil {
+		err = n.Store().SetSchema(schema)
+	}
+	if err == nil {
+		_, err = n.Store().Import(ctx, bytes.NewReader(rows), store.Source{Name: "rows.csv"})
+	}
+	if err == nil {
+		go func() { deps.Log.Error("a node has stopped", "error", n.Run(ctx)) }()
+	}
+	return err
+}

@@ -1,0 +1,195 @@
+package federation
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"choir.example/fedavg"
+	"choir.example/internal/jobspec"
+	wait "choir.example/internal/pause"
+	"choir.example/internal/slowline"
+	"choir.example/model"
+	"choir.example/model/data"
+	"choir.example/node"
+	"choir.example/privacy/audit"
+	choirv1 "choir.example/proto/choir/v1"
+	"choir.example/simulate/recount"
+
+	"google.golang.org/grpc/test/bufconn"
+)
+
+// shops is a federation in virtual time whose nodes serve predictions, each behind a line of its own.
+// Coordinators and nodes are the deployed code, with TLS and their files.
+type shops struct {
+	*Federation
+	t     *testing.T
+	lines map[string]*slowline.Line
+	rng   *rand.Rand
+
+	mu   sync.Mutex // guards held
+	held []recount.Held
+}
+
+// far is the node whose line most tests make worse.
+const far = "node-01"
+
+// withShops runs a test in a bubble. Afterwards each receipt must be in the log exactly once.
+func withShops(t *testing.T, seed uint64, coordinators, nodes int, test func(*shops)) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := &shops{t: t, lines: map[string]*slowline.Line{}, rng: rand.New(rand.NewPCG(seed, 0))}
+		cfg := FederationConfig{Coordinators: coordinators, Schema: visits(t), Serve: true,
+			Network: NewMemoryNetwork(), Heartbeat: 2 * time.Second, Variant: "float32", tuneNode: s.tune}
+		for i := range nodes {
+			s.lines[NodeName(i)] = &slowline.Line{}
+			cfg.Parts = append(cfg.Parts, data.Parts{Train: noisyRows(s.rng, 20, false),
+				Validation: noisyRows(s.rng, 20, false), Held: noisyRows(s.rng, 1, false)})
+		}
+		t.Cleanup(func() { time.Sleep(time.Minute) }) // bytes under way arrive
+		s.Federation = start(t, cfg)
+		time.Sleep(10 * time.Second)
+		test(s)
+		s.recount()
+	})
+}
+
+func (s *shops) tune(cfg *node.Config, deps *node.Deps) {
+	dial, line := deps.Dial, s.lines[cfg.Name]
+	cfg.Control, deps.Listener = false, bufconn.Listen(memoryBuffer) // a socket holds up virtual time
+	deps.Dial = func(ctx context.Context, address string) (net.Conn, error) {
+		far, err := dial(ctx, address)
+		if err != nil {
+			return nil, err
+		}
+		kernel := bufconn.Listen(256 << 10) // a socket's buffer
+		go func() {
+			near, _ := kernel.Accept()
+			line.Carry(near, far)
+		}()
+		return kernel.Dial()
+	}
+	deps.Observe.Receipt = func(r audit.Receipt, payload []byte) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.held = append(s.held, recount.Held{Receipt: r, Payload: payload})
+	}
+}
+
+func (s *shops) must(err error) {
+	s.t.Helper()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// until waits for a condition.
+func (s *shops) until(what string, atMost time.Duration, holds func() bool) {
+	s.t.Helper()
+	for end := time.Now().Add(atMost); !holds(); time.Sleep(500 * time.Millisecond) {
+		if time.Now().After(end) {
+			s.t.Fatalf("not within %v: %s", atMost, what)
+		}
+	}
+}
+
+func (s *shops) status(name string) *node.Status {
+	status, err := s.Node(name).Status()
+	s.must(err)
+	return status
+}
+
+// serves waits until a node serves a version of the model.
+func (s *shops) serves(name string, version uint64, atMost time.Duration) {
+	s.t.Helper()
+	s.until(fmt.Sprint(name, " serves release ", version), atMost, func() bool {
+		models := s.status(name).Models
+		return len(models) == 1 && models[0].Version == version
+	})
+}
+
+func (s *shops) recount() {
+	for _, name := range s.Nodes() {
+		s.until(name+" has its answers", 5*time.Minute, func() bool { return s.status(name).Waiting == 0 })
+	}
+	file, err := s.Bundle(s.t.Context())
+	s.must(err)
+	bundle, err := audit.DecodeBundle(file)
+	s.must(err)
+	records, err := bundle.Decoded()
+	s.must(err)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if tally := recount.Recount(s.held, records); !tally.OK() {
+		s.t.Errorf("%+v", tally)
+	}
+}
+
+// restart stops a node and starts it again after some time. If it is killed, it says no goodbye.
+func (s *shops) restart(name string, killed bool, after time.Duration) {
+	if killed {
+		s.lines[name].Cut(after)
+	}
+	e := s.nodes[name]
+	e.cancel()
+	s.must(errors.Join(<-e.done, e.n.Close()))
+	time.Sleep(after)
+	e.deps.Listener = bufconn.Listen(memoryBuffer)
+	s.must(e.open())
+	s.runNode(e)
+}
+
+// cutEvery cuts a line again and again until the test ends.
+func (s *shops) cutEvery(name string, every, outage time.Duration) {
+	go func() {
+		for wait.For(s.t.Context(), every+outage) == nil {
+			s.lines[name].Cut(outage)
+		}
+	}()
+}
+
+// submit submits a job that names no duration. Its model has two hidden layers of a width.
+func (s *shops) submit(name string, width int, change func(*choirv1.JobSpec)) {
+	spec := visitsJob(s.t, s.cfg.Schema)
+	algorithm, err := jobspec.Encode(&fedavg.Settings{
+		Architecture: model.Architecture{Name: "mlp", Hidden: []int{width, width}}})
+	s.must(err)
+	if spec.Name, spec.Algorithm, spec.StudentHidden = name, algorithm, 4; change != nil {
+		change(spec)
+	}
+	_, err = s.Operator().SubmitJob(s.t.Context(), &choirv1.SubmitJobRequest{Spec: spec, FitDuration: true})
+	s.must(err)
+}
+
+func noRelease(spec *choirv1.JobSpec) { spec.Publish = jobspec.PublishNone }
+
+// finish waits for a job's end. Each round must have closed at its first attempt, with so many updates
+// at least.
+func (s *shops) finish(name string, updates int) *choirv1.JobStatus {
+	s.t.Helper()
+	ctx, cancel := context.WithTimeout(s.t.Context(), time.Hour)
+	defer cancel()
+	job, err := s.WaitJob(ctx, name, nil)
+	s.must(err)
+	for _, r := range job.Rounds {
+		if r.State != "closed" || int(r.Accepted) < updates {
+			s.t.Errorf("round %d is %s with %d of %d updates: %s", r.Round, r.State, r.Accepted, r.Invited,
+				r.Reason)
+		}
+	}
+	return job
+}
+
+// sent returns the size of a node's envelopes.
+func (s *shops) sent(name string) (bytes int) {
+	for _, one := range s.status(name).Sent {
+		bytes += one.Bytes
+	}
+	return bytes
+}
