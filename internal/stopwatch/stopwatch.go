@@ -10,7 +10,7 @@ import (
 )
 
 // Limit logs how long something took, and fails the test if limits count and this one is exceeded.
-// Call it from the Test function itself, where .ci/run looks for it.
+// .ci/run runs the nearest Test function above the call.
 func Limit(t testing.TB, what string, took, limit time.Duration) {
 	t.Helper()
 	report := t.Logf

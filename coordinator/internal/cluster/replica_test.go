@@ -14,6 +14,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"choir.example/coordinator/internal/disk"
@@ -219,8 +220,10 @@ func TestLargeCommandIsRefused(t *testing.T) {
 	}
 }
 
-func TestLeaderKilled(t *testing.T) {
-	s := newSite(t, "ada", "bob", "cyd")
+func TestLeaderKilled(t *testing.T) { synctest.Test(t, testLeaderKilled) }
+
+func testLeaderKilled(t *testing.T) {
+	s := newSiteInMemory(t, "ada", "bob", "cyd")
 	all := s.seats(t, 500*time.Millisecond)
 	old, others := leader(t, all)
 	propose(t, old, s.genesis(t))
@@ -365,8 +368,10 @@ func TestReplicasStartAgainFromDisk(t *testing.T) {
 	agreeAt(t, epochs(t, first, 16, 17), all...)
 }
 
-func TestLeadershipIsHandedOn(t *testing.T) {
-	s := newSite(t, "ada", "bob", "cyd")
+func TestLeadershipIsHandedOn(t *testing.T) { synctest.Test(t, testLeadershipIsHandedOn) }
+
+func testLeadershipIsHandedOn(t *testing.T) {
+	s := newSiteInMemory(t, "ada", "bob", "cyd")
 	all := s.seats(t, 2*time.Second) // an election alone would take longer than the test allows
 	old, others := leader(t, all)
 	propose(t, old, s.genesis(t))
