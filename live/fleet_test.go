@@ -27,9 +27,9 @@ import (
 )
 
 var (
-	fleetSize         = flag.Int("fleet", 0, "nodes of TestLargeFleet; 5000 need 6 GB and some minutes")
-	fleetCoordinators = flag.Int("fleet-coordinators", 1, "its coordinators, at most 3")
-	fleetPart         = flag.Int("fleet-part", -1, "set by TestLargeFleet for its own processes")
+	fleetSize         = flag.Int("shops", 0, "nodes of TestLargeFleet; 5000 need 6 GB and some minutes")
+	fleetCoordinators = flag.Int("shops-coordinators", 1, "its coordinators, at most 3")
+	fleetPart         = flag.Int("shops-part", -1, "set by TestLargeFleet for its own processes")
 )
 
 const nodesInProcess = 2500
@@ -38,7 +38,7 @@ const nodesInProcess = 2500
 // is killed and starts again, so that its nodes all connect at once, and a second job runs.
 func TestLargeFleet(t *testing.T) {
 	if *fleetSize == 0 {
-		t.Skip("-fleet is 0")
+		t.Skip("-shops is 0")
 	}
 	if *fleetPart >= 0 {
 		runFleetPart(t)
@@ -56,7 +56,7 @@ func TestLargeFleet(t *testing.T) {
 	}
 	for from := 0; from < *fleetSize; from += nodesInProcess {
 		p := spawn(t, "fleet", s.dir, s.env(), self, "-test.run=TestLargeFleet", "-binary="+choir,
-			fmt.Sprint("-fleet=", *fleetSize), fmt.Sprint("-fleet-part=", from))
+			fmt.Sprint("-shops=", *fleetSize), fmt.Sprint("-shops-part=", from))
 		eventually(t, 20*time.Minute, "nodes enrol", func() error {
 			if !p.running() {
 				return errEnded

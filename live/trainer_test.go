@@ -30,10 +30,7 @@ func withTrainer(t *testing.T, voters, nodes int, needs, script string) (s *site
 	t.Helper()
 	s = newSite(t)
 	command, _ := python.Trainer(t, s.dir, needs, script)
-	write(t, s.path("pass"), passphrase+"\n")
-	s.start("c1", "coordinator", "--bootstrap", "--config", "c1.yaml", "--root-key", "root.key",
-		"--passphrase-file", "pass")
-	s.ready("c1")
+	s.bootstrap()
 	for _, c := range coordinators[1:voters] {
 		s.join(c)
 	}
@@ -192,4 +189,23 @@ func TestTrainerUnderUnits(t *testing.T) {
 		must(t, filepath.Join("..", "deploy", "systemd"), "systemd-analyze", "verify", "--man=no",
 			"./"+unit)
 	}
+}
+
+// A trainer that hangs costs its node one round, however long the job's duration.
+func TestHangEndsWithItsRound(t *testing.T) {
+	t.Parallel()
+	s, nodes := withTrainer(t, 1, 3, "json", strings.Replace(python.Example(t, "plain.py"),
+		"    for epoch in", `    import signal
+    if (task.node, task.round) == ("n3", 2):
+        signal.pause()
+    for epoch in`, 1))
+	for i, n := range nodes {
+		s.generate(n, i+1, 100)
+	}
+	keys := external + "schema: shop.yaml\npublish: none\nduration: 1h\n"
+	s.submitText("hangs", keys+"rounds: 2\n")
+	s.ended("hangs", time.Minute)
+	s.submitText("next", keys+"rounds: 1\nminimum_cohort: 3\n")
+	s.ended("next", time.Minute)
+	s.prints("node status --config n3.yaml", "the round ended before this node was done")
 }

@@ -7,7 +7,6 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
@@ -56,7 +55,7 @@ func TestDeclineIsTold(t *testing.T) {
 		mu.Lock()
 		n = p.node(t.TempDir(), nil, "c1")
 		mu.Unlock()
-		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+		ctx, cancel := context.WithTimeout(t.Context(), 2*fetchTimeout)
 		defer cancel()
 		if err := n.Run(ctx); err != nil {
 			t.Fatal(err)

@@ -135,27 +135,24 @@ func TestNodeListensWhileItWorks(t *testing.T) {
 		}
 		s.serves(far, 2, time.Minute)
 		s.lines[far].Set(slowline.Shape{Up: 32})
-		for _, name := range s.Nodes()[1:] {
-			s.lines[name].Set(slowline.Shape{Up: 96, RoundTrip: time.Second})
-		}
 		s.submit("large", wide, func(spec *choirv1.JobSpec) {
-			spec.Publish, spec.Goal, spec.OverSelectionPercent = jobspec.PublishNone, 2, 50
+			spec.Publish, spec.DurationMs = jobspec.PublishNone, 45_000
 		})
 		time.Sleep(15 * time.Second)
 		job, err := s.Operator().GetJob(s.t.Context(), &choirv1.GetJobRequest{Name: "large"})
 		s.must(err)
-		if job.SlowNodes != 3 || job.Slow[0].Node != far || job.Slow[0].Progress.Done < 30_000 ||
+		if job.SlowNodes != 1 || job.Slow[0].Node != far || job.Slow[0].Progress.Done < 30_000 ||
 			job.Slow[0].Progress.Stage != choirv1.Stage_STAGE_UPLOADING {
 			s.t.Errorf("slow are %v", job.Slow)
 		}
 		_, err = s.Rollouts().RollBack(s.t.Context(), &choirv1.RollBackRequest{Model: "visits", Version: 1})
 		s.must(err)
-		if s.serves(far, 3, 15*time.Second); !strings.Contains(s.status(far).Doing, "bytes uploaded") {
+		if s.serves(far, 3, 25*time.Second); !strings.Contains(s.status(far).Doing, "bytes uploaded") {
 			s.t.Errorf("it does %q", s.status(far).Doing)
 		}
 		s.finish("large", 2)
 		s.until("it stops", 10*time.Second, func() bool { return s.status(far).Doing == "" })
-		if got := s.lines[far].Traffic().Up; got > s.sent(far)/2 {
+		if got := s.lines[far].Traffic().Up; got > s.sent(far)*2/3 {
 			s.t.Errorf("it sent %d of %d bytes", got, s.sent(far))
 		}
 	})

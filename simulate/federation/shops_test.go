@@ -154,7 +154,8 @@ func (s *shops) cutEvery(name string, every, outage time.Duration) {
 	}()
 }
 
-// submit submits a job that names no duration. Its model has two hidden layers of a width.
+// submit submits a job that names no duration, unless change does. Its model has two
+// hidden layers of a width.
 func (s *shops) submit(name string, width int, change func(*choirv1.JobSpec)) {
 	spec := visitsJob(s.t, s.cfg.Schema)
 	algorithm, err := jobspec.Encode(&fedavg.Settings{
@@ -163,7 +164,8 @@ func (s *shops) submit(name string, width int, change func(*choirv1.JobSpec)) {
 	if spec.Name, spec.Algorithm, spec.StudentHidden = name, algorithm, 4; change != nil {
 		change(spec)
 	}
-	_, err = s.Operator().SubmitJob(s.t.Context(), &choirv1.SubmitJobRequest{Spec: spec, FitDuration: true})
+	_, err = s.Operator().SubmitJob(s.t.Context(),
+		&choirv1.SubmitJobRequest{Spec: spec, FitDuration: spec.DurationMs == 30_000})
 	s.must(err)
 }
 

@@ -85,7 +85,7 @@ func (r *Keyring) adopt() error {
 	if err := r.write(k); err != nil {
 		return err
 	}
-	return shred(old)
+	return disk.Shred(old)
 }
 
 // Path returns the file of an epoch's key.
@@ -107,7 +107,7 @@ func (r *Keyring) read(path string) (*seal.EpochKey, error) {
 		return nil, fmt.Errorf("read epoch key: %w", err)
 	}
 	if len(bytes.Trim(sealed, "\x00")) == 0 {
-		return nil, shred(path)
+		return nil, disk.Shred(path)
 	}
 	b, err := r.box.Open(epochPlace(epoch), sealed)
 	if err != nil {
@@ -185,35 +185,9 @@ func (r *Keyring) Destroy(needed func(epoch uint64) bool) error {
 		if k.Epoch == newest || needed(k.Epoch) {
 			return false
 		}
-		err := r.gate.Write(func() error { return shred(r.Path(k.Epoch)) })
+		err := r.gate.Write(func() error { return disk.Shred(r.Path(k.Epoch)) })
 		errs = append(errs, err)
 		return err == nil
 	})
 	return errors.Join(errs...)
-}
-
-// shred overwrites a file and removes it. It cannot reach copies that the file system keeps
-// elsewhere, but those are sealed under the data key.
-func shred(path string) error {
-	f, err := os.OpenFile(path, os.O_WRONLY, 0)
-	if errors.Is(err, os.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return fmt.Errorf("destroy %s: %w", path, err)
-	}
-	info, err := f.Stat()
-	if err == nil {
-		_, err = f.WriteAt(make([]byte, info.Size()), 0)
-	}
-	if err == nil {
-		err = f.Sync()
-	}
-	if err := errors.Join(err, f.Close()); err != nil {
-		return fmt.Errorf("destroy %s: %w", path, err)
-	}
-	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("destroy %s: %w", path, err)
-	}
-	return disk.SyncDir(filepath.Dir(path))
 }

@@ -34,8 +34,9 @@ type Sighting struct {
 	Spent    bool          // the reason is that its own privacy budget ran out during the job
 	Recalled bool          // an earlier process heard it, this one did not
 
-	Report  *choirv1.NodeReport // its latest; nil before protocol 3
-	Expires int64               // end of its certificate, Unix milliseconds; 0 if unknown
+	Report    *choirv1.NodeReport // its latest; nil before protocol 3
+	Expires   int64               // end of its certificate, Unix milliseconds; 0 if unknown
+	reportAgo time.Duration       // since the poll that told both
 
 	Progress *choirv1.Progress // with its latest task; nil if unknown
 	Stalled  time.Duration     // time since that advanced
@@ -63,10 +64,10 @@ func (s Sightings) add(node string, other Sighting) {
 	if other.knowsProgressBetter(own) {
 		own.Progress, own.Stalled = other.Progress, other.Stalled
 	}
-	if own.Report == nil && own.Expires == 0 { // it has only uploaded there
-		own.Report, own.Protocol = other.Report, max(own.Protocol, other.Protocol)
+	if other.Expires > 0 && (own.Expires == 0 || other.reportAgo < own.reportAgo) {
+		own.Report, own.Expires, own.reportAgo = other.Report, other.Expires, other.reportAgo
+		own.Protocol = max(own.Protocol, other.Protocol)
 	}
-	own.Expires = max(own.Expires, other.Expires)
 	s[node] = own
 }
 
@@ -77,7 +78,8 @@ func (s Sightings) take(reply *choirv1.PresenceReply) {
 			Ago: time.Duration(x.AgoMs) * time.Millisecond, Protocol: protocol.Of(x.Protocol),
 			Working: x.Working, Left: x.Left, Unfit: printable(x.Unfit), Spent: x.Spent,
 			Report: x.Report, Expires: x.CertificateExpiresMs,
-			Progress: x.Progress, Stalled: time.Duration(x.StalledMs) * time.Millisecond,
+			reportAgo: time.Duration(x.ReportAgoMs) * time.Millisecond,
+			Progress:  x.Progress, Stalled: time.Duration(x.StalledMs) * time.Millisecond,
 		})
 	}
 	if reply.Protocol == 0 { // older coordinators only list the present nodes
@@ -108,6 +110,7 @@ type record struct {
 	unfit     map[string]*choirv1.Unfit // by job: why it cannot take part
 	report    *choirv1.NodeReport
 	expires   int64         // as in Sighting
+	polled    time.Time     // start of the last poll
 	roundTrip time.Duration // of its line
 	task      taskProgress
 }
@@ -145,7 +148,7 @@ func (p *Presence) NotePoll(node string, req *choirv1.PollRequest, now time.Time
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	r := p.of(node)
-	r.protocol, r.unfit = protocol.Of(req.Protocol), nil
+	r.protocol, r.unfit, r.polled = protocol.Of(req.Protocol), nil, now
 	r.leaving = req.Leaving || req.Resting && req.Working == nil
 	r.roundTrip = min(time.Duration(req.RoundTripMs)*time.Millisecond, presenceWindow/returnTrips)
 	if req.Working != nil {
@@ -201,7 +204,7 @@ func (p *Presence) Recent(now time.Time, within time.Duration, job string) Sight
 	for name, r := range p.nodes {
 		s := Sighting{Protocol: protocol.Of(r.protocol), Working: r.working, Left: r.leaving,
 			Unfit: r.unfit[job].GetReason(), Spent: r.unfit[job].GetSpent(), Recalled: r.recalled,
-			Report: r.report, Expires: r.expires}
+			Report: r.report, Expires: r.expires, reportAgo: max(now.Sub(r.polled), 0)}
 		s.Progress, s.Stalled = r.task.at(now)
 		if r.calls == 0 {
 			s.Ago = max(now.Sub(r.last), 1)
@@ -233,6 +236,7 @@ func (p *Presence) Tell(now time.Time, req *choirv1.PresenceRequest, reply *choi
 		}
 		if req.Reports {
 			told.Report, told.CertificateExpiresMs = one.Report, one.Expires
+			told.ReportAgoMs = uint64(one.reportAgo.Milliseconds())
 		}
 		reply.Sightings = append(reply.Sightings, told)
 		if one.Present() {

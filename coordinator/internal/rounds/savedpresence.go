@@ -97,7 +97,7 @@ func (p *Presence) recall(times map[string]time.Time) {
 	defer p.mu.Unlock()
 	for name, t := range times {
 		r := p.of(name)
-		r.last, r.ended, r.recalled = t, t, true
+		r.last, r.ended, r.polled, r.recalled = t, t, t, true
 	}
 }
 

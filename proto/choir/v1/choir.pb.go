@@ -8140,6 +8140,7 @@ type Sighting struct {
 	StalledMs            uint64                 `protobuf:"varint,9,opt,name=stalled_ms,json=stalledMs,proto3" json:"stalled_ms,omitempty"` // time since that last advanced
 	Report               *NodeReport            `protobuf:"bytes,10,opt,name=report,proto3" json:"report,omitempty"`
 	CertificateExpiresMs int64                  `protobuf:"varint,11,opt,name=certificate_expires_ms,json=certificateExpiresMs,proto3" json:"certificate_expires_ms,omitempty"`
+	ReportAgoMs          uint64                 `protobuf:"varint,12,opt,name=report_ago_ms,json=reportAgoMs,proto3" json:"report_ago_ms,omitempty"` // time since the poll that brought or confirmed both
 	unknownFields        protoimpl.UnknownFields
 	sizeCache            protoimpl.SizeCache
 }
@@ -8247,6 +8248,13 @@ func (x *Sighting) GetReport() *NodeReport {
 func (x *Sighting) GetCertificateExpiresMs() int64 {
 	if x != nil {
 		return x.CertificateExpiresMs
+	}
+	return 0
+}
+
+func (x *Sighting) GetReportAgoMs() uint64 {
+	if x != nil {
+		return x.ReportAgoMs
 	}
 	return 0
 }
@@ -12378,7 +12386,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\vNodeServing\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x15\n" +
 	"\x06ago_ms\x18\x02 \x01(\x04R\x05agoMs\x12+\n" +
-	"\aserving\x18\x03 \x01(\v2\x11.choir.v1.ServingR\aserving\"\xde\x02\n" +
+	"\aserving\x18\x03 \x01(\v2\x11.choir.v1.ServingR\aserving\"\x82\x03\n" +
 	"\bSighting\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x15\n" +
 	"\x06ago_ms\x18\x02 \x01(\x04R\x05agoMs\x12\x1a\n" +
@@ -12392,7 +12400,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"stalled_ms\x18\t \x01(\x04R\tstalledMs\x12,\n" +
 	"\x06report\x18\n" +
 	" \x01(\v2\x14.choir.v1.NodeReportR\x06report\x124\n" +
-	"\x16certificate_expires_ms\x18\v \x01(\x03R\x14certificateExpiresMs\"9\n" +
+	"\x16certificate_expires_ms\x18\v \x01(\x03R\x14certificateExpiresMs\x12\"\n" +
+	"\rreport_ago_ms\x18\f \x01(\x04R\vreportAgoMs\"9\n" +
 	"\vNodeDecline\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\"9\n" +

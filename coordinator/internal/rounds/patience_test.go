@@ -1,0 +1,62 @@
+package rounds
+
+import (
+	"testing"
+	"time"
+
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+func TestWhoIsWaitedFor(t *testing.T) {
+	const s, computing, trainer = time.Second, choirv1.Stage_STAGE_COMPUTING, choirv1.Stage_STAGE_TRAINER
+	for name, c := range map[string]struct {
+		job           string
+		stage         choirv1.Stage
+		open, stalled time.Duration
+		spare, needed bool // with the minimum cohort, there after 10 s; without it
+	}{
+		"it trains for an hour":          {"job", computing, 3600 * s, 5 * s, true, true},
+		"it died at once":                {"job", computing, 11 * s, 10 * s, false, true},
+		"it has stalled for two minutes": {"job", computing, 600 * s, 120 * s, false, true},
+		"it has stalled for six":         {"job", computing, 900 * s, 360 * s, false, false},
+		"its trainer is slower":          {"job", trainer, 35 * s, s, true, true},
+		"its trainer may hang":           {"job", trainer, 45 * s, s, false, true},
+		"it works for another job":       {"other", computing, 60 * s, s, false, true},
+		"it never began":                 {"job", 0, 31 * s, 31 * s, false, false},
+	} {
+		for enough, want := range map[bool]bool{true: c.spare, false: c.needed} {
+			p := patience{key: Attempt{Job: "job"}, open: c.open, enough: enough, enoughAt: 10 * s}
+			p.nodes = Sightings{"a": {Stalled: c.stalled,
+				Progress: &choirv1.Progress{Key: &choirv1.RoundKey{Job: c.job}, Stage: c.stage}}}
+			if got := p.lasts([]string{"a", "unknown"}); got != want {
+				t.Errorf("%s, enough %v: %v", name, enough, got)
+			}
+		}
+	}
+}
+
+// An update that is refused again and again does not keep a round open.
+func TestRepeatedBytesAreNoProgress(t *testing.T) {
+	p, began := NewPresence(), time.Now()
+	for i, done := range []uint64{5, 10, 5, 10, 5} {
+		at := began.Add(time.Duration(i) * time.Second)
+		one := &choirv1.Progress{Stage: choirv1.Stage_STAGE_UPLOADING, Done: done, Total: 10}
+		p.noteReceived("a", one, at)
+		p.NotePoll("a", &choirv1.PollRequest{Working: one}, at)
+	}
+	if _, stalled := p.nodes["a"].task.at(began.Add(time.Minute)); stalled != 59*time.Second {
+		t.Errorf("stalled for %v", stalled)
+	}
+}
+
+// The coordinator that a node uploads to may have an older report than the one that it polls.
+func TestLatestReportCounts(t *testing.T) {
+	uploaded := Sighting{Report: &choirv1.NodeReport{Version: "old"}, Expires: 1, reportAgo: time.Hour}
+	polled := Sighting{Ago: time.Second, Report: &choirv1.NodeReport{Version: "new"}, Expires: 2}
+	for _, pair := range [][2]Sighting{{uploaded, polled}, {polled, uploaded}} {
+		all := Sightings{"a": pair[0]}
+		if all.add("a", pair[1]); all["a"].Ago != 0 || all["a"].Report.Version != "new" {
+			t.Errorf("%+v", all)
+		}
+	}
+}

@@ -1,0 +1,142 @@
+package rounds
+
+import (
+	"os"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"choir.example/coordinator/internal/disk"
+	"choir.example/internal/rpc"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// testSpool has room for four uploads of ten bytes.
+type testSpool struct {
+	*spool
+	t       *testing.T
+	stopped map[string]error // by node
+}
+
+func withSpool(t *testing.T, test func(*testing.T, testSpool)) {
+	synctest.Test(t, func(t *testing.T) {
+		s, err := openSpool(t.TempDir(), &disk.Gate{}, 40)
+		if err != nil {
+			t.Fatal(err)
+		}
+		test(t, testSpool{s, t, map[string]error{}})
+	})
+}
+
+func (s testSpool) try(node, envelope string) (*spooling, error) {
+	return s.begin(sender{node: node},
+		&choirv1.UploadHeader{Size: 10, Envelope: []byte(envelope), Resume: true},
+		func(why error) { s.stopped[node] = why })
+}
+
+// send expects an upload to go on at an offset, and adds a chunk.
+func (s testSpool) send(node, envelope string, offset int64, chunk string) *spooling {
+	s.t.Helper()
+	w, err := s.try(node, envelope)
+	if err != nil || w.offset != offset || w.write([]byte(chunk)) != nil {
+		s.t.Fatalf("%+v, %v; want offset %d", w, err, offset)
+	}
+	return w
+}
+
+func (s testSpool) holds(want int) {
+	s.t.Helper()
+	synctest.Wait()
+	if files, _ := os.ReadDir(s.dir); len(files) != want || s.used != int64(10*want) {
+		s.t.Errorf("%d files for %d bytes, want %d files", len(files), s.used, want)
+	}
+}
+
+func TestOnlyTheSameEnvelopeResumes(t *testing.T) {
+	withSpool(t, func(t *testing.T, s testSpool) {
+		s.send("a", "old", 0, "xxx").end(true)
+		s.send("b", "old", 0, "yyy").end(false)
+		s.send("c", "", 0, "zzz").end(true) // of an older node
+		s.send("a", "new", 0, "012").end(true)
+		s.holds(1)
+		broken := s.send("a", "new", 3, "345")
+		w := s.send("a", "new", 6, "6789")
+		broken.end(false)
+		if got, err := w.read(); string(got) != "0123456789" || s.stopped["a"] != errTakenOver {
+			t.Errorf("%q, %v; the first stream ended with %v", got, err, s.stopped["a"])
+		}
+		s.dropAttempt(Attempt{})
+		w.end(true)
+		s.holds(0)
+	})
+}
+
+func TestPartialUploadsExpire(t *testing.T) {
+	withSpool(t, func(t *testing.T, s testSpool) {
+		s.send("a", "e", 0, "0").end(true)
+		time.Sleep(partialLife - time.Second)
+		s.send("a", "e", 1, "1").end(true)
+		time.Sleep(partialLife - time.Second)
+		s.holds(1)
+		time.Sleep(time.Second)
+		s.holds(0)
+	})
+}
+
+func TestSlowUploadsCannotUseUpTheQuota(t *testing.T) {
+	withSpool(t, func(t *testing.T, s testSpool) {
+		for i, node := range []string{"a", "b", "c", "d"} {
+			defer s.send(node, "e", 0, "0123"[:i+1]).end(false)
+		}
+		waits := func(node string) {
+			t.Helper()
+			if _, err := s.try(node, "e"); rpc.WaitOf(err) != roomAgain {
+				t.Errorf("%s: %v, want it to wait", node, err)
+			}
+		}
+		waits("fast")
+		time.Sleep(slowAfter + time.Second)
+		fast, faster := s.send("fast", "e", 0, "0"), s.send("faster", "e", 0, "0")
+		waits("third") // slow ones keep their half
+		if len(s.stopped) != 2 || s.stopped["a"] != errNoRoom || s.stopped["b"] != errNoRoom {
+			t.Errorf("evicted %v, want the two least advanced", s.stopped)
+		}
+		fast.end(false)
+		faster.end(false)
+		waits("a")
+		s.holds(2)
+	})
+}
+
+// replies is a stream that counts what it sends.
+type replies struct {
+	choirv1.Nodes_UploadServer
+	waits int
+}
+
+func (r *replies) Send(m *choirv1.UploadReply) error {
+	if m.GetWait() {
+		r.waits++
+	}
+	return nil
+}
+
+// An update in the queue hears "wait" while the queue moves, and not when it is stuck.
+func TestQueuedUpdateIsToldToWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		rs, stream := &Rounds{Presence: NewPresence(), Config: Config{Now: time.Now}}, &replies{}
+		u := &upload{rounds: rs, stream: stream, header: &choirv1.UploadHeader{Envelope: []byte("e")}}
+		full := make(places)
+		go func() {
+			for range 3 {
+				time.Sleep(waitEvery - time.Millisecond)
+				rs.turns.Add(1)
+			}
+			time.Sleep(time.Minute)
+			<-full
+		}()
+		if err := u.await(t.Context(), full); err != nil || stream.waits != 3 {
+			t.Errorf("%d times, %v", stream.waits, err)
+		}
+	})
+}
