@@ -23,6 +23,7 @@ var arrows = map[string][]string{
 	"internal/freeport":  {"internal"},
 	"internal/race":      {"internal"},
 	"internal/stopwatch": {},
+	"internal/slowline":  {"internal/pause"},
 	"internal/nearest":   {"internal"},
 	"internal/setting":   {"internal"},
 	"internal/plot":      {"internal"},
