@@ -47,7 +47,7 @@ privacy: {mechanism: none} # clip: 0, the L2 norm that a node's change is clippe
 # budget_rounds: 0        # training rounds a node may take part in; 0: no limit
 # protocol: 0             # oldest protocol that a node must speak (choir cluster nodes shows it); 0: any
 #
-# duration: 30s           # of one attempt at a round
+# duration: 30s           # hard limit of one attempt at a round; left out: up to 2h while nodes make progress
 # wait: 20s               # how long a round that has enough nodes waits for others that are coming
 # keep_models: 8          # models of so many past rounds stay on the coordinators
 # max_attempts: 5         # of one round; after that the job has failed
