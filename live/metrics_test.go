@@ -92,8 +92,8 @@ func TestMetrics(t *testing.T) {
 		return nil
 	})
 	all["choir_node_alerts_total"] = 1
-	for name, value := range s.metrics("c1") { // now with the series of the model
-		all[name] = value
+	if byRelease := "choir_coordinator_nodes_by_release"; s.metrics("c1").has(byRelease, "") {
+		all[byRelease] = 1 // by model, too
 	}
 	for _, expr := range expressions(t) {
 		for _, m := range selector.FindAllStringSubmatch(expr, -1) {

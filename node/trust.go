@@ -44,13 +44,7 @@ func (n *Node) tellRoster(req *choirv1.PollRequest) {
 // trustTrouble explains why the node cannot verify releases, nil if it can. It is safe for
 // concurrent use.
 func (n *Node) trustTrouble() *unfitError {
-	if why := n.refusal.Load(); why != nil {
-		return why
-	}
-	if n.id.roster.version() == 0 {
-		return &unfitError{"the node has no roster of coordinators yet", "it has no roster yet"}
-	}
-	return nil
+	return n.refusal.Load()
 }
 
 // updateRoster takes a newer roster from the reply to a poll, by way of the chain if necessary.
