@@ -71,7 +71,7 @@ func TestLargeFleet(t *testing.T) {
 	s.again("c1")
 	eventually(t, 5*time.Minute, "all nodes are back", func() error {
 		out, errs, _ := s.try("cluster", "nodes", "-o", "json")
-		if n := len(regexp.MustCompile(`"present": ?true`).FindAllString(out, -1)); n < *fleetSize {
+		if n := len(regexp.MustCompile(`"state": ?"present"`).FindAllString(out, -1)); n < *fleetSize {
 			return fmt.Errorf("%d are present %s", n, errs)
 		}
 		return nil

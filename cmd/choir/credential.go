@@ -68,6 +68,7 @@ func (c *credentialCreate) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
+	f.Dial = t.Dial
 	switch {
 	case c.Replace != "" && (c.Role != string(seal.RoleOfficer) || c.Request == ""):
 		return cli.Usage("--replaces needs role officer and --request",

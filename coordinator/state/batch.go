@@ -111,13 +111,18 @@ func (t *transition) readBatch(
 	return b, accepted, nil
 }
 
-// sharedUpdate returns a node whose update would also count for another node, empty if there is
-// none. An update contains the name of its node, so no honest batch has the same one twice, and no
+// sharedUpdate returns the first node whose update would also count for another node, empty if there
+// is none. An update contains the name of its node, so no honest batch has the same one twice, and no
 // audit would accept it.
 func (r *Round) sharedUpdate(accepted []audit.Accepted) string {
-	counted := make(map[Digest]bool, len(r.Accepted)+len(accepted))
+	counted := make(map[Digest]bool, len(accepted)) // only the batch's: a round may have thousands
+	for _, a := range accepted {
+		counted[a.Update] = false
+	}
 	for _, a := range r.Accepted {
-		counted[a.Update] = true
+		if _, ok := counted[a.Update]; ok {
+			counted[a.Update] = true
+		}
 	}
 	for _, a := range accepted {
 		if counted[a.Update] {

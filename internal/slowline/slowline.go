@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"choir.example/internal/pause"
+	"choir.example/internal/rpc"
+	"google.golang.org/grpc/test/bufconn"
 )
 
 // packet is how many bytes arrive at once.
@@ -146,4 +148,20 @@ func Time(bytes, rate int) time.Duration {
 		return 0
 	}
 	return time.Duration(bytes) * 8 * time.Millisecond / time.Duration(rate)
+}
+
+// Over returns a dialer whose connections go over the line.
+func (l *Line) Over(dial rpc.Dialer) rpc.Dialer {
+	return func(ctx context.Context, address string) (net.Conn, error) {
+		far, err := dial(ctx, address)
+		if err != nil {
+			return nil, err
+		}
+		kernel := bufconn.Listen(64 << 10) // a socket's buffer
+		go func() {
+			near, _ := kernel.Accept()
+			l.Carry(near, far)
+		}()
+		return kernel.Dial()
+	}
 }

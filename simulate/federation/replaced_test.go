@@ -45,7 +45,7 @@ func newCentre(t *testing.T) *centre {
 	var err error
 	c.root, err = seal.NewRoot("test", c.now(), rand.Reader)
 	c.must(err)
-	c.start("c1", "10.0.0.1:1", func(cfg coordinator.Config, deps coordinator.Deps) error {
+	c.start("c1", "127.0.0.1:1", func(cfg coordinator.Config, deps coordinator.Deps) error {
 		return coordinator.Found(cfg, deps, c.root)
 	})
 	return c
@@ -208,8 +208,8 @@ const (
 // The node gets its first token at every start, as from a service, unless a story gives a new one.
 func TestNodeReturnsToOtherCoordinators(t *testing.T) {
 	replaceAll := func(c *centre) {
-		c.replace("c1", "c2", "10.0.0.2:1")
-		c.replace("c2", "c3", "10.0.0.1:1")
+		c.replace("c1", "c2", "127.0.0.2:1")
+		c.replace("c2", "c3", "127.0.0.1:1")
 	}
 	for name, story := range map[string]struct {
 		meanwhile func(*centre)
@@ -224,17 +224,17 @@ func TestNodeReturnsToOtherCoordinators(t *testing.T) {
 		}},
 		"restored between rotations": {meanwhile: func(c *centre) {
 			c.rotate()
-			c.restore("c1", "c2", "10.0.0.2:1")
-			c.replace("c2", "c3", "10.0.0.1:1")
+			c.restore("c1", "c2", "127.0.0.2:1")
+			c.replace("c2", "c3", "127.0.0.1:1")
 			c.rotate()
 		}},
 		"no address left": {newToken: true, meanwhile: func(c *centre) {
-			c.replace("c1", "c2", "10.0.0.2:1")
+			c.replace("c1", "c2", "127.0.0.2:1")
 			c.rotate()
 		}},
 		"eight years without a clock": {newToken: true, meanwhile: func(c *centre) {
 			c.skipped.Add(int64(4 * aYear))
-			c.replace("c1", "c2", "10.0.0.2:1")
+			c.replace("c1", "c2", "127.0.0.2:1")
 			c.skipped.Add(int64(4 * aYear))
 			c.wrong = -38 * aYear
 		}},
@@ -260,8 +260,8 @@ func TestRunningNodeFollowsTheOnlyCoordinator(t *testing.T) {
 		c := newCentre(t)
 		token := c.token("node")
 		_, stop := c.openShop(token)
-		c.replace("c1", "c2", "10.0.0.2:1")
-		c.replace("c2", "c3", "10.0.0.3:1")
+		c.replace("c1", "c2", "127.0.0.2:1")
+		c.replace("c2", "c3", "127.0.0.3:1")
 		stop()
 		c.openShop(token)
 	})

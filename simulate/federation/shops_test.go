@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -61,20 +60,8 @@ func withShops(t *testing.T, seed uint64, coordinators, nodes int, test func(*sh
 }
 
 func (s *shops) tune(cfg *node.Config, deps *node.Deps) {
-	dial, line := deps.Dial, s.lines[cfg.Name]
 	cfg.Control, deps.Listener = false, bufconn.Listen(memoryBuffer) // a socket holds up virtual time
-	deps.Dial = func(ctx context.Context, address string) (net.Conn, error) {
-		far, err := dial(ctx, address)
-		if err != nil {
-			return nil, err
-		}
-		kernel := bufconn.Listen(256 << 10) // a socket's buffer
-		go func() {
-			near, _ := kernel.Accept()
-			line.Carry(near, far)
-		}()
-		return kernel.Dial()
-	}
+	deps.Dial = s.lines[cfg.Name].Over(deps.Dial)
 	deps.Observe.Receipt = func(r audit.Receipt, payload []byte) {
 		s.mu.Lock()
 		defer s.mu.Unlock()

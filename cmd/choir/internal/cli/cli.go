@@ -3,9 +3,11 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"strings"
 
@@ -17,6 +19,8 @@ import (
 type Terminal struct {
 	Out, Err io.Writer
 	Work     int // scrypt work factor for new passphrases (seal.Lock); 0 outside tests
+	// connects commands to coordinators instead of TCP; nil outside tests
+	Dial func(ctx context.Context, address string) (net.Conn, error)
 }
 
 // UsageError is wrong usage that the command line parser cannot notice. It ends with exit code 2.

@@ -71,6 +71,9 @@ func (a *anyCoordinator) dial(address string) (*grpc.ClientConn, error) {
 	return rpc.DialOnce(address, func(ctx context.Context, address string) (net.Conn, error) {
 		ctx, cancel := context.WithTimeout(ctx, ConnectTimeout)
 		defer cancel()
+		if a.f.Dial != nil {
+			return a.f.Dial(ctx, address)
+		}
 		return tunnel.Dial(ctx, address)
 	}, a.f.TLS("h2"), rpc.Client()...)
 }

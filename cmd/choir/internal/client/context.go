@@ -15,6 +15,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/clock"
 	"choir.example/cmd/choir/internal/yamlfile"
+	"choir.example/internal/rpc"
 	"choir.example/privacy/seal"
 )
 
@@ -46,7 +47,7 @@ func (c ContextFlag) Open(t *cli.Terminal) (*Federation, error) {
 	if err != nil {
 		return nil, err
 	}
-	f.Messages = t.Err
+	f.Messages, f.Dial = t.Err, t.Dial
 	if err := f.LoadCredential(); err != nil {
 		return nil, err
 	}
@@ -71,7 +72,8 @@ type Federation struct {
 	Role            seal.Role
 	Name            string
 	Credential      *seal.Credential
-	silent          sync.Map // addresses that have not answered this command
+	silent          sync.Map   // addresses that have not answered this command
+	Dial            rpc.Dialer // nil: TCP
 }
 
 const contextHint = "choir coordinator --bootstrap writes a context; copy one, or give its directory with --context DIR or CHOIR_CONTEXT"

@@ -1,0 +1,350 @@
+package main
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"os"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"choir.example/node"
+	"choir.example/node/store"
+	"choir.example/privacy/audit"
+)
+
+// The rules that hold after each step.
+const (
+	ruleServes   = "each node serves what the operator was told, or the operator is told why not"
+	ruleMetric   = "served answers to raw rows have the reported metric"
+	ruleCustomer = "a customer gets the answers for their own purchases"
+	ruleApproved = "nothing unapproved is released"
+	ruleBetter   = "nothing automatic makes the served model worse"
+	ruleVerifies = "the log verifies"
+	rulePrinted  = "a command that exits 0 did what it printed"
+	ruleWorks    = "what must work, works"
+)
+
+// metricSlack allows for the bins of the reported AUC, and for rounding.
+const metricSlack = .01
+
+// lifeModel is what users have done, and have been told.
+type lifeModel struct {
+	lifeCentre
+	backup    *lifeCentre
+	restores  int
+	values    [][]string // categories or items of each schema, by its growth
+	customers int64
+	jobs      map[string]lifeJob
+	states    map[string]lifeJobState
+	answers   map[string]map[*rawRow]servedAnswer // by the digest of the served model
+	checked   map[string]bool                     // comparisons that need no repeating
+}
+
+// lifeCentre is the part that a restore takes back.
+type lifeCentre struct {
+	required  bool
+	decisions map[string]string // the officer's last, by job
+	releases  []lifeRelease
+}
+
+func (c *lifeCentre) clone() *lifeCentre {
+	return &lifeCentre{c.required, maps.Clone(c.decisions), slices.Clone(c.releases)}
+}
+
+type lifeJob struct {
+	growth int // of its schema
+	recurs bool
+	public []*rawRow // that measure it instead of the nodes' rows
+}
+
+type lifeJobState struct{ Name, State, Reason string }
+
+// lifeRelease is a release as model list prints it.
+type lifeRelease struct {
+	Version, From uint64
+	Job           string
+	Deleted       bool
+	Canary        *struct{ After uint64 }
+	Variants      []struct {
+		Digest    string
+		Published bool
+		Metrics   map[string]float64
+	}
+
+	rows     []*rawRow // on which it was measured
+	mustBeat string    // digest of what it replaced without a person's order
+}
+
+func (r lifeRelease) isPublished() bool { return len(r.Variants) > 0 && r.Variants[0].Published }
+func (r lifeRelease) isLive() bool      { return r.isPublished() && !r.Deleted }
+func (r lifeRelease) digest() string    { return r.Variants[0].Digest }
+
+func newLifeModel() lifeModel {
+	var values []string
+	for i := range 16 {
+		values = append(values, fmt.Sprint("v", i))
+	}
+	return lifeModel{lifeCentre: lifeCentre{decisions: map[string]string{}}, values: [][]string{values},
+		jobs: map[string]lifeJob{}, answers: map[string]map[*rawRow]servedAnswer{},
+		checked: map[string]bool{}}
+}
+
+func (m *lifeModel) growth() int { return len(m.values) - 1 }
+
+// last returns the newest release of some sort; its version is 0 if there is none.
+func (m *lifeModel) last(such func(lifeRelease) bool) (r lifeRelease) {
+	for _, r := range slices.Backward(m.releases) {
+		if such(r) {
+			return r
+		}
+	}
+	return r
+}
+
+func (m *lifeModel) release(version uint64) lifeRelease {
+	return m.last(func(r lifeRelease) bool { return r.Version == version })
+}
+
+// settle waits until jobs and nodes have come to rest, and checks the rules.
+func (l *life) settle() {
+	for wait, end := time.Second, time.Now().Add(5*time.Minute); ; wait = min(2*wait, 7*time.Second) {
+		l.collectAnswers() // a recurring job may replace the model at any time
+		time.Sleep(wait)
+		busy := l.listJobs()
+		l.listReleases()
+		fault := &lifeFault{ruleWorks, fmt.Sprint("jobs do not come to rest: ", l.states)}
+		if !busy {
+			fault = faultOf(l.checkServing)
+		}
+		if fault == nil {
+			break
+		}
+		if time.Now().After(end) {
+			panic(fault)
+		}
+	}
+	l.collectAnswers()
+	for _, r := range l.releases {
+		l.checkMetrics(r)
+		l.checkBetter(r)
+	}
+	for _, s := range l.running() {
+		l.checkRows(s)
+	}
+}
+
+// listJobs reports whether a job is at work. One that waits says for what.
+func (l *life) listJobs() (busy bool) {
+	var list struct{ Jobs []lifeJobState }
+	l.read(&list, "job list")
+	old := l.states
+	l.states = map[string]lifeJobState{}
+	for _, j := range list.Jobs {
+		if l.states[j.Name] = j; j != old[j.Name] && j.Reason != "" {
+			l.tell("   job %s is %s: %s", j.Name, j.State, j.Reason)
+			l.counts["jobs "+j.State]++
+		}
+		busy = busy || (j.State == "running" || j.State == "queued") && j.Reason == ""
+	}
+	return busy
+}
+
+// listReleases learns of new and promoted releases. Each needs its approval.
+func (l *life) listReleases() {
+	var list struct{ Releases []lifeRelease }
+	if l.read(&list, "model list"); len(list.Releases) < len(l.releases) {
+		l.failf(rulePrinted, "%d of %d releases are left", len(list.Releases), len(l.releases))
+	}
+	for i, r := range list.Releases {
+		if i == len(l.releases) {
+			l.tell("   release %d of job %s, canary: %v", r.Version, r.Job, r.Canary != nil)
+			l.checkApproved(r)
+			l.releases = append(l.releases, l.withOrigin(r))
+		} else if l.releases[i].Canary != nil && r.Canary == nil {
+			l.checkApproved(r)
+		}
+		l.releases[i].Canary, l.releases[i].Deleted = r.Canary, r.Deleted
+	}
+}
+
+func (l *life) checkApproved(r lifeRelease) {
+	if d := l.decisions[r.Job]; r.isPublished() && (d == "halt" || l.required && d != "approve") {
+		l.failf(ruleApproved, "release %d is of job %s, whose last decision is %q", r.Version, r.Job, d)
+	}
+}
+
+// withOrigin adds to a new release the rows on which it was measured, and what it must beat.
+func (l *life) withOrigin(r lifeRelease) lifeRelease {
+	job := l.jobs[r.Job]
+	if r.rows = job.public; r.From > 0 {
+		r.rows = l.release(r.From).rows
+		return r
+	}
+	served := l.last(func(r lifeRelease) bool { return r.isPublished() && r.Canary == nil })
+	if job.recurs && served.Version > 0 {
+		r.mustBeat = served.digest()
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, s := range l.shops {
+		if !slices.ContainsFunc(l.lastRound[r.Job], func(x audit.Receipt) bool { return x.Node == s.name }) {
+			continue
+		}
+		for _, row := range s.validation {
+			if value, listed := row.label.(string); !listed || slices.Contains(l.values[job.growth], value) {
+				r.rows = append(r.rows, row)
+			}
+		}
+	}
+	return r
+}
+
+func (l *life) serving(s *lifeShop) node.ModelInUse {
+	status, err := s.node.Status()
+	l.must(err)
+	return append(status.Models, node.ModelInUse{})[0]
+}
+
+// checkServing compares what nodes serve with cluster nodes, and that with the releases.
+func (l *life) checkServing() {
+	var list struct{ Nodes []nodeRow }
+	l.read(&list, "cluster nodes")
+	newest, first := l.last(lifeRelease.isLive), 0
+	stable := l.last(func(r lifeRelease) bool { return r.isLive() && r.Canary == nil })
+	for i, s := range l.shops {
+		told := append(list.Nodes[i].Releases, uptakeView{Version: new(uint64(0))})[0]
+		if told.Due < stable.Version || told.Due > newest.Version {
+			l.failf(ruleServes, "release %d is meant for %s, want %d to %d", told.Due, s.name,
+				stable.Version, newest.Version)
+		}
+		if told.Due == newest.Version {
+			first++
+		}
+		if n := list.Nodes[i]; s.node != nil && (n.State != "present" || n.Trouble != "") {
+			l.failf(ruleServes, "%s runs, and is shown as %s %s", s.name, n.State, n.Trouble)
+		}
+		if s.node != nil {
+			l.checkShop(s, told)
+		}
+	}
+	if newest.Canary != nil && (first < 2 || first == len(l.shops)) {
+		l.failf(rulePrinted, "the canary is meant for %d nodes", first)
+	}
+}
+
+func (l *life) checkShop(s *lifeShop, told uptakeView) {
+	served := l.serving(s)
+	r := l.release(served.Version)
+	switch {
+	case told.Version == nil || *told.Version != served.Version:
+		l.failf(ruleServes, "%s serves release %d, and is shown with another", s.name, served.Version)
+	case r.Version > 0 && !strings.Contains(fmt.Sprint(r.Variants), served.Digest):
+		l.failf(ruleServes, "%s serves another file than those of release %d", s.name, r.Version)
+	case served.Version == told.Due:
+	case served.Version > told.Due && told.State == "withdrawn" && !r.isLive():
+	case told.Reason == "":
+		l.failf(ruleServes, "%s serves release %d instead of %d", s.name, served.Version, told.Due)
+	case l.release(told.Due).From > 0 || len(s.validation) < 100: // others may refuse a worse model
+		l.failf(rulePrinted, "%s does not take release %d: %s", s.name, told.Due, told.Reason)
+	}
+}
+
+// collectAnswers asks each served model for all validation rows that it has not answered.
+func (l *life) collectAnswers() {
+	for _, s := range l.running() {
+		served := l.serving(s)
+		rows := slices.Clone(l.jobs[l.release(served.Version).Job].public)
+		for _, other := range l.shops {
+			rows = append(rows, other.validation...)
+		}
+		rows = slices.DeleteFunc(rows, func(r *rawRow) bool { return l.answers[served.Digest][r] != nil })
+		if served.Version == 0 || len(rows) == 0 {
+			continue
+		}
+		reply, answers := l.ask(s, rows, false)
+		digest := reply.Parameters.Digest
+		if l.answers[digest] == nil {
+			l.answers[digest] = map[*rawRow]servedAnswer{}
+		}
+		for i, r := range rows {
+			l.answers[digest][r] = answers[i]
+		}
+	}
+}
+
+// metric measures a model by its served answers. ok is false if no node gave them.
+func (l *life) metric(digest string, rows []*rawRow) (value float64, ok bool) {
+	var answers []servedAnswer
+	for _, r := range rows {
+		if answers = append(answers, l.answers[digest][r]); l.answers[digest][r] == nil {
+			return 0, false
+		}
+	}
+	return l.kind.measure(rows, answers), true
+}
+
+func (l *life) checkMetrics(r lifeRelease) {
+	for _, v := range r.Variants {
+		key := fmt.Sprint(r.Version, v.Digest)
+		if !v.Published || l.checked[key] {
+			continue
+		}
+		got, ok := l.metric(v.Digest, r.rows)
+		if !ok {
+			continue
+		}
+		l.checked[key] = true
+		l.counts["metrics compared"]++
+		if told := v.Metrics[l.kind.metric]; !(math.Abs(got-told) <= metricSlack) ||
+			int(v.Metrics["examples"]) != len(r.rows) {
+			l.failf(ruleMetric, "release %d reports %s %.3f on %v rows, and serves %.3f on %d", r.Version,
+				l.kind.metric, told, v.Metrics["examples"], got, len(r.rows))
+		}
+	}
+}
+
+func (l *life) checkBetter(r lifeRelease) {
+	if r.mustBeat == "" || l.checked[fmt.Sprint(r.Version)] {
+		return
+	}
+	before, known := l.metric(r.mustBeat, r.rows)
+	now, served := l.metric(r.digest(), r.rows)
+	if !known || !served {
+		return
+	}
+	l.checked[fmt.Sprint(r.Version)] = true
+	if l.counts["recurrences compared"]++; l.kind.sign*(now-before) < -metricSlack {
+		l.failf(ruleBetter, "release %d has %s %.3f, the one before %.3f", r.Version, l.kind.metric, now,
+			before)
+	}
+}
+
+// checkRows checks that a shop has the rows that it was given, and finds its customers in them.
+func (l *life) checkRows(s *lifeShop) {
+	status, err := s.node.Status()
+	l.must(err)
+	if status.Rows[store.Train] != len(s.train) || status.Rows[store.Validation] != len(s.validation) {
+		l.failf(rulePrinted, "%s has rows %v, want %d and %d", s.name, status.Rows, len(s.train),
+			len(s.validation))
+	}
+	if l.kind.label != nil || len(status.Models) == 0 {
+		return
+	}
+	rows := []*rawRow{s.nextPurchase(s.train[0].customer), s.nextPurchase(s.train[len(s.train)-1].customer)}
+	_, want := l.ask(s, rows, false)
+	if _, got := l.ask(s, rows, true); !reflect.DeepEqual(got, want) {
+		l.failf(ruleCustomer, "%s answers %v and %v for %+v and %+v, want %v and %v", s.name, got[0]["items"],
+			got[1]["items"], *rows[0], *rows[1], want[0]["items"], want[1]["items"])
+	}
+}
+
+func (l *life) checkLog() {
+	_ = os.Remove(l.path("bundle"))
+	l.choir("audit export ./bundle")
+	if out, talk, ok := l.command("audit verify ./bundle --root " + l.root); !ok {
+		l.failf(ruleVerifies, "%s%s", out, talk)
+	}
+}

@@ -1,0 +1,204 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+)
+
+// rawRow is a row as a shop's export has it. A table has x, z, way and a label; a purchase has a
+// customer, the earlier purchases, and an item as its label.
+type rawRow struct {
+	x, z     float64
+	way      string
+	customer int64
+	history  []string
+	label    any
+}
+
+// labelKind is what the test knows of a kind of label. It shares no code with the product. values are
+// the categories or items of a schema.
+type labelKind struct {
+	name       string
+	schema     func(values []string) string
+	label      func(r *rawRow, signal float64) any // nil for purchases
+	good, weak []string                            // keys of jobs
+	metric     string
+	sign       float64 // -1: less is better
+	measure    func(rows []*rawRow, answers []servedAnswer) float64
+}
+
+// servedAnswer has the outputs for one row, by name.
+type servedAnswer map[string][]any
+
+func (a servedAnswer) number(output string) float64 { return a[output][0].(float64) }
+
+func tableSchema(label string) func([]string) string {
+	return func(values []string) string {
+		return strings.ReplaceAll(`{name: orders, unit: order, label: y, columns: [
+  {name: x, kind: numeric, max: 1}, {name: z, kind: numeric, max: 1},
+  {name: way, kind: category, categories: [VALUES]}, {name: y, required: true, `+label+"}]}\n",
+			"VALUES", strings.Join(values, ", "))
+	}
+}
+
+func purchaseSchema(items []string) string {
+	return fmt.Sprintf(`{name: sales, unit: purchase, label: item, columns: [
+  {name: customer, kind: id, hashed: true, owner: true, required: true},
+  {name: at, kind: time, required: true},
+  {name: history, kind: sequence, length: 6, max: %d, of: item, by: customer},
+  {name: item, kind: id, required: true, categories: [%s]}]}
+`, len(items), strings.Join(items, ", "))
+}
+
+var (
+	goodTable = []string{"rounds: 2\nlocal: {epochs: 8}", "rounds: 2\nlocal: {epochs: 8}\nrelease: best",
+		"rounds: 1\nlocal: {epochs: 8}\narchitecture: {name: mlp, hidden: [8]}"}
+	weakJob = []string{"rounds: 1\nlocal: {learning_rate: 0.005}"}
+)
+
+var labelKinds = []labelKind{
+	{"yes or no", tableSchema("kind: boolean"), func(_ *rawRow, signal float64) any { return signal > 0 },
+		goodTable, weakJob, "auc", 1, pairsInOrder},
+	{"classes", tableSchema("kind: category, categories: [VALUES]"),
+		func(r *rawRow, signal float64) any { return map[bool]string{true: r.way, false: "v0"}[signal > -.3] },
+		goodTable, weakJob, "accuracy", 1, func(rows []*rawRow, answers []servedAnswer) (right float64) {
+			for i, r := range rows {
+				if answers[i]["label"][0] == r.label {
+					right++
+				}
+			}
+			return right / float64(len(rows))
+		}},
+	{"a number", tableSchema("kind: numeric, min: -4, max: 4"),
+		func(_ *rawRow, signal float64) any { return math.Round(100*signal) / 100 },
+		goodTable, weakJob, "rmse", -1, func(rows []*rawRow, answers []servedAnswer) (squares float64) {
+			for i, r := range rows {
+				squares += math.Pow(answers[i].number("value")-r.label.(float64), 2)
+			}
+			return math.Sqrt(squares / float64(len(rows)))
+		}},
+	{"the next item", purchaseSchema, nil, []string{"recommend: counts", "rounds: 2\nlocal: {epochs: 3}"},
+		weakJob, "ndcg@10", 1, discountedGain},
+}
+
+// pairsInOrder is the AUC.
+func pairsInOrder(rows []*rawRow, answers []servedAnswer) float64 {
+	scores, sum := map[any][]float64{}, 0
+	for i, r := range rows {
+		scores[r.label] = append(scores[r.label], answers[i].number("probability"))
+	}
+	for _, yes := range scores[true] {
+		for _, no := range scores[false] {
+			sum += 1 + cmp.Compare(yes, no)
+		}
+	}
+	return float64(sum) / float64(2*len(scores[true])*len(scores[false]))
+}
+
+// discountedGain is NDCG@10. An item ranks behind those of the same score.
+func discountedGain(rows []*rawRow, answers []servedAnswer) (gain float64) {
+	for i, r := range rows {
+		rank, scores := slices.Index(answers[i]["items"], r.label), answers[i]["scores"]
+		for rank >= 0 && rank+1 < len(scores) && scores[rank+1] == scores[rank] {
+			rank++
+		}
+		if rank >= 0 && rank < 10 {
+			gain += 1 / math.Log2(float64(rank+2))
+		}
+	}
+	return gain / float64(len(rows))
+}
+
+// drawRows returns rows of a schema, and their file. Wrong rows teach the opposite.
+func (l *life) drawRows(n, growth int, wrong bool) (rows []*rawRow, file string) {
+	values, sign := len(l.values[growth]), 1
+	if wrong {
+		sign = -1
+	}
+	var b strings.Builder
+	for l.kind.label == nil && len(rows) < n { // a customer buys four items in their order
+		var history []string
+		l.customers++
+		for k, first := 0, values+l.rng.IntN(values); k < 4; k++ {
+			r := &rawRow{customer: 1234567890123456000 + l.customers, history: slices.Clone(history),
+				label: fmt.Sprint("v", (first+sign*k)%values)}
+			rows, history = append(rows, r), append(history, r.label.(string))
+			fmt.Fprintf(&b, "%d,%d,%s\n", r.customer, 1750000000+k, r.label)
+		}
+	}
+	if len(rows) > 0 {
+		return rows, "customer,at,item\n" + b.String()
+	}
+	for range n {
+		way := l.rng.IntN(values)
+		r := &rawRow{x: l.rng.Float64(), z: l.rng.Float64(), way: fmt.Sprint("v", way)}
+		r.label = l.kind.label(r, float64(sign)*(r.x-r.z+float64(way%2)-1+l.rng.Float64()))
+		rows = append(rows, r)
+		fmt.Fprintf(&b, "%v,%v,%s,%v\n", r.x, r.z, r.way, r.label)
+	}
+	return rows, "x,z,way,y\n" + b.String()
+}
+
+// servedReply is a node's reply to a prediction.
+type servedReply struct {
+	Version    uint64 `json:"model_version,string"`
+	Parameters struct {
+		Digest     string
+		Prediction string `json:"prediction_id"`
+	}
+	Outputs []struct {
+		Name string
+		Data []any
+	}
+}
+
+// ask sends raw rows to a shop. With byCustomer the node looks up the history of a purchase.
+func (l *life) ask(s *lifeShop, rows []*rawRow, byCustomer bool) (servedReply, []servedAnswer) {
+	var inputs []any
+	input := func(name, datatype string, of func(*rawRow) any) {
+		var data []any
+		for _, r := range rows {
+			data = append(data, of(r))
+		}
+		inputs = append(inputs, map[string]any{"name": name, "datatype": datatype, "data": data,
+			"shape": []int{len(rows)}})
+	}
+	switch {
+	case l.kind.label != nil:
+		input("x", "FP64", func(r *rawRow) any { return r.x })
+		input("z", "FP64", func(r *rawRow) any { return r.z })
+		input("way", "BYTES", func(r *rawRow) any { return r.way })
+	case byCustomer:
+		input("customer", "INT64", func(r *rawRow) any { return r.customer })
+	default:
+		input("history", "BYTES", func(r *rawRow) any { return strings.Join(r.history, " ") })
+	}
+	var reply servedReply
+	body := map[string]any{"inputs": inputs, "parameters": map[string]int{"k": 11}}
+	if refusal := l.post(s, "infer", body, &reply); refusal != "" {
+		l.failf(ruleServes, "%s answers %s", s.name, refusal)
+	}
+	answers := make([]servedAnswer, len(rows))
+	for i := range answers {
+		answers[i] = servedAnswer{}
+		for _, o := range reply.Outputs {
+			each := len(o.Data) / len(rows)
+			answers[i][o.Name] = o.Data[i*each : (i+1)*each]
+		}
+	}
+	return reply, answers
+}
+
+// nextPurchase returns a row with all that a customer has bought at a shop.
+func (s *lifeShop) nextPurchase(customer int64) *rawRow {
+	next := &rawRow{customer: customer}
+	for _, r := range s.train {
+		if item, ok := r.label.(string); ok && r.customer == customer {
+			next.history = append(next.history, item)
+		}
+	}
+	return next
+}

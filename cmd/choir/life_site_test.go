@@ -1,0 +1,325 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	cryptorand "crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/client"
+	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/coordinator"
+	"choir.example/internal/slowline"
+	"choir.example/node"
+	"choir.example/node/store"
+	"choir.example/privacy/audit"
+	"choir.example/simulate/federation"
+
+	"google.golang.org/grpc/test/bufconn"
+)
+
+// life is a federation under test, and what its users know of it.
+type life struct {
+	lifeModel
+	t    *testing.T
+	seed uint64
+	rng  *rand.Rand
+	kind labelKind
+	dir  string
+
+	network         *federation.Network
+	coordinators    int    // that have run; the last one runs
+	address, root   string // of that one; fingerprint
+	stopCoordinator func()
+	shops           []*lifeShop
+	stops           []func()
+
+	mu        sync.Mutex                 // guards lastRound
+	lastRound map[string][]audit.Receipt // by job
+
+	taken  []lifeStep
+	story  []string
+	counts map[string]int
+	fault  *lifeFault
+}
+
+// lifeShop is a node, and the raw rows that its owner has given it.
+type lifeShop struct {
+	name string
+	line slowline.Line
+	node *node.Node // nil while it is off
+	port *bufconn.Listener
+	stop func()
+
+	knows             string // address of a coordinator
+	growth            int    // of its schema
+	train, validation []*rawRow
+}
+
+func newLife(t *testing.T, seed uint64) *life {
+	time.Sleep(time.Until(time.Date(2040, 1, 1, 0, 0, 0, 0, time.UTC)))
+	dir, err := os.MkdirTemp("/dev/shm", "choir-life-") // a life syncs thousands of files
+	if err != nil {
+		dir = t.TempDir()
+	}
+	return &life{t: t, seed: seed, dir: dir, rng: rand.New(rand.NewPCG(seed, 0)),
+		kind: labelKinds[seed%uint64(len(labelKinds))], lifeModel: newLifeModel(),
+		network: federation.NewMemoryNetwork(), lastRound: map[string][]audit.Receipt{},
+		counts: map[string]int{}}
+}
+
+func (l *life) end() {
+	for _, stop := range slices.Backward(l.stops) {
+		stop()
+	}
+	time.Sleep(time.Minute) // gossip's timers run out
+	_ = os.RemoveAll(l.dir)
+}
+
+// tell adds a line to the story that a failure prints.
+func (l *life) tell(format string, args ...any) {
+	line := strings.ReplaceAll(fmt.Sprintf(format, args...), l.dir+"/", "")
+	if l.story = append(l.story, line); *lifeOnly != "" {
+		l.t.Log(line)
+	}
+}
+
+func (l *life) log(name string) *slog.Logger {
+	if *lifeOnly == "" {
+		return slog.New(slog.DiscardHandler)
+	}
+	return slog.New(slog.NewTextHandler(l.t.Output(), nil)).With("at", name)
+}
+
+func (l *life) must(err error) {
+	if err != nil {
+		l.failf(ruleWorks, "%v", err)
+	}
+}
+
+func (l *life) path(name string) string { return filepath.Join(l.dir, name) }
+
+func (l *life) write(name, format string, args ...any) string {
+	l.must(os.WriteFile(l.path(name), fmt.Appendf(nil, format, args...), 0o600))
+	return l.path(name)
+}
+
+// command runs choir, as the operator unless the line names a context. ./ is the life's directory. A
+// command that waits is interrupted after half a minute.
+func (l *life) command(line string) (out, talk string, ok bool) {
+	if !strings.Contains(line, "--context") && !strings.HasPrefix(line, "audit verify") {
+		line += " --context ./ops"
+	}
+	ctx, cancel := context.WithTimeout(l.t.Context(), 30*time.Second)
+	defer cancel()
+	var stdout, stderr strings.Builder
+	code := run(ctx, strings.Fields(strings.ReplaceAll(line, "./", l.dir+"/")),
+		&cli.Terminal{Out: &stdout, Err: &stderr, Work: 1, Dial: l.network.Dialer("people")})
+	if code == exitUsage {
+		l.failf(ruleWorks, "choir %s: %s", line, &stderr)
+	}
+	return stdout.String(), stderr.String(), code == exitOK
+}
+
+// try runs a command that may be refused, and tells of it.
+func (l *life) try(format string, args ...any) (out string, ok bool) {
+	line := fmt.Sprintf(format, args...)
+	out, talk, ok := l.command(line)
+	l.tell("   choir %s: %.300s", line, strings.Join(strings.Fields(talk+out), " "))
+	return out, ok
+}
+
+// choir runs a command that must succeed.
+func (l *life) choir(format string, args ...any) string {
+	line := fmt.Sprintf(format, args...)
+	out, talk, ok := l.command(line)
+	if !ok {
+		l.failf(ruleWorks, "choir %s: %s%s", line, out, talk)
+	}
+	return out
+}
+
+func (l *life) read(into any, line string) {
+	l.must(json.Unmarshal([]byte(l.choir("%s -o json", line)), into))
+}
+
+// daemon runs f until the returned function is called, or the life ends.
+func (l *life) daemon(f func(context.Context) error) (stop func()) {
+	ctx, cancel := context.WithCancel(l.t.Context())
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		if err := f(ctx); err != nil && !errors.Is(err, coordinator.ErrRemoved) && ctx.Err() == nil {
+			l.t.Errorf("seed %d: %v", l.seed, err)
+		}
+	})
+	stop = func() { cancel(); wg.Wait() }
+	l.stops = append(l.stops, stop)
+	return stop
+}
+
+const lifeRoot = "--root-key ./root.key --passphrase-file ./pass"
+
+// found makes a federation of a coordinator, an officer, and four shops with rows.
+func (l *life) found() {
+	l.write("pass", "many voices, one song\n")
+	l.configureCoordinator("127.0.0.1:1")
+	l.startCoordinator(func(_ context.Context, cfg coordinator.Config, deps coordinator.Deps) error {
+		c := &coordinatorRun{Operator: "ops"}
+		c.Context, c.RootKey, c.Passphrase = l.path("ops"), l.path("root.key"), l.path("pass")
+		return c.bootstrap(&cli.Terminal{Err: io.Discard, Work: 1}, cfg, deps)
+	})
+	f, err := client.Open(l.path("ops"))
+	l.must(err)
+	l.root = f.Root
+	l.choir("credential request officer --name olga --out ./olga.csr --context ./olga")
+	l.choir("credential create officer --request ./olga.csr --out ./olga.crt %s", lifeRoot)
+	l.choir("credential install ./olga.crt --context ./olga --from ./ops")
+	l.writeSchema()
+	for i, variant := range []string{"float32", "float32", "float32", "int8"} {
+		s := &lifeShop{name: fmt.Sprint("n", i+1)}
+		l.shops = append(l.shops, s)
+		l.write(s.name+".yaml", "name: %[1]s\ndir: %[1]s\nvariant: %s\n", s.name, variant)
+		l.switchOn(s)
+		l.setSchema(s)
+		l.importRows(s, store.Train, 160, false)
+		l.importRows(s, store.Validation, 40+80*(i/3), false) // only the last compares releases
+	}
+}
+
+// configureCoordinator writes the configuration of the next coordinator.
+func (l *life) configureCoordinator(address string) {
+	l.coordinators, l.address = l.coordinators+1, address
+	l.write("c.yaml", "name: c%[1]d\ndir: c%[1]d\ncluster: shop\naddress: %s\n", l.coordinators, address)
+}
+
+// startCoordinator is choir coordinator on the network in memory. furnish may be nil.
+func (l *life) startCoordinator(furnish func(context.Context, coordinator.Config, coordinator.Deps) error) {
+	file, err := readCoordinator(l.path("c.yaml"))
+	l.must(err)
+	deps := coordinator.Deps{Log: l.log(file.Name), Dial: l.network.Dialer(file.Name), Now: time.Now,
+		Rand: cryptorand.Reader}
+	l.stopCoordinator = l.daemon(func(ctx context.Context) (err error) {
+		if furnish != nil {
+			err = furnish(ctx, file.config(), deps)
+		}
+		if err == nil {
+			deps.Listener, err = l.network.Relisten(file.Name, file.Address)
+		}
+		if err != nil {
+			return err
+		}
+		c, err := coordinator.New(file.config(), deps)
+		if err != nil {
+			return err
+		}
+		return c.Run(ctx)
+	})
+	time.Sleep(5 * time.Second)
+}
+
+func (l *life) token(role string) string {
+	_ = os.Remove(l.path("token"))
+	l.choir("token create --role %s --out ./token", role)
+	return l.path("token")
+}
+
+// switchOn is choir node without sockets. A shop that knows no address any more gets a token.
+func (l *life) switchOn(s *lifeShop) {
+	file, err := readNode(l.path(s.name + ".yaml"))
+	l.must(err)
+	cfg := file.config()
+	cfg.Control, cfg.Alone, s.port = false, false, bufconn.Listen(16<<10)
+	deps := node.Deps{Log: l.log(s.name), Dial: s.line.Over(l.network.Dialer(s.name)), Now: time.Now,
+		Rand: cryptorand.Reader, Listener: s.port, Observe: node.Observer{Receipt: l.noteReceipt}}
+	if s.knows != l.address {
+		c := &nodeRun{Join: l.token("node")}
+		c.Context, s.knows = l.path("ops"), l.address
+		l.must(c.enrol(l.t.Context(), cfg, deps))
+	}
+	n, err := node.New(cfg, deps)
+	l.must(err)
+	s.node = n
+	s.stop = l.daemon(func(ctx context.Context) error { return errors.Join(n.Run(ctx), n.Close()) })
+}
+
+func (l *life) noteReceipt(r audit.Receipt, _ []byte) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.lastRound[r.Job] = append(slices.DeleteFunc(l.lastRound[r.Job],
+		func(old audit.Receipt) bool { return old.Round != r.Round || old.Attempt != r.Attempt }), r)
+}
+
+// running returns the shops that are switched on.
+func (l *life) running() []*lifeShop {
+	return slices.DeleteFunc(slices.Clone(l.shops), func(s *lifeShop) bool { return s.node == nil })
+}
+
+func (l *life) writeSchema() {
+	l.write(fmt.Sprintf("schema-%d.yaml", l.growth()), "%s", l.kind.schema(l.values[l.growth()]))
+}
+
+// setSchema gives a shop the newest schema. A running node has no control socket here, so this and
+// importRows call its store.
+func (l *life) setSchema(s *lifeShop) {
+	s.growth = l.growth()
+	path := l.path(fmt.Sprintf("schema-%d.yaml", s.growth))
+	if s.node == nil {
+		l.choir("data schema --config ./%s.yaml %s", s.name, path)
+		return
+	}
+	schema, err := rowsfile.ReadSchema(path)
+	l.must(err)
+	l.must(s.node.Store().SetSchema(schema))
+}
+
+func (l *life) importRows(s *lifeShop, part store.Part, n int, wrong bool) {
+	rows, text := l.drawRows(n, s.growth, wrong)
+	if s.node == nil {
+		l.choir("data import --config ./%s.yaml --part %s %s", s.name, part, l.write("rows.csv", "%s", text))
+	} else {
+		_, err := s.node.Store().Import(l.t.Context(), strings.NewReader(text),
+			store.Source{Name: "rows.csv", Part: part})
+		l.must(err)
+	}
+	if part == store.Train {
+		s.train = append(s.train, rows...)
+	} else {
+		s.validation = append(s.validation, rows...)
+	}
+}
+
+// post calls a shop's prediction server about the model. It returns the text of an error.
+func (l *life) post(s *lifeShop, route string, body, into any) (refusal string) {
+	text, err := json.Marshal(body)
+	l.must(err)
+	token, err := os.ReadFile(l.path(s.name + "/http.token"))
+	l.must(err)
+	req, _ := http.NewRequest("POST", "http://localhost/v2/models/m/"+route, bytes.NewReader(text))
+	req.Header.Set("Authorization", "Bearer "+strings.TrimSpace(string(token)))
+	reply, err := (&http.Transport{DisableKeepAlives: true, DisableCompression: true,
+		DialContext: func(context.Context, string, string) (net.Conn, error) { return s.port.Dial() },
+	}).RoundTrip(req)
+	l.must(err)
+	defer reply.Body.Close()
+	text, err = io.ReadAll(reply.Body)
+	if l.must(err); reply.StatusCode != http.StatusOK {
+		return string(text)
+	}
+	l.must(json.Unmarshal(text, into))
+	return ""
+}

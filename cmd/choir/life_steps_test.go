@@ -1,0 +1,294 @@
+package main
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"choir.example/internal/slowline"
+	"choir.example/node/store"
+)
+
+// lifeOperation is something that users do. It reports whether it happened; a refusal is no fault.
+type lifeOperation struct {
+	name   string
+	weight int
+	do     func(*life) bool
+}
+
+var lifeOperations = []lifeOperation{
+	{"train", 5, func(l *life) bool { return l.submit("") }},
+	{"train a canary", 2, func(l *life) bool { return l.submit("canary: 50%") }},
+	{"train on", 1, func(l *life) bool { return l.submit("start: m") }},
+	{"recur", 3, func(l *life) bool { return l.submit("every: 3m" + pick(l, "", "", "\ncanary: 50%")) }},
+	{"wait", 4, (*life).wait},
+	{"import", 3, (*life).importSome},
+	{"grow the schema", 3, (*life).grow},
+	{"push", 3, (*life).push},
+	{"promote", 2, (*life).promote},
+	{"roll back", 4, (*life).rollBack},
+	{"delete a release", 1, (*life).deleteRelease},
+	{"control a job", 2, (*life).controlJob},
+	{"require an officer", 1, (*life).requireOfficer},
+	{"approve", 3, func(l *life) bool { return l.decide("approve", l.someJob()) }},
+	{"halt", 2, func(l *life) bool { return l.decide("halt", l.someJob()) }},
+	{"give feedback", 2, (*life).feedback},
+	{"switch a node", 3, (*life).switchNode},
+	{"slow and cut a line", 1, (*life).slowLine},
+	{"replace the coordinator", 1, (*life).replaceCoordinator},
+	{"back up", 2, (*life).backUp},
+	{"restore", 1, (*life).restore},
+}
+
+// pick returns one of some things, or the zero value.
+func pick[T any](l *life, of ...T) (one T) {
+	if draw := l.rng.Float64(); len(of) > 0 {
+		one = of[int(draw*float64(len(of)))]
+	}
+	return one
+}
+
+func (l *life) someJob() string {
+	return cmp.Or(pick(l, slices.Sorted(maps.Keys(l.states))...), "none")
+}
+
+func (l *life) someVersion() uint64 { return max(pick(l, l.releases...).Version, 1) }
+
+// submit submits a good or a weak job, mostly for the newest schema. Mostly the officer approves it.
+func (l *life) submit(keys string) bool {
+	name := fmt.Sprint("j", l.taken[len(l.taken)-1].number)
+	growth := pick(l, l.growth(), l.growth(), max(l.growth()-1, 0))
+	keys = fmt.Sprintf("schema: schema-%d.yaml\n%s\n%s", growth,
+		pick(l, pick(l, l.kind.good, l.kind.weak)...), keys)
+	l.tell("   %s", strings.ReplaceAll(keys, "\n", "; "))
+	l.write("job.yaml", "name: %s\nmodel: m\nseed: %d\nstudent_rows: 64\nstudent_epochs: 1\n%s\n", name,
+		l.rng.Uint32(), keys)
+	if _, ok := l.try("job submit ./job.yaml"); !ok {
+		return false
+	}
+	l.jobs[name] = lifeJob{growth: growth, recurs: strings.Contains(keys, "every")}
+	if l.listJobs(); l.states[name].State == "" {
+		l.failf(rulePrinted, "job %s is not listed", name)
+	}
+	if l.required && l.rng.IntN(3) > 0 {
+		l.decide("approve", name)
+	}
+	return true
+}
+
+// wait lets recurring jobs run once.
+func (l *life) wait() bool {
+	for range 3 {
+		time.Sleep(time.Minute)
+		l.settle()
+	}
+	return true
+}
+
+func (l *life) importSome() bool {
+	s, part := pick(l, l.shops...), pick(l, store.Train, store.Validation)
+	wrong, n := part == store.Train && l.rng.IntN(2) == 0, 40
+	if wrong {
+		n = 800
+	}
+	l.tell("   %d rows for %s at %s, wrong: %v", n, part, s.name, wrong)
+	l.setSchema(s)
+	l.importRows(s, part, n, wrong)
+	return true
+}
+
+// grow adds a value at the front of the list, within it or at its end. One shop may lag behind.
+func (l *life) grow() bool {
+	old := l.values[l.growth()]
+	grown := slices.Insert(slices.Clone(old), pick(l, 0, len(old)/2, len(old)), fmt.Sprint("v", len(old)))
+	l.values = append(l.values, grown)
+	l.writeSchema()
+	shops := l.shops[l.rng.IntN(2):]
+	for _, s := range shops {
+		l.setSchema(s)
+	}
+	l.tell("   %v at %d shops", grown, len(shops))
+	return true
+}
+
+// push pushes the last model of a job, to be measured by the nodes or on public rows.
+func (l *life) push() bool {
+	from, flags := l.someJob(), pick(l, "", "", "--canary 50%")
+	if _, ok := l.try("job model %s --to ./model.safetensors --force", from); !ok {
+		return false
+	}
+	job := lifeJob{growth: l.jobs[from].growth}
+	if l.rng.IntN(2) == 0 {
+		var text string
+		job.public, text = l.drawRows(100, job.growth, false)
+		flags += " --validation " + l.write("public.csv", "%s", text)
+	}
+	out, ok := l.try("model push ./model.safetensors --name m -o json %s", flags)
+	l.listJobs()
+	for name := range l.states {
+		if _, known := l.jobs[name]; !known {
+			l.jobs[name] = job
+		}
+	}
+	if ok {
+		l.printedRelease(out)
+	}
+	return ok
+}
+
+// printedRelease returns the release that a command has printed. It must be listed, and published.
+func (l *life) printedRelease(out string) (printed lifeRelease) {
+	l.must(json.Unmarshal([]byte(out), &printed))
+	l.listReleases()
+	listed := l.release(printed.Version)
+	if !listed.isLive() {
+		l.failf(rulePrinted, "release %d is listed as %+v", printed.Version, listed)
+	}
+	return listed
+}
+
+func (l *life) rollBack() bool {
+	to, before := l.someVersion(), len(l.releases)
+	out, ok := l.try("model rollback m --to %d -o json %s", to, pick(l, "", "", "", "--canary 50%"))
+	if !ok {
+		return false
+	}
+	if r := l.printedRelease(out); r.digest() != l.release(to).digest() || len(l.releases) == before {
+		l.failf(rulePrinted, "release %d does not bring back release %d", r.Version, to)
+	}
+	return true
+}
+
+func (l *life) promote() bool {
+	out, ok := l.try("model promote m --force -o json")
+	if ok && l.printedRelease(out).Canary != nil {
+		l.failf(rulePrinted, "the promoted release is still a canary")
+	}
+	return ok
+}
+
+func (l *life) deleteRelease() bool {
+	version := l.someVersion()
+	_, ok := l.try("model delete m --version %d --yes", version)
+	if l.listReleases(); ok && !l.release(version).Deleted {
+		l.failf(rulePrinted, "release %d is not deleted", version)
+	}
+	return ok
+}
+
+func (l *life) controlJob() bool {
+	name, action := l.someJob(), pick(l, "stop", "delete --yes", "continue --rounds 1")
+	_, ok := l.try("job %s %s", action, name)
+	l.settle()
+	if state := l.states[name].State; ok &&
+		((state == "stopped") != (action == "stop") || (state == "") != (action == "delete --yes")) {
+		l.failf(rulePrinted, "after %s job %s is %q", action, name, state)
+	}
+	return ok
+}
+
+func (l *life) requireOfficer() bool {
+	l.choir("cluster policy --officer required --context ./olga")
+	l.listReleases() // those from before need no approval
+	l.required = true
+	return true
+}
+
+func (l *life) decide(decision, job string) bool {
+	_, ok := l.try("job %s %s --context ./olga", decision, job)
+	if ok {
+		l.decisions[job] = decision
+	}
+	return ok
+}
+
+// feedback tells the outcome of a prediction, which becomes a training row.
+func (l *life) feedback() bool {
+	s := pick(l, l.running()...)
+	if s == nil || l.serving(s).Version == 0 {
+		return false
+	}
+	row := *pick(l, s.train...)
+	if l.kind.label == nil {
+		row.history, row.label = s.nextPurchase(row.customer).history, pick(l, l.values[s.growth]...)
+	}
+	reply, _ := l.ask(s, []*rawRow{&row}, true)
+	refusal := l.post(s, "feedback",
+		map[string]any{"prediction_id": reply.Parameters.Prediction, "outcome": row.label}, new(any))
+	if l.tell("   %+v at %s %s", row, s.name, refusal); refusal == "" {
+		s.train = append(s.train, &row)
+	}
+	return refusal == ""
+}
+
+// switchNode switches a shop off, or the one on that is off.
+func (l *life) switchNode() bool {
+	s := pick(l, l.shops...)
+	if i := slices.IndexFunc(l.shops, func(s *lifeShop) bool { return s.node == nil }); i >= 0 &&
+		l.rng.IntN(3) > 0 {
+		s = l.shops[i]
+	}
+	if l.tell("   %s, on: %v", s.name, s.node == nil); s.node == nil {
+		l.switchOn(s)
+		return true
+	}
+	s.stop()
+	s.node = nil
+	return true
+}
+
+func (l *life) slowLine() bool {
+	s := pick(l, l.shops...)
+	l.tell("   of %s", s.name)
+	s.line.Set(slowline.Shape{Up: 256, Down: 1024, RoundTrip: 300 * time.Millisecond})
+	s.line.Cut(time.Second)
+	return true
+}
+
+// replaceCoordinator moves the federation to a new coordinator, on one of two addresses.
+func (l *life) replaceCoordinator() bool {
+	stop, address := l.stopCoordinator, "127.0.0.1:1"
+	if address == l.address {
+		address = "127.0.0.1:2"
+	}
+	c := &coordinatorRun{Join: l.token("coordinator")}
+	l.configureCoordinator(address)
+	l.startCoordinator(c.join)
+	l.choir("cluster approve c%d %s", l.coordinators, lifeRoot)
+	time.Sleep(10 * time.Second)
+	l.choir("cluster status")
+	l.choir("cluster status --context ./olga")
+	l.choir("cluster remove c%d --yes", l.coordinators-1)
+	time.Sleep(10 * time.Second)
+	stop()
+	for _, s := range l.running() {
+		s.knows = address
+	}
+	return true
+}
+
+func (l *life) backUp() bool {
+	l.choir("cluster backup ./backup --force --passphrase-file ./pass")
+	l.backup = l.lifeCentre.clone()
+	return true
+}
+
+// restore loses the coordinator. A restore drops approvals, and keeps halts.
+func (l *life) restore() bool {
+	if l.backup == nil {
+		return false
+	}
+	l.stopCoordinator()
+	l.configureCoordinator(l.address)
+	l.restores++
+	l.choir("cluster restore ./backup --config ./c.yaml --backup-passphrase-file ./pass --number %d %s",
+		l.restores, lifeRoot)
+	l.lifeCentre = *l.backup.clone()
+	maps.DeleteFunc(l.decisions, func(_, decision string) bool { return decision == "approve" })
+	l.startCoordinator(nil)
+	return true
+}

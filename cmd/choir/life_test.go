@@ -1,0 +1,158 @@
+package main
+
+import (
+	"flag"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+)
+
+// This is a model-based test of a federation's life. A seed draws a kind of label and a sequence of
+// what users do. Real commands, coordinators and nodes do it in virtual time.
+//
+//	life_steps_test.go    what users do; a new feature adds a row to lifeOperations
+//	life_checks_test.go   the model, and what must hold after each step
+//	life_rows_test.go     raw rows of each kind of label, and their metrics
+//	life_site_test.go     the daemons and commands
+
+var (
+	lives    = flag.Int("lives", 4, "seeds of TestLife")
+	lifeFrom = flag.Uint64("life-from", 0, "the first of them")
+	lifeOnly = flag.String("life-steps", "", "run only these steps of each seed, such as 0,4,7, and log all")
+)
+
+const lifeSteps = 24
+
+// lifeStep is an operation with its own chance, so that it does the same when others are left out.
+type lifeStep struct {
+	lifeOperation
+	number int
+}
+
+func TestLife(t *testing.T) {
+	var mu sync.Mutex // guards counts
+	counts := map[string]int{}
+	t.Cleanup(func() {
+		if t.Log(counts); *lives < 40 || t.Failed() {
+			return
+		}
+		for _, op := range lifeOperations {
+			if counts[op.name] == 0 {
+				t.Errorf("%s never succeeded", op.name)
+			}
+		}
+	})
+	for i := range *lives {
+		seed := *lifeFrom + uint64(i)
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			mu.Lock()
+			enough := counts["failed seeds"] > 0 // shrinking is slow, and more of the same says little
+			mu.Unlock()
+			if enough {
+				t.Skip("another seed has failed")
+			}
+			l := runLife(t, seed, drawLife(seed))
+			mu.Lock()
+			for name, n := range l.counts {
+				counts[name] += n
+			}
+			mu.Unlock()
+			if l.fault != nil {
+				t.Error(shrinkLife(t, l))
+			}
+		})
+	}
+}
+
+// drawLife draws the steps of a seed. Each seed favours other operations, so that rare pairs meet.
+func drawLife(seed uint64) (steps []lifeStep) {
+	rng := rand.New(rand.NewPCG(seed, math.MaxUint64))
+	var urn []lifeOperation
+	for _, op := range lifeOperations {
+		urn = append(urn, slices.Repeat([]lifeOperation{op}, op.weight*(1+2*rng.IntN(2)))...)
+	}
+	for i := range lifeSteps {
+		op := urn[rng.IntN(len(urn))]
+		if i == 0 {
+			op = lifeOperations[0] // little can be done without a release
+		}
+		if *lifeOnly == "" || slices.Contains(strings.Split(*lifeOnly, ","), fmt.Sprint(i)) {
+			steps = append(steps, lifeStep{op, i})
+		}
+	}
+	return steps
+}
+
+// lifeFault is a broken rule. It ends a life as a panic.
+type lifeFault struct{ rule, text string }
+
+func (l *life) failf(rule, format string, args ...any) {
+	panic(&lifeFault{rule, fmt.Sprintf(format, args...)})
+}
+
+// faultOf returns the rule that f breaks, or nil.
+func faultOf(f func()) (fault *lifeFault) {
+	defer func() {
+		if r := recover(); r != nil {
+			if fault, _ = r.(*lifeFault); fault == nil {
+				panic(r)
+			}
+		}
+	}()
+	f()
+	return nil
+}
+
+// runLife takes steps until one breaks a rule.
+func runLife(t *testing.T, seed uint64, steps []lifeStep) (l *life) {
+	synctest.Test(t, func(t *testing.T) {
+		l = newLife(t, seed)
+		defer l.end()
+		l.fault = faultOf(func() {
+			l.found()
+			for _, s := range steps {
+				l.taken, l.rng = append(l.taken, s), rand.New(rand.NewPCG(seed, uint64(s.number)+1))
+				if l.tell("%d. %s", s.number, s.name); s.do(l) {
+					l.counts[s.name]++
+				}
+				l.settle()
+				l.checkLog()
+			}
+		})
+	})
+	if l.fault != nil {
+		l.counts["failed seeds"]++
+	}
+	return l
+}
+
+// shrinkLife leaves out steps, first many and then single ones, while the same rule breaks.
+func shrinkLife(t *testing.T, l *life) *life {
+	for size := len(l.taken) / 2; size > 0 && *lifeOnly == ""; size /= 2 {
+		for i := 0; i+size < len(l.taken); {
+			less := runLife(t, l.seed, slices.Delete(slices.Clone(l.taken), i, i+size))
+			if less.fault != nil && less.fault.rule == l.fault.rule {
+				l = less
+			} else {
+				i += size
+			}
+		}
+	}
+	return l
+}
+
+func (l *life) String() string {
+	var numbers []string
+	for _, s := range l.taken {
+		numbers = append(numbers, fmt.Sprint(s.number))
+	}
+	return fmt.Sprintf("%s: %s\nlabel: %s\n%s\nreplay it with -run TestLife -lives 1 -life-from %d -life-steps %s",
+		l.fault.rule, l.fault.text, l.kind.name, strings.Join(l.story, "\n"), l.seed,
+		strings.Join(numbers, ","))
+}
