@@ -91,6 +91,10 @@ func (c nodesService) answer(
 	reply.Addresses, reply.Head = c.addresses(s, reply.Task), c.ownHead(s)
 	reply.Ended, reply.Officers = ended(s, req.Uncertain), s.OfficerKeys()
 	reply.Canaries = canary.Running(s)
+	reply.Rollback = slices.ContainsFunc(reply.Releases, func(ref *choirv1.ReleaseRef) bool {
+		r, _ := s.Release(ref.Model, ref.Version)
+		return r.From > 0
+	})
 	reply.BusyMs = uint32(c.rounds.Presence.Busy() / time.Millisecond)
 	return reply, nil
 }

@@ -85,6 +85,16 @@ func (c *client) hangUpAll() {
 	c.hangUp(func(string) bool { return true })
 }
 
+// hangUpIfSilent closes a connection with an unanswered probe. A router may have forgotten it.
+func (c *client) hangUpIfSilent(address string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.hangUp(func(other string) bool {
+		_, _, probing := c.links[other].silence()
+		return other == address && probing
+	})
+}
+
 // hangUp closes some connections. The caller holds c.mu.
 func (c *client) hangUp(which func(address string) bool) {
 	for address, l := range c.links {

@@ -46,7 +46,8 @@ type clock struct {
 	box     *seal.Box
 
 	mu sync.Mutex // guards the fields below
-	// the latest of: the program's build, the node's certificate, the last borrowed time
+	// the latest of: the program's build, the node's and its roster's certificates,
+	// the last borrowed time
 	floor    clockReading
 	borrowed clockReading // zero while the machine's clock counts
 }

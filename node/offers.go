@@ -23,7 +23,7 @@ type offers struct {
 	added chan struct{} // signals a new offer; buffers one
 
 	mu        sync.Mutex        // guards the fields below
-	all       []*offer          // one for each model, the latest first
+	all       []*offer          // one for each model, in the order in which to take them
 	verified  map[string]uint64 // by model: the newest version that the node came to judge
 	roster    uint64            // version at the last poll
 	interrupt func()            // stops the download under way
@@ -56,12 +56,12 @@ func (o *offers) onNews(f func()) {
 
 // take queues the releases in the reply to a poll that named some versions. It forgets failed ones
 // that were withdrawn, and tries them again if the roster has changed.
-func (o *offers) take(named map[string]uint64, refs []*choirv1.ReleaseRef, roster uint64) {
+func (o *offers) take(named map[string]uint64, reply *choirv1.PollReply, roster uint64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	for _, ref := range refs {
+	for _, ref := range reply.Releases {
 		if ref.Version > named[ref.Model] {
-			o.queue(ref)
+			o.queue(ref, reply.Rollback)
 		}
 	}
 	o.all = slices.DeleteFunc(o.all,
@@ -74,9 +74,11 @@ func (o *offers) take(named map[string]uint64, refs []*choirv1.ReleaseRef, roste
 	o.roster = roster
 }
 
-// queue puts a release first: it may be a rollback. o.mu must be held.
-func (o *offers) queue(ref *choirv1.ReleaseRef) {
+// queue adds a release. A rollback interrupts the download under way. Other releases wait for
+// it: they may come faster than the line carries them. o.mu must be held.
+func (o *offers) queue(ref *choirv1.ReleaseRef, rollback bool) {
 	one := &offer{ReleaseRef: ref}
+	at := len(o.all)
 	if i := slices.IndexFunc(o.all, func(x *offer) bool { return x.Model == ref.Model }); i >= 0 {
 		if ref.Version <= o.all[i].Version && !o.all[i].isAskedFor() {
 			return
@@ -86,17 +88,19 @@ func (o *offers) queue(ref *choirv1.ReleaseRef) {
 		}
 		o.all = slices.Delete(o.all, i, i+1)
 	}
-	if one.queued = true; one.failures == 0 {
+	if one.queued = true; rollback && one.failures == 0 {
+		at = 0
 		o.interrupt()
 	}
-	o.all = slices.Insert(o.all[:min(len(o.all), maxOffers-1)], 0, one)
+	o.all = o.all[:min(len(o.all), maxOffers-1)]
+	o.all = slices.Insert(o.all, min(at, len(o.all)), one)
 	select {
 	case o.added <- struct{}{}:
 	default:
 	}
 }
 
-// next returns the release to take now; a new offer calls interrupt. Without one it returns when to
+// next returns the release to take now; a rollback calls interrupt. Without one it returns when to
 // look again.
 func (o *offers) next(interrupt func()) (_ *choirv1.ReleaseRef, wait time.Duration) {
 	o.mu.Lock()

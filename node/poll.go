@@ -70,7 +70,7 @@ func (n *Node) hear(ctx context.Context, req *choirv1.PollRequest, reply *choirv
 	n.updateRoster(ctx, reply)
 	n.updateOfficers(reply.Officers)
 	n.client.setAddresses(reply.Addresses)
-	n.offers.take(req.Versions, reply.Releases, n.id.roster.version())
+	n.offers.take(req.Versions, reply, n.id.roster.version())
 	n.measure(reply.Canaries)
 	known := func(r *choirv1.ReleaseRef) bool { return r.Version <= req.Versions[r.Model] }
 	if slices.ContainsFunc(reply.Releases, known) { // a faulty coordinator would repeat it at once

@@ -12,7 +12,7 @@ import (
 
 // offer lets a node hear of a release and try it.
 func (s *shop) offer(t *testing.T, n *Node, version uint64) {
-	n.offers.take(nil, []*choirv1.ReleaseRef{ref("toy", version)}, 1)
+	n.offers.take(nil, &choirv1.PollReply{Releases: []*choirv1.ReleaseRef{ref("toy", version)}}, 1)
 	n.followNext(t.Context())
 }
 

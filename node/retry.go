@@ -76,6 +76,7 @@ func (c *client) once(ctx context.Context, r *route, f func(context.Context, *li
 		c.log.Debug("call to a coordinator failed", "address", address, "error", err)
 		if errors.Is(err, errGoBack) {
 			delete(tried, r.first)
+			c.hangUpIfSilent(r.first)
 		} else {
 			tried[address] = true
 			c.noteFailure(address)

@@ -102,6 +102,9 @@ func (s *scout) mayBeRestored(t testimony) bool {
 // the search is done.
 func (s *scout) judge(heard []testimony, f *findings) (more []string, done bool) {
 	held, _ := s.id.roster.latest()
+	for _, c := range held.Coordinators { // they sign each head that the node verifies
+		s.id.clock.atLeast(issued(c.Chain))
+	}
 	timed := s.takeTime(held, heard, f)
 	f.rosterErr = nil
 	for _, t := range heard {

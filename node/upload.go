@@ -38,15 +38,15 @@ type upload struct {
 	digest   [32]byte // of the envelope
 	route    route
 	began    time.Time
-	sent     bool   // some coordinator may have a part
-	most     uint64 // that a coordinator has acknowledged
-	saved    string // the holder on disk; empty: the envelope is not there
-	wentBack bool   // since the last progress
+	sent     bool              // some coordinator may have a part
+	most     map[string]uint64 // by address: bytes that it has acknowledged
+	saved    string            // the holder on disk; empty: the envelope is not there
+	wentBack bool              // since the last progress
 }
 
 // seal makes the envelope, or takes the one that an earlier process began to send.
 func (u *upload) seal(payload []byte, key ed25519.PrivateKey) (err error) {
-	u.began = time.Now()
+	u.began, u.most = time.Now(), map[string]uint64{}
 	if saved := u.disk.read(holderFile); saved != nil {
 		u.update, u.envelope = seal.UpdateDigest(payload), u.disk.read(envelopeFile)
 		u.digest = sha256.Sum256(u.envelope)
@@ -68,8 +68,8 @@ func (u *upload) acknowledged(address string, bytes uint64) {
 	if u.progress(bytes, size); !u.resumes {
 		return
 	}
-	if u.route.first, u.wentBack = address, false; bytes > u.most {
-		u.most, u.route.advanced = bytes, true
+	if u.route.first, u.wentBack = address, false; bytes > u.most[address] {
+		u.most[address], u.route.advanced = bytes, true
 	}
 	if u.saved == address || size-bytes < tlsRecord || time.Since(u.began) < keepAfter {
 		return

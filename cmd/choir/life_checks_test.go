@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math"
@@ -158,6 +159,7 @@ func (l *life) listReleases() {
 	if l.read(&list, "model list"); len(list.Releases) < len(l.releases) {
 		l.failf(rulePrinted, "%d of %d releases are left", len(list.Releases), len(l.releases))
 	}
+	slices.SortFunc(list.Releases, func(a, b lifeRelease) int { return cmp.Compare(a.Version, b.Version) })
 	for i, r := range list.Releases {
 		if i == len(l.releases) {
 			l.tell("   release %d of job %s, canary: %v", r.Version, r.Job, r.Canary != nil)

@@ -141,8 +141,12 @@ func (l *life) push() bool {
 }
 
 // printedRelease returns the release that a command has printed. It must be listed, and published.
-func (l *life) printedRelease(out string) (printed lifeRelease) {
-	l.must(json.Unmarshal([]byte(out), &printed))
+func (l *life) printedRelease(out string) lifeRelease {
+	var printed struct{ Version, Release uint64 } // push prints its job, again and again
+	for line := range strings.Lines(out) {
+		l.must(json.Unmarshal([]byte(line), &printed))
+	}
+	printed.Version = cmp.Or(printed.Version, printed.Release)
 	l.listReleases()
 	listed := l.release(printed.Version)
 	if !listed.isLive() {

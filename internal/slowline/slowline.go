@@ -6,6 +6,7 @@ import (
 	"context"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"choir.example/internal/pause"
@@ -27,12 +28,13 @@ type Traffic struct{ Up, Down, Connections int }
 
 // Line is one machine's line, which all its connections share. The zero value is ready.
 type Line struct {
-	mu      sync.Mutex // guards the fields below
-	shape   Shape
-	traffic Traffic
-	free    [2]time.Time // when each direction has sent what it began
-	down    time.Time    // end of an outage
-	cuts    map[net.Conn]context.CancelFunc
+	mu        sync.Mutex // guards the fields below
+	shape     Shape
+	traffic   Traffic
+	free      [2]time.Time // when each direction has sent what it began
+	down      time.Time    // end of an outage
+	forgotten atomic.Int64 // counts the calls of Forget
+	cuts      map[net.Conn]context.CancelFunc
 }
 
 // Set changes the shape, also for open connections, and starts the count of traffic anew.
@@ -58,6 +60,9 @@ func (l *Line) Cut(outage time.Duration) {
 		cut()
 	}
 }
+
+// Forget drops all later bytes of the open connections, like a router that has restarted.
+func (l *Line) Forget() { l.forgotten.Add(1) }
 
 // Carry relays between the machine's end of a connection and the far one. It closes both, and returns,
 // when either has ended or the line is cut. The first bytes wait a round trip, for TCP's handshake.
@@ -97,11 +102,14 @@ type flight struct {
 
 func (l *Line) send(ctx context.Context, way int, from net.Conn, flying chan<- flight) {
 	defer close(flying)
-	for {
+	for known := l.forgotten.Load(); ; {
 		data := make([]byte, packet)
 		n, err := from.Read(data)
 		if err != nil {
 			return
+		}
+		if l.forgotten.Load() != known {
+			continue
 		}
 		sent, delay := l.reserve(way, n)
 		if wait := time.Until(sent); wait > 0 && pause.For(ctx, wait) != nil {

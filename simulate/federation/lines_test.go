@@ -217,3 +217,49 @@ func TestIdleNodesAreQuiet(t *testing.T) {
 		s.serves(far, 1, time.Hour)
 	})
 }
+
+// An upload goes on at its coordinator when a router has forgotten the connection without a word.
+func TestUploadResumesAfterASilentCut(t *testing.T) {
+	withShops(t, 1, 3, 3, func(s *shops) {
+		line := s.lines[far]
+		line.Set(slowline.Shape{Up: 64, RoundTrip: 100 * time.Millisecond})
+		s.submit("job", wide, noRelease)
+		s.until("an upload", time.Minute, func() bool { return line.Traffic().Up > modelBytes/3 })
+		line.Forget()
+		if s.finish("job", 3); line.Traffic().Up > s.sent(far)*13/10 {
+			s.t.Errorf("%+v for %d bytes", line.Traffic(), s.sent(far))
+		}
+	})
+}
+
+// A slow node stays in its round when a coordinator dies, whichever it is.
+func TestSlowNodeOutlivesItsCoordinator(t *testing.T) {
+	withShops(t, 1, 3, 3, func(s *shops) {
+		s.lines[far].Set(slowline.Shape{Up: 64, RoundTrip: time.Second})
+		for _, name := range s.Coordinators() {
+			s.submit(name, wide, noRelease)
+			time.Sleep(45 * time.Second)
+			s.Kill(name)
+			s.finish(name, 3)
+			s.must(s.Restart(name))
+			time.Sleep(10 * time.Second)
+		}
+	})
+}
+
+// A node serves releases that come faster than its line carries them. A rollback does not wait.
+func TestReleasesOvertakeADownload(t *testing.T) {
+	withShops(t, 1, 1, 3, func(s *shops) {
+		s.nodes[far].config.Hours = fmt.Sprintf("%d-%d", (time.Now().Hour()+5)%24, (time.Now().Hour()+6)%24) // it only serves
+		s.restart(far, false, time.Second)
+		s.lines[far].Set(slowline.Shape{Down: 64})
+		for i, width := range []int{4, wide, wide + 1, wide + 2, wide + 3} {
+			s.submit(fmt.Sprint("job", i), width, nil)
+			time.Sleep(25 * time.Second)
+		}
+		s.serves(far, 2, 0)
+		_, err := s.Rollouts().RollBack(s.t.Context(), &choirv1.RollBackRequest{Model: "visits", Version: 1})
+		s.must(err)
+		s.serves(far, 6, 50*time.Second)
+	})
+}

@@ -49,7 +49,8 @@ func (rs *Rounds) gather(
 	ask := time.NewTicker(declinesAgain)
 	defer ask.Stop()
 	began, fresh, key, batches := time.Now(), r.Count == 0, r.Key(job), len(r.Batches)
-	p := patience{key: AttemptOf(key), busy: time.Duration(len(r.Cohort)) * nodeLoad}
+	p := patience{key: AttemptOf(key), busy: time.Duration(len(r.Cohort)) * nodeLoad,
+		lastTime: func(node string) time.Duration { return rs.responseTimes.of(job, r.Kind, node) }}
 	for {
 		changed, declined := rs.Replica.Changed(), rs.Declines.changed()
 		s := rs.Replica.State()
@@ -79,7 +80,7 @@ func (rs *Rounds) gather(
 		case <-changed:
 		case <-declined:
 		case <-ask.C:
-			p.cohortView = rs.look(ctx, s, key, time.Since(began))
+			p.see(rs.look(ctx, s, key, time.Since(began)), time.Since(began))
 		}
 	}
 }

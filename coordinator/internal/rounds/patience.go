@@ -22,10 +22,12 @@ const (
 // attempt's opening.
 type patience struct {
 	cohortView
-	key  Attempt
-	busy time.Duration // how long coordinators may need for a call of each invited node
+	key      Attempt
+	busy     time.Duration                   // how long coordinators may need for a call of each invited node
+	lastTime func(node string) time.Duration // that it needed; 0 if unknown
 
 	open      time.Duration // now
+	seenAt    time.Duration // of the view
 	lastBatch time.Duration
 	enough    bool          // the minimum cohort has answered
 	enoughAt  time.Duration // since then
@@ -39,6 +41,25 @@ func (p *patience) note(open time.Duration, batch, enough bool) {
 	if !p.enough {
 		p.enough, p.enoughAt = enough, open
 	}
+}
+
+// see takes a new view. It remembers progress that the view lacks, because the coordinator that knew
+// of it may have failed.
+func (p *patience) see(v cohortView, at time.Duration) {
+	for name, old := range p.nodes {
+		one := v.nodes[name]
+		if old.Stalled += at - p.seenAt; old.knowsProgressBetter(one) {
+			one.Progress, one.Stalled = old.Progress, old.Stalled
+			v.nodes[name] = one
+		}
+	}
+	p.cohortView, p.seenAt = v, at
+}
+
+// hangs reports whether a node's trainer takes far longer than before.
+func (p *patience) hangs(node string) bool {
+	last := p.lastTime(node)
+	return last > 0 && p.open > max(waitFactor*last, mostStallNeeded)
 }
 
 // lasts reports whether the attempt should go on for some nodes beyond the usual time.
@@ -59,7 +80,7 @@ func (p *patience) advances(node string) bool {
 	own := AttemptOf(one.Progress.Key) == p.key
 	earned := waitFactor * (p.open - one.Stalled)
 	switch stage := one.Progress.Stage; {
-	case !own && (p.enough || one.Left):
+	case !own && (p.enough || one.Left), own && stage == choirv1.Stage_STAGE_TRAINER && p.hangs(node):
 		return false
 	case !p.enough:
 		return one.Stalled < min(max(earned, leastStallNeeded), mostStallNeeded)+p.busy

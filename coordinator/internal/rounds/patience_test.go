@@ -21,11 +21,13 @@ func TestWhoIsWaitedFor(t *testing.T) {
 		"it has stalled for six":         {"job", computing, 900 * s, 360 * s, false, false},
 		"its trainer is slower":          {"job", trainer, 35 * s, s, true, true},
 		"its trainer may hang":           {"job", trainer, 45 * s, s, false, true},
+		"its trainer hangs":              {"job", trainer, 301 * s, s, false, false},
 		"it works for another job":       {"other", computing, 60 * s, s, false, true},
 		"it never began":                 {"job", 0, 31 * s, 31 * s, false, false},
 	} {
 		for enough, want := range map[bool]bool{true: c.spare, false: c.needed} {
-			p := patience{key: Attempt{Job: "job"}, open: c.open, enough: enough, enoughAt: 10 * s}
+			p := patience{key: Attempt{Job: "job"}, open: c.open, enough: enough, enoughAt: 10 * s,
+				lastTime: func(string) time.Duration { return 20 * s }}
 			p.nodes = Sightings{"a": {Stalled: c.stalled,
 				Progress: &choirv1.Progress{Key: &choirv1.RoundKey{Job: c.job}, Stage: c.stage}}}
 			if got := p.lasts([]string{"a", "unknown"}); got != want {

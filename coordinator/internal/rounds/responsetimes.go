@@ -77,3 +77,10 @@ func (p *responseTimes) waitLimit(
 	}
 	return min(most, duration)
 }
+
+// of returns a node's last response time, 0 if it is unknown.
+func (p *responseTimes) of(job string, kind choirv1.RoundKind, node string) time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.byJob[job][responseKey{kind, node}]
+}

@@ -1615,7 +1615,8 @@ type PollReply struct {
 	Ended  []*RoundEnd `protobuf:"bytes,8,rep,name=ended,proto3" json:"ended,omitempty"` // the attempts from the request's uncertain that are over
 	Over   bool        `protobuf:"varint,9,opt,name=over,proto3" json:"over,omitempty"`  // the attempt in the request's working takes no more updates
 	// how long answers of this coordinator may take under its load. So much silence is no failure.
-	BusyMs uint32 `protobuf:"varint,10,opt,name=busy_ms,json=busyMs,proto3" json:"busy_ms,omitempty"`
+	BusyMs   uint32 `protobuf:"varint,10,opt,name=busy_ms,json=busyMs,proto3" json:"busy_ms,omitempty"`
+	Rollback bool   `protobuf:"varint,11,opt,name=rollback,proto3" json:"rollback,omitempty"` // one of releases is a rollback, so that a download under way should not finish
 	// this coordinator's Unix time. A node whose clock differs asks a majority (Rosters.CatchUp).
 	TimeMs int64 `protobuf:"varint,15,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
 	// releases that some nodes got first. While they are listed, the node reports how its own release
@@ -1723,6 +1724,13 @@ func (x *PollReply) GetBusyMs() uint32 {
 		return x.BusyMs
 	}
 	return 0
+}
+
+func (x *PollReply) GetRollback() bool {
+	if x != nil {
+		return x.Rollback
+	}
+	return false
 }
 
 func (x *PollReply) GetTimeMs() int64 {
@@ -11836,7 +11844,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x05spent\x18\x03 \x01(\bR\x05spent\"G\n" +
 	"\aDecline\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xa4\x03\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xc0\x03\n" +
 	"\tPollReply\x12\"\n" +
 	"\x04task\x18\x01 \x01(\v2\x0e.choir.v1.TaskR\x04task\x125\n" +
 	"\taddresses\x18\x02 \x03(\v2\x17.choir.v1.UploadAddressR\taddresses\x12 \n" +
@@ -11849,7 +11857,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x05ended\x18\b \x03(\v2\x12.choir.v1.RoundEndR\x05ended\x12\x12\n" +
 	"\x04over\x18\t \x01(\bR\x04over\x12\x17\n" +
 	"\abusy_ms\x18\n" +
-	" \x01(\rR\x06busyMs\x12\x17\n" +
+	" \x01(\rR\x06busyMs\x12\x1a\n" +
+	"\brollback\x18\v \x01(\bR\brollback\x12\x17\n" +
 	"\atime_ms\x18\x0f \x01(\x03R\x06timeMs\x120\n" +
 	"\bcanaries\x18\x14 \x03(\v2\x14.choir.v1.ReleaseRefR\bcanaries\"H\n" +
 	"\bRoundEnd\x12$\n" +
