@@ -89,7 +89,7 @@ func (c operatorsService) evacuate(ctx context.Context, s *state.State, leaving 
 }
 
 // liveBlobs are the blobs that something may still need: the current and best models of jobs, their
-// statistics and public sets, all that open rounds name, and published variants.
+// schemas, statistics and public sets, all that open rounds name, and published variants.
 func liveBlobs(s *state.State) (out []state.Digest) {
 	seen := map[state.Digest]bool{{}: true}
 	add := func(ids ...state.Digest) {
@@ -102,6 +102,7 @@ func liveBlobs(s *state.State) (out []state.Digest) {
 	}
 	for _, j := range s.Jobs {
 		add(j.Model, j.Statistics, j.Strategy, j.Best.Model)
+		add(schemaBlob(j)) // a job that has ended may be continued
 		if spec := j.MustSpec(); !j.Ended() {
 			for _, id := range [][]byte{spec.Validation, spec.Public} {
 				if len(id) == len(state.Digest{}) {

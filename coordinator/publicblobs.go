@@ -12,8 +12,8 @@ import (
 )
 
 // public reports whether nodes and operators may read a blob: models, statistics, shared strategy
-// state, candidates under evaluation, and published variants. Batches and partial sums are never
-// public.
+// state, candidates under evaluation, published variants, and schemas. Batches and partial sums are
+// never public.
 func public(s *state.State, id state.Digest) bool {
 	for _, j := range s.Jobs {
 		if j.Model == id || j.Statistics == id || j.Strategy == id {
@@ -32,6 +32,11 @@ func public(s *state.State, id state.Digest) bool {
 					return true
 				}
 			}
+		}
+	}
+	for _, j := range s.Jobs { // last, because it decodes specifications
+		if schemaBlob(j) == id {
+			return true
 		}
 	}
 	return false

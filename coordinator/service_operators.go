@@ -161,11 +161,14 @@ func (c *Coordinator) submit(
 			return nil, status.Errorf(codes.InvalidArgument, "submit job: %v", err)
 		}
 	}
+	if err := c.fitIntoLog(ctx, cmd); err != nil {
+		return nil, err
+	}
 	if err := c.requireOfficer(ctx); err != nil {
 		return nil, rpcError("submit job", err)
 	}
 	err = c.proposer.Commit(ctx, &choirv1.Command{Body: &choirv1.Command_SubmitJob{SubmitJob: cmd}},
-		func(s *state.State) bool { return submitted(s, req.Spec) })
+		func(s *state.State) bool { return submitted(s, cmd.Spec) })
 	if err != nil {
 		return nil, rpcError("submit job", err)
 	}

@@ -51,6 +51,7 @@ type Node struct {
 	unanswered bool               // the spool has updates to ask about
 	declined   []*choirv1.Decline // declines to send with the next poll
 	unfitJobs  []dataNeeds        // jobs that the node's data do not suit, at most maxUnfit
+	outlined   *choirv1.Task      // the last task, if its schema is a blob
 	paused     *choirv1.Progress  // the task that the node's stop interrupted, if it can resume
 
 	// for the goroutine that follows releases

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"bytes"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -20,7 +21,12 @@ func (n *Node) handleTask(ctx context.Context, t *choirv1.Task) bool {
 	defer n.progress.begin(t)()
 	disk := n.partialsOf(ofTask)
 	disk.keepOnly(transfersOf(t)...)
-	err := n.perform(ctx, t)
+	t, err := n.withSchema(ctx, t)
+	if err == nil {
+		err = n.perform(ctx, t)
+	} else {
+		n.declineBecause(ctx, t, err)
+	}
 	over := errors.Is(context.Cause(ctx), errRoundOver)
 	switch {
 	case err != nil && over:
@@ -48,7 +54,8 @@ func (n *Node) handleTask(ctx context.Context, t *choirv1.Task) bool {
 // transfersOf returns the names of the partials that a task can use.
 func transfersOf(t *choirv1.Task) []string {
 	names := []string{envelopeFile, holderFile}
-	for _, id := range append([][]byte{t.Model, t.Statistics, t.StrategyState}, t.Candidates...) {
+	ids := [][]byte{t.Job.GetSchemaBlob(), t.Model, t.Statistics, t.StrategyState}
+	for _, id := range append(ids, t.Candidates...) {
 		names = append(names, hex.EncodeToString(id))
 	}
 	return names
@@ -60,6 +67,9 @@ func (n *Node) fetchForTask(ctx context.Context, id []byte) ([]byte, error) {
 		progress: n.progress.in(choirv1.Stage_STAGE_DOWNLOADING)}
 	d.progress(0, 0)
 	defer n.progress.compute()
+	if t := n.outlined; t != nil && bytes.Equal(id, t.Model) {
+		return n.fetchAfterHeader(ctx, t, d)
+	}
 	return n.client.fetch(ctx, d)
 }
 

@@ -170,7 +170,7 @@ func checkRunnable(s *choirv1.JobSpec, inside bool) error {
 	if _, err := optional("public", s.Public); err != nil {
 		return fmt.Errorf("job %s: %w", s.Name, err)
 	}
-	if err := cmp.Or(checkUnevaluated(s), checkResults(s)); err != nil {
+	if err := cmp.Or(checkUnevaluated(s), checkResults(s), checkSchemaSize(s)); err != nil {
 		return err
 	}
 	if s.Goal > 0 && s.Goal < s.MinimumCohort {
@@ -182,6 +182,19 @@ func checkRunnable(s *choirv1.JobSpec, inside bool) error {
 	}
 	if err := checkWhere(s.Where); err != nil {
 		return fmt.Errorf("job %s: %w", s.Name, err)
+	}
+	return nil
+}
+
+// checkSchemaSize refuses a schema that is too large for a blob, and a malformed outline.
+func checkSchemaSize(s *choirv1.JobSpec) error {
+	switch {
+	case len(s.Schema) > jobspec.MaxSchema:
+		return fieldError(s, "schema", " has %d bytes as JSON, want at most %d; "+
+			"list fewer or shorter ids, or use hashed: true", len(s.Schema), jobspec.MaxSchema)
+	case jobspec.IsOutline(s) &&
+		(len(s.SchemaBlob) != len(Digest{}) || len(s.Schema) == 0 || s.Protocol < protocol.V3):
+		return fieldError(s, "schema_blob", " is filled in by the coordinator; send the schema itself")
 	}
 	return nil
 }

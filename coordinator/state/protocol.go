@@ -99,6 +99,8 @@ var fieldVersions = map[protoreflect.FullName]uint32{
 
 	"choir.v1.JobSpec.longest_ms": protocol.V3,
 
+	"choir.v1.JobSpec.schema_blob": protocol.V3,
+
 	"choir.v1.RemoveCoordinator.resignation": protocol.V3,
 	"choir.v1.Command.sign_roster":           protocol.V3,
 	"choir.v1.SignRoster.version":            protocol.V3,

@@ -102,6 +102,9 @@ func Schema(spec *choirv1.JobSpec) (*data.Schema, error) {
 	if len(spec.Schema) == 0 {
 		return nil, nil
 	}
+	if IsOutline(spec) {
+		return nil, fmt.Errorf("job %s names a schema_blob; want the schema itself", spec.Name)
+	}
 	s, err := data.ParseSchema(spec.Schema)
 	if err != nil {
 		return nil, fmt.Errorf("job %s: %w", spec.Name, err)

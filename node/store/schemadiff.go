@@ -12,7 +12,7 @@ import (
 
 // SchemaDifference describes the first difference between a node's schema and the one that a job or
 // store wants. Who is "job" or "store". Differences that come from growth do not count. The text
-// may leave the machine: a schema reveals nothing about any row.
+// may tell about a single row, because schemas are often drafted from rows.
 func SchemaDifference(own, want *data.Schema, who string) string {
 	held := map[string]*data.Column{}
 	for i := range own.Columns {
@@ -51,8 +51,9 @@ func otherColumn(own, want *data.Column, who string) string {
 	if own.Kind != want.Kind {
 		return fmt.Sprintf("is %s, the %s wants %s", own.Kind, who, want.Kind)
 	}
+	sorted := slices.Sorted(slices.Values(own.Categories))
 	for _, word := range want.Categories {
-		if !slices.Contains(own.Categories, word) {
+		if _, has := slices.BinarySearch(sorted, word); !has {
 			return fmt.Sprintf("lacks %s, which the %s wants", short(word), who)
 		}
 	}

@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"sync"
+	"time"
 
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
@@ -28,28 +30,57 @@ type ParsedJob struct {
 // jobCache keeps parsed specifications, by job name.
 type jobCache struct {
 	mu    sync.Mutex // guards byJob
-	byJob map[string]cachedJob
+	byJob map[string]*cachedJob
 }
 
 type cachedJob struct {
-	spec []byte
-	*ParsedJob
+	spec   []byte
+	done   chan struct{} // closed when the fields below are set
+	parsed *ParsedJob
+	err    error
 }
 
-// ParsedJob parses a job's specification.
+// ParsedJob parses a job's specification. The first call for a job may fetch its schema from
+// another coordinator; concurrent calls share that work.
 func (rs *Rounds) ParsedJob(j *state.Job) (*ParsedJob, error) {
 	rs.jobs.mu.Lock()
-	defer rs.jobs.mu.Unlock()
-	if known := rs.jobs.byJob[j.Name]; known.ParsedJob != nil && bytes.Equal(known.spec, j.Spec) {
-		return known.ParsedJob, nil
+	known, ok := rs.jobs.byJob[j.Name]
+	if !ok || !bytes.Equal(known.spec, j.Spec) {
+		jobs := rs.Replica.State().Jobs
+		maps.DeleteFunc(rs.jobs.byJob,
+			func(name string, _ *cachedJob) bool { return jobs[name] == nil || jobs[name].Ended() })
+		known, ok = &cachedJob{spec: j.Spec, done: make(chan struct{})}, false
+		rs.jobs.byJob[j.Name] = known
 	}
-	spec := j.MustSpec()
-	p, err := ParseJob(spec, &rs.Config)
-	if err != nil {
-		return nil, err
+	rs.jobs.mu.Unlock()
+	if ok {
+		<-known.done
+		return known.parsed, known.err
 	}
-	rs.jobs.byJob[j.Name] = cachedJob{j.Spec, p}
-	return p, nil
+	defer close(known.done)
+	if known.parsed, known.err = rs.parseWhole(j.MustSpec()); known.err != nil {
+		rs.jobs.mu.Lock()
+		defer rs.jobs.mu.Unlock()
+		delete(rs.jobs.byJob, j.Name)
+	}
+	return known.parsed, known.err
+}
+
+// schemaTimeout limits the fetch of a schema. Several calls wait for it, so none can cancel it.
+const schemaTimeout = 20 * time.Second
+
+// parseWhole parses a specification from the log.
+func (rs *Rounds) parseWhole(spec *choirv1.JobSpec) (*ParsedJob, error) {
+	if jobspec.IsOutline(spec) {
+		ctx, cancel := context.WithTimeout(context.Background(), schemaTimeout)
+		defer cancel()
+		schema, err := rs.blobs.Get(ctx, state.Digest(spec.SchemaBlob))
+		if err != nil {
+			return nil, &abandonError{fmt.Sprintf("schema %x is lost: %v", spec.SchemaBlob, err)}
+		}
+		spec = jobspec.Whole(spec, schema)
+	}
+	return ParseJob(spec, &rs.Config)
 }
 
 // ParseJob parses a specification.

@@ -64,7 +64,11 @@ func (rs *Rounds) withBest(
 // spent says why a private job ends early, if it does.
 func (rs *Rounds) publish(ctx context.Context, term uint64, job, spent string) error {
 	j := rs.Replica.State().Jobs[job]
-	spec := j.MustSpec()
+	p, err := rs.ParsedJob(j)
+	if err != nil {
+		return err
+	}
+	spec := p.spec
 	cmd := &choirv1.PublishRelease{Job: job, Term: term, Spent: spent}
 	if spec.EveryMs > 0 {
 		cmd.TimeMs = rs.Config.Now().UnixMilli()

@@ -92,7 +92,7 @@ func New(
 		Proposer: log, Config: cfg, blobs: store, epochs: epochs, tasks: tasks,
 		Presence: NewPresence(), Declines: newDeclines(),
 		PartialSums: PartialSums{byJob: map[string]*attemptPartials{}},
-		jobs:        jobCache{byJob: map[string]cachedJob{}},
+		jobs:        jobCache{byJob: map[string]*cachedJob{}},
 		verifying:   make(places, cfg.MaxUploads), collectors: map[Attempt]*Collector{},
 		offences: map[offence]bool{}, leftOut: map[string]string{},
 	}

@@ -147,6 +147,11 @@ func otherSchema(a, b *data.Schema) string {
 	}
 	for i := range min(len(a.Columns), len(b.Columns)) {
 		if x, y := encoded(a.Columns[i]), encoded(b.Columns[i]); x != y {
+			if len(x)+len(y) > 2000 { // the text must fit into a status of gRPC
+				return fmt.Sprintf("column %s with %d listed values differs from %s with %d",
+					a.Columns[i].Name, len(a.Columns[i].Categories),
+					b.Columns[i].Name, len(b.Columns[i].Categories))
+			}
 			return fmt.Sprintf("column %s instead of %s", x, y)
 		}
 	}

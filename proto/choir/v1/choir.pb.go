@@ -2135,7 +2135,10 @@ type JobSpec struct {
 	StartStatistics []byte `protobuf:"bytes,63,opt,name=start_statistics,json=startStatistics,proto3" json:"start_statistics,omitempty"`
 	Purpose         string `protobuf:"bytes,64,opt,name=purpose,proto3" json:"purpose,omitempty"` // why the job runs, for officers and auditors; may be empty
 	// after duration_ms an attempt goes on up to this limit while nodes make progress; 0: it ends
-	LongestMs     uint64 `protobuf:"varint,65,opt,name=longest_ms,json=longestMs,proto3" json:"longest_ms,omitempty"`
+	LongestMs uint64 `protobuf:"varint,65,opt,name=longest_ms,json=longestMs,proto3" json:"longest_ms,omitempty"`
+	// filled in when the job is submitted, if it is too large for the log: blob id of the schema. The
+	// field schema then has only the label's name and kind.
+	SchemaBlob    []byte `protobuf:"bytes,66,opt,name=schema_blob,json=schemaBlob,proto3" json:"schema_blob,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2546,6 +2549,13 @@ func (x *JobSpec) GetLongestMs() uint64 {
 		return x.LongestMs
 	}
 	return 0
+}
+
+func (x *JobSpec) GetSchemaBlob() []byte {
+	if x != nil {
+		return x.SchemaBlob
+	}
+	return nil
 }
 
 // Examples describes training data that are tensors instead of rows of a schema.
@@ -11892,7 +11902,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"statistics\x18\f \x01(\fR\n" +
 	"statistics\x12%\n" +
 	"\x0estrategy_state\x18\r \x01(\fR\rstrategyState\x12\x1a\n" +
-	"\bprotocol\x18\x0e \x01(\rR\bprotocol\"\xcc\r\n" +
+	"\bprotocol\x18\x0e \x01(\rR\bprotocol\"\xed\r\n" +
 	"\aJobSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05model\x18\x02 \x01(\tR\x05model\x12\x16\n" +
@@ -11956,7 +11966,9 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x10start_statistics\x18? \x01(\fR\x0fstartStatistics\x12\x18\n" +
 	"\apurpose\x18@ \x01(\tR\apurpose\x12\x1d\n" +
 	"\n" +
-	"longest_ms\x18A \x01(\x04R\tlongestMs\"L\n" +
+	"longest_ms\x18A \x01(\x04R\tlongestMs\x12\x1f\n" +
+	"\vschema_blob\x18B \x01(\fR\n" +
+	"schemaBlob\"L\n" +
 	"\bExamples\x12\x14\n" +
 	"\x05input\x18\x01 \x03(\rR\x05input\x12\x18\n" +
 	"\aoutputs\x18\x02 \x01(\rR\aoutputs\x12\x10\n" +

@@ -35,7 +35,8 @@ func (p *Pushed) Job() (req *choirv1.SubmitJobRequest, file []byte, err error) {
 	j.Unseen, j.Alert, j.Unsure = p.Model.Unseen, p.Model.Alert, p.Model.Unsure
 	req = &choirv1.SubmitJobRequest{FitDuration: true}
 	if p.Validation != "" {
-		req.Validation, err = readSet(p.Validation, p.Model.Schema, p.Format, p.How, maxSets)
+		req.Validation, err = readSet(p.Validation, p.Model.Schema, p.Format, p.How,
+			roomForSets(p.Model.Schema.Encode()))
 		if err != nil {
 			return nil, nil, err
 		}

@@ -13,6 +13,7 @@ import (
 	"choir.example/cmd/choir/internal/experimentfile"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/cmd/choir/internal/yamlfile"
+	"choir.example/internal/jobspec"
 	"choir.example/internal/setting"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
@@ -32,8 +33,11 @@ func readSmall(path string, limit int64) ([]byte, error) {
 	return slices.Clip(b), err
 }
 
-// maxSets is the largest size of a job's public sets in bytes. They are sent in one message.
-const maxSets = 3 << 20
+// roomForSets returns the largest size of a job's public sets in bytes. They share a message of
+// 4 MiB with the schema and the rest of the job.
+func roomForSets(schema []byte) int {
+	return min(3<<20, 4<<20-128<<10-min(len(schema), jobspec.MaxSchema))
+}
 
 // readSets reads the public sets that the file at path names.
 func (j *File) readSets(
@@ -43,7 +47,7 @@ func (j *File) readSets(
 	if err != nil {
 		return fmt.Errorf("%s: %w", yamlfile.Position(path, "read"), setting.At("read", err))
 	}
-	room := maxSets
+	room := roomForSets(req.Spec.Schema)
 	for _, s := range []struct {
 		key, name string
 		set       *[]byte

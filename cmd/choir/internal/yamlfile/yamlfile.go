@@ -12,8 +12,8 @@ import (
 	"path/filepath"
 )
 
-// maxSize is the largest configuration file, 1 MiB.
-const maxSize = 1 << 20
+// maxSize is the largest configuration file in bytes. A schema may list a catalogue.
+const maxSize = 8 << 20
 
 // Read reads a configuration file into a pointer to a struct.
 func Read(path string, into any) error {

@@ -1,0 +1,46 @@
+package coordinator
+
+import (
+	"context"
+
+	"choir.example/coordinator/state"
+	"choir.example/internal/jobspec"
+	"choir.example/internal/protocol"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// fitIntoLog moves the schema of a job that is too large for a log entry into a blob. Other jobs
+// stay as they are, so older nodes can take part in them.
+func (c *Coordinator) fitIntoLog(ctx context.Context, cmd *choirv1.SubmitJob) error {
+	entry, schema := &choirv1.Command{Body: &choirv1.Command_SubmitJob{SubmitJob: cmd}}, cmd.Spec.Schema
+	_, err := state.Encode(entry)
+	if err == nil {
+		return nil
+	}
+	if len(schema) > 0 {
+		if cmd.Spec, err = jobspec.Outline(cmd.Spec); err == nil {
+			_, err = state.Encode(entry)
+		}
+	}
+	if err != nil {
+		return status.Errorf(codes.InvalidArgument, "submit job: %v; list fewer values in where", err)
+	}
+	if speaks := c.replica.State().Speaks(); speaks < protocol.V3 {
+		return status.Errorf(codes.FailedPrecondition, "submit job: a schema of %d bytes needs "+
+			"protocol %d, and the coordinators have agreed on %d; upgrade all of them",
+			len(schema), protocol.V3, speaks)
+	}
+	if _, err := c.rounds.StoreBlob(ctx, schema); err != nil {
+		return rpcError("submit job", err)
+	}
+	return nil
+}
+
+// schemaBlob returns the blob with a job's schema, zero if the log has the schema.
+func schemaBlob(j *state.Job) (id state.Digest) {
+	copy(id[:], j.MustSpec().SchemaBlob)
+	return id
+}

@@ -1,0 +1,66 @@
+package federation
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"choir.example/internal/slowline"
+	"choir.example/model/data"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// A catalogue that no log entry holds crosses a slow line twice in a job of many rounds, as the schema
+// and in the first model, despite a restart in its download and one between rounds.
+func TestCatalogueIsNotFetchedWithEveryTask(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := shopsWithCatalogue(t, 8192)
+		line, size := s.lines[far], len(s.cfg.Schema.Encode())
+		line.Set(slowline.Shape{Up: 64, Down: 64, RoundTrip: 100 * time.Millisecond})
+		s.submit("job", 4, func(spec *choirv1.JobSpec) { noRelease(spec); spec.Rounds, spec.Protocol = 5, 2 })
+		s.until("a download", time.Minute, func() bool { return line.Traffic().Down > size*3/4 })
+		s.restart(far, true, 5*time.Second)
+		s.until("two rounds", 5*time.Minute, func() bool { return len(s.status(far).Sent) > 2 })
+		s.restart(far, true, 5*time.Second)
+		s.finish("job", 2)
+		got := line.Traffic().Down
+		if t.Logf("%d bytes for a schema of %d", got, size); got > size*29/10 {
+			t.Error("want less than 2.9 times the schema")
+		}
+		line.Set(slowline.Shape{})
+		s.submit("released", 4, func(spec *choirv1.JobSpec) { spec.Protocol = 2 })
+		s.finish("released", 2)
+		s.serves(far, 1, time.Minute)
+		s.recount()
+	})
+}
+
+func shopsWithCatalogue(t *testing.T, ids int) *shops {
+	s := &shops{t: t, lines: map[string]*slowline.Line{}, rng: rand.New(rand.NewPCG(1, 0))}
+	schema := visits(t)
+	listed := data.Column{Name: "card", Kind: data.ID, Owner: true, Required: true, Min: 1,
+		Max: float64(ids)}
+	for i := range ids {
+		listed.Categories = append(listed.Categories, fmt.Sprintf("%032d", i))
+	}
+	schema.Columns = append(schema.Columns, listed)
+	rows := func() (out []data.Row) {
+		for i, row := range noisyRows(s.rng, 20, false) {
+			out = append(out, append(row, float64(i+1)))
+		}
+		return out
+	}
+	cfg := FederationConfig{Coordinators: 3, Schema: schema, Serve: true,
+		Network: NewMemoryNetwork(), Heartbeat: 2 * time.Second, Variant: "float32", tuneNode: s.tune}
+	for i := range 2 {
+		s.lines[NodeName(i)] = &slowline.Line{}
+		cfg.Parts = append(cfg.Parts, data.Parts{Train: rows(), Validation: rows(), Held: rows()})
+	}
+	t.Cleanup(func() { time.Sleep(time.Minute) }) // bytes under way arrive
+	s.Federation = start(t, cfg)
+	time.Sleep(10 * time.Second)
+	return s
+}
