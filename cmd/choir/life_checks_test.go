@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"maps"
 	"math"
-	"os"
 	"reflect"
 	"slices"
 	"strings"
 	"time"
 
+	"choir.example/cmd/choir/internal/cli"
 	"choir.example/node"
 	"choir.example/node/store"
 	"choir.example/privacy/audit"
@@ -140,7 +140,7 @@ func (l *life) settle() {
 // listJobs reports whether a job is at work. One that waits says for what.
 func (l *life) listJobs() (busy bool) {
 	var list struct{ Jobs []lifeJobState }
-	l.read(&list, "job list")
+	l.read(&list, (&jobList{l.flags()}).Run)
 	old := l.states
 	l.states = map[string]lifeJobState{}
 	for _, j := range list.Jobs {
@@ -156,7 +156,7 @@ func (l *life) listJobs() (busy bool) {
 // listReleases learns of new and promoted releases. Each needs its approval.
 func (l *life) listReleases() {
 	var list struct{ Releases []lifeRelease }
-	if l.read(&list, "model list"); len(list.Releases) < len(l.releases) {
+	if l.read(&list, (&modelList{l.flags()}).Run); len(list.Releases) < len(l.releases) {
 		l.failf(rulePrinted, "%d of %d releases are left", len(list.Releases), len(l.releases))
 	}
 	slices.SortFunc(list.Releases, func(a, b lifeRelease) int { return cmp.Compare(a.Version, b.Version) })
@@ -213,7 +213,7 @@ func (l *life) serving(s *lifeShop) node.ModelInUse {
 // checkServing compares what nodes serve with cluster nodes, and that with the releases.
 func (l *life) checkServing() {
 	var list struct{ Nodes []nodeRow }
-	l.read(&list, "cluster nodes")
+	l.read(&list, (&clusterNodes{l.flags()}).Run)
 	newest, first := l.last(lifeRelease.isLive), 0
 	stable := l.last(func(r lifeRelease) bool { return r.isLive() && r.Canary == nil })
 	for i, s := range l.shops {
@@ -344,9 +344,11 @@ func (l *life) checkRows(s *lifeShop) {
 }
 
 func (l *life) checkLog() {
-	_ = os.Remove(l.path("bundle"))
-	l.choir("audit export ./bundle")
-	if out, talk, ok := l.command("audit verify ./bundle --root " + l.root); !ok {
-		l.failf(ruleVerifies, "%s%s", out, talk)
+	f := l.flags()
+	l.read(new(any), (&auditExport{f.ContextFlag, f.OutputFlag, l.path("bundle"), true}).Run)
+	var said strings.Builder
+	verify := &verifyCommand{Bundle: l.path("bundle"), Root: l.root}
+	if err := verify.Run(&cli.Terminal{Out: &said, Err: &said}); err != nil {
+		l.failf(ruleVerifies, "%s%v", &said, err)
 	}
 }

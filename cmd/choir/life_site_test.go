@@ -122,7 +122,7 @@ func (l *life) write(name, format string, args ...any) string {
 // command runs choir, as the operator unless the line names a context. ./ is the life's directory. A
 // command that waits is interrupted after half a minute.
 func (l *life) command(line string) (out, talk string, ok bool) {
-	if !strings.Contains(line, "--context") && !strings.HasPrefix(line, "audit verify") {
+	if !strings.Contains(line, "--context") {
 		line += " --context ./ops"
 	}
 	ctx, cancel := context.WithTimeout(l.t.Context(), 30*time.Second)
@@ -154,8 +154,16 @@ func (l *life) choir(format string, args ...any) string {
 	return out
 }
 
-func (l *life) read(into any, line string) {
-	l.must(json.Unmarshal([]byte(l.choir("%s -o json", line)), into))
+// read runs a command that the checks repeat after each step. It skips the command line, whose parser
+// would take most of the test's time.
+func (l *life) read(into any, run func(context.Context, *cli.Terminal) error) {
+	var out bytes.Buffer
+	l.must(run(l.t.Context(), &cli.Terminal{Out: &out, Err: io.Discard, Dial: l.network.Dialer("people")}))
+	l.must(json.Unmarshal(out.Bytes(), into))
+}
+
+func (l *life) flags() listFlags {
+	return listFlags{client.ContextFlag{Context: l.path("ops")}, cli.OutputFlag{Output: "json"}}
 }
 
 // daemon runs f until the returned function is called, or the life ends.
