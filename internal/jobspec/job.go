@@ -20,14 +20,15 @@ type Builder func(spec *choirv1.JobSpec) (*fedavg.Algorithm, error)
 
 // Parse parses a specification. If build is nil, Parse uses Algorithm.
 func Parse(spec *choirv1.JobSpec, build Builder) (j Job, err error) {
-	if build == nil {
-		build = Algorithm
-	}
 	if j.Schema, err = Schema(spec); err != nil {
 		return j, err
 	}
 	j.Task = Task(spec)
-	j.Algorithm, err = build(spec)
+	if build == nil {
+		j.Algorithm, err = algorithmFor(spec, j.Schema)
+	} else {
+		j.Algorithm, err = build(spec)
+	}
 	return j, err
 }
 

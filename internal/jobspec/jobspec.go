@@ -64,7 +64,16 @@ func Settings(spec *choirv1.JobSpec) (*fedavg.Settings, error) {
 // Algorithm returns the algorithm by which a job's nodes train and its coordinators combine
 // updates.
 func Algorithm(spec *choirv1.JobSpec) (*fedavg.Algorithm, error) {
-	input, outputs, ids, err := Shape(spec)
+	schema, err := Schema(spec)
+	if err != nil {
+		return nil, err
+	}
+	return algorithmFor(spec, schema)
+}
+
+// algorithmFor is Algorithm with the job's parsed schema.
+func algorithmFor(spec *choirv1.JobSpec, schema *data.Schema) (*fedavg.Algorithm, error) {
+	input, outputs, ids, err := shape(spec, schema)
 	if err != nil {
 		return nil, err
 	}
@@ -72,8 +81,7 @@ func Algorithm(spec *choirv1.JobSpec) (*fedavg.Algorithm, error) {
 	if err != nil {
 		return nil, err
 	}
-	schema, err := Schema(spec)
-	if err == nil && schema != nil {
+	if schema != nil {
 		err = cmp.Or(s.CheckLabel(schema.LabelColumn().Kind), s.Architecture.CheckColumns(schema))
 		s.Architecture = s.Architecture.For(schema)
 	}
@@ -112,13 +120,12 @@ func Schema(spec *choirv1.JobSpec) (*data.Schema, error) {
 	return s, nil
 }
 
-// Shape returns the shape of one example, the number of outputs of the model, and the number of ids
+// shape returns the shape of one example, the number of outputs of the model, and the number of ids
 // of each kind.
-func Shape(spec *choirv1.JobSpec) (input []int, outputs int, ids []int, err error) {
-	schema, err := Schema(spec)
+func shape(
+	spec *choirv1.JobSpec, schema *data.Schema,
+) (input []int, outputs int, ids []int, err error) {
 	switch {
-	case err != nil:
-		return nil, 0, nil, err
 	case schema != nil && spec.Examples != nil:
 		return nil, 0, nil, fmt.Errorf("job %s: both a schema and examples, want one", spec.Name)
 	case schema != nil:

@@ -75,7 +75,7 @@ func (j Job) namedStudent(spec *choirv1.JobSpec) (s model.Spec, err error) {
 		return s, err
 	}
 	a = a.For(j.Schema)
-	input, outputs, ids, err := Shape(spec)
+	input, outputs, ids, err := shape(spec, j.Schema)
 	if err != nil {
 		return s, err
 	}
