@@ -164,7 +164,7 @@ func TestCallsDoNotTellOfARefusedRelease(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s := newShop(t, rows, good)
 			n := s.start(false)
-			n.cfg.Policy.Epsilon = 8
+			n.trainer.policy.Epsilon = 8
 			s.release(t, n, bad, 2)
 			n.follow(t.Context(), ref("toy", 2))
 			s.from = 1

@@ -156,12 +156,6 @@ func (l *ledger) spent(p Policy) *Spent {
 	return &Spent{min(b.Spent.Epsilon(p.delta()), math.MaxFloat32), p.delta(), len(b.Jobs), p}
 }
 
-// trained reports whether a private job trained the model here.
-func (l *ledger) trained(model string) bool {
-	for _, a := range l.read().Jobs {
-		if a.Model == model {
-			return true
-		}
-	}
-	return false
-}
+// hidesRows reports whether the node's rows are protected, by its policy or since its first private
+// job. Then no refusal or report may tell of them, whatever job or model it is about.
+func (w *trainer) hidesRows() bool { return w.policy.protects() || len(w.ledger.read().Jobs) > 0 }

@@ -114,7 +114,7 @@ func (n *Node) fetchRelease(
 	}
 	// A rollback may bring back what the node serves. Not to fetch it would tell that its rows made
 	// it refuse the release in between.
-	if body, ok := n.savedModel(model, v); ok && !n.hidesRows(model) {
+	if body, ok := n.savedModel(model, v); ok && !n.trainer.hidesRows() {
 		return body, nil
 	}
 	disk.keepOnly(hex.EncodeToString(v.Blob[:]))
@@ -333,7 +333,7 @@ func (n *Node) serving() (out []*choirv1.Serving) {
 func (n *Node) reports() []inference.Serving {
 	all := n.server.Servings()
 	for i, s := range all {
-		silent := n.hidesRows(s.Model)
+		silent := n.trainer.hidesRows()
 		if r := n.worths.of(s.Model).Refused; r != nil && r.Release > s.Version {
 			silent, s.Version = true, r.Release
 		}
@@ -343,9 +343,4 @@ func (n *Node) reports() []inference.Serving {
 		}
 	}
 	return all
-}
-
-// hidesRows reports whether nothing without noise may tell how a model does on the node's rows.
-func (n *Node) hidesRows(model string) bool {
-	return n.cfg.Policy.protects() || n.trainer.ledger.trained(model)
 }

@@ -72,7 +72,7 @@ func (n *Node) report() *choirv1.NodeReport {
 // older release says something about its rows. So where these are protected, it names the release
 // that it verified.
 func (n *Node) modelReport(name string, newer *offer, verified uint64) *choirv1.ModelReport {
-	m := &choirv1.ModelReport{Model: name, VerifiedOnly: n.hidesRows(name)}
+	m := &choirv1.ModelReport{Model: name, VerifiedOnly: n.trainer.hidesRows()}
 	_, m.Version = n.server.Model(name)
 	if worse := n.worths.of(name).Refused; worse != nil {
 		m.Offered, m.Reason, verified = worse.Release, worseReason, max(verified, worse.Release)

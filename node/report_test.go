@@ -35,7 +35,7 @@ func TestReportHidesProtectedRows(t *testing.T) {
 			s.add(t, bad, 2)
 			for _, restarted := range []bool{false, true} {
 				n := s.start(false)
-				if n.cfg.Policy.Epsilon = c.epsilon; !restarted {
+				if n.trainer.policy.Epsilon = c.epsilon; !restarted {
 					s.offer(t, n, 2)
 				}
 				if r := n.report(); r.Trouble != "" || !proto.Equal(r.Models[0], c.want) {

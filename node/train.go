@@ -163,10 +163,7 @@ func (w *trainer) checkData(job *choirv1.JobSpec, schema *data.Schema) error {
 		return &unfitError{fmt.Sprintf("job %s is for schema %s, but this node has no data", job.Name,
 			schema.Name), "it has no data"}
 	case !own.Covers(schema):
-		how := store.SchemaDifference(own, schema, "job")
-		return &unfitError{fmt.Sprintf("job %s is for schema %s, which this node's data do not match: %s",
-			job.Name, schema.Name, how),
-			store.Shorten("its data are of another schema: "+how, maxReason)}
+		return w.otherSchema(job, own, schema)
 	case jobspec.IsPrivate(job):
 		return nil // admit goes by the noised count
 	}

@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"choir.example/fedavg"
+	"choir.example/internal/jobspec"
 	"choir.example/model/data"
 	"choir.example/node/store"
 	choirv1 "choir.example/proto/choir/v1"
@@ -69,6 +71,18 @@ func (w *trainer) checkExamples(of dataNeeds) error {
 	return errNoExamples
 }
 
+// otherSchema refuses a job whose schema the node's does not cover. A drafted schema's ranges and
+// categories may come from a single row, so only the owner of protected rows hears the difference.
+func (w *trainer) otherSchema(job *choirv1.JobSpec, own, want *data.Schema) error {
+	how := store.SchemaDifference(own, want, "job")
+	text := fmt.Sprintf("job %s is for schema %s, which this node's data do not match: %s",
+		job.Name, want.Name, how)
+	if w.hidesRows() || jobspec.IsPrivate(job) {
+		how = "choir node status on its machine names the difference"
+	}
+	return &unfitError{text, store.Shorten("its data are of another schema: "+how, maxReason)}
+}
+
 // untilDataChange returns a context for a poll that reports unsuitable jobs. It ends when the data
 // change so that the report is no longer true; then the next poll sends a new one. The caller must
 // call stop before it uses fields of the node again.
@@ -100,8 +114,8 @@ func (n *Node) untilDataChange(
 }
 
 // unfitError explains why the node does not do a task: text to its owner, public to the
-// coordinators. public reveals nothing about any row. About the number of rows it says only that it
-// is below what the job needs.
+// coordinators. public reveals nothing about a protected row. About the number of rows it says only
+// that it is below what the job needs.
 type unfitError struct{ text, public string }
 
 func (e *unfitError) Error() string { return e.text }
