@@ -50,11 +50,18 @@ func (n *Node) serveData(mux *http.ServeMux) {
 	mux.HandleFunc("POST /v1/data/schema", answering(n.controlSchema))
 	mux.HandleFunc("GET /v1/data/list",
 		answering(func(*http.Request) (any, error) { return n.store.List(), nil }))
-	mux.HandleFunc("POST /v1/data/delete",
-		answering(func(r *http.Request) (any, error) { return n.store.Delete(r.URL.Query().Get("id")) }))
+	mux.HandleFunc("POST /v1/data/delete", answering(n.deleteImport))
 	mux.HandleFunc("POST /v1/data/import", answering(n.takeImport))
 	mux.HandleFunc("POST /v1/data/backup", n.giveBackup)
 	mux.HandleFunc("POST /v1/data/restore", answering(n.takeBackup))
+}
+
+func (n *Node) deleteImport(r *http.Request) (any, error) {
+	id := r.URL.Query().Get("id")
+	if n.server == nil {
+		return n.store.Delete(id)
+	}
+	return n.server.DeleteImport(id)
 }
 
 // ordered decodes the first line of the body and returns the rest, the file. Callers must call

@@ -32,10 +32,12 @@ type FeedbackTaken struct {
 }
 
 // ErrUnknownPrediction says that the server does not remember a prediction.
-var ErrUnknownPrediction = errors.New("the prediction is not remembered: its id is wrong, it is older than 24 hours or 100,000 predictions, or the node has restarted; send its inputs along")
+var ErrUnknownPrediction = errors.New("the prediction is not remembered: its id is wrong, it is older than 24 hours or 100,000 predictions, or the node has restarted or deleted rows; send its inputs along")
 
 // addFeedback adds the outcome of a prediction to the node's training rows, once.
 func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
+	s.recent.erasing.RLock()
+	defer s.recent.erasing.RUnlock()
 	now := s.deps.Now()
 	id, err := hex.DecodeString(f.PredictionID)
 	if err != nil || len(id) != 16 {

@@ -28,6 +28,8 @@ type prediction struct {
 // contain no pointers, so that the garbage collector, which runs often while the server is busy,
 // need not scan them.
 type recentPredictions struct {
+	erasing sync.RWMutex // feedback holds it for reading, from find until its rows are stored
+
 	mu     sync.Mutex // guards the fields below
 	order  map[[16]byte]uint64
 	ring   []remembered // prediction n is at n modulo its length

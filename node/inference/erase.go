@@ -1,0 +1,41 @@
+package inference
+
+import (
+	"slices"
+
+	"choir.example/model"
+	"choir.example/model/data"
+	"choir.example/node/store"
+)
+
+// DeleteImport deletes an import from the store, and forgets the predictions by which feedback
+// could bring its rows back: all for the import of feedback, and otherwise those whose histories
+// came from the store.
+func (s *Server) DeleteImport(id string) (store.Import, error) {
+	s.recent.erasing.Lock()
+	defer s.recent.erasing.Unlock()
+	before := s.deps.Store.Revision()
+	deleted, err := s.deps.Store.Delete(id)
+	if s.deps.Store.Revision() != before { // the rows may be gone despite an error
+		s.recent.erase(func(m *model.Model) bool {
+			return err != nil || deleted.ID == store.FeedbackID || slices.ContainsFunc(m.Schema.Columns,
+				func(c data.Column) bool { return c.Kind == data.Sequence && c.Of != "" })
+		})
+	}
+	return deleted, err
+}
+
+// erase forgets the predictions of some models, and overwrites their inputs.
+func (m *recentPredictions) erase(of func(*model.Model) bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for id, n := range m.order {
+		r := m.ring[n%uint64(len(m.ring))]
+		if !of(m.models[r.model].model) {
+			continue
+		}
+		if delete(m.order, id); r.width > 0 {
+			clear(m.blocks[r.block-m.gone].values[r.offset:][:r.count*r.width])
+		}
+	}
+}
