@@ -16,6 +16,7 @@ import (
 	"choir.example/internal/kind"
 	"choir.example/model/data"
 	"choir.example/node"
+	"choir.example/node/store"
 	"choir.example/privacy/seal"
 )
 
@@ -303,6 +304,8 @@ func importHint(err error) error {
 		return err
 	case errors.Is(err, node.ErrDiskFull):
 		cure = "free disk space and import the file again"
+	case errors.Is(err, store.ErrTooLarge):
+		cure = "delete older imports with choir data delete, or use a 64-bit choir"
 	case errors.Is(err, node.ErrNotStored):
 		cure = "the file is fine: give the node more memory or disk space, and import the file again"
 	case cure != "":

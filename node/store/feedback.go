@@ -53,6 +53,9 @@ func (s *Store) addExample(id string, row data.Row, at time.Time) error {
 	}
 	next.Rows, next.Train, next.Time = next.Rows+1, next.Train+1, at.UTC()
 	err = s.update(func(tx *bbolt.Tx) error {
+		if err := s.checkGrowth(tx, len(plain)); err != nil {
+			return err
+		}
 		b, err := tx.Bucket(bucketRows).CreateBucketIfNotExists([]byte(next.ID))
 		if err != nil {
 			return err

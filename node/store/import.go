@@ -251,6 +251,9 @@ func (s *Store) updateRows(f func(tx *bbolt.Tx) error) error {
 
 // flush writes the pending rows.
 func (f *importWriter) flush(tx *bbolt.Tx) error {
+	if err := f.store.checkGrowth(tx, f.bytes); err != nil {
+		return err
+	}
 	b, err := tx.Bucket(bucketRows).CreateBucketIfNotExists([]byte(f.record.ID))
 	if err != nil {
 		return err

@@ -16,7 +16,7 @@ import (
 // A bbolt file never shrinks: it keeps the space of deleted rows for later ones. An import of
 // gigabytes that fails at its last row would cost gigabytes forever. shrink copies the remaining
 // data to a new file if that is worth it, and replaces the old file. Readers continue meanwhile;
-// the caller and writers wait. If the disk has no room for the copy, the space stays in the file
+// the caller and writers wait. If there is no room for the copy, the space stays in the file
 // for later rows.
 func (s *Store) shrink() error {
 	var old *bbolt.DB
@@ -24,7 +24,7 @@ func (s *Store) shrink() error {
 		old, err = s.moveToSmaller()
 		return err
 	})
-	if IsDiskFull(err) {
+	if IsDiskFull(err) || isTooLarge(err) {
 		err = s.update(func(tx *bbolt.Tx) error {
 			left, err := leftovers(tx)
 			for _, id := range left {

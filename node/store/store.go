@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
 	"runtime/debug"
@@ -54,6 +55,7 @@ func Parts() []Part { return []Part{Train, Validation, Held} }
 //	         erased   ids whose keys must not exist any more
 type Store struct {
 	path     string
+	largest  int64                    // size in bytes up to which it takes rows
 	db       atomic.Pointer[bbolt.DB] // shrink replaces it
 	writes   sync.Mutex               // held while writing to db or replacing it
 	box      *seal.Box
@@ -102,7 +104,8 @@ func Open(dir string, dataKey *seal.Box) (*Store, error) {
 const damageCure = "remove it, and restore a backup or import the data again"
 
 func openStore(path string, box *seal.Box) (*Store, error) {
-	s := &Store{path: path, box: box, now: time.Now, changed: make(chan struct{}, 1)}
+	s := &Store{path: path, box: box, now: time.Now, changed: make(chan struct{}, 1),
+		largest: largestStore()}
 	_, missing := os.Lstat(path)
 	err := s.verify()
 	if err == nil {
@@ -121,6 +124,8 @@ func openError(path string, err error) error {
 	switch {
 	case errors.Is(err, berrors.ErrTimeout):
 		return fmt.Errorf("open store %s: another process uses this directory; stop that process, or use another directory", path)
+	case isTooLarge(err):
+		return fmt.Errorf("open store %s: %w; %s", path, diskError(err), tooLargeCure)
 	case errors.Is(err, errDamaged):
 		return fmt.Errorf("open store %s: %w; %s", path, err, damageCure)
 	}
@@ -140,8 +145,11 @@ var (
 	ErrNoBackup      = errors.New("this is not a backup of a store, or another version of choir made it")
 )
 
-// diskError turns the system's error for a full disk into ErrDiskFull.
+// diskError turns the system's errors for a lack of room into ErrDiskFull and ErrTooLarge.
 func diskError(err error) error {
+	if isTooLarge(err) && !errors.Is(err, ErrTooLarge) {
+		return fmt.Errorf("%w: %w", ErrTooLarge, err)
+	}
 	if IsDiskFull(err) {
 		return fmt.Errorf("%w: %w", ErrDiskFull, err)
 	}
@@ -167,10 +175,11 @@ func (s *Store) verify() error {
 		return errors.New("it is not a file")
 	case info.Size() == 0:
 		return damagef("it is empty")
+	case info.Size() > math.MaxInt: // bbolt keeps the size in an int
+		return fmt.Errorf("%w: it has %d MiB", ErrTooLarge, info.Size()>>20)
 	}
 	if err := s.open(true); err != nil {
-		if outside := (*fs.PathError)(nil); errors.As(err, &outside) ||
-			errors.Is(err, berrors.ErrTimeout) {
+		if isOutside(err) {
 			return err
 		}
 		return fmt.Errorf("%w: %w", errDamaged, err)
