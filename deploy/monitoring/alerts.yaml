@@ -30,8 +30,8 @@ groups:
       - alert: ChoirJobStands
         expr: >-
           max(choir_coordinator_jobs{state=~"running|queued"}) > 0
-          unless max(sum by (instance) (increase(choir_coordinator_rounds_total{end="closed"}[30m]))) > 0
-        for: 10m
+          unless max(sum by (instance) (increase(choir_coordinator_rounds_total{end="closed"}[5m]))) > 0
+        for: 30m
         labels: {severity: warning}
         annotations:
           summary: A job runs, and no round has closed for half an hour
@@ -121,11 +121,13 @@ groups:
           summary: The store of node {{ $labels.instance }} is damaged
           description: choir node status on that machine names the rows and the cure.
 
+      # The usual rate is that of the hours in which the node ran. The model must be a day old.
       - alert: ChoirManyAlerts
         expr: >-
           sum by (instance, model) (increase(choir_node_alerts_total[1h])) > 20
           and sum by (instance, model) (increase(choir_node_alerts_total[1h]))
-          > 3 * sum by (instance, model) (increase(choir_node_alerts_total[1d] offset 1h)) / 24
+          > 3 * sum by (instance, model) (avg_over_time(rate(choir_node_alerts_total[10m])[1d:10m] offset 1h)) * 3600
+          and sum by (instance, model) (count_over_time(choir_node_alerts_total[1d] offset 1d))
         labels: {severity: warning}
         annotations:
           summary: Model {{ $labels.model }} raises three times its usual alerts on {{ $labels.instance }}

@@ -56,7 +56,8 @@ func build(root, work string, id identity, all []binary) ([]binary, error) {
 	for i := range all {
 		b := &all[i]
 		b.path = filepath.Join(work, "choir_"+b.platform())
-		err := compile(root, b.path, id, "GOOS="+b.os, "GOARCH="+b.arch, "GOARM=7", "GOAMD64=v1",
+		// Raspberry Pi OS installs armhf packages on ARMv6, too
+		err := compile(root, b.path, id, "GOOS="+b.os, "GOARCH="+b.arch, "GOARM=6", "GOAMD64=v1",
 			"GOARM64=v8.0")
 		if err != nil {
 			return nil, fmt.Errorf("build for %s: %w", b.platform(), err)

@@ -46,6 +46,10 @@ var installed = []struct {
 		to: "/usr/lib/systemd/system/choir-coordinator.service", change: unit},
 	{from: "deploy/systemd/choir-node.service", to: "/usr/lib/systemd/system/choir-node.service",
 		change: unit},
+	{from: "deploy/systemd/choir-trainer.socket", to: "/usr/lib/systemd/system/choir-trainer.socket",
+		change: unit},
+	{from: "deploy/systemd/choir-trainer@.service",
+		to: "/usr/lib/systemd/system/choir-trainer@.service", change: unit},
 }
 
 // scripts are what the package manager runs: postinst, prerm and postrm.

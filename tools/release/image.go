@@ -4,6 +4,7 @@ import (
 	"archive/tar"
 	"bytes"
 	"encoding/json"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
@@ -18,6 +19,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 	"github.com/google/go-containerregistry/pkg/v1/types"
+	"golang.org/x/crypto/x509roots/fallback/bundle"
 )
 
 // user is the user id that the image runs as.
@@ -51,8 +53,10 @@ func writeImage(out, work string, id identity, binaries []binary, shared []file)
 	if err != nil {
 		return err
 	}
-	if err := l.AppendIndex(index,
-		layout.WithAnnotations(map[string]string{"org.opencontainers.image.ref.name": name})); err != nil {
+	// containerd stores a name as it is, and Docker looks it up fully qualified
+	names := map[string]string{"org.opencontainers.image.ref.name": name,
+		"io.containerd.image.name": "docker.io/library/" + name}
+	if err := l.AppendIndex(index, layout.WithAnnotations(names)); err != nil {
 		return err
 	}
 	older, err := dockerManifest(name, first)
@@ -118,9 +122,9 @@ func imageOf(id identity, b binary, shared []file) (v1.Image, error) {
 	return mutate.ConfigFile(image, conf)
 }
 
-// layer has the image's files: the binary, a directory for temporary files, and a directory for
-// state that the user owns. The last one contains a copy of deploy/local, so that a first
-// federation needs no other files; engines copy it to each new volume.
+// layer has the image's files: the binary, licences, CA certificates, a directory for temporary
+// files, and a directory for state that the user owns. The last one contains a copy of deploy/local,
+// so that a first federation needs no other files; engines copy it to each new volume.
 func layer(id identity, b binary, shared []file) ([]byte, error) {
 	program, err := os.ReadFile(b.path)
 	if err != nil {
@@ -134,7 +138,17 @@ func layer(id identity, b binary, shared []file) ([]byte, error) {
 	err = errors.Join(add(t, tar.Header{Name: "choir", Mode: 0o755, ModTime: id.time}, program),
 		directory("tmp/", 0o1777, 0), directory("var/", 0o755, 0), directory("var/lib/", 0o755, 0),
 		directory("var/lib/choir/", 0o700, user), directory("var/lib/choir/local/", 0o700, user))
+	readable := func(name string, body []byte) error {
+		return add(t, tar.Header{Name: name, Mode: 0o644, ModTime: id.time}, body)
+	}
+	for _, name := range []string{"etc/", "etc/ssl/", "etc/ssl/certs/", "licenses/"} {
+		err = errors.Join(err, directory(name, 0o755, 0))
+	}
+	err = errors.Join(err, readable("etc/ssl/certs/ca-certificates.crt", authorities()))
 	for _, f := range shared {
+		if f.path == "LICENSE" || f.path == "THIRD_PARTY_LICENSES" {
+			err = errors.Join(err, readable("licenses/"+f.path, f.body))
+		}
 		if name, ok := strings.CutPrefix(f.path, "deploy/local/"); ok {
 			err = errors.Join(err,
 				add(t, tar.Header{Name: "var/lib/choir/local/" + name, Mode: 0o600, Uid: user, Gid: user,
@@ -143,6 +157,18 @@ func layer(id identity, b binary, shared []file) ([]byte, error) {
 	}
 	err = errors.Join(err, t.Close())
 	return layer.Bytes(), err
+}
+
+// authorities returns the public CA certificates, which an https:// proxy needs. They come from a
+// pinned module, so that every machine builds the same image.
+func authorities() []byte {
+	all := []byte("# From Mozilla's NSS trust store. Licence: https://mozilla.org/MPL/2.0/\n")
+	for root := range bundle.Roots() {
+		if root.Constraint == nil { // PEM cannot say that trust is limited
+			all = append(all, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: root.Certificate})...)
+		}
+	}
+	return all
 }
 
 // writeTree writes a directory as a tar.

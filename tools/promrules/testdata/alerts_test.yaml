@@ -1,0 +1,55 @@
+# When alerts fire: promtool test rules alerts_test.yaml
+rule_files: [../../../deploy/monitoring/alerts.yaml]
+tests:
+  - name: a new model is steady, and raises five times as many alerts on its second day
+    interval: 1m
+    input_series:
+      - {series: 'choir_node_alerts_total{instance="n1",model="risk"}', values: 0+1x1559 1560+5x70}
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="ChoirManyAlerts",alertstate="firing"})
+        eval_time: 2h
+        exp_samples: []
+      - expr: count(ALERTS{alertname="ChoirManyAlerts",alertstate="firing"})
+        eval_time: 8h
+        exp_samples: []
+      - expr: count(ALERTS{alertname="ChoirManyAlerts",alertstate="firing"})
+        eval_time: 25h
+        exp_samples: []
+      - expr: count(ALERTS{alertname="ChoirManyAlerts",alertstate="firing"})
+        eval_time: 27h
+        exp_samples: [{value: 1}]
+  - name: a shop runs six hours a day
+    interval: 1m
+    input_series:
+      - {series: 'choir_node_alerts_total{instance="n1",model="risk"}', values: 0+1x359 _x1080 0+1x359}
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="ChoirManyAlerts",alertstate="firing"})
+        eval_time: 28h
+        exp_samples: []
+  - name: a job is submitted after an idle hour, and closes no round
+    interval: 1m
+    input_series:
+      - {series: 'choir_coordinator_jobs{instance="c1",state="running"}', values: 0x59 1x40}
+      - {series: 'choir_coordinator_rounds_total{instance="c1",end="closed"}', values: 5x100}
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="ChoirJobStands",alertstate="firing"})
+        eval_time: 72m
+        exp_samples: []
+      - expr: count(ALERTS{alertname="ChoirJobStands",alertstate="firing"})
+        eval_time: 91m
+        exp_samples: [{value: 1}]
+  - name: rounds take 25 minutes, and then stop
+    interval: 1m
+    input_series:
+      - {series: 'choir_coordinator_jobs{instance="c1",state="running"}', values: 1x100}
+      - {series: 'choir_coordinator_rounds_total{instance="c1",end="closed"}', values: 0x24 1x24 2x50}
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="ChoirJobStands",alertstate="firing"})
+        eval_time: 49m
+        exp_samples: []
+      - expr: count(ALERTS{alertname="ChoirJobStands",alertstate="firing"})
+        eval_time: 79m
+        exp_samples: []
+      - expr: count(ALERTS{alertname="ChoirJobStands",alertstate="firing"})
+        eval_time: 86m
+        exp_samples: [{value: 1}]

@@ -1,0 +1,48 @@
+package main
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// A failure of systemd does not leave the package half configured. The scripts find only stand-ins
+// for the programs that they call.
+func TestScriptsSurviveSystemd(t *testing.T) {
+	dir := t.TempDir()
+	for name, code := range map[string]string{"getent": "2", "useradd": "0", "install": "0",
+		"systemctl": "1", "deb-systemd-invoke": "1"} {
+		program := "#!/bin/sh\necho " + name + " $*\nexit " + code
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(program), 0o700); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, c := range []struct{ script, action, want string }{
+		{"postinst", "configure", "did not restart"}, {"postinst", "configure", "nologin choir-trainer"},
+		{"prerm", "remove", "did not stop"}, {"postrm", "remove", "daemon-reload"},
+	} {
+		text, err := scripts.ReadFile("debian/" + c.script)
+		if err != nil {
+			t.Fatal(err)
+		}
+		sh := exec.Command("sh", "-c", strings.ReplaceAll(string(text), "/run/systemd/system", dir),
+			c.script, c.action, "1.0")
+		sh.Env = []string{"PATH=" + dir}
+		if out, err := sh.CombinedOutput(); err != nil || !strings.Contains(string(out), c.want) {
+			t.Errorf("%s: %v\n%s", c.script, err, out)
+		}
+	}
+}
+
+func TestPackageHasAllUnits(t *testing.T) {
+	units, _ := filepath.Glob("../../deploy/systemd/choir-*")
+	s := stage{dir: t.TempDir()}
+	for _, path := range units {
+		s.install(file{path: strings.TrimPrefix(path, "../../")})
+	}
+	if len(units) == 0 || len(s.contents) != 2*len(units) { // as an example, and for systemd
+		t.Errorf("%v are installed as %v", units, s.contents)
+	}
+}
