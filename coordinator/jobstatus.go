@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -120,7 +121,7 @@ func jobStatus(s *state.State, j *state.Job) *choirv1.JobStatus {
 	out := &choirv1.JobStatus{Name: j.Name, State: j.Shown(), Round: j.Trained, EarlyRound: j.Early,
 		BestRound: j.Best.Round}
 	out.Release, out.Reason = s.Result(j)
-	out.Reason = withCanaryNote(s, j, out.Reason)
+	out.Reason = cmp.Or(rounds.ApprovalReason(s, j), withCanaryNote(s, j, out.Reason))
 	if made, ok := s.Made(j); ok && (j.State == state.JobFinished || j.Wakes > 0) {
 		out.Variants, out.ReleasedRound = variantStatuses(made), made.Round
 	}

@@ -154,6 +154,9 @@ func (c *Coordinator) submit(
 		req.Spec.LongestMs = uint64(rounds.LongestAttempt.Milliseconds())
 	}
 	cmd := &choirv1.SubmitJob{Spec: req.Spec, TimeMs: c.deps.Now().UnixMilli()}
+	if cmd.Baseline, err = c.rounds.FirstBaseline(ctx, req.Spec); err != nil {
+		return nil, rpcError("submit job", err)
+	}
 	if len(req.Spec.StartModel) > 0 || jobspec.IsPrivate(req.Spec) ||
 		c.replica.State().Speaks() >= protocol.V2 {
 		cmd.By = caller(ctx).Name

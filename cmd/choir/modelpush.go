@@ -37,6 +37,7 @@ func (modelPush) Help() string {
 	return `Coordinators make the variants, measure them, and release those within the usual gates. This runs
 as a job of no rounds, which the command follows to its end. The audit log names the operator.
 A model that measures worse than the served release is published too, with a warning.
+If the policy asks for an approval, the job waits for an officer's choir job approve.
 
 PyTorch and others write their tensors with safetensors. Such a file needs --like purchase, or
 purchase@3 for a version. It has that model's tensors in float32, with their names or in shapes that

@@ -84,11 +84,8 @@ func (c *jobApprove) Run(ctx context.Context, t *cli.Terminal) error {
 			terms = r
 		}
 		if r, ok := r.(*audit.StartModel); ok && r.Job == c.Name {
-			start = "; " + audit.UncoveredStart
+			start = "; " + startText(r, terms)
 		}
-	}
-	if !terms.Protects() {
-		start = ""
 	}
 	if err := o.decide(ctx, &audit.Decision{Action: audit.DecideApprove, Job: c.Name,
 		Terms: terms.Digest(), Reason: c.Reason}); err != nil {
@@ -98,13 +95,25 @@ func (c *jobApprove) Run(ctx context.Context, t *cli.Terminal) error {
 		"job %s is approved: %s%s", c.Name, terms, start)
 }
 
+// startText says where a job's first model comes from.
+func startText(r *audit.StartModel, terms *audit.JobTerms) string {
+	switch {
+	case terms.Protects():
+		return audit.UncoveredStart
+	case r.Model == "":
+		return "its model comes from a file of operator " + r.By
+	}
+	return fmt.Sprintf("starts from release %d of %s", r.Version, r.Model)
+}
+
 // jobHalt is `choir job halt`.
 type jobHalt struct{ jobDecision }
 
 // Help is the text of --help.
 func (jobHalt) Help() string {
 	return `Stops the job after the current round, without a release. Operators cannot continue it
-until an officer approves it. Its earlier releases stay.
+until an officer approves it. Its earlier releases stay, but nobody can promote them or roll back
+to them.
 
 Example: choir job halt purchase --reason complaint --context olga`
 }

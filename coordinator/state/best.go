@@ -31,7 +31,7 @@ func comparesRounds(spec *choirv1.JobSpec) bool {
 // one. It compares committed integers, so all replicas agree.
 func (j *Job) compareRound(spec *choirv1.JobSpec, r *Round) {
 	// The first round and one that starts from the served model evaluate a model of no training round.
-	if !comparesRounds(spec) || j.Trained == 0 || r.Model == j.Served {
+	if !comparesRounds(spec) || j.Trained == 0 || r.Model == j.Served || r.Model == j.From {
 		return
 	}
 	if r.Evaluation[0].Examples == 0 { // too few nodes evaluated it

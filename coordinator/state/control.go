@@ -115,7 +115,7 @@ func (t *transition) continueJob(j *Job, rounds uint64) error {
 		spec.Rounds = t.lastRound(j, spec) + min(rounds, 1<<32)
 		j.Early, j.Best.Worse, j.Wakes = 0, 0, 0
 		if spec.EveryMs > 0 {
-			j.Served = t.servedModel(j, spec)
+			j.Served = t.stillToBeat(j, spec)
 		}
 	}
 	if err := checkRunnable(spec, t.readsContents()); err != nil {

@@ -375,6 +375,7 @@ func (t *transition) submitJob(c *choirv1.SubmitJob) error {
 		t.record(&audit.StartModel{Job: c.Spec.Name, Blob: model, Model: c.Spec.Start.GetModel(),
 			Version: c.Spec.Start.GetVersion(), By: c.By})
 	}
+	t.firstBaseline(t.Jobs[c.Spec.Name], c)
 	return nil
 }
 

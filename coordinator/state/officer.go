@@ -1,10 +1,12 @@
 package state
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"fmt"
 	"strings"
 
+	"choir.example/internal/protocol"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -21,7 +23,7 @@ func (s *State) NextDecision() uint64 {
 	return audit.NextDecision(s.Policy.Decided, s.Restored.number())
 }
 
-// AwaitsApproval reports whether a job opens no round until an officer approves it.
+// AwaitsApproval reports whether a job needs an approval for its next round or release.
 func (s *State) AwaitsApproval(j *Job) bool {
 	return j.Approved == "" && audit.NeedsApproval(s.Policy.Required, s.Ledger, j.Name)
 }
@@ -43,6 +45,7 @@ func (t *transition) decide(c *choirv1.Decide) error {
 	if err := d.Check(t.Cluster, t.NextDecision(), j.Terms, known && !officer.Replaced); err != nil {
 		return fmt.Errorf("decision refused: %w", err)
 	}
+	t.beginOversight()
 	t.date(c.TimeMs)
 	t.record(d)
 	t.Policy.Decided = d.Number
@@ -67,8 +70,64 @@ func (t *transition) requireOfficer(c *choirv1.RequireOfficer) error {
 		return fmt.Errorf("coordinator %q does not exist", c.Coordinator)
 	}
 	if !t.Policy.Required {
+		t.beginOversight()
 		t.Policy.Required = true
 		t.record(&audit.OfficerRequired{Coordinator: c.Coordinator})
 	}
 	return nil
+}
+
+// beginOversight precedes each change of the policy, and records the protocol before the first.
+// Until then permitRelease refuses nothing, and older programs can read the log.
+func (t *transition) beginOversight() {
+	if t.Policy == (Policy{}) {
+		t.recordProtocol()
+	}
+}
+
+// recordProtocol tells the verifier which rules hold from here on.
+func (t *transition) recordProtocol() {
+	if t.Speaks() >= protocol.V3 {
+		t.record(&audit.ProtocolAdopted{Version: t.Speaks()})
+	}
+}
+
+// permitRelease is the rule for every way in which a model reaches more nodes: training,
+// recurrence, push, rollback and promotion. The job that made the model must not be halted, and
+// must be approved if the policy asks for that.
+func (s *State) permitRelease(r Release) error {
+	if s.Speaks() < protocol.V3 {
+		return nil
+	}
+	approved, halted := s.standing(r.Job)
+	why := "has no officer's approval"
+	if halted {
+		why = "was halted by an officer"
+	} else if approved || !audit.NeedsApproval(s.Policy.Required, s.Ledger, r.Job) {
+		return nil
+	}
+	cure := "an officer allows it with choir job approve " + r.Job
+	if s.Jobs[r.Job] == nil {
+		cure = "the job is deleted, so push the model and have an officer approve the push"
+	}
+	return fmt.Errorf("release %s: %w: its job %s %s; %s", r.Model, ErrState, r.Job, why, cure)
+}
+
+// standing returns what officers last decided about a job. For a deleted job only the log knows.
+func (s *State) standing(job string) (approved, halted bool) {
+	if j := s.Jobs[job]; j != nil {
+		return j.Approved != "", j.Halted != ""
+	}
+	for i := s.Log.Size(); i > 0 && s.Policy.Decided > 0; i-- {
+		raw := s.Log.Record(i - 1)
+		if !bytes.Contains(raw, []byte(job)) { // saves decoding
+			continue
+		}
+		record, _ := audit.Decode(raw) // Apply has encoded it
+		if d, ok := record.(*audit.Decision); ok && d.Job == job {
+			holds := d.Number > audit.NumbersAfter(s.Restored.number()) // a restore drops approvals
+			return d.Action == audit.DecideApprove && holds, d.Action == audit.DecideHalt
+		}
+	}
+	return false, false
 }

@@ -99,6 +99,13 @@ var fieldVersions = map[protoreflect.FullName]uint32{
 
 	"choir.v1.JobSpec.longest_ms": protocol.V3,
 
+	"choir.v1.SubmitJob.baseline":  protocol.V3,
+	"choir.v1.ControlJob.baseline": protocol.V3,
+	"choir.v1.Baseline.version":    protocol.V3,
+	"choir.v1.Baseline.comparable": protocol.V3,
+	"choir.v1.Baseline.start":      protocol.V3,
+	"choir.v1.Baseline.statistics": protocol.V3,
+
 	"choir.v1.JobSpec.schema_blob": protocol.V3,
 
 	"choir.v1.RemoveCoordinator.resignation": protocol.V3,
@@ -212,6 +219,9 @@ func (t *transition) adoptProtocol(c *choirv1.AdoptProtocol) error {
 		return fmt.Errorf("adopt protocol %d: it is in force, or the voters have changed since they were asked", c.Version)
 	}
 	t.Protocol = c.Version
+	if t.Policy != (Policy{}) {
+		t.recordProtocol()
+	}
 	return nil
 }
 

@@ -2,6 +2,7 @@ package state
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -75,7 +76,8 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 		if err := checkTime(c.TimeMs); err != nil {
 			return err
 		}
-		if why := j.whyNotReleased(jobspec.Task(spec), served, measured[0]); why != "" {
+		why := cmp.Or(t.whyOvertaken(j, spec), j.whyNotReleased(jobspec.Task(spec), served, measured[0]))
+		if why != "" {
 			t.beginRest(j, spec, c.TimeMs, why)
 			return nil
 		}
@@ -103,7 +105,9 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 	if rel.Withheld() == "" {
 		rel.Canary = t.drawCanary(rel.Model, j.Name, spec.CanaryPercent)
 	}
-	t.addRelease(rel)
+	if err := t.addRelease(rel); err != nil {
+		return err
+	}
 	if spec.EveryMs > 0 {
 		t.beginRest(j, spec, c.TimeMs, "")
 		return nil

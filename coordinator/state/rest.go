@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"choir.example/internal/protocol"
 	"choir.example/model/task"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
@@ -42,6 +43,12 @@ func (t *transition) trainAgain(j *Job, c *choirv1.ControlJob) error {
 		return fmt.Errorf("train job %s again: %w", j.Name, ErrStale)
 	}
 	spec := j.MustSpec()
+	if why, err := t.whyHeld(j, spec, c.Baseline); err != nil {
+		return err
+	} else if why != "" {
+		j.Wakes, j.Reason = c.TimeMs+int64(spec.EveryMs), why
+		return nil
+	}
 	spec.Rounds = t.lastRound(j, spec) + spec.EveryRounds
 	if err := checkRunnable(spec, t.readsContents()); err != nil {
 		return err
@@ -55,7 +62,7 @@ func (t *transition) trainAgain(j *Job, c *choirv1.ControlJob) error {
 	j.Wakes, j.Reason, j.Early, j.Best = 0, "", 0, Best{}
 	t.record(&audit.JobControlled{Job: j.Name, Action: actionAgain, Rounds: spec.EveryRounds,
 		Spec: sha256.Sum256(j.Spec)})
-	return nil
+	return t.follow(j, spec, c.Baseline)
 }
 
 // servedModel returns the float32 model of the job's newest release that nodes can serve, zero if
@@ -74,6 +81,9 @@ func (s *State) served(j *Job, spec *choirv1.JobSpec) (Release, bool) {
 
 // checkUnneeded refuses to delete the release from which a job with every_ms trains again.
 func (s *State) checkUnneeded(r Release) error {
+	if s.Speaks() >= protocol.V3 {
+		return s.checkNoBaseline(r)
+	}
 	j, ok := s.Jobs[r.Job]
 	if !ok {
 		return nil

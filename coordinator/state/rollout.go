@@ -151,8 +151,7 @@ func (t *transition) rollBack(c *choirv1.RollBack) error {
 	again := old
 	again.Version, again.Index, again.From, again.By = t.nextRelease(c.Model), t.index, c.Version, c.By
 	again.Canary = t.drawCanary(c.Model, old.Job, c.CanaryPercent)
-	t.addRelease(again)
-	return nil
+	return t.addRelease(again)
 }
 
 // whyNotBack says why a release cannot be released again, empty if it can.
@@ -191,6 +190,9 @@ func (t *transition) promoteRelease(c *choirv1.PromoteRelease) error {
 		return fmt.Errorf("promote release %d of %s: %w: its files are deleted", c.Version, c.Model,
 			ErrState)
 	}
+	if err := t.permitRelease(r); err != nil {
+		return err
+	}
 	r.Canary = Canary{}
 	t.replaceRelease(r)
 	t.record(&audit.RolledOut{Model: r.Model, Version: r.Version, Percent: 100, By: c.By,
@@ -199,7 +201,10 @@ func (t *transition) promoteRelease(c *choirv1.PromoteRelease) error {
 }
 
 // addRelease adds a release and its records to the log.
-func (t *transition) addRelease(r Release) {
+func (t *transition) addRelease(r Release) error {
+	if err := t.permitRelease(r); err != nil {
+		return err
+	}
 	t.Releases = maps.Clone(t.Releases)
 	t.Releases[r.Model] = append(slices.Clone(t.Releases[r.Model]), r)
 	if r.From > 0 || r.IsCanary() {
@@ -213,6 +218,7 @@ func (t *transition) addRelease(r Release) {
 		})
 	}
 	t.record(record)
+	return nil
 }
 
 // replaceRelease replaces a release by a changed copy.

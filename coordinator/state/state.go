@@ -177,7 +177,11 @@ type Job struct {
 	Best     Best   `json:",omitzero"` // only in jobs that compare their rounds
 	// when a resting job trains again, in Unix milliseconds; 0: it does not rest
 	Wakes  int64  `json:",omitempty"`
-	Served Digest `json:",omitzero"` // released model that the job trained again from
+	Served Digest `json:",omitzero"` // released model that this run must beat
+	// first model of this run, if it was made from another job's release
+	From Digest `json:",omitzero"`
+	// release of another schema that was served at submission. The job need not beat it.
+	Replaces uint64 `json:",omitempty"`
 	// number of the last training round, if training ended early because models got no better
 	Early uint64 `json:",omitempty"`
 	// number of past training rounds whose models are kept. 0: all, in jobs that are older than

@@ -233,6 +233,10 @@ func about(rec audit.Record) string {
 		return said
 	case *audit.Dated:
 		return time.UnixMilli(rec.TimeMS).UTC().Format(time.DateOnly)
+	case *audit.ProtocolAdopted:
+		return fmt.Sprintf("version %d", rec.Version)
+	case *audit.Baseline:
+		return fmt.Sprintf("%s must beat %s version %d", rec.Job, rec.Model, rec.Version)
 	case *audit.ReleaseDeleted:
 		return fmt.Sprintf("%s version %d", rec.Model, rec.Version)
 	case *audit.RolledOut:

@@ -451,7 +451,7 @@ func TestEveryKindOfRecordIsReadable(t *testing.T) {
 		&audit.RootRotated{}, &audit.CoordinatorRenewed{},
 		&audit.OfficerAdmitted{}, &audit.Restored{}, &audit.RolledOut{}, &audit.StartModel{},
 		&audit.JobTerms{}, &audit.Decision{}, &audit.OfficerRequired{}, &audit.WrittenOff{},
-		&audit.Dated{}, &audit.ReleaseDeleted{},
+		&audit.Dated{}, &audit.ReleaseDeleted{}, &audit.ProtocolAdopted{}, &audit.Baseline{},
 	}
 	for i, r := range records {
 		if r.Kind() != audit.Kind(i+1) {

@@ -43,6 +43,9 @@ type history struct {
 	restored uint64   // number of the last restore, 0 without one
 	before   [][]byte // records before the present one
 
+	protocol uint32               // last recorded protocol version, 0 without one
+	newest   map[string]*Released // by model: last release with a published variant
+
 	ledger    Ledger
 	uncharged map[string]bool // private jobs that are still to be written off after a restore
 	required  bool            // whether every job needs an approval
@@ -57,7 +60,7 @@ func replay(records [][]byte) (*history, error) {
 		tokens: map[string]*tokenHistory{}, used: map[string]int{}, nodes: map[string]*Enrolled{},
 		revoked: map[string]bool{},
 		issuers: map[string][]byte{}, revokedCerts: map[string]bool{}, joins: map[string]*JoinRequested{},
-		officers: map[[32]byte]bool{}, uncharged: map[string]bool{},
+		officers: map[[32]byte]bool{}, uncharged: map[string]bool{}, newest: map[string]*Released{},
 		jobs: map[string]*jobHistory{}, models: map[string]uint64{},
 		releases: map[releaseKey]*Released{}, canaries: map[string]uint64{}, updates: map[[32]byte]bool{},
 	}

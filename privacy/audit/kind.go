@@ -40,6 +40,8 @@ const (
 	KindWrittenOff
 	KindDated
 	KindReleaseDeleted
+	KindProtocolAdopted
+	KindBaseline
 )
 
 // kinds is the table of records. For a new kind, add a constant above, a type with the methods of
@@ -78,6 +80,8 @@ var kinds = [...]recordKind{
 	KindWrittenOff:          kindOf("written off", (*history).writeOff),
 	KindDated:               kindOf("dated", (*history).date),
 	KindReleaseDeleted:      kindOf("release deleted", (*history).deleteRelease),
+	KindProtocolAdopted:     kindOf("protocol adopted", (*history).adopt),
+	KindBaseline:            kindOf("baseline", (*history).setBaseline),
 }
 
 // recordKind tells how to decode and verify records of one kind.
@@ -143,3 +147,5 @@ func (*OfficerRequired) Kind() Kind     { return KindOfficerRequired }
 func (*WrittenOff) Kind() Kind          { return KindWrittenOff }
 func (*Dated) Kind() Kind               { return KindDated }
 func (*ReleaseDeleted) Kind() Kind      { return KindReleaseDeleted }
+func (*ProtocolAdopted) Kind() Kind     { return KindProtocolAdopted }
+func (*Baseline) Kind() Kind            { return KindBaseline }

@@ -93,6 +93,8 @@ var examples = []example{
 	{&WrittenOff{"j", 1, 3, []string{"n"}}, "01 1f 016a 01 03 01016e"},
 	{&Dated{64}, "01 20 8001"},
 	{&ReleaseDeleted{"m", 3}, "01 21 016d 03"},
+	{&ProtocolAdopted{3}, "01 22 03"},
+	{&Baseline{"j", "m", 3, [32]byte{}}, "01 23 016a 016d 03" + strings.Repeat("00", 32)},
 	{&Receipt{Cluster: "shop", Job: "j", Round: 2, Attempt: 1, Node: "n", Update: dig(0xaa),
 		Batch: dig(0xbb), Index: 200},
 		"01 0473686f70 016a 02 01 016e <aa> <bb> c801"},

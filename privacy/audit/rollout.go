@@ -79,7 +79,7 @@ func (h *history) rollOut(r *RolledOut) error {
 		return nil
 	case r.Version == h.canaries[r.Model] && r.Version > 0 && r.Percent == 100 && r.From == 0:
 		delete(h.canaries, r.Model)
-		return nil
+		return h.permitRelease(h.newest[r.Model])
 	}
 	return fmt.Errorf("release %d of model %s was rolled out from release %d to %d %% of the nodes, which was not possible at that time",
 		r.Version, r.Model, r.From, r.Percent)
@@ -93,7 +93,7 @@ func (h *history) releaseAgain(a *RolledOut, r *Released) error {
 			r.Version, r.Model, a.From)
 	}
 	h.keep(r)
-	return nil
+	return h.permitRelease(r)
 }
 
 // keep notes a release that passed its checks.
@@ -102,7 +102,7 @@ func (h *history) keep(r *Released) {
 	if !slices.ContainsFunc(r.Variants, func(v Variant) bool { return v.Published }) {
 		return
 	}
-	h.jobs[r.Job].served = r.Variants[0].Blob
+	h.jobs[r.Job].served, h.newest[r.Model] = r.Variants[0].Blob, r
 	delete(h.canaries, r.Model)
 	if a := h.announced; a != nil && a.Percent < 100 {
 		h.canaries[r.Model] = r.Version

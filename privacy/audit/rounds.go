@@ -26,6 +26,8 @@ type jobHistory struct {
 	paused   bool                // whether no round may open
 	resting  bool                // whether it waits until it is told to train again
 	served   [32]byte            // float32 model of the newest release with a published variant
+	baseline [32]byte            // float32 model of another job that it last had to beat
+	woke     int                 // number of the record that last made it train again
 	stopping bool                // whether it stops when its open round ends
 	released uint64              // last training round at the time of the last release
 	given    bool                // whether it started from a given model, without statistics
@@ -360,6 +362,9 @@ func (j *jobHistory) measured(round uint64, variants []Variant) bool {
 		from = 1 + slices.Index(j.tested[1:], j.made[round])
 	}
 	own := j.tested[from:]
+	if last := len(own) - 1; last > 0 && own[last] == j.baseline {
+		own = own[:last]
+	}
 	if other := slices.IndexFunc(own[1:], j.anyMade); other >= 0 {
 		own = own[:1+other]
 	}
@@ -418,7 +423,7 @@ func (h *history) release(r *Released) error {
 	}
 	j.released = j.trained
 	h.keep(r)
-	return nil
+	return h.permitRelease(r)
 }
 
 func (h *history) endJob(r *JobEnded) error {
@@ -476,6 +481,7 @@ func (h *history) control(r *JobControlled) error {
 		lawful = j.ended == "" && !j.paused && !j.stopping && j.resting && r.Rounds > 0
 		j.continueJob(r.Rounds)
 		j.startFromServed()
+		j.woke = len(h.before)
 	case "delete":
 		lawful = lawful && j.ended != ""
 	default:

@@ -155,11 +155,10 @@ func (h *history) setTerms(r *JobTerms) error {
 
 // permit checks a round against the job's terms, the officers' decisions and the ledger.
 func (h *history) permit(j *jobHistory, r *RoundOpened) error {
+	if err := h.allowed(r.Job); err != nil {
+		return err
+	}
 	switch {
-	case j.halted:
-		return errors.New("an officer has halted the job")
-	case !j.approved && NeedsApproval(h.required, h.ledger, r.Job):
-		return errors.New("no officer has approved the job")
 	case j.terms != nil && r.MinimumCohort != j.terms.MinimumCohort:
 		return errors.New("its minimum cohort is not that of the job's terms")
 	case j.terms.Protects() && r.RoundKind == roundEvaluation:

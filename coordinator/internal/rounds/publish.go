@@ -63,7 +63,11 @@ func (rs *Rounds) withBest(
 // log, which decides by exact integers whether a variant passes its gate.
 // spent says why a private job ends early, if it does.
 func (rs *Rounds) publish(ctx context.Context, term uint64, job, spent string) error {
-	j := rs.Replica.State().Jobs[job]
+	s := rs.Replica.State()
+	j := s.Jobs[job]
+	if s.AwaitsApproval(j) {
+		return rs.Replica.Pause(ctx, restingAgain)
+	}
 	p, err := rs.ParsedJob(j)
 	if err != nil {
 		return err

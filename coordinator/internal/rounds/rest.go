@@ -17,5 +17,13 @@ func (rs *Rounds) rest(ctx context.Context, term uint64, j *state.Job) error {
 	if now < j.Wakes {
 		return rs.Replica.Pause(ctx, restingAgain)
 	}
-	return rs.ProposeAsLeader(ctx, state.Again(j.Name, now, term))
+	p, err := rs.ParsedJob(j)
+	if err != nil {
+		return err
+	}
+	cmd := state.Again(j.Name, now, term)
+	if cmd.GetControlJob().Baseline, err = rs.baseline(ctx, p); err != nil {
+		return err
+	}
+	return rs.ProposeAsLeader(ctx, cmd)
 }

@@ -159,14 +159,8 @@ func rivals(
 // WaitReason says what a job's next round lacks. It is empty if the round lacks nothing.
 func WaitReason(s *state.State, j *state.Job, all Sightings) string {
 	spec, kind, more := next(j)
-	if !more {
-		return ""
-	}
-	if s.BudgetSpent(j) != "" {
-		return "" // it is about to end
-	}
-	if s.AwaitsApproval(j) {
-		return "waits for an officer's approval: choir job approve " + j.Name
+	if !more || s.BudgetSpent(j) != "" || s.AwaitsApproval(j) {
+		return ApprovalReason(s, j)
 	}
 	a := attend(s, j.Name, spec, kind, all)
 	want, least := int(spec.Goal), int(spec.MinimumCohort)
@@ -206,4 +200,12 @@ func where(spec *choirv1.JobSpec) string {
 		return ""
 	}
 	return " (" + strings.Join(all, ", ") + ")"
+}
+
+// ApprovalReason says that a job's next round or release waits for an officer, if it does.
+func ApprovalReason(s *state.State, j *state.Job) string {
+	if j.Active() != nil || !HasWork(j) || j.Wakes > 0 || !s.AwaitsApproval(j) {
+		return ""
+	}
+	return "waits for an officer's approval: choir job approve " + j.Name
 }

@@ -4582,6 +4582,8 @@ type NodeStatus struct {
 	CertificateExpiresMs int64         `protobuf:"varint,13,opt,name=certificate_expires_ms,json=certificateExpiresMs,proto3" json:"certificate_expires_ms,omitempty"` // Unix time; 0 if unknown
 	Report               *NodeReport   `protobuf:"bytes,14,opt,name=report,proto3" json:"report,omitempty"`                                                            // its latest; absent for nodes before protocol 3
 	Uptake               []*Uptake     `protobuf:"bytes,15,rep,name=uptake,proto3" json:"uptake,omitempty"`                                                            // by model; empty for a revoked node
+	Epsilon              float64       `protobuf:"fixed64,20,opt,name=epsilon,proto3" json:"epsilon,omitempty"`                                                        // spent over all private jobs
+	Delta                float64       `protobuf:"fixed64,21,opt,name=delta,proto3" json:"delta,omitempty"`                                                            // of epsilon
 	unknownFields        protoimpl.UnknownFields
 	sizeCache            protoimpl.SizeCache
 }
@@ -4719,6 +4721,20 @@ func (x *NodeStatus) GetUptake() []*Uptake {
 		return x.Uptake
 	}
 	return nil
+}
+
+func (x *NodeStatus) GetEpsilon() float64 {
+	if x != nil {
+		return x.Epsilon
+	}
+	return 0
+}
+
+func (x *NodeStatus) GetDelta() float64 {
+	if x != nil {
+		return x.Delta
+	}
+	return 0
 }
 
 // Uptake says how far a node has followed the releases of a model.
@@ -7596,6 +7612,8 @@ type Policy struct {
 	Epsilon         string                 `protobuf:"bytes,2,opt,name=epsilon,proto3" json:"epsilon,omitempty"` // cap of each node over all jobs, a decimal number; empty: none
 	Delta           string                 `protobuf:"bytes,3,opt,name=delta,proto3" json:"delta,omitempty"`
 	NextDecision    uint64                 `protobuf:"varint,4,opt,name=next_decision,json=nextDecision,proto3" json:"next_decision,omitempty"` // number that the next decision must have
+	Spent           float64                `protobuf:"fixed64,5,opt,name=spent,proto3" json:"spent,omitempty"`                                  // highest epsilon that a node has spent over all private jobs
+	SpentDelta      float64                `protobuf:"fixed64,6,opt,name=spent_delta,json=spentDelta,proto3" json:"spent_delta,omitempty"`      // of spent
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -7654,6 +7672,20 @@ func (x *Policy) GetDelta() string {
 func (x *Policy) GetNextDecision() uint64 {
 	if x != nil {
 		return x.NextDecision
+	}
+	return 0
+}
+
+func (x *Policy) GetSpent() float64 {
+	if x != nil {
+		return x.Spent
+	}
+	return 0
+}
+
+func (x *Policy) GetSpentDelta() float64 {
+	if x != nil {
+		return x.SpentDelta
 	}
 	return 0
 }
@@ -9488,8 +9520,9 @@ type SubmitJob struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Spec          *JobSpec               `protobuf:"bytes,1,opt,name=spec,proto3" json:"spec,omitempty"`
 	TimeMs        int64                  `protobuf:"varint,2,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
-	By            string                 `protobuf:"bytes,20,opt,name=by,proto3" json:"by,omitempty"`         // name of the operator; required if the specification names a first model
-	Prices        *Prices                `protobuf:"bytes,21,opt,name=prices,proto3" json:"prices,omitempty"` // empty without protection; absent in older logs
+	By            string                 `protobuf:"bytes,20,opt,name=by,proto3" json:"by,omitempty"`             // name of the operator; required if the specification names a first model
+	Prices        *Prices                `protobuf:"bytes,21,opt,name=prices,proto3" json:"prices,omitempty"`     // empty without protection; absent in older logs
+	Baseline      *Baseline              `protobuf:"bytes,22,opt,name=baseline,proto3" json:"baseline,omitempty"` // of a job with every_ms, if its model has a release
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9548,6 +9581,13 @@ func (x *SubmitJob) GetBy() string {
 func (x *SubmitJob) GetPrices() *Prices {
 	if x != nil {
 		return x.Prices
+	}
+	return nil
+}
+
+func (x *SubmitJob) GetBaseline() *Baseline {
+	if x != nil {
+		return x.Baseline
 	}
 	return nil
 }
@@ -10774,6 +10814,7 @@ type ControlJob struct {
 	KeepModels    uint32                 `protobuf:"varint,4,opt,name=keep_models,json=keepModels,proto3" json:"keep_models,omitempty"` // keep: number of past rounds whose models are kept
 	TimeMs        int64                  `protobuf:"varint,20,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`            // again: the leader's clock
 	Term          uint64                 `protobuf:"varint,21,opt,name=term,proto3" json:"term,omitempty"`                              // again: the leader's term
+	Baseline      *Baseline              `protobuf:"bytes,22,opt,name=baseline,proto3" json:"baseline,omitempty"`                       // again: absent if the model has no release
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10848,6 +10889,13 @@ func (x *ControlJob) GetTerm() uint64 {
 		return x.Term
 	}
 	return 0
+}
+
+func (x *ControlJob) GetBaseline() *Baseline {
+	if x != nil {
+		return x.Baseline
+	}
+	return nil
 }
 
 type EndJob struct {
@@ -11730,6 +11778,75 @@ func (x *RestorationReply) GetRecord() []byte {
 	return nil
 }
 
+// Baseline says how the served release fits a recurring job. A coordinator has read its files.
+type Baseline struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Version       uint64                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	Comparable    bool                   `protobuf:"varint,2,opt,name=comparable,proto3" json:"comparable,omitempty"` // it has the job's schema
+	Start         []byte                 `protobuf:"bytes,3,opt,name=start,proto3" json:"start,omitempty"`            // blob id of it as a model of the job; empty for another architecture
+	Statistics    []byte                 `protobuf:"bytes,4,opt,name=statistics,proto3" json:"statistics,omitempty"`  // blob id of the statistics of start
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Baseline) Reset() {
+	*x = Baseline{}
+	mi := &file_choir_v1_choir_proto_msgTypes[158]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Baseline) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Baseline) ProtoMessage() {}
+
+func (x *Baseline) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[158]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Baseline.ProtoReflect.Descriptor instead.
+func (*Baseline) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{158}
+}
+
+func (x *Baseline) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *Baseline) GetComparable() bool {
+	if x != nil {
+		return x.Comparable
+	}
+	return false
+}
+
+func (x *Baseline) GetStart() []byte {
+	if x != nil {
+		return x.Start
+	}
+	return nil
+}
+
+func (x *Baseline) GetStatistics() []byte {
+	if x != nil {
+		return x.Statistics
+	}
+	return nil
+}
+
 var File_choir_v1_choir_proto protoreflect.FileDescriptor
 
 const file_choir_v1_choir_proto_rawDesc = "" +
@@ -12131,7 +12248,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"page_token\x18\x02 \x01(\tR\tpageToken\"d\n" +
 	"\x0eListNodesReply\x12*\n" +
 	"\x05nodes\x18\x01 \x03(\v2\x14.choir.v1.NodeStatusR\x05nodes\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xbf\x04\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xef\x04\n" +
 	"\n" +
 	"NodeStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x128\n" +
@@ -12149,7 +12266,9 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x0flast_contact_ms\x18\f \x01(\x03R\rlastContactMs\x124\n" +
 	"\x16certificate_expires_ms\x18\r \x01(\x03R\x14certificateExpiresMs\x12,\n" +
 	"\x06report\x18\x0e \x01(\v2\x14.choir.v1.NodeReportR\x06report\x12(\n" +
-	"\x06uptake\x18\x0f \x03(\v2\x10.choir.v1.UptakeR\x06uptake\x1a9\n" +
+	"\x06uptake\x18\x0f \x03(\v2\x10.choir.v1.UptakeR\x06uptake\x12\x18\n" +
+	"\aepsilon\x18\x14 \x01(\x01R\aepsilon\x12\x14\n" +
+	"\x05delta\x18\x15 \x01(\x01R\x05delta\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xbd\x01\n" +
@@ -12362,12 +12481,15 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"disk_bytes\x18\t \x01(\x04R\tdiskBytes\x12\x18\n" +
 	"\atrouble\x18\f \x01(\tR\atrouble\"\x0f\n" +
 	"\rBundleRequest\"\x0f\n" +
-	"\rPolicyRequest\"\x88\x01\n" +
+	"\rPolicyRequest\"\xbf\x01\n" +
 	"\x06Policy\x12)\n" +
 	"\x10officer_required\x18\x01 \x01(\bR\x0fofficerRequired\x12\x18\n" +
 	"\aepsilon\x18\x02 \x01(\tR\aepsilon\x12\x14\n" +
 	"\x05delta\x18\x03 \x01(\tR\x05delta\x12#\n" +
-	"\rnext_decision\x18\x04 \x01(\x04R\fnextDecision\"'\n" +
+	"\rnext_decision\x18\x04 \x01(\x04R\fnextDecision\x12\x14\n" +
+	"\x05spent\x18\x05 \x01(\x01R\x05spent\x12\x1f\n" +
+	"\vspent_delta\x18\x06 \x01(\x01R\n" +
+	"spentDelta\"'\n" +
 	"\rDecideRequest\x12\x16\n" +
 	"\x06record\x18\x01 \x01(\fR\x06record\"\r\n" +
 	"\vDecideReply\"*\n" +
@@ -12513,12 +12635,13 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x1d\n" +
 	"\n" +
 	"public_key\x18\x04 \x01(\fR\tpublicKey\x12\x17\n" +
-	"\atime_ms\x18\x05 \x01(\x03R\x06timeMs\"\x85\x01\n" +
+	"\atime_ms\x18\x05 \x01(\x03R\x06timeMs\"\xb5\x01\n" +
 	"\tSubmitJob\x12%\n" +
 	"\x04spec\x18\x01 \x01(\v2\x11.choir.v1.JobSpecR\x04spec\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12\x0e\n" +
 	"\x02by\x18\x14 \x01(\tR\x02by\x12(\n" +
-	"\x06prices\x18\x15 \x01(\v2\x10.choir.v1.PricesR\x06prices\"L\n" +
+	"\x06prices\x18\x15 \x01(\v2\x10.choir.v1.PricesR\x06prices\x12.\n" +
+	"\bbaseline\x18\x16 \x01(\v2\x12.choir.v1.BaselineR\bbaseline\"L\n" +
 	"\x06Prices\x12\x14\n" +
 	"\x05entry\x18\x01 \x03(\x03R\x05entry\x12\x14\n" +
 	"\x05round\x18\x02 \x03(\x03R\x05round\x12\x16\n" +
@@ -12625,7 +12748,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"SignRoster\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x16\n" +
 	"\x06signer\x18\x02 \x01(\tR\x06signer\x12\x1c\n" +
-	"\tsignature\x18\x03 \x01(\fR\tsignature\"\x9c\x01\n" +
+	"\tsignature\x18\x03 \x01(\fR\tsignature\"\xcc\x01\n" +
 	"\n" +
 	"ControlJob\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
@@ -12634,7 +12757,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\vkeep_models\x18\x04 \x01(\rR\n" +
 	"keepModels\x12\x17\n" +
 	"\atime_ms\x18\x14 \x01(\x03R\x06timeMs\x12\x12\n" +
-	"\x04term\x18\x15 \x01(\x04R\x04term\"\\\n" +
+	"\x04term\x18\x15 \x01(\x04R\x04term\x12.\n" +
+	"\bbaseline\x18\x16 \x01(\v2\x12.choir.v1.BaselineR\bbaseline\"\\\n" +
 	"\x06EndJob\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x16\n" +
@@ -12690,7 +12814,16 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x12RestorationRequest\x12\x14\n" +
 	"\x05later\x18\x01 \x01(\x04R\x05later\"*\n" +
 	"\x10RestorationReply\x12\x16\n" +
-	"\x06record\x18\x01 \x01(\fR\x06record*q\n" +
+	"\x06record\x18\x01 \x01(\fR\x06record\"z\n" +
+	"\bBaseline\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x1e\n" +
+	"\n" +
+	"comparable\x18\x02 \x01(\bR\n" +
+	"comparable\x12\x14\n" +
+	"\x05start\x18\x03 \x01(\fR\x05start\x12\x1e\n" +
+	"\n" +
+	"statistics\x18\x04 \x01(\fR\n" +
+	"statistics*q\n" +
 	"\tRoundKind\x12\x1a\n" +
 	"\x16ROUND_KIND_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15ROUND_KIND_STATISTICS\x10\x01\x12\x14\n" +
@@ -12781,7 +12914,7 @@ func file_choir_v1_choir_proto_rawDescGZIP() []byte {
 }
 
 var file_choir_v1_choir_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 163)
+var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 164)
 var file_choir_v1_choir_proto_goTypes = []any{
 	(RoundKind)(0),                    // 0: choir.v1.RoundKind
 	(Stage)(0),                        // 1: choir.v1.Stage
@@ -12943,17 +13076,18 @@ var file_choir_v1_choir_proto_goTypes = []any{
 	(*BackupRequest)(nil),             // 157: choir.v1.BackupRequest
 	(*RestorationRequest)(nil),        // 158: choir.v1.RestorationRequest
 	(*RestorationReply)(nil),          // 159: choir.v1.RestorationReply
-	nil,                               // 160: choir.v1.PollRequest.VersionsEntry
-	nil,                               // 161: choir.v1.CreateTokenRequest.LabelsEntry
-	nil,                               // 162: choir.v1.TokenStatus.LabelsEntry
-	nil,                               // 163: choir.v1.NodeStatus.LabelsEntry
-	nil,                               // 164: choir.v1.CreateToken.LabelsEntry
+	(*Baseline)(nil),                  // 160: choir.v1.Baseline
+	nil,                               // 161: choir.v1.PollRequest.VersionsEntry
+	nil,                               // 162: choir.v1.CreateTokenRequest.LabelsEntry
+	nil,                               // 163: choir.v1.TokenStatus.LabelsEntry
+	nil,                               // 164: choir.v1.NodeStatus.LabelsEntry
+	nil,                               // 165: choir.v1.CreateToken.LabelsEntry
 }
 var file_choir_v1_choir_proto_depIdxs = []int32{
 	9,   // 0: choir.v1.CatchUpReply.chain:type_name -> choir.v1.RosterLink
 	122, // 1: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
 	14,  // 2: choir.v1.PollRequest.done:type_name -> choir.v1.RoundKey
-	160, // 3: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
+	161, // 3: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
 	14,  // 4: choir.v1.PollRequest.finished:type_name -> choir.v1.RoundKey
 	21,  // 5: choir.v1.PollRequest.declined:type_name -> choir.v1.Decline
 	14,  // 6: choir.v1.PollRequest.uncertain:type_name -> choir.v1.RoundKey
@@ -12995,11 +13129,11 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	43,  // 42: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
 	45,  // 43: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
 	46,  // 44: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
-	161, // 45: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
+	162, // 45: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
 	51,  // 46: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
-	162, // 47: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
+	163, // 47: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
 	56,  // 48: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
-	163, // 49: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
+	164, // 49: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
 	59,  // 50: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
 	17,  // 51: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
 	57,  // 52: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
@@ -13067,125 +13201,127 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	143, // 114: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
 	122, // 115: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
 	13,  // 116: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
-	164, // 117: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
+	165, // 117: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
 	27,  // 118: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
 	127, // 119: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
-	14,  // 120: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
-	0,   // 121: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
-	14,  // 122: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
-	130, // 123: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
-	14,  // 124: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
-	14,  // 125: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
-	14,  // 126: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
-	45,  // 127: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
-	14,  // 128: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
-	14,  // 129: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
-	44,  // 130: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
-	45,  // 131: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
-	14,  // 132: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
-	147, // 133: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	147, // 134: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	2,   // 135: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
-	4,   // 136: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
-	10,  // 137: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
-	5,   // 138: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
-	15,  // 139: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
-	30,  // 140: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
-	33,  // 141: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
-	37,  // 142: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
-	40,  // 143: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
-	47,  // 144: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
-	49,  // 145: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
-	52,  // 146: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
-	54,  // 147: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
-	60,  // 148: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
-	62,  // 149: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
-	64,  // 150: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
-	67,  // 151: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
-	71,  // 152: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
-	75,  // 153: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
-	77,  // 154: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
-	79,  // 155: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
-	69,  // 156: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
-	81,  // 157: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
-	83,  // 158: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
-	92,  // 159: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
-	94,  // 160: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
-	96,  // 161: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
-	96,  // 162: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
-	40,  // 163: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
-	37,  // 164: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
-	100, // 165: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
-	103, // 166: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
-	85,  // 167: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
-	87,  // 168: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
-	157, // 169: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
-	91,  // 170: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
-	90,  // 171: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
-	89,  // 172: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
-	104, // 173: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
-	106, // 174: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
-	158, // 175: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
-	7,   // 176: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
-	108, // 177: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
-	38,  // 178: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
-	37,  // 179: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
-	110, // 180: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
-	115, // 181: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
-	117, // 182: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
-	3,   // 183: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
-	3,   // 184: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
-	11,  // 185: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
-	6,   // 186: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
-	22,  // 187: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
-	32,  // 188: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
-	34,  // 189: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
-	38,  // 190: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
-	41,  // 191: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
-	48,  // 192: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
-	50,  // 193: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
-	53,  // 194: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
-	55,  // 195: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
-	61,  // 196: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
-	63,  // 197: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
-	65,  // 198: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
-	68,  // 199: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
-	72,  // 200: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
-	76,  // 201: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
-	78,  // 202: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
-	80,  // 203: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
-	70,  // 204: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
-	82,  // 205: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
-	84,  // 206: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
-	93,  // 207: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
-	95,  // 208: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
-	97,  // 209: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
-	97,  // 210: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
-	41,  // 211: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
-	38,  // 212: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
-	101, // 213: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
-	38,  // 214: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
-	86,  // 215: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
-	88,  // 216: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
-	38,  // 217: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
-	41,  // 218: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
-	41,  // 219: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
-	95,  // 220: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
-	105, // 221: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
-	107, // 222: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
-	159, // 223: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
-	8,   // 224: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
-	109, // 225: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
-	39,  // 226: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
-	38,  // 227: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
-	111, // 228: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
-	116, // 229: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
-	118, // 230: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
-	183, // [183:231] is the sub-list for method output_type
-	135, // [135:183] is the sub-list for method input_type
-	135, // [135:135] is the sub-list for extension type_name
-	135, // [135:135] is the sub-list for extension extendee
-	0,   // [0:135] is the sub-list for field type_name
+	160, // 120: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
+	14,  // 121: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
+	0,   // 122: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
+	14,  // 123: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
+	130, // 124: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
+	14,  // 125: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
+	14,  // 126: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
+	14,  // 127: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
+	45,  // 128: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
+	14,  // 129: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
+	14,  // 130: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
+	44,  // 131: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
+	45,  // 132: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
+	14,  // 133: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
+	160, // 134: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
+	147, // 135: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	147, // 136: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	2,   // 137: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
+	4,   // 138: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
+	10,  // 139: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
+	5,   // 140: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
+	15,  // 141: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
+	30,  // 142: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
+	33,  // 143: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
+	37,  // 144: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
+	40,  // 145: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
+	47,  // 146: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
+	49,  // 147: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
+	52,  // 148: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
+	54,  // 149: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
+	60,  // 150: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
+	62,  // 151: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
+	64,  // 152: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
+	67,  // 153: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
+	71,  // 154: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
+	75,  // 155: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
+	77,  // 156: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
+	79,  // 157: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
+	69,  // 158: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
+	81,  // 159: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
+	83,  // 160: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
+	92,  // 161: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
+	94,  // 162: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
+	96,  // 163: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
+	96,  // 164: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
+	40,  // 165: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
+	37,  // 166: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
+	100, // 167: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
+	103, // 168: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
+	85,  // 169: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
+	87,  // 170: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
+	157, // 171: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
+	91,  // 172: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
+	90,  // 173: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
+	89,  // 174: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
+	104, // 175: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
+	106, // 176: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
+	158, // 177: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
+	7,   // 178: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
+	108, // 179: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
+	38,  // 180: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
+	37,  // 181: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
+	110, // 182: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
+	115, // 183: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
+	117, // 184: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
+	3,   // 185: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
+	3,   // 186: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
+	11,  // 187: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
+	6,   // 188: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
+	22,  // 189: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
+	32,  // 190: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
+	34,  // 191: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
+	38,  // 192: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
+	41,  // 193: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
+	48,  // 194: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
+	50,  // 195: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
+	53,  // 196: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
+	55,  // 197: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
+	61,  // 198: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
+	63,  // 199: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
+	65,  // 200: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
+	68,  // 201: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
+	72,  // 202: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
+	76,  // 203: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
+	78,  // 204: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
+	80,  // 205: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
+	70,  // 206: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
+	82,  // 207: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
+	84,  // 208: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
+	93,  // 209: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
+	95,  // 210: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
+	97,  // 211: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
+	97,  // 212: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
+	41,  // 213: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
+	38,  // 214: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
+	101, // 215: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
+	38,  // 216: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
+	86,  // 217: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
+	88,  // 218: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
+	38,  // 219: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
+	41,  // 220: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
+	41,  // 221: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
+	95,  // 222: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
+	105, // 223: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
+	107, // 224: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
+	159, // 225: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
+	8,   // 226: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
+	109, // 227: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
+	39,  // 228: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
+	38,  // 229: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
+	111, // 230: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
+	116, // 231: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
+	118, // 232: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
+	185, // [185:233] is the sub-list for method output_type
+	137, // [137:185] is the sub-list for method input_type
+	137, // [137:137] is the sub-list for extension type_name
+	137, // [137:137] is the sub-list for extension extendee
+	0,   // [0:137] is the sub-list for field type_name
 }
 
 func init() { file_choir_v1_choir_proto_init() }
@@ -13253,7 +13389,7 @@ func file_choir_v1_choir_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_choir_v1_choir_proto_rawDesc), len(file_choir_v1_choir_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   163,
+			NumMessages:   164,
 			NumExtensions: 0,
 			NumServices:   9,
 		},

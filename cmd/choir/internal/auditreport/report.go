@@ -183,6 +183,10 @@ func (r *reader) readJob(record audit.Record) {
 			x.By, x.Rounds, x.MinimumCohort)
 	case *audit.StartModel:
 		r.add(&r.job(x.Job).Events, audit.UncoveredStart)
+	case *audit.Baseline:
+		if x.Start != [32]byte{} {
+			r.add(&r.job(x.Job).Events, "trained on from release %d of model %s", x.Version, x.Model)
+		}
 	case *audit.RoundOpened:
 		r.open(r.job(x.Job), x)
 	case *audit.BatchAccepted:

@@ -1,0 +1,61 @@
+package rounds
+
+import (
+	"context"
+
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// FirstBaseline says how the served release fits a new recurring job. If the job names no start
+// and can start from that release, it writes that into the specification.
+func (rs *Rounds) FirstBaseline(
+	ctx context.Context, spec *choirv1.JobSpec,
+) (*choirv1.Baseline, error) {
+	if _, ok := rs.Replica.State().Baseline(spec); !ok {
+		return nil, nil
+	}
+	p, err := ParseJob(spec, &rs.Config)
+	if err != nil {
+		return nil, err
+	}
+	b, err := rs.baseline(ctx, p)
+	if err == nil && len(b.GetStatistics()) > 0 && len(spec.StartModel) == 0 {
+		spec.Start = &choirv1.ReleaseRef{Model: spec.Model, Version: b.Version}
+		spec.StartModel, spec.StartStatistics = b.Start, b.Statistics
+	}
+	return b, err
+}
+
+// baseline says how the served release fits a recurring job, nil if there is none. If the job can
+// start from it, it stores the release's parameters and statistics as a model of the job.
+func (rs *Rounds) baseline(ctx context.Context, p *ParsedJob) (*choirv1.Baseline, error) {
+	r, ok := rs.Replica.State().Baseline(p.spec)
+	if !ok {
+		return nil, nil
+	}
+	b := &choirv1.Baseline{Version: r.Version}
+	if r.Deleted {
+		return b, nil
+	}
+	m, err := rs.LoadModel(ctx, r.Variants[0].Blob)
+	if err != nil {
+		return nil, err
+	}
+	sameSchema := p.Schema == nil && m.Schema == nil || otherSchema(p.Schema, m.Schema) == ""
+	sameNetwork := encoded(p.Network.Spec()) == encoded(m.Network.Spec())
+	external := p.Network.IsExternal() || m.Network.IsExternal() // a trainer runs only its own
+	b.Comparable = sameSchema && (sameNetwork || !external)
+	if !sameSchema || !sameNetwork {
+		return b, nil
+	}
+	if m.External != nil {
+		m.External.Job = p.spec.Name
+	}
+	start, err := rs.storeModel(ctx, p.firstModel(m.Statistics, m))
+	if b.Start = start[:]; err != nil || m.Statistics == nil {
+		return b, err
+	}
+	statistics, err := rs.StoreBlob(ctx, m.Statistics.Encode())
+	b.Statistics = statistics[:]
+	return b, err
+}

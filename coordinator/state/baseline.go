@@ -1,0 +1,145 @@
+package state
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"choir.example/internal/protocol"
+	"choir.example/privacy/audit"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// A recurring job starts from the release that is served under its model's name, and must beat
+// it, whoever made it. Apply reads no files, so commands say how that release fits the job.
+
+// Baseline returns the release that a recurring job must beat. Before protocol V3 there is none:
+// a job looks only at its own releases.
+func (s *State) Baseline(spec *choirv1.JobSpec) (Release, bool) {
+	if s.Speaks() < protocol.V3 || spec.GetEveryMs() == 0 {
+		return Release{}, false
+	}
+	return s.Newest(spec.Model)
+}
+
+// firstBaseline notes what a new job must beat. Whoever submits a job that cannot be compared with
+// the served release means to replace that release.
+func (t *transition) firstBaseline(j *Job, c *choirv1.SubmitJob) {
+	switch r, ok := t.Baseline(c.Spec); {
+	case !ok || r.Version != c.Baseline.GetVersion(): // whyOvertaken sees a newer one
+	case c.Baseline.Comparable && !r.Deleted:
+		j.Served = r.Variants[0].Blob
+		t.record(&audit.Baseline{Job: j.Name, Model: r.Model, Version: r.Version})
+	default:
+		j.Replaces = r.Version
+	}
+}
+
+// whyHeld says why a resting job skips a run, empty if it trains.
+func (s *State) whyHeld(j *Job, spec *choirv1.JobSpec, b *choirv1.Baseline) (string, error) {
+	r, ok := s.Baseline(spec)
+	if r.Version != b.GetVersion() {
+		return "", fmt.Errorf("train job %s again from release %d: %w", j.Name, b.GetVersion(), ErrStale)
+	}
+	const cure = "; roll back to a release that fits this job, or submit a new job"
+	_, released := s.newest(spec.Model, func(r Release) bool { return r.Job == j.Name })
+	switch {
+	case !ok || r.Version == j.Replaces:
+		return "", nil
+	case r.Deleted:
+		return held(r, "has no files to compare with"+cure), nil
+	case !b.Comparable:
+		return held(r, "has another schema, so the job cannot compare with it"+cure), nil
+	case len(b.Start) == 0 && released: // the job's own model was taken back or replaced
+		return held(r, "has another architecture, so the job cannot start from it"+cure), nil
+	}
+	return s.whyUndecided(j, r), nil
+}
+
+// whyUndecided says which decision about the served release a job waits for, empty if none.
+func (s *State) whyUndecided(j *Job, r Release) string {
+	if r.IsCanary() && (r.Job != j.Name || r.From > 0) {
+		return held(r, "is a canary; promote it or roll it back")
+	}
+	if _, halted := s.standing(r.Job); halted {
+		return held(r, "is of job "+r.Job+", which an officer halted; replace it or have it approved")
+	}
+	return ""
+}
+
+func held(r Release, why string) string {
+	return fmt.Sprintf("on hold: release %d of %s %s", r.Version, r.Model, why)
+}
+
+// follow makes the served release the start of a run that whyHeld has allowed.
+func (t *transition) follow(j *Job, spec *choirv1.JobSpec, b *choirv1.Baseline) (err error) {
+	r, ok := t.Baseline(spec)
+	if !ok || r.Version == j.Replaces {
+		return nil
+	}
+	j.Served, j.From = r.Variants[0].Blob, Digest{}
+	if len(b.Statistics) > 0 {
+		if j.Statistics, err = digest("statistics", b.Statistics); err != nil {
+			return err
+		}
+	}
+	if r.Job == j.Name { // trainAgain has taken its model as it is
+		return nil
+	}
+	if j.From, err = optional("start", b.Start); err != nil {
+		return err
+	}
+	if !j.From.IsZero() {
+		j.Model, j.Strategy = j.From, Digest{}
+	}
+	t.record(&audit.Baseline{Job: j.Name, Model: r.Model, Version: r.Version, Start: j.From})
+	return nil
+}
+
+// stillToBeat returns the model to beat for a job that an operator gives more rounds. They go on
+// from the job's last model. If a person has released another meanwhile, it returns zero, and
+// whyOvertaken keeps the result out.
+func (s *State) stillToBeat(j *Job, spec *choirv1.JobSpec) Digest {
+	r, ok := s.Baseline(spec)
+	switch {
+	case !ok:
+		return s.servedModel(j, spec)
+	case !r.Deleted && (r.Version == j.Release || r.Variants[0].Blob == j.Served):
+		return r.Variants[0].Blob
+	}
+	return Digest{}
+}
+
+// whyOvertaken says why a run releases nothing whatever it measured, empty if its figures decide.
+func (s *State) whyOvertaken(j *Job, spec *choirv1.JobSpec) string {
+	r, ok := s.Baseline(spec)
+	switch {
+	case !ok || r.Version == j.Replaces:
+		return ""
+	case r.Variants[0].Blob != j.Served:
+		return held(r, "came after this run began, and stays")
+	}
+	return s.whyUndecided(j, r)
+}
+
+// checkNoBaseline refuses to delete a release that a canary or a recurring job is compared with.
+func (s *State) checkNoBaseline(r Release) error {
+	if r.Deleted {
+		return nil
+	}
+	newest, _ := s.Newest(r.Model)
+	if newest.Canary.After == r.Version {
+		return fmt.Errorf("delete release %d of %s: %w: nodes outside the canary keep it; "+
+			"first promote release %d or roll it back", r.Version, r.Model, ErrState, newest.Version)
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.Jobs)) {
+		j := s.Jobs[name]
+		spec := j.MustSpec()
+		if spec.EveryMs > 0 && spec.Model == r.Model &&
+			(r.Version == newest.Version || j.Wakes == 0 && j.Served == r.Variants[0].Blob) {
+			return fmt.Errorf("delete release %d of %s: %w: job %s trains on from it; "+
+				"wait for its next release, or delete the job first", r.Version, r.Model, ErrState, name)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,47 @@
+package audit
+
+import (
+	"errors"
+	"fmt"
+
+	"choir.example/internal/protocol"
+)
+
+// ProtocolAdopted says that the rules of a protocol version hold from here on. It is recorded from
+// version 3 on, as soon as an officer is required or decides anything.
+type ProtocolAdopted struct{ Version uint32 }
+
+func (r *ProtocolAdopted) visit(v visitor) { v.uint32(&r.Version) }
+
+func (h *history) adopt(r *ProtocolAdopted) error {
+	switch {
+	case r.Version > protocol.Current:
+		return fmt.Errorf("the log follows protocol %d; verify it with a newer program", r.Version)
+	case r.Version <= max(h.protocol, protocol.V2):
+		return fmt.Errorf("protocol %d was adopted, which is no newer than the one in force", r.Version)
+	}
+	h.protocol = r.Version
+	return nil
+}
+
+// permitRelease checks a release, rollback or promotion against the officers' decisions.
+func (h *history) permitRelease(r *Released) error {
+	if h.protocol < protocol.V3 {
+		return nil
+	}
+	if err := h.allowed(r.Job); err != nil {
+		return fmt.Errorf("release %d of model %s, of job %s: %w", r.Version, r.Model, r.Job, err)
+	}
+	return nil
+}
+
+// allowed refuses a job that is halted, or lacks an approval that it needs.
+func (h *history) allowed(job string) error {
+	switch j := h.jobs[job]; {
+	case j.halted:
+		return errors.New("an officer has halted the job")
+	case !j.approved && NeedsApproval(h.required, h.ledger, job):
+		return errors.New("no officer has approved the job")
+	}
+	return nil
+}
