@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 )
 
 // fitIntoLog moves the schema of a job that is too large for a log entry into a blob. Other jobs
@@ -21,7 +22,8 @@ func (c *Coordinator) fitIntoLog(ctx context.Context, cmd *choirv1.SubmitJob) er
 		return nil
 	}
 	if len(schema) > 0 {
-		if cmd.Spec, err = jobspec.Outline(cmd.Spec); err == nil {
+		cmd.Spec = proto.CloneOf(cmd.Spec)
+		if err = jobspec.Outline(cmd.Spec); err == nil {
 			_, err = state.Encode(entry)
 		}
 	}

@@ -48,7 +48,8 @@ func (n *Node) withSchema(ctx context.Context, t *choirv1.Task) (*choirv1.Task, 
 		n.keepCatalogue(name, schema)
 	}
 	whole := proto.CloneOf(t)
-	whole.Job, n.outlined = jobspec.Whole(t.Job, schema), t
+	jobspec.Fill(whole.Job, schema)
+	n.outlined = t
 	return whole, nil
 }
 

@@ -78,7 +78,7 @@ func (rs *Rounds) parseWhole(spec *choirv1.JobSpec) (*ParsedJob, error) {
 		if err != nil {
 			return nil, &abandonError{fmt.Sprintf("schema %x is lost: %v", spec.SchemaBlob, err)}
 		}
-		spec = jobspec.Whole(spec, schema)
+		jobspec.Fill(spec, schema)
 	}
 	return ParseJob(spec, &rs.Config)
 }
