@@ -73,7 +73,7 @@ func (c *modelPush) Run(ctx context.Context, t *cli.Terminal) error {
 	} else if err != nil {
 		return err
 	}
-	reply, err := f.Push(ctx, req, file)
+	reply, err := pushJob(ctx, f, req, file)
 	switch {
 	case status.Code(err) == codes.AlreadyExists:
 		return cli.WithHint(fmt.Errorf("%s was pushed before, by job %s", c.File, req.Spec.Name),
@@ -91,6 +91,24 @@ func (c *modelPush) Run(ctx context.Context, t *cli.Terminal) error {
 		warnOfLosses(t.Err, r, served)
 	}
 	return err
+}
+
+// pushJob submits the job of a push. The name of a deleted job stays taken, so a push that repeats
+// a deleted one gets a number.
+func pushJob(
+	ctx context.Context, f *client.Federation, req *choirv1.SubmitJobRequest, file []byte,
+) (*choirv1.SubmitJobReply, error) {
+	for name, n := req.Spec.Name, 2; ; n++ {
+		reply, err := f.Push(ctx, req, file)
+		if status.Code(err) != codes.AlreadyExists {
+			return reply, err
+		}
+		_, gone := f.Operators().GetJob(ctx, &choirv1.GetJobRequest{Name: req.Spec.Name})
+		if status.Code(gone) != codes.NotFound {
+			return nil, err
+		}
+		req.Spec.Name = fmt.Sprintf("%s-%d", name, n)
+	}
 }
 
 // servedRelease returns the newest release of a model that went to all nodes, nil if there is none.
