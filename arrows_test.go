@@ -29,6 +29,7 @@ var arrows = map[string][]string{
 	"internal/plot":      {"internal"},
 	"internal/lockdir":   {"internal"},
 	"internal/leak":      {"internal"},
+	"internal/plaintext": {},
 	"internal/pause":     {},
 	"internal/python":    {},
 	"internal/protect":   {"internal", "fedavg", "model", "privacy/dp"},

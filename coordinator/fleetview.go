@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/protect"
 	"choir.example/internal/protocol"
 	"choir.example/internal/uptake"
 	choirv1 "choir.example/proto/choir/v1"
@@ -31,6 +32,7 @@ func (c *Coordinator) nodeStatuses(
 		seen, heard := fleet[name]
 		one := &choirv1.NodeStatus{Name: name, Labels: n.Labels, Key: n.Key, Revoked: n.Revoked,
 			Spent: n.Spent, Token: n.Token, Report: seen.Report, CertificateExpiresMs: seen.Expires}
+		one.Epsilon = s.Ledger.Spent(name).Epsilon(protect.TotalsDelta(s.Policy.Delta))
 		if heard {
 			one.LastContactMs = now.Add(-seen.Ago).UnixMilli()
 		}

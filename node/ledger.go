@@ -7,6 +7,7 @@ import (
 	"maps"
 	"math"
 	"path/filepath"
+	"slices"
 	"sync"
 
 	"choir.example/fedavg"
@@ -42,7 +43,7 @@ func (p Policy) check() error {
 			" is %.40q, want example, or none without epsilon and user", p.Protect)
 	}
 	return cmp.Or(setting.Within("policy.epsilon", p.Epsilon, 0, 1000),
-		setting.Within("policy.delta", p.delta(), 1e-12, 1e-2))
+		setting.Within("policy.delta", p.delta(), 1e-12, protect.MaxDelta))
 }
 
 // forbidden returns a refusal by the policy. It says nothing about rows, so coordinators hear it.
@@ -70,8 +71,9 @@ const ledgerFile = "ledger"
 // ledger has what a node has paid in private jobs, in a sealed file. It trusts no coordinator: the
 // node computes each price itself, and pays before anything leaves.
 type ledger struct {
-	path string
-	box  *seal.Box
+	path    string
+	box     *seal.Box
+	journal *journal // knows the latest jobs without protection; may be nil
 
 	mu    sync.Mutex // guards books, which only the goroutine of tasks changes
 	books books
@@ -80,11 +82,14 @@ type ledger struct {
 type books struct {
 	Spent dp.Price           `json:"spent"`
 	Jobs  map[string]account `json:"jobs"` // by accountKey
+	// jobs without protection that the journal may forget
+	Unprotected []string `json:"unprotected,omitempty"`
 }
 
 type account struct {
 	protect.Entry
 	Model  string `json:"model"`
+	User   string `json:"user,omitempty"`   // the job's unit; empty for rows, and before protocol 3
 	Rounds int64  `json:"rounds,omitempty"` // trainings that were paid
 }
 
@@ -123,7 +128,7 @@ func (l *ledger) affords(price dp.Price, p Policy) error {
 // pay saves a price with the job's account.
 func (l *ledger) pay(price dp.Price, key string, a account) error {
 	old := l.read()
-	next := books{old.Spent.Add(price), map[string]account{}}
+	next := books{old.Spent.Add(price), map[string]account{}, l.unprotected()}
 	maps.Copy(next.Jobs, old.Jobs)
 	next.Jobs[key] = a
 	plain, err := json.Marshal(next)
@@ -145,6 +150,10 @@ type Spent struct {
 	Delta   float64 `json:"delta"`
 	Jobs    int     `json:"jobs"`
 	Policy  Policy  `json:"policy"`
+	// jobs that Epsilon does not cover: those without protection, as far as the node remembers, and
+	// private ones that are not known to protect the policy's user
+	Unprotected int `json:"unprotected_jobs"`
+	OtherUnit   int `json:"other_unit_jobs"`
 }
 
 // spent is nil without a policy and private jobs.
@@ -153,7 +162,27 @@ func (l *ledger) spent(p Policy) *Spent {
 	if len(b.Jobs) == 0 && p == (Policy{}) {
 		return nil
 	}
-	return &Spent{min(b.Spent.Epsilon(p.delta()), math.MaxFloat32), p.delta(), len(b.Jobs), p}
+	s := &Spent{Epsilon: min(b.Spent.Epsilon(p.delta()), math.MaxFloat32), Delta: p.delta(),
+		Jobs: len(b.Jobs), Policy: p, Unprotected: len(l.unprotected())}
+	for _, a := range b.Jobs {
+		if p.protects() && a.User != p.User {
+			s.OtherUnit++
+		}
+	}
+	return s
+}
+
+// unprotected returns the jobs to which the node has sent updates without noise.
+func (l *ledger) unprotected() []string {
+	jobs := slices.Clone(l.read().Unprotected)
+	if l != nil && l.journal != nil {
+		for _, sent := range l.journal.all() {
+			if sent.Mechanism == "none" && !slices.Contains(jobs, sent.Job) {
+				jobs = append(jobs, sent.Job)
+			}
+		}
+	}
+	return jobs
 }
 
 // hidesRows reports whether the node's rows are protected, by its policy or since its first private

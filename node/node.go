@@ -134,7 +134,7 @@ func (n *Node) open(box *seal.Box) (err error) {
 	if n.trainer.ledger, err = openLedger(n.cfg.Dir, n.box); err != nil {
 		return err
 	}
-	if n.deps.Lab == nil {
+	if n.trainer.ledger.journal = n.journal; n.deps.Lab == nil {
 		n.trainer.epochTimes.now = n.deps.Now
 	}
 	if n.trainer.strategyState, err = openStrategyState(filepath.Join(n.cfg.Dir, "carry"),
@@ -238,6 +238,9 @@ func (n *Node) serveAll() (stop func(), err error) {
 // After ctx ends it returns nil, within half a second, in which it tells a coordinator that it
 // stops. An update under way stays in the spool.
 func (n *Node) Run(ctx context.Context) error {
+	if p := n.cfg.Policy; p.protects() && p.Epsilon == 0 {
+		n.deps.Log.Warn("the policy admits private jobs of any epsilon; policy.epsilon sets a limit")
+	}
 	n.loadReleases()
 	stop, err := n.serveAll()
 	if err != nil {

@@ -109,7 +109,7 @@ func (w *trainer) enter(job *choirv1.JobSpec, s *parsedJob, rows []data.Row) (ac
 	if entered {
 		return a, nil
 	}
-	if a.Model = job.Model; s.Schema == nil {
+	if a.Model, a.User = job.Model, s.Privacy.User; s.Schema == nil {
 		a.Entry = protect.Enter(s.Privacy, len(w.slot.X)/s.Network.Inputs(), nil, w.chance)
 	} else {
 		a.Entry = protect.EnterRows(s.Privacy, s.Schema, rows, w.chance)

@@ -260,3 +260,17 @@ func TestPrivateRowsAreNotDealt(t *testing.T) {
 	polled := dataNeeds{b.round(0, 0).Job, nodetest.Schema(t), b.settings.Privacy}
 	nodetest.WantError(t, b.checkExamples(polled), "--part") // so that it is not invited again
 }
+
+// The total names the jobs that it does not cover, also after the journal has forgotten them.
+func TestSpentNamesWhatItLeavesOut(t *testing.T) {
+	b := newPrivateTrainer(t, 300, .5)
+	b.ledger.journal = &journal{sent: []Sent{{Job: "plain", Mechanism: "none"},
+		{Job: "plain", Mechanism: "none"}, {Job: "job", Mechanism: "gaussian"}}}
+	b.do(b.round(1, 0))
+	b.restart()
+	for user, other := range map[string]int{"": 0, "customer": 1} {
+		if s := b.ledger.spent(Policy{Epsilon: 8, User: user}); s.Unprotected != 1 || s.OtherUnit != other {
+			t.Errorf("user %q: %+v", user, s)
+		}
+	}
+}

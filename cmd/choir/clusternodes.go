@@ -27,11 +27,12 @@ Example: choir cluster nodes -o json`
 
 // nodeRow is a node as choir cluster nodes shows it.
 type nodeRow struct {
-	Name   string            `json:"name"`
-	State  string            `json:"state"`
-	Labels map[string]string `json:"labels"`
-	Key    string            `json:"key"`
-	Spent  uint32            `json:"spent"`
+	Name    string            `json:"name"`
+	State   string            `json:"state"`
+	Labels  map[string]string `json:"labels"`
+	Key     string            `json:"key"`
+	Spent   uint32            `json:"spent"`
+	Epsilon float64           `json:"epsilon"` // charged over all private jobs
 
 	Protocol uint32      `json:"protocol"`  // the newest that it speaks; 0 if it is away
 	TookPart uint64      `json:"took_part"` // training rounds that counted its update
@@ -53,7 +54,7 @@ func newNodeRow(n *choirv1.NodeStatus) nodeRow {
 		Spent: n.Spent, Protocol: n.Protocol, TookPart: n.TookPart, Rounds: n.Rounds,
 		LastContact: cli.Timestamp(n.LastContactMs), Expires: cli.Timestamp(n.CertificateExpiresMs),
 		Reported: n.Report != nil, Version: n.Report.GetVersion(), Trouble: n.Report.GetTrouble(),
-		status: n}
+		Epsilon: n.Epsilon, status: n}
 	for _, u := range n.Uptake {
 		r.Releases = append(r.Releases, newUptakeView(u))
 	}
@@ -71,10 +72,11 @@ func (c *clusterNodes) Run(ctx context.Context, t *cli.Terminal) error {
 	nodes, err := listing[*choirv1.NodeStatus, nodeRow]{
 		key: "nodes", none: "no nodes", get: (*client.Federation).Nodes, row: newNodeRow,
 		head: []string{"NODE", "STATE", "TOOK PART", "ROUNDS CHARGED", "PROTOCOL", "VERSION",
-			"LAST CONTACT", "CERTIFICATE ENDS", "SERVES", "LABELS"},
+			"LAST CONTACT", "CERTIFICATE ENDS", "EPSILON", "SERVES", "LABELS"},
 		cells: func(n nodeRow) []any {
 			return []any{n.Name, n.State, n.tookPart(), n.Spent, formatProtocol(n.Protocol),
-				n.Version, n.LastContact, n.Expires, strings.Join(uptake.Serves(n.status), ", "),
+				n.Version, n.LastContact, n.Expires, fmt.Sprintf("%.2f", n.Epsilon),
+				strings.Join(uptake.Serves(n.status), ", "),
 				cli.Pairs(n.Labels)}
 		},
 	}.print(ctx, t, c.listFlags)

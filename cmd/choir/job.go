@@ -76,6 +76,8 @@ func (c *jobSubmit) Run(ctx context.Context, t *cli.Terminal) error {
 	if !jobspec.IsPrivate(req.Spec) {
 		fmt.Fprintf(t.Err, "choir: note: job %s has no differential privacy, so updates and models "+
 			"may reveal rows; privacy.protect turns it on\n", reply.Name)
+	} else if s, err := jobspec.Settings(req.Spec); err == nil {
+		warnIfWeak(t.Err, s.Privacy.Epsilon, s.Privacy.Delta)
 	}
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, map[string]any{"name": reply.Name})

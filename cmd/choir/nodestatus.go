@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -106,13 +107,8 @@ func printNode(t *cli.Terminal, s *node.Status) error {
 	if s.Damaged != "" {
 		fmt.Fprintln(t.Out, "damaged:", s.Damaged)
 	}
-	if p := s.Spent; p != nil {
-		fmt.Fprintf(t.Out, "has spent epsilon %.2f at delta %v in %s", p.Epsilon, p.Delta,
-			cli.Count(p.Jobs, "private job"))
-		if p.Policy.Epsilon > 0 {
-			fmt.Fprintf(t.Out, "; its policy allows %v", p.Policy.Epsilon)
-		}
-		fmt.Fprintln(t.Out)
+	if s.Spent != nil {
+		printSpent(t, s.Spent)
 	}
 	if s.Trainer != "" {
 		fmt.Fprintln(t.Out, "the trainer", s.Trainer)
@@ -158,4 +154,22 @@ func printWorth(t *cli.Terminal, all []node.Worth) {
 				w.Refused.Reason)
 		}
 	}
+}
+
+// printSpent says what private jobs have cost, and what that figure does not cover.
+func printSpent(t *cli.Terminal, p *node.Spent) {
+	fmt.Fprintf(t.Out, "has spent epsilon %.2f at delta %v in %s", p.Epsilon, p.Delta,
+		cli.Count(p.Jobs, "private job"))
+	if p.Policy.Epsilon > 0 {
+		fmt.Fprintf(t.Out, "; its policy allows %v", p.Policy.Epsilon)
+	}
+	if p.Unprotected > 0 {
+		fmt.Fprintf(t.Out, "; this does not cover %s without protection", cli.Count(p.Unprotected, "job"))
+	}
+	if p.OtherUnit > 0 {
+		fmt.Fprintf(t.Out, "; this is no bound for one %s, because %s protected another or an unknown unit",
+			cmp.Or(p.Policy.User, "row"), cli.Count(p.OtherUnit, "job"))
+	}
+	fmt.Fprintln(t.Out)
+	warnIfWeak(t.Err, p.Epsilon, p.Delta)
 }

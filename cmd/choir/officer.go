@@ -5,11 +5,13 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"strconv"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/clock"
+	"choir.example/internal/protect"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -86,6 +88,9 @@ func (c *jobApprove) Run(ctx context.Context, t *cli.Terminal) error {
 		if r, ok := r.(*audit.StartModel); ok && r.Job == c.Name {
 			start = "; " + startText(r, terms)
 		}
+	}
+	if p, err := terms.Mechanism(); err == nil {
+		warnIfWeak(t.Err, p.Epsilon, p.Delta)
 	}
 	if err := o.decide(ctx, &audit.Decision{Action: audit.DecideApprove, Job: c.Name,
 		Terms: terms.Digest(), Reason: c.Reason}); err != nil {
@@ -167,8 +172,31 @@ func (c *clusterPolicy) Run(ctx context.Context, t *cli.Terminal) error {
 	all := map[string]any{"officer_required": d.Required}
 	if d.Epsilon != "" {
 		all["epsilon"], all["delta"] = json.Number(d.Epsilon), json.Number(d.Delta)
+		epsilon, _ := strconv.ParseFloat(d.Epsilon, 64) // decision has read both
+		delta, _ := strconv.ParseFloat(d.Delta, 64)
+		warnIfWeak(t.Err, epsilon, delta)
 	}
-	return c.Tell(t, t.Out, all, "%s", d.Policy())
+	nodes, err := o.Nodes(ctx)
+	if err != nil && !changes {
+		return client.Explain(err)
+	}
+	text, most := d.Policy(), &choirv1.NodeStatus{}
+	for _, n := range nodes {
+		if n.Epsilon > most.Epsilon {
+			most = n
+		}
+	}
+	if all["most_spent"] = most.Epsilon; most.Epsilon > 0 {
+		text += fmt.Sprintf("\n%s has spent most: epsilon %.2f at delta %v", most.Name, most.Epsilon,
+			protect.TotalsDelta(d.Delta))
+	}
+	return c.Tell(t, t.Out, all, "%s", text)
+}
+
+func warnIfWeak(w io.Writer, epsilon, delta float64) {
+	if why := protect.Weakness(epsilon, delta); why != "" {
+		fmt.Fprintln(w, "choir: warning:", why)
+	}
 }
 
 // decision returns the policy in force, changed by the flags.
@@ -188,8 +216,9 @@ func (c *clusterPolicy) decision(old *choirv1.Policy) (*audit.Decision, error) {
 			"--epsilon none, without --delta, removes the cap")
 	}
 	delta, err := strconv.ParseFloat(cmp.Or(c.Delta, old.Delta, "1e-5"), 64)
-	if err != nil || !(delta > 0 && delta < 1) {
-		return nil, cli.Usage(fmt.Sprintf("--delta is %q, want above 0 and below 1", c.Delta), "")
+	if err != nil || !(delta > 0) || c.Delta != "" && delta > protect.MaxDelta {
+		return nil, cli.Usage(fmt.Sprintf("--delta is %q, want above 0 and at most %v", c.Delta,
+			protect.MaxDelta), "a larger delta makes any epsilon look small; usual is 1e-5")
 	}
 	d.SetCap(epsilon, delta)
 	return d, nil

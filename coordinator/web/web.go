@@ -21,6 +21,7 @@ import (
 	"strings"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/plaintext"
 	"choir.example/internal/plot"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -193,7 +194,7 @@ func (c *console) page(make func(r *http.Request, s *state.State) (view, error))
 		}
 		w.Header().Set("Content-Type", "text/html; charset=utf-8")
 		w.WriteHeader(code)
-		_, _ = w.Write(b.Bytes()) // the reader is gone
+		_, _ = w.Write(plaintext.ShowBidi(b.Bytes())) // the reader is gone
 	}
 }
 

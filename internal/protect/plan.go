@@ -89,7 +89,7 @@ func Check(p fedavg.Privacy) error {
 		return nil
 	}
 	return cmp.Or(setting.Within("privacy.epsilon", p.Epsilon, .001, 1000),
-		setting.Within("privacy.delta", p.Delta, 1e-12, 1e-2),
+		setting.Within("privacy.delta", p.Delta, 1e-12, MaxDelta),
 		setting.Within("privacy.clip", p.Clip, 1e-6, 1e6),
 		setting.Within("privacy.sample_rate", p.SampleRate, 1e-6, 1),
 		setting.Within("privacy.steps", float64(p.Steps), 1, 1e5),

@@ -4582,8 +4582,7 @@ type NodeStatus struct {
 	CertificateExpiresMs int64         `protobuf:"varint,13,opt,name=certificate_expires_ms,json=certificateExpiresMs,proto3" json:"certificate_expires_ms,omitempty"` // Unix time; 0 if unknown
 	Report               *NodeReport   `protobuf:"bytes,14,opt,name=report,proto3" json:"report,omitempty"`                                                            // its latest; absent for nodes before protocol 3
 	Uptake               []*Uptake     `protobuf:"bytes,15,rep,name=uptake,proto3" json:"uptake,omitempty"`                                                            // by model; empty for a revoked node
-	Epsilon              float64       `protobuf:"fixed64,20,opt,name=epsilon,proto3" json:"epsilon,omitempty"`                                                        // spent over all private jobs
-	Delta                float64       `protobuf:"fixed64,21,opt,name=delta,proto3" json:"delta,omitempty"`                                                            // of epsilon
+	Epsilon              float64       `protobuf:"fixed64,16,opt,name=epsilon,proto3" json:"epsilon,omitempty"`                                                        // charged over all private jobs, at the cap's delta or 1e-5
 	unknownFields        protoimpl.UnknownFields
 	sizeCache            protoimpl.SizeCache
 }
@@ -4726,13 +4725,6 @@ func (x *NodeStatus) GetUptake() []*Uptake {
 func (x *NodeStatus) GetEpsilon() float64 {
 	if x != nil {
 		return x.Epsilon
-	}
-	return 0
-}
-
-func (x *NodeStatus) GetDelta() float64 {
-	if x != nil {
-		return x.Delta
 	}
 	return 0
 }
@@ -7612,8 +7604,6 @@ type Policy struct {
 	Epsilon         string                 `protobuf:"bytes,2,opt,name=epsilon,proto3" json:"epsilon,omitempty"` // cap of each node over all jobs, a decimal number; empty: none
 	Delta           string                 `protobuf:"bytes,3,opt,name=delta,proto3" json:"delta,omitempty"`
 	NextDecision    uint64                 `protobuf:"varint,4,opt,name=next_decision,json=nextDecision,proto3" json:"next_decision,omitempty"` // number that the next decision must have
-	Spent           float64                `protobuf:"fixed64,5,opt,name=spent,proto3" json:"spent,omitempty"`                                  // highest epsilon that a node has spent over all private jobs
-	SpentDelta      float64                `protobuf:"fixed64,6,opt,name=spent_delta,json=spentDelta,proto3" json:"spent_delta,omitempty"`      // of spent
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -7672,20 +7662,6 @@ func (x *Policy) GetDelta() string {
 func (x *Policy) GetNextDecision() uint64 {
 	if x != nil {
 		return x.NextDecision
-	}
-	return 0
-}
-
-func (x *Policy) GetSpent() float64 {
-	if x != nil {
-		return x.Spent
-	}
-	return 0
-}
-
-func (x *Policy) GetSpentDelta() float64 {
-	if x != nil {
-		return x.SpentDelta
 	}
 	return 0
 }
@@ -12248,7 +12224,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"page_token\x18\x02 \x01(\tR\tpageToken\"d\n" +
 	"\x0eListNodesReply\x12*\n" +
 	"\x05nodes\x18\x01 \x03(\v2\x14.choir.v1.NodeStatusR\x05nodes\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xef\x04\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xd9\x04\n" +
 	"\n" +
 	"NodeStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x128\n" +
@@ -12267,8 +12243,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x16certificate_expires_ms\x18\r \x01(\x03R\x14certificateExpiresMs\x12,\n" +
 	"\x06report\x18\x0e \x01(\v2\x14.choir.v1.NodeReportR\x06report\x12(\n" +
 	"\x06uptake\x18\x0f \x03(\v2\x10.choir.v1.UptakeR\x06uptake\x12\x18\n" +
-	"\aepsilon\x18\x14 \x01(\x01R\aepsilon\x12\x14\n" +
-	"\x05delta\x18\x15 \x01(\x01R\x05delta\x1a9\n" +
+	"\aepsilon\x18\x10 \x01(\x01R\aepsilon\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xbd\x01\n" +
@@ -12481,15 +12456,12 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"disk_bytes\x18\t \x01(\x04R\tdiskBytes\x12\x18\n" +
 	"\atrouble\x18\f \x01(\tR\atrouble\"\x0f\n" +
 	"\rBundleRequest\"\x0f\n" +
-	"\rPolicyRequest\"\xbf\x01\n" +
+	"\rPolicyRequest\"\x88\x01\n" +
 	"\x06Policy\x12)\n" +
 	"\x10officer_required\x18\x01 \x01(\bR\x0fofficerRequired\x12\x18\n" +
 	"\aepsilon\x18\x02 \x01(\tR\aepsilon\x12\x14\n" +
 	"\x05delta\x18\x03 \x01(\tR\x05delta\x12#\n" +
-	"\rnext_decision\x18\x04 \x01(\x04R\fnextDecision\x12\x14\n" +
-	"\x05spent\x18\x05 \x01(\x01R\x05spent\x12\x1f\n" +
-	"\vspent_delta\x18\x06 \x01(\x01R\n" +
-	"spentDelta\"'\n" +
+	"\rnext_decision\x18\x04 \x01(\x04R\fnextDecision\"'\n" +
 	"\rDecideRequest\x12\x16\n" +
 	"\x06record\x18\x01 \x01(\fR\x06record\"\r\n" +
 	"\vDecideReply\"*\n" +

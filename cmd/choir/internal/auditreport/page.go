@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/plaintext"
 	"choir.example/internal/plot"
 )
 
@@ -27,7 +28,7 @@ func (r *Report) HTML() ([]byte, error) {
 	}
 	var b bytes.Buffer
 	err = t.Execute(&b, r)
-	return b.Bytes(), err
+	return plaintext.ShowBidi(b.Bytes()), err
 }
 
 func names(all []string) string { return strings.Join(all, ", ") }

@@ -11,10 +11,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"time"
 
 	"choir.example/fedavg"
+	"choir.example/internal/protect"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 )
@@ -156,9 +156,7 @@ func (r *reader) decision(d *audit.Decision) {
 	switch d.Action {
 	case audit.DecidePolicy:
 		r.add(&r.Policy, "%s; set %s", d.Policy(), by)
-		if delta, err := strconv.ParseFloat(d.Delta, 64); err == nil {
-			r.Delta = delta
-		}
+		r.Delta = protect.TotalsDelta(d.Delta)
 	case audit.DecideApprove:
 		j := r.job(d.Job)
 		j.ApprovedBy = including(j.ApprovedBy, d.Officer)

@@ -55,3 +55,18 @@ func TestPageEscapesPurposes(t *testing.T) {
 		t.Errorf("%v\n%s", err, b)
 	}
 }
+
+// An older log may have a cap at a delta at which every epsilon is 0.
+func TestLargeDeltaHidesNoSpending(t *testing.T) {
+	capped := append(story(), &audit.Decision{Action: audit.DecidePolicy, Epsilon: "8", Delta: "0.5"})
+	if got, want := New(capped, "", "").Nodes[0], New(story(), "", "").Nodes[0]; got.Epsilon != want.Epsilon {
+		t.Errorf("%v, want %v", got, want)
+	}
+}
+
+func TestTextsKeepTheirDirection(t *testing.T) {
+	page, err := New(append(story(), &audit.JobEnded{Job: "private", Reason: "a\u202eb"}), "", "").HTML()
+	if err != nil || !strings.Contains(string(page), "a[U+202E]b") {
+		t.Errorf("%v: %s", err, page)
+	}
+}
