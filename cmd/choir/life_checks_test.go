@@ -58,7 +58,9 @@ func (c *lifeCentre) clone() *lifeCentre {
 type lifeJob struct {
 	growth int // of its schema
 	recurs bool
-	public []*rawRow // that measure it instead of the nodes' rows
+	// digest of a model that cannot be compared with the job's, and that a person submitted it to replace
+	replaces string
+	public   []*rawRow // that measure it instead of the nodes' rows
 }
 
 type lifeJobState struct{ Name, State, Reason string }
@@ -185,8 +187,8 @@ func (l *life) withOrigin(r lifeRelease) lifeRelease {
 		r.rows = l.release(r.From).rows
 		return r
 	}
-	served := l.last(func(r lifeRelease) bool { return r.isPublished() && r.Canary == nil })
-	if job.recurs && served.Version > 0 {
+	served := l.last(lifeRelease.isPublished)
+	if job.recurs && served.Version > 0 && served.digest() != job.replaces {
 		r.mustBeat = served.digest()
 	}
 	l.mu.Lock()

@@ -70,7 +70,11 @@ func (l *life) submit(keys string) bool {
 	if _, ok := l.try("job submit ./job.yaml"); !ok {
 		return false
 	}
-	l.jobs[name] = lifeJob{growth: growth, recurs: strings.Contains(keys, "every")}
+	job := lifeJob{growth: growth, recurs: strings.Contains(keys, "every")}
+	if r := l.last(lifeRelease.isPublished); r.Version > 0 && (r.Deleted || l.jobs[r.Job].growth != growth) {
+		job.replaces = r.digest()
+	}
+	l.jobs[name] = job
 	if l.listJobs(); l.states[name].State == "" {
 		l.failf(rulePrinted, "job %s is not listed", name)
 	}
