@@ -22,6 +22,7 @@ var arrows = map[string][]string{
 	"internal/kind":      {},
 	"internal/freeport":  {"internal"},
 	"internal/race":      {"internal"},
+	"internal/exact":     {},
 	"internal/stopwatch": {},
 	"internal/slowline":  {"internal/pause", "internal/rpc"},
 	"internal/nearest":   {"internal"},

@@ -218,7 +218,24 @@ func (n *Node) judge(m *model.Model, version uint64, rollback bool) error {
 	if rollback {
 		return nil
 	}
+	if err := n.checkLabel(m); err != nil {
+		return &finalError{because(err, "it predicts another label than the release in use")}
+	}
 	return because(n.checkWorse(m, version), worseReason)
+}
+
+// checkLabel refuses a model whose answers applications would take for something else.
+func (n *Node) checkLabel(m *model.Model) error {
+	old, version := n.server.Model(m.Name)
+	if old == nil {
+		return nil
+	}
+	was, is := old.Schema.LabelColumn(), m.Schema.LabelColumn()
+	if was.Name == is.Name && was.Kind == is.Kind {
+		return nil
+	}
+	return fmt.Errorf("it predicts %s (%s), but version %d predicts %s (%s); "+
+		"release it under another model name", is.Name, is.Kind, version, was.Name, was.Kind)
 }
 
 // swap serves a saved model.

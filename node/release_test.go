@@ -318,11 +318,12 @@ func TestBadReleasesLeaveTheOldOne(t *testing.T) {
 		"answers no numbers": {func(s *publisher, rel *audit.Released) {
 			rel.Variants[0] = s.addAs(t, nodetest.WildModel(t), "float32")
 		}, "its self-test: its predictions for synthetic rows are not numbers", true},
-		"another schema": {func(s *publisher, rel *audit.Released) {
+		"another label": {func(s *publisher, rel *audit.Released) {
 			schema := nodetest.Schema(t)
-			schema.Columns[0].Max = 99
+			schema.LabelColumn().Name = "other"
+			schema.Label = "other"
 			rel.Variants[0] = s.addAs(t, nodetest.ModelOf(t, schema, "toy", 1), "float32")
-		}, "its self-test: its schema does not match that of version 1, which is in use", true},
+		}, "it predicts other (boolean), but version 1 predicts", true},
 		"file that is none": {func(s *publisher,
 			rel *audit.Released) {
 			rel.Variants[0] = s.addFile([]byte("no model"))

@@ -33,6 +33,8 @@ type CSV struct {
 	// the order in dates such as 03/04/2026: "day-first" or "month-first"; if empty, such dates are
 	// errors
 	Dates string `json:",omitempty"`
+	// the time zone of dates that name none, such as "Asia/Shanghai" or "+08:00"; empty for UTC
+	Zone string `json:",omitempty"`
 	// words for a missing value, separated by commas, such as "NA,NULL"
 	Missing string `json:",omitempty"`
 	// the word for true in a boolean label that uses other words than those choir knows
@@ -67,7 +69,8 @@ func (c CSV) Check() error {
 	case c.DecimalComma && c.Numbers != "" && c.Numbers != NumbersComma:
 		return setting.Errorf("numbers", " is %s, beside a decimal comma", c.Numbers)
 	}
-	return nil
+	_, err := parseZone(c.Zone)
+	return err
 }
 
 // separators that a header may use, the most likely first

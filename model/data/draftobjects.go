@@ -8,6 +8,8 @@ import (
 	"io"
 	"strconv"
 	"strings"
+
+	"choir.example/internal/exact"
 )
 
 // objectColumns is the assumed number of columns in JSON objects, which determines the memory for
@@ -50,8 +52,8 @@ func (d *drafting) object(text []byte) error {
 		if _, twice := values[name]; twice {
 			return fmt.Errorf("key %s is given twice", quoted(name))
 		}
-		var v any
-		if err := j.Decode(&v); err != nil {
+		v, err := exact.Next(j, text)
+		if err != nil {
 			return fmt.Errorf("key %s: %w", quoted(name), jsonError(j, err, ""))
 		}
 		names, values[name] = append(names, name), v
@@ -85,6 +87,9 @@ func (d *drafting) member(name string, v any) error {
 		return nil
 	case string:
 		return o.see(x)
+	case json.Number:
+		o.numbers = true
+		return o.see(string(x))
 	case float64:
 		o.numbers = true
 		return o.see(strconv.FormatFloat(x, 'f', -1, 64))

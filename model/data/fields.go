@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 	"unicode/utf8"
 )
 
@@ -15,7 +16,9 @@ type fields struct {
 	missing  []string
 	numbers  []numbers            // by column
 	ids      []map[string]float64 // by column: numbers of the ids that the schema lists
-	said     bool                 // whether a label had the word yes
+	floatIDs []string             // by column: a hashed id that is written as a float
+	times    fileTimes
+	said     bool // whether a label had the word yes
 	// the words of a label with its own words: the one for true, and the other one once it occurred
 	yes, no string
 }
@@ -26,7 +29,8 @@ func newFields(how CSV, s *Schema) fields {
 		form = NumbersComma
 	}
 	f := fields{how: how, yes: composed(how.Positive), numbers: make([]numbers, len(s.Columns)),
-		ids: make([]map[string]float64, len(s.Columns))}
+		ids: make([]map[string]float64, len(s.Columns)), floatIDs: make([]string, len(s.Columns))}
+	f.times.zone, _ = parseZone(how.Zone) // Check reports the error
 	for i := range f.numbers {
 		f.numbers[i].form = form
 	}
@@ -64,7 +68,7 @@ func (f *fields) read(s *Schema, k int, text string, into []float64) error {
 			text, err = f.numbers[k].plain(text)
 		}
 	case c.Kind == Time:
-		text = yearFirst(text, f.how.Dates)
+		text = f.times.inZone(yearFirst(text, f.how.Dates))
 	case c.Kind == Boolean && f.yes != "" && c.Name == s.Label:
 		text, err = f.positive(composed(text))
 	case c.Kind != Category && !utf8.ValidString(text):
@@ -72,6 +76,10 @@ func (f *fields) read(s *Schema, k int, text string, into []float64) error {
 	}
 	if err != nil {
 		return err
+	}
+	// Stored rows hold the hash of 77.0, so reading it as 77 would cut them off from their owner.
+	if c.Hashed && f.floatIDs[k] == "" && writtenAsFloat(text) {
+		f.floatIDs[k] = strings.Clone(text)
 	}
 	if id, known := f.id(s, k, text); known {
 		into[0] = id
@@ -147,4 +155,15 @@ func (f *fields) doubts(s *Schema) (all []string) {
 		}
 	}
 	return all
+}
+
+// warnings returns, after the last row, which ids and times may not mean what they were read as.
+func (f *fields) warnings(s *Schema) (all []string) {
+	for i, id := range f.floatIDs {
+		if id != "" {
+			all = append(all, fmt.Sprintf("column %s: %s is another id than the same number without a "+
+				"point; export ids as integers or texts", s.Columns[i].Name, quoted(id)))
+		}
+	}
+	return append(all, f.times.warnings(time.Now())...)
 }

@@ -1,7 +1,6 @@
 package data
 
 import (
-	"math"
 	"reflect"
 	"slices"
 )
@@ -84,73 +83,4 @@ func (s *Schema) After(older *Schema) *Schema {
 		grown.Columns[i].Categories = append(slices.Clip(before.Categories), added...)
 	}
 	return &grown
-}
-
-// Terms converts rows from one schema to another, if one of the two covers the other.
-type Terms struct {
-	from, to *Schema
-	places   []int
-	words    [][]float64 // by column: the new value for each word; nil without words
-}
-
-// NewTerms returns the conversion from one schema to another.
-func NewTerms(from, to *Schema) *Terms {
-	t := &Terms{from: from, to: to, places: to.places(), words: make([][]float64, len(to.Columns))}
-	for i := range to.Columns {
-		known := to.Columns[i].words()
-		for _, word := range from.Columns[i].Categories {
-			value, has := known[composed(word)]
-			if !has {
-				value = math.NaN()
-			}
-			t.words[i] = append(t.words[i], value)
-		}
-	}
-	return t
-}
-
-// Keep reports whether every row stays valid: no row can lack a value that the other schema
-// requires.
-func (t *Terms) Keep() bool {
-	for i := range t.to.Columns {
-		c := &t.to.Columns[i]
-		if (c.Required || c.Name == t.to.Label) && !c.Covers(&t.from.Columns[i]) {
-			return false
-		}
-	}
-	return true
-}
-
-// Put converts a row in place. Values that the other schema does not know become missing; unknown
-// ids are removed from sequences. It reports false if the label or a required value is missing
-// afterwards.
-func (t *Terms) Put(row Row) bool {
-	if len(row) != t.places[len(t.to.Columns)] {
-		return false
-	}
-	for i := range t.to.Columns {
-		t.put(i, row[t.places[i]:t.places[i+1]])
-	}
-	return t.to.check(row) == nil
-}
-
-// put converts the values of a column.
-func (t *Terms) put(i int, values []float64) {
-	c := &t.to.Columns[i]
-	x := values[0]
-	switch {
-	case c.Kind == Sequence:
-		known := slices.DeleteFunc(slices.Clone(values),
-			func(id float64) bool { return id == 0 || id > c.Max })
-		clear(values)
-		copy(values[len(values)-len(known):], known)
-	case math.IsNaN(x):
-	case t.words[i] != nil:
-		values[0] = math.NaN()
-		if k := int(x - c.firstWord()); k >= 0 && k < len(t.words[i]) {
-			values[0] = t.words[i][k]
-		}
-	case (c.Kind == Numeric || c.Kind == ID) && (x < c.Min || x > c.Max):
-		values[0] = math.NaN()
-	}
 }

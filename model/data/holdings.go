@@ -2,6 +2,7 @@ package data
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"sort"
 )
@@ -15,6 +16,7 @@ type Holdings struct {
 	owner, item, time int // places in a row
 	from, to          int // of the history
 	byOwner           map[float64]holding
+	latest            float64 // the largest time
 }
 
 // holding has an owner's items, the oldest first. Only appending changes the slices in place.
@@ -43,11 +45,14 @@ func NewHoldings(s *Schema, rows []Row) *Holdings {
 	return h
 }
 
-// Add adds a row that arrived after all others.
+// Add adds a row that arrived after all others. It skips a row without owner or item.
 func (h *Holdings) Add(row Row) {
 	owner := row[h.owner]
-	if owner != owner {
+	if math.IsNaN(owner) || math.IsNaN(row[h.item]) {
 		return
+	}
+	if row[h.time] > h.latest {
+		h.latest = row[h.time]
 	}
 	of := h.byOwner[owner]
 	at := of.after(row[h.time])
@@ -83,7 +88,7 @@ func (h *Holdings) Before(rows []Row) (items [][]int32) {
 // says that the row has no history, and names an owner without items.
 func (h *Holdings) Complete(row Row, now float64) (items []int32, stranger bool) {
 	if row[h.time] != row[h.time] {
-		row[h.time] = now
+		row[h.time] = h.present(row[h.owner], now)
 	}
 	items = h.byOwner[row[h.owner]].items
 	if row[h.to-1] != 0 {
@@ -93,4 +98,15 @@ func (h *Holdings) Complete(row Row, now float64) (items []int32, stranger bool)
 		row[h.to-1-back] = float64(items[len(items)-1-back])
 	}
 	return items, len(items) == 0 && row[h.owner] == row[h.owner]
+}
+
+// present converts now from seconds to the unit of the rows. The result is never before the owner's
+// last row, so feedback is the newest item even if a file's clock was ahead.
+func (h *Holdings) present(owner, now float64) float64 {
+	_, unit := timeOf(h.latest)
+	now = unit.number(now)
+	if times := h.byOwner[owner].times; len(times) > 0 && times[len(times)-1] >= now {
+		return math.Nextafter(times[len(times)-1], math.MaxFloat64)
+	}
+	return now
 }

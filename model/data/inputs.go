@@ -11,7 +11,8 @@ import (
 // Values are the values that a caller of predictions gives for one column, one for each row. Only
 // one of the four fields is set.
 type Values struct {
-	// JSON values: numbers, strings, booleans, lists of ids; nil for a missing value
+	// JSON values: numbers, strings, booleans, lists of ids; nil for a missing value. A json.Number
+	// keeps the digits of a large integer.
 	Mixed    []any
 	Numbers  []float64 // NaN for a missing value
 	Texts    []string  // empty for a missing value

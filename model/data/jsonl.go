@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"unicode/utf8"
 
+	"choir.example/internal/exact"
 	"choir.example/internal/kind"
 )
 
@@ -145,7 +146,7 @@ func (f *lineFile) object(line []byte, row Row) error {
 	}
 	given := make([]bool, len(f.schema.Columns))
 	for d.More() {
-		if err := f.member(d, row, given); err != nil {
+		if err := f.member(d, line, row, given); err != nil {
 			return err
 		}
 	}
@@ -168,14 +169,14 @@ func (f *lineFile) object(line []byte, row Row) error {
 }
 
 // member reads one key and its value.
-func (f *lineFile) member(d *json.Decoder, row Row, given []bool) error {
+func (f *lineFile) member(d *json.Decoder, line []byte, row Row, given []bool) error {
 	t, err := d.Token()
 	name, ok := t.(string)
 	if err != nil || !ok {
 		return jsonError(d, err, "a key is not a string")
 	}
-	var v any
-	if err := d.Decode(&v); err != nil {
+	v, err := exact.Next(d, line)
+	if err != nil {
 		return fmt.Errorf("key %s: %w", quoted(name), jsonError(d, err, ""))
 	}
 	name = composed(name)
@@ -195,6 +196,9 @@ func (f *lineFile) member(d *json.Decoder, row Row, given []bool) error {
 	given[k] = true
 	if x, ok := v.(float64); ok && f.asText(k, x) {
 		return f.setText(row, k, strconv.FormatFloat(x, 'f', -1, 64))
+	}
+	if n, ok := v.(json.Number); ok && f.schema.Columns[k].Kind != Text {
+		v = string(n)
 	}
 	if text, ok := v.(string); ok {
 		return f.setText(row, k, text)

@@ -6,6 +6,8 @@ import (
 	"math/bits"
 	"slices"
 	"strings"
+
+	"choir.example/internal/exact"
 )
 
 // Ids may be texts, such as u247 or SKU-12. Either the schema lists them, and the position is the
@@ -44,11 +46,16 @@ func (c *Column) idOf(text string) (float64, error) {
 	return c.Min + float64(high), nil
 }
 
-// listed returns the place of a text among the categories, or -1.
+// listed returns the place of a text among the categories, or -1. 77.0 also finds 77.
 func (c *Column) listed(text string) int {
 	i := slices.Index(c.Categories, text)
 	if i < 0 && !plainText(text) {
 		i = slices.IndexFunc(c.Categories, func(word string) bool { return sameWord(word, text) })
+	}
+	if i < 0 {
+		if whole, ok := withoutPoint(text); ok {
+			return slices.Index(c.Categories, whole)
+		}
 	}
 	return i
 }
@@ -87,6 +94,9 @@ func (s *Schema) numbered(c *Column, v *Values, unseen Unseen) (*Values, error) 
 	}
 	of, out := &s.Columns[s.column(c.Of)], &Values{}
 	for k := range v.Len() {
+		if v.Mixed != nil && exact.Rounded(v.Mixed[k]) || v.Numbers != nil && exact.Large(v.Numbers[k]) {
+			return nil, fmt.Errorf("row %d: input %s: an id %w", k+1, c.Name, errRounded)
+		}
 		var ids []any
 		for _, name := range v.names(k) {
 			id, err := of.idOf(composed(name))

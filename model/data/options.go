@@ -18,12 +18,13 @@ type Options struct {
 	Positive  string `json:"positive,omitempty" yaml:"positive"`
 	Encoding  string `json:"encoding,omitempty" yaml:"encoding"`
 	SkipBad   int    `json:"skip_bad,omitempty" yaml:"skip_bad"`
+	Zone      string `json:"zone,omitempty" yaml:"zone"`
 }
 
 // How converts the options. Its error names the first invalid one.
 func (o Options) How() (Format, CSV, error) {
 	how := CSV{Numbers: o.Numbers, Dates: o.Dates, Missing: o.Missing, Positive: o.Positive,
-		Encoding: o.Encoding, SkipBad: o.SkipBad}
+		Encoding: o.Encoding, SkipBad: o.SkipBad, Zone: o.Zone}
 	format := Format(o.Format)
 	switch {
 	case format != "" && format != FormatCSV && format != FormatJSONL && format != FormatText:

@@ -56,8 +56,8 @@ func (c *Column) partOf(t time.Time) float64 {
 	return float64(t.Month() - 1)
 }
 
-// setParts writes the parts of a time into a row, in local time if the text has a zone. A number is
-// a count of seconds since 1970, in UTC.
+// setParts writes the parts of a time into a row, in local time if the text has a zone. For numbers
+// see timeOf.
 func (s *Schema) setParts(row Row, places []int, text string) error {
 	var t time.Time
 	for i := range s.Columns {
@@ -92,10 +92,11 @@ func dayNumber(text string) bool {
 // wallTime returns the local time, or zero for an invalid one, which the time column itself
 // reports.
 func wallTime(text string) time.Time {
-	var seconds float64
-	if parseNumber(text, &seconds) == nil && math.Abs(seconds) < 1e12 {
-		return time.Unix(int64(math.Floor(seconds)), 0).UTC()
+	var x float64
+	if parseNumber(text, &x) == nil {
+		t, _ := timeOf(x)
+		return t
 	}
-	t, _ := readTime(text)
+	t, _ := readTime(text, time.UTC)
 	return t
 }

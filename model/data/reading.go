@@ -59,6 +59,8 @@ type Skipped struct {
 
 	// columns whose numbers may mean a thousand times as much
 	Doubts []string `json:"doubts,omitempty"`
+	// ids and times that may not mean what they were read as
+	Warnings []string `json:"warnings,omitempty"`
 	// says that a boolean label has the same value in many rows, and never the other
 	OneLabel string `json:"one_label,omitempty"`
 }
@@ -175,6 +177,7 @@ func (f *reading) setText(row Row, k int, text string) error {
 	if err != nil || len(f.faults) > faults || f.schema.Columns[k].Kind != Time {
 		return err
 	}
+	f.fields.times.see(row[f.places[k]])
 	return f.schema.setParts(row, f.places, yearFirst(strings.TrimSpace(text), f.fields.how.Dates))
 }
 
@@ -186,6 +189,9 @@ func (f *reading) doubt() error {
 	if how.Positive != "" && !f.fields.said {
 		return fmt.Errorf("%s: no row has the label %s, which was to count as true",
 			f.name, quoted(how.Positive))
+	}
+	for _, w := range f.fields.warnings(f.schema) {
+		f.skipped.Warnings = append(f.skipped.Warnings, f.name+": "+w)
 	}
 	no, yes := f.answers[0], f.answers[1]
 	oneLabel := (no == 0) != (yes == 0)

@@ -2,6 +2,7 @@ package data
 
 import (
 	"encoding/binary"
+	"encoding/json"
 	"fmt"
 	"math"
 	"slices"
@@ -197,6 +198,9 @@ func (c *Column) fromInput(v any, into []float64) (err error) {
 			into[0] = 1
 		}
 		return nil
+	case json.Number:
+		into[0], err = c.fromDigits(x)
+		return err
 	case float64:
 		into[0], err = c.fromNumber(x)
 		return err
@@ -205,14 +209,16 @@ func (c *Column) fromInput(v any, into []float64) (err error) {
 }
 
 func (c *Column) fromNumber(x float64) (float64, error) {
+	if c.named() || c.Kind == Category {
+		name, err := nameOf(x)
+		if err != nil {
+			return 0, err
+		}
+		return c.parse(name)
+	}
 	switch c.Kind {
 	case Numeric, ID:
-		if c.named() {
-			return c.idOf(strconv.FormatFloat(x, 'f', -1, 64))
-		}
 		return c.number(x)
-	case Category:
-		return c.category(strconv.FormatFloat(x, 'f', -1, 64))
 	case Text, Sequence:
 		return 0, fmt.Errorf("a number for a %s column", c.Kind)
 	}

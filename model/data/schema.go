@@ -458,7 +458,7 @@ func (c *Column) scale(x float64) float64 {
 
 // read reads a field of a file into the column's values in a row. An empty text is a missing value.
 func (c *Column) read(text string, into []float64) (err error) {
-	text = composed(text)
+	text = composed(strings.TrimSpace(text))
 	switch {
 	case c.Kind != Text && c.Kind != Sequence:
 		into[0], err = c.parse(text)

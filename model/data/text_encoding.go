@@ -96,20 +96,34 @@ func otherFile(head []byte) error {
 	return nil
 }
 
-// decoder returns the decoder for the text, or nil for UTF-8. It follows the setting, or the first
-// bytes if they are unambiguous.
+// decoder returns the decoder for the text, or nil for UTF-8. A byte-order mark decides first, then
+// the setting, then the first bytes if they are unambiguous.
 func (c CSV) decoder(head []byte) *encoding.Decoder {
 	zero := func(at int) bool { return len(head) > at+2 && head[at] == 0 && head[at+2] == 0 }
 	switch {
+	case bytes.HasPrefix(head, mark):
+		return nil
+	case bytes.HasPrefix(head, []byte{0xff, 0xfe}), bytes.HasPrefix(head, []byte{0xfe, 0xff}),
+		c.Encoding == EncodingUTF16, c.Encoding != EncodingWindows && (zero(0) || zero(1)):
+		return unicode.UTF16(byteOrder(head), unicode.UseBOM).NewDecoder()
 	case c.Encoding == EncodingWindows:
 		return &encoding.Decoder{Transformer: windows1252{}}
-	case bytes.HasPrefix(head, []byte{0xff, 0xfe}), bytes.HasPrefix(head, []byte{0xfe, 0xff}),
-		c.Encoding == EncodingUTF16, zero(1):
-		return unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewDecoder()
-	case zero(0):
-		return unicode.UTF16(unicode.BigEndian, unicode.UseBOM).NewDecoder()
 	}
 	return nil
+}
+
+// byteOrder detects the order of UTF-16 by the zero bytes of digits, separators and line ends.
+func byteOrder(head []byte) unicode.Endianness {
+	var zeros [2]int
+	for i, b := range head {
+		if b == 0 {
+			zeros[i%2]++
+		}
+	}
+	if zeros[0] > zeros[1] {
+		return unicode.BigEndian
+	}
+	return unicode.LittleEndian
 }
 
 // lineFeeds reads a file whose lines end with only a carriage return.

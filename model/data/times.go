@@ -30,16 +30,19 @@ func parseTime(text string) (float64, error) {
 	if err := parseNumber(text, &x); err == nil && !math.IsNaN(x) && !math.IsInf(x, 0) {
 		return x, nil
 	}
-	t, err := readTime(text)
+	t, err := readTime(text, time.UTC)
 	if err != nil {
 		return 0, err
 	}
 	return float64(t.Unix()) + float64(t.Nanosecond())/1e9, nil
 }
 
-func readTime(text string) (time.Time, error) {
+// readTime reads a date and time. zone applies if the text names none.
+func readTime(text string, zone *time.Location) (time.Time, error) {
 	plain := strings.ToUpper(text)
-	plain = strings.TrimSuffix(strings.TrimSuffix(plain, " UTC"), " GMT")
+	if bare := strings.TrimSuffix(strings.TrimSuffix(plain, " UTC"), " GMT"); bare != plain {
+		plain, zone = bare, time.UTC
+	}
 	if date, rest, found := strings.Cut(plain, " "); found {
 		plain = date + "T" + strings.ReplaceAll(rest, " ", "") // there may be a blank before the zone
 	}
@@ -47,7 +50,7 @@ func readTime(text string) (time.Time, error) {
 		plain = strings.ReplaceAll(plain[:10], "/", "-") + plain[10:]
 	}
 	for _, form := range timeForms {
-		if t, err := time.Parse(form, plain); err == nil {
+		if t, err := time.ParseInLocation(form, plain, zone); err == nil {
 			return t, nil
 		}
 	}

@@ -106,13 +106,9 @@ func unpack(datatype string, b []byte, space *scratch) (v data.Values, err error
 			x[i] = half(le.Uint16(b[2*i:]))
 		}
 	case "INT64":
-		for i := range x {
-			x[i] = float64(int64(le.Uint64(b[8*i:])))
-		}
+		v = integers(x, func(i int) int64 { return int64(le.Uint64(b[8*i:])) })
 	case "UINT64":
-		for i := range x {
-			x[i] = float64(le.Uint64(b[8*i:]))
-		}
+		v = integers(x, func(i int) uint64 { return le.Uint64(b[8*i:]) })
 	case "INT32":
 		for i := range x {
 			x[i] = float64(int32(le.Uint32(b[4*i:])))

@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+
+	"choir.example/internal/exact"
 )
 
 // decodeStrict decodes a JSON object. It refuses unknown fields and text after the object.
@@ -24,7 +26,7 @@ func decodeStrict(body []byte, into any) error {
 	if _, err := d.Token(); err != io.EOF {
 		return errors.New("body: text after the JSON object")
 	}
-	return nil
+	return keepDigits(body, into)
 }
 
 // inBody explains a decoding error in terms of the body, not of the program.
@@ -312,5 +314,10 @@ func (q *fastParser) value() (any, bool) {
 	case strings.HasPrefix(q.text, `"`):
 		return q.str()
 	}
-	return q.number()
+	before := q.text
+	x, ok := q.number()
+	if ok && exact.Large(x) {
+		return exact.Number(before[:len(before)-len(q.text)]), true
+	}
+	return x, ok
 }

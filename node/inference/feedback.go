@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"slices"
 	"time"
 
 	"choir.example/model"
@@ -48,7 +47,8 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 		return nil, err
 	}
 	own := s.deps.Store.Schema()
-	if own == nil || !own.Covers(m.Schema) {
+	terms := s.toStore.between(m.Schema, own)
+	if terms == nil {
 		return nil, fmt.Errorf("model %s is for schema %s, which does not match this node's data", m.Name,
 			m.Schema.Name)
 	}
@@ -59,12 +59,10 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 	if len(outcomes) != len(rows) {
 		return nil, fmt.Errorf("outcome: %d given for a prediction of %d rows", len(outcomes), len(rows))
 	}
-	examples, terms := make([]data.Row, len(rows)), data.NewTerms(m.Schema, own)
+	examples := make([]data.Row, len(rows))
 	var judged []data.Row      // in the model's terms, without outcomes that are newer than the model
 	for i, row := range rows { // check all before storing one
-		example := slices.Clone(row)
-		terms.Put(example) // WithLabel checks it
-		if examples[i], err = own.WithLabel(example, outcomes[i]); err != nil {
+		if examples[i], err = own.WithLabel(terms.Convert(row), outcomes[i]); err != nil {
 			return nil, fmt.Errorf("outcome: %w", err)
 		}
 		if known, err := m.Schema.WithLabel(row, outcomes[i]); err == nil {

@@ -261,11 +261,11 @@ func typedContents(datatype string, c *inference.InferTensorContents) (v data.Va
 	case "INT8", "INT16", "INT32":
 		v.Numbers = floats(c.GetIntContents())
 	case "INT64":
-		v.Numbers = floats(c.GetInt64Contents())
+		v = integerContents(c.GetInt64Contents())
 	case "UINT8", "UINT16", "UINT32":
 		v.Numbers = floats(c.GetUintContents())
 	case "UINT64":
-		v.Numbers = floats(c.GetUint64Contents())
+		v = integerContents(c.GetUint64Contents())
 	case "FP32":
 		v.Numbers = floats(c.GetFp32Contents())
 	case "FP64":
@@ -280,7 +280,7 @@ func typedContents(datatype string, c *inference.InferTensorContents) (v data.Va
 	return v, nil
 }
 
-func floats[T int32 | int64 | uint32 | uint64 | float32](x []T) []float64 {
+func floats[T int32 | uint32 | float32](x []T) []float64 {
 	out := make([]float64, len(x))
 	for i, v := range x {
 		out[i] = float64(v)

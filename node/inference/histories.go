@@ -2,7 +2,6 @@ package inference
 
 import (
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
@@ -13,9 +12,10 @@ import (
 // histories completes requests to a recommender from the node's own rows, so that a caller need
 // only name the customer. It is nil for other models.
 type histories struct {
-	schema  *data.Schema
-	store   *store.Store
-	feeding *sync.Mutex // of the server; taken before mu
+	schema    *data.Schema
+	store     *store.Store
+	feeding   *sync.Mutex // of the server; taken before mu
+	fromStore lastTerms
 
 	mu       sync.Mutex     // guards the fields below
 	holdings *data.Holdings // nil until they are read
@@ -84,8 +84,8 @@ func (h *histories) complete(
 
 // inTerms returns a row of the store as the model reads it; nil if the model cannot.
 func (h *histories) inTerms(own *data.Schema, row data.Row) data.Row {
-	if row = slices.Clone(row); own.Covers(h.schema) && data.NewTerms(own, h.schema).Put(row) {
-		return row
+	if terms := h.fromStore.between(own, h.schema); terms != nil {
+		return terms.Convert(row)
 	}
 	return nil
 }

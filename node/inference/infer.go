@@ -245,6 +245,9 @@ func rowsOf(m *model.Model, in inputs, odd *warnings, space *scratch) ([]data.Ro
 		if err := t.check(v.Len(), n, 1); err != nil {
 			return nil, err
 		}
+		if err := t.checkDigits(m.Schema, v); err != nil {
+			return nil, err
+		}
 		if err := t.checkValues(v.Mixed); err != nil {
 			return nil, err
 		}

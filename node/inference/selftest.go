@@ -2,7 +2,6 @@ package inference
 
 import (
 	"errors"
-	"fmt"
 
 	"choir.example/model"
 	"choir.example/model/task"
@@ -11,12 +10,8 @@ import (
 // selfTestRows is how many synthetic rows a release must predict before it is served.
 const selfTestRows = 256
 
-// SelfTest checks that a release can replace the one in use: its schema is the same or has grown
-// from it, and its predictions for synthetic rows are numbers.
+// SelfTest checks that a release answers synthetic rows with numbers.
 func (s *Server) SelfTest(m *model.Model) error {
-	if old, ok := s.models()[m.Name]; ok && !m.Schema.Covers(old.model.Schema) {
-		return fmt.Errorf("its schema does not match that of version %d, which is in use", old.version)
-	}
 	if _, err := task.Of(m.Schema); err != nil || m.External != nil {
 		return err // a trainer that is down now says nothing about the release
 	}

@@ -42,6 +42,7 @@ type Server struct {
 	token    token
 	recent   *recentPredictions
 	servings servings
+	toStore  lastTerms                           // for feedback
 	current  atomic.Pointer[map[string]*release] // by model name; maps are replaced, not changed
 	inFlight atomic.Int64                        // running predictions
 

@@ -720,7 +720,7 @@ func TestAnswersAreJSON(t *testing.T) {
 
 func first(b []byte, _ int) []byte { return b }
 
-// A release with the grown schema can replace the old one, but not the other way round.
+// A release with the grown schema can replace the old one, and the other way round.
 func TestReleaseOfAGrownSchema(t *testing.T) {
 	s, _ := toyServer(t)
 	newer := nodetest.ModelOf(t, nodetest.GrownSchema(t), "toy", 1)
@@ -728,6 +728,7 @@ func TestReleaseOfAGrownSchema(t *testing.T) {
 		t.Error(err)
 	}
 	s.Swap(newer, 9, [32]byte{})
-	nodetest.WantError(t, s.SelfTest(nodetest.Model(t, "toy", 1)),
-		"does not match that of version 9")
+	if err := s.SelfTest(nodetest.Model(t, "toy", 1)); err != nil {
+		t.Error(err)
+	}
 }

@@ -1,6 +1,7 @@
 package inference
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -103,7 +104,7 @@ func (t *Tensor) checkValues(values []any) error {
 		switch v.(type) {
 		case nil:
 			continue
-		case float64:
+		case float64, json.Number:
 			is = "a number"
 		case string:
 			is = "a string"

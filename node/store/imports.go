@@ -370,20 +370,30 @@ func (s *Store) copies() []*storedImport {
 
 // Rows decrypts all rows of a part, in the order of import. Histories are gathered from the rows of
 // all parts and imports. Its errors name rows by number and contain no values.
-func (s *Store) Rows(part Part) ([]data.Row, error) {
-	schema := s.Schema()
-	if schema == nil || !schema.Gathers() {
-		return s.readRows(part, func(in bool) bool { return in })
-	}
+func (s *Store) Rows(part Part) ([]data.Row, error) { return s.rowsIn(s.Schema(), nil, part) }
+
+// rowsIn returns the rows of a part in a schema; terms is nil for the store's own. It converts rows
+// before it gathers histories, so that these hold the newest known items, as in predictions.
+func (s *Store) rowsIn(schema *data.Schema, terms *data.Terms, part Part) ([]data.Row, error) {
+	gathers := schema != nil && schema.Gathers()
 	var mine []bool
 	rows, err := s.readRows(part, func(in bool) bool {
-		mine = append(mine, in)
-		return true
+		if in || gathers {
+			mine = append(mine, in)
+		}
+		return in || gathers
 	})
 	if err != nil {
 		return nil, err
 	}
-	schema.Gather(rows)
+	if terms != nil {
+		for i, row := range rows {
+			mine[i] = terms.Put(row) && mine[i]
+		}
+	}
+	if gathers {
+		schema.Gather(rows)
+	}
 	kept := rows[:0]
 	for i, row := range rows {
 		if mine[i] {

@@ -37,17 +37,7 @@ func (s *Store) RowsAs(schema *data.Schema, part Part) ([]data.Row, error) {
 	if err != nil {
 		return nil, err
 	}
-	rows, err := s.Rows(part)
-	if err != nil || terms == nil {
-		return rows, err
-	}
-	kept := rows[:0]
-	for _, row := range rows {
-		if terms.Put(row) {
-			kept = append(kept, row)
-		}
-	}
-	return kept, nil
+	return s.rowsIn(schema, terms, part)
 }
 
 // CountAs returns the number of rows that RowsAs returns. It reads the rows only if some may be

@@ -66,7 +66,7 @@ func (o *rowReader) read(l *Loader, key, path string) (all []data.Row, lines []i
 			return nil
 		})
 		if err == nil && l.Doubtful != nil && (skipped.Rows > 0 || len(skipped.Doubts) > 0 ||
-			skipped.OneLabel != "") {
+			len(skipped.Warnings) > 0 || skipped.OneLabel != "") {
 			l.Doubtful(path, skipped)
 		}
 		return err

@@ -1,0 +1,50 @@
+package data
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"choir.example/internal/exact"
+)
+
+// fromDigits reads a number that a float64 may not hold. A name keeps all its digits.
+func (c *Column) fromDigits(n json.Number) (float64, error) {
+	if x, ok := exact.Number(string(n)).(float64); ok {
+		return c.fromNumber(x)
+	}
+	if c.named() || c.Kind == Category {
+		return c.parse(string(n))
+	}
+	x, err := n.Float64()
+	if err != nil {
+		return 0, fmt.Errorf("%s is not a number of 64 bits", quoted(string(n)))
+	}
+	return c.fromNumber(x)
+}
+
+var errRounded = errors.New("may have lost digits as a float; give it as an integer or a text")
+
+// nameOf returns the id or category that a number stands for.
+func nameOf(x float64) (string, error) {
+	if exact.Large(x) {
+		return "", fmt.Errorf("%v %w", x, errRounded)
+	}
+	return strconv.FormatFloat(x, 'f', -1, 64), nil
+}
+
+// floatForm matches integers that pandas or a spreadsheet wrote as floats: 77.0, 1.23457E+18.
+var floatForm = regexp.MustCompile(`^-?\d+\.(0+|\d+[eE]\+\d+)$`)
+
+func writtenAsFloat(text string) bool {
+	return strings.Contains(text, ".") && floatForm.MatchString(text)
+}
+
+// withoutPoint returns 77 for 77.0. It reports false for other forms.
+func withoutPoint(text string) (string, bool) {
+	whole, rest, _ := strings.Cut(text, ".")
+	return whole, writtenAsFloat(text) && strings.Trim(rest, "0") == ""
+}

@@ -1,0 +1,150 @@
+package data
+
+import (
+	"math"
+	"reflect"
+	"slices"
+)
+
+// Terms converts rows from one schema to another. It matches columns, categories and listed ids by
+// name, so their order does not matter. It is safe for concurrent use.
+type Terms struct {
+	from, to           *Schema
+	fromPlaces, places []int
+	// by column of to:
+	source []int       // the column of from with the same meaning, or -1
+	words  [][]float64 // the new value for each word of the source; nil without words
+}
+
+// NewTerms returns the conversion from one schema to another.
+func NewTerms(from, to *Schema) *Terms {
+	t := &Terms{from: from, to: to, fromPlaces: from.places(), places: to.places(),
+		source: make([]int, len(to.Columns)), words: make([][]float64, len(to.Columns))}
+	for i := range to.Columns {
+		c := &to.Columns[i]
+		t.source[i] = -1
+		if k := from.column(c.Name); k >= 0 && c.alike(&from.Columns[k]) {
+			t.source[i], t.words[i] = k, c.valuesOf(from.Columns[k].Categories)
+		}
+	}
+	for i := range to.Columns {
+		if c := &to.Columns[i]; c.gathered() { // a history holds the ids of another column
+			of := to.column(c.Of)
+			t.words[i] = t.words[of]
+			if t.source[of] < 0 {
+				t.source[i] = -1
+			}
+		}
+	}
+	return t
+}
+
+// alike reports whether the values of two columns can be converted into each other.
+func (c *Column) alike(other *Column) bool {
+	meaning := func(c Column) Column {
+		c.Categories, c.Required, c.LongTail = nil, false, false
+		if !c.Hashed { // hashes depend on the range
+			c.Min, c.Max = 0, 0
+		}
+		if c.Kind == Sequence {
+			c.Length = 0
+		}
+		return c
+	}
+	return c.named() == other.named() && reflect.DeepEqual(meaning(*c), meaning(*other))
+}
+
+// valuesOf returns the column's value for each word, NaN for an unknown one.
+func (c *Column) valuesOf(words []string) (values []float64) {
+	known := c.words()
+	for _, word := range words {
+		value, has := known[composed(word)]
+		if !has {
+			value = math.NaN()
+		}
+		values = append(values, value)
+	}
+	return values
+}
+
+// Related reports whether the schemas are versions of one data set: they have the same name, unit
+// and label, and all columns that they share can be converted.
+func (t *Terms) Related() bool {
+	for i, k := range t.source {
+		if k < 0 && t.from.column(t.to.Columns[i].Name) >= 0 {
+			return false
+		}
+	}
+	return t.from.Name == t.to.Name && t.from.Unit == t.to.Unit && t.from.Label == t.to.Label
+}
+
+// Keep reports whether every row stays valid: no row can lack a value that the other schema
+// requires.
+func (t *Terms) Keep() bool {
+	for i, k := range t.source {
+		c := &t.to.Columns[i]
+		if (c.Required || c.Name == t.to.Label) && (k < 0 || !c.Covers(&t.from.Columns[k])) {
+			return false
+		}
+	}
+	return true
+}
+
+// Convert returns a row of the first schema as a new row of the second. Values that the second does
+// not know, and columns that the first lacks, are missing, even if they are required. Unknown ids
+// are removed from sequences.
+func (t *Terms) Convert(row Row) Row {
+	out := make(Row, t.places[len(t.source)])
+	for i, k := range t.source {
+		var values []float64
+		if k >= 0 {
+			values = row[t.fromPlaces[k]:t.fromPlaces[k+1]]
+		}
+		t.convert(i, values, out[t.places[i]:t.places[i+1]])
+	}
+	return out
+}
+
+// Put is Convert in place, for schemas whose rows have the same length. It reports false if the
+// label or a required value is missing afterwards.
+func (t *Terms) Put(row Row) bool {
+	if len(row) != t.places[len(t.source)] || len(row) != t.fromPlaces[len(t.from.Columns)] {
+		return false
+	}
+	copy(row, t.Convert(row))
+	return t.to.check(row) == nil
+}
+
+// convert writes the values of column i into zeros. values is nil if the column has no source.
+func (t *Terms) convert(i int, values, into []float64) {
+	switch c := &t.to.Columns[i]; {
+	case c.Kind == Text:
+		copy(into, values)
+	case c.Kind == Sequence:
+		free := len(into)
+		for _, id := range slices.Backward(values) {
+			if id = t.word(i, id, 1); id >= 1 && id <= c.Max && free > 0 {
+				free--
+				into[free] = id
+			}
+		}
+	case values == nil:
+		into[0] = math.NaN()
+	default:
+		into[0] = t.word(i, values[0], c.firstWord())
+		if (c.Kind == Numeric || c.Kind == ID) && (into[0] < c.Min || into[0] > c.Max) {
+			into[0] = math.NaN()
+		}
+	}
+}
+
+// word converts a value of column i, whose words are numbered from first. Other values stay.
+func (t *Terms) word(i int, x, first float64) float64 {
+	switch words := t.words[i]; {
+	case words == nil:
+		return x
+	case x >= first && x-first < float64(len(words)):
+		return words[int(x-first)]
+	}
+	return math.NaN()
+}

@@ -1,0 +1,67 @@
+package data
+
+import (
+	"time"
+
+	"choir.example/internal/setting"
+)
+
+// fileTimes applies a file's time zone, and notes what is suspicious about its times.
+type fileTimes struct {
+	zone   *time.Location // nil for UTC
+	latest time.Time
+	unit   timeUnit // of the last time
+	mixed  bool     // whether the unit has changed
+}
+
+// parseZone reads an offset or the name of a zone. It returns nil for an empty one.
+func parseZone(name string) (*time.Location, error) {
+	if name == "" {
+		return nil, nil
+	}
+	if t, err := time.Parse("Z07:00", name); err == nil {
+		_, offset := t.Zone()
+		return time.FixedZone(name, offset), nil
+	}
+	zone, err := time.LoadLocation(name)
+	if err != nil {
+		return nil, setting.Errorf("zone", " is %s, want an offset such as +08:00, "+
+			"or a name in this machine's tzdata such as Asia/Shanghai", quoted(name))
+	}
+	return zone, nil
+}
+
+// inZone adds the zone to a date that names none.
+func (f *fileTimes) inZone(text string) string {
+	if f.zone != nil {
+		if t, err := readTime(text, f.zone); err == nil {
+			return t.Format(time.RFC3339Nano)
+		}
+	}
+	return text
+}
+
+// see notes the time of a row.
+func (f *fileTimes) see(x float64) {
+	t, unit := timeOf(x)
+	if year := t.Year(); year < 1980 || year >= 2100 { // missing, or a counter
+		return
+	}
+	f.mixed = f.mixed || !f.latest.IsZero() && unit != f.unit
+	if f.unit = unit; t.After(f.latest) {
+		f.latest = t
+	}
+}
+
+func (f *fileTimes) warnings(now time.Time) (all []string) {
+	const skew = 10 * time.Minute // between the clocks of two machines
+	if f.latest.After(now.Add(skew)) {
+		all = append(all, "its latest time, "+f.latest.Format(time.RFC3339)+
+			", is in the future; if its dates are in local time, give --zone")
+	}
+	if f.mixed {
+		all = append(all, "its times have different units, such as seconds and milliseconds, "+
+			"so histories are out of order; write all in one form")
+	}
+	return all
+}

@@ -1,0 +1,89 @@
+package inference
+
+import (
+	"encoding/json"
+	"fmt"
+	"math"
+	"slices"
+
+	"choir.example/internal/exact"
+	"choir.example/model/data"
+)
+
+// keepDigits decodes the data of a request or of feedback again if integers may have been rounded.
+func keepDigits(body []byte, decoded any) (err error) {
+	var inputs []Tensor
+	outcome := new(any)
+	switch v := decoded.(type) {
+	case *inferRequest:
+		inputs = v.Inputs
+	case *Feedback:
+		inputs, outcome = v.Inputs, &v.Outcome
+	}
+	rounded := func(t Tensor) bool { return slices.ContainsFunc(t.Data, exact.Rounded) }
+	if !exact.Rounded(*outcome) && !slices.ContainsFunc(inputs, rounded) {
+		return nil
+	}
+	var raw struct {
+		Inputs  []struct{ Data json.RawMessage }
+		Outcome json.RawMessage
+	}
+	if err := json.Unmarshal(body, &raw); err != nil {
+		return err
+	}
+	for i := range inputs {
+		if rounded(inputs[i]) {
+			v, err := exact.Value(raw.Inputs[i].Data)
+			if err != nil {
+				return err
+			}
+			inputs[i].Data, _ = v.([]any)
+		}
+	}
+	if exact.Rounded(*outcome) {
+		*outcome, err = exact.Value(raw.Outcome)
+	}
+	return err
+}
+
+// integers returns len(x) integers as numbers in x, or as JSON values if one is too large for that.
+func integers[T int64 | uint64](x []float64, at func(i int) T) data.Values {
+	for i := range x {
+		x[i] = float64(at(i))
+	}
+	if !slices.ContainsFunc(x, exact.Large) || len(x) > maxRows { // too many are refused later
+		return data.Values{Numbers: x}
+	}
+	mixed := make([]any, len(x))
+	for i := range x {
+		mixed[i] = exact.Number(fmt.Sprint(at(i)))
+	}
+	return data.Values{Mixed: mixed}
+}
+
+// integerContents is integers for the contents of a gRPC tensor.
+func integerContents[T int64 | uint64](all []T) data.Values {
+	return integers(make([]float64, len(all)), func(i int) T { return all[i] })
+}
+
+// checkDigits refuses ids and categories that are too large for a tensor of short floats.
+func (t *Tensor) checkDigits(s *data.Schema, v *data.Values) error {
+	var limit float64
+	switch t.Datatype {
+	case "FP32":
+		limit = 1 << 24
+	case "FP16":
+		limit = 1 << 11
+	default:
+		return nil
+	}
+	large := func(x float64) bool { return math.Abs(x) >= limit }
+	names := func(c data.Column) bool {
+		return c.Name == t.Name && c.Kind != data.Numeric && c.Kind != data.Time
+	}
+	if slices.ContainsFunc(v.Numbers, large) && slices.ContainsFunc(s.Columns, names) {
+		return fmt.Errorf("input %s: it may have lost digits as %s; send INT64 or BYTES",
+			t.Name, t.Datatype)
+	}
+	return nil
+}
