@@ -125,8 +125,13 @@ func meanOverOwners(asked task.Task, out, y []float32, owners []int32) (mean flo
 }
 
 // guesses reports whether the last measured model is no better than guessing by the frequency of
-// each class.
-func (t *trial) guesses() bool {
+// each class. A recommender must beat the most popular items, if these miss anything.
+func (t *trial) guesses(figures map[string]float64) bool {
+	if hits, recommends := figures["hr@10"]; recommends {
+		const rounding = 1e-6 // of figures
+		popular := popularHitRate(t.data.Train.Y, t.data.Test.Y, t.data.TestHas)
+		return popular < 1 && hits <= popular+rounding
+	}
 	set, network, m := &t.data.Test, t.algorithm.Network, t.result.Final
 	if loss := network.Spec().Loss; len(t.result.Series) == 0 || loss != "logistic" &&
 		loss != "softmax" {

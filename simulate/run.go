@@ -206,8 +206,8 @@ func Run(ctx context.Context, x Experiment, cfg RunConfig) (*Result, error) {
 	}
 	r := t.timedResult()
 	if !x.ownData() {
-		r.Chance = t.guesses()
 		r.Figures, err = t.figures(ctx)
+		r.Chance = t.guesses(r.Figures)
 	}
 	if r.Figures != nil {
 		r.Decides = t.task().Figures()[0].Key

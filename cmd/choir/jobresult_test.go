@@ -59,3 +59,13 @@ func TestWithheldHints(t *testing.T) {
 		}
 	}
 }
+
+func TestQualityWarnsOfAModelWorseThanTheMean(t *testing.T) {
+	for r2, want := range map[int64]bool{-90_000: true, 90_000: false} {
+		q := quality.Quality{Figures: []*choirv1.Figure{{Key: "rmse"}, {Key: "r2", Millionths: r2}}}
+		v := jobView{Variants: []variantView{{Published: true, Metrics: q}}}
+		if got := v.qualityText(); slices.Contains(got, worseThanMean) != want {
+			t.Errorf("R² of %d millionths: %q", r2, got)
+		}
+	}
+}

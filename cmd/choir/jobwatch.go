@@ -203,6 +203,10 @@ func (v *jobView) earlyText() string {
 		v.EarlyRound, v.BestRound)
 }
 
+// worseThanMean warns of a model of a number whose R² is negative.
+const worseThanMean = "warning: R² is below 0, so always answering the mean would be better; " +
+	"remove longTail from the label if it has it, or train longer"
+
 // qualityText says how good the released variants are, and adds a line if an earlier round was
 // better.
 func (v *jobView) qualityText() (lines []string) {
@@ -227,6 +231,11 @@ func (v *jobView) qualityText() (lines []string) {
 	lines = append(lines, first.Title+" on validation rows: "+strings.Join(each, ", "))
 	if others := v.Variants[0].Metrics.Others(); others != "" {
 		lines = append(lines, v.Variants[0].Name+": "+others)
+	}
+	for _, f := range v.Variants[0].Metrics.Figures {
+		if f.Key == "r2" && f.Millionths < 0 {
+			lines = append(lines, worseThanMean)
+		}
 	}
 	if round, f := v.bestRound(); quality.Better(f, first) && !v.releasesBest {
 		lines = append(lines,

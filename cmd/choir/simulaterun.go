@@ -233,7 +233,13 @@ func printNotes(w io.Writer, r *simulate.Result) {
 		fmt.Fprintf(w, "\nepsilon %.3f (Rényi), %.3f (privacy loss distribution) at delta %v; noise multiplier %v\n",
 			p.Epsilon, p.EpsilonPLD, p.Delta, p.NoiseMultiplier)
 	}
-	if r.Chance {
+	if r.Figures["r2"] < 0 {
+		fmt.Fprintln(w, "\n"+worseThanMean)
+	}
+	if _, recommends := r.Figures["hr@10"]; r.Chance && recommends {
+		fmt.Fprintln(w, "\nthe model is no better than offering the most popular items: "+
+			"try more rows or rounds, or another kind of recommender")
+	} else if r.Chance {
 		fmt.Fprintln(w, "\nthe model is no better than guessing: try another local.learning_rate, an optimiser such as adam, or more rounds")
 	}
 	if r.Saturated > 0 {

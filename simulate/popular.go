@@ -1,0 +1,36 @@
+package simulate
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+)
+
+// popularHitRate is HR@10 of offering the most frequent training labels. Like a recommender, it
+// leaves out the items that the owner of each test example has; has may be nil.
+func popularHitRate(train, test []float32, has [][]int32) float64 {
+	counts := map[int32]int{}
+	for _, y := range train {
+		counts[int32(y)]++
+	}
+	popular := slices.SortedFunc(maps.Keys(counts), func(a, b int32) int {
+		return cmp.Or(counts[b]-counts[a], cmp.Compare(a, b))
+	})
+	hits, examples := 0, 0
+	for i, y := range test {
+		var own []int32
+		if i < len(has) {
+			own = has[i]
+		}
+		owned := func(item int32) bool { return slices.Contains(own, item) }
+		if owned(int32(y)) {
+			continue
+		}
+		examples++
+		offers := slices.DeleteFunc(slices.Clone(popular[:min(len(popular), 10+len(own))]), owned)
+		if slices.Contains(offers[:min(len(offers), 10)], int32(y)) {
+			hits++
+		}
+	}
+	return float64(hits) / float64(max(examples, 1))
+}
