@@ -98,7 +98,7 @@ func (a Architecture) ReadExternal(
 		return nil, setting.Errorf("architecture.model", ": not a safetensors file: %w", err)
 	}
 	m := &Model{External: e}
-	if m.Params, err = e.divide(all, a.Personal, a.Frozen); err != nil {
+	if m.Params, err = e.divide(all, tiesOf(file, all), a.Personal, a.Frozen); err != nil {
 		return nil, err
 	}
 	loss := "softmax"
@@ -123,18 +123,20 @@ func (n *Network) Architecture() Architecture {
 }
 
 // divide sorts tensors into frozen, personal and trained ones, and returns the parameters.
-func (e *External) divide(all []tensor, personal, frozen []string) (params []float32, err error) {
-	if err := cmp.Or(checkPatterns("personal", personal, all),
-		checkPatterns("frozen", frozen, all)); err != nil {
+func (e *External) divide(
+	all []tensor, tied ties, personal, frozen []string,
+) (params []float32, err error) {
+	if err := cmp.Or(checkPatterns("personal", personal, all, tied),
+		checkPatterns("frozen", frozen, all, tied)); err != nil {
 		return nil, err
 	}
 	e.Personal = nil
 	for _, t := range all {
 		widen, float := widens[t.dtype]
-		switch own := matches(personal, t.name); {
-		case own && matches(frozen, t.name):
+		switch own := tied.matches(personal, t.name); {
+		case own && tied.matches(frozen, t.name):
 			return nil, setting.Errorf("architecture.personal", " and frozen both name tensor %s", t.name)
-		case matches(frozen, t.name):
+		case tied.matches(frozen, t.name):
 			e.Frozen[t.name] = fmt.Sprintf("%x", sha256.Sum256(t.body))
 		case own:
 			e.Personal, e.fixed = append(e.Personal, t.name), append(e.fixed, t)
@@ -151,7 +153,11 @@ func (e *External) divide(all []tensor, personal, frozen []string) (params []flo
 	if len(params) == 0 {
 		return nil, setting.Errorf("architecture.model", " leaves no tensor of floats to train together")
 	}
-	return params, setting.In("architecture.model", e.CheckFinite(0, params))
+	if err := e.CheckFinite(0, params); err != nil {
+		return nil, setting.Errorf("architecture.model",
+			": %w; name a constant, such as a mask, in architecture.frozen", err)
+	}
+	return params, nil
 }
 
 func matches(patterns []string, name string) bool {
@@ -164,9 +170,10 @@ func matches(patterns []string, name string) bool {
 
 // checkPatterns refuses a pattern that names nothing: a typing error must not send a private
 // tensor.
-func checkPatterns(key string, patterns []string, all []tensor) error {
+func checkPatterns(key string, patterns []string, all []tensor, tied ties) error {
 	for i, p := range patterns {
-		if !slices.ContainsFunc(all, func(t tensor) bool { return matches(patterns[i:i+1], t.name) }) {
+		fits := func(t tensor) bool { return tied.matches(patterns[i:i+1], t.name) }
+		if !slices.ContainsFunc(all, fits) {
 			named := map[string]tensor{}
 			for _, t := range all {
 				named[t.name] = t

@@ -59,10 +59,17 @@ func (n *Network) channelsLast(file map[string]tensor) error {
 			w.shape = []int{s[0], s[3], s[2], s[1]}
 			reorder(s, 0, 3, 2, 1) // our filters go column by column
 		case at.kind == "dense" && len(in) == 3:
-			return fmt.Errorf("layer %s reads the rows of an image", at.name)
+			if len(s) != 2 || s[1] != values(in) {
+				return fmt.Errorf("layer %s reads the rows of an image", at.name)
+			}
+			image = in // our dense layers flatten by themselves
+			fallthrough
 		case at.kind == "dense" && image != nil:
 			reorder([]int{at.width, image[2], image[0], image[1]}, 0, 2, 3, 1)
 			image = nil
+		case image != nil && image[0]*image[1] > 1 && (at.size() > 0 || at.width != values(image)):
+			return fmt.Errorf("layer %s reads a flattened image, whose order differs in PyTorch; "+
+				"want a dense layer there", at.name)
 		}
 		in = at.output()
 	}

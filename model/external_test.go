@@ -107,3 +107,46 @@ choir.serve(Sequential(Conv2d(3, 4, 3, padding=1), ReLU(), MaxPool2d(2), Conv2d(
 		t.Errorf("%s %v, want %v", ran.Error, got, want)
 	}
 }
+
+// The filters of 3×3 on three channels have the same shape in both orders.
+func TestPushedConvolutionsAnswerLikePyTorch(t *testing.T) {
+	_, start := python.Trainer(t, t.TempDir(), "torch", `
+import choir, sys, torch
+from torch.nn import *
+torch.manual_seed(0)
+for k in 3, 5:
+    net = Sequential(Conv2d(3, 4, k, padding=k // 2), ReLU(), Flatten(), Linear(192, 2))
+    x = torch.randn(1, 6, 8, 3)
+    about, run = choir._Torch(net).describe(None), {"x": x, "y": net(x.permute(0, 3, 1, 2))}
+    open(f"{sys.argv[2]}{k}", "wb").write(choir._encode(net.state_dict(), about))
+    open(f"{sys.argv[2]}{k}.run", "wb").write(choir._encode(run))`)
+	for _, path := range []string{start + "3", start + "5"} {
+		m, err := Architecture{Model: path}.ReadExternal(Head{}, []int{6, 8, 3}, 2, nil)
+		run, again := Architecture{Model: path + ".run"}.ReadExternal(Head{}, []int{1}, 2, nil)
+		if err != nil || again != nil {
+			t.Fatal(err, again)
+		}
+		if m, err = m.Native(); err != nil {
+			t.Fatal(err)
+		}
+		theirs, _ := os.ReadFile(path)
+		ours, _ := m.Encode()
+		for _, file := range [][]byte{theirs, ours} {
+			if m.Params, err = m.Network.ReadTensors(file); err != nil {
+				t.Fatal(err)
+			}
+			got, want := make([]float32, 2), run.Params[144:]
+			if m.Predictor().Predict(run.Params[:144], got); distance(got, want) > 1e-4 {
+				t.Errorf("%s: %v, want %v", path, got, want)
+			}
+		}
+	}
+}
+
+func TestAMaskPointsToFrozen(t *testing.T) {
+	mask := tensor{"mask", "F32", []int{1}, packFloats([]float32{float32(math.Inf(-1))})}
+	_, err := (&External{}).divide([]tensor{mask}, nil, nil, nil)
+	if err == nil || !strings.Contains(err.Error(), "architecture.frozen") {
+		t.Error(err)
+	}
+}

@@ -13,17 +13,42 @@ import (
 // ReadTensors returns the network's parameters from a safetensors file of another program, such as
 // save_file of safetensors.torch. The file has exactly the network's tensors, as float32 with their
 // outputs first. They have the same names as in our files, or shapes that tell them apart.
-// Convolutions need the order of our files, which PyTorch's differs from.
+// Convolutions are in PyTorch's order, unless the file has our metadata or only our order fits
+// their shapes.
 func (n *Network) ReadTensors(file []byte) ([]float32, error) {
 	given, err := readTensors(file)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrFormat, err)
 	}
-	if given, err = n.named(given); err != nil {
+	named, err := n.named(given, Tensor.fileShape)
+	if metadataOf(file)["choir"] == "" && slices.ContainsFunc(n.Tensors(), isFilter) {
+		if theirs, unfit := n.named(given, torchShape); unfit == nil && n.hasTorchShapes(theirs) {
+			named, err = theirs, n.channelsLast(theirs)
+		} else if err != nil {
+			err = cmp.Or(unfit, err)
+		}
+	}
+	if err != nil {
 		return nil, err
 	}
-	params, _, err := n.fromFile(given)
+	params, _, err := n.fromFile(named)
 	return params, err
+}
+
+func isFilter(t Tensor) bool { return len(t.fileShape()) == 4 }
+
+// torchShape returns the shape that a tensor has in PyTorch.
+func torchShape(t Tensor) []int {
+	s := t.fileShape()
+	if isFilter(t) {
+		return []int{s[0], s[3], s[2], s[1]}
+	}
+	return s
+}
+
+func (n *Network) hasTorchShapes(file map[string]tensor) bool {
+	return !slices.ContainsFunc(n.Tensors(),
+		func(t Tensor) bool { return !slices.Equal(file[t.Name].shape, torchShape(t)) })
 }
 
 // readTensors reads a safetensors file whose tensors may lie in any order.
@@ -54,7 +79,9 @@ func readTensors(file []byte) (map[string]tensor, error) {
 
 // named returns the tensors under the network's names. If the file has other names, shapes decide,
 // and among equal shapes the numbers in the names, as in 0.weight and 2.weight.
-func (n *Network) named(given map[string]tensor) (map[string]tensor, error) {
+func (n *Network) named(
+	given map[string]tensor, shapeOf func(Tensor) []int,
+) (map[string]tensor, error) {
 	byShape := map[string][]tensor{}
 	for _, name := range slices.SortedFunc(maps.Keys(given), byNumbers) {
 		shape := fmt.Sprint(given[name].shape)
@@ -62,12 +89,12 @@ func (n *Network) named(given map[string]tensor) (map[string]tensor, error) {
 	}
 	wanted := map[string][]string{}
 	for _, t := range n.Tensors() {
-		shape := fmt.Sprint(t.fileShape())
+		shape := fmt.Sprint(shapeOf(t))
 		wanted[shape] = append(wanted[shape], t.Name)
 	}
 	out := map[string]tensor{}
 	for _, t := range n.Tensors() {
-		shape := fmt.Sprint(t.fileShape())
+		shape := fmt.Sprint(shapeOf(t))
 		own, ok := given[t.Name]
 		if same := byShape[shape]; !ok && len(same) == len(wanted[shape]) && differInNumbers(same) {
 			own, ok = same[slices.Index(wanted[shape], t.Name)], true

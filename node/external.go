@@ -5,10 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"time"
 
 	"choir.example/fedavg"
@@ -22,25 +24,63 @@ type TrainerConfig = outside.Config
 
 // programs are the processes of a node's trainer. Predictions have their own, so that they do not
 // wait for a round. Both are nil without a trainer.
-type programs struct{ rounds, predictions *outside.Program }
+type programs struct {
+	rounds, predictions *outside.Program
+	models              map[string]programs // of models that have their own trainer
+}
 
 func openPrograms(cfg TrainerConfig, dir string) (programs, error) {
 	if !cfg.IsSet() {
 		return programs{}, cfg.Check()
 	}
 	cfg.Files = cmp.Or(cfg.Files, filepath.Join(dir, "trainer"))
-	return programs{outside.New(cfg), outside.New(cfg)}, cmp.Or(cfg.Check(), outside.Sweep(cfg.Files))
+	p := programs{outside.New(cfg), outside.New(cfg), map[string]programs{}}
+	for name, own := range cfg.Models {
+		own.Files = cfg.Files
+		p.models[name] = programs{rounds: outside.New(own), predictions: outside.New(own)}
+	}
+	return p, cmp.Or(cfg.Check(), outside.Sweep(cfg.Files))
+}
+
+// of returns the trainer of a model.
+func (p programs) of(model string) programs {
+	if own, ok := p.models[model]; ok {
+		return own
+	}
+	return p
+}
+
+// stopStarting ends the predictions that wait for a trainer to start.
+func (p programs) stopStarting() {
+	if p.predictions != nil {
+		p.predictions.StopStarting()
+	}
+	for _, own := range p.models {
+		own.stopStarting()
+	}
 }
 
 func (p programs) close() error {
 	if p.rounds == nil {
 		return nil
 	}
-	return errors.Join(p.rounds.Close(), p.predictions.Close())
+	err := errors.Join(p.rounds.Close(), p.predictions.Close())
+	for _, own := range p.models {
+		err = errors.Join(err, own.close())
+	}
+	return err
 }
 
 // describe tells the owner what the trainer can reach.
 func (p programs) describe() string {
+	text := p.describeUser()
+	for _, name := range slices.Sorted(maps.Keys(p.models)) {
+		text += fmt.Sprintf("; that of model %s %s", name, p.models[name].describeUser())
+	}
+	return text
+}
+
+func (p programs) describeUser() string {
 	if p.rounds == nil {
 		return ""
 	}
@@ -92,7 +132,8 @@ func (w *trainer) handOver(t *choirv1.Task, m *model.Model) (err error) {
 	if w.takeBack(); m.External == nil {
 		return nil
 	}
-	s, err := w.session(cmp.Or(w.slot.Trainer, w.programs.rounds), m, t.Key.GetRound())
+	own := w.programs.of(t.GetJob().GetModel())
+	s, err := w.session(cmp.Or(w.slot.Trainer, own.rounds), m, t.Key.GetRound())
 	if err == nil {
 		w.handed = s
 	}
@@ -129,14 +170,20 @@ func (w *trainer) update(
 const predictionTimeout = 30 * time.Second
 
 // runnable returns a released model in a form that predicts: in choir's own layers if it can be,
-// otherwise through the trainer.
-func (n *Node) runnable(m *model.Model) (*model.Model, error) {
+// otherwise through the trainer, which must pass the probe.
+func (n *Node) runnable(
+	m *model.Model, probe func(*outside.Session) error,
+) (*model.Model, error) {
 	if native, err := m.Native(); err == nil {
 		return native, nil
 	}
-	s, err := n.trainer.session(n.trainer.programs.predictions, m, 0)
+	s, err := n.trainer.session(n.trainer.programs.of(m.Name).predictions, m, 0)
 	if err != nil {
 		return nil, err
+	}
+	if err := probe(s); err != nil {
+		s.Close()
+		return nil, because(err, "its trainer does not run the release")
 	}
 	name, served, external := m.Name, *m, *m.External
 	served.Params, served.External = nil, &external
@@ -153,6 +200,30 @@ func (n *Node) runnable(m *model.Model) (*model.Model, error) {
 	// requests may still use a release that was replaced
 	runtime.AddCleanup(&external, (*outside.Session).Close, s)
 	return &served, nil
+}
+
+// probeNew wants one good answer before a release is served. A trainer that needs longer to start
+// goes on starting, and the release is tried again.
+func probeNew(ctx context.Context) func(*outside.Session) error {
+	return func(s *outside.Session) error {
+		ctx, cancel := context.WithTimeout(ctx, predictionTimeout)
+		defer cancel()
+		return s.Probe(ctx)
+	}
+}
+
+// savedProbeTimeout is how long a saved release may delay the node's start.
+const savedProbeTimeout = 10 * time.Second
+
+// probeSaved refuses a saved release on which the trainer fails. A trainer that is slow or not up
+// yet says nothing about the release, and a node without coordinators would not get it again.
+func probeSaved(s *outside.Session) error {
+	ctx, cancel := context.WithTimeout(context.Background(), savedProbeTimeout)
+	defer cancel()
+	if err := s.Probe(ctx); ctx.Err() == nil && !errors.Is(err, outside.ErrNotStarted) {
+		return err
+	}
+	return nil
 }
 
 // large is the size in bytes from which copies of a model are not left to the garbage collector,

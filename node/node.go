@@ -241,6 +241,7 @@ func (n *Node) Run(ctx context.Context) error {
 	if p := n.cfg.Policy; p.protects() && p.Epsilon == 0 {
 		n.deps.Log.Warn("the policy admits private jobs of any epsilon; policy.epsilon sets a limit")
 	}
+	defer context.AfterFunc(ctx, n.trainer.programs.stopStarting)()
 	n.loadReleases()
 	stop, err := n.serveAll()
 	if err != nil {

@@ -99,7 +99,7 @@ func (n *Node) adopt(ctx context.Context, ref *choirv1.ReleaseRef) error {
 	}
 	disk.keepOnly()
 	delete(n.fetched, ref.Model)
-	if err = n.install(ref, body, v.Name, rollback); err != nil && !isFinal(err) {
+	if err = n.install(ctx, ref, body, v.Name, rollback); err != nil && !isFinal(err) {
 		n.fetched[ref.Model] = body
 	}
 	return err
@@ -171,7 +171,7 @@ func (id *identity) committed(
 // install saves a verified model file and uses it. It refuses a model that does worse here than the
 // one in use, except in a rollback, which people order because they know more.
 func (n *Node) install(
-	ref *choirv1.ReleaseRef, body []byte, variant string, rollback bool,
+	ctx context.Context, ref *choirv1.ReleaseRef, body []byte, variant string, rollback bool,
 ) error {
 	defer freeIfLarge(len(body))
 	m, err := model.DecodeAny(body)
@@ -184,7 +184,7 @@ func (n *Node) install(
 	if m.Name != ref.Model || m.Variant != variant {
 		return &finalError{fmt.Errorf("the file holds variant %s of model %q", m.Variant, m.Name)}
 	}
-	if m, err = n.runnable(m); errors.Is(err, errNoTrainer) {
+	if m, err = n.runnable(m, probeNew(ctx)); errors.Is(err, errNoTrainer) {
 		return &finalError{err}
 	} else if err != nil {
 		return err
@@ -309,7 +309,7 @@ func (n *Node) loadRelease(path string) error {
 	if path != n.savedPath(m.Name, m.Variant) {
 		return fmt.Errorf("it holds variant %s of model %q", m.Variant, m.Name)
 	}
-	if m, err = n.runnable(m); err != nil {
+	if m, err = n.runnable(m, probeSaved); err != nil {
 		return err
 	}
 	if err := n.server.SelfTest(m); err != nil {

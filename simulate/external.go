@@ -55,6 +55,8 @@ func (t *trial) setUpTrainers() error {
 			"trainer: {command: [python3, train.py]} and architecture: {name: external, model: start.safetensors}")
 	case !cfg.IsSet():
 		return cfg.Check()
+	case cfg.Models != nil:
+		return setting.Errorf("trainer.models", " is for nodes; an experiment has one model")
 	case t.data.Train.Targets != 1:
 		return setting.Errorf("data", ": a trainer gets examples with one label each")
 	case t.x.Evaluation.Personal.Epochs > 0:

@@ -91,6 +91,11 @@ func readNode(path string) (nodeFile, error) {
 			f.Trainer.Dir = cmp.Or(f.Trainer.Dir, ".")
 			f.Trainer.Files = cmp.Or(f.Trainer.Files, os.Getenv("CHOIR_TRAINER_FILES"))
 			yamlfile.ResolvePaths(path, &f.Trainer.Dir, &f.Trainer.Socket, &f.Trainer.Files)
+			for name, own := range f.Trainer.Models {
+				own.Dir = cmp.Or(own.Dir, ".")
+				yamlfile.ResolvePaths(path, &own.Dir, &own.Socket)
+				f.Trainer.Models[name] = own
+			}
 		}
 		yamlfile.ResolvePaths(path,
 			append(f.Metrics.Files(), &f.Dir, &f.Certificate, &f.Key, &f.Replies, &f.PassphraseFile)...)
@@ -119,7 +124,11 @@ func readNode(path string) (nodeFile, error) {
 // checkTrainer refuses a command under the systemd unit, which promises to keep trainers from the
 // node's keys.
 func (f nodeFile) checkTrainer() error {
-	if socket := os.Getenv("CHOIR_TRAINER_SOCKET"); socket != "" && len(f.Trainer.Command) > 0 {
+	command := len(f.Trainer.Command) > 0
+	for _, own := range f.Trainer.Models {
+		command = command || len(own.Command) > 0
+	}
+	if socket := os.Getenv("CHOIR_TRAINER_SOCKET"); socket != "" && command {
 		return setting.Errorf("trainer", " has a command, which could read the node's keys; "+
 			"name it in choir-trainer@.service, and write trainer: {socket: %s}", socket)
 	}

@@ -74,7 +74,7 @@ def serve(model=None, example=None):
     said = flags.parse_known_args()[0]
     adapter = _adapter(model)
     if said.save:
-        body = _encode(adapter.tensors(), adapter.describe(example))
+        body = _encode(adapter.tensors(), adapter.describe(example), _ties(adapter.tensors()))
         with open(said.save, "wb") as file:
             file.write(body)
     elif said.socket:
@@ -191,12 +191,49 @@ class _File:
 
     def check(self, tensors):
         """Raises unless the trainer has the model's tensors in the model's shapes."""
-        for name in sorted(set(tensors) ^ {*self.heads, *self.frozen}):
-            raise ValueError(f"only the {'trainer' if name in tensors else 'job'} has tensor {name}")
+        known = {*self.heads, *self.frozen}
+        loaded = {_span(tensors[name]) for name in known if name in tensors}
+        for name in sorted(set(tensors) ^ known):
+            if name not in tensors:
+                raise ValueError(f"only the job has tensor {name}")
+            if _span(tensors[name]) not in loaded:  # a file may have a tied tensor once
+                raise ValueError(f"only the trainer has tensor {name}")
         for name, head in self.heads.items():
-            if list(tensors[name].shape) != head["shape"]:
-                raise ValueError(f"tensor {name} has shape {list(tensors[name].shape)}, "
-                                 f"and the job's has {head['shape']}")
+            if hasattr(tensors[name], "dtype"):
+                shape, want = list(tensors[name].shape), head["shape"]
+            else:
+                shape, want = [len(tensors[name])], [math.prod(head["shape"])]
+            if shape != want:
+                raise ValueError(f"tensor {name} has shape {shape}, and the job's has {want}")
+        ties = _ties(tensors)
+        own = {ties.get(name, name): name for name in self.personal}
+        for name in self.trained:
+            if ties.get(name, name) in own:
+                raise ValueError(f"tensor {name} is tied to the personal tensor "
+                                 f"{own[ties.get(name, name)]}; name both in architecture.personal")
+
+
+def _span(tensor):
+    """Returns a tensor's device, and the addresses at which its memory begins and ends."""
+    if hasattr(tensor, "data_ptr") and tensor.numel():
+        last = sum((n - 1) * step for n, step in zip(tensor.shape, tensor.stride()))
+        begin = tensor.data_ptr()
+        return str(tensor.device), begin, begin + (last + 1) * tensor.element_size()
+    if hasattr(tensor, "ctypes") and tensor.size and tensor.flags.forc:
+        return "cpu", tensor.ctypes.data, tensor.ctypes.data + tensor.nbytes
+    return "", id(tensor), id(tensor) + 1
+
+
+def _ties(tensors):
+    """Maps the names of tensors that share memory to the first name among them."""
+    ties, first, reach = {}, None, ("", 0)
+    for (device, begin, end), name in sorted((_span(t), name) for name, t in tensors.items()):
+        if (device, begin) < reach:
+            ties[name] = first
+        else:
+            first = name
+        reach = max(reach, (device, end))
+    return ties
 
 
 def _stored(tensor):
@@ -210,10 +247,10 @@ def _stored(tensor):
     return kind, shape, tensor.tobytes()
 
 
-def _encode(tensors, about=None):
-    heads, bodies, at = {}, [], 0
+def _encode(tensors, about=None, ties=()):
+    heads, bodies, at = {"__metadata__": dict(ties)}, [], 0  # as safetensors' save_model notes ties
     if about:
-        heads["__metadata__"] = {"choir.external": json.dumps(about)}
+        heads["__metadata__"]["choir.external"] = json.dumps(about)
     for name, tensor in tensors.items():
         kind, shape, body = _stored(tensor)
         heads[name] = {"dtype": kind, "shape": shape, "data_offsets": [at, at + len(body)]}
@@ -248,6 +285,8 @@ class _Tensors:
     def __init__(self, model):
         self.model = model
         self._verified = None
+        self._declared = dict(model) if isinstance(model, dict) else {}
+        self._loaded = set()
 
     def tensors(self):
         return self.model
@@ -257,7 +296,13 @@ class _Tensors:
 
     def load(self, file, task):
         view = file.numpy if "numpy" in sys.modules else file.flat
-        self.model.update({name: view(name) for name in file.heads})
+        tensors = {name: view(name) for name in file.heads}
+        if self._declared.keys() - file.frozen.keys():
+            file.check(self._declared)
+        for name in self._loaded - self._declared.keys():  # of an earlier model
+            self.model.pop(name, None)
+        self._loaded = set(tensors)
+        self.model.update(tensors)
 
     def store(self, file):
         """Writes the trained model into its file."""
@@ -360,6 +405,9 @@ class _Torch(_Tensors):
 
         hooks = [correct(name, p) for name, p in self.model.named_parameters()
                  if (task.mu or task.shift) and p.requires_grad and name in file.trained]
+        hooks += [m.register_forward_pre_hook(_keep_statistics)
+                  for name, m in self.model.named_modules()
+                  if f"{name}.running_var" in file.frozen]
         self.model.train()
         self.model.zero_grad(set_to_none=True)
         examples = super().train(file, rows, task)
@@ -381,9 +429,11 @@ class _Torch(_Tensors):
         about = {}
         if type(self.model) is torch.nn.Sequential and "predict" not in _given:
             layers = [_layer(name, m) for name, m in self.model._modules.items()]
-            if None not in layers:
+            if None not in layers and not any(map(_altered, self.model.modules())):
                 about["layers"] = [layer for layer in layers if layer]
-        if example is not None:
+        if example is None:
+            return about
+        try:
             graph = io.BytesIO()
             torch.onnx.export(
                 self.model, example, graph, export_params=False, keep_initializers_as_inputs=True,
@@ -391,7 +441,24 @@ class _Torch(_Tensors):
                 dynamic_axes={"input": {0: "rows"}, "output": {0: "rows"}},
                 **({"dynamo": False} if torch.__version__ >= "2.5" else {}))
             about["onnx"] = base64.b64encode(graph.getvalue()).decode()
+        except Exception as error:
+            if not any(isinstance(e, ImportError) for e in (error, error.__context__)):
+                raise
+            print(f"choir: warning: saved without an ONNX graph ({error}); pip install onnx",
+                  file=sys.stderr)
         return about
+
+
+def _keep_statistics(module, inputs):
+    """Lets a frozen normalisation use its statistics, even if the loop calls model.train()."""
+    module.training = False
+
+
+def _altered(m):
+    """Reports whether hooks or a replaced method may change what a module's type computes."""
+    everywhere = sys.modules["torch"].nn.modules.module
+    return bool(m._forward_hooks or m._forward_pre_hooks or "forward" in vars(m)
+                or everywhere._global_forward_hooks or everywhere._global_forward_pre_hooks)
 
 
 def _layer(name, m):

@@ -21,6 +21,8 @@ type process struct {
 	cmd    *exec.Cmd // nil behind a socket
 	log    string    // named pipe for the output of a trainer behind a socket
 	output *output
+
+	greeting chan error // gets the result of the greeting; nil once that was read
 }
 
 // start starts the command, or connects to the socket.
@@ -54,6 +56,9 @@ const lastWords = 200 * time.Millisecond
 // stop ends the process, and says how a command ended.
 func (c *process) stop() (end string) {
 	_ = c.conn.Close() // which tells it to end
+	if c.greeting != nil {
+		<-c.greeting
+	}
 	c.output.finish()
 	if c.cmd == nil {
 		_ = os.Remove(c.log) // or with the directory

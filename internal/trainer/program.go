@@ -21,7 +21,9 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"sync/atomic"
+	"time"
 
 	"choir.example/internal/setting"
 )
@@ -36,6 +38,8 @@ type Config struct {
 	// directory for the models that both sides read and write; usually a temporary one, or the node's
 	Files string   `json:"files,omitempty" yaml:"files"`
 	Env   []string `json:"env,omitempty" yaml:"env"` // further variables of the command, as NAME=VALUE
+	// on a node: trainers that take this one's place for the models of these names
+	Models map[string]Config `json:"models,omitempty" yaml:"models"`
 }
 
 // IsSet reports whether there is a trainer.
@@ -45,6 +49,12 @@ func (c Config) IsSet() bool { return len(c.Command) > 0 || c.Socket != "" }
 func (c Config) Check() error {
 	if len(c.Command) > 0 && c.Socket != "" || !c.IsSet() && c.Dir+c.Files != "" {
 		return setting.Errorf("trainer", ": want either a command or a socket")
+	}
+	for name, own := range c.Models {
+		if !c.IsSet() || !own.IsSet() || own.Check() != nil || own.Models != nil || own.Files != "" {
+			return setting.Errorf("trainer.models."+name,
+				": want a command or a socket both here and in trainer, and files and models only there")
+		}
 	}
 	return nil
 }
@@ -57,6 +67,9 @@ type Program struct {
 
 	turn    chan struct{} // holds a value during a request, which owns process
 	process *process      // nil while none runs
+
+	ending chan struct{} // closed by StopStarting
+	end    sync.Once
 }
 
 // dirPrefix begins the name of each program's directory.
@@ -64,7 +77,7 @@ const dirPrefix = "choir-trainer-"
 
 // New returns a program that starts with its first request.
 func New(cfg Config) *Program {
-	p := &Program{cfg: cfg, turn: make(chan struct{}, 1)}
+	p := &Program{cfg: cfg, turn: make(chan struct{}, 1), ending: make(chan struct{})}
 	p.dir = filepath.Join(cmp.Or(cfg.Files, os.TempDir()), dirPrefix+rand.Text())
 	p.user.Store(-1)
 	return p
@@ -101,8 +114,12 @@ func (p *Program) User() (id int, known bool) {
 	return id, id >= 0
 }
 
+// StopStarting fails all requests that wait for the process to start, now and later.
+func (p *Program) StopStarting() { p.end.Do(func() { close(p.ending) }) }
+
 // Close ends the process and removes all files.
 func (p *Program) Close() error {
+	p.StopStarting()
 	p.turn <- struct{}{}
 	defer func() { <-p.turn }()
 	if p.process != nil {
@@ -144,15 +161,24 @@ func (p *Program) do(ctx context.Context, who Who, exchange func(*process) error
 	case <-ctx.Done():
 		return &Error{Who: who, Err: fmt.Errorf("it is busy: %w", ctx.Err())}
 	}
-	if p.process != nil && p.process.gone() {
+	if p.process != nil && p.process.greeting == nil && p.process.gone() {
 		p.process.stop()
 		p.process = nil
 	}
 	if p.process == nil {
-		if p.process, err = p.start(ctx); err != nil {
-			return &Error{Who: who, Err: err}
+		if err := p.begin(ctx); err != nil {
+			return &Error{Who: who, Err: fmt.Errorf("%w: %w", ErrNotStarted, err)}
 		}
-		err = p.greet(ctx)
+	}
+	if c := p.process; c.greeting != nil {
+		select {
+		case err = <-c.greeting:
+			c.greeting = nil
+		case <-ctx.Done(): // it goes on starting, for a later request
+			return &Error{Who: who, Err: fmt.Errorf("%w: %w", ErrNotStarted, ctx.Err())}
+		case <-p.ending:
+			return &Error{Who: who, Err: ErrNotStarted}
+		}
 	}
 	if err == nil {
 		err = exchange(p.process)
@@ -168,10 +194,37 @@ func (p *Program) do(ctx context.Context, who Who, exchange func(*process) error
 	return &Error{who, err, failed.output.lines()}
 }
 
+// ErrNotStarted says that a request did not reach the trainer.
+var ErrNotStarted = errors.New("it has not started")
+
+// startTimeout is how long a process may take to answer its greeting.
+const startTimeout = 10 * time.Minute
+
+// begin starts a process. Its greeting may outlast the request.
+func (p *Program) begin(ctx context.Context) error {
+	select {
+	case <-p.ending:
+		return context.Canceled
+	default:
+	}
+	c, err := p.start(ctx)
+	if err != nil {
+		return err
+	}
+	greeting := make(chan error, 1)
+	p.process, c.greeting = c, greeting
+	go func() {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), startTimeout)
+		defer cancel()
+		greeting <- p.greet(ctx, c)
+	}()
+	return nil
+}
+
 // greet tells a new process the protocol's version, and where its output goes.
-func (p *Program) greet(ctx context.Context) error {
-	hello := &request{Do: "hello", Protocol: version, Log: p.process.log}
-	r, err := p.process.ask(ctx, hello, nil)
+func (p *Program) greet(ctx context.Context, c *process) error {
+	hello := &request{Do: "hello", Protocol: version, Log: c.log}
+	r, err := c.ask(ctx, hello, nil)
 	if err != nil {
 		return err
 	}

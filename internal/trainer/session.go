@@ -100,6 +100,13 @@ func (s *Session) Predict(ctx context.Context, x, out []float32) error {
 	})
 }
 
+// Probe returns an error unless the trainer predicts synthetic rows. The model needs a schema.
+func (s *Session) Probe(ctx context.Context) error {
+	const rows = 2
+	out := make([]float32, rows*s.model.Network.Outputs())
+	return s.Predict(ctx, s.model.Statistics.Synthetic(rows, 1), out)
+}
+
 // Evaluate lets a trainer measure the model on data of its own.
 func (s *Session) Evaluate(ctx context.Context) (e model.Evaluation, err error) {
 	err = s.program.do(ctx, s.who, func(c *process) error {
@@ -148,6 +155,10 @@ func (s *Session) Train(
 		defer remove(f)
 		q.Shift = f.Name()
 	}
+	before, err := s.digests()
+	if err != nil {
+		return 0, 0, err
+	}
 	err = s.program.do(ctx, s.who, func(c *process) error {
 		r, err := c.ask(ctx, q, &stream{x: s.X, y: s.Y, rows: q.Rows, seed: l.Seed})
 		if err != nil {
@@ -160,6 +171,9 @@ func (s *Session) Train(
 			return errors.New("it did not say on how many examples it trained")
 		case (l.Mu > 0 || l.Shift != nil) && !r.Corrected:
 			return errors.New("it did not apply the strategy's correction of gradients; see docs/trainer.md")
+		}
+		if err := s.checkUntied(before); err != nil {
+			return err
 		}
 		s.Personal = r.body
 		return s.readTrained(take)

@@ -1,0 +1,54 @@
+package trainer
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"io"
+	"slices"
+)
+
+// digests returns the digest of each tensor in the model's file that has several values; none if no
+// tensor is personal.
+func (s *Session) digests() (map[string]string, error) {
+	all := map[string]string{}
+	if len(s.model.External.Personal) == 0 {
+		return all, nil
+	}
+	var heads map[string]struct {
+		DType   string   `json:"dtype"`
+		Offsets [2]int64 `json:"data_offsets"`
+	}
+	if err := json.Unmarshal(s.header[8:], &heads); err != nil {
+		return nil, fmt.Errorf("read the model's header: %w", err)
+	}
+	for name, head := range heads {
+		from, size := int64(len(s.header))+head.Offsets[0], head.Offsets[1]-head.Offsets[0]
+		if head.DType != "F32" || size <= 4 {
+			continue
+		}
+		h := sha256.New()
+		if _, err := io.Copy(h, io.NewSectionReader(s.file, from, size)); err != nil {
+			return nil, fmt.Errorf("read tensor %s: %w", name, err)
+		}
+		all[name] = string(h.Sum(nil))
+	}
+	return all, nil
+}
+
+// checkUntied refuses a training that changed a shared tensor into a copy of a personal one. It
+// guards against trainers that do not declare their ties.
+func (s *Session) checkUntied(before map[string]string) error {
+	after, err := s.digests()
+	personal, own := s.model.External.Personal, map[string]string{}
+	for _, name := range personal {
+		own[after[name]] = name
+	}
+	for name, digest := range after {
+		if own[digest] != "" && digest != before[name] && !slices.Contains(personal, name) {
+			return fmt.Errorf("tensor %s is a copy of the personal tensor %s; "+
+				"name both in architecture.personal", name, own[digest])
+		}
+	}
+	return err
+}

@@ -1,0 +1,45 @@
+//go:build unix
+
+package node
+
+import (
+	"strings"
+	"testing"
+
+	"choir.example/internal/python"
+	"choir.example/model"
+	"choir.example/node/internal/nodetest"
+)
+
+func TestAReleaseNeedsAnAnswerOfItsOwnTrainer(t *testing.T) {
+	const script = `
+import choir
+choir.predictor(lambda model, x: [0 for _ in x])
+choir.serve({"w": [1]})`
+	right, start := python.Trainer(t, t.TempDir(), "json", script)
+	wrong, _ := python.Trainer(t, t.TempDir(), "json", strings.Replace(script, `"w"`, `"v"`, 1))
+	n := newTestFederation(t, "test").node(t.TempDir(), func(c *Config, d *Deps) {
+		c.Variant, c.HTTP = "float32", "127.0.0.1:0"
+		d.Trainer = TrainerConfig{Command: wrong,
+			Models: map[string]TrainerConfig{"toy": {Command: right}}}
+	}, "c1")
+	for name, runs := range map[string]bool{"toy": true, "other": false} {
+		m := nodetest.Model(t, name, 1)
+		e, err := model.Architecture{Model: start}.ReadExternal(model.Head{}, m.Schema.Input(), 1, m.Schema)
+		if err != nil {
+			t.Fatal(err)
+		}
+		m.Network, m.Params, m.External = e.Network, e.Params, e.External
+		body, _ := nodetest.Encode(t, m)
+		err = n.install(t.Context(), ref(name, 1), body, "float32", false)
+		if (err == nil) != runs || isFinal(err) {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+	if used := n.server.InUse(); len(used) != 1 || used[0].Name != "toy" {
+		t.Errorf("serves %+v", used)
+	}
+	n.trainer.programs.models["moved"] = n.trainer.programs.models["toy"]
+	delete(n.trainer.programs.models, "toy")
+	nodetest.WantError(t, n.loadRelease(n.releasePath("toy")), "only the trainer has tensor v")
+}
