@@ -136,7 +136,8 @@ for k in 3, 5:
 				t.Fatal(err)
 			}
 			got, want := make([]float32, 2), run.Params[144:]
-			if m.Predictor().Predict(run.Params[:144], got); distance(got, want) > 1e-4 {
+			if m.Predictor().Predict(run.Params[:144], got); distance(
+				[]float64{float64(got[0]), float64(got[1])}, want) > 1e-4 {
 				t.Errorf("%s: %v, want %v", path, got, want)
 			}
 		}

@@ -26,7 +26,7 @@ func With(t testing.TB, name string) string {
 // Example returns a file of examples/trainer.
 func Example(t testing.TB, name string) string {
 	t.Helper()
-	for _, up := range []string{"..", "../.."} {
+	for _, up := range []string{"..", "../..", "../../../.."} {
 		if body, err := os.ReadFile(filepath.Join(up, "examples", "trainer", name)); err == nil {
 			return string(body)
 		}
