@@ -35,7 +35,7 @@ func (m *recentPredictions) erase(of func(*model.Model) bool) {
 			continue
 		}
 		if delete(m.order, id); r.width > 0 {
-			clear(m.blocks[r.block-m.gone].values[r.offset:][:r.count*r.width])
+			clear(m.values(&r))
 		}
 	}
 }

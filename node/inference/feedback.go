@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"time"
 
-	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/node/store"
 )
@@ -42,13 +41,13 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 	if err != nil || len(id) != 16 {
 		return nil, fmt.Errorf("prediction_id: %q, want the 32 hexadecimal digits from the reply to the prediction", f.PredictionID)
 	}
-	m, rows, err := s.predictedRows(f, [16]byte(id), now)
+	p, err := s.predicted(f, [16]byte(id), now)
 	if err != nil {
 		return nil, err
 	}
-	own := s.deps.Store.Schema()
-	terms := s.toStore.between(m.Schema, own)
-	if terms == nil {
+	m, rows, own := p.model, p.rows, s.deps.Store.Schema()
+	examples := s.rowsForStore(p, own)
+	if examples == nil {
 		return nil, fmt.Errorf("model %s is for schema %s, which does not match this node's data", m.Name,
 			m.Schema.Name)
 	}
@@ -59,10 +58,9 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 	if len(outcomes) != len(rows) {
 		return nil, fmt.Errorf("outcome: %d given for a prediction of %d rows", len(outcomes), len(rows))
 	}
-	examples := make([]data.Row, len(rows))
 	var judged []data.Row      // in the model's terms, without outcomes that are newer than the model
 	for i, row := range rows { // check all before storing one
-		if examples[i], err = own.WithLabel(terms.Convert(row), outcomes[i]); err != nil {
+		if examples[i], err = own.WithLabel(examples[i], outcomes[i]); err != nil {
 			return nil, fmt.Errorf("outcome: %w", err)
 		}
 		if known, err := m.Schema.WithLabel(row, outcomes[i]); err == nil {
@@ -104,29 +102,31 @@ func (s *Server) addExample(key string, own *data.Schema, row data.Row, now time
 	return nil
 }
 
-// predictedRows returns the rows of a prediction: the remembered ones, or those in the feedback.
-func (s *Server) predictedRows(
-	f Feedback, id [16]byte, now time.Time,
-) (*model.Model, []data.Row, error) {
+// predicted returns a prediction with its rows: the remembered ones, or those in the feedback.
+func (s *Server) predicted(f Feedback, id [16]byte, now time.Time) (*prediction, error) {
 	p := s.recent.find(id, now)
 	if p != nil && p.rows != nil && (f.Model == "" || f.Model == p.model.Name) {
-		return p.model, p.rows, nil
+		return p, nil
 	}
 	if p != nil && p.rows == nil && len(f.Inputs) == 0 {
-		return nil, nil, fmt.Errorf("prediction %s was made from the tensor \"features\"; send its inputs along, by column", f.PredictionID)
+		return nil, fmt.Errorf("prediction %s was made from the tensor \"features\"; send its inputs along, by column", f.PredictionID)
 	}
 	if len(f.Inputs) == 0 {
-		return nil, nil, fmt.Errorf("prediction %s: %w", f.PredictionID, ErrUnknownPrediction)
+		return nil, fmt.Errorf("prediction %s: %w", f.PredictionID, ErrUnknownPrediction)
 	}
 	m, ok := s.models()[f.Model]
 	if !ok {
-		return nil, nil, fmt.Errorf("model %q is not here: %w", f.Model, errNoModel)
+		return nil, fmt.Errorf("model %q is not here: %w", f.Model, errNoModel)
 	}
-	rows, err := rowsOf(m.model, inputs{tensors: f.Inputs}, &warnings{}, new(scratch))
-	if err == nil {
-		_, err = m.histories.complete(rows, now, &warnings{})
+	in, odd := inputs{tensors: f.Inputs}, &warnings{}
+	rows, err := rowsOf(m.model, in, odd, new(scratch))
+	if err != nil {
+		return nil, err
 	}
-	return m.model, rows, err
+	p = &prediction{model: m.model, rows: rows}
+	s.readWider(p, m, in, odd)
+	_, err = m.histories.complete(rows, now, odd)
+	return p, err
 }
 
 var errNoModel = errors.New("name a served model")

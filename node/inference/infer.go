@@ -157,11 +157,13 @@ func (s *Server) answer(m *release, req *inferRequest) (*inferReply, error) {
 	var odd warnings
 	space := scratches.Get().(*scratch)
 	defer space.free()
-	x, rows, n, err := m.features(inputs{req.Inputs, req.packed}, p.at, &odd, space)
+	in := inputs{req.Inputs, req.packed}
+	x, rows, n, err := m.features(in, p.at, &odd, space)
 	if err != nil {
 		return nil, failed(failedInputs, err)
 	}
 	p.rows, p.count, answer.warnings = rows, n, odd.String()
+	s.readWider(&p, m, in, &odd)
 	if _, err := io.ReadFull(s.deps.Rand, p.id[:]); err != nil {
 		return nil, err
 	}
@@ -225,6 +227,15 @@ func (r *release) features(
 // rowsOf converts inputs named after columns to rows in scratch memory. Values that the schema does
 // not know become warnings, or an error if the model wants that.
 func rowsOf(m *model.Model, in inputs, odd *warnings, space *scratch) ([]data.Row, error) {
+	var tell data.Unseen
+	if m.Unseen != model.UnseenRefuse {
+		tell = odd.add
+	}
+	return readRows(m.Schema, in, tell, space)
+}
+
+// readRows is rowsOf for any schema.
+func readRows(s *data.Schema, in inputs, tell data.Unseen, space *scratch) ([]data.Row, error) {
 	if len(in.tensors) == 0 {
 		return nil, errors.New("inputs: none given")
 	}
@@ -245,18 +256,14 @@ func rowsOf(m *model.Model, in inputs, odd *warnings, space *scratch) ([]data.Ro
 		if err := t.check(v.Len(), n, 1); err != nil {
 			return nil, err
 		}
-		if err := t.checkDigits(m.Schema, v); err != nil {
+		if err := t.checkDigits(s, v); err != nil {
 			return nil, err
 		}
 		if err := t.checkValues(v.Mixed); err != nil {
 			return nil, err
 		}
 	}
-	var tell data.Unseen
-	if m.Unseen != model.UnseenRefuse {
-		tell = odd.add
-	}
-	return m.Schema.ReadInputs(n, func(yield func(string, *data.Values) bool) {
+	return s.ReadInputs(n, func(yield func(string, *data.Values) bool) {
 		for i := range columns {
 			if !yield(in.tensors[i].Name, &columns[i]) {
 				return

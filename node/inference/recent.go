@@ -22,6 +22,9 @@ type prediction struct {
 	rows  []data.Row // nil if the request had a tensor "features", which has no columns
 	count int        // number of rows
 	at    time.Time
+
+	wider     *data.Schema // nil unless readWider read the inputs again
+	widerRows []data.Row
 }
 
 // recentPredictions remembers the latest predictions in memory; a restart forgets them. Its entries
@@ -45,6 +48,7 @@ type recentPredictions struct {
 // knownModel is a model and its number of remembered predictions.
 type knownModel struct {
 	model *model.Model
+	wider *data.Schema // if set, a prediction's wider rows follow its rows
 	live  int
 }
 
@@ -72,14 +76,14 @@ func newRecentPredictions() *recentPredictions {
 	return &recentPredictions{order: map[[16]byte]uint64{}, ring: make([]remembered, 64)}
 }
 
-// remember adds a prediction and forgets old ones. It keeps nothing of p but its model.
+// remember adds a prediction and forgets old ones. It keeps nothing of p but model and schema.
 func (m *recentPredictions) remember(p *prediction) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	r := remembered{id: p.id, at: p.at.UnixNano(), model: m.known(p.model), count: int32(p.count)}
+	r := remembered{id: p.id, at: p.at.UnixNano(), model: m.known(p), count: int32(p.count)}
 	if len(p.rows) > 0 {
 		r.width = int32(len(p.rows[0]))
-		r.block, r.offset = m.keep(p.rows)
+		r.block, r.offset = m.keep(append(slices.Clip(p.rows), p.widerRows...))
 	}
 	if m.next-m.first == uint64(len(m.ring)) {
 		m.grow()
@@ -92,10 +96,10 @@ func (m *recentPredictions) remember(p *prediction) {
 }
 
 // known returns the index of a model in models, and counts one more prediction.
-func (m *recentPredictions) known(of *model.Model) uint32 {
+func (m *recentPredictions) known(p *prediction) uint32 {
 	free := len(m.models)
 	for i, k := range m.models {
-		if k.model == of {
+		if k.model == p.model && k.wider == p.wider {
 			m.models[i].live++
 			return uint32(i)
 		}
@@ -106,7 +110,7 @@ func (m *recentPredictions) known(of *model.Model) uint32 {
 	if free == len(m.models) {
 		m.models = append(m.models, knownModel{})
 	}
-	m.models[free] = knownModel{of, 1}
+	m.models[free] = knownModel{p.model, p.wider, 1}
 	return uint32(free)
 }
 
@@ -192,10 +196,17 @@ func (m *recentPredictions) find(id [16]byte, now time.Time) *prediction {
 	if r.width == 0 {
 		return p
 	}
-	// copy them: the block may be reused
-	values := slices.Clone(m.blocks[r.block-m.gone].values[r.offset:][:p.count*int(r.width)])
-	for i := range p.count {
-		p.rows = append(p.rows, data.Row(values[i*int(r.width):(i+1)*int(r.width)]))
-	}
+	values := data.Row(slices.Clone(m.values(&r))) // the block may be reused
+	rows := slices.Collect(slices.Chunk(values, int(r.width)))
+	p.rows, p.widerRows, p.wider = rows[:p.count], rows[p.count:], m.models[r.model].wider
 	return p
+}
+
+// values returns all values of a prediction with known inputs. The caller holds m.mu.
+func (m *recentPredictions) values(r *remembered) []float64 {
+	n := int(r.count) * int(r.width)
+	if m.models[r.model].wider != nil {
+		n *= 2
+	}
+	return m.blocks[r.block-m.gone].values[r.offset:][:n]
 }

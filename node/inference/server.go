@@ -42,9 +42,10 @@ type Server struct {
 	token    token
 	recent   *recentPredictions
 	servings servings
-	toStore  lastTerms                           // for feedback
 	current  atomic.Pointer[map[string]*release] // by model name; maps are replaced, not changed
 	inFlight atomic.Int64                        // running predictions
+
+	toStore, widerToStore lastTerms // for feedback
 
 	mu      sync.Mutex // guards skipped and changes of current
 	skipped map[string]uint64
@@ -63,6 +64,7 @@ type release struct {
 	histories *histories
 	known     []task.Tensor      // its outputs, without data
 	alerts    prometheus.Counter // rows whose answer was an alert
+	wider     widerSchema        // for feedback
 }
 
 // ModelInUse is a release that answers predictions.
