@@ -30,6 +30,8 @@ type Algorithm struct {
 	Privacy Privacy // zero unless nodes must train with Work.Private
 	Sparse  bool    // whether updates are sent without their zeros
 	Recount uint64  // rounds after which a model's counts are made anew; 0: never
+
+	running []model.Range // see Settings.Running
 }
 
 // maxEpochs bounds a node's work in a round. A larger number is a typing error, or a coordinator
@@ -44,7 +46,7 @@ func (a *Algorithm) Check() error {
 	if err := a.Strategy.Needs().check(); err != nil {
 		return err
 	}
-	if err := cmp.Or(a.checkCounts(), a.checkExternal()); err != nil {
+	if err := cmp.Or(a.checkCounts(), a.checkExternal(), a.checkRunning()); err != nil {
 		return err
 	}
 	if a.Trusts() && a.Strategy.Needs().Memory > 0 {
@@ -106,7 +108,7 @@ func (a *Algorithm) Each() bool { return a.Rule != nil || a.Strategy.Needs().Eac
 // Shape describes the updates of this algorithm, without their evaluations.
 func (a *Algorithm) Shape() Shape {
 	needs := a.Strategy.Needs()
-	s := Shape{Scalars: scalarDigits * needs.Scalars, WeightCap: a.maxWeight(), Sparse: a.Sparse}
+	s := Shape{Scalars: scalarDigits * a.scalarCount(), WeightCap: a.maxWeight(), Sparse: a.Sparse}
 	for range 1 + needs.Vectors {
 		s.Vectors = append(s.Vectors, a.Size())
 	}

@@ -45,5 +45,5 @@ func (a *Algorithm) ModelBytes() int64 {
 func (a *Algorithm) UpdateBytes() int64 {
 	needs := a.Strategy.Needs()
 	width := int64(cmp.Or(a.Grid.Bits, 24)+7) / 8
-	return int64(1+needs.Vectors)*width*int64(a.Size()) + 8*int64(needs.Scalars)
+	return int64(1+needs.Vectors)*width*int64(a.Size()) + 8*int64(a.scalarCount())
 }

@@ -23,6 +23,7 @@ type Client struct {
 	q         [][]int32     // the update's vectors
 	changed   []model.Range // the last update's vectors are zero outside of these
 	scalars   []int64
+	running   []float64 // the trained values of running statistics
 	saturated int
 }
 
@@ -32,7 +33,8 @@ func NewClient(a *Algorithm) (*Client, error) {
 		return nil, fmt.Errorf("client: %w", err)
 	}
 	needs, size := a.Strategy.Needs(), a.Size()
-	c := &Client{a: a, scalars: make([]int64, scalarDigits*needs.Scalars)}
+	c := &Client{a: a, scalars: make([]int64, scalarDigits*a.scalarCount()),
+		running: make([]float64, a.scalarCount()-needs.Scalars)}
 	c.local = Local{
 		Network: a.trained(), Memory: a.FirstMemory(), Vectors: a.zeros(needs.Vectors),
 		Scalars: make([]float64, needs.Scalars), client: c,
@@ -230,7 +232,7 @@ func (c *Client) encode(seed uint64) (*Update, error) {
 	}
 	u := &Update{Vectors: c.q, Scalars: c.scalars, Weight: min(max(l.Weight, 1), l.Cap),
 		Sparse: a.Sparse}
-	for i, s := range l.Scalars {
+	for i, s := range slices.Concat(l.Scalars, c.running) {
 		var err error
 		if u.Scalars[2*i], u.Scalars[2*i+1], err = scalarParts(s, u.Weight); err != nil {
 			return nil, fmt.Errorf("scalar %d %w", i, err)

@@ -1,6 +1,7 @@
 package fedavg
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -113,7 +114,8 @@ func (c *Client) trainExternal(
 		} else {
 			copy(part, trained)
 		}
+		c.takeRunning(at, trained)
 	})
 	l.Weight = min(int64(l.Examples), l.Cap)
-	return done, err
+	return done, cmp.Or(err, c.checkRunning())
 }

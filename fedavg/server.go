@@ -69,6 +69,7 @@ func (a *Algorithm) step(global []float32, state [][]float32, c Counted) ([]floa
 	if err := a.Strategy.Server(r); err != nil {
 		return nil, serverError(err)
 	}
+	a.combineRunning(r.Next, s, each)
 	if err := a.checkStep(r.Next, state); err != nil {
 		return nil, err
 	}
@@ -78,7 +79,7 @@ func (a *Algorithm) step(global []float32, state [][]float32, c Counted) ([]floa
 // checkRound returns an error if the input does not belong to a round of this algorithm.
 func (a *Algorithm) checkRound(global []float32, state [][]float32, c *Counted) error {
 	needs, s := a.Strategy.Needs(), c.Sum
-	if len(s.Vectors) != 1+needs.Vectors || len(s.Scalars) != scalarDigits*needs.Scalars ||
+	if len(s.Vectors) != 1+needs.Vectors || len(s.Scalars) != scalarDigits*a.scalarCount() ||
 		len(state) != a.stateVectors() || len(s.Vectors[0]) != len(global) {
 		return fmt.Errorf("the sum does not fit a model of %d parameters", len(global))
 	}

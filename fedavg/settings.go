@@ -20,6 +20,8 @@ type Settings struct {
 	Compression  Compression        `json:"compression" yaml:"compression"`
 	Privacy      Privacy            `json:"privacy" yaml:"privacy"`
 	model.Head
+	// parameters that are averaged plainly, whatever the strategy and the grid; FitTo finds them
+	Running []model.Range `json:"running,omitempty" yaml:"-"`
 }
 
 // LocalSettings say how a node trains.
@@ -123,7 +125,7 @@ func (s *Settings) Algorithm(input []int, outputs int, ids ...int) (*Algorithm, 
 	local := s.Privacy.usualRate(s.Local).Usual()
 	a := &Algorithm{
 		Batch: local.Batch, Stochastic: s.Compression.Rounding == "stochastic", Clip: s.Privacy.Clip,
-		WeightCap: MaxWeight, Sparse: s.Compression.Sparse,
+		WeightCap: MaxWeight, Sparse: s.Compression.Sparse, running: s.Running,
 		Local: model.TrainConfig{
 			Epochs: local.Epochs, Rate: local.LearningRate, Optimiser: local.Optimiser,
 			Schedule: local.Schedule, Clip: local.Clip, LogitAdjustment: local.LogitAdjustment,

@@ -24,6 +24,7 @@ type TrainerSettings = node.TrainerConfig
 // and each works for any node in turn.
 type trainers struct {
 	first    *model.Model
+	running  []model.Range // see fedavg.Settings
 	programs []*trainer.Program
 	personal sync.Map // each node's personal tensors, by index
 }
@@ -69,7 +70,11 @@ func (t *trial) setUpTrainers() error {
 		return err
 	}
 	first.External.Job = jobName
-	t.trainers = &trainers{first: first}
+	s := t.x.settings()
+	if err := s.FitTo(first.External); err != nil {
+		return err
+	}
+	t.trainers = &trainers{first: first, running: s.Running}
 	// the pool fills the cores, so libraries must not do that, too
 	cfg.Env = append([]string{"OMP_NUM_THREADS=1", "OPENBLAS_NUM_THREADS=1"}, cfg.Env...)
 	for range t.cfg.Workers {

@@ -110,6 +110,9 @@ func (t *trial) settings() *fedavg.Settings {
 	}
 	s := x.settings()
 	s.Architecture = s.Architecture.For(t.data.Schema)
+	if t.trainers != nil {
+		s.Running = t.trainers.running
+	}
 	return s
 }
 

@@ -33,6 +33,9 @@ func Encode(s *fedavg.Settings) ([]byte, error) {
 
 // Needs returns the oldest protocol version that has all keys of an algorithm's settings.
 func Needs(s *fedavg.Settings) uint32 {
+	if len(s.Running) > 0 {
+		return protocol.V3
+	}
 	if s.Local.LogitAdjustment || s.Local.Negatives != 0 || s.Compression.Sparse ||
 		len(s.Quantiles) > 0 || s.Recommend != "" || s.Architecture.IsExternal() ||
 		s.Privacy.Protect != "" {
