@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"os"
 	"reflect"
 	"slices"
 	"strings"
@@ -191,10 +192,9 @@ func (l *life) withOrigin(r lifeRelease) lifeRelease {
 	if job.recurs && served.Version > 0 && served.digest() != job.replaces {
 		r.mustBeat = served.digest()
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	measured := l.lastCohort(r)
 	for _, s := range l.shops {
-		if !slices.ContainsFunc(l.lastRound[r.Job], func(x audit.Receipt) bool { return x.Node == s.name }) {
+		if !measured[s.name] || job.public != nil {
 			continue
 		}
 		for _, row := range s.validation {
@@ -204,6 +204,33 @@ func (l *life) withOrigin(r lifeRelease) lifeRelease {
 		}
 	}
 	return r
+}
+
+// lastCohort returns the nodes that counted in the last round before a release.
+func (l *life) lastCohort(r lifeRelease) map[string]bool {
+	file, err := os.ReadFile(l.exportLog())
+	l.must(err)
+	bundle, err := audit.DecodeBundle(file)
+	l.must(err)
+	records, err := bundle.Decoded()
+	l.must(err)
+	counted := map[string]map[string]bool{} // by job
+	for _, record := range records {
+		switch x := record.(type) {
+		case *audit.RoundOpened:
+			counted[x.Job] = map[string]bool{}
+		case *audit.BatchAccepted:
+			for _, u := range x.Accepted {
+				counted[x.Job][u.Node] = true
+			}
+		case *audit.Released:
+			if x.Version == r.Version {
+				return counted[r.Job]
+			}
+		}
+	}
+	l.failf(ruleVerifies, "release %d has no record", r.Version)
+	return nil
 }
 
 func (l *life) serving(s *lifeShop) node.ModelInUse {
@@ -345,11 +372,15 @@ func (l *life) checkRows(s *lifeShop) {
 	}
 }
 
-func (l *life) checkLog() {
+func (l *life) exportLog() (path string) {
 	f := l.flags()
 	l.read(new(any), (&auditExport{f.ContextFlag, f.OutputFlag, l.path("bundle"), true}).Run)
+	return l.path("bundle")
+}
+
+func (l *life) checkLog() {
 	var said strings.Builder
-	verify := &verifyCommand{Bundle: l.path("bundle"), Root: l.root}
+	verify := &verifyCommand{Bundle: l.exportLog(), Root: l.root}
 	if err := verify.Run(&cli.Terminal{Out: &said, Err: &said}); err != nil {
 		l.failf(ruleVerifies, "%s%v", &said, err)
 	}

@@ -27,7 +27,6 @@ import (
 	"choir.example/internal/slowline"
 	"choir.example/node"
 	"choir.example/node/store"
-	"choir.example/privacy/audit"
 	"choir.example/simulate/federation"
 
 	"google.golang.org/grpc/test/bufconn"
@@ -48,9 +47,6 @@ type life struct {
 	stopCoordinator func()
 	shops           []*lifeShop
 	stops           []func()
-
-	mu        sync.Mutex                 // guards lastRound
-	lastRound map[string][]audit.Receipt // by job
 
 	taken  []lifeStep
 	story  []string
@@ -79,8 +75,8 @@ func newLife(t *testing.T, seed uint64) *life {
 	}
 	return &life{t: t, seed: seed, dir: dir, rng: rand.New(rand.NewPCG(seed, 0)),
 		kind: labelKinds[seed%uint64(len(labelKinds))], lifeModel: newLifeModel(),
-		network: federation.NewMemoryNetwork(), lastRound: map[string][]audit.Receipt{},
-		counts: map[string]int{}}
+		network: federation.NewMemoryNetwork(),
+		counts:  map[string]int{}}
 }
 
 func (l *life) end() {
@@ -253,7 +249,7 @@ func (l *life) switchOn(s *lifeShop) {
 	cfg := file.config()
 	cfg.Control, cfg.Alone, s.port = false, false, bufconn.Listen(16<<10)
 	deps := node.Deps{Log: l.log(s.name), Dial: s.line.Over(l.network.Dialer(s.name)), Now: time.Now,
-		Rand: cryptorand.Reader, Listener: s.port, Observe: node.Observer{Receipt: l.noteReceipt}}
+		Rand: cryptorand.Reader, Listener: s.port}
 	if s.knows != l.address {
 		c := &nodeRun{Join: l.token("node")}
 		c.Context, s.knows = l.path("ops"), l.address
@@ -263,13 +259,6 @@ func (l *life) switchOn(s *lifeShop) {
 	l.must(err)
 	s.node = n
 	s.stop = l.daemon(func(ctx context.Context) error { return errors.Join(n.Run(ctx), n.Close()) })
-}
-
-func (l *life) noteReceipt(r audit.Receipt, _ []byte) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.lastRound[r.Job] = append(slices.DeleteFunc(l.lastRound[r.Job],
-		func(old audit.Receipt) bool { return old.Round != r.Round || old.Attempt != r.Attempt }), r)
 }
 
 // running returns the shops that are switched on.

@@ -170,7 +170,7 @@ func TestNodesPage(t *testing.T) {
 	want(t, body, "3 nodes enrolled, 1 present, 1 revoked", "region=1", "and 1 reserved")
 	for node, state := range map[string]string{"n1": "present", "n2": "away", "n3": "revoked"} {
 		// n3 is heard, but may do nothing
-		if found := regexp.MustCompile(`(?s)>` + node + `</td>.*?class="state (\w+)"`).FindStringSubmatch(body); found == nil || found[1] != state {
+		if found := regexp.MustCompile(`(?s)>` + node + `<small>.*?class="state (\w+)"`).FindStringSubmatch(body); found == nil || found[1] != state {
 			t.Errorf("%s: %q, want %s", node, found, state)
 		}
 	}

@@ -172,7 +172,7 @@ func TestJobFileShowsItsDefaults(t *testing.T) {
 		t.Fatal(err)
 	}
 	explained := map[string]bool{}
-	examples := []string{"where", "validation", "public", "quantiles", "recency"} // no defaults
+	examples := []string{"where", "validation", "public", "quantiles", "recency", "duration"} // no defaults
 	var switched []string
 	for line := range strings.Lines(string(text)) {
 		key, _, ok := strings.Cut(strings.TrimPrefix(line, "# "), ":")
