@@ -140,17 +140,20 @@ func readPart(r io.Reader, most uint64) ([]byte, error) {
 	return body, err
 }
 
-// keptModels are the models of past rounds that jobs keep, besides the live ones. Jobs from before
-// retention existed keep every model; a backup leaves those out.
+// keptModels are the models of past rounds that jobs keep, and their idle blobs, besides the live
+// ones. Jobs from before retention existed keep every model; a backup leaves those out.
 func keptModels(s *state.State) (out []state.Digest) {
 	live := lastingBlobs(s)
 	for _, j := range s.Jobs {
-		if j.Keep == 0 {
-			continue
-		}
+		ids := idleBlobs(j)
 		for _, r := range j.Kept() {
-			if !slices.Contains(live, r.Next) && !slices.Contains(out, r.Next) {
-				out = append(out, r.Next)
+			if j.Keep > 0 {
+				ids = append(ids, r.Next)
+			}
+		}
+		for _, id := range ids {
+			if !slices.Contains(live, id) && !slices.Contains(out, id) {
+				out = append(out, id)
 			}
 		}
 	}
@@ -162,22 +165,12 @@ func keptModels(s *state.State) (out []state.Digest) {
 func lastingBlobs(s *state.State) []state.Digest {
 	closed := *s
 	closed.Jobs = maps.Clone(s.Jobs)
-	var measured []state.Digest
 	for name, old := range s.Jobs {
-		if r := old.Current(); r != nil && r.Phase == state.PhaseClosed && !old.Ended() {
-			measured = append(measured, r.Candidates...) // they are to be released
-		}
 		if old.Active() != nil {
 			j := *old
 			j.Rounds = j.Rounds[:len(j.Rounds)-1]
 			closed.Jobs[name] = &j
 		}
 	}
-	out := liveBlobs(&closed)
-	for _, id := range measured {
-		if !slices.Contains(out, id) {
-			out = append(out, id)
-		}
-	}
-	return out
+	return liveBlobs(&closed)
 }

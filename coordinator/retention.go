@@ -147,6 +147,11 @@ func (u *upkeep) sweepBlobs(now time.Time) (hoarder string, err error) {
 // before retention existed keeps all, it returns that job's name.
 func neededBlobs(s *state.State) (needed map[state.Digest]bool, hoarder string) {
 	needed = map[state.Digest]bool{}
+	for _, j := range s.Jobs {
+		for _, id := range idleBlobs(j) {
+			needed[id] = true
+		}
+	}
 	for _, id := range liveBlobs(s) {
 		needed[id] = true
 	}
@@ -159,4 +164,19 @@ func neededBlobs(s *state.State) (needed map[state.Digest]bool, hoarder string) 
 		}
 	}
 	return needed, ""
+}
+
+// idleBlobs returns what a job needs if it is resumed, approved or continued: its public sets, and the
+// variants that it has measured. They are not live, because older versions have deleted them.
+func idleBlobs(j *state.Job) (ids []state.Digest) {
+	spec := j.MustSpec()
+	for _, id := range [][]byte{spec.Validation, spec.Public} {
+		if len(id) == len(state.Digest{}) {
+			ids = append(ids, state.Digest(id))
+		}
+	}
+	if r := j.Current(); r != nil && r.Phase == state.PhaseClosed && j.State != state.JobFinished {
+		ids = append(ids, r.Candidates...)
+	}
+	return ids
 }

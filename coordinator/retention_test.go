@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"choir.example/coordinator/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -100,5 +102,21 @@ func TestFilesOfARolledBackReleaseStay(t *testing.T) {
 	s.Releases["toy"][1].Deleted = true
 	if needed, _ := neededBlobs(s); needed[id] {
 		t.Error("files that no release needs are kept")
+	}
+}
+
+// What a job needs to go on stays, and goes into backups. But a backup does not fail without it.
+func TestIdleJobKeepsItsBlobs(t *testing.T) {
+	set, variant := state.Digest{1}, state.Digest{2}
+	spec, _ := proto.Marshal(&choirv1.JobSpec{Validation: set[:]})
+	for _, how := range []string{state.JobRunning, state.JobPaused, state.JobStopped} {
+		s := state.New()
+		s.Jobs["job"] = &state.Job{Spec: spec, State: how, Keep: 1,
+			Rounds: []*state.Round{{Phase: state.PhaseClosed, Candidates: []state.Digest{variant}}}}
+		needed, _ := neededBlobs(s)
+		if must, may := lastingBlobs(s), keptModels(s); !needed[set] || !needed[variant] ||
+			slices.Contains(must, variant) || len(must)+len(may) != 2 {
+			t.Errorf("%s: keeps %v; a backup has %v and %v", how, needed, must, may)
+		}
 	}
 }
