@@ -17,7 +17,6 @@ const module = "choir.example/"
 var arrows = map[string][]string{
 	"internal/canon":     {},
 	"internal/seeds":     {"internal"},
-	"internal/slim":      {},
 	"internal/blob":      {"internal"},
 	"internal/kind":      {},
 	"internal/freeport":  {"internal"},
@@ -50,7 +49,7 @@ var arrows = map[string][]string{
 	"model/codec":                  {"internal", "model/kernel"},
 	"model/data":                   {"internal", "model/codec"},
 	"model/compress":               {"internal", "model", "model/kernel", "model/codec", "model/data"},
-	"model/task":                   {"internal/slim", "model", "model/data"},
+	"model/task":                   {"model", "model/data"},
 	"proto/choir/v1":               {},
 	"proto/inference":              {},
 	"fedavg":                       {"internal", "model", "model/codec", "model/kernel", "model/task"},

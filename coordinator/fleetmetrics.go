@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/slim"
 	"choir.example/internal/uptake"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -115,7 +114,7 @@ func (g gauges) ofModel(s *state.State, model string, groups []*choirv1.UptakeGr
 // commonest keeps the mostValues largest counts, and adds up the rest as "other".
 func commonest(counts map[string]float64) map[string]float64 {
 	names := slices.Collect(maps.Keys(counts))
-	slim.Sort(names, func(a, b string) int {
+	slices.SortStableFunc(names, func(a, b string) int {
 		return cmp.Or(cmp.Compare(counts[b], counts[a]), cmp.Compare(a, b))
 	})
 	out := map[string]float64{}

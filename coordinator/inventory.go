@@ -13,7 +13,6 @@ import (
 	"choir.example/coordinator/internal/blobs"
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/state"
-	"choir.example/internal/slim"
 )
 
 const (
@@ -226,7 +225,7 @@ func (u *upkeep) complete() error {
 
 // lackOf names one of the blobs that are not here, with the reason; u.inventory.mu is held.
 func (u *upkeep) lackOf(lost []state.Digest) error {
-	slim.Sort(lost,
+	slices.SortStableFunc(lost,
 		func(a, b state.Digest) int { return strings.Compare(a.String(), b.String()) })
 	s, first := u.replica.State(), lost[0]
 	for _, id := range lost { // a blob that nobody has says more than one that was not asked for yet

@@ -11,7 +11,6 @@ import (
 	"slices"
 
 	"choir.example/internal/raw"
-	"choir.example/internal/slim"
 )
 
 // The file of an external model has the trainer's own names and shapes. The parameters come first,
@@ -168,7 +167,7 @@ func (m *Model) Export() ([]byte, error) {
 		return m.Encode()
 	}
 	all := m.External.inOwnTypes(m.Params)
-	slim.Sort(all, // aligns them
+	slices.SortStableFunc(all, // aligns them
 		func(a, b tensor) int { return anyTypes[b.dtype].size - anyTypes[a.dtype].size })
 	parts, err := fileParts(map[string]string{"format": "pt"}, all)
 	return bytes.Join(parts, nil), err

@@ -11,8 +11,6 @@ import (
 	"math"
 	"slices"
 	"strings"
-
-	"choir.example/internal/slim"
 )
 
 // A safetensors file consists of the header's length in eight bytes, the header, which is JSON with
@@ -56,7 +54,7 @@ func encodeSafetensors(meta string, ts []tensor) ([]byte, error) {
 // safetensorsHeader sorts the tensors and returns the header of their file, and the total size of
 // their bodies.
 func safetensorsHeader(meta string, ts []tensor) (h []byte, size int, err error) {
-	slim.Sort(ts, func(a, b tensor) int {
+	slices.SortStableFunc(ts, func(a, b tensor) int {
 		return cmp.Or(sizes[b.dtype]-sizes[a.dtype], strings.Compare(a.name, b.name))
 	})
 	return headerInOrder(map[string]string{"choir": meta, "format": "pt"}, ts)
@@ -177,7 +175,7 @@ type place struct {
 
 // checkPlaces returns an error unless the tensors lie one after the other and fill all size bytes.
 func checkPlaces(places []place, size int) error {
-	slim.Sort(places, func(a, b place) int { return cmp.Compare(a.from, b.from) })
+	slices.SortStableFunc(places, func(a, b place) int { return cmp.Compare(a.from, b.from) })
 	at := place{}
 	for _, p := range places {
 		switch {

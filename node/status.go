@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/internal/slim"
 	"choir.example/node/inference"
 	"choir.example/node/store"
 )
@@ -112,6 +111,6 @@ func jobParts(sent []Sent) []JobPart {
 			p.Refused++
 		}
 	}
-	slim.Sort(out, func(a, b JobPart) int { return cmp.Compare(a.Job, b.Job) })
+	slices.SortStableFunc(out, func(a, b JobPart) int { return cmp.Compare(a.Job, b.Job) })
 	return out
 }

@@ -7,10 +7,10 @@ import (
 	"log/slog"
 	"maps"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 
-	"choir.example/internal/slim"
 	"choir.example/privacy/seal"
 )
 
@@ -103,7 +103,7 @@ func (w *worths) all() (all []Worth) {
 			all = append(all, one.Worth)
 		}
 	}
-	slim.Sort(all, func(a, b Worth) int { return cmp.Compare(a.Model, b.Model) })
+	slices.SortStableFunc(all, func(a, b Worth) int { return cmp.Compare(a.Model, b.Model) })
 	return all
 }
 

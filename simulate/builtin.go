@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-
-	"choir.example/internal/slim"
 )
 
 // Builtin is an experiment that choir knows by name, with the results of others for comparison. If
@@ -54,7 +52,7 @@ const (
 func Builtins() []Builtin {
 	all := slices.Concat(quickBuiltins(), regionBuiltins(), questionBuiltins(), shopBuiltins(),
 		mcmahanBuiltins(), niidBuiltins(), fedproxBuiltins(), reddiBuiltins(), bytesBuiltins(), robustBuiltins())
-	slim.Sort(all, func(a, b Builtin) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortStableFunc(all, func(a, b Builtin) int { return cmp.Compare(a.Name, b.Name) })
 	return all
 }
 

@@ -9,7 +9,6 @@ import (
 	"regexp"
 	"slices"
 
-	"choir.example/internal/slim"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -77,7 +76,8 @@ func (t *transition) genesis(c *choirv1.Genesis) error {
 	if err := t.pinOfficers(c.Officers, record); err != nil {
 		return err
 	}
-	slim.Sort(t.Coordinators, func(a, b Coordinator) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortStableFunc(t.Coordinators,
+		func(a, b Coordinator) int { return cmp.Compare(a.Name, b.Name) })
 	for i, e := range t.Coordinators {
 		if i > 0 && t.Coordinators[i-1].Name == e.Name {
 			return fmt.Errorf("coordinator %s is named twice", e.Name)

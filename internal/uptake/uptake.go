@@ -6,9 +6,9 @@ package uptake
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
-	"choir.example/internal/slim"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -98,7 +98,7 @@ func Groups(nodes []*choirv1.NodeStatus, model string) []*choirv1.UptakeGroup {
 			}
 		}
 	}
-	slim.Sort(t.all, func(a, b *choirv1.UptakeGroup) int {
+	slices.SortStableFunc(t.all, func(a, b *choirv1.UptakeGroup) int {
 		return cmp.Or(cmp.Compare(b.Uptake.Version, a.Uptake.Version), cmp.Compare(b.Nodes, a.Nodes),
 			cmp.Compare(a.Names[0], b.Names[0]))
 	})

@@ -11,8 +11,8 @@ import (
 	"choir.example/internal/kind"
 
 	"golang.org/x/text/encoding"
+	"golang.org/x/text/encoding/charmap"
 	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
 	"golang.org/x/text/unicode/norm"
 )
 
@@ -107,7 +107,7 @@ func (c CSV) decoder(head []byte) *encoding.Decoder {
 		c.Encoding == EncodingUTF16, c.Encoding != EncodingWindows && (zero(0) || zero(1)):
 		return unicode.UTF16(byteOrder(head), unicode.UseBOM).NewDecoder()
 	case c.Encoding == EncodingWindows:
-		return &encoding.Decoder{Transformer: windows1252{}}
+		return charmap.Windows1252.NewDecoder()
 	}
 	return nil
 }
@@ -170,6 +170,6 @@ func sameWord(schema, file string) bool {
 	if utf8.ValidString(file) {
 		return false
 	}
-	decoded, _, err := transform.String(windows1252{}, file)
+	decoded, err := charmap.Windows1252.NewDecoder().String(file)
 	return err == nil && composed(schema) == decoded
 }

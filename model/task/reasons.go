@@ -5,7 +5,6 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/internal/slim"
 	"choir.example/model/data"
 )
 
@@ -56,7 +55,7 @@ func Reasons(p Predictor, s *data.Schema, outputs int, x []float32) Tensor {
 	}
 	names := Tensor{Name: "reasons", Width: ReasonsShown, Texts: make([]string, rows*ReasonsShown)}
 	for i, row := range found {
-		slim.Sort(row, func(a, b reason) int { return cmp.Compare(b.weight, a.weight) })
+		slices.SortStableFunc(row, func(a, b reason) int { return cmp.Compare(b.weight, a.weight) })
 		for k, r := range row[:min(len(row), ReasonsShown)] {
 			names.Texts[i*ReasonsShown+k] = r.column
 		}

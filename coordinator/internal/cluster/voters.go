@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/slim"
 	"github.com/hashicorp/raft"
 )
 
@@ -99,7 +98,8 @@ func (r *Replica) ConfiguredCoordinators() (out []state.Coordinator) {
 	for _, s := range servers {
 		out = append(out, state.Coordinator{Name: string(s.ID), Address: string(s.Address)})
 	}
-	slim.Sort(out, func(a, b state.Coordinator) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortStableFunc(out,
+		func(a, b state.Coordinator) int { return strings.Compare(a.Name, b.Name) })
 	return out
 }
 
