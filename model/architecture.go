@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"choir.example/internal/setting"
-	"choir.example/model/data"
+	"choir.example/model/internal/data"
 )
 
 // Architecture names a well-known architecture or lists layers, as job and experiment files do.

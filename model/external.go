@@ -14,7 +14,7 @@ import (
 
 	"choir.example/internal/raw"
 	"choir.example/internal/setting"
-	"choir.example/model/data"
+	"choir.example/model/internal/data"
 )
 
 // ExternalName names the architecture, and the one layer, of a model that another program trains.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"choir.example/internal/setting"
-	"choir.example/model/data"
+	"choir.example/model/internal/data"
 )
 
 // Head says how a network ends, for labels that leave a choice. The zero value leaves the

@@ -11,7 +11,7 @@ import (
 	"unicode/utf8"
 
 	"choir.example/internal/setting"
-	"choir.example/model/data"
+	"choir.example/model/internal/data"
 )
 
 // ErrFormat is wrapped by every error about a malformed model file.

@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 
-	"choir.example/model/data"
+	"choir.example/model/internal/data"
 )
 
 // EncodeNetwork returns an architecture and its parameters as a safetensors file, always the same

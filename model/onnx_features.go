@@ -3,7 +3,7 @@ package model
 import (
 	"fmt"
 
-	"choir.example/model/data"
+	"choir.example/model/internal/data"
 )
 
 // ONNX returns the model as an ONNX file that needs no other file. Its inputs are the schema's

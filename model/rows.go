@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/model/data"
+	"choir.example/model/internal/data"
 )
 
 // ErrID is wrapped by errors about an id that is not in its table.

@@ -8,11 +8,11 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strconv"
 	"strings"
 
 	"choir.example/internal/kind"
 	"choir.example/internal/setting"
+	core "choir.example/model/internal/data"
 )
 
 // CSV says how a file of rows is written, where the file itself does not show it, and what to do
@@ -60,7 +60,8 @@ func (c CSV) Check() error {
 		{"encoding", c.Encoding, []string{EncodingUTF8, EncodingUTF16, EncodingWindows}},
 	} {
 		if f.value != "" && !slices.Contains(f.words, f.value) {
-			return setting.Errorf(f.key, " is %s, want %s", quoted(f.value), strings.Join(f.words, ", "))
+			return setting.Errorf(f.key, " is %s, want %s", core.Quoted(f.value),
+				strings.Join(f.words, ", "))
 		}
 	}
 	switch {
@@ -115,7 +116,7 @@ func (c CSV) open(r io.Reader, name string, s *Schema) (*csvFile, error) {
 	f := &csvFile{reading: newReading(name, s, c), table: t}
 	// spreadsheets use ; if numbers have a decimal comma, and may then put points between thousands
 	f.fields.doubting = t.comma == ';'
-	if f.columns, err = s.match(t.header); err != nil {
+	if f.columns, err = matchHeader(s, t.header); err != nil {
 		return nil, fmt.Errorf("%s:%d: %w", name, t.last, err)
 	}
 	return f, nil
@@ -139,19 +140,19 @@ func (f *csvFile) next() (line int, row Row, err error) {
 	return line, row, f.bad(line, err)
 }
 
-// match maps the fields of a header to columns: -1 for ignored ones, and for fields without a name,
-// which must be empty.
-func (s *Schema) match(header []string) ([]int, error) {
+// matchHeader maps the fields of a header to columns: -1 for ignored ones, and for fields without
+// a name, which must be empty.
+func matchHeader(s *Schema, header []string) ([]int, error) {
 	columns := make([]int, len(header))
 	var found []int
 	var unknown []string
 	for i, name := range header {
-		k := s.field(name)
+		k := core.FieldIndex(s, name)
 		switch {
 		case k < 0 && name != "" && !slices.Contains(s.Ignore, name):
 			unknown = append(unknown, name)
 		case k >= 0 && slices.Contains(found, k):
-			return nil, fmt.Errorf("column %s appears twice", quoted(name))
+			return nil, fmt.Errorf("column %s appears twice", core.Quoted(name))
 		case k >= 0 && s.Columns[k].Of != "":
 			return nil, fmt.Errorf("column %q is gathered from column %q; the file must not have it",
 				name, s.Columns[k].Of)
@@ -161,7 +162,7 @@ func (s *Schema) match(header []string) ([]int, error) {
 		columns[i] = k
 	}
 	if len(unknown) > 0 {
-		return nil, s.unknownColumns(unknown, len(found))
+		return nil, unknownColumns(s, unknown, len(found))
 	}
 	for k := range s.Columns {
 		if s.Columns[k].Of == "" && !slices.Contains(found, k) {
@@ -173,10 +174,10 @@ func (s *Schema) match(header []string) ([]int, error) {
 
 // unknownColumns returns an error that lists all unknown columns at once, in a form that can be
 // copied to the schema's ignore.
-func (s *Schema) unknownColumns(names []string, found int) error {
+func unknownColumns(s *Schema, names []string, found int) error {
 	var all []string
 	for _, name := range names {
-		all = append(all, quoted(name))
+		all = append(all, core.Quoted(name))
 	}
 	text := "column " + all[0] + " is"
 	if len(all) > 1 {
@@ -233,17 +234,17 @@ func (l *limitedReader) Read(b []byte) (int, error) {
 // the original values of a file, because of a text or a gathered sequence.
 func WriteCSV(w io.Writer, s *Schema, rows []Row) error {
 	for i := range s.Columns {
-		if c := &s.Columns[i]; c.Kind == Text || c.Hashed || c.gathered() {
+		if c := &s.Columns[i]; c.Kind == Text || c.Hashed || core.Gathered(c) {
 			return fmt.Errorf("write CSV: column %s: its rows hold ids and not what they come from", c.Name)
 		}
 	}
 	for i, row := range rows {
-		if err := s.check(row); err != nil {
+		if err := core.CheckRow(s, row); err != nil {
 			return fmt.Errorf("write CSV: row %d: %w", i+1, err)
 		}
 	}
 	cw := csv.NewWriter(w)
-	fields, places := make([]string, len(s.Columns)), s.places()
+	fields, places := make([]string, len(s.Columns)), core.Places(s)
 	for i := range s.Columns {
 		fields[i] = s.Columns[i].Name
 	}
@@ -252,7 +253,7 @@ func WriteCSV(w io.Writer, s *Schema, rows []Row) error {
 	}
 	for _, row := range rows {
 		for i := range s.Columns {
-			fields[i] = s.Columns[i].text(row[places[i]:places[i+1]])
+			fields[i] = core.ToText(&s.Columns[i], row[places[i]:places[i+1]])
 		}
 		if err := cw.Write(fields); err != nil {
 			return fmt.Errorf("write CSV: %w", err)
@@ -263,35 +264,4 @@ func WriteCSV(w io.Writer, s *Schema, rows []Row) error {
 		return fmt.Errorf("write CSV: %w", err)
 	}
 	return nil
-}
-
-// text returns a value as read accepts it.
-func (c *Column) text(values []float64) string {
-	if c.Kind == Sequence {
-		return sequenceText(values)
-	}
-	x := values[0]
-	switch {
-	case x != x:
-		return ""
-	case c.Kind == Category:
-		return c.Categories[int(x)]
-	case c.named():
-		return c.Categories[int(x)-1]
-	case c.Kind == Boolean && x == 1:
-		return "TRUE"
-	case c.Kind == Boolean:
-		return "FALSE"
-	}
-	return strconv.FormatFloat(x, 'g', -1, 64)
-}
-
-// quoted shows the beginning of a file's content in a message. It is short because a wrong file may
-// contain secrets.
-func quoted(text string) string {
-	const most = 40 // bytes
-	if len(text) <= most {
-		return strconv.Quote(text)
-	}
-	return strconv.Quote(strings.ToValidUTF8(text[:most], "") + "…")
 }

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	core "choir.example/model/internal/data"
 )
 
 func zipped(t testing.TB, text string) []byte {
@@ -207,7 +209,7 @@ func FuzzCSV(f *testing.F) {
 			if line < 2 {
 				return fmt.Errorf("line %d", line)
 			}
-			return s.check(row)
+			return core.CheckRow(s, row)
 		})
 		if skipped.Rows > max(limit, 0) || len(skipped.First) > min(skipped.Rows, firstBad) {
 			t.Fatalf("%+v with a limit of %d", skipped, limit)

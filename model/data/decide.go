@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	core "choir.example/model/internal/data"
 )
 
 const (
@@ -31,7 +33,7 @@ func (o *observed) decide(rows int) {
 	switch {
 	case o.mixed != "":
 		o.ignored = o.mixed
-	case !readable(o.name):
+	case !core.Readable(o.name):
 		o.ignored = "its name is empty or has blanks around it"
 	case o.values == 0, o.values == o.nothing:
 		o.ignored = "it has no value"
@@ -60,7 +62,7 @@ func (o *observed) decide(rows int) {
 		if o.numbers {
 			o.ignored = "it holds numbers among texts"
 		}
-	case o.words != nil && len(o.words) <= maxCategories &&
+	case o.words != nil && len(o.words) <= core.MaxCategories &&
 		(o.blanks > 0 || o.digits < o.values || len(o.words) <= fewIDs):
 		o.classify()
 	default:
@@ -89,8 +91,8 @@ var idName = regexp.MustCompile(`(^|[^a-z])([iI][dD]|[nN][rRoO]|[nN]umber)$|[a-z
 
 // measure makes the column numeric, or an id if its name suggests one.
 func (o *observed) measure() {
-	if o.whole && o.low >= 1 && o.high <= maxID && idName.MatchString(o.name) {
-		o.column.Kind, o.column.Min, o.column.Max = ID, 1, min(max(roundUp(o.high), 2), maxID)
+	if o.whole && o.low >= 1 && o.high <= core.MaxID && idName.MatchString(o.name) {
+		o.column.Kind, o.column.Min, o.column.Max = ID, 1, min(max(roundUp(o.high), 2), core.MaxID)
 		return
 	}
 	o.column.Kind = Numeric
@@ -99,8 +101,8 @@ func (o *observed) measure() {
 
 func (o *observed) sequences() {
 	o.column.Kind = Sequence
-	o.column.Length, o.column.Max = int(min(roundUp(float64(o.length)), maxLength)),
-		min(roundUp(o.topID), maxID)
+	o.column.Length, o.column.Max = int(min(roundUp(float64(o.length)), core.MaxLength)),
+		min(roundUp(o.topID), core.MaxID)
 }
 
 func (o *observed) classify() {
@@ -174,7 +176,7 @@ func (o *observed) answers(word string) bool {
 
 // predicted turns the column into one that can be the label.
 func (o *observed) predicted(rows int, d *Draft) {
-	positive := o.fields.how.Positive != "" && o.answers(composed(o.fields.how.Positive))
+	positive := o.fields.how.Positive != "" && o.answers(core.Composed(o.fields.how.Positive))
 	switch {
 	case positive:
 		o.column, o.ignored, o.note = Column{Name: o.name, Kind: Boolean}, "", ""

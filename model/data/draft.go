@@ -6,6 +6,8 @@ import (
 	"io"
 	"slices"
 	"strings"
+
+	core "choir.example/model/internal/data"
 )
 
 // Draft is a schema that the rows of a file fit, with notes about what only a person can decide.
@@ -79,7 +81,7 @@ func (d *drafting) draft() (*Draft, error) {
 	switch {
 	case label == nil && d.how.Positive != "":
 		return nil, fmt.Errorf("%s: no column has two words, one of them %s, which is to count as true",
-			d.name, quoted(d.how.Positive))
+			d.name, core.Quoted(d.how.Positive))
 	case label == nil:
 		return nil, fmt.Errorf("%s: no column can be the label: want one with a value in each row, and two or more values that repeat", d.name)
 	}
@@ -98,7 +100,7 @@ func (d *drafting) draft() (*Draft, error) {
 			o.shorten()
 			out.ignore(Ignored{o.name, "a model with an embedding can learn from it", &o.column})
 			continue
-		case o.column.Kind == Time && out.Schema.timed():
+		case o.column.Kind == Time && timed(out.Schema):
 			out.ignore(Ignored{o.name, "a schema has one time column", &o.column})
 			continue
 		}
@@ -119,8 +121,8 @@ func (d *drafting) draft() (*Draft, error) {
 
 // title returns the file's name without its extension, as a name for the schema.
 func (d *drafting) title() string {
-	title, _, _ := strings.Cut(composed(d.name[strings.LastIndexAny(d.name, `/\`)+1:]), ".")
-	if title = strings.TrimSpace(title); !readable(title) {
+	title, _, _ := strings.Cut(core.Composed(d.name[strings.LastIndexAny(d.name, `/\`)+1:]), ".")
+	if title = strings.TrimSpace(title); !core.Readable(title) {
 		return "rows"
 	}
 	return title
@@ -149,7 +151,7 @@ func (d *Draft) take(o *observed) {
 }
 
 // timed reports whether the schema has a time column.
-func (s *Schema) timed() bool {
+func timed(s *Schema) bool {
 	return slices.ContainsFunc(s.Columns, func(c Column) bool { return c.Kind == Time })
 }
 
@@ -159,7 +161,7 @@ func (s *Schema) timed() bool {
 func (d *drafting) label() *observed {
 	if d.how.Positive != "" {
 		for _, o := range slices.Backward(d.columns) {
-			if o.answers(composed(d.how.Positive)) {
+			if o.answers(core.Composed(d.how.Positive)) {
 				return o
 			}
 		}
@@ -198,7 +200,7 @@ func (d *drafting) readTable(r io.Reader) error {
 	}
 	for _, name := range t.header {
 		if _, twice := d.byName[name]; twice && name != "" {
-			return fmt.Errorf("%s:%d: column %s appears twice", d.name, t.last, quoted(name))
+			return fmt.Errorf("%s:%d: column %s appears twice", d.name, t.last, core.Quoted(name))
 		}
 		if err := checkName(name); err != nil {
 			return fmt.Errorf("%s:%d: %w", d.name, t.last, err)

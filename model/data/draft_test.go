@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	core "choir.example/model/internal/data"
 )
 
 // draftOf drafts a schema and reads the file with it. Every row must fit.
@@ -195,7 +197,7 @@ func TestDraftOfShop(t *testing.T) {
 		t.Errorf("%s: %v", s.Encode(), s.CheckBinary())
 	}
 	s = draftOf(t, purchases.String(), CSV{}).Schema
-	if item := s.Columns[s.label()]; s.Label != "item" || item.Kind != ID ||
+	if item := s.Columns[core.LabelIndex(s)]; s.Label != "item" || item.Kind != ID ||
 		len(item.Categories) < 200 || !slices.Equal(s.Ignore, []string{"session"}) {
 		t.Errorf("%s", s.Encode())
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"choir.example/internal/exact"
+	core "choir.example/model/internal/data"
 )
 
 // objectColumns is the assumed number of columns in JSON objects, which determines the memory for
@@ -48,13 +49,13 @@ func (d *drafting) object(text []byte) error {
 		if err != nil || !ok {
 			return jsonError(j, err, "a key is not a string")
 		}
-		name = composed(name)
+		name = core.Composed(name)
 		if _, twice := values[name]; twice {
-			return fmt.Errorf("key %s is given twice", quoted(name))
+			return fmt.Errorf("key %s is given twice", core.Quoted(name))
 		}
 		v, err := exact.Next(j, text)
 		if err != nil {
-			return fmt.Errorf("key %s: %w", quoted(name), jsonError(j, err, ""))
+			return fmt.Errorf("key %s: %w", core.Quoted(name), jsonError(j, err, ""))
 		}
 		names, values[name] = append(names, name), v
 	}
@@ -66,7 +67,7 @@ func (d *drafting) object(text []byte) error {
 	}
 	for _, name := range names {
 		if err := d.member(name, values[name]); err != nil {
-			return fmt.Errorf("key %s: %w", quoted(name), err)
+			return fmt.Errorf("key %s: %w", core.Quoted(name), err)
 		}
 	}
 	return nil
@@ -75,8 +76,8 @@ func (d *drafting) object(text []byte) error {
 func (d *drafting) member(name string, v any) error {
 	at, known := d.byName[name]
 	if !known {
-		if len(d.columns) == maxColumns {
-			return fmt.Errorf("it is one too many: a schema has at most %d columns", maxColumns)
+		if len(d.columns) == core.MaxColumns {
+			return fmt.Errorf("it is one too many: a schema has at most %d columns", core.MaxColumns)
 		}
 		d.add(name, objectColumns)
 		at = len(d.columns) - 1

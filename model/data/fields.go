@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 	"unicode/utf8"
+
+	core "choir.example/model/internal/data"
 )
 
 // fields reads the fields of a file into rows, according to its CSV settings.
@@ -28,7 +30,7 @@ func newFields(how CSV, s *Schema) fields {
 	if form == "" && how.DecimalComma {
 		form = NumbersComma
 	}
-	f := fields{how: how, yes: composed(how.Positive), numbers: make([]numbers, len(s.Columns)),
+	f := fields{how: how, yes: core.Composed(how.Positive), numbers: make([]numbers, len(s.Columns)),
 		ids: make([]map[string]float64, len(s.Columns)), floatIDs: make([]string, len(s.Columns))}
 	f.times.zone, _ = parseZone(how.Zone) // Check reports the error
 	for i := range f.numbers {
@@ -50,27 +52,27 @@ func (f *fields) read(s *Schema, k int, text string, into []float64) error {
 		text = ""
 	}
 	if f.how.texts != nil {
-		(*f.how.texts)[k] = composed(text)
+		(*f.how.texts)[k] = core.Composed(text)
 	}
 	var err error
 	if c.Kind == Numeric && !f.doubting && f.numbers[k].form == "" {
 		if x, ok := shortNumber(text); ok {
-			into[0], err = c.number(x)
+			into[0], err = core.InRange(c, x)
 			return err
 		}
 	}
 	switch {
-	case text == "", c.Kind != Text && c.Kind != Category && !c.named() && !digit(text[0]) &&
+	case text == "", c.Kind != Text && c.Kind != Category && !core.Named(c) && !digit(text[0]) &&
 		isMissingWord(text):
 		text = ""
-	case c.Kind == Numeric, c.Kind == ID && !c.named():
+	case c.Kind == Numeric, c.Kind == ID && !core.Named(c):
 		if f.doubting || f.numbers[k].form != "" || !plainNumber(text) {
 			text, err = f.numbers[k].plain(text)
 		}
 	case c.Kind == Time:
-		text = f.times.inZone(yearFirst(text, f.how.Dates))
+		text = f.times.inZone(core.YearFirst(text, f.how.Dates))
 	case c.Kind == Boolean && f.yes != "" && c.Name == s.Label:
-		text, err = f.positive(composed(text))
+		text, err = f.positive(core.Composed(text))
 	case c.Kind != Category && !utf8.ValidString(text):
 		err = ErrEncoding
 	}
@@ -78,14 +80,14 @@ func (f *fields) read(s *Schema, k int, text string, into []float64) error {
 		return err
 	}
 	// Stored rows hold the hash of 77.0, so reading it as 77 would cut them off from their owner.
-	if c.Hashed && f.floatIDs[k] == "" && writtenAsFloat(text) {
+	if c.Hashed && f.floatIDs[k] == "" && core.WrittenAsFloat(text) {
 		f.floatIDs[k] = strings.Clone(text)
 	}
 	if id, known := f.id(s, k, text); known {
 		into[0] = id
 		return nil
 	}
-	err = c.read(text, into)
+	err = core.FromText(c, text, into)
 	switch {
 	case err != nil && isMissingWord(text):
 		return fmt.Errorf("%w; %w", err, ErrMissingWord)
@@ -121,8 +123,8 @@ func (f *fields) positive(text string) (string, error) {
 	case f.no == "":
 		f.no = text
 	case text != f.no:
-		return "", fmt.Errorf("%s is neither %s, which counts as true, nor %s", quoted(text),
-			quoted(f.yes), quoted(f.no))
+		return "", fmt.Errorf("%s is neither %s, which counts as true, nor %s", core.Quoted(text),
+			core.Quoted(f.yes), core.Quoted(f.no))
 	}
 	return "false", nil
 }
@@ -162,7 +164,7 @@ func (f *fields) warnings(s *Schema) (all []string) {
 	for i, id := range f.floatIDs {
 		if id != "" {
 			all = append(all, fmt.Sprintf("column %s: %s is another id than the same number without a "+
-				"point; export ids as integers or texts", s.Columns[i].Name, quoted(id)))
+				"point; export ids as integers or texts", s.Columns[i].Name, core.Quoted(id)))
 		}
 	}
 	return append(all, f.times.warnings(time.Now())...)

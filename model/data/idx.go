@@ -8,10 +8,9 @@ import (
 	"io"
 	"strconv"
 	"strings"
-)
 
-// maxPixels is the largest number of columns beside the label.
-const maxPixels = 4095
+	core "choir.example/model/internal/data"
+)
 
 // ReadIDX reads images and their labels in MNIST's IDX format (http://yann.lecun.com/exdb/mnist),
 // each plain or gzip, and calls each for every image, numbered from 1. Pixel k, counted row by row
@@ -38,7 +37,7 @@ func ReadIDX(
 	if x.size[0] != y.size[0] {
 		return fmt.Errorf("read IDX: %d images, but %d labels", x.size[0], y.size[0])
 	}
-	columns, err := s.pixels(x.size[1], x.size[2])
+	columns, err := pixelColumns(s, x.size[1], x.size[2])
 	if err != nil {
 		return err
 	}
@@ -47,7 +46,7 @@ func ReadIDX(
 		if err := errors.Join(x.read(image, n), y.read(label, n)); err != nil {
 			return err
 		}
-		row, err := s.image(columns, image, label[0], positive)
+		row, err := imageRow(s, columns, image, label[0], positive)
 		if err == nil {
 			err = each(n, row)
 		}
@@ -62,7 +61,7 @@ func ReadIDX(
 // boolean label.
 func PixelSchema(name string, pixels int, label string) (*Schema, error) {
 	s := &Schema{Name: name, Label: label, Unit: "image"}
-	for k := range min(pixels, maxPixels+1) {
+	for k := range min(pixels, core.MaxPixels+1) {
 		s.Columns = append(s.Columns,
 			Column{Name: "p" + strconv.Itoa(k), Kind: Numeric, Max: 255, Required: true})
 	}
@@ -70,16 +69,18 @@ func PixelSchema(name string, pixels int, label string) (*Schema, error) {
 	return s, s.Validate()
 }
 
-// pixels finds the column of each pixel.
-func (s *Schema) pixels(height, width int) ([]int, error) {
-	if height < 1 || width < 1 || height > maxPixels || width > maxPixels || height*width > maxPixels {
+// pixelColumns finds the column of each pixel.
+func pixelColumns(s *Schema, height, width int) ([]int, error) {
+	if height < 1 || width < 1 || height > core.MaxPixels || width > core.MaxPixels ||
+		height*width > core.MaxPixels {
 		return nil, fmt.Errorf("read IDX: images of %d × %d pixels, want 1 to %d in all",
-			height, width, maxPixels)
+			height, width, core.MaxPixels)
 	}
 	columns := make([]int, height*width)
 	for k := range columns {
 		name := "p" + strconv.Itoa(k)
-		if columns[k] = s.column(name); columns[k] < 0 || s.Columns[columns[k]].Kind != Numeric {
+		columns[k] = core.ColumnIndex(s, name)
+		if columns[k] < 0 || s.Columns[columns[k]].Kind != Numeric {
 			return nil, fmt.Errorf("read IDX: images of %d × %d pixels: schema %s has no numeric column %s",
 				height, width, s.Name, name)
 		}
@@ -91,13 +92,13 @@ func (s *Schema) pixels(height, width int) ([]int, error) {
 	return columns, nil
 }
 
-// image converts an image to a row.
-func (s *Schema) image(columns []int, pixels []byte, label byte, positive int) (Row, error) {
+// imageRow converts an image to a row.
+func imageRow(s *Schema, columns []int, pixels []byte, label byte, positive int) (Row, error) {
 	row := make(Row, len(s.Columns))
 	for k, c := range columns {
 		row[c] = float64(pixels[k])
 	}
-	switch at, c := s.label(), &s.Columns[s.label()]; {
+	switch at, c := core.LabelIndex(s), s.LabelColumn(); {
 	case c.Kind != Boolean && positive > 0:
 		return nil, fmt.Errorf("label %s is a %s column; a positive label is for a boolean one",
 			c.Name, c.Kind)
@@ -108,7 +109,7 @@ func (s *Schema) image(columns []int, pixels []byte, label byte, positive int) (
 	case positive == 0 && label > 1:
 		return nil, fmt.Errorf("label %d is neither 0 nor 1; say which label counts as true", label)
 	}
-	return row, s.check(row)
+	return row, core.CheckRow(s, row)
 }
 
 // idxFile is an IDX file after its header.

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	core "choir.example/model/internal/data"
 )
 
 // idxImages returns a file of images of the given height and width.
@@ -139,7 +141,7 @@ func FuzzReadIDX(f *testing.F) {
 		err := ReadIDX(bytes.NewReader(images), bytes.NewReader(labels), s, positive,
 			func(_ int, row Row) error {
 				n++
-				return s.check(row)
+				return core.CheckRow(s, row)
 			})
 		if err == nil && !bytes.HasPrefix(images, []byte{0x1F, 0x8B}) && len(images) != 16+4*n {
 			t.Fatalf("%d images from %d bytes", n, len(images))

@@ -13,6 +13,7 @@ import (
 
 	"choir.example/internal/exact"
 	"choir.example/internal/kind"
+	core "choir.example/model/internal/data"
 )
 
 // ReadJSONL calls each for every line of a file with one JSON object in each line, with the line's
@@ -161,7 +162,7 @@ func (f *lineFile) object(line []byte, row Row) error {
 			continue
 		}
 		if err := f.set(row, k,
-			func(c *Column, into []float64) error { return c.fromInput(nil, into) }); err != nil {
+			func(c *Column, into []float64) error { return core.FromJSON(c, nil, into) }); err != nil {
 			return err
 		}
 	}
@@ -177,21 +178,21 @@ func (f *lineFile) member(d *json.Decoder, line []byte, row Row, given []bool) e
 	}
 	v, err := exact.Next(d, line)
 	if err != nil {
-		return fmt.Errorf("key %s: %w", quoted(name), jsonError(d, err, ""))
+		return fmt.Errorf("key %s: %w", core.Quoted(name), jsonError(d, err, ""))
 	}
-	name = composed(name)
-	k := f.schema.field(name)
+	name = core.Composed(name)
+	k := core.FieldIndex(f.schema, name)
 	switch {
 	case k < 0 && slices.Contains(f.schema.Ignore, name):
 		return nil
 	case k < 0:
-		return kind.Of(fmt.Errorf("key %s is not in schema %s, nor in its ignore", quoted(name),
+		return kind.Of(fmt.Errorf("key %s is not in schema %s, nor in its ignore", core.Quoted(name),
 			f.schema.Name), ErrUnknownColumn)
 	case given[k]:
-		return fmt.Errorf("key %s is given twice", quoted(name))
+		return fmt.Errorf("key %s is given twice", core.Quoted(name))
 	case f.schema.Columns[k].Of != "":
 		return fmt.Errorf("key %s is gathered from column %q; the file must not have it",
-			quoted(name), f.schema.Columns[k].Of)
+			core.Quoted(name), f.schema.Columns[k].Of)
 	}
 	given[k] = true
 	if x, ok := v.(float64); ok && f.asText(k, x) {
@@ -203,7 +204,7 @@ func (f *lineFile) member(d *json.Decoder, line []byte, row Row, given []bool) e
 	if text, ok := v.(string); ok {
 		return f.setText(row, k, text)
 	}
-	return f.set(row, k, func(c *Column, into []float64) error { return c.fromInput(v, into) })
+	return f.set(row, k, func(c *Column, into []float64) error { return core.FromJSON(c, v, into) })
 }
 
 // asText reports whether a number is read like a text in CSV: for times, and if the settings for

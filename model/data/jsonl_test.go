@@ -154,7 +154,7 @@ func intents(t testing.TB) *Schema {
 // the same rows.
 func TestReadText(t *testing.T) {
 	s := intents(t)
-	tok := s.Columns[0].tokeniser()
+	tok := Tokeniser{Buckets: 5000, Words: 2}
 	want := make([]Row, 2)
 	for i, text := range []string{"Where is my card?", "Why\t\"two\""} {
 		ids := make([]float32, 4)

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+
+	core "choir.example/model/internal/data"
 )
 
 // Ways to write numbers, for CSV.Numbers. Each one shows 1249.5.
@@ -89,13 +91,13 @@ func (n *numbers) plain(text string) (string, error) {
 		return n.grouped(text)
 	case point == 1 && (n.form == NumbersComma):
 		return "", fmt.Errorf("%s has a point, but numbers are said to have a decimal comma",
-			quoted(text))
+			core.Quoted(text))
 	case comma == 1 && (n.form == "" || n.form == NumbersPoint):
 		if n.form == "" && inGroups(text, ',') {
-			return "", fmt.Errorf("%s: is it %s or %s? %w", quoted(text), strings.Replace(text, ",", "", 1),
-				strings.Replace(text, ",", ".", 1), ErrThousands)
+			return "", fmt.Errorf("%s: is it %s or %s? %w", core.Quoted(text),
+				strings.Replace(text, ",", "", 1), strings.Replace(text, ",", ".", 1), ErrThousands)
 		}
-		return "", fmt.Errorf("%s is not a number; %w", quoted(text), ErrDecimalComma)
+		return "", fmt.Errorf("%s is not a number; %w", core.Quoted(text), ErrDecimalComma)
 	}
 	n.seen++
 	if sign := rune(",."[point]); inGroups(text, sign) {
@@ -116,13 +118,14 @@ func (n *numbers) grouped(text string) (string, error) {
 	}
 	if said := n.form; said != "" &&
 		(said == NumbersGroupedByPoint || said == NumbersComma) != (between == ".") {
-		return "", fmt.Errorf("%s is not written as %s, as numbers are said to be", quoted(text), said)
+		return "", fmt.Errorf("%s is not written as %s, as numbers are said to be",
+			core.Quoted(text), said)
 	}
 	decimal := map[string]string{",": ".", ".": ","}[between]
 	whole, part, _ := strings.Cut(text, decimal)
 	if !inGroups(whole, rune(between[0])) || strings.Contains(part, between) ||
 		strings.Contains(part, decimal) {
-		return "", fmt.Errorf("%s is not a number", quoted(text))
+		return "", fmt.Errorf("%s is not a number", core.Quoted(text))
 	}
 	whole = strings.ReplaceAll(whole, between, "")
 	if part == "" {
@@ -167,5 +170,6 @@ func (n *numbers) doubt() string {
 	if n.like == 0 || n.like < n.seen {
 		return ""
 	}
-	return fmt.Sprintf("all of its %d numbers with a decimal sign have three digits after it, as in %s", n.seen, quoted(n.as))
+	return fmt.Sprintf("all of its %d numbers with a decimal sign have three digits after it, "+
+		"as in %s", n.seen, core.Quoted(n.as))
 }

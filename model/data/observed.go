@@ -9,6 +9,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	core "choir.example/model/internal/data"
 )
 
 // observed holds what is known about a column whose kind is not yet decided.
@@ -72,7 +74,7 @@ func newObserved(name string, how CSV, among int) *observed {
 		low: math.Inf(1), high: math.Inf(-1), last: math.Inf(-1)}
 	for _, c := range []Column{
 		{Kind: Boolean}, {Kind: Numeric, Min: -most, Max: most}, {Kind: Time},
-		{Kind: Sequence, Length: 1, Max: maxID},
+		{Kind: Sequence, Length: 1, Max: core.MaxID},
 	} {
 		o.trials = append(o.trials, trial{schema: &Schema{Columns: []Column{c}, Label: "-"}})
 	}
@@ -83,7 +85,7 @@ func newObserved(name string, how CSV, among int) *observed {
 // checkName returns an error if a schema could not contain the name.
 func checkName(name string) error {
 	if !utf8.ValidString(name) {
-		return fmt.Errorf("column %s: %w", quoted(name), ErrEncoding)
+		return fmt.Errorf("column %s: %w", core.Quoted(name), ErrEncoding)
 	}
 	return nil
 }
@@ -95,9 +97,9 @@ func (o *observed) see(text string) error {
 		return nil
 	}
 	if !utf8.ValidString(text) {
-		return fmt.Errorf("%s: %w", quoted(text), ErrEncoding)
+		return fmt.Errorf("%s: %w", core.Quoted(text), ErrEncoding)
 	}
-	text = composed(text)
+	text = core.Composed(text)
 	o.values++
 	if isMissingWord(text) {
 		o.nothing++
@@ -137,7 +139,7 @@ func (o *observed) remember(text string) {
 		o.unique = false
 		return
 	}
-	if o.room -= len(text) + wordCosts; o.room < 0 || o.long || len(o.words) == maxNames {
+	if o.room -= len(text) + wordCosts; o.room < 0 || o.long || len(o.words) == core.MaxNames {
 		o.words = nil
 		return
 	}
@@ -147,7 +149,7 @@ func (o *observed) remember(text string) {
 // try reads a value as one kind, in the same way as an import.
 func (o *observed) try(t *trial, text string) {
 	c := &t.schema.Columns[0]
-	into := make([]float64, c.values())
+	into := make([]float64, core.Length(c))
 	err := o.fields.read(t.schema, 0, text, into)
 	switch {
 	case err != nil && doubtful(text, err):
@@ -160,7 +162,7 @@ func (o *observed) try(t *trial, text string) {
 		o.number(into[0])
 	case c.Kind == Time:
 		var x float64
-		t.out = parseNumber(text, &x) == nil
+		t.out = core.ParseNumber(text, &x) == nil
 		o.hours = o.hours || math.Mod(into[0], 24*60*60) != 0
 	case c.Kind == Sequence:
 		o.sequence(text)
@@ -190,7 +192,7 @@ func (o *observed) sequence(text string) {
 	o.length = max(o.length, len(ids))
 	for _, id := range ids {
 		var x float64
-		if parseNumber(id, &x) == nil {
+		if core.ParseNumber(id, &x) == nil {
 			o.topID = max(o.topID, x)
 		}
 	}

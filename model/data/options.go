@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"choir.example/internal/setting"
+	core "choir.example/model/internal/data"
 )
 
 // Options describe a file of rows in words, as configuration files and flags do. See CSV for their
@@ -28,7 +29,7 @@ func (o Options) How() (Format, CSV, error) {
 	format := Format(o.Format)
 	switch {
 	case format != "" && format != FormatCSV && format != FormatJSONL && format != FormatText:
-		return "", how, setting.Errorf("format", " is %s, want csv, jsonl or text", quoted(o.Format))
+		return "", how, setting.Errorf("format", " is %s, want csv, jsonl or text", core.Quoted(o.Format))
 	case o.Separator != "" && format != "" && format != FormatCSV:
 		return "", how, setting.Errorf("separator", " is for csv, not for %s", format)
 	case o.SkipBad < 0:
@@ -36,7 +37,7 @@ func (o Options) How() (Format, CSV, error) {
 	case o.Separator == "tab" || o.Separator == `\t`:
 		how.Separator = '\t'
 	case o.Separator != "" && !strings.Contains(",;|\t", o.Separator):
-		return "", how, setting.Errorf("separator", " is %s, want , ; | or tab", quoted(o.Separator))
+		return "", how, setting.Errorf("separator", " is %s, want , ; | or tab", core.Quoted(o.Separator))
 	case o.Separator != "":
 		how.Separator = rune(o.Separator[0])
 	}

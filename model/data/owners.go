@@ -1,13 +1,14 @@
 package data
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
+
+	core "choir.example/model/internal/data"
 )
 
 // Column is ColumnOf with the zero CSV.
@@ -36,42 +37,6 @@ func (f Format) ColumnOf(
 		column, name, f)
 }
 
-// Groups returns the rows' groups for each column with few distinct values, by column name. A group
-// is 0 if the value is missing, and otherwise a number for each category, each id, or false and
-// true.
-func (s *Schema) Groups(rows []Row) map[string][]int32 {
-	all, places := map[string][]int32{}, s.places()
-	for i := range s.Columns {
-		c := &s.Columns[i]
-		if c.Kind != Category && c.Kind != Boolean && c.Kind != ID {
-			continue
-		}
-		groups, owners := make([]int32, len(rows)), map[float64]int32{}
-		for k, r := range rows {
-			switch v := r[places[i]]; {
-			case v != v:
-			case c.wide():
-				groups[k] = cmp.Or(owners[v], int32(len(owners)+1))
-				owners[v] = groups[k]
-			default:
-				groups[k] = int32(v) + 1
-			}
-		}
-		all[c.Name] = groups
-	}
-	return all
-}
-
-// GroupName returns the value that a group of a column stands for, as files write it; empty if it
-// is missing.
-func (s *Schema) GroupName(column string, group int32) string {
-	k := s.field(column)
-	if k < 0 || group == 0 {
-		return ""
-	}
-	return s.Columns[k].text([]float64{float64(group - 1)})
-}
-
 func csvColumn(
 	r io.Reader, name string, s *Schema, how CSV, column string,
 	each func(line int, text string) error,
@@ -80,10 +45,10 @@ func csvColumn(
 	if err != nil {
 		return err
 	}
-	at := slices.Index(f.table.header, composed(column))
+	at := slices.Index(f.table.header, core.Composed(column))
 	if at < 0 {
-		return fmt.Errorf("%s:%d: there is no column %s among %s", name, f.table.last, quoted(column),
-			strings.Join(f.table.header, ", "))
+		return fmt.Errorf("%s:%d: there is no column %s among %s", name, f.table.last,
+			core.Quoted(column), strings.Join(f.table.header, ", "))
 	}
 	for {
 		line, fields, err := f.table.next()
@@ -96,7 +61,7 @@ func csvColumn(
 		if err != nil {
 			return err
 		}
-		if err := each(line, composed(strings.TrimSpace(fields[at]))); err != nil {
+		if err := each(line, core.Composed(strings.TrimSpace(fields[at]))); err != nil {
 			return fmt.Errorf("%s:%d: %w", name, line, err)
 		}
 	}
@@ -125,7 +90,7 @@ func jsonColumn(
 		if err == nil {
 			text := ""
 			if v := object[column]; v != nil {
-				text = composed(fmt.Sprint(v))
+				text = core.Composed(fmt.Sprint(v))
 			}
 			err = each(f.line, text)
 		}

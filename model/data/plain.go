@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io"
 	"slices"
+
+	core "choir.example/model/internal/data"
 )
 
 // Plain converts a file of rows to CSV that every version of choir reads without settings, to pass
@@ -13,7 +15,7 @@ import (
 func (f Format) Plain(
 	r io.Reader, name string, s *Schema, how CSV, w io.Writer,
 ) (rows int, _ Skipped, err error) {
-	inFile := s.inFile()
+	inFile := fileSchema(s)
 	out := csv.NewWriter(w)
 	names := make([]string, len(inFile.Columns))
 	for i := range names {
@@ -22,13 +24,13 @@ func (f Format) Plain(
 	if err := out.Write(names); err != nil {
 		return 0, Skipped{}, fmt.Errorf("write rows: %w", err)
 	}
-	places, texts := inFile.places(), make([]string, len(names))
+	places, texts := core.Places(inFile), make([]string, len(names))
 	how.texts = &texts
 	skipped, err := f.Read(r, name, inFile, how, func(_ int, row Row) error {
 		rows++
 		for i := range inFile.Columns {
 			if c := &inFile.Columns[i]; c.Kind != Text && !c.Hashed {
-				texts[i] = c.text(row[places[i]:places[i+1]])
+				texts[i] = core.ToText(c, row[places[i]:places[i+1]])
 			}
 		}
 		return out.Write(texts)
@@ -42,12 +44,12 @@ func (f Format) Plain(
 
 // Check reads a file of rows like Read, but keeps none.
 func (f Format) Check(r io.Reader, name string, s *Schema, how CSV) (Skipped, error) {
-	return f.Read(r, name, s.inFile(), how, func(int, Row) error { return nil })
+	return f.Read(r, name, fileSchema(s), how, func(int, Row) error { return nil })
 }
 
-// inFile returns the schema without columns that are derived from others, which could require all
-// rows in memory.
-func (s *Schema) inFile() *Schema {
+// fileSchema returns the schema without columns that are derived from others, which could require
+// all rows in memory.
+func fileSchema(s *Schema) *Schema {
 	in := *s
 	in.Columns = slices.DeleteFunc(slices.Clone(s.Columns), func(c Column) bool { return c.Of != "" })
 	return &in

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"choir.example/internal/kind"
+	core "choir.example/model/internal/data"
 )
 
 // Format is the format of a file of rows. For images and labels, which are two files, see ReadIDX.
@@ -87,8 +88,8 @@ type reading struct {
 }
 
 func newReading(name string, s *Schema, how CSV) reading {
-	return reading{name: name, schema: s, places: s.places(), label: s.label(), most: how.SkipBad,
-		fields: newFields(how, s)}
+	return reading{name: name, schema: s, places: core.Places(s), label: core.LabelIndex(s),
+		most: how.SkipBad, fields: newFields(how, s)}
 }
 
 // rows calls each for every row that next returns until io.EOF. If the schema gathers sequences, it
@@ -102,9 +103,9 @@ func (f *reading) rows(
 		}
 		return nil
 	}
-	take, g := emit, newGathering(f.schema)
+	take, g := emit, core.NewGathering(f.schema)
 	if g != nil {
-		take = g.add
+		take = g.Add
 	}
 	for {
 		line, row, err := next()
@@ -127,7 +128,7 @@ func (f *reading) rows(
 	if err := f.doubt(); err != nil || g == nil {
 		return f.skipped, err
 	}
-	return f.skipped, g.each(emit)
+	return f.skipped, g.Each(emit)
 }
 
 // empty returns a row without values.
@@ -162,7 +163,7 @@ func (f *reading) set(row Row, k int, read func(c *Column, into []float64) error
 func (f *reading) answer(value float64, err error) error {
 	if err == nil {
 		f.answers[int(value)]++
-	} else if errors.Is(err, errNotBoolean) {
+	} else if errors.Is(err, core.ErrNotBoolean) {
 		err = kind.Of(err, ErrLabelWords)
 		f.word = cmp.Or(f.word, err)
 	}
@@ -178,7 +179,8 @@ func (f *reading) setText(row Row, k int, text string) error {
 		return err
 	}
 	f.fields.times.see(row[f.places[k]])
-	return f.schema.setParts(row, f.places, yearFirst(strings.TrimSpace(text), f.fields.how.Dates))
+	return core.SetParts(f.schema, row, f.places,
+		core.YearFirst(strings.TrimSpace(text), f.fields.how.Dates))
 }
 
 // doubt checks the whole file after the last row. It returns an error if a column's numbers may all
@@ -188,7 +190,7 @@ func (f *reading) doubt() error {
 	how := f.fields.how
 	if how.Positive != "" && !f.fields.said {
 		return fmt.Errorf("%s: no row has the label %s, which was to count as true",
-			f.name, quoted(how.Positive))
+			f.name, core.Quoted(how.Positive))
 	}
 	for _, w := range f.fields.warnings(f.schema) {
 		f.skipped.Warnings = append(f.skipped.Warnings, f.name+": "+w)
@@ -219,8 +221,6 @@ func (f *reading) doubt() error {
 
 // ErrLabelWords is wrapped by errors about a boolean label with its own words, such as 1 and 2.
 var ErrLabelWords = errors.New("the label has words of its own")
-
-var errNotBoolean = errors.New("neither true nor false")
 
 // ErrUnknownColumn is wrapped by errors about a column or key that is neither in the schema nor in
 // its Ignore.

@@ -143,11 +143,5 @@ func FuzzParseSchema(f *testing.F) {
 		if !bytes.Equal(again.Encode(), s.Encode()) {
 			t.Fatalf("another encoding after a round trip:\n%s\n%s", s.Encode(), again.Encode())
 		}
-		for i := range s.Columns {
-			c := &s.Columns[i]
-			if c.Kind == Numeric && (c.scale(c.Min) != 0 || c.scale(c.Max) != 1) {
-				t.Fatalf("column %s: scaled range [%v, %v]", c.Name, c.scale(c.Min), c.scale(c.Max))
-			}
-		}
 	})
 }

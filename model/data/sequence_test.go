@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	core "choir.example/model/internal/data"
 )
 
 // eventsJSON is a schema that gathers two histories of bought items: for each user the last 3, for
@@ -239,19 +241,6 @@ func TestGatherSkipsBadRows(t *testing.T) {
 	}
 }
 
-// TestGatherIsBounded checks that a file that needs too much memory is refused.
-func TestGatherIsBounded(t *testing.T) {
-	g := newGathering(schemaOf(t, eventsJSON))
-	g.values = maxGathered - 10
-	if err := g.add(4, make(Row, 10)); err != nil {
-		t.Error(err)
-	}
-	if err := g.add(5, make(Row, 10)); err == nil || !strings.Contains(err.Error(), "line 5: ") ||
-		!strings.Contains(err.Error(), "divide the file") {
-		t.Error(err)
-	}
-}
-
 // TestStatisticsOfIDs checks that there are no sums for ids, texts and sequences, because a model
 // gets them unscaled.
 func TestStatisticsOfIDs(t *testing.T) {
@@ -321,7 +310,7 @@ func TestRowOfIDsRefused(t *testing.T) {
 			}
 		}
 	}
-	other := math.Float64frombits(missingBits ^ 1<<63)
+	other := math.Float64frombits(math.Float64bits(math.NaN()) ^ 1<<63)
 	if _, err := schemaOf(t, eventsJSON).DecodeRow(rowBytes(1, 2, 0, 0, 0, 5, other, 0, 0,
 		1)); err == nil || !strings.Contains(err.Error(), "column shop: not a value") {
 		t.Error(err)
@@ -409,7 +398,7 @@ func FuzzGather(f *testing.F) {
 		at, past, seen := math.Inf(-1), map[float64][]float64{}, map[int]bool{}
 		_, _ = format.Read(strings.NewReader(body), "f", s, CSV{SkipBad: 2},
 			func(line int, row Row) error {
-				if err := s.check(row); err != nil || seen[line] {
+				if err := core.CheckRow(s, row); err != nil || seen[line] {
 					t.Fatalf("line %d: %v: %v", line, row, err)
 				}
 				if seen[line] = true; row[1] < at {

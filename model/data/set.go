@@ -96,17 +96,6 @@ func (p Parts) Sets(s *Schema) (train, validation, test Set, stats *Statistics, 
 	return set(p.Train), set(p.Validation), set(p.Held), stats, nil
 }
 
-// Classes is the number of classes of the label; 1 for a boolean one.
-func (s *Schema) Classes() int {
-	switch c := &s.Columns[s.label()]; c.Kind {
-	case Category:
-		return len(c.Categories)
-	case ID:
-		return int(c.Max) + 1
-	}
-	return 1
-}
-
 // readEither reads a file in a directory, or the one with .gz after its name, and decompresses
 // gzip.
 func readEither(dir, name string, read func(path string, r io.Reader) error) error {

@@ -8,6 +8,8 @@ import (
 	"io"
 	"math/rand/v2"
 	"slices"
+
+	core "choir.example/model/internal/data"
 )
 
 // Histories holds the items of each user in the order of time, for recommenders that learn from
@@ -78,10 +80,11 @@ func readPurchases(r io.Reader) (all []purchase, countries bool, err error) {
 		}
 		var v [4]float64
 		for i, name := range columns {
-			if err := parseNumber(fields[at[i]], &v[i]); err != nil || !isID(v[i], 0) || v[i] == maxID {
+			err := core.ParseNumber(fields[at[i]], &v[i])
+			if err != nil || !core.IsID(v[i], 0) || v[i] == core.MaxID {
 				line, _ := cr.FieldPos(at[i])
 				return nil, false, fmt.Errorf("line %d: column %s: %s is not a whole number from 0 to %d", line,
-					name, quoted(fields[at[i]]), maxID-1)
+					name, core.Quoted(fields[at[i]]), core.MaxID-1)
 			}
 		}
 		all = append(all, purchase{int32(v[0]) + 1, int32(v[1]) + 1, int32(v[3]), v[2]})

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	core "choir.example/model/internal/data"
 )
 
 func TestShoppers(t *testing.T) {
@@ -25,8 +27,8 @@ func TestShoppers(t *testing.T) {
 	if held[0] != 0 || slices.Min(held[1:]) == 0 {
 		t.Errorf("rows by region: %v", held)
 	}
-	if s.column("Region") >= 0 || s.Features() != 10+10+8+13+20+3+1 {
-		t.Errorf("%d features; region is a column: %v", s.Features(), s.column("Region") >= 0)
+	if core.ColumnIndex(s, "Region") >= 0 || s.Features() != 10+10+8+13+20+3+1 {
+		t.Errorf("%d features; region is a column: %v", s.Features(), core.ColumnIndex(s, "Region") >= 0)
 	}
 }
 

@@ -3,6 +3,8 @@ package data
 import (
 	"math/rand/v2"
 	"slices"
+
+	core "choir.example/model/internal/data"
 )
 
 // Parts are the disjoint parts of a data set.
@@ -48,12 +50,12 @@ func inTenths(s *Schema, rows []Row, seed uint64, validate, hold int) Parts {
 // classes returns the rows of each class in order. If the label is an id or a number, it returns all
 // rows together, as there may be too few for each.
 func classes(s *Schema, rows []Row) [][]Row {
-	label := &s.Columns[s.label()]
+	label := s.LabelColumn()
 	if label.Kind == ID || label.Kind == Numeric {
 		return [][]Row{slices.Clone(rows)}
 	}
 	out := make([][]Row, max(2, len(label.Categories)))
-	at := s.labelPlace()
+	at := core.Places(s)[core.LabelIndex(s)]
 	for _, r := range rows {
 		out[int(r[at])] = append(out[int(r[at])], r)
 	}

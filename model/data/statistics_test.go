@@ -34,8 +34,9 @@ func TestCollectByHand(t *testing.T) {
 		t.Fatal(err)
 	}
 	std := math.Sqrt(1.25/3 - .25)
-	if a := st.columns[0]; math.Abs(a.mean-.5) > 1e-12 || math.Abs(a.std-std) > 1e-12 {
-		t.Errorf("age: mean %v, deviation %v; want .5, %v", a.mean, a.std, std)
+	if mean, scale := st.Standardisation(0); math.Abs(mean-40) > 1e-10 ||
+		math.Abs(1/scale-100*std) > 1e-10 {
+		t.Errorf("age: mean %v, deviation %v; want 40, %v", mean, 1/scale, 100*std)
 	}
 	x, y := st.Matrix(rows)
 	wantX := []float32{float32(-.5 / std), 1, 1, 0, 0, 1, 1, 0, 0, 0, 0, 0, 1, 0, 0, 1,
@@ -107,11 +108,12 @@ func TestStatisticsAgainstFloats(t *testing.T) {
 		for _, v := range scaled {
 			variance += (v - mean) * (v - mean) / float64(len(rows))
 		}
-		got := st.columns[k]
-		if math.Abs(got.mean-mean) > .5/StatGrid+1e-12 ||
-			math.Abs(got.std*got.std-variance) > 1.5/StatGrid {
+		shift, scale := st.Standardisation(k)
+		gotMean, gotStd := (shift-low)/(high-low), 1/scale/(high-low)
+		if math.Abs(gotMean-mean) > .5/StatGrid+1e-12 ||
+			math.Abs(gotStd*gotStd-variance) > 1.5/StatGrid {
 			t.Errorf("%s: mean %v, variance %v; want %v, %v",
-				c.Name, got.mean, got.std*got.std, mean, variance)
+				c.Name, gotMean, gotStd*gotStd, mean, variance)
 		}
 	}
 }

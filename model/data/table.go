@@ -9,6 +9,8 @@ import (
 	"io"
 	"strconv"
 	"strings"
+
+	core "choir.example/model/internal/data"
 )
 
 // table is a CSV file as text: its header, and then its rows.
@@ -57,7 +59,7 @@ func (c CSV) openTable(r io.Reader, name string, s *Schema) (*table, error) {
 	}
 	t.last = t.line()
 	for _, field := range header {
-		t.header = append(t.header, composed(strings.TrimSpace(field)))
+		t.header = append(t.header, core.Composed(strings.TrimSpace(field)))
 	}
 	t.numbers = make([]int, len(t.header))
 	return t, nil
@@ -114,7 +116,8 @@ func (t *table) findHeader(head []byte, s *Schema) (above int) {
 // empty.
 func likeHeader(fields []string, s *Schema) (n int) {
 	for _, name := range fields {
-		if name = strings.TrimSpace(name); s == nil && name != "" || s != nil && s.field(name) >= 0 {
+		name = strings.TrimSpace(name)
+		if s == nil && name != "" || s != nil && core.FieldIndex(s, name) >= 0 {
 			n++
 		}
 	}
@@ -163,7 +166,7 @@ func (t *table) nameless(i int, text string) error {
 	}
 	n, err := strconv.Atoi(text)
 	if err != nil || t.numbers[i] > 0 && n != t.numbers[i] {
-		return fmt.Errorf("column %d has the value %s, and no name in the header", i+1, quoted(text))
+		return fmt.Errorf("column %d has the value %s, and no name in the header", i+1, core.Quoted(text))
 	}
 	t.numbers[i] = n + 1
 	return nil

@@ -6,14 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"unicode/utf8"
 
 	"choir.example/internal/kind"
 
 	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/charmap"
 	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/unicode/norm"
 )
 
 // Encodings of CSV.Encoding.
@@ -137,39 +135,4 @@ func (l lineFeeds) Read(b []byte) (int, error) {
 		}
 	}
 	return n, err
-}
-
-// composed returns the text in Unicode's form C, in which an accent and its letter are one
-// character.
-func composed(text string) string {
-	if plainText(text) {
-		return text
-	}
-	return norm.NFC.String(text)
-}
-
-// plainText reports whether a text is ASCII, which has only one form.
-func plainText(text string) bool {
-	for i := range len(text) {
-		if text[i] >= utf8.RuneSelf {
-			return false
-		}
-	}
-	return true
-}
-
-// sameWord reports whether a word of a schema equals one from a file, which is composed. If the
-// file's word is not UTF-8, it is also compared as Windows-1252.
-func sameWord(schema, file string) bool {
-	if plainText(file) {
-		return schema == file
-	}
-	if schema == file || composed(schema) == file {
-		return true
-	}
-	if utf8.ValidString(file) {
-		return false
-	}
-	decoded, err := charmap.Windows1252.NewDecoder().String(file)
-	return err == nil && composed(schema) == decoded
 }

@@ -4,14 +4,15 @@ import (
 	"time"
 
 	"choir.example/internal/setting"
+	core "choir.example/model/internal/data"
 )
 
 // fileTimes applies a file's time zone, and notes what is suspicious about its times.
 type fileTimes struct {
 	zone   *time.Location // nil for UTC
 	latest time.Time
-	unit   timeUnit // of the last time
-	mixed  bool     // whether the unit has changed
+	unit   core.TimeUnit // of the last time
+	mixed  bool          // whether the unit has changed
 }
 
 // parseZone reads an offset or the name of a zone. It returns nil for an empty one.
@@ -26,7 +27,7 @@ func parseZone(name string) (*time.Location, error) {
 	zone, err := time.LoadLocation(name)
 	if err != nil {
 		return nil, setting.Errorf("zone", " is %s, want an offset such as +08:00, "+
-			"or a name in this machine's tzdata such as Asia/Shanghai", quoted(name))
+			"or a name in this machine's tzdata such as Asia/Shanghai", core.Quoted(name))
 	}
 	return zone, nil
 }
@@ -34,7 +35,7 @@ func parseZone(name string) (*time.Location, error) {
 // inZone adds the zone to a date that names none.
 func (f *fileTimes) inZone(text string) string {
 	if f.zone != nil {
-		if t, err := readTime(text, f.zone); err == nil {
+		if t, err := core.ReadTime(text, f.zone); err == nil {
 			return t.Format(time.RFC3339Nano)
 		}
 	}
@@ -43,7 +44,7 @@ func (f *fileTimes) inZone(text string) string {
 
 // see notes the time of a row.
 func (f *fileTimes) see(x float64) {
-	t, unit := timeOf(x)
+	t, unit := core.TimeOf(x)
 	if year := t.Year(); year < 1980 || year >= 2100 { // missing, or a counter
 		return
 	}

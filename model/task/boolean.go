@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"choir.example/model"
-	"choir.example/model/data"
+	"choir.example/model/internal/data"
 )
 
 // boolean is the task of a yes-or-no label. A model has one output, the logit of yes.

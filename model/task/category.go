@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"choir.example/model"
-	"choir.example/model/data"
+	"choir.example/model/internal/data"
 )
 
 // category is the task of a label with several classes. A model has one logit for each.

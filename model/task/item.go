@@ -9,7 +9,7 @@ import (
 	"strconv"
 
 	"choir.example/model"
-	"choir.example/model/data"
+	"choir.example/model/internal/data"
 	"choir.example/model/kernel"
 )
 

@@ -6,7 +6,7 @@ import (
 	"math/big"
 
 	"choir.example/model"
-	"choir.example/model/data"
+	"choir.example/model/internal/data"
 )
 
 // number is the task of a numeric label. A model's output is the label, standardised by the

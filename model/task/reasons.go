@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/model/data"
+	"choir.example/model/internal/data"
 )
 
 // ReasonsShown is how many columns Reasons names for a row.

@@ -17,7 +17,7 @@ import (
 	"sync/atomic"
 
 	"choir.example/model"
-	"choir.example/model/data"
+	"choir.example/model/internal/data"
 )
 
 // Task is what a model is asked. Coordinators decide by Check, Within and the figures, and replay

@@ -6,12 +6,12 @@ package data
 // nothing that was given; Validate checks that.
 func (s *Schema) Complete() {
 	for _, word := range []*string{&s.Name, &s.Unit, &s.Label} {
-		*word = composed(*word)
+		*word = Composed(*word)
 	}
 	composeAll(s.Ignore)
 	for i := range s.Columns {
 		c := &s.Columns[i]
-		c.Name, c.Of, c.By = composed(c.Name), composed(c.Of), composed(c.By)
+		c.Name, c.Of, c.By = Composed(c.Name), Composed(c.Of), Composed(c.By)
 		composeAll(c.Categories)
 		c.complete()
 	}
@@ -20,7 +20,7 @@ func (s *Schema) Complete() {
 
 func composeAll(words []string) {
 	for i, word := range words {
-		words[i] = composed(word)
+		words[i] = Composed(word)
 	}
 }
 

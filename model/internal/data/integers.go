@@ -21,7 +21,7 @@ func (c *Column) fromDigits(n json.Number) (float64, error) {
 	}
 	x, err := n.Float64()
 	if err != nil {
-		return 0, fmt.Errorf("%s is not a number of 64 bits", quoted(string(n)))
+		return 0, fmt.Errorf("%s is not a number of 64 bits", Quoted(string(n)))
 	}
 	return c.fromNumber(x)
 }
@@ -39,12 +39,13 @@ func nameOf(x float64) (string, error) {
 // floatForm matches integers that pandas or a spreadsheet wrote as floats: 77.0, 1.23457E+18.
 var floatForm = regexp.MustCompile(`^-?\d+\.(0+|\d+[eE]\+\d+)$`)
 
-func writtenAsFloat(text string) bool {
+// WrittenAsFloat reports whether a text has that form.
+func WrittenAsFloat(text string) bool {
 	return strings.Contains(text, ".") && floatForm.MatchString(text)
 }
 
 // withoutPoint returns 77 for 77.0. It reports false for other forms.
 func withoutPoint(text string) (string, bool) {
 	whole, rest, _ := strings.Cut(text, ".")
-	return whole, writtenAsFloat(text) && strings.Trim(rest, "0") == ""
+	return whole, WrittenAsFloat(text) && strings.Trim(rest, "0") == ""
 }

@@ -70,8 +70,8 @@ func (s *Schema) checkSequence(c *Column) error {
 // MiB.
 const maxGathered = 1 << 25
 
-// gathering holds the rows of a file until the last is read.
-type gathering struct {
+// Gathering holds the rows of a file until the last is read.
+type Gathering struct {
 	schema *Schema
 	places []int
 	values int // number of values in all rows held
@@ -86,33 +86,33 @@ type event struct {
 // gathered reports whether the column is a sequence that is gathered from earlier rows.
 func (c *Column) gathered() bool { return c.Kind == Sequence && c.Of != "" }
 
-// newGathering returns nil if the schema gathers nothing.
-func newGathering(s *Schema) *gathering {
+// NewGathering returns nil if the schema gathers nothing.
+func NewGathering(s *Schema) *Gathering {
 	if !slices.ContainsFunc(s.Columns, func(c Column) bool { return c.gathered() }) {
 		return nil
 	}
-	return &gathering{schema: s, places: s.places()}
+	return &Gathering{schema: s, places: s.places()}
 }
 
 // Gathers reports whether the schema has sequences that are gathered from earlier rows.
-func (s *Schema) Gathers() bool { return newGathering(s) != nil }
+func (s *Schema) Gathers() bool { return NewGathering(s) != nil }
 
 // Gather gathers the sequences of rows from several files anew, as if these were one file in which
 // the rows have this order. It writes into the rows. A sequence that is longer already, because
 // somebody asked for a prediction with it, stays.
 func (s *Schema) Gather(rows []Row) {
-	g := newGathering(s)
+	g := NewGathering(s)
 	if g == nil {
 		return
 	}
 	for _, row := range rows {
 		g.events = append(g.events, event{row: row})
 	}
-	_ = g.each(func(int, Row) error { return nil }) // fails only if the function does
+	_ = g.Each(func(int, Row) error { return nil }) // fails only if the function does
 }
 
-// add holds a row.
-func (g *gathering) add(line int, row Row) error {
+// Add holds a row.
+func (g *Gathering) Add(line int, row Row) error {
 	if g.values += len(row); g.values > maxGathered {
 		return fmt.Errorf("line %d: to gather sequences, all rows of a file are held in memory, at most %d values; divide the file", line, maxGathered)
 	}
@@ -120,8 +120,8 @@ func (g *gathering) add(line int, row Row) error {
 	return nil
 }
 
-// each calls do for every row with its sequences, sorted by time.
-func (g *gathering) each(do func(line int, row Row) error) error {
+// Each calls do for every row with its sequences, sorted by time.
+func (g *Gathering) Each(do func(line int, row Row) error) error {
 	if at := g.time(); at >= 0 {
 		slices.SortStableFunc(g.events, func(a, b event) int { return cmp.Compare(a.row[at], b.row[at]) })
 	}
@@ -140,7 +140,7 @@ func (g *gathering) each(do func(line int, row Row) error) error {
 }
 
 // time returns the index of the time in a row, or -1. A missing time is NaN, which sorts first.
-func (g *gathering) time() int {
+func (g *Gathering) time() int {
 	for i := range g.schema.Columns {
 		if g.schema.Columns[i].Kind == Time {
 			return g.places[i]
@@ -150,7 +150,7 @@ func (g *gathering) time() int {
 }
 
 // gather writes the history so far into column i of the row, and adds the row to the history.
-func (g *gathering) gather(i int, histories *map[float64][]float64, row Row) {
+func (g *Gathering) gather(i int, histories *map[float64][]float64, row Row) {
 	c := &g.schema.Columns[i]
 	by, of := row[g.places[g.schema.column(c.By)]], row[g.places[g.schema.column(c.Of)]]
 	if math.IsNaN(by) {
@@ -179,8 +179,8 @@ func (c *Column) parseSequence(text string, into []float64) error {
 	fields := strings.Fields(text)
 	ids := make([]float64, len(fields))
 	for i, f := range fields {
-		if err := parseNumber(f, &ids[i]); err != nil {
-			return fmt.Errorf("id %d: %s is not a number", i+1, quoted(f))
+		if err := ParseNumber(f, &ids[i]); err != nil {
+			return fmt.Errorf("id %d: %s is not a number", i+1, Quoted(f))
 		}
 	}
 	return c.newest(ids, into)
@@ -208,7 +208,7 @@ func (c *Column) newest(ids, into []float64) error {
 		return c.none(into)
 	}
 	for i, x := range ids {
-		if !isID(x, 1) || x > c.Max {
+		if !IsID(x, 1) || x > c.Max {
 			return c.notInSequence(ids, i)
 		}
 	}

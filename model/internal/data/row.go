@@ -16,7 +16,8 @@ import (
 // missing.
 type Row []float64
 
-func parseNumber(text string, x *float64) (err error) {
+// ParseNumber reads a number as Go writes it.
+func ParseNumber(text string, x *float64) (err error) {
 	*x, err = strconv.ParseFloat(text, 64)
 	return err
 }
@@ -68,7 +69,7 @@ func (c *Column) check(values []float64, label bool) error {
 func (c *Column) checkIDs(values []float64, top int, front bool) error {
 	used := 0
 	for _, x := range values {
-		if !isID(x, 0) || int(x) > top || math.Signbit(x) {
+		if !IsID(x, 0) || int(x) > top || math.Signbit(x) {
 			return fmt.Errorf("%v is not an id from 1 to %d", x, top)
 		}
 		if x != 0 {

@@ -57,7 +57,7 @@ func (c *Column) partOf(t time.Time) float64 {
 }
 
 // setParts writes the parts of a time into a row, in local time if the text has a zone. For numbers
-// see timeOf.
+// see TimeOf.
 func (s *Schema) setParts(row Row, places []int, text string) error {
 	var t time.Time
 	for i := range s.Columns {
@@ -67,7 +67,8 @@ func (s *Schema) setParts(row Row, places []int, text string) error {
 		}
 		if t.IsZero() {
 			if dayNumber(text) {
-				return fmt.Errorf("column %s: %s is a day as spreadsheets number them, or a second of 1970; write dates as 2026-03-14", c.Of, quoted(text))
+				return fmt.Errorf("column %s: %s is a day as spreadsheets number them, "+
+					"or a second of 1970; write dates as 2026-03-14", c.Of, Quoted(text))
 			}
 			t = wallTime(text)
 		}
@@ -86,17 +87,17 @@ func (s *Schema) setParts(row Row, places []int, text string) error {
 // 2119. Read as seconds, all of these would be on the same day.
 func dayNumber(text string) bool {
 	var x float64
-	return parseNumber(text, &x) == nil && x >= 20_000 && x < 80_000
+	return ParseNumber(text, &x) == nil && x >= 20_000 && x < 80_000
 }
 
 // wallTime returns the local time, or zero for an invalid one, which the time column itself
 // reports.
 func wallTime(text string) time.Time {
 	var x float64
-	if parseNumber(text, &x) == nil {
-		t, _ := timeOf(x)
+	if ParseNumber(text, &x) == nil {
+		t, _ := TimeOf(x)
 		return t
 	}
-	t, _ := readTime(text, time.UTC)
+	t, _ := ReadTime(text, time.UTC)
 	return t
 }

@@ -13,8 +13,8 @@ import (
 // Ids may be texts, such as u247 or SKU-12. Either the schema lists them, and the position is the
 // number, or they are hashed to numbers.
 
-// maxNames is the largest number of ids that a schema may list.
-const maxNames = 1 << 16
+// MaxNames is the largest number of ids that a schema may list.
+const MaxNames = 1 << 16
 
 // named reports whether the column's ids are texts.
 func (c *Column) named() bool { return c.Kind == ID && (c.Hashed || len(c.Categories) > 0) }
@@ -33,7 +33,7 @@ func (c *Column) idOf(text string) (float64, error) {
 	if !c.Hashed {
 		i := c.listed(text)
 		if i < 0 {
-			return 0, &unseenError{fmt.Sprintf("%s is not one of its %d ids", quoted(text),
+			return 0, &unseenError{fmt.Sprintf("%s is not one of its %d ids", Quoted(text),
 				len(c.Categories)), []float64{math.NaN()}}
 		}
 		return float64(i + 1), nil
@@ -68,9 +68,9 @@ func (c *Column) validateNamed() error {
 		return fmt.Errorf("ids are hashed or listed, not both")
 	case c.Hashed:
 		return nil
-	case len(c.Categories) > maxNames || c.Min != 1 || int(c.Max) != len(c.Categories):
+	case len(c.Categories) > MaxNames || c.Min != 1 || int(c.Max) != len(c.Categories):
 		return fmt.Errorf("%d ids are listed for the numbers %v to %v, want 1 to as many, at most %d",
-			len(c.Categories), c.Min, c.Max, maxNames)
+			len(c.Categories), c.Min, c.Max, MaxNames)
 	}
 	return c.checkWords()
 }
@@ -80,7 +80,7 @@ func (c *Column) checkWords() error {
 	if sorted := slices.Sorted(slices.Values(c.Categories)); len(slices.Compact(sorted)) != len(c.Categories) {
 		return fmt.Errorf("categories are not distinct")
 	}
-	if i := slices.IndexFunc(c.Categories, func(v string) bool { return !readable(v) }); i >= 0 {
+	if i := slices.IndexFunc(c.Categories, func(v string) bool { return !Readable(v) }); i >= 0 {
 		return fmt.Errorf("category %d: %q is empty or padded", i+1, c.Categories[i])
 	}
 	return nil
@@ -99,7 +99,7 @@ func (s *Schema) numbered(c *Column, v *Values, unseen Unseen) (*Values, error) 
 		}
 		var ids []any
 		for _, name := range v.names(k) {
-			id, err := of.idOf(composed(name))
+			id, err := of.idOf(Composed(name))
 			switch {
 			case err == nil:
 				ids = append(ids, id)

@@ -10,6 +10,9 @@ import (
 // row by row. A model sees pixels as shares of their range, not standardised: a pixel that is
 // hardly ever set would get huge values.
 
+// MaxPixels is the largest number of columns beside the label.
+const MaxPixels = 4095
+
 // Input returns the shape of a row's features: height, width and channels of an image, or their
 // number.
 func (s *Schema) Input() []int {
@@ -50,12 +53,12 @@ func (s *Schema) checkImageShape() error {
 		return fmt.Errorf("image %v, want height and width, and channels if there are several", s.Image)
 	}
 	for _, side := range s.Image {
-		if side < 1 || side > maxPixels {
-			return fmt.Errorf("image %v, want sides from 1 to %d", s.Image, maxPixels)
+		if side < 1 || side > MaxPixels {
+			return fmt.Errorf("image %v, want sides from 1 to %d", s.Image, MaxPixels)
 		}
 	}
-	if n := pixelsOf(s.Image); n > maxPixels {
-		return fmt.Errorf("image %v has %d values, want at most %d", s.Image, n, maxPixels)
+	if n := pixelsOf(s.Image); n > MaxPixels {
+		return fmt.Errorf("image %v has %d values, want at most %d", s.Image, n, MaxPixels)
 	}
 	return nil
 }

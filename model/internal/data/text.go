@@ -40,8 +40,8 @@ type Tokeniser struct {
 // Validate returns an error that names a field out of range.
 func (t Tokeniser) Validate() error {
 	switch {
-	case t.Buckets < 2 || t.Buckets > maxID:
-		return fmt.Errorf("%d buckets, want 2 to %d", t.Buckets, maxID)
+	case t.Buckets < 2 || t.Buckets > MaxID:
+		return fmt.Errorf("%d buckets, want 2 to %d", t.Buckets, MaxID)
 	case t.Words < 0 || t.Words > 3:
 		return fmt.Errorf("words %d, want 0 to 3", t.Words)
 	case t.Characters != 0 && (t.Characters < 3 || t.Characters > 6):
@@ -182,8 +182,8 @@ func (c *Column) tokeniser() Tokeniser {
 }
 
 func (c *Column) validateText() error {
-	if c.Length < 1 || c.Length > maxLength {
-		return fmt.Errorf("length %d, want 1 to %d", c.Length, maxLength)
+	if c.Length < 1 || c.Length > MaxLength {
+		return fmt.Errorf("length %d, want 1 to %d", c.Length, MaxLength)
 	}
 	return c.tokeniser().Validate()
 }

@@ -34,7 +34,7 @@ func (c *Column) Covers(older *Column) bool {
 	case len(older.Categories) > 0:
 		words := c.words()
 		for _, word := range older.Categories {
-			if _, has := words[composed(word)]; !has {
+			if _, has := words[Composed(word)]; !has {
 				return false
 			}
 		}
@@ -55,7 +55,7 @@ func withoutWords(c Column) Column {
 func (c *Column) words() map[string]float64 {
 	values := make(map[string]float64, len(c.Categories))
 	for i, word := range c.Categories {
-		values[composed(word)] = c.firstWord() + float64(i)
+		values[Composed(word)] = c.firstWord() + float64(i)
 	}
 	return values
 }
@@ -77,7 +77,7 @@ func (s *Schema) After(older *Schema) *Schema {
 		before := &older.Columns[i]
 		known := before.words()
 		added := slices.DeleteFunc(slices.Clone(s.Columns[i].Categories), func(word string) bool {
-			_, has := known[composed(word)]
+			_, has := known[Composed(word)]
 			return has
 		})
 		grown.Columns[i].Categories = append(slices.Clip(before.Categories), added...)

@@ -29,13 +29,13 @@ type holding struct {
 // unless the schema has a time, and gathers a history of its label.
 func NewHoldings(s *Schema, rows []Row) *Holdings {
 	i := slices.IndexFunc(s.Columns, func(c Column) bool { return c.gathered() && c.Of == s.Label })
-	if i < 0 || newGathering(s).time() < 0 {
+	if i < 0 || NewGathering(s).time() < 0 {
 		return nil
 	}
 	places := s.places()
 	h := &Holdings{
 		Owner: s.Columns[i].By,
-		owner: places[s.column(s.Columns[i].By)], item: s.labelPlace(), time: newGathering(s).time(),
+		owner: places[s.column(s.Columns[i].By)], item: s.labelPlace(), time: NewGathering(s).time(),
 		from: places[i], to: places[i+1], byOwner: map[float64]holding{},
 	}
 	byTime := func(a, b Row) int { return cmp.Compare(a[h.time], b[h.time]) }
@@ -103,7 +103,7 @@ func (h *Holdings) Complete(row Row, now float64) (items []int32, stranger bool)
 // present converts now from seconds to the unit of the rows. The result is never before the owner's
 // last row, so feedback is the newest item even if a file's clock was ahead.
 func (h *Holdings) present(owner, now float64) float64 {
-	_, unit := timeOf(h.latest)
+	_, unit := TimeOf(h.latest)
 	now = unit.number(now)
 	if times := h.byOwner[owner].times; len(times) > 0 && times[len(times)-1] >= now {
 		return math.Nextafter(times[len(times)-1], math.MaxFloat64)

@@ -58,7 +58,7 @@ func (c *Column) alike(other *Column) bool {
 func (c *Column) valuesOf(words []string) (values []float64) {
 	known := c.words()
 	for _, word := range words {
-		value, has := known[composed(word)]
+		value, has := known[Composed(word)]
 		if !has {
 			value = math.NaN()
 		}

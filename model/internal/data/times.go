@@ -27,18 +27,18 @@ var timeForms = []string{
 // parseTime reads a number, or a date and time as seconds since 1970. Without a zone it is UTC.
 func parseTime(text string) (float64, error) {
 	var x float64
-	if err := parseNumber(text, &x); err == nil && !math.IsNaN(x) && !math.IsInf(x, 0) {
+	if err := ParseNumber(text, &x); err == nil && !math.IsNaN(x) && !math.IsInf(x, 0) {
 		return x, nil
 	}
-	t, err := readTime(text, time.UTC)
+	t, err := ReadTime(text, time.UTC)
 	if err != nil {
 		return 0, err
 	}
 	return float64(t.Unix()) + float64(t.Nanosecond())/1e9, nil
 }
 
-// readTime reads a date and time. zone applies if the text names none.
-func readTime(text string, zone *time.Location) (time.Time, error) {
+// ReadTime reads a date and time. zone applies if the text names none.
+func ReadTime(text string, zone *time.Location) (time.Time, error) {
 	plain := strings.ToUpper(text)
 	if bare := strings.TrimSuffix(strings.TrimSuffix(plain, " UTC"), " GMT"); bare != plain {
 		plain, zone = bare, time.UTC
@@ -55,19 +55,19 @@ func readTime(text string, zone *time.Location) (time.Time, error) {
 		}
 	}
 	if otherDate.MatchString(text) {
-		return time.Time{}, fmt.Errorf("%s is a date in which %w", quoted(text), ErrDates)
+		return time.Time{}, fmt.Errorf("%s is a date in which %w", Quoted(text), ErrDates)
 	}
 	return time.Time{},
 		fmt.Errorf("%s is neither a number nor a time such as 2026-03-04T05:06:07Z or 2026-03-04 05:06",
-			quoted(text))
+			Quoted(text))
 }
 
 // otherDate matches a date with the year last, optionally with a time after it.
 var otherDate = regexp.MustCompile(`^(\d{1,2})([./-])(\d{1,2})[./-](\d{4})(?:,? (.+))?$`)
 
-// yearFirst rewrites a date with the year last to have the year first, if the order of day and
+// YearFirst rewrites a date with the year last to have the year first, if the order of day and
 // month is given.
-func yearFirst(text, order string) string {
+func YearFirst(text, order string) string {
 	m := otherDate.FindStringSubmatch(text)
 	if m == nil || order == "" {
 		return text

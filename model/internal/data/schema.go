@@ -1,15 +1,9 @@
-// Package data reads and describes what a model learns from. A schema says what each column of a
-// file means. Importers check files against it. Federated statistics standardise the features
-// without moving any row. There are also readers for public data sets, and a built-in one.
+// Package data has schemas, rows, and the statistics that turn rows into features. It is the part
+// of package model/data that a model needs to predict. It reads no data files and embeds no data
+// set, so programs that only predict stay small.
 //
-//	schema, err := data.ParseSchema(json)
-//	err = data.ReadCSV(file, "sessions.csv", schema, func(line int, row data.Row) error { … })
-//	sums := data.Collect(schema, rows)              // integers; summed over all nodes
-//	stats, err := data.NewStatistics(schema, sums)  // means, deviations, frequencies
-//	stats.Features(row, x)                          // what a model sees
-//
-// Rows stay on the node that holds them, and only the sums travel. The package knows nothing about
-// a model's layers.
+// Package model/data has aliases of its types, so their exported methods and fields are public.
+// What only the readers of files need is a function in readers.go.
 package data
 
 import (
@@ -49,16 +43,17 @@ const (
 	Time Kind = "time"
 )
 
+// Largest numbers of columns in a schema, and of categories in a column.
 const (
-	maxColumns    = 4096
-	maxCategories = 1024
+	MaxColumns    = 4096
+	MaxCategories = 1024
 )
 
-// maxID is the largest id. A float32 represents every whole number up to it.
-const maxID = 1<<24 - 1
+// MaxID is the largest id. A float32 represents every whole number up to it.
+const MaxID = 1<<24 - 1
 
-// maxLength is the largest number of ids in one value.
-const maxLength = 4096
+// MaxLength is the largest number of ids in one value.
+const MaxLength = 4096
 
 // Column describes one column.
 type Column struct {
@@ -130,9 +125,9 @@ func (s *Schema) Validate() error {
 	if s.Name == "" || s.Unit == "" {
 		return setting.At("name", fmt.Errorf("schema %q: name and unit are required", s.Name))
 	}
-	if len(s.Columns) < 2 || len(s.Columns) > maxColumns {
+	if len(s.Columns) < 2 || len(s.Columns) > MaxColumns {
 		return setting.At("columns",
-			fmt.Errorf("schema %s: %d columns, want 2 to %d", s.Name, len(s.Columns), maxColumns))
+			fmt.Errorf("schema %s: %d columns, want 2 to %d", s.Name, len(s.Columns), MaxColumns))
 	}
 	seen := map[string]bool{}
 	for _, name := range s.Ignore {
@@ -140,7 +135,7 @@ func (s *Schema) Validate() error {
 	}
 	for i := range s.Columns {
 		c := &s.Columns[i]
-		if !readable(c.Name) || seen[c.Name] {
+		if !Readable(c.Name) || seen[c.Name] {
 			return columnError(i, fmt.Errorf("schema %s: column %d: %w", s.Name, i+1,
 				setting.Errorf("name", " %q is empty, padded or not unique", c.Name)))
 		}
@@ -181,9 +176,9 @@ func (s *Schema) Validate() error {
 // columnError is an error about column i, from 0.
 func columnError(i int, err error) error { return setting.At(fmt.Sprintf("columns.%d", i), err) }
 
-// readable reports whether a file's field can equal the text: importers trim fields, and an empty
+// Readable reports whether a file's field can equal the text: importers trim fields, and an empty
 // one is a missing value.
-func readable(text string) bool {
+func Readable(text string) bool {
 	return text != "" && strings.TrimSpace(text) == text && utf8.ValidString(text)
 }
 
@@ -211,16 +206,16 @@ func (c *Column) validate() error {
 		if c.Part != "" && PartCategories(c.Part) == nil {
 			return fmt.Errorf("part is %q, want %s, %s or %s", c.Part, PartHour, PartWeekday, PartMonth)
 		}
-		if len(c.Categories) < 1 || len(c.Categories) > maxCategories {
-			return fmt.Errorf("%d categories, want 1 to %d", len(c.Categories), maxCategories)
+		if len(c.Categories) < 1 || len(c.Categories) > MaxCategories {
+			return fmt.Errorf("%d categories, want 1 to %d", len(c.Categories), MaxCategories)
 		}
 		return c.checkWords()
 	case ID:
 		if c.Max == 0 {
 			return errors.New("max, the largest id, is missing")
 		}
-		if !isID(c.Min, 0) || !isID(c.Max, 0) && !c.wide() || c.Min >= c.Max {
-			return fmt.Errorf("range [%v, %v] of ids, want whole numbers from 0 to %d", c.Min, c.Max, maxID)
+		if !IsID(c.Min, 0) || !IsID(c.Max, 0) && !c.wide() || c.Min >= c.Max {
+			return fmt.Errorf("range [%v, %v] of ids, want whole numbers from 0 to %d", c.Min, c.Max, MaxID)
 		}
 		if c.Min == 0 && !c.Required {
 			return fmt.Errorf("it needs min ≥ 1 or required: a missing id is 0")
@@ -229,18 +224,18 @@ func (c *Column) validate() error {
 	case Text:
 		return c.validateText()
 	case Sequence:
-		if !isID(c.Max, 1) {
-			return fmt.Errorf("max %v, want a whole number from 1 to %d", c.Max, maxID)
+		if !IsID(c.Max, 1) {
+			return fmt.Errorf("max %v, want a whole number from 1 to %d", c.Max, MaxID)
 		}
-		if c.Length < 1 || c.Length > maxLength {
-			return fmt.Errorf("length %d, want 1 to %d", c.Length, maxLength)
+		if c.Length < 1 || c.Length > MaxLength {
+			return fmt.Errorf("length %d, want 1 to %d", c.Length, MaxLength)
 		}
 	}
 	return nil
 }
 
-// isID reports whether x is a whole number in [low, 2^24).
-func isID(x float64, low float64) bool { return x >= low && x <= maxID && x == math.Trunc(x) }
+// IsID reports whether x is a whole number in [low, 2^24).
+func IsID(x float64, low float64) bool { return x >= low && x <= MaxID && x == math.Trunc(x) }
 
 // checkFields returns an error for fields that belong to other kinds.
 func (c *Column) checkFields() error {
@@ -299,7 +294,7 @@ func (s *Schema) field(name string) int {
 		return i
 	}
 	for i := range s.Columns {
-		if sameWord(s.Columns[i].Name, composed(name)) {
+		if sameWord(s.Columns[i].Name, Composed(name)) {
 			return i
 		}
 	}
@@ -311,6 +306,17 @@ func (s *Schema) label() int { return s.column(s.Label) }
 
 // LabelColumn is the column to predict.
 func (s *Schema) LabelColumn() *Column { return &s.Columns[s.label()] }
+
+// Classes is the number of classes of the label; 1 for a boolean one.
+func (s *Schema) Classes() int {
+	switch c := &s.Columns[s.label()]; c.Kind {
+	case Category:
+		return len(c.Categories)
+	case ID:
+		return int(c.Max) + 1
+	}
+	return 1
+}
 
 // Values is the length of a row.
 func (s *Schema) Values() int { return s.places()[len(s.Columns)] }
@@ -458,7 +464,7 @@ func (c *Column) scale(x float64) float64 {
 
 // read reads a field of a file into the column's values in a row. An empty text is a missing value.
 func (c *Column) read(text string, into []float64) (err error) {
-	text = composed(strings.TrimSpace(text))
+	text = Composed(strings.TrimSpace(text))
 	switch {
 	case c.Kind != Text && c.Kind != Sequence:
 		into[0], err = c.parse(text)
@@ -489,12 +495,13 @@ func (c *Column) parse(text string) (float64, error) {
 			return c.idOf(text)
 		}
 		var x float64
-		err := parseNumber(text, &x)
+		err := ParseNumber(text, &x)
 		switch {
 		case err != nil && c.Kind == ID:
-			return 0, fmt.Errorf("%s is not a number; ids that are texts need hashed: true in the schema, or a list of categories", quoted(text))
+			return 0, fmt.Errorf("%s is not a number; ids that are texts need hashed: true "+
+				"in the schema, or a list of categories", Quoted(text))
 		case err != nil:
-			return 0, fmt.Errorf("%s is not a number", quoted(text))
+			return 0, fmt.Errorf("%s is not a number", Quoted(text))
 		}
 		return c.number(x)
 	case Category:
@@ -507,6 +514,9 @@ func (c *Column) parse(text string) (float64, error) {
 	return 0, fmt.Errorf("columns of kind %s cannot be read", c.Kind)
 }
 
+// ErrNotBoolean is wrapped by errors about a word that is no boolean.
+var ErrNotBoolean = errors.New("neither true nor false")
+
 // parseBoolean reads the words that programs and spreadsheets write in several languages.
 func parseBoolean(text string) (float64, error) {
 	switch strings.ToLower(text) {
@@ -515,7 +525,7 @@ func parseBoolean(text string) (float64, error) {
 	case "false", "f", "0", "0.0", "no", "n", "falsch", "faux", "falso":
 		return 0, nil
 	}
-	return 0, kind.Of(fmt.Errorf("%s is not true or false", quoted(text)), errNotBoolean)
+	return 0, kind.Of(fmt.Errorf("%s is not true or false", Quoted(text)), ErrNotBoolean)
 }
 
 func (c *Column) missing() (float64, error) {
@@ -541,7 +551,7 @@ func (c *Column) number(x float64) (float64, error) {
 func (c *Column) category(text string) (float64, error) {
 	i := c.listed(text)
 	if i < 0 {
-		return 0, &unseenError{fmt.Sprintf("%s is not one of its %d categories", quoted(text),
+		return 0, &unseenError{fmt.Sprintf("%s is not one of its %d categories", Quoted(text),
 			len(c.Categories)), []float64{math.NaN()}}
 	}
 	return float64(i), nil

@@ -1,0 +1,122 @@
+// Package data reads and describes what a model learns from. A schema says what each column of a
+// file means. Importers check files against it. Federated statistics standardise the features
+// without moving any row. There are also readers for public data sets, and a built-in one.
+//
+//	schema, err := data.ParseSchema(json)
+//	err = data.ReadCSV(file, "sessions.csv", schema, func(line int, row data.Row) error { … })
+//	sums := data.Collect(schema, rows)              // integers; summed over all nodes
+//	stats, err := data.NewStatistics(schema, sums)  // means, deviations, frequencies
+//	stats.Features(row, x)                          // what a model sees
+//
+// Rows stay on the node that holds them, and only the sums travel. The package knows nothing about
+// a model's layers.
+package data
+
+import core "choir.example/model/internal/data"
+
+// Schemas, rows and statistics are defined in model/internal/data, so that a model can predict
+// without the readers of files.
+type (
+	// Schema describes the rows of one data set: its columns, and the label to predict.
+	Schema = core.Schema
+	// Column describes one column.
+	Column = core.Column
+	// Kind is the type of a column's values.
+	Kind = core.Kind
+	// Row is one example: the values of all columns, in the schema's order; NaN if one is missing.
+	Row = core.Row
+	// Values are the values that a caller of predictions gives for one column, one for each row.
+	Values = core.Values
+	// RowBuffer is reusable memory for rows. The zero value is ready.
+	RowBuffer = core.RowBuffer
+	// Unseen is called for a value that a column does not know, with what was used instead.
+	Unseen = core.Unseen
+	// Statistics holds federated sums, and standardises features by them.
+	Statistics = core.Statistics
+	// Bounded are statistics that one row or user can move only so far, so that noise can hide it.
+	Bounded = core.Bounded
+	// BoundedPart names some of the sums, and the largest L2 norm of what a unit adds to them.
+	BoundedPart = core.BoundedPart
+	// Holdings knows which items each owner has, and since when.
+	Holdings = core.Holdings
+	// Terms converts rows from one schema to another. It is safe for concurrent use.
+	Terms = core.Terms
+	// Tokeniser turns text into the ids of its hashed n-grams, without a vocabulary.
+	Tokeniser = core.Tokeniser
+)
+
+// Kinds of columns.
+const (
+	Numeric  = core.Numeric  // a number in [Min, Max]
+	Category = core.Category // one of Categories
+	Boolean  = core.Boolean  // true or false
+	ID       = core.ID       // a whole number in [Min, Max] that identifies something
+	Text     = core.Text     // words, stored as up to Length hashed n-grams
+	Sequence = core.Sequence // up to Length ids of earlier events, the newest last
+	Time     = core.Time     // time of the row; it orders sequences and is not a feature
+)
+
+// Parts of a time, for Column.Part.
+const (
+	PartHour    = core.PartHour
+	PartWeekday = core.PartWeekday
+	PartMonth   = core.PartMonth
+)
+
+// Values of CSV.Dates, for dates such as 03/04/2026.
+const (
+	DatesDayFirst   = core.DatesDayFirst
+	DatesMonthFirst = core.DatesMonthFirst
+)
+
+// MaxFeatures is the largest length of a feature vector.
+const MaxFeatures = core.MaxFeatures
+
+// StatGrid is the fixed-point unit of statistics: a value is scaled to [0, 1] by its column's range
+// and counted in units of 2^-22.
+const StatGrid = core.StatGrid
+
+// ErrDates is wrapped by errors about dates in which day and month could be swapped.
+var ErrDates = core.ErrDates
+
+// ParseSchema reads a schema from JSON. Unknown keys, keys in the wrong case, duplicate keys, text
+// after the end, and everything that Validate rejects are errors.
+func ParseSchema(b []byte) (*Schema, error) { return core.ParseSchema(b) }
+
+// PartCategories returns the categories that a column for a part must have, or nil if there is no
+// such part.
+func PartCategories(part string) []string { return core.PartCategories(part) }
+
+// Collect sums over rows what standardisation needs, in StatLen's layout. Each row adds at most
+// 2^22 to an entry. The statistics of several nodes are the sums of their entries.
+func Collect(s *Schema, rows []Row) []int64 { return core.Collect(s, rows) }
+
+// NewStatistics returns the statistics for sums in Collect's layout, which it copies. Sums that no
+// rows can have are an error.
+func NewStatistics(s *Schema, sums []int64) (*Statistics, error) {
+	return core.NewStatistics(s, sums)
+}
+
+// DecodeStatistics reads what Encode wrote for the same schema.
+func DecodeStatistics(s *Schema, b []byte) (*Statistics, error) {
+	return core.DecodeStatistics(s, b)
+}
+
+// CollectBounded sums over units, each with the mean of its rows. users is nil if each row is a
+// unit.
+func CollectBounded(s *Schema, rows []Row, users [][]int32) *Bounded {
+	return core.CollectBounded(s, rows, users)
+}
+
+// NoisedStatistics returns statistics near to noised Bounded sums over so many units. Noise gives
+// sums that no rows have, such as negative counts. The result has the same bits on every processor.
+func NoisedStatistics(s *Schema, noised []int64, units int64) (*Statistics, error) {
+	return core.NoisedStatistics(s, noised, units)
+}
+
+// NewHoldings returns the holdings in rows, which are in the order of their files. It returns nil
+// unless the schema has a time, and gathers a history of its label.
+func NewHoldings(s *Schema, rows []Row) *Holdings { return core.NewHoldings(s, rows) }
+
+// NewTerms returns the conversion from one schema to another.
+func NewTerms(from, to *Schema) *Terms { return core.NewTerms(from, to) }

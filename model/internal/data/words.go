@@ -1,0 +1,55 @@
+package data
+
+import (
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"golang.org/x/text/encoding/charmap"
+	"golang.org/x/text/unicode/norm"
+)
+
+// Composed returns the text in Unicode's form C, in which an accent and its letter are one
+// character.
+func Composed(text string) string {
+	if plainText(text) {
+		return text
+	}
+	return norm.NFC.String(text)
+}
+
+// plainText reports whether a text is ASCII, which has only one form.
+func plainText(text string) bool {
+	for i := range len(text) {
+		if text[i] >= utf8.RuneSelf {
+			return false
+		}
+	}
+	return true
+}
+
+// sameWord reports whether a word of a schema equals one from a file, which is composed. If the
+// file's word is not UTF-8, it is also compared as Windows-1252.
+func sameWord(schema, file string) bool {
+	if plainText(file) {
+		return schema == file
+	}
+	if schema == file || Composed(schema) == file {
+		return true
+	}
+	if utf8.ValidString(file) {
+		return false
+	}
+	decoded, err := charmap.Windows1252.NewDecoder().String(file)
+	return err == nil && Composed(schema) == decoded
+}
+
+// Quoted shows the beginning of a file's content in a message. It is short because a wrong file may
+// contain secrets.
+func Quoted(text string) string {
+	const most = 40 // bytes
+	if len(text) <= most {
+		return strconv.Quote(text)
+	}
+	return strconv.Quote(strings.ToValidUTF8(text[:most], "") + "…")
+}
