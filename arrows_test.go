@@ -98,6 +98,9 @@ var arrows = map[string][]string{
 	"examples/rule":      {"fedavg", "simulate"},
 	"examples/attack":    {"fedavg", "simulate", "simulate/attack"},
 
+	"internal/answering": {"internal/kind", "model", "model/task"},
+	"model/predict": {"internal/answering", "internal/exact", "model", "model/internal/data",
+		"model/task"},
 	"model/recommend": {"internal", "model", "model/data"},
 
 	"cmd/choir/internal/cli":      {"internal", "privacy/seal"},

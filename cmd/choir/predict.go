@@ -24,7 +24,7 @@ import (
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/internal/pause"
 	"choir.example/model"
-	"choir.example/model/data"
+	"choir.example/model/predict"
 	"choir.example/model/task"
 	"choir.example/node"
 )
@@ -375,85 +375,60 @@ func (c *predictCommand) fromFile(t *cli.Terminal) error {
 		return cli.Usage("--url, --token-file and --ca cannot be used with a model file",
 			"choir predict "+filepath.Base(c.Name)+" KEY=VALUE …")
 	}
-	m, err := modelfile.Read(c.Name)
+	if c.Items < 1 {
+		return cli.Usage(fmt.Sprintf("--items is %d, want at least 1", c.Items), "")
+	}
+	release, err := loadRelease(c.Name)
 	if err != nil {
 		return err
-	}
-	if m.Schema == nil {
-		return cli.WithHint(fmt.Errorf("%s has no schema, which says what the inputs mean", c.Name),
-			"choir train writes the schema for models of rows")
-	}
-	if m, err = m.Native(); err != nil {
-		return cli.WithHint(fmt.Errorf("%s: %w", c.Name, err), "ask a node that has the trainer")
-	}
-	answer := prediction{ModelName: m.Name, Parameters: map[string]string{"variant": m.Variant}}
-	if answer.Outputs, err = c.predictRow(t, m); err != nil {
-		return err
-	}
-	if c.JSON() {
-		return cli.PrintJSON(t.Out, answer)
-	}
-	answer.print(t.Out, m.Schema.LabelColumn().Categories)
-	_, err = fmt.Fprintf(t.Out, "model %s, %s, from %s\n", m.Name, m.Variant, c.Name)
-	return err
-}
-
-// predictRow returns the model's answer for a row of KEY=VALUE. It warns about values that the
-// schema does not know.
-func (c *predictCommand) predictRow(t *cli.Terminal, m *model.Model) ([]tensorView, error) {
-	asked, err := task.OfModel(m)
-	if err == nil {
-		asked, err = task.WithItems(asked, c.Items)
-	}
-	if err != nil {
-		return nil, err
 	}
 	var known []tensorView
-	for _, column := range m.Schema.Columns {
-		if column.Name != m.Schema.Label {
-			known = append(known, tensorView{Name: column.Name, Datatype: "BYTES"})
-		}
+	for _, name := range release.Inputs {
+		known = append(known, tensorView{Name: name, Datatype: "BYTES"})
 	}
 	inputs, err := parseInputs(known, c.Values)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	unseen := func(column string, _ int, why, taken string) {
-		fmt.Fprintf(t.Err, "choir: warning: input %s: %s; %s\n", column, why, taken)
+	values := map[string]any{}
+	for _, in := range inputs {
+		values[in.Name] = in.Data[0]
 	}
-	if m.Unseen == model.UnseenRefuse {
-		unseen = nil
-	}
-	rows, err := m.Schema.ReadInputs(1, func(yield func(string, *data.Values) bool) {
-		for _, in := range inputs {
-			if !yield(in.Name, &data.Values{Mixed: in.Data}) {
-				return
-			}
-		}
-	}, unseen, &data.RowBuffer{})
+	got, err := release.Predict(values, predict.Options{Items: c.Items, Reasons: c.Reasons})
 	if err != nil {
-		return nil, err
+		return err
 	}
-	warnOfOwner(t, m.Schema, rows[0])
-	x, out := make([]float32, m.Network.Inputs()), make([]float32, m.Network.Outputs())
-	m.Statistics.Features(rows[0], x)
-	p := task.Outputs(asked, m.Predictor())
-	p.Predict(x, out)
-	answer := asked.Answer(m.Thresholds, out)
-	if c.Reasons {
-		answer = append(answer, task.Reasons(p, m.Schema, len(out), x))
+	for _, line := range got.Warnings {
+		fmt.Fprintf(t.Err, "choir: warning: %s\n", line)
 	}
-	return tensorViews(answer), nil
+	answer := prediction{ModelName: release.Name, Outputs: tensorViews(got.Outputs),
+		Parameters: map[string]string{"variant": release.Variant}}
+	if c.JSON() {
+		return cli.PrintJSON(t.Out, answer)
+	}
+	answer.print(t.Out, release.Labels)
+	_, err = fmt.Fprintf(t.Out, "model %s, %s, from %s\n", release.Name, release.Variant, c.Name)
+	return err
 }
 
-// warnOfOwner warns if a row names an owner instead of a history, which only a node can look up.
-func warnOfOwner(t *cli.Terminal, schema *data.Schema, row data.Row) {
-	if none := data.NewHoldings(schema, nil); none != nil {
-		if _, stranger := none.Complete(slices.Clone(row), 0); stranger {
-			fmt.Fprintf(t.Err, "choir: warning: input %s: a model file has no histories; "+
-				"give one, or ask a node\n", none.Owner)
-		}
+// loadRelease reads a model file that can answer without a node.
+func loadRelease(path string) (*predict.Release, error) {
+	file, err := os.ReadFile(path)
+	if err != nil {
+		return nil, cli.FileError("model", err)
 	}
+	release, err := predict.Load(file)
+	if err == nil {
+		return release, nil
+	}
+	if m, bad := model.DecodeAny(file); bad == nil && m.Schema == nil {
+		return nil, cli.WithHint(fmt.Errorf("%s has no schema, which says what the inputs mean", path),
+			"choir train writes the schema for models of rows")
+	}
+	if err = fmt.Errorf("%s: %w", path, err); errors.Is(err, model.ErrExternal) {
+		return nil, cli.WithHint(err, "ask a node that has the trainer")
+	}
+	return nil, err
 }
 
 // tensorViews returns an answer for one row.

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"time"
 
+	"choir.example/internal/answering"
 	"choir.example/model/data"
 	"choir.example/node/store"
 )
@@ -118,8 +119,8 @@ func (s *Server) predicted(f Feedback, id [16]byte, now time.Time) (*prediction,
 	if !ok {
 		return nil, fmt.Errorf("model %q is not here: %w", f.Model, errNoModel)
 	}
-	in, odd := inputs{tensors: f.Inputs}, &warnings{}
-	rows, err := rowsOf(m.model, in, odd, new(scratch))
+	in, odd := inputs{tensors: f.Inputs}, &answering.Warnings{}
+	rows, err := m.rows(in, odd, new(scratch))
 	if err != nil {
 		return nil, err
 	}

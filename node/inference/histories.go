@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"choir.example/internal/answering"
 	"choir.example/model/data"
 	"choir.example/node/store"
 )
@@ -62,7 +63,7 @@ func (h *histories) refresh() error {
 
 // complete fills in missing histories and times. It returns all items that each row's owner has.
 func (h *histories) complete(
-	rows []data.Row, now time.Time, odd *warnings,
+	rows []data.Row, now time.Time, odd *answering.Warnings,
 ) (has [][]int32, err error) {
 	if h == nil {
 		return nil, nil
@@ -75,7 +76,7 @@ func (h *histories) complete(
 	for i, row := range rows {
 		items, stranger := h.holdings.Complete(row, float64(now.Unix()))
 		if has = append(has, items); stranger {
-			odd.add(h.holdings.Owner, i, "this node has no rows of it that the model knows",
+			odd.Add(h.holdings.Owner, i, "this node has no rows of it that the model knows",
 				"answered without a history")
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"time"
 
-	"choir.example/model"
+	"choir.example/internal/answering"
 	"choir.example/model/data"
 )
 
@@ -154,7 +154,7 @@ func (s *Server) answer(m *release, req *inferRequest) (*inferReply, error) {
 	if err != nil {
 		return nil, failed(failedOutputs, err)
 	}
-	var odd warnings
+	var odd answering.Warnings
 	space := scratches.Get().(*scratch)
 	defer space.free()
 	in := inputs{req.Inputs, req.packed}
@@ -168,8 +168,8 @@ func (s *Server) answer(m *release, req *inferRequest) (*inferReply, error) {
 		return nil, err
 	}
 	answer.prediction, answer.rows = p.id, n
-	space.k = parameter(req.Parameters, "k")
-	if answer.outputs, err = m.outputs(x, n, chosen, space); err != nil {
+	q := answering.Question{Features: x, Owned: space.has, Items: parameter(req.Parameters, "k")}
+	if answer.outputs, err = m.outputs(q, chosen, space); err != nil {
 		return nil, err
 	}
 	s.recent.remember(&p)
@@ -206,14 +206,14 @@ func (in *inputs) values(i int, into *data.Values) (err error) {
 // features converts inputs to the features of n rows. Inputs are tensors named after columns, or
 // one tensor "features", for which rows is nil. Both results are in scratch memory.
 func (r *release) features(
-	in inputs, now time.Time, odd *warnings, space *scratch,
+	in inputs, now time.Time, odd *answering.Warnings, space *scratch,
 ) (x []float32, rows []data.Row, n int, err error) {
 	m := r.model
 	if space.has = nil; isMatrix(m, in.tensors) {
 		x, n, err = matrix(m, in, space)
 		return x, nil, n, err
 	}
-	if rows, err = rowsOf(m, in, odd, space); err != nil {
+	if rows, err = r.rows(in, odd, space); err != nil {
 		return nil, nil, 0, err
 	}
 	if space.has, err = r.histories.complete(rows, now, odd); err != nil {
@@ -224,17 +224,13 @@ func (r *release) features(
 	return space.x, rows, len(rows), nil
 }
 
-// rowsOf converts inputs named after columns to rows in scratch memory. Values that the schema does
+// rows converts inputs named after columns to rows in scratch memory. Values that the schema does
 // not know become warnings, or an error if the model wants that.
-func rowsOf(m *model.Model, in inputs, odd *warnings, space *scratch) ([]data.Row, error) {
-	var tell data.Unseen
-	if m.Unseen != model.UnseenRefuse {
-		tell = odd.add
-	}
-	return readRows(m.Schema, in, tell, space)
+func (r *release) rows(in inputs, odd *answering.Warnings, space *scratch) ([]data.Row, error) {
+	return readRows(r.model.Schema, in, r.answers.Unseen(odd), space)
 }
 
-// readRows is rowsOf for any schema.
+// readRows is release.rows for any schema.
 func readRows(s *data.Schema, in inputs, tell data.Unseen, space *scratch) ([]data.Row, error) {
 	if len(in.tensors) == 0 {
 		return nil, errors.New("inputs: none given")

@@ -1,14 +1,15 @@
 package inference
 
 import (
-	"cmp"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
 	"strconv"
 	"strings"
 
+	"choir.example/internal/answering"
 	"choir.example/model/data"
 	"choir.example/model/task"
 )
@@ -33,12 +34,6 @@ type choice struct {
 	packed bool
 }
 
-// reasonsOutput names the columns that spoke for an answer. Only requests that name it get it.
-const reasonsOutput = "reasons"
-
-// maxReasons is the largest number of rows with reasons, because they take a prediction a column.
-const maxReasons = 64
-
 // choose returns the outputs that a request wants. It refuses unknown ones.
 func (r *inferRequest) choose(known []task.Tensor) (all []choice, err error) {
 	packed, _ := parameter(r.Parameters, "binary_data_output").(bool)
@@ -50,7 +45,7 @@ func (r *inferRequest) choose(known []task.Tensor) (all []choice, err error) {
 	}
 	for _, o := range r.Outputs {
 		if !slices.ContainsFunc(known, func(t task.Tensor) bool { return t.Name == o.Name }) &&
-			o.Name != reasonsOutput {
+			o.Name != answering.Reasons {
 			return nil, fmt.Errorf("output %.100q: the model has %s", o.Name, named(known))
 		}
 		if slices.ContainsFunc(all, func(c choice) bool { return c.name == o.Name }) {
@@ -76,42 +71,23 @@ func named(known []task.Tensor) string {
 	for _, t := range known {
 		names = append(names, t.Name)
 	}
-	return strings.Join(names, ", ") + " and " + reasonsOutput
+	return strings.Join(names, ", ") + " and " + answering.Reasons
 }
 
-// outputs predicts n rows of features and returns the chosen outputs.
-func (m *release) outputs(x []float32, n int, chosen []choice, space *scratch) ([]output, error) {
-	if m.model.External == nil {
-		out, err := m.outputsBy(m.predictor, x, n, chosen, space)
-		return out, failed(failedOutputs, err)
-	}
-	trainer := &task.Asking{Ask: m.model.External.Predict}
-	out, err := m.outputsBy(task.Outputs(m.task, trainer), x, n, chosen, space)
-	return out, cmp.Or(trainer.Err(), failed(failedOutputs, err))
-}
-
-func (m *release) outputsBy(
-	p task.Predictor, x []float32, n int, chosen []choice, space *scratch,
-) ([]output, error) {
-	width := m.model.Network.Outputs()
-	space.logits = sized(space.logits, n*width)
-	p.Predict(x, space.logits)
-	task.LeaveOut(space.logits, space.has)
-	asked, err := task.WithItems(m.task, space.k)
-	if err != nil {
+// outputs answers a question with the chosen outputs. Only requests that name reasons get them.
+func (m *release) outputs(q answering.Question, chosen []choice, space *scratch) ([]output, error) {
+	q.Reasons = slices.ContainsFunc(chosen,
+		func(c choice) bool { return c.name == answering.Reasons })
+	answer, err := m.answers.Answer(q, &space.logits)
+	if errors.Is(err, answering.ErrQuestion) {
+		return nil, failed(failedOutputs, err)
+	} else if err != nil {
 		return nil, err
 	}
-	answer := m.replies.add(asked.Answer(m.model.Thresholds, space.logits))
+	answer = m.replies.add(answer)
 	m.countAlerts(answer)
 	out := make([]output, 0, len(chosen))
 	for _, c := range chosen {
-		if c.name == reasonsOutput {
-			if n > maxReasons {
-				return nil, fmt.Errorf("output %s: %d rows, want at most %d", reasonsOutput, n, maxReasons)
-			}
-			out = append(out, output{task.Reasons(p, m.model.Schema, width, x), c.packed})
-			continue
-		}
 		i := slices.IndexFunc(answer, func(t task.Tensor) bool { return t.Name == c.name })
 		out = append(out, output{answer[i], c.packed})
 	}

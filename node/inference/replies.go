@@ -3,6 +3,7 @@ package inference
 import (
 	"slices"
 
+	"choir.example/internal/answering"
 	"choir.example/model/data"
 	"choir.example/model/task"
 )
@@ -32,7 +33,7 @@ func (r Replies) add(answer []task.Tensor) []task.Tensor {
 		return answer
 	}
 	for _, t := range answer {
-		if t.Texts == nil {
+		if t.Texts == nil || t.Name == answering.Reasons {
 			continue
 		}
 		reply := task.Tensor{Name: "reply", Texts: make([]string, len(t.Texts))}

@@ -11,7 +11,6 @@ import (
 // as predicting.
 type scratch struct {
 	has     [][]int32 // for a recommender, all items of each row's owner
-	k       any       // and the number of items that the request asks for, if it does
 	numbers []float64 // from binary data
 	columns []data.Values
 	rows    data.RowBuffer

@@ -23,6 +23,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"choir.example/internal/answering"
 	"choir.example/model"
 	"choir.example/model/task"
 
@@ -58,8 +59,7 @@ type release struct {
 	model     *model.Model
 	version   uint64
 	digest    string
-	predictor task.Predictor
-	task      task.Task
+	answers   *answering.Release
 	replies   Replies
 	histories *histories
 	known     []task.Tensor      // its outputs, without data
@@ -233,13 +233,21 @@ func (s *Server) InUse() []ModelInUse {
 	return out
 }
 
+// SelfTest checks that a release answers synthetic rows with numbers.
+func (s *Server) SelfTest(m *model.Model) error {
+	r, err := answering.New(m)
+	if err != nil {
+		return err
+	}
+	return r.SelfTest()
+}
+
 // Swap makes a release the one in use for its model. The release must have passed SelfTest.
 func (s *Server) Swap(m *model.Model, version uint64, id [32]byte) {
 	release := &release{model: m, version: version, digest: hex.EncodeToString(id[:]),
 		replies: s.deps.Replies, histories: newHistories(m.Schema, s.deps.Store, &s.feeding)}
-	release.task, _ = task.OfModel(m)
-	release.predictor = task.Outputs(release.task, m.Predictor())
-	release.known = s.deps.Replies.add(release.task.Answer(m.Thresholds, nil))
+	release.answers, _ = answering.New(m) // SelfTest returns its error
+	release.known = s.deps.Replies.add(release.answers.Outputs())
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	next := maps.Clone(s.models())

@@ -9,7 +9,6 @@ import (
 	"choir.example/internal/latency"
 	"choir.example/model"
 	"choir.example/model/data"
-	"choir.example/model/task"
 )
 
 // Serving says how the release in use of a model does. The numbers are sums since the node heard
@@ -119,8 +118,7 @@ func (v *servings) judged(r *release, rows []data.Row) {
 	if !wanted {
 		return
 	}
-	x, y := r.model.Statistics.Matrix(rows)
-	e := task.Evaluate(r.task, r.predictor, r.model.Network.Outputs(), x, y)
+	e := r.answers.Evaluate(r.model.Statistics.Matrix(rows))
 	v.count(r, func(c *counted) {
 		c.recent.Add(e)
 		if c.recent.Examples < feedbackStep {

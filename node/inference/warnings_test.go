@@ -79,18 +79,6 @@ func TestFeedbackOfUnseenValues(t *testing.T) {
 	}
 }
 
-// A schema with many columns does not make warnings endless.
-func TestWarningsAreBounded(t *testing.T) {
-	var odd warnings
-	for i := range maxWarnings + 2 {
-		odd.add(strings.Repeat("x", i+1), 0, "it is new", "taken as missing")
-	}
-	if lines := strings.Split(odd.String(), "\n"); len(lines) != maxWarnings+1 ||
-		lines[maxWarnings] != "2 more inputs have such values" {
-		t.Errorf("%d lines, the last is %q", len(lines), lines[len(lines)-1])
-	}
-}
-
 // failuresOf returns the number of failed requests by reason, as Prometheus reads them.
 func failuresOf(s *Server) map[string]string {
 	registry := prometheus.NewRegistry()

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"choir.example/internal/answering"
 	"choir.example/model/data"
 )
 
@@ -40,8 +41,8 @@ func (w *widerSchema) of(release, own *data.Schema) *data.Schema {
 }
 
 // readWider reads a prediction's inputs again if the store may know values that were replaced.
-func (s *Server) readWider(p *prediction, m *release, in inputs, odd *warnings) {
-	if len(odd.columns) == 0 || s.deps.Store == nil {
+func (s *Server) readWider(p *prediction, m *release, in inputs, odd *answering.Warnings) {
+	if odd.Empty() || s.deps.Store == nil {
 		return
 	}
 	schema := m.wider.of(m.model.Schema, s.deps.Store.Schema())
@@ -49,7 +50,7 @@ func (s *Server) readWider(p *prediction, m *release, in inputs, odd *warnings) 
 		return
 	}
 	// The store's schema must not fail a prediction. Without these rows, feedback uses the first ones.
-	if rows, err := readRows(schema, in, new(warnings).add, new(scratch)); err == nil {
+	if rows, err := readRows(schema, in, new(answering.Warnings).Add, new(scratch)); err == nil {
 		p.wider, p.widerRows = schema, rows
 	}
 }

@@ -1,13 +1,13 @@
-package inference
+package answering
 
 import (
 	"fmt"
 	"strings"
 )
 
-// warnings collects values that the model's schema does not know. For each column it keeps the
+// Warnings collects values that the model's schema does not know. For each column it keeps the
 // first one and their number.
-type warnings struct {
+type Warnings struct {
 	columns []columnWarning
 }
 
@@ -16,7 +16,8 @@ type columnWarning struct {
 	values      int
 }
 
-func (u *warnings) add(column string, row int, why, taken string) {
+// Add notes a value in a row, from 0: why it is unknown, and what was taken instead.
+func (u *Warnings) Add(column string, row int, why, taken string) {
 	if n := len(u.columns); n > 0 && u.columns[n-1].name == column { // calls are in order of columns
 		u.columns[n-1].values++
 		return
@@ -28,8 +29,14 @@ func (u *warnings) add(column string, row int, why, taken string) {
 // maxWarnings is the maximum number of columns in a reply's warnings.
 const maxWarnings = 16
 
+// Empty reports whether there are no warnings.
+func (u *Warnings) Empty() bool { return len(u.columns) == 0 }
+
 // String returns the warnings as lines, empty if there are none.
-func (u *warnings) String() string {
+func (u *Warnings) String() string { return strings.Join(u.Lines(), "\n") }
+
+// Lines returns a warning for each column.
+func (u *Warnings) Lines() []string {
 	var lines []string
 	for i, c := range u.columns {
 		if i == maxWarnings {
@@ -41,5 +48,5 @@ func (u *warnings) String() string {
 		}
 		lines = append(lines, c.first)
 	}
-	return strings.Join(lines, "\n")
+	return lines
 }

@@ -1,0 +1,35 @@
+package predict_test
+
+import (
+	"fmt"
+	"log"
+	"os"
+
+	"choir.example/model/predict"
+)
+
+// The file is a model that says whether a visit ends in a purchase, with an alert from 0.8 on.
+func Example() {
+	file, err := os.ReadFile("testdata/visits.safetensors")
+	if err != nil {
+		log.Fatal(err)
+	}
+	release, err := predict.Load(file)
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(release.Name, release.Inputs)
+
+	answer, err := release.Predict(map[string]any{"pages": 14, "city": "Bonn"}, predict.Options{})
+	if err != nil {
+		log.Fatal(err)
+	}
+	probability, alert := answer.Outputs[0], answer.Outputs[1]
+	fmt.Printf("%s %.2f, %s %v\n", probability.Name, probability.Numbers[0],
+		alert.Name, alert.Flags[0])
+	fmt.Println(answer.Warnings[0])
+	// Output:
+	// visits [pages city]
+	// probability 0.88, alert true
+	// row 1: input city: "Bonn" is not one of its 2 categories; taken as missing
+}

@@ -1,0 +1,137 @@
+// Package predict answers from a release file as a node does: named raw values go in, and the
+// outputs of the node's prediction server come out.
+//
+//	release, err := predict.Load(file)
+//	answer, err := release.Predict(map[string]any{"pages": 14, "city": "Ulm"}, predict.Options{})
+//
+// It needs no node, network or file system, and compiles to WebAssembly. It has none of a node's
+// private data: a recommender must be given the history, and there is no output "reply".
+package predict
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+
+	"choir.example/internal/answering"
+	"choir.example/model"
+	"choir.example/model/internal/data"
+	"choir.example/model/task"
+)
+
+// Release is a loaded release file. It is safe for concurrent use. Its fields describe it, and
+// changing them has no effect on its answers.
+type Release struct {
+	Name    string   // of the model
+	Variant string   // such as float32 or int8
+	Inputs  []string // names of the columns other than the label, in the schema's order
+	Labels  []string // the label's categories, in the order of the output "probabilities"
+
+	model   *model.Model
+	answers *answering.Release
+	nobody  *data.Holdings // empty; nil unless the model reads the histories of owners
+}
+
+// Load reads a file of choir model pull or choir train. The caller must not change the bytes
+// afterwards. The error wraps model.ErrFormat for a file that is no model with a schema, and
+// model.ErrExternal for a model that only its trainer can run.
+func Load(file []byte) (*Release, error) {
+	m, err := model.Decode(file)
+	if err != nil {
+		return nil, err
+	}
+	if m, err = m.Native(); err != nil {
+		return nil, err
+	}
+	r := &Release{Name: m.Name, Variant: m.Variant, model: m, nobody: data.NewHoldings(m.Schema, nil),
+		Labels: slices.Clone(m.Schema.LabelColumn().Categories)}
+	if r.answers, err = answering.New(m); err != nil {
+		return nil, err
+	}
+	for _, c := range m.Schema.Columns {
+		if c.Name != m.Schema.Label {
+			r.Inputs = append(r.Inputs, c.Name)
+		}
+	}
+	return r, nil
+}
+
+// Options ask for more or less than the default answer.
+type Options struct {
+	Items   int  // number of items that a recommender offers, 1 to 100; 0 means 10
+	Reasons bool // add the output "reasons": up to three inputs that contributed most
+}
+
+// Answer is a release's answer for one row.
+type Answer struct {
+	// Outputs depend on the label:
+	//
+	//	boolean   probability, and alert if the release has that threshold
+	//	category  label, which is empty below the threshold unsure, and probabilities
+	//	numeric   value, and window if the release has a prediction interval
+	//	id        items and scores
+	Outputs []task.Tensor
+	// Warnings name values that the release does not know, and what it used instead.
+	Warnings []string
+}
+
+// Predict answers for one row of values by column name. A value is a string, a bool, an integer, a
+// float64 or a json.Number; a history is a slice of these, the oldest first. A string may spell a
+// value of any column. An input that is absent, nil or NaN is missing. Integers keep all their
+// digits, so they may be 64-bit ids.
+//
+// An unknown category or id counts as missing, and a number out of range as the nearest bound. Both
+// give a warning, or an error if the release's job said "unseen: refuse".
+func (r *Release) Predict(values map[string]any, o Options) (Answer, error) {
+	var warnings answering.Warnings
+	rows, err := r.read(values, &warnings)
+	if err != nil {
+		return Answer{}, err
+	}
+	q := answering.Question{Features: make([]float32, r.model.Network.Inputs()), Reasons: o.Reasons}
+	r.model.Statistics.RowFeatures(rows, q.Features)
+	if o.Items != 0 {
+		q.Items = o.Items
+	}
+	outputs, err := r.answers.Answer(q, new([]float32))
+	if err != nil {
+		return Answer{}, err
+	}
+	// A node tries a release on many rows before it serves it. That would slow down Load.
+	for _, t := range outputs {
+		if slices.ContainsFunc(t.Numbers, func(x float64) bool { return math.IsNaN(x - x) }) {
+			return Answer{}, fmt.Errorf("model %s: output %s is not a number", r.Name, t.Name)
+		}
+	}
+	return Answer{Outputs: outputs, Warnings: warnings.Lines()}, nil
+}
+
+// read converts values to a single row, in the order of their names.
+func (r *Release) read(values map[string]any, w *answering.Warnings) ([]data.Row, error) {
+	if len(values) == 0 {
+		return nil, errors.New("inputs: none given")
+	}
+	names, column := slices.Sorted(maps.Keys(values)), make([]any, len(values))
+	for i, name := range names {
+		var err error
+		if column[i], err = asJSON(values[name]); err != nil {
+			return nil, fmt.Errorf("input %s: %w", name, err)
+		}
+	}
+	rows, err := r.model.Schema.ReadInputs(1, func(yield func(string, *data.Values) bool) {
+		for i, name := range names {
+			if !yield(name, &data.Values{Mixed: column[i : i+1]}) {
+				return
+			}
+		}
+	}, r.answers.Unseen(w), &data.RowBuffer{})
+	if err != nil || r.nobody == nil {
+		return rows, err
+	}
+	if _, stranger := r.nobody.Complete(rows[0], 0); stranger {
+		w.Add(r.nobody.Owner, 0, "a model file has no histories", "give one, or ask a node")
+	}
+	return rows, nil
+}

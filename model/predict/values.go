@@ -1,0 +1,48 @@
+package predict
+
+import (
+	"encoding/json"
+	"fmt"
+	"math"
+	"reflect"
+	"strconv"
+
+	"choir.example/internal/exact"
+)
+
+// asJSON converts a Go value to what a node decodes from the JSON of a request.
+func asJSON(value any) (_ any, err error) {
+	v := reflect.ValueOf(value)
+	if v.Kind() != reflect.Slice || v.Type().Elem().Kind() == reflect.Uint8 { // bytes are no history
+		return scalar(value)
+	}
+	list := make([]any, v.Len())
+	for i := range list {
+		if list[i], err = scalar(v.Index(i).Interface()); err != nil {
+			return nil, fmt.Errorf("id %d: %w", i+1, err)
+		}
+	}
+	return list, nil
+}
+
+// scalar is asJSON for a single value. It refuses a float32, which may have lost digits of an id.
+func scalar(value any) (any, error) {
+	if n, ok := value.(json.Number); ok {
+		return exact.Number(string(n)), nil
+	}
+	switch v := reflect.ValueOf(value); {
+	case value == nil, v.Kind() == reflect.Float64 && math.IsNaN(v.Float()):
+		return nil, nil
+	case v.Kind() == reflect.Float64:
+		return v.Float(), nil
+	case v.Kind() == reflect.String:
+		return v.String(), nil
+	case v.Kind() == reflect.Bool:
+		return v.Bool(), nil
+	case v.CanInt():
+		return exact.Number(strconv.FormatInt(v.Int(), 10)), nil
+	case v.CanUint():
+		return exact.Number(strconv.FormatUint(v.Uint(), 10)), nil
+	}
+	return nil, fmt.Errorf("a %T, want a string, a bool, an integer or a float64", value)
+}
