@@ -1,0 +1,22 @@
+package state_test
+
+import (
+	"fmt"
+	"log"
+
+	"choir.example/coordinator/state"
+)
+
+// Apply refuses a command that does not fit the state. Every replica gives the same reason.
+func ExampleApply() {
+	command, err := state.Encode(state.Again("purchase", 0, 1))
+	if err != nil {
+		log.Fatal(err)
+	}
+	next, refused := state.Apply(state.New(), 1, 1, command)
+	fmt.Println(refused)
+	fmt.Println("jobs:", len(next.Jobs))
+	// Output:
+	// the federation is not founded yet
+	// jobs: 0
+}
