@@ -68,6 +68,8 @@ func TestEveryKeyIsChecked(t *testing.T) {
 // wrongValues are of other types than t.
 func wrongValues(t reflect.Type) []string {
 	switch {
+	case t.Kind() == reflect.Pointer:
+		return wrongValues(t.Elem())
 	case t == yamlfile.DurationType:
 		return []string{"fast", "30", "-1s", "[1s]", "{a: 1}"}
 	case t.Kind() == reflect.String:
