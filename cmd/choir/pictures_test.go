@@ -1,0 +1,213 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"flag"
+	"fmt"
+	"html"
+	"image"
+	"image/color"
+	"image/draw"
+	"image/png"
+	"log/slog"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"choir.example/model/data"
+	"choir.example/privacy/seal"
+	choirv1 "choir.example/proto/choir/v1"
+	"choir.example/simulate/federation"
+	"choir.example/simulate/partition"
+	"github.com/chromedp/chromedp"
+)
+
+var rewrite = flag.Bool("rewrite", false, "write the generated files in docs anew")
+
+// TestPictures makes the files in docs/pictures:
+//
+//	go test ./cmd/choir -run TestPictures -rewrite
+func TestPictures(t *testing.T) {
+	if !*rewrite {
+		t.Skip("-rewrite is not set")
+	}
+	for name, picture := range map[string]func(*testing.T) []byte{
+		"console.png": consolePicture, "curves.svg": curvesPicture, "round.svg": roundPicture,
+	} {
+		t.Run(name, func(t *testing.T) {
+			path := filepath.Join("..", "..", "docs", "pictures", name)
+			if err := os.WriteFile(path, picture(t), 0o644); err != nil {
+				t.Fatal(err)
+			}
+		})
+	}
+}
+
+// consolePicture trains the demo's job, and photographs the top of its page.
+func consolePicture(t *testing.T) []byte {
+	const nodes, rounds = 9, 20
+	schema, rows, regions, err := data.Shoppers()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var parts []data.Parts
+	for _, p := range partition.Rows(rows, regions, nodes, 0) {
+		parts = append(parts, data.Split(schema, p, 0))
+	}
+	f, err := federation.Start(t.Context(), federation.FederationConfig{
+		Dir: t.TempDir(), Cluster: "shop", Coordinators: 3, Schema: schema, Parts: parts,
+		Network: federation.NewNetwork(), Log: slog.New(slog.DiscardHandler),
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = f.Close() })
+	job := &choirv1.SubmitJobRequest{Spec: federation.PurchaseJob(schema, nodes, rounds, 0)}
+	if _, err := f.Operator().SubmitJob(t.Context(), job); err != nil {
+		t.Fatal(err)
+	}
+	if status, err := f.WaitJob(t.Context(), job.Spec.Name, nil); err != nil ||
+		status.State != "finished" {
+		t.Fatalf("job %v: %v", status, err)
+	}
+
+	site := &consoleSite{Federation: f}
+	b := openTab(t)
+	b.shape(look{scheme: "light", width: 1100})
+	b.do(chromedp.Navigate(openConsole(t, site.context(t, seal.RoleOperator))),
+		chromedp.Click(chromedp.Search(`//nav/a[.="Jobs"]`)),
+		chromedp.Click(chromedp.Search(`//td/a[.="purchase"]`)),
+		chromedp.WaitVisible(chromedp.Search(`//h1[.="purchase"]`)))
+	height := get(b, chromedp.Evaluate[int](
+		`Math.ceil(document.querySelector(".chart").getBoundingClientRect().bottom) + 24`))
+	page, err := png.Decode(bytes.NewReader(get(b, chromedp.FullScreenshot(100))))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return smallPNG(t, page, image.Rect(0, 0, page.Bounds().Dx(), height))
+}
+
+// smallPNG encodes a part of a picture with its 256 most frequent colours.
+func smallPNG(t *testing.T, picture image.Image, part image.Rectangle) []byte {
+	pixels := map[color.Color]int{}
+	for y := range part.Dy() {
+		for x := range part.Dx() {
+			pixels[picture.At(x, y)]++
+		}
+	}
+	colours := slices.SortedFunc(maps.Keys(pixels),
+		func(a, b color.Color) int { return cmp.Compare(pixels[b], pixels[a]) })
+	small := image.NewPaletted(part, colours[:min(len(colours), 256)])
+	draw.Draw(small, part, picture, image.Point{}, draw.Src)
+	var file bytes.Buffer
+	if err := (&png.Encoder{CompressionLevel: png.BestCompression}).Encode(&file, small); err != nil {
+		t.Fatal(err)
+	}
+	return file.Bytes()
+}
+
+// curvesPicture runs a sweep, and returns the chart of its report.
+func curvesPicture(t *testing.T) []byte {
+	dir := t.TempDir()
+	file, out := filepath.Join(dir, "synthetic.yaml"), filepath.Join(dir, "out")
+	if err := os.WriteFile(file, []byte(`data: {name: blobs}
+partition: {kind: shards, nodes: 50}
+cohort: {nodes: 10}
+architecture: {name: mlp, hidden: [32]}
+local: {epochs: 2}
+rounds: 40
+`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, args := range [][]string{
+		{"simulate", "sweep", file, "--grid", "strategy.name=fedavg,fedadam,scaffold", "--seeds", "0-2",
+			"--out", out},
+		{"simulate", "report", out},
+	} {
+		if _, errs, code := choir(t, args...); code != exitOK {
+			t.Fatalf("choir %v: exit %d\n%s", args, code, errs)
+		}
+	}
+	chart, err := os.ReadFile(filepath.Join(out, "synthetic-accuracy.svg"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return chart
+}
+
+// The parties of a round, by the x coordinate of their lifelines.
+const (
+	nodeLine     = 90
+	followerLine = 380
+	leaderLine   = 670
+)
+
+// roundMessages are the steps of "A round" in docs/architecture.md, for a node that polls a
+// follower. A party that sends to itself is working.
+var roundMessages = []struct {
+	from, to int
+	text     string
+	logged   bool // an entry of the raft log
+}{
+	{leaderLine, leaderLine, "1 plan: wait for nodes", false},
+	{leaderLine, followerLine, "2 open: OpenRound", true},
+	{followerLine, nodeLine, "3 invite: task and model, on a poll", false},
+	{nodeLine, nodeLine, "train, quantise, sign", false},
+	{nodeLine, followerLine, "4 collect: encrypted update", false},
+	{followerLine, followerLine, "verify, sum, store on a majority", false},
+	{followerLine, leaderLine, "AcceptBatch: the update counts", true},
+	{followerLine, nodeLine, "signed receipt", false},
+	{leaderLine, followerLine, "5 cut: CutRound", true},
+	{leaderLine, followerLine, "6 combine: add batches, Charge", true},
+	{leaderLine, followerLine, "7 store: next model, on a majority", false},
+	{leaderLine, followerLine, "8 close: CloseRound", true},
+}
+
+// roundPicture draws roundMessages as a sequence diagram.
+func roundPicture(*testing.T) []byte {
+	const top, step, ink, blue = 78, 34, "#1c2024", "#1a5fb4"
+	bottom := top + step*len(roundMessages) - step/2
+	var svg strings.Builder
+	add := func(format string, args ...any) { fmt.Fprintf(&svg, format+"\n", args...) }
+	label := func(x, y int, colour, text string) {
+		add(`<text x="%d" y="%d" fill="%s">%s</text>`, x, y, colour, html.EscapeString(text))
+	}
+	box := func(x, y int, fill, text string) {
+		half := 7*len(text)/2 + 8
+		add(`<rect x="%d" y="%d" width="%d" height="24" rx="4" fill="%s" stroke="#9aa3ab"/>`,
+			x-half, y-16, 2*half, fill)
+		label(x, y, ink, text)
+	}
+
+	add(`<svg xmlns="http://www.w3.org/2000/svg" width="780" viewBox="0 0 780 %d" `+
+		`font-family="system-ui,sans-serif" font-size="13" text-anchor="middle">`, bottom+34)
+	add(`<title>The messages of one round</title><rect width="100%%" height="100%%" fill="#fff"/>`)
+	for _, party := range []struct {
+		x    int
+		name string
+	}{{nodeLine, "node"}, {followerLine, "any coordinator"}, {leaderLine, "leader"}} {
+		add(`<path d="M%d 36V%d" stroke="#9aa3ab" stroke-dasharray="4 4"/>`, party.x, bottom)
+		box(party.x, 30, "#dde7f5", party.name)
+	}
+	for i, m := range roundMessages {
+		y, colour, width := top+step*i, ink, 1
+		if m.logged {
+			colour, width = blue, 2
+		}
+		if m.from == m.to {
+			box(m.from, y-4, "#f4f5f6", m.text)
+			continue
+		}
+		back := 9 * cmp.Compare(m.from, m.to) // from the arrow's tip to its base
+		add(`<path d="M%d %dH%d" stroke="%s" stroke-width="%d"/>`, m.from, y, m.to+back, colour, width)
+		add(`<path d="M%d %dl%d -4v8z" fill="%s"/>`, m.to, y, back, colour)
+		label((m.from+m.to)/2, y-7, colour, m.text)
+	}
+	label(followerLine, bottom+22, blue, "Blue steps are committed to the raft log.")
+	add(`</svg>`)
+	return []byte(svg.String())
+}
