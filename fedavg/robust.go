@@ -13,23 +13,23 @@ import (
 
 // RobustSettings name a robust rule that replaces the mean.
 type RobustSettings struct {
-	// one of Rules; usually mean
-	Rule string `json:"rule,omitempty" yaml:"rule"`
-	// number of liars to withstand among the updates of a round or buffer
+	Rule string `json:"rule,omitempty" yaml:"rule"` // one of Rules; usually mean
+	// number of Byzantine updates to tolerate in a round or buffer
 	F int `json:"f,omitempty" yaml:"f"`
-	// multi-krum: number of updates to average; usually all but f
+	// for multi-krum: number of updates to average; usually all but f
 	Select int `json:"select,omitempty" yaml:"select" usual:"all but f"`
-	// geometric-median: at most this many, usually 100; centred-clipping: usually 1
+	// for geometric-median: most iterations, 100 unless set; for centred-clipping: iterations, 1
+	// unless set
 	Iterations int `json:"iterations,omitempty" yaml:"iterations" usual:"the rule's"`
-	// geometric-median: least distance, in units of a parameter; usually 1e-6
+	// for geometric-median: lower bound on distances, in units of a parameter; usually 1e-6
 	Smoothing float64 `json:"smoothing,omitempty" yaml:"smoothing" usual:"1e-6"`
-	// centred-clipping: L2 norm; usually the median of the round
+	// for centred-clipping: L2 norm to clip to; usually the median of the round
 	Radius float64 `json:"radius,omitempty" yaml:"radius" usual:"the median of the round"`
-	// norm-bound: L2 norm; usually the median of the round
+	// for norm-bound: largest L2 norm of an update; usually the median of the round
 	Norm float64 `json:"norm,omitempty" yaml:"norm" usual:"the median of the round"`
 	// number of updates that are averaged before the rule sees them; usually 1
 	Bucket int `json:"bucket,omitempty" yaml:"bucket"`
-	// fltrust: number of examples that the server trains on; usually 100
+	// for fltrust: number of public examples that the server trains on; usually 100
 	Root int `json:"root,omitempty" yaml:"root" usual:"100, or all public rows of a job"`
 }
 

@@ -19,38 +19,38 @@ type StrategySettings struct {
 	Name string `json:"name,omitempty" yaml:"name"`
 	// learning rate of the server, above 0
 	ServerRate float64 `json:"server_rate,omitempty" yaml:"server_rate" usual:"the strategy's"`
-	// every node has the same weight, instead of its number of examples
+	// give every node the same weight, instead of its number of examples
 	Uniform bool `json:"uniform,omitempty" yaml:"uniform"`
-	// μ, how strongly nodes are held close to the global model, above 0
+	// μ, the weight of the proximal term that holds nodes close to the global model, above 0
 	Mu float64 `json:"mu,omitempty" yaml:"mu"`
-	// β of the server, in (0, 1)
+	// for fedavgm: the server's momentum β, in (0, 1)
 	Momentum float64 `json:"momentum,omitempty" yaml:"momentum" usual:"the strategy's"`
-	// share of the old mean that the server keeps, in (0, 1)
+	// for fedadam and fedyogi: decay of the first moment, in (0, 1)
 	Beta1 float64 `json:"beta1,omitempty" yaml:"beta1" usual:"the strategy's"`
-	// share of the old squares that it keeps, in (0, 1)
+	// for fedadam and fedyogi: decay of the second moment, in (0, 1)
 	Beta2 float64 `json:"beta2,omitempty" yaml:"beta2" usual:"the strategy's"`
-	// τ, added to the root of the squares, above 0
+	// for fedadagrad, fedadam and fedyogi: τ, added to the root of the second moment, above 0
 	Tau float64 `json:"tau,omitempty" yaml:"tau" usual:"the strategy's"`
-	// α of the dynamic regulariser, above 0
+	// for feddyn: α of the dynamic regulariser, above 0
 	Alpha float64 `json:"alpha,omitempty" yaml:"alpha" usual:"the strategy's"`
-	// how much fairness, above 0
+	// for q-fedavg: the fairness exponent, above 0; a larger one favours nodes with a high loss
 	Q float64 `json:"q,omitempty" yaml:"q"`
 
-	// number of updates in a step of the server, above 0
+	// for fedbuff: number of updates in a step of the server, above 0
 	Buffer int `json:"buffer,omitempty" yaml:"buffer" usual:"the strategy's"`
-	// share of an arriving model in the next one, above 0 and at most 1
+	// for fedasync: share of an arriving model in the next one, above 0 and at most 1
 	Mixing float64 `json:"mixing,omitempty" yaml:"mixing" usual:"the strategy's"`
-	// polynomial, the usual; hinge or constant
+	// for fedasync: how old updates are discounted: polynomial, hinge or constant; usually polynomial
 	Staleness Staleness `json:"staleness,omitempty" yaml:"staleness"`
 
-	// names of layers that stay on the nodes
+	// for fedper: names of the layers that stay on the nodes
 	Personal []string `json:"personal,omitempty" yaml:"personal"`
-	// number of last layers that stay there, counting those with parameters
+	// for fedper: number of last layers with parameters that stay on the nodes
 	PersonalLast int `json:"personal_last,omitempty" yaml:"personal_last"`
 
-	// passes over the public inputs, above 0
+	// for feddf: passes over the public inputs, above 0
 	DistilEpochs int `json:"distil_epochs,omitempty" yaml:"distil_epochs" usual:"the strategy's"`
-	// learning rate of the student, above 0
+	// for feddf: learning rate of the distillation, above 0
 	DistilRate float64 `json:"distil_rate,omitempty" yaml:"distil_rate" usual:"the strategy's"`
 }
 

@@ -20,13 +20,15 @@ import (
 
 // Policy says in which jobs the owner lets a node take part. The zero value allows all.
 type Policy struct {
-	// example: only jobs with differential privacy. Epsilon and User say that, too
+	// example admits only differentially private jobs; setting epsilon or user implies it
 	Protect string `json:"protect,omitempty" yaml:"protect"`
-	// the column whose users jobs must hide; empty: they must hide single rows
-	User    string  `json:"user,omitempty" yaml:"user"`
-	Epsilon float64 `json:"epsilon,omitempty" yaml:"epsilon" usual:"no limit"` // of all jobs together, ever
-	Delta   float64 `json:"delta,omitempty" yaml:"delta" usual:"1e-5"`
-	// least minimum_cohort of a job
+	// column whose users jobs must protect; without it they must protect single rows
+	User string `json:"user,omitempty" yaml:"user"`
+	// privacy budget of all jobs together, ever
+	Epsilon float64 `json:"epsilon,omitempty" yaml:"epsilon" usual:"no limit"`
+	// delta at which that epsilon holds
+	Delta float64 `json:"delta,omitempty" yaml:"delta" usual:"1e-5"`
+	// the node declines jobs whose minimum_cohort is smaller
 	MinimumCohort uint32 `json:"minimum_cohort,omitempty" yaml:"minimum_cohort"`
 }
 

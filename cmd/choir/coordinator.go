@@ -40,7 +40,7 @@ type coordinatorCommand struct {
 type coordinatorRun struct {
 	client.ContextFlag
 	client.RootFlags
-	Config    string   `help:"Configuration, YAML. deploy/local/c1.yaml explains the keys." required:"" placeholder:"FILE" type:"path"`
+	Config    string   `help:"Configuration, YAML. docs/reference.md explains the keys." required:"" placeholder:"FILE" type:"path"`
 	Bootstrap bool     `help:"Found a federation: make the root key and the first operator's credential, then run." xor:"how"`
 	Join      string   `help:"Join a federation with the token in FILE: ask to join, wait until an operator approves, then run. - reads the token from standard input. You can also give the token itself, but others on this machine can then read it in the process list." placeholder:"FILE" xor:"how"`
 	Officers  []string `name:"officer-request" help:"With --bootstrap: a request from choir credential request, for an officer. The certificate is written beside it, and the audit log's first record pins the key. Repeat it for several officers." placeholder:"FILE" type:"path"`
@@ -62,20 +62,33 @@ Example: choir coordinator --bootstrap --config c1.yaml --root-key root.key`
 
 // coordinatorFile is a coordinator's configuration.
 type coordinatorFile struct {
-	Name         string             `yaml:"name"`
-	Cluster      string             `yaml:"cluster"`
-	Address      string             `yaml:"address"`
-	Listen       string             `yaml:"listen"`
-	Dir          string             `yaml:"dir"`
-	Health       string             `yaml:"health"`
-	Heartbeat    time.Duration      `yaml:"heartbeat"`
-	BatchUpdates int                `yaml:"batch_updates"`
-	BatchDelay   time.Duration      `yaml:"batch_delay"`
-	Uploads      int                `yaml:"uploads"`
-	MaxUpdate    int64              `yaml:"max_update"`
-	EpochLife    time.Duration      `yaml:"epoch_life"`
-	Officer      string             `yaml:"officer"`
-	Metrics      daemon.MetricsKeys `yaml:"metrics"`
+	// name in its certificate, which cannot change; CHOIR_NAME overrides it; required
+	Name string `yaml:"name"`
+	// name of the federation; a coordinator that joins may leave it out
+	Cluster string `yaml:"cluster"`
+	// host:port at which nodes, people and other coordinators reach it, which cannot change;
+	// CHOIR_ADDRESS overrides it; required
+	Address string `yaml:"address"`
+	// host:port to listen on, behind NAT or in a container; default: address
+	Listen string `yaml:"listen"`
+	Dir    string `yaml:"dir"`    // directory for keys, log and models, for one process only; required
+	Health string `yaml:"health"` // loopback host:port for /healthz, /readyz and /metrics
+	// raft's timer, 50ms to 10s; a dead leader is noticed after about two
+	Heartbeat time.Duration `yaml:"heartbeat"`
+	// a batch is committed when it has this many updates, 1 to 64
+	BatchUpdates int `yaml:"batch_updates"`
+	// a batch is also committed when its first update has waited this long, 1ms to 10s
+	BatchDelay time.Duration `yaml:"batch_delay"`
+	// number of updates that are verified at once, 1 to 1024; others wait
+	Uploads   int   `yaml:"uploads"`
+	MaxUpdate int64 `yaml:"max_update"` // largest update in bytes, 1 KiB to 1 GiB
+	// age at which the key that updates are encrypted to is replaced, 1m to 720h. It is also replaced
+	// after each job
+	EpochLife time.Duration `yaml:"epoch_life"`
+	// optional, or required: no job of the federation opens a round before an officer approves it.
+	// Only an officer can switch that off again
+	Officer string             `yaml:"officer"`
+	Metrics daemon.MetricsKeys `yaml:"metrics"` // a listener for a Prometheus on another machine
 
 	daemon.LogKeys
 	daemon.UnsealKeys

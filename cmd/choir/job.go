@@ -44,7 +44,8 @@ type jobSubmit struct {
 
 // Help is the text of --help.
 func (jobSubmit) Help() string {
-	return `deploy/local/job.yaml is a job file with comments. Paths in a job file are relative to the file.
+	return `deploy/local/job.yaml is an example, and docs/reference.md explains all keys.
+Paths in a job file are relative to the file.
 
 You can also submit an experiment's file, which choir simulate run tries out. The job takes its
 rounds, its first seed, cohort.nodes as goal, fleet.least as minimum_cohort, fleet.over_selection,

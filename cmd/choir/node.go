@@ -34,7 +34,7 @@ type nodeCommand struct {
 // nodeRun is `choir node [run]`.
 type nodeRun struct {
 	client.ContextFlag
-	Config string `help:"Configuration, YAML. deploy/local/n1.yaml explains the keys. Default: all keys have their defaults." placeholder:"FILE" type:"path"`
+	Config string `help:"Configuration, YAML. docs/reference.md explains the keys. Default: all keys have their defaults." placeholder:"FILE" type:"path"`
 	Join   string `name:"join-file" help:"Enrol with the token in FILE, then run. - reads it from standard input." placeholder:"FILE"`
 }
 
@@ -54,24 +54,38 @@ Example: choir node --join-file n1.token --config n1.yaml`
 
 // nodeFile is a node's configuration.
 type nodeFile struct {
-	Name        string             `yaml:"name"`
-	Dir         string             `yaml:"dir"`
-	HTTP        string             `yaml:"http"`
-	GRPC        string             `yaml:"grpc"`
-	Origins     []string           `yaml:"origins"`
-	Certificate string             `yaml:"certificate"`
-	Key         string             `yaml:"key"`
-	Variant     string             `yaml:"variant"`
-	ServeWorse  bool               `yaml:"serve_worse"`
-	Replies     string             `yaml:"replies"`
-	Hours       string             `yaml:"hours"`
-	Bandwidth   string             `yaml:"bandwidth"`
-	OnlyOnPower bool               `yaml:"only_on_power"`
-	Health      string             `yaml:"health"`
-	Poll        time.Duration      `yaml:"poll"`
-	Metrics     daemon.MetricsKeys `yaml:"metrics"`
-	Policy      node.Policy        `yaml:"policy"`
-	Trainer     node.TrainerConfig `yaml:"trainer"`
+	// name in its certificate, which cannot change; CHOIR_NAME overrides it; default: the host name
+	Name string `yaml:"name"`
+	// directory for keys, data and unfinished work, for one process only; default: choir/node in
+	// XDG_DATA_HOME or ~/.local/share
+	Dir string `yaml:"dir"`
+	// host:port of the prediction server; "" for none. Beyond loopback it needs certificate and key,
+	// and callers need the token from http.token in dir
+	HTTP string `yaml:"http"`
+	GRPC string `yaml:"grpc"` // host:port of the prediction server over gRPC
+	// origins of web pages that may ask for predictions, such as https://shop.example
+	Origins     []string `yaml:"origins"`
+	Certificate string   `yaml:"certificate"` // PEM file with the prediction server's TLS certificate
+	Key         string   `yaml:"key"`         // PEM file with that certificate's key, mode 0600
+	// variant to serve: float32, int8, pruned-int8, student or student-int8. If a release lacks it,
+	// the node serves int8, then float32
+	Variant string `yaml:"variant"`
+	// serve a release even if it does clearly worse on this node's validation rows
+	ServeWorse bool `yaml:"serve_worse"`
+	// YAML file with your own reply text for each class; "" is for answers without a class
+	Replies string `yaml:"replies"`
+	Hours   string `yaml:"hours"` // local hours in which the node trains, such as 22-6; default: all
+	// limit on traffic with coordinators in each direction, at least 32kbit/s; default: no limit
+	Bandwidth   string `yaml:"bandwidth"`
+	OnlyOnPower bool   `yaml:"only_on_power"` // train only while the machine is not on battery
+	Health      string `yaml:"health"`        // loopback host:port for /healthz, /readyz and /metrics
+	// how long one poll waits for work at a coordinator, 100ms to 30s
+	Poll    time.Duration      `yaml:"poll"`
+	Metrics daemon.MetricsKeys `yaml:"metrics"` // a listener for a Prometheus on another machine
+	// which jobs the node takes part in; see docs/privacy.md
+	Policy node.Policy `yaml:"policy"`
+	// your program that trains external models; see docs/trainer.md
+	Trainer node.TrainerConfig `yaml:"trainer"`
 
 	daemon.LogKeys
 	daemon.UnsealKeys

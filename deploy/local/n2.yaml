@@ -1,22 +1,21 @@
-# Node 2 of three on one machine. Paths lie relative to this file.
+# Node 2 of three on one machine. Paths are relative to this file. docs/reference.md explains all keys.
 #
 #   choir node --join-file n2.token --config n2.yaml   once: enrols it with a token, then runs
 #   choir node --config n2.yaml                        from then on
 
-# Name of this node in the federation; it stands in its certificate and cannot change. Default: the machine's.
+# Name of this node in the federation; it is in its certificate and cannot change. Default: the machine's.
 name: n2
 
 # Directory for keys, data and unfinished work. Only one process may use it.
 dir: n2
 
-# Prediction server (Open Inference Protocol). On loopback it is open to this machine; on any other address it wants
-# certificate and key below, and callers the bearer token in http.token in dir. "" means none.
+# Prediction server (Open Inference Protocol). On loopback it is open to this machine; any other address needs the keys
+# certificate and key, and callers need the bearer token in http.token in dir. "" means none.
 http: 127.0.0.1:8081
 
 # Loopback listener for /healthz, /readyz and /metrics. Leave it out to have none.
 health: 127.0.0.1:9202
 
-# Log on standard error: text or json; debug, info, warn or error. SIGHUP takes over a new level.
+# Log on standard error: text or json; debug, info, warn or error. SIGHUP applies a new level.
 log: text
 level: info
-

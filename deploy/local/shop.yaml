@@ -1,4 +1,4 @@
-# Sessions of the made-up shop: does a visit end in a purchase?
+# Sessions of the synthetic shop: does a visit end in a purchase?
 name: shop
 unit: session        # what one row is about, and so the unit of privacy
 label: purchase      # what is predicted: a boolean column

@@ -33,12 +33,13 @@ type Config struct {
 	Command []string `json:"command,omitempty" yaml:"command"` // program and arguments
 	// Unix socket on which a trainer listens, with a process for each connection
 	Socket string `json:"socket,omitempty" yaml:"socket"`
-	// working directory of the command; usually that of the configuration
+	// working directory of the command; default: that of the configuration file
 	Dir string `json:"dir,omitempty" yaml:"dir"`
-	// directory for the models that both sides read and write; usually a temporary one, or the node's
+	// directory for the model files that both sides read and write; default: a temporary one, or the
+	// node's
 	Files string   `json:"files,omitempty" yaml:"files"`
 	Env   []string `json:"env,omitempty" yaml:"env"` // further variables of the command, as NAME=VALUE
-	// on a node: trainers that take this one's place for the models of these names
+	// on a node: trainers for single models, by the model's name
 	Models map[string]Config `json:"models,omitempty" yaml:"models"`
 }
 

@@ -10,16 +10,23 @@ import (
 // Options describe a file of rows in words, as configuration files and flags do. See CSV for their
 // meaning.
 type Options struct {
-	// csv, jsonl or text; empty to detect it
-	Format    string `json:"format,omitempty" yaml:"format"`
-	Separator string `json:"separator,omitempty" yaml:"separator"` // one character, or tab
-	Numbers   string `json:"numbers,omitempty" yaml:"numbers"`
-	Dates     string `json:"dates,omitempty" yaml:"dates"`
-	Missing   string `json:"missing,omitempty" yaml:"missing"`
-	Positive  string `json:"positive,omitempty" yaml:"positive"`
-	Encoding  string `json:"encoding,omitempty" yaml:"encoding"`
-	SkipBad   int    `json:"skip_bad,omitempty" yaml:"skip_bad"`
-	Zone      string `json:"zone,omitempty" yaml:"zone"`
+	Format string `json:"format,omitempty" yaml:"format"` // csv, jsonl or text; default: detected
+	// between columns: one character, or tab; default: detected
+	Separator string `json:"separator,omitempty" yaml:"separator"`
+	// how 1249.5 is written: "1249.5", "1249,5", "1,249.5" or "1.249,5"; default: only unambiguous
+	// numbers
+	Numbers string `json:"numbers,omitempty" yaml:"numbers"`
+	// whether 03/04/2026 is day-first or month-first; default: only dates that begin with the year
+	Dates string `json:"dates,omitempty" yaml:"dates"`
+	// words for a missing value, separated by commas; default: NA, NULL and the like
+	Missing string `json:"missing,omitempty" yaml:"missing"`
+	// the word for true in a boolean label; default: true, yes, 1 and the like
+	Positive string `json:"positive,omitempty" yaml:"positive"`
+	// utf-8, utf-16 or windows-1252; default: UTF-8, or UTF-16 if detected
+	Encoding string `json:"encoding,omitempty" yaml:"encoding"`
+	SkipBad  int    `json:"skip_bad,omitempty" yaml:"skip_bad"` // most bad rows to skip
+	// time zone, or offset such as +08:00, of dates that name none; default: UTC
+	Zone string `json:"zone,omitempty" yaml:"zone"`
 }
 
 // How converts the options. Its error names the first invalid one.

@@ -24,8 +24,8 @@ import (
 
 // LogKeys are the configuration keys for the log, which goes to standard error.
 type LogKeys struct {
-	Log   string `yaml:"log"`   // text or json
-	Level string `yaml:"level"` // debug, info, warn or error
+	Log   string `yaml:"log"`   // format of the log on standard error: text or json
+	Level string `yaml:"level"` // log level: debug, info, warn or error; SIGHUP applies a change
 }
 
 // DefaultLog logs text for people.
@@ -61,10 +61,12 @@ func (k LogKeys) Check() error {
 
 // MetricsKeys are the section metrics of a configuration, for collectors on other machines.
 type MetricsKeys struct {
-	Listen      string `yaml:"listen"`
-	TokenFile   string `yaml:"token_file"`
+	Listen string `yaml:"listen"` // host:port that serves only /metrics
+	// file with the bearer token that callers must send: mode 0600, at least 16 characters
+	TokenFile string `yaml:"token_file"`
+	// PEM file with a TLS certificate; without TLS the network can read the token
 	Certificate string `yaml:"certificate"`
-	Key         string `yaml:"key"`
+	Key         string `yaml:"key"` // PEM file with that certificate's key, mode 0600
 }
 
 // Files are the paths in it.

@@ -18,8 +18,13 @@ import (
 
 // UnsealKeys are the configuration keys that say how a daemon opens the keys in its directory.
 type UnsealKeys struct {
-	Unseal           string `yaml:"unseal"`
-	PassphraseFile   string `yaml:"passphrase_file"`
+	// what opens the keys in dir at a start: file, systemd-credential or passphrase. Run the command
+	// reseal after a change; see docs/operations.md#what-opens-the-keys
+	Unseal string `yaml:"unseal"`
+	// for passphrase: a file of mode 0600 whose first line is the passphrase; default: ask on the
+	// terminal
+	PassphraseFile string `yaml:"passphrase_file"`
+	// for systemd-credential: the name under which the unit loads it; default: choir-unseal
 	UnsealCredential string `yaml:"unseal_credential"`
 }
 

@@ -57,7 +57,7 @@ func readExperimentJob(path, key string, refused error, talk io.Writer) (j File,
 
 // experimentToJob turns an experiment into a job.
 func experimentToJob(x *simulate.Experiment) (File, error) {
-	j := defaults()
+	j := Defaults()
 	j.Name, j.Schema = x.Name, x.Data.Schema
 	j.Settings = fedavg.Settings{Architecture: x.Architecture, Local: x.Local, Strategy: x.Strategy,
 		Robust: x.Robust, Compression: x.Compression, Privacy: x.Privacy, Head: x.Head}

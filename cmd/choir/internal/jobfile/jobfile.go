@@ -31,49 +31,77 @@ type Overrides struct {
 	Public string `help:"Rows that coordinators may see, for feddf and fltrust, in place of public in the file." placeholder:"FILE" type:"path"`
 }
 
-// File is a job's file. deploy/local/job.yaml explains each key. The embedded sections are the same
-// as in experiments.
+// File is a job's file. The embedded sections are the same as in experiments. The fields' comments
+// become docs/reference.md.
 type File struct {
-	Name   string `yaml:"name"`
-	Model  string `yaml:"model"`
+	Name  string `yaml:"name"`  // name of the job: letters, digits, '.', '_' and '-'; required
+	Model string `yaml:"model"` // name under which releases appear; default: the job's name
+	// schema file; see docs/data.md#schema. Nodes need this schema, or one that has grown from it.
+	// Only an external model may have none
 	Schema string `yaml:"schema"`
-	Rounds uint64 `yaml:"rounds"`
+	Rounds uint64 `yaml:"rounds"` // number of training rounds
 
 	fedavg.Settings
 
-	WeightCap       int64          `yaml:"weight_cap"`
-	MinimumCohort   uint32         `yaml:"minimum_cohort"`
-	MinimumExamples int64          `yaml:"minimum_examples"`
-	Goal            uint32         `yaml:"goal"`
-	OverSelection   uint32         `yaml:"over_selection_percent"`
-	Where           string         `yaml:"where"`
-	Duration        *time.Duration `yaml:"duration"` // nil: attempts fit the fleet
-	Wait            time.Duration  `yaml:"wait"`
-	MaxAttempts     uint32         `yaml:"max_attempts"`
-	Seed            uint64         `yaml:"seed"`
-	BudgetRounds    uint32         `yaml:"budget_rounds"`
-	StopEarly       stopEarly      `yaml:"stop_early"`
-	Every           time.Duration  `yaml:"every"`
-	Publish         string         `yaml:"publish"`
-	Release         string         `yaml:"release"`
-	Canary          cli.Percent    `yaml:"canary"`
-	Purpose         string         `yaml:"purpose"`
-	Start           string         `yaml:"start"`
-	Unseen          string         `yaml:"unseen"`
-	Alert           float64        `yaml:"alert"`
-	Unsure          float64        `yaml:"unsure"`
-	Validation      string         `yaml:"validation"`
-	Public          string         `yaml:"public"`
-	Read            data.Options   `yaml:"read"`
+	WeightCap int64 `yaml:"weight_cap"` // most examples that one node's update may count for
+	// fewest updates that may make a model; with fewer, the round is tried again
+	MinimumCohort   uint32 `yaml:"minimum_cohort"`
+	MinimumExamples int64  `yaml:"minimum_examples"` // a node with fewer training examples declines
+	// number of updates that a round wants; 0 means one from every eligible node
+	Goal uint32 `yaml:"goal"`
+	// how many more nodes than the goal are invited, in percent
+	OverSelection uint32 `yaml:"over_selection_percent"`
+	// invite only nodes whose token had these labels, such as "region in [1, 2] and tier = gold";
+	// default: all nodes
+	Where string `yaml:"where"`
+	// hard limit on one attempt at a round, 100ms to 168h; default: up to 2h while nodes make progress
+	Duration *time.Duration `yaml:"duration"`
+	// how long a round that has enough nodes waits for others that are expected
+	Wait        time.Duration `yaml:"wait"`
+	MaxAttempts uint32        `yaml:"max_attempts"` // attempts at one round before the job fails
+	// random seed; the same seed gives the same model, except for the noise of differential privacy
+	Seed uint64 `yaml:"seed"`
+	// most training rounds that a node may take part in; 0 means no limit
+	BudgetRounds uint32    `yaml:"budget_rounds"`
+	StopEarly    stopEarly `yaml:"stop_early"` // early stopping
+	// train again this long after each release, such as 24h; 0 trains once. See
+	// docs/operations.md#recurring-jobs
+	Every   time.Duration `yaml:"every"`
+	Publish string        `yaml:"publish"` // none ends the job after its last round, without a release
+	Release string        `yaml:"release"` // which round's model is released: last or best
+	// share of the nodes that get a release first, such as 10%; 0% gives it to all at once
+	Canary cli.Percent `yaml:"canary"`
+	// why the job runs, for the officer who approves it and for the audit report
+	Purpose string `yaml:"purpose"`
+	// release to continue from, with the same schema and architecture: purchase for the newest, or
+	// purchase@3. With 0 rounds it is released as it is
+	Start string `yaml:"start"`
+	// what predictions do with an unknown category or a number out of range: answer takes it as
+	// missing or as the nearest bound; refuse makes it an error
+	Unseen string `yaml:"unseen"`
+	// for a yes-or-no label: an answer with at least this probability is an alert; 0 means no alerts
+	Alert float64 `yaml:"alert"`
+	// for several classes: confidence threshold below which an answer names no class
+	Unsure float64 `yaml:"unsure"`
+	// file of public rows on which variants are evaluated; default: the nodes' validation splits
+	Validation string `yaml:"validation"`
+	// file of rows that coordinators may see. feddf distils on them, fltrust trains on them, and
+	// students of texts and images learn from them
+	Public string `yaml:"public"`
+	// how the files validation and public are written, where choir cannot detect it
+	Read data.Options `yaml:"read"`
 	variants
-	Protocol       uint32        `yaml:"protocol"`
+	Protocol uint32 `yaml:"protocol"` // oldest protocol that a node must speak; 0 means any
+	// without a goal: percentage of the active nodes that must be present for a round to open
 	PresentPercent uint32        `yaml:"present_percent"`
-	Seen           time.Duration `yaml:"seen"`
-	KeepModels     uint32        `yaml:"keep_models"`
+	Seen           time.Duration `yaml:"seen"` // nodes seen within this time count as active
+	// number of past rounds whose models stay on the coordinators
+	KeepModels uint32 `yaml:"keep_models"`
 }
 
 // stopEarly ends the training when it no longer improves.
 type stopEarly struct {
+	// training ends after this many rounds in a row without a better model; 0 means never
 	Patience uint32 `yaml:"patience"`
 }
 
@@ -87,8 +115,8 @@ const defaultUnseen = "answer"
 // usualDuration is how long a job without a duration waits for nodes that show no progress.
 const usualDuration = 30 * time.Second
 
-// defaults is the job of an empty file. It trains with federated averaging.
-func defaults() File {
+// Defaults is the job of an empty file. It trains with federated averaging.
+func Defaults() File {
 	return File{
 		Rounds: 20, WeightCap: 1 << 20, MinimumCohort: 2,
 		Wait: 20 * time.Second, MaxAttempts: 5,
@@ -133,7 +161,7 @@ type Submission struct {
 // Read reads a job's file or an experiment's, and the files that it names. Their paths are relative
 // to it, except for given, which replaces them. It prints notes to talk.
 func Read(path string, given Overrides, talk io.Writer) (*Submission, error) {
-	j := defaults()
+	j := Defaults()
 	err := yamlfile.Read(path, &j)
 	key := experimentKey(err)
 	if key != "" {
@@ -177,7 +205,7 @@ func (j *File) submission(path string, talk io.Writer) (_ *Submission, err error
 		j.Architecture = model.UsualFor(schema)
 	}
 	if j.Recommend == model.RecommendCounts && j.Rounds > 1 {
-		if j.Rounds != defaults().Rounds {
+		if j.Rounds != Defaults().Rounds {
 			fmt.Fprintf(talk, "%s: counts need one round, so the job has 1 and not %d\n", path, j.Rounds)
 		}
 		j.Rounds = 1

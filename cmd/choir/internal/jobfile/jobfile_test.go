@@ -5,8 +5,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"reflect"
-	"slices"
 	"strings"
 	"testing"
 
@@ -157,46 +155,11 @@ func FuzzDecode(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		j := defaults()
+		j := Defaults()
 		_ = yamlfile.Decode("f.yaml", b, &j) // it must come back
 		var s data.Schema
 		_ = yamlfile.Decode("f.yaml", b, &s)
 	})
-}
-
-// The comments in deploy/local/job.yaml show the default values, and the file has every key of a
-// job.
-func TestJobFileShowsItsDefaults(t *testing.T) {
-	text, err := os.ReadFile(filepath.Join("..", "..", "..", "..", "deploy", "local", "job.yaml"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	explained := map[string]bool{}
-	examples := []string{"where", "validation", "public", "quantiles", "recency", "duration"} // no defaults
-	var switched []string
-	for line := range strings.Lines(string(text)) {
-		key, _, ok := strings.Cut(strings.TrimPrefix(line, "# "), ":")
-		if !ok || strings.ContainsAny(key, " ") {
-			continue
-		}
-		explained[key] = true
-		if strings.HasPrefix(line, "# ") && !slices.Contains(examples, key) {
-			switched = append(switched, strings.TrimPrefix(line, "# "))
-		}
-	}
-	for _, key := range yamlfile.Keys(reflect.TypeFor[File]()) {
-		if !explained[key] {
-			t.Errorf("job.yaml does not explain %s", key)
-		}
-	}
-	j := defaults()
-	want := j
-	if err := yamlfile.Decode("job.yaml", []byte(strings.Join(switched, "")), &j); err != nil {
-		t.Fatal(err)
-	}
-	if !reflect.DeepEqual(j, want) {
-		t.Errorf("job.yaml shows %+v\nthe defaults are %+v", j, want)
-	}
 }
 
 func TestParseWhere(t *testing.T) {

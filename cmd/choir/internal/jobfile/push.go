@@ -29,7 +29,7 @@ func (p *Pushed) Job() (req *choirv1.SubmitJobRequest, file []byte, err error) {
 	if file, err = p.Model.Encode(); err != nil {
 		return nil, nil, err
 	}
-	j, network := defaults(), p.Model.Network.Spec()
+	j, network := Defaults(), p.Model.Network.Spec()
 	j.Model, j.Rounds, j.Canary, j.Prune = p.Name, 0, p.Canary, p.Prune
 	j.Architecture = model.Architecture{Layers: network.Layers, Loss: network.Loss}
 	j.Unseen, j.Alert, j.Unsure = p.Model.Unseen, p.Model.Alert, p.Model.Unsure

@@ -15,16 +15,24 @@ import (
 // variants are the keys that say in which forms a job releases its model, and how good they must
 // be.
 type variants struct {
-	GateInt8           float64            `yaml:"gate_int8"`
-	Prune              cli.Percent        `yaml:"prune"`
-	GatePruned         float64            `yaml:"gate_pruned"`
-	GateStudent        float64            `yaml:"gate_student"`
-	Student            model.Architecture `yaml:"student"`
-	StudentHidden      uint32             `yaml:"student_hidden"`
-	StudentRows        uint32             `yaml:"student_rows"`
-	StudentTemperature float64            `yaml:"student_temperature"`
-	StudentEpochs      uint32             `yaml:"student_epochs"`
-	// nil: usualStudentRate or the job's own
+	// how much int8 quantisation may lose against float32: in AUC, accuracy or NDCG, or as a share of
+	// the RMSE. A variant that loses more is not published
+	GateInt8 float64 `yaml:"gate_int8"`
+	// share of the weights that the variant pruned-int8 lacks, such as 50%; 0% makes no such variant
+	Prune       cli.Percent `yaml:"prune"`
+	GatePruned  float64     `yaml:"gate_pruned"`  // as gate_int8, for pruned-int8
+	GateStudent float64     `yaml:"gate_student"` // as gate_int8, for the students
+	// architecture of the student, a smaller network that is distilled from the model. It learns from
+	// synthetic rows; for texts, histories and images it needs public rows
+	Student model.Architecture `yaml:"student"`
+	// width of the student if the key student is absent; 0 means half of the model's
+	StudentHidden uint32 `yaml:"student_hidden"`
+	StudentRows   uint32 `yaml:"student_rows"` // number of synthetic rows that the student learns from
+	// temperature of the distillation
+	StudentTemperature float64 `yaml:"student_temperature"`
+	StudentEpochs      uint32  `yaml:"student_epochs"` // passes of the student over its rows
+	// the student's learning rate. A student that reads ids, texts or images uses local.learning_rate
+	// unless this is changed
 	StudentRate float64 `yaml:"student_rate"`
 }
 

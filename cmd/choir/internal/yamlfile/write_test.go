@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/fedavg"
 	"choir.example/simulate"
 	"choir.example/simulate/partition"
 )
@@ -110,7 +111,7 @@ func TestSet(t *testing.T) {
 	}
 }
 
-// The experiment in docs/simulate.md is valid and has every key.
+// The experiment in docs/simulate.md is valid, and has every key that docs/reference.md lacks.
 func TestDocsExplainExperimentKeys(t *testing.T) {
 	doc, err := os.ReadFile(filepath.Join("..", "..", "..", "..", "docs", "simulate.md"))
 	if err != nil {
@@ -126,8 +127,12 @@ func TestDocsExplainExperimentKeys(t *testing.T) {
 	if err := w.decode([]byte(text), &x); err != nil {
 		t.Fatal(err)
 	}
+	shared := append(Keys(reflect.TypeFor[fedavg.Settings]()), "trainer")
 	var missing func(key string, v reflect.Value)
 	missing = func(key string, v reflect.Value) {
+		if slices.Contains(shared, key) {
+			return
+		}
 		if _, there := w.lines[key]; !there && key != "" {
 			t.Errorf("docs/simulate.md does not show %s", key)
 		}
