@@ -202,7 +202,8 @@ func demoRuns(t *testing.T, choir ...string) {
 	}
 }
 
-// stranger runs the commands of docs/install.md in a directory with the examples, on free ports.
+// stranger runs docs/quickstart.md up to its first prediction, in a directory with the examples, on
+// free ports. The rest of the page needs curl.
 func stranger(t *testing.T, examples, dir string, shell []string, before string) {
 	t.Helper()
 	s := &site{t: t, ports: map[string]string{}}
@@ -216,7 +217,8 @@ func stranger(t *testing.T, examples, dir string, shell []string, before string)
 		}
 	}
 	script := "set -eu\n" + before + "\n"
-	for _, m := range block.FindAllStringSubmatch(read(t, "../docs/install.md"), -1) {
+	page, _, _ := strings.Cut(read(t, "../docs/quickstart.md"), "\n## Ask over HTTP")
+	for _, m := range block.FindAllStringSubmatch(page, -1) {
 		script += m[1]
 	}
 	p := spawn(t, "stranger", dir, []string{"PATH=" + os.Getenv("PATH"), "HOME=/home"},
@@ -229,7 +231,7 @@ func stranger(t *testing.T, examples, dir string, shell []string, before string)
 	}
 }
 
-// With nothing but the package and a shell, docs/install.md leads to a prediction.
+// With nothing but the package and a shell, the quickstart leads to a prediction.
 func TestReleasePackageLeadsToPrediction(t *testing.T) {
 	t.Parallel()
 	root := installedPackage(t)
@@ -255,7 +257,7 @@ func TestReleaseImage(t *testing.T) {
 	demoRuns(t, "chroot", "--userspec=65532:65532", root, "/choir")
 }
 
-// With nothing but the image, docs/install.md leads to a prediction, too.
+// With nothing but the image, the quickstart leads to a prediction, too.
 func TestReleaseImageLeadsToPrediction(t *testing.T) {
 	t.Parallel()
 	_, _, root := releasedImage(t)
