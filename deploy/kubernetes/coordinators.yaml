@@ -2,13 +2,14 @@
 #
 #   kubectl apply -f deploy/kubernetes/coordinators.yaml
 #
-# and says what to do about backups, upgrades and lost volumes. The federation's root key is never in the cluster.
+# and says what to do about backups, upgrades and lost volumes. No pod gets the federation's root key.
+# The Secret root-key holds a backup of it, encrypted with a passphrase that stays out of the cluster.
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: coordinator
 data:
-  # One file for all of them; CHOIR_NAME and CHOIR_ADDRESS below are what differs. deploy/local/c1.yaml explains all keys.
+  # One file for all of them; CHOIR_NAME and CHOIR_ADDRESS below are what differs. docs/reference.md explains all keys.
   coordinator.yaml: |
     cluster: shop
     listen: 0.0.0.0:7101

@@ -4,13 +4,13 @@
 #   kubectl label node MACHINE choir.example/edge=true
 #   kubectl apply -f deploy/kubernetes/nodes.yaml
 #
-# Keys and private data lie in /var/lib/choir on the machine. They outlive the pod, and so does the membership.
+# Keys and private data are in /var/lib/choir on the machine. They outlive the pod, and so does the membership.
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: node
 data:
-  # One file for all of them; CHOIR_NAME below is what differs. deploy/local/n1.yaml explains all keys.
+  # One file for all of them; CHOIR_NAME below is what differs. docs/reference.md explains all keys.
   node.yaml: |
     dir: /var/lib/choir/node
     http: 127.0.0.1:8080
@@ -38,7 +38,7 @@ spec:
       nodeSelector:
         choir.example/edge: "true"
       # The machine's own network: its programs ask for predictions at 127.0.0.1:8080, which nobody else reaches. A NetworkPolicy
-      # has no say there, and none is needed: a node dials out, to the coordinators, and listens on loopback alone.
+      # does not apply there, and none is needed: a node dials out, to the coordinators, and listens on loopback alone.
       hostNetwork: true
       dnsPolicy: ClusterFirstWithHostNet
       automountServiceAccountToken: false

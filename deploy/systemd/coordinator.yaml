@@ -1,6 +1,6 @@
-# The coordinator of this machine. All keys are explained in deploy/local/c1.yaml.
+# The coordinator of this machine. docs/reference.md explains all keys.
 
-# Name of this coordinator: another one on each machine. It stands in its certificate and cannot change.
+# Name of this coordinator: another one on each machine. It is in its certificate and cannot change.
 name: c1
 
 # Name of the federation that it founds. One that joins has the same, or none.

@@ -1,6 +1,6 @@
-# The node of this machine. All keys are explained in deploy/local/n1.yaml.
+# The node of this machine. docs/reference.md explains all keys.
 
-# Name of this node in the federation. It stands in its certificate and cannot change. Left out: the machine's.
+# Name of this node in the federation. It is in its certificate and cannot change. Left out: the machine's.
 # name: n1
 
 # Keys, data and unfinished work.

@@ -2,12 +2,12 @@
 #
 #   choir job submit job.yaml ; choir job watch risk
 #
-# deploy/local/job.yaml explains all keys.
+# docs/reference.md explains all keys.
 name: risk
 schema: schema.yaml
 minimum_cohort: 2     # the fewest updates that may make a model
 architecture: {name: mlp, hidden: [32]}
 local: {epochs: 1, batch: 16}
 rounds: 30
-alert: 0.3            # from this probability on the answer has an alert
-gate_student: 0.05    # students learn from made-up rows, which do not show how columns belong together
+alert: 0.3            # an answer with at least this probability is an alert
+gate_student: 0.05    # students learn from synthetic rows, which lack the correlations between columns
