@@ -124,6 +124,7 @@ chosen() { # whether a row has one of the words
 }
 
 printf '%s, %d turns, kernels of OpenBLAS: %s\n' "$(sed -n 's/^model name[^:]*: //p' /proc/cpuinfo | head -n 1)" "$turns" "$OPENBLAS_CORETYPE"
+for rival in numpy torch; do "$python" -c "import $rival; print('$rival', $rival.__version__)" 2>/dev/null; done
 printf '%-30s %-12s %14s %14s %7s %6s\n' row rival ours theirs ratio goal
 missed=0
 while read -r name goal rival arguments; do
