@@ -82,7 +82,7 @@ spec:
       containers:
         - name: choir
           image: choir # as your registry calls it, with a tag
-          # The same at each start: one that is a member goes on where it was, whether its token is there or not.
+          # The same at each start: a coordinator that has joined resumes, with or without its token.
           args: [coordinator, --join, /run/choir/$(CHOIR_NAME).token, --config, /etc/choir/coordinator.yaml]
           env:
             - name: CHOIR_NAME

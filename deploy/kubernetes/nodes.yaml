@@ -74,7 +74,7 @@ spec:
       containers:
         - name: choir
           image: choir # as your registry calls it, with a tag
-          # The same at each start: one that is a member goes on where it was, whether the token is there or not.
+          # The same at each start: a node that has enrolled resumes, with or without the token.
           args: [node, --join-file, /run/choir/node.token, --config, /etc/choir/node.yaml]
           env:
             - name: CHOIR_NAME

@@ -10,10 +10,10 @@
 #   kubectl apply -f deploy/kubernetes/sweep.yaml
 #   for end in complete failed; do kubectl wait --for=condition=$end --timeout=24h job/choir-sweep & done; wait -n; kill $(jobs -p)
 #
-# Afterwards `choir simulate report DIR` on the volume's directory shows all of it. A pod that is started again skips what
-# was finished and goes on with what was stopped. If a share fails four times, as with a cell that diverges, the others still
-# run, and the job ends with the condition Failed in place of Complete: kubectl get job says so. Results differ between kinds of processors in the last digits, and the
-# models' digests with them: keep the pods on one kind where that matters (nodeSelector), or set CHOIR_KERNEL=go.
+# Afterwards `choir simulate report DIR` on the volume's directory shows all of it. A restarted pod skips finished
+# cells, and resumes interrupted ones from their checkpoints. If a share fails four times, as with a cell that diverges, the
+# others still run, and the job ends as Failed. Results differ between kinds of processors in the last digits, and so do the
+# models' digests. Where that matters, keep the pods on one kind (nodeSelector), or set CHOIR_KERNEL=go.
 apiVersion: batch/v1
 kind: Job
 metadata:

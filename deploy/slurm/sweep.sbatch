@@ -13,12 +13,11 @@
 #   sbatch deploy/slurm/sweep.sbatch
 #   choir simulate report "$HOME/choir-rates"      # at any time: what is finished so far
 #
-# Slurm itself requeues a job whose machine fails or that makes room for another; one that ran out of time or memory, or of
-# which a cell diverged, has failed: submit the array again, as it was or with more or fewer tasks (--array=0-15), but without
-# gaps: choir refuses --array=0,1,3, whose tasks would not know which shares are theirs. Either way what was finished is skipped
-# and what was stopped goes on, to the same models. The page in the directory is that of the share that wrote last, until
-# choir simulate report makes one of all.
-# choir must be in the PATH, and the directory one that all machines of the cluster see.
+# Slurm requeues a job whose machine fails or that is preempted. A job fails if it runs out of time or memory, or if a cell
+# diverges. Then submit the array again, with any number of tasks (--array=0-15) but without gaps: choir refuses
+# --array=0,1,3. Finished cells are skipped, and interrupted ones resume from their checkpoints to the same models.
+# The page in the directory shows the share that wrote last, until choir simulate report makes one of all shares.
+# choir must be in the PATH, and all machines of the cluster must see the directory.
 
 set -euo pipefail
 out=${CHOIR_OUT:-$HOME/choir-rates}
