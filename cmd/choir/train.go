@@ -128,6 +128,9 @@ func (c *trainCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		fmt.Fprintln(t.Err,
 			"the model is no better than guessing: try another --rate, an --optimiser such as adam, or more --epochs")
 	}
+	if done.WorseThanMean() {
+		fmt.Fprintln(t.Err, worseThanMean)
+	}
 	r := &trained{
 		Data: c.Data, Model: c.Model, Examples: set.Train.Len(), Parameters: network.Size(),
 		Optimiser: how.Optimiser.Kind, Rate: how.Rate, Batch: c.Batch, Epochs: c.Epochs,

@@ -3,6 +3,7 @@ package central
 import (
 	"encoding/json"
 	"errors"
+	"slices"
 
 	"choir.example/model"
 	"choir.example/model/data"
@@ -44,6 +45,16 @@ func (s *Set) ByChance(done *Result) bool {
 		}
 	}
 	return !model.ChanceOf(of.Y, of.Classes).Beaten(figures["accuracy"], figures["log_loss"], auc)
+}
+
+// WorseThanMean reports whether a model of a number has an R² below 0. Like ByChance it goes by the
+// test part, if there is one.
+func (r *Result) WorseThanMean() bool {
+	m := r.Test
+	if len(m) == 0 {
+		m = r.Validation
+	}
+	return slices.ContainsFunc(m, func(x Metric) bool { return x.Name == "r2" && x.Value < 0 })
 }
 
 // measure computes the figures of a part: ranking, numbers with a squared error, or what the
