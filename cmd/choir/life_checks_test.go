@@ -140,7 +140,8 @@ func (l *life) settle() {
 	}
 }
 
-// listJobs reports whether a job is at work. One that waits says for what.
+// listJobs reports whether a job is at work. One that waits says for what, and that is no approval
+// which it has.
 func (l *life) listJobs() (busy bool) {
 	var list struct{ Jobs []lifeJobState }
 	l.read(&list, (&jobList{l.flags()}).Run)
@@ -151,7 +152,11 @@ func (l *life) listJobs() (busy bool) {
 			l.tell("   job %s is %s: %s", j.Name, j.State, j.Reason)
 			l.counts["jobs "+j.State]++
 		}
-		busy = busy || (j.State == "running" || j.State == "queued") && j.Reason == ""
+		excused := j.Reason != ""
+		if strings.Contains(j.Reason, "waits for an officer") {
+			excused = l.decisions[j.Name] != "approve"
+		}
+		busy = busy || (j.State == "running" || j.State == "queued") && !excused
 	}
 	return busy
 }
@@ -365,10 +370,16 @@ func (l *life) checkRows(s *lifeShop) {
 		return
 	}
 	rows := []*rawRow{s.nextPurchase(s.train[0].customer), s.nextPurchase(s.train[len(s.train)-1].customer)}
+	if s.erased != nil {
+		rows = append(rows, s.nextPurchase(s.erased.customer))
+	}
 	_, want := l.ask(s, rows, false)
-	if _, got := l.ask(s, rows, true); !reflect.DeepEqual(got, want) {
-		l.failf(ruleCustomer, "%s answers %v and %v for %+v and %+v, want %v and %v", s.name, got[0]["items"],
-			got[1]["items"], *rows[0], *rows[1], want[0]["items"], want[1]["items"])
+	_, got := l.ask(s, rows, true)
+	for i, r := range rows {
+		if !reflect.DeepEqual(got[i], want[i]) {
+			l.failf(ruleCustomer, "%s answers %v for customer %d, who bought %v; want %v", s.name,
+				got[i]["items"], r.customer, r.history, want[i]["items"])
+		}
 	}
 }
 

@@ -65,6 +65,13 @@ type lifeShop struct {
 	knows             string // address of a coordinator
 	growth            int    // of its schema
 	train, validation []*rawRow
+	imports           []lifeImport // of training rows
+	erased            *rawRow      // a row of the last deleted import, or nil
+}
+
+type lifeImport struct {
+	id   string
+	rows []*rawRow
 }
 
 func newLife(t *testing.T, seed uint64) *life {
@@ -271,7 +278,7 @@ func (l *life) writeSchema() {
 }
 
 // setSchema gives a shop the newest schema. A running node has no control socket here, so this and
-// importRows call its store.
+// the steps that import and delete rows call its store.
 func (l *life) setSchema(s *lifeShop) {
 	s.growth = l.growth()
 	path := l.path(fmt.Sprintf("schema-%d.yaml", s.growth))
@@ -286,15 +293,17 @@ func (l *life) setSchema(s *lifeShop) {
 
 func (l *life) importRows(s *lifeShop, part store.Part, n int, wrong bool) {
 	rows, text := l.drawRows(n, s.growth, wrong)
+	var done store.Imported
+	var err error
 	if s.node == nil {
-		l.choir("data import --config ./%s.yaml --part %s %s", s.name, part, l.write("rows.csv", "%s", text))
+		err = json.Unmarshal([]byte(l.choir("data import --config ./%s.yaml --part %s -o json %s", s.name,
+			part, l.write("rows.csv", "%s", text))), &done)
 	} else {
-		_, err := s.node.Store().Import(l.t.Context(), strings.NewReader(text),
+		done, err = s.node.Store().Import(l.t.Context(), strings.NewReader(text),
 			store.Source{Name: "rows.csv", Part: part})
-		l.must(err)
 	}
-	if part == store.Train {
-		s.train = append(s.train, rows...)
+	if l.must(err); part == store.Train {
+		s.train, s.imports = append(s.train, rows...), append(s.imports, lifeImport{done.Import.ID, rows})
 	} else {
 		s.validation = append(s.validation, rows...)
 	}

@@ -27,6 +27,7 @@ var lifeOperations = []lifeOperation{
 	{"recur", 3, func(l *life) bool { return l.submit("every: 3m" + pick(l, "", "", "\ncanary: 50%")) }},
 	{"wait", 4, (*life).wait},
 	{"import", 3, (*life).importSome},
+	{"delete an import", 1, (*life).deleteImport},
 	{"grow the schema", 3, (*life).grow},
 	{"push", 3, (*life).push},
 	{"promote", 2, (*life).promote},
@@ -34,14 +35,21 @@ var lifeOperations = []lifeOperation{
 	{"delete a release", 1, (*life).deleteRelease},
 	{"control a job", 2, (*life).controlJob},
 	{"require an officer", 1, (*life).requireOfficer},
-	{"approve", 3, func(l *life) bool { return l.decide("approve", l.someJob()) }},
-	{"halt", 2, func(l *life) bool { return l.decide("halt", l.someJob()) }},
+	{"approve", 2, func(l *life) bool { return l.decide("approve", l.someJob()) }},
+	{"halt", 2, func(l *life) bool {
+		return l.decide("halt", cmp.Or(pick(l, "", pick(l, l.releases...).Job), l.someJob()))
+	}},
 	{"give feedback", 2, (*life).feedback},
 	{"switch a node", 3, (*life).switchNode},
 	{"slow and cut a line", 1, (*life).slowLine},
 	{"replace the coordinator", 1, (*life).replaceCoordinator},
 	{"back up", 2, (*life).backUp},
 	{"restore", 1, (*life).restore},
+}
+
+func operationNamed(name string) lifeOperation {
+	return lifeOperations[slices.IndexFunc(lifeOperations,
+		func(op lifeOperation) bool { return op.name == name })]
 }
 
 // pick returns one of some things, or the zero value.
@@ -78,10 +86,14 @@ func (l *life) submit(keys string) bool {
 	if l.listJobs(); l.states[name].State == "" {
 		l.failf(rulePrinted, "job %s is not listed", name)
 	}
-	if l.required && l.rng.IntN(3) > 0 {
-		l.decide("approve", name)
-	}
+	l.mostlyApprove(name)
 	return true
+}
+
+func (l *life) mostlyApprove(job string) {
+	if l.required && l.rng.IntN(3) > 0 {
+		l.decide("approve", job)
+	}
 }
 
 // wait lets recurring jobs run once.
@@ -102,6 +114,27 @@ func (l *life) importSome() bool {
 	l.tell("   %d rows for %s at %s, wrong: %v", n, part, s.name, wrong)
 	l.setSchema(s)
 	l.importRows(s, part, n, wrong)
+	return true
+}
+
+// deleteImport deletes training rows that a shop has imported after its first ones.
+func (l *life) deleteImport() bool {
+	s := pick(l, slices.DeleteFunc(slices.Clone(l.shops),
+		func(s *lifeShop) bool { return len(s.imports) < 2 })...)
+	if s == nil {
+		return false
+	}
+	i := 1 + l.rng.IntN(len(s.imports)-1)
+	gone := s.imports[i]
+	if l.tell("   %d rows at %s", len(gone.rows), s.name); s.node == nil {
+		l.choir("data delete --config ./%s.yaml --yes %s", s.name, gone.id)
+	} else {
+		_, err := s.node.Store().Delete(gone.id)
+		l.must(err)
+	}
+	s.imports = slices.Delete(s.imports, i, i+1)
+	s.train = slices.DeleteFunc(s.train, func(r *rawRow) bool { return slices.Contains(gone.rows, r) })
+	s.erased = gone.rows[0]
 	return true
 }
 
@@ -133,13 +166,16 @@ func (l *life) push() bool {
 	}
 	out, ok := l.try("model push ./model.safetensors --name m -o json %s", flags)
 	l.listJobs()
+	pushed := ""
 	for name := range l.states {
 		if _, known := l.jobs[name]; !known {
-			l.jobs[name] = job
+			l.jobs[name], pushed = job, name
 		}
 	}
 	if ok {
 		l.printedRelease(out)
+	} else if l.listReleases(); pushed != "" { // its release must not precede the approval
+		l.mostlyApprove(pushed)
 	}
 	return ok
 }

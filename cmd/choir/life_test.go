@@ -26,7 +26,7 @@ var (
 	lifeOnly = flag.String("life-steps", "", "run only these steps of each seed, such as 0,4,7, and log all")
 )
 
-const lifeSteps = 24
+const lifeSteps, earlySteps = 24, 4
 
 // lifeStep is an operation with its own chance, so that it does the same when others are left out.
 type lifeStep struct {
@@ -77,10 +77,13 @@ func drawLife(seed uint64) (steps []lifeStep) {
 	for _, op := range lifeOperations {
 		urn = append(urn, slices.Repeat([]lifeOperation{op}, op.weight*(1+2*rng.IntN(2)))...)
 	}
+	officer := 1 + rng.IntN(3*earlySteps) // every third life has one early
 	for i := range lifeSteps {
 		op := urn[rng.IntN(len(urn))]
 		if i == 0 {
-			op = lifeOperations[0] // little can be done without a release
+			op = operationNamed("train") // little can be done without a release
+		} else if i == officer && i <= earlySteps {
+			op = operationNamed("require an officer")
 		}
 		if *lifeOnly == "" || slices.Contains(strings.Split(*lifeOnly, ","), fmt.Sprint(i)) {
 			steps = append(steps, lifeStep{op, i})
