@@ -157,6 +157,25 @@ func TestARollbackIsServed(t *testing.T) {
 	})
 }
 
+// A node whose rows have the first schema serves releases with more categories and another column,
+// and the rollback across both.
+func TestReleasesOfOtherSchemasAreServed(t *testing.T) {
+	first, grown := nodetest.Model(t, "toy", 1), nodetest.ModelOf(t, nodetest.GrownSchema(t), "toy", 1)
+	renamed := nodetest.GrownSchema(t)
+	renamed.Columns[3].Name = "gift"
+	synctest.Test(t, func(t *testing.T) {
+		s := newShop(t, 200, first)
+		n := s.start(false)
+		for i, m := range []*model.Model{grown, nodetest.ModelOf(t, renamed, "toy", 1), first} {
+			if m == first {
+				s.from = 1
+			}
+			s.release(t, n, m, uint64(i+2))
+			serves(t, n, m, uint64(i+2))
+		}
+	})
+}
+
 func TestCallsDoNotTellOfARefusedRelease(t *testing.T) {
 	good, bad := judging(t)
 	var calls [2][2]int

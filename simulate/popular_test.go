@@ -1,6 +1,13 @@
 package simulate
 
-import "testing"
+import (
+	"math/rand/v2"
+	"testing"
+
+	"choir.example/model"
+	"choir.example/model/data"
+	"choir.example/simulate/dataset"
+)
 
 // The offers are 12 and 1 to 9. Item 10 moves up for the owner of 1, whose second 1 does not count.
 func TestPopularHitRate(t *testing.T) {
@@ -8,5 +15,45 @@ func TestPopularHitRate(t *testing.T) {
 	has := [][]int32{nil, nil, {1}, {1}, {1}}
 	if got := popularHitRate(train, []float32{12, 10, 10, 11, 1}, has); got != .5 {
 		t.Errorf("HR@10 %v, want 2 of 4", got)
+	}
+}
+
+// Half of all purchases are one of the 20 items after the last one, of 300. A recommender that has
+// learnt this is seldom right with its first offer, and still no guess. It is one where its ten
+// offers do not beat the popular items.
+func TestChanceOfARecommender(t *testing.T) {
+	const items, bestseller = 300, 1
+	rng := rand.New(rand.NewPCG(1, 0))
+	next := func(before int32) int32 {
+		return 1 + (before+rng.Int32N([]int32{20, items}[rng.IntN(2)]))%items
+	}
+	for _, patternEnds := range []bool{false, true} {
+		h := &data.Histories{MaxItem: items}
+		for customer := range 100 {
+			bought := []int32{next(0)}
+			if customer%2 == 0 {
+				bought = append(bought, bestseller)
+			}
+			for len(bought) < 60 {
+				bought = append(bought, next(bought[len(bought)-1]))
+			}
+			last := next(bought[len(bought)-1])
+			if patternEnds {
+				last = bestseller
+			}
+			h.Train, h.Validation = append(h.Train, bought), append(h.Validation, last)
+		}
+		h.Validation[0] = 1 + (h.Train[0][59]+items/2)%items // so that the popular items miss one
+		x := smallShop(t, model.RecommendCounts)
+		x.Own.Data = &dataset.Dataset{Train: h.Windows(3), Tables: []int{items + 1},
+			Schema: (&data.Purchases{Items: make([]string, items)}).Schema(3)}
+		x.Own.Data.Test, x.Own.Data.TestHas = h.Queries(3, false)
+		r, err := Run(t.Context(), x, RunConfig{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if r.Chance != patternEnds {
+			t.Errorf("the pattern ends: %v; chance is %v with %v", patternEnds, r.Chance, r.Figures)
+		}
 	}
 }

@@ -176,6 +176,18 @@ func TestNodesPage(t *testing.T) {
 	}
 }
 
+// charged is a source whose node has paid for private jobs.
+type charged struct{ fixed }
+
+func (charged) Nodes(context.Context, *state.State) []*choirv1.NodeStatus {
+	return []*choirv1.NodeStatus{{Name: "n1", Epsilon: 2.5}}
+}
+
+func TestNodesPageShowsSpentEpsilon(t *testing.T) {
+	never(t, page(t, site(t), "/nodes"), "epsilon")
+	want(t, page(t, charged{site(t)}, "/nodes"), "epsilon 2.50")
+}
+
 func TestJobPage(t *testing.T) {
 	want(t, page(t, site(t), "/jobs"), "1 training task", `href="/jobs/purchase"`, "2 of 5",
 		"training round 3, 1 of 2 counted, attempt 2", "0.9123", "shop 1")

@@ -112,3 +112,20 @@ func TestStartOutlastsARequest(t *testing.T) {
 		t.Errorf("%v, or another process answered", err)
 	}
 }
+
+// Current PyTorch fails like this where the package onnx is missing.
+func TestSavingNeedsNoONNX(t *testing.T) {
+	t.Parallel()
+	_, start := python.Trainer(t, t.TempDir(), "torch", `
+import choir, torch
+def export(*args, **keys):
+    try:
+        import onnx_that_is_missing
+    except ImportError as error:
+        raise RuntimeError("Module onnx is not installed!") from error
+torch.onnx.export = export
+choir.serve(torch.nn.Sequential(torch.nn.Linear(2, 2)), example=torch.zeros(1, 2))`)
+	if _, m := opened(t, Config{}, model.Architecture{Model: start}); len(m.Params) != 6 {
+		t.Errorf("saved %d parameters, want 6", len(m.Params))
+	}
+}
