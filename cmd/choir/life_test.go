@@ -26,7 +26,7 @@ var (
 	lifeOnly = flag.String("life-steps", "", "run only these steps of each seed, such as 0,4,7, and log all")
 )
 
-const lifeSteps, earlySteps = 24, 4
+const lifeSteps = 24
 
 // lifeStep is an operation with its own chance, so that it does the same when others are left out.
 type lifeStep struct {
@@ -77,13 +77,18 @@ func drawLife(seed uint64) (steps []lifeStep) {
 	for _, op := range lifeOperations {
 		urn = append(urn, slices.Repeat([]lifeOperation{op}, op.weight*(1+2*rng.IntN(2)))...)
 	}
-	officer := 1 + rng.IntN(3*earlySteps) // every third life has one early
+	// Some changes matter only to the steps after them, so many lives make them early.
+	early := map[int]string{0: "train"} // little can be done without a release
+	if rng.IntN(2) == 0 {
+		early[1+rng.IntN(3)] = "grow the schema"
+	}
+	if rng.IntN(3) == 0 {
+		early[4+rng.IntN(3)] = "require an officer"
+	}
 	for i := range lifeSteps {
 		op := urn[rng.IntN(len(urn))]
-		if i == 0 {
-			op = operationNamed("train") // little can be done without a release
-		} else if i == officer && i <= earlySteps {
-			op = operationNamed("require an officer")
+		if name, ok := early[i]; ok {
+			op = operationNamed(name)
 		}
 		if *lifeOnly == "" || slices.Contains(strings.Split(*lifeOnly, ","), fmt.Sprint(i)) {
 			steps = append(steps, lifeStep{op, i})
