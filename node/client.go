@@ -32,10 +32,12 @@ type client struct {
 	// renews the certificate if needed, after a failed poll; nil if the node does not run
 	renewIfDue   func(ctx context.Context)
 	reachability reachability
-	// when the last task ended; only for the goroutine that polls, like the next two fields
+	stranded     func() bool // reports that the node refuses the coordinators that answer; may be nil
+	// when the last task ended; only for the goroutine that polls, like the next three fields
 	worked   time.Time
 	polled   string // the last polled address
 	reported sentReport
+	polls    route
 
 	mu        sync.Mutex // guards the fields below
 	chain     [][]byte   // the node's certificate
@@ -136,7 +138,7 @@ func (c *client) poll(
 	ctx context.Context, req *choirv1.PollRequest,
 ) (reply *choirv1.PollReply, err error) {
 	wait, report := req.WaitMs, req.Report
-	failed := func(err error, all bool) {
+	c.polls.failed = func(err error, all bool) {
 		if c.renewIfDue != nil {
 			c.renewIfDue(ctx)
 		}
@@ -144,7 +146,7 @@ func (c *client) poll(
 			c.handleNoAnswer(ctx, err)
 		}
 	}
-	err = c.try(ctx, &route{failed: failed}, func(ctx context.Context, l *link) (err error) {
+	err = c.try(ctx, &c.polls, func(ctx context.Context, l *link) (err error) {
 		req.WaitMs, req.Report = wait, report
 		reply, err = c.pollAt(ctx, l, req)
 		return err

@@ -22,6 +22,11 @@ const (
 
 	longestInquiryPause = 4 * time.Hour
 	offlineInquiryPause = 30 * time.Second
+
+	handshakeBytes = 6000
+	// Inquiries in vain may cost freeInquiryBytes. Each further byte must be waited for: 0.4 MB a day.
+	freeInquiryBytes    = 300_000
+	inquiryPausePerByte = 200 * time.Millisecond
 )
 
 // inquiryPace spaces inquiries that fail. It counts running time, because the node's clock may be
@@ -29,6 +34,7 @@ const (
 type inquiryPace struct {
 	next time.Time
 	wait time.Duration
+	paid time.Time // when the bytes so far will have been waited for
 }
 
 func (p *inquiryPace) isDue() bool { return !time.Now().Before(p.next) }
@@ -44,6 +50,22 @@ func (p *inquiryPace) postpone(first time.Duration, reached bool) time.Duration 
 	pause := p.wait - rand.N(p.wait/4)
 	p.next = time.Now().Add(pause)
 	return pause
+}
+
+// pay puts the next inquiry off if the last ones were large, as with a long chain of rosters. It waits a
+// day at most.
+func (p *inquiryPace) pay(bytes int) {
+	now := time.Now()
+	if free := now.Add(-freeInquiryBytes * inquiryPausePerByte); p.paid.Before(free) {
+		p.paid = free
+	}
+	p.paid = p.paid.Add(time.Duration(bytes) * inquiryPausePerByte)
+	if latest := now.Add(24 * time.Hour); p.paid.After(latest) {
+		p.paid = latest
+	}
+	if p.paid.After(p.next) {
+		p.next = p.paid
+	}
 }
 
 // inquireAll calls all addresses at once, and yields the answers as they come. Leaving the loop

@@ -250,7 +250,7 @@ func (n *Node) Run(ctx context.Context) error {
 	defer stop()
 	defer n.beside(ctx)()
 	defer n.startFollowing(ctx)()
-	n.client.renewIfDue = n.renewIfDue
+	n.client.renewIfDue, n.client.stranded = n.renewIfDue, n.isStranded
 	n.renewIfDue(ctx)
 	if err := n.resume(ctx); err != nil && ctx.Err() == nil {
 		return fmt.Errorf("run node %s: %w", n.id.name, err)

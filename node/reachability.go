@@ -19,7 +19,7 @@ const (
 	membershipAgain = 30 * time.Second
 	// for the first question, which must not hold the node up while coordinators elect a leader
 	membershipTimeout = time.Second
-	revokedAgain      = time.Minute // how often a revoked node still polls
+	excludedAgain     = time.Minute // least pause between polls of a revoked or stranded node
 )
 
 // reachability says whether coordinators answer the node's polls.
@@ -112,7 +112,8 @@ func (c *reachability) check() error {
 }
 
 // handleNoAnswer records that a poll failed at all coordinators, and asks whether the node is a
-// member, because a failed handshake does not tell. A revoked node waits before it polls again.
+// member, because a failed handshake does not tell. A revoked or stranded node waits before it polls
+// again, because each try costs a handshake with each coordinator.
 func (c *client) handleNoAnswer(ctx context.Context, why error) {
 	if timeout := c.reachability.noteNoAnswer(why); timeout > 0 {
 		handshakes := c.reachability.handshakes.Load()
@@ -123,8 +124,8 @@ func (c *client) handleNoAnswer(ctx context.Context, why error) {
 			c.log.Error("this node can no longer take part", "error", err)
 		}
 	}
-	if errors.Is(c.reachability.check(), errRevoked) {
-		_ = pause.For(ctx, revokedAgain) // ctx also ends the caller
+	if errors.Is(c.reachability.check(), errRevoked) || c.stranded != nil && c.stranded() {
+		_ = pause.For(ctx, excludedAgain) // ctx also ends the caller
 	}
 }
 

@@ -70,7 +70,7 @@ func TestReadyWhileCoordinatorsAnswer(t *testing.T) {
 			t.Errorf("said: %v", p.log.count("level=ERROR"))
 		}
 		before := calls.Load()
-		time.Sleep(10 * revokedAgain)
+		time.Sleep(10 * excludedAgain)
 		if made := calls.Load() - before; made > 22 || p.log.count("level=ERROR") != 1 {
 			t.Errorf("a revoked node called %d times in ten minutes", made)
 		}

@@ -27,32 +27,38 @@ type route struct {
 	advanced bool   // the call sets it when a transfer gets further than before
 	// is told of each failure, and whether all coordinators have failed; may be nil
 	failed func(err error, all bool)
+
+	since time.Time     // of the outage; zero without one
+	wait  time.Duration // the next pause
 }
 
 // errGoBack says that the line works, so that a route's first address deserves another try.
 var errGoBack = errors.New("another coordinator has a part of the upload")
 
 // try calls f for one coordinator after the other until it succeeds, fails for good, or ctx ends.
-// After each round over all coordinators it pauses, longer each time that nothing has advanced.
+// After each round over all coordinators it pauses, longer each time that nothing has advanced. A call
+// that is interrupted and made again on the same route goes on with these pauses.
 func (c *client) try(ctx context.Context, r *route, f func(context.Context, *link) error) error {
-	var since time.Time
-	for wait := firstBackoff; ; {
+	for {
 		before := c.line.bytes.Load()
 		err := c.once(ctx, r, f)
+		if err == nil {
+			r.since = time.Time{}
+		}
 		if err == nil || ctx.Err() != nil || isFinal(err) {
 			return err
 		}
-		if since.IsZero() { // warn once, not as long as the network is down
+		if r.since.IsZero() { // warn once, not as long as the network is down
 			c.log.Warn("all coordinators failed; trying again", "error", err)
 		}
-		if since.IsZero() || r.advanced {
-			since, wait, r.advanced = time.Now(), firstBackoff, false
+		if r.since.IsZero() || r.advanced {
+			r.since, r.wait, r.advanced = time.Now(), firstBackoff, false
 		}
-		if pause.For(ctx, c.jitter(wait)) != nil {
+		if pause.For(ctx, c.jitter(r.wait)) != nil {
 			return err
 		}
 		cost := time.Duration(c.line.bytes.Load()-before) * backoffPerByte
-		wait = min(2*wait, max(lastBackoff, time.Since(since)/8), max(outageBackoff, cost),
+		r.wait = min(2*r.wait, max(lastBackoff, time.Since(r.since)/8), max(outageBackoff, cost),
 			refusedBackoff)
 	}
 }

@@ -13,6 +13,8 @@ import (
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/protobuf/proto"
 )
 
 // scout asks coordinators that the node need not trust yet for rosters and the time. The two go
@@ -54,6 +56,7 @@ func (t testimony) now() time.Time {
 // findings is the result of a search.
 type findings struct {
 	reached            bool // somebody shook hands
+	bytes              int  // that it cost, roughly
 	clockMoved         bool
 	rosterErr, timeErr error
 	// addresses of unlisted coordinators that name a restore, or are too old to say
@@ -71,7 +74,9 @@ func (s *scout) search(
 		asked = append(asked, addresses...)
 		var named []string
 		for t := range inquireAll(ctx, addresses, ask) {
-			f.reached = f.reached || t.shown != nil
+			if t.shown != nil {
+				f.reached, f.bytes = true, f.bytes+handshakeBytes+proto.Size(t.reply)
+			}
 			if s.mayBeRestored(t) {
 				f.mayBeRestored = append(f.mayBeRestored, t.address)
 			}

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"choir.example/internal/slowline"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -171,4 +172,46 @@ func TestTimeNeedsAMajority(t *testing.T) {
 			}
 		}
 	})
+}
+
+// A node that cannot follow five coordinators moves at most 3 MB a day, also on the first, when it
+// tries most often.
+func TestNodeThatRefusesARosterIsQuiet(t *testing.T) {
+	const all, day = "c1 c2 c3 c4 c5", 24 * time.Hour
+	for name, x := range map[string]struct {
+		known string // coordinators that are still in the node's roster
+		links uint64
+		age   time.Duration // of its certificate, which lasts 30 days
+	}{
+		"a long chain":       {"c1 c2", 10, 0},
+		"only strangers":     {"", 1, 0},
+		"its renewal is due": {"", 1, 20 * day},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			p := newTestFederation(t, "test")
+			old, now := p.crew(), p.crew()
+			for name := range strings.FieldsSeq(x.known) {
+				now[name] = old[name]
+			}
+			var chain []*choirv1.RosterLink
+			for i := range x.links {
+				chain = append(chain, now.link(9+i, all))
+			}
+			for name, cred := range now {
+				p.witness(name, &witness{cred: cred, chain: chain})
+			}
+			var line slowline.Line
+			n := p.holding(old.link(5, all), func(_ *Config, deps *Deps) { deps.Dial = line.Over(deps.Dial) })
+			time.Sleep(x.age)
+			ctx, cancel := context.WithTimeout(t.Context(), day)
+			defer cancel()
+			if err := n.Run(ctx); err != nil {
+				t.Fatal(err)
+			}
+			got := line.Traffic()
+			if t.Logf("%s: %+v", name, got); got.Up+got.Down > 3e6 || n.trustTrouble() == nil {
+				t.Errorf("%s: want at most 3 MB and a reason; it has %v", name, n.trustTrouble())
+			}
+		})
+	}
 }

@@ -47,6 +47,9 @@ func (n *Node) trustTrouble() *unfitError {
 	return n.refusal.Load()
 }
 
+// isStranded reports whether the node refuses the roster, and has met coordinators outside its own.
+func (n *Node) isStranded() bool { return n.trustTrouble() != nil && n.id.roster.sawUnlisted.Load() }
+
 // updateRoster takes a newer roster from the reply to a poll, by way of the chain if necessary.
 func (n *Node) updateRoster(ctx context.Context, reply *choirv1.PollReply) {
 	n.clock.compare(reply.TimeMs)
@@ -104,6 +107,7 @@ func (n *Node) search(ctx context.Context, addresses []string) {
 		n.findRestored(ctx, found.mayBeRestored)
 	}
 	n.searches.postpone(time.Second, found.reached)
+	n.searches.pay(found.bytes)
 	switch {
 	case n.id.roster.version() != was:
 		n.rosterChanged(was)
@@ -137,7 +141,7 @@ func (n *Node) startOver() {
 	n.client.hangUpAll()
 	n.client.reachability.askAgain()
 	n.searches, n.renewal.pace = inquiryPace{}, inquiryPace{}
-	n.renewal.root = nil
+	n.renewal.root, n.client.polls.since = nil, time.Time{}
 }
 
 func (n *Node) refuseRoster(err error) {
