@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
-# Upgrades a federation from one binary to another while it trains: mixed.sh OLD-BINARY NEW-BINARY [TIMES]
+# Upgrades a federation from one binary to another while it trains, and one whose nodes are stranded:
+# mixed.sh OLD-BINARY NEW-BINARY [TIMES]
 set -euo pipefail
 [ $# -ge 2 ] || { echo "usage: mixed.sh OLD-BINARY NEW-BINARY [TIMES]" >&2; exit 2; }
 old=$(readlink -f "$1") new=$(readlink -f "$2")
 cd "$(dirname "$0")/.."
-go test ./live -run '^TestMixedVersions$' -count "${3:-1}" -failfast -timeout 60m -v -old "$old" -binary "$new"
+go test ./live -run '^(TestMixedVersions|TestStrandedNodesAreMended)$' -count "${3:-1}" -failfast -timeout 60m -v -old "$old" -binary "$new"

@@ -20,7 +20,10 @@ import (
 	"choir.example/internal/slowline"
 )
 
-var slowLines = flag.Bool("lines", false, "train over slow lines, which takes five minutes")
+var (
+	slowLines = flag.Bool("lines", false, "train over slow lines, which takes five minutes")
+	idleTime  = flag.Duration("idle-line", 0, "how long TestLineThatIsIdle counts bytes; 20m or more")
+)
 
 // bootstrap starts a federation of one coordinator.
 func (s *site) bootstrap() {
@@ -30,45 +33,64 @@ func (s *site) bootstrap() {
 	s.ready("c1")
 }
 
+// shopLine is the line of node n1 to all coordinators.
+type shopLine struct {
+	slowline.Line
+	node atomic.Int64 // id of its process
+}
+
 // behindLine starts a coordinator and two nodes, and returns the line of n1.
-func behindLine(t *testing.T) (*site, *slowline.Line) {
+func behindLine(t *testing.T) (*site, *shopLine) {
 	if !*slowLines {
 		t.Skip("-lines is not set")
 	}
 	t.Parallel()
-	s, line, inner := newSite(t), &slowline.Line{}, freeport.Address(t)
-	config, err := os.ReadFile(s.path("c1.yaml"))
+	s := newSite(t)
+	return s, s.foundBehindLine()
+}
+
+func (s *site) foundBehindLine() *shopLine {
+	line := &shopLine{}
+	s.relay("c1", line)
+	s.bootstrap()
+	s.choir("token", "create", "--out", "n1.token")
+	s.startBehind(line, "--join-file", "n1.token")
+	s.ready("n1")
+	s.enrol("n2")
+	s.generate("n1", 1, 300)
+	s.generate("n2", 2, 300)
+	return line
+}
+
+// startBehind starts n1.
+func (s *site) startBehind(line *shopLine, flags ...string) {
+	p := s.start("n1", append([]string{"node", "--config", "n1.yaml"}, flags...)...)
+	line.node.Store(int64(p.cmd.Process.Pid))
+}
+
+// relay takes the address of a coordinator that has not started yet, and passes connections on to it.
+func (s *site) relay(coordinator string, line *shopLine) {
+	file, inner := s.path(coordinator+".yaml"), freeport.Address(s.t)
+	config := read(s.t, file)
+	write(s.t, file, config+"\nlisten: "+inner+"\n")
+	relay, err := net.Listen("tcp", loopback.FindString(addressLine.FindString(config)))
 	if err != nil {
-		t.Fatal(err)
+		s.t.Fatal(err)
 	}
-	write(t, s.path("c1.yaml"), string(config)+"\nlisten: "+inner+"\n")
-	relay, err := net.Listen("tcp", s.move("127.0.0.1:7101"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = relay.Close() })
-	var node atomic.Int64
+	s.t.Cleanup(func() { _ = relay.Close() })
 	go func() {
 		for near, err := relay.Accept(); err == nil; near, err = relay.Accept() {
 			far, err := net.Dial("tcp", inner)
 			switch {
 			case err != nil:
 				_ = near.Close()
-			case owns(node.Load(), near):
+			case owns(line.node.Load(), near):
 				go line.Carry(near, far)
 			default:
 				go new(slowline.Line).Carry(near, far)
 			}
 		}
 	}()
-	s.bootstrap()
-	s.choir("token", "create", "--out", "n1.token")
-	node.Store(int64(s.start("n1", "node", "--join-file", "n1.token", "--config", "n1.yaml").cmd.Process.Pid))
-	s.ready("n1")
-	s.enrol("n2")
-	s.generate("n1", 1, 300)
-	s.generate("n2", 2, 300)
-	return s, line
 }
 
 // owns reports whether a process has the other end of an accepted connection.
@@ -92,6 +114,31 @@ func (s *site) watchJob(name string) string {
 		s.t.Fatalf("job watch: exit %d", code)
 	}
 	return p.log.String()
+}
+
+func (s *site) n1Serves(model string) {
+	s.t.Helper()
+	eventually(s.t, time.Minute, "n1 serves the release", func() error {
+		code, body, err := get("http://" + s.move("127.0.0.1:8080") + "/v2/models/" + model)
+		if err == nil && code != 200 {
+			err = errors.New(body)
+		}
+		return err
+	})
+}
+
+// n1Is waits until n1 and the centre both tell its trouble.
+func (s *site) n1Is(atHome, atTheCentre string) {
+	s.t.Helper()
+	eventually(s.t, time.Minute, "n1 tells its trouble", func() error {
+		if code, body, err := s.health("n1", "/readyz"); code != 503 || !strings.Contains(body, atHome) {
+			return fmt.Errorf("%d %s %v", code, body, err)
+		}
+		if out, errs, _ := s.try("cluster", "nodes"); !strings.Contains(out, atTheCentre) {
+			return errors.New(out + errs)
+		}
+		return nil
+	})
 }
 
 func TestLineThatIsCut(t *testing.T) {
@@ -123,16 +170,47 @@ func TestLineThatIsSlow(t *testing.T) {
 	began := time.Now()
 	s.submitText("job", "schema: shop.yaml\n")
 	said := s.watchJob("job")
-	eventually(t, time.Minute, "n1 serves the release", func() error {
-		code, body, err := get("http://" + s.move("127.0.0.1:8080") + "/v2/models/job")
-		if err == nil && code != 200 {
-			err = errors.New(body)
-		}
-		return err
-	})
+	s.n1Serves("job")
 	got := line.Traffic()
 	t.Logf("served after %v; %+v", time.Since(began).Round(time.Second), got)
 	if got.Connections > 0 || got.Up == 0 || strings.Contains(said, "abandoned") {
 		t.Errorf("want no reconnects and no abandoned attempts:\n%s", said)
+	}
+}
+
+// An idle node moves at most 3 MB a day, whatever it refuses. The count begins after half of the time
+// that it lasts, because a node tries more often at first.
+func TestLineThatIsIdle(t *testing.T) {
+	if *idleTime == 0 {
+		t.Skip("-idle-line is 0")
+	}
+	for name, prepare := range map[string]func(*testing.T) *shopLine{
+		"in order":         func(t *testing.T) *shopLine { return newSite(t).foundBehindLine() },
+		"refuses a roster": func(t *testing.T) *shopLine { _, line := stranded(t); return line },
+		"refuses a release": func(t *testing.T) *shopLine {
+			s := newSite(t)
+			line := s.foundBehindLine()
+			if err := os.MkdirAll(s.path("n1", fmt.Sprintf("release-%x.choir.new", "job"), "in the way"),
+				0o700); err != nil {
+				t.Fatal(err)
+			}
+			s.submitText("job", "schema: shop.yaml\nrounds: 1\n")
+			s.watchJob("job")
+			s.n1Is("cannot take releases", "cannot install")
+			return line
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			line := prepare(t)
+			_ = pause.For(t.Context(), *idleTime/2)
+			line.Set(slowline.Shape{})
+			_ = pause.For(t.Context(), *idleTime)
+			got := line.Traffic()
+			day := float64(got.Up+got.Down) * 24 / idleTime.Hours() / 1e6
+			if t.Logf("%.2f MB a day; %+v", day, got); day == 0 || day > 3 {
+				t.Error("want some traffic, and at most 3 MB a day")
+			}
+		})
 	}
 }

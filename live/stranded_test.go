@@ -1,0 +1,65 @@
+//go:build linux
+
+package live_test
+
+import (
+	"errors"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+)
+
+// stranded replaces the only coordinator under an earlier version, whose nodes then refuse the roster.
+// Afterwards it upgrades all processes.
+func stranded(t *testing.T) (*site, *shopLine) {
+	if *earlier == "" {
+		t.Skip("-old names no binary of an earlier version")
+	}
+	old, err := filepath.Abs(*earlier)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := newSite(t)
+	s.binary = old
+	line := s.foundBehindLine()
+	logs := func(text string) {
+		eventually(t, time.Minute, "n1 logs "+text, func() error {
+			if log := s.procs["n1"].log.String(); !strings.Contains(log, text) {
+				return errors.New(last(log, 5))
+			}
+			return nil
+		})
+	}
+	s.relay("c2", line)
+	s.join("c2")
+	logs("the coordinators changed")
+	s.choir("cluster", "status") // the context learns the new address
+	s.choir("cluster", "remove", "c1", "--yes")
+	logs("is not signed by a majority")
+
+	for _, name := range []string{"n1", "n2", "c2"} {
+		s.procs[name].stop(t)
+	}
+	s.binary = choir
+	s.again("c2")
+	s.ready("c2")
+	s.startBehind(line)
+	s.n1Is("refuses the coordinators' roster", "needs a new token")
+	return s, line
+}
+
+// One token mends all nodes that an earlier version has stranded. They train on the rows that they had.
+func TestStrandedNodesAreMended(t *testing.T) {
+	t.Parallel()
+	s, _ := stranded(t)
+	s.procs["n1"].stop(t)
+	s.choir("token", "create", "--out", "new.token")
+	for _, name := range []string{"n1", "n2"} {
+		s.start(name, "node", "--join-file", "new.token", "--config", name+".yaml")
+		s.ready(name)
+	}
+	s.submitText("job", "schema: shop.yaml\nrounds: 1\nminimum_cohort: 2\n")
+	s.watchJob("job")
+	s.n1Serves("job")
+}
