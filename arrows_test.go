@@ -6,57 +6,72 @@ import (
 	"errors"
 	"io"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 )
 
 const module = "choir.example/"
 
-// arrows says what each room may import of ours. docs/architecture.md draws it; change both
-// together.
+// storeys says what a package may reach of ours, directly or through others. The longest prefix of
+// its path counts, and a name stands for everything below it.
+var storeys = map[string][]string{
+	"internal/leaf":      {"internal/leaf"},
+	"internal/seam":      {"internal/leaf", "internal/seam"},
+	"internal/wire":      {"internal/leaf", "internal/wire", "proto"},
+	"internal/answering": {"internal/leaf", "internal/seam", "model"},
+	"internal/job": {"internal/leaf", "internal/seam", "internal/job", "model", "fedavg",
+		"privacy/dp", "proto"},
+	"proto":         {},
+	"model":         {"internal/leaf", "internal/seam", "model"},
+	"model/predict": {"internal/leaf", "internal/seam", "internal/answering", "model"},
+	"fedavg":        {"internal/leaf", "internal/seam", "model"},
+	"privacy":       {"internal/leaf", "internal/seam", "privacy"},
+	"coordinator":   {"internal", "model", "fedavg", "privacy", "proto", "coordinator"},
+	"node":          {"internal", "model", "fedavg", "privacy", "proto", "node"},
+	"simulate": {"internal", "model", "fedavg", "privacy", "proto", "coordinator", "node",
+		"simulate"},
+}
+
+// arrows says what each room may import of ours directly, beside the leaves and seams that its
+// storey reaches. docs/architecture.md draws it; change both together.
 var arrows = map[string][]string{
-	"internal/canon":     {},
-	"internal/seeds":     {"internal"},
-	"internal/blob":      {"internal"},
-	"internal/kind":      {},
-	"internal/freeport":  {"internal"},
-	"internal/race":      {"internal"},
-	"internal/exact":     {},
-	"internal/stopwatch": {},
-	"internal/slowline":  {"internal/pause", "internal/rpc"},
-	"internal/nearest":   {"internal"},
-	"internal/setting":   {"internal"},
-	"internal/plot":      {"internal"},
-	"internal/lockdir":   {"internal"},
-	"internal/leak":      {"internal"},
-	"internal/plaintext": {},
-	"internal/pause":     {},
-	"internal/python":    {},
-	"internal/protect":   {"internal", "fedavg", "model", "privacy/dp"},
-	"internal/raw":       {},
-	"internal/trainer":   {"internal", "fedavg", "model"},
-	"internal/latency":   {},
-	"internal/protocol":  {},
-	"internal/scrape":    {"internal"},
-	"internal/tunnel":    {"internal"},
-	"internal/rpc":       {"internal", "proto/choir/v1"},
-	"internal/uptake":    {"internal", "proto/choir/v1"},
-	"internal/jobwatch":  {"proto/choir/v1"},
-	"internal/jobspec": {"internal", "proto/choir/v1", "fedavg", "model", "model/codec",
-		"model/data"},
-	"model":                        {"internal", "model/kernel", "model/codec", "model/internal"},
-	"model/kernel":                 {"internal"},
-	"model/codec":                  {"internal", "model/kernel"},
-	"model/data":                   {"internal", "model/internal/data"},
-	"model/internal/data":          {"internal", "model/codec"},
-	"model/compress":               {"internal", "model", "model/kernel", "model/codec", "model/data"},
-	"model/task":                   {"model", "model/internal/data"},
+	"internal/wire/slowline": {"internal/wire/rpc"},
+	"internal/wire/rpc":      {"proto/choir/v1"},
+	"internal/wire/uptake":   {"proto/choir/v1"},
+	"internal/wire/jobwatch": {"proto/choir/v1"},
+	"internal/job/encoding":  {"fedavg"},
+	"internal/job/protect":   {"fedavg", "model", "privacy/dp"},
+	"internal/job/trainer":   {"fedavg", "model"},
+	"internal/job/jobspec": {"internal/job/encoding", "internal/job/protect", "proto/choir/v1",
+		"fedavg", "model"},
+
+	"model/kernel":               {},
+	"model/codec":                {"model/kernel"},
+	"model/internal/data":        {"model/codec"},
+	"model/internal/safetensors": {},
+	"model/internal/flat":        {"model/kernel", "model/internal/safetensors"},
+	"model/internal/losses":      {"model/kernel", "model/internal/flat"},
+	"model/internal/metrics":     {"model/internal/flat"},
+	"model/internal/onnx": {"model/kernel", "model/internal/data", "model/internal/flat",
+		"model/internal/losses", "model/internal/safetensors"},
+	"model/internal/nn": {"model/kernel", "model/internal/data", "model/internal/flat",
+		"model/internal/losses", "model/internal/onnx", "model/internal/safetensors"},
+	"model/internal/external": {"model/internal/flat", "model/internal/nn",
+		"model/internal/safetensors"},
+	"model/internal/families": {"model/kernel", "model/internal/data", "model/internal/flat",
+		"model/internal/losses", "model/internal/nn", "model/internal/onnx"},
+	"model":          {"model/kernel", "model/internal"},
+	"model/data":     {"model/internal/data"},
+	"model/compress": {"model"},
+	"model/task":     {"model"},
+
 	"proto/choir/v1":               {},
 	"proto/inference":              {},
 	"fedavg":                       {"internal", "model", "model/codec", "model/kernel", "model/task"},
 	"privacy/seal":                 {"internal"},
 	"privacy/dp":                   {},
-	"privacy/audit":                {"internal", "privacy/seal", "privacy/dp", "fedavg"},
+	"privacy/audit":                {"internal", "privacy/seal", "privacy/dp"},
 	"coordinator/state":            {"internal", "model", "fedavg", "privacy", "proto"},
 	"coordinator/internal/disk":    {"internal"},
 	"coordinator/internal/tasks":   {},
@@ -98,8 +113,8 @@ var arrows = map[string][]string{
 	"examples/rule":      {"fedavg", "simulate"},
 	"examples/attack":    {"fedavg", "simulate", "simulate/attack"},
 
-	"internal/answering": {"internal/kind", "model", "model/task"},
-	"model/predict": {"internal/answering", "internal/exact", "model", "model/internal/data",
+	"internal/answering": {"internal/leaf/kind", "model", "model/task"},
+	"model/predict": {"internal/answering", "internal/leaf/exact", "model", "model/internal/data",
 		"model/task"},
 	"model/recommend": {"internal", "model", "model/data"},
 
@@ -140,7 +155,7 @@ var contained = map[string][]string{
 	"github.com/hashicorp/memberlist": {"coordinator/internal", "coordinator"},
 	"go.etcd.io/bbolt":                {"coordinator/internal", "coordinator", "node/store"},
 	"github.com/prometheus": {"coordinator/internal", "coordinator", "node",
-		"internal/scrape"},
+		"internal/leaf/scrape"},
 	"filippo.io/age":                 {"privacy/seal", "node/internal/nodetest"},
 	"golang.org/x/mod":               {"privacy/audit"},
 	"golang.org/x/time":              {"node"},
@@ -151,24 +166,25 @@ var contained = map[string][]string{
 	"go.yaml.in/yaml":                {"cmd/choir/internal/yamlfile"},
 	"google.golang.org/grpc": {"coordinator/internal", "coordinator", "node", "simulate",
 		"simulate/federation",
-		"cmd/choir", "proto", "internal/rpc", "internal/slowline", "cmd/choir/internal/client",
+		"cmd/choir", "proto", "internal/wire/rpc", "internal/wire/slowline", "cmd/choir/internal/client",
 		"cmd/choir/internal/daemon"},
-	"google.golang.org/genproto":    {"internal/rpc"},
+	"google.golang.org/genproto":    {"internal/wire/rpc"},
 	"golang.org/x/crypto":           {"privacy/seal"},
 	"github.com/hashicorp/go-hclog": {"coordinator/internal", "coordinator"},
-	"google.golang.org/protobuf": {"internal/rpc", "coordinator", "coordinator/state", "node",
-		"simulate", "cmd/choir", "proto"},
+	"google.golang.org/protobuf": {"internal/wire/rpc", "coordinator", "coordinator/state", "node",
+		"simulate", "cmd/choir", "proto", "model/internal/onnx"},
 }
 
 type goPackage struct {
 	ImportPath string
 	Imports    []string
+	Deps       []string // direct or not
 }
 
 func listPackages(t *testing.T) []goPackage {
 	t.Helper()
 	var stderr bytes.Buffer
-	cmd := exec.Command("go", "list", "-json=ImportPath,Imports", "./...")
+	cmd := exec.Command("go", "list", "-json=ImportPath,Imports,Deps", "./...")
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {
@@ -196,17 +212,42 @@ func TestArrows(t *testing.T) {
 			continue
 		}
 		allowed, known := arrows[room]
-		if !known {
+		if !known && !isLow(room) {
 			t.Errorf("%s is in no row of the table", room)
 		}
 		for _, imported := range p.Imports {
-			if path, ok := strings.CutPrefix(imported, module); ok && !anyUnder(path, allowed) {
+			if path, ok := strings.CutPrefix(imported, module); ok && !isLow(path) &&
+				!anyUnder(path, allowed) {
 				t.Errorf("%s imports %s against the table", room, path)
 			}
 			for third, rooms := range contained {
 				if under(imported, third) && !anyUnder(room, rooms) {
 					t.Errorf("%s imports %s, which stays in %v", room, imported, rooms)
 				}
+			}
+		}
+	}
+}
+
+// isLow reports whether a package is a leaf or a seam, which all storeys above them may import.
+func isLow(path string) bool { return under(path, "internal/leaf") || under(path, "internal/seam") }
+
+func TestArrowsPointDownThroughOthers(t *testing.T) {
+	for _, p := range listPackages(t) {
+		room, storey := strings.TrimPrefix(p.ImportPath, module), ""
+		for name := range storeys {
+			if under(room, name) && len(name) > len(storey) {
+				storey = name
+			}
+		}
+		if storey == "" && under(room, "internal") {
+			t.Errorf("%s is in no storey of internal", room)
+		}
+		for _, reached := range p.Deps {
+			path, ours := strings.CutPrefix(reached, module)
+			if ours && storey != "" &&
+				!slices.ContainsFunc(storeys[storey], func(s string) bool { return under(path, s) }) {
+				t.Errorf("%s reaches %s, and %s may reach only %v", room, path, storey, storeys[storey])
 			}
 		}
 	}

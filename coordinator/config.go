@@ -15,9 +15,9 @@ import (
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
-	"choir.example/internal/jobspec"
-	"choir.example/internal/scrape"
-	"choir.example/internal/setting"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/scrape"
+	"choir.example/internal/leaf/setting"
 	"choir.example/privacy/seal"
 )
 

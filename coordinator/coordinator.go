@@ -37,8 +37,8 @@ import (
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/internal/tasks"
 	"choir.example/coordinator/state"
-	"choir.example/internal/rpc"
-	"choir.example/internal/scrape"
+	"choir.example/internal/leaf/scrape"
+	"choir.example/internal/wire/rpc"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 

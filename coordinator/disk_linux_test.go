@@ -12,7 +12,7 @@ import (
 
 	"choir.example/coordinator/internal/fixture"
 	"choir.example/coordinator/state"
-	"choir.example/internal/stopwatch"
+	"choir.example/internal/leaf/stopwatch"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

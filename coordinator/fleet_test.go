@@ -21,7 +21,7 @@ import (
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
-	"choir.example/internal/protocol"
+	"choir.example/internal/leaf/protocol"
 	"choir.example/model"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"

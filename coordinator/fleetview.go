@@ -7,9 +7,9 @@ import (
 	"slices"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/protect"
-	"choir.example/internal/protocol"
-	"choir.example/internal/uptake"
+	"choir.example/internal/job/protect"
+	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/wire/uptake"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/protobuf/proto"

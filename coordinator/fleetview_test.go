@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/protocol"
-	"choir.example/internal/uptake"
+	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/wire/uptake"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"github.com/prometheus/client_golang/prometheus"

@@ -13,7 +13,7 @@ import (
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/internal/fixture"
 	"choir.example/coordinator/state"
-	"choir.example/internal/freeport"
+	"choir.example/internal/leaf/freeport"
 	"choir.example/privacy/seal"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/freeport"
+	"choir.example/internal/leaf/freeport"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

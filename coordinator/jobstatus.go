@@ -9,9 +9,8 @@ import (
 
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
-	"choir.example/internal/jobspec"
+	"choir.example/internal/job/jobspec"
 	"choir.example/model/task"
-	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/grpc/codes"
@@ -125,11 +124,11 @@ func jobStatus(s *state.State, j *state.Job) *choirv1.JobStatus {
 	if made, ok := s.Made(j); ok && (j.State == state.JobFinished || j.Wakes > 0) {
 		out.Variants, out.ReleasedRound = variantStatuses(made), made.Round
 	}
-	out.ReleasesBest = jobspec.ReleasesBest(j.MustSpec())
-	terms := j.Stated()
+	spec, terms := j.MustSpec(), j.Stated()
+	out.ReleasesBest = jobspec.ReleasesBest(spec)
 	out.Purpose, out.Terms = terms.Purpose, terms.String()
-	if terms.Protects() && len(j.MustSpec().StartModel) > 0 {
-		out.Terms += "; " + audit.UncoveredStart
+	if note := jobspec.Declare(spec).Protection.Start; note != "" && len(spec.StartModel) > 0 {
+		out.Terms += "; " + note
 	}
 	out.ApprovedBy, out.Epsilon = j.Approved, s.Epsilon(j)
 	return out

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/jobspec"
-	"choir.example/internal/protocol"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/grpc/codes"

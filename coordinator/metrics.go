@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/scrape"
+	"choir.example/internal/leaf/scrape"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"github.com/prometheus/client_golang/prometheus"

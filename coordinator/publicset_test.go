@@ -7,8 +7,8 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
-	"choir.example/internal/jobspec"
-	"choir.example/internal/seeds"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/seeds"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 

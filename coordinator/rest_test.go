@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/jobspec"
+	"choir.example/internal/job/jobspec"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/rpc"
+	"choir.example/internal/wire/rpc"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"

@@ -10,9 +10,8 @@ import (
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
-	"choir.example/internal/jobspec"
-	"choir.example/internal/protocol"
-	"choir.example/internal/uptake"
+	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/wire/uptake"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -157,8 +156,7 @@ func (c *Coordinator) submit(
 	if cmd.Baseline, err = c.rounds.FirstBaseline(ctx, req.Spec); err != nil {
 		return nil, rpcError("submit job", err)
 	}
-	if len(req.Spec.StartModel) > 0 || jobspec.IsPrivate(req.Spec) ||
-		c.replica.State().Speaks() >= protocol.V2 {
+	if len(req.Spec.StartModel) > 0 || c.replica.State().Speaks() >= protocol.V2 {
 		cmd.By = caller(ctx).Name
 		if cmd.Prices, err = state.Prices(req.Spec); err != nil {
 			return nil, status.Errorf(codes.InvalidArgument, "submit job: %v", err)
@@ -175,9 +173,7 @@ func (c *Coordinator) submit(
 	if err != nil {
 		return nil, rpcError("submit job", err)
 	}
-	if !jobspec.IsPrivate(req.Spec) {
-		c.deps.Log.Info("job has no differential privacy", "job", req.Spec.Name)
-	}
+	c.deps.Log.Info("job submitted", "job", req.Spec.Name, "noise", state.Mechanism(req.Spec))
 	return &choirv1.SubmitJobReply{Name: req.Spec.Name}, nil
 }
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"choir.example/internal/rpc"
+	"choir.example/internal/wire/rpc"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

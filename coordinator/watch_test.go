@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/freeport"
+	"choir.example/internal/leaf/freeport"
 )
 
 // syncBuffer is a log that is written while it is read.

@@ -19,10 +19,10 @@ import (
 
 	"choir.example/coordinator/internal/fixture"
 	"choir.example/coordinator/state"
-	"choir.example/internal/freeport"
-	"choir.example/internal/protocol"
-	"choir.example/internal/race"
-	"choir.example/internal/stopwatch"
+	"choir.example/internal/leaf/freeport"
+	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/leaf/race"
+	"choir.example/internal/leaf/stopwatch"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 

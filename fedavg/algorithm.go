@@ -2,10 +2,9 @@ package fedavg
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 
-	"choir.example/internal/setting"
+	"choir.example/internal/leaf/setting"
 	"choir.example/model"
 	"choir.example/model/codec"
 )
@@ -32,6 +31,7 @@ type Algorithm struct {
 	Recount uint64  // rounds after which a model's counts are made anew; 0: never
 
 	running []model.Range // see Settings.Running
+	written written
 }
 
 // maxEpochs bounds a node's work in a round. A larger number is a typing error, or a coordinator
@@ -46,12 +46,8 @@ func (a *Algorithm) Check() error {
 	if err := a.Strategy.Needs().check(); err != nil {
 		return err
 	}
-	if err := cmp.Or(a.checkCounts(), a.checkExternal(), a.checkRunning()); err != nil {
+	if err := cmp.Or(a.checkParts(), a.checkRunning()); err != nil {
 		return err
-	}
-	if a.Trusts() && a.Strategy.Needs().Memory > 0 {
-		return setting.At("robust.rule",
-			errors.New("robust: fltrust needs an update from the server itself, which cannot keep the node memory that this strategy needs"))
 	}
 	if s, ok := a.Strategy.(Asynchronous); ok {
 		if err := a.checkAsynchronous(s); err != nil {
@@ -79,15 +75,6 @@ func (a *Algorithm) Check() error {
 	}
 	if s, ok := a.Strategy.(checker); ok {
 		return s.Check(a)
-	}
-	return nil
-}
-
-// refuseClipping rejects a clip norm for strategies that clipping would break.
-func (a *Algorithm) refuseClipping(name, because string) error {
-	if a.Clip > 0 {
-		return setting.Errorf("privacy.clip",
-			" is not for %s, %s; want none, or a strategy such as fedavg or fedprox", name, because)
 	}
 	return nil
 }

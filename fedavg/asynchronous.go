@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"math"
 
-	"choir.example/internal/setting"
+	"choir.example/internal/leaf/setting"
 )
 
 // An Asynchronous strategy has no rounds. A node starts from the newest model, and the server
@@ -139,9 +139,6 @@ func (a *Algorithm) checkAsynchronous(s Asynchronous) error {
 	case a.Rule != nil && s.Buffer() < 2:
 		return setting.At("robust.rule",
 			errors.New("robust: a rule compares several updates, and a buffer of 1 holds one; want fedbuff with a larger buffer, or rule mean"))
-	case a.Trusts():
-		return setting.At("robust.rule",
-			errors.New("robust: fltrust compares updates with one from the server, which is never stale, unlike those of an asynchronous strategy; want another rule, or mean"))
 	case needs.Vectors != 0 || needs.Scalars != 0 || needs.Memory != 0 || needs.State != 0 ||
 		needs.Shared != 0 || needs.Each:
 		return setting.Errorf("strategy",

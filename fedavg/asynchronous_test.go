@@ -207,10 +207,10 @@ func TestAsynchronousCheck(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for want, rule := range map[string]Rule{"a buffer of 1 holds one; want fedbuff with": CoordinateMedian{}, "want another rule, or mean": FLTrust{}} {
+		for want, rule := range map[string]Rule{"a buffer of 1 holds one; want fedbuff with": CoordinateMedian{}, "needs synchronous rounds": FLTrust{}} {
 			a.Rule = rule
 			refused := name == "fedasync" || a.Trusts()
-			if name == "fedasync" {
+			if name == "fedasync" && !a.Trusts() {
 				want = "a buffer of 1 holds one; want fedbuff with"
 			}
 			if err := a.Check(); refused != (err != nil) || refused && !strings.Contains(err.Error(), want) {

@@ -17,8 +17,8 @@ import (
 // nodes in turn.
 type Client struct {
 	a         *Algorithm
-	trainer   *model.Trainer // nil for an external model
-	inPlace   bool           // whether training leaves the delta in local.Params, see beginExternal
+	engine    engine
+	learner   learner // of the last update
 	local     Local
 	q         [][]int32     // the update's vectors
 	changed   []model.Range // the last update's vectors are zero outside of these
@@ -32,23 +32,22 @@ func NewClient(a *Algorithm) (*Client, error) {
 	if err := a.Check(); err != nil {
 		return nil, fmt.Errorf("client: %w", err)
 	}
-	needs, size := a.Strategy.Needs(), a.Size()
+	needs := a.Strategy.Needs()
 	c := &Client{a: a, scalars: make([]int64, scalarDigits*a.scalarCount()),
 		running: make([]float64, a.scalarCount()-needs.Scalars)}
 	c.local = Local{
 		Network: a.trained(), Memory: a.FirstMemory(), Vectors: a.zeros(needs.Vectors),
 		Scalars: make([]float64, needs.Scalars), client: c,
 	}
-	if a.Network.IsExternal() {
-		return c, nil
-	}
-	var err error
-	if c.trainer, err = model.NewTrainer(a.trained(), a.Batch); err != nil {
+	c.learner = gradients{a}
+	trainer, err := model.NewTrainer(a.trained(), a.Batch)
+	switch {
+	case errors.Is(err, model.ErrExternal):
+		c.engine = &foreign{Client: c}
+	case err != nil:
 		return nil, fmt.Errorf("client: %w", err)
-	}
-	c.local.Params = make([]float32, size)
-	for range 1 + needs.Vectors {
-		c.q = append(c.q, make([]int32, size))
+	default:
+		c.engine = newNative(c, trainer)
 	}
 	return c, nil
 }
@@ -81,13 +80,13 @@ func (c *Client) Update(ctx context.Context, w Work) (*Update, error) {
 	if err := c.begin(ctx, &w); err != nil {
 		return nil, err
 	}
-	if c.a.Counts(w.Round) {
-		return c.count(&w)
-	}
-	if err := c.a.Strategy.Local(&c.local); err != nil {
+	c.learner = c.a.learner(w.Round)
+	u, err := c.learner.contribute(c, &w)
+	if err != nil {
 		return nil, err
 	}
-	return c.encode(w.Seed)
+	u.Sparse = c.a.Sparse
+	return u, nil
 }
 
 // Memory is what the node must remember if the last Update is counted: Work.Memory of its next
@@ -104,12 +103,7 @@ func (c *Client) Saturated() int { return c.saturated }
 // Changed returns the parts of the last Update's vectors that may differ from zero, for
 // Sum.AddWithin: everything except the embedding rows that no example of the node reads. They
 // belong to the client and are valid until the next call.
-func (c *Client) Changed() []model.Range {
-	if w := c.local.work; w != nil && c.a.Counts(w.Round) {
-		return []model.Range{{To: c.a.Network.Pairs()}}
-	}
-	return c.changed
-}
+func (c *Client) Changed() []model.Range { return c.learner.changed(c) }
 
 // Personal returns the model that the node predicts with: the global model, adapted if the strategy
 // is a Personal, and then trained for some epochs on the node's examples. It belongs to the client
@@ -137,10 +131,8 @@ func (c *Client) Personal(ctx context.Context, w Work, epochs int) ([]float32, e
 // begin checks a node's input and prepares the strategy's view of it.
 func (c *Client) begin(ctx context.Context, w *Work) error {
 	l, needs := &c.local, c.a.Strategy.Needs()
-	if c.trainer == nil {
-		if err := c.beginExternal(w); err != nil {
-			return err
-		}
+	if err := c.engine.begin(w); err != nil {
+		return err
 	}
 	if len(w.Global) != c.a.Network.Size() || len(w.Shared) != needs.Shared || w.Memory != nil &&
 		len(w.Memory) != needs.Memory {
@@ -168,8 +160,11 @@ func (c *Client) begin(ctx context.Context, w *Work) error {
 	l.Global, l.Shared, l.work = w.Global[:len(l.Params)], w.Shared, w
 	l.Scale, l.Examples, l.Epochs, l.Config = 1, len(w.X)/c.a.Network.Inputs(), c.a.Local.Epochs,
 		c.a.Local
+	l.train = func(cfg model.TrainConfig) (model.Training, error) { return c.engine.train(ctx, cfg) }
+	l.loss = func() (float64, error) { return c.engine.loss(ctx) }
 	if w.Private != nil {
 		l.Examples, w.Epochs = w.Examples, 0
+		l.loss = func() (float64, error) { return 0, errors.New("a private job hides the loss") }
 	}
 	l.Cap = c.a.maxWeight()
 	l.Weight = min(int64(l.Examples), l.Cap)
@@ -177,38 +172,16 @@ func (c *Client) begin(ctx context.Context, w *Work) error {
 	if w.Epochs > 0 {
 		l.Config.Epochs = w.Epochs
 	}
-	l.train = func(cfg model.TrainConfig) (model.Training, error) {
-		if c.trainer == nil {
-			return c.trainExternal(ctx, cfg)
-		}
-		cfg.Private = w.Private // no strategy can leave it out
-		return c.trainer.Train(ctx, l.Params, w.X, w.Y, cfg)
-	}
-	l.loss = func() (float64, error) {
-		if w.Private != nil {
-			return 0, errors.New("a private job hides the loss")
-		}
-		if c.trainer == nil {
-			return w.Trainer.Loss(ctx)
-		}
-		return c.trainer.Loss(l.Global, w.X, w.Y)
-	}
 	return nil
 }
 
 // encode makes an update from what the strategy left in local.
 func (c *Client) encode(seed uint64) (*Update, error) {
 	l, a := &c.local, c.a
-	if c.trainer != nil {
-		c.findChanged()
-	}
+	c.engine.subtract()
 	for _, r := range c.changed {
-		delta := l.Params[r.From:r.To]
-		if !c.inPlace {
-			kernel.Axpy(delta, -1, l.Global[r.From:r.To])
-		}
 		if l.Scale != 1 {
-			kernel.Scale(delta, float32(l.Scale))
+			kernel.Scale(l.Params[r.From:r.To], float32(l.Scale))
 		}
 	}
 	c.saturated = 0
@@ -230,8 +203,7 @@ func (c *Client) encode(seed uint64) (*Update, error) {
 				k, i, v[k], model.ErrDiverged)
 		}
 	}
-	u := &Update{Vectors: c.q, Scalars: c.scalars, Weight: min(max(l.Weight, 1), l.Cap),
-		Sparse: a.Sparse}
+	u := &Update{Vectors: c.q, Scalars: c.scalars, Weight: min(max(l.Weight, 1), l.Cap)}
 	for i, s := range slices.Concat(l.Scalars, c.running) {
 		var err error
 		if u.Scalars[2*i], u.Scalars[2*i+1], err = scalarParts(s, u.Weight); err != nil {
@@ -241,50 +213,11 @@ func (c *Client) encode(seed uint64) (*Update, error) {
 	return u, nil
 }
 
-// findChanged finds the parts that changed, and zeroes the update's vectors.
-func (c *Client) findChanged() {
-	for _, q := range c.q {
-		for _, r := range c.changed {
-			clear(q[r.From:r.To])
-		}
-	}
-	c.changed = append(c.changed[:0], c.local.Touched()...)
-	if c.changedElsewhere() {
-		c.changed = append(c.changed[:0], model.Range{From: 0, To: len(c.local.Params)})
-	}
-}
-
-// changedElsewhere reports whether the strategy wrote where training did not. Looking costs less
-// than quantising zeros.
-func (c *Client) changedElsewhere() bool {
-	l, at := &c.local, 0
-	same := func(to int) bool {
-		for _, v := range l.Vectors {
-			if slices.ContainsFunc(v[at:to], func(x float32) bool { return x != 0 }) {
-				return false
-			}
-		}
-		return slices.Equal(l.Params[at:to], l.Global[at:to])
-	}
-	for _, r := range c.changed {
-		if !same(r.From) {
-			return true
-		}
-		at = r.To
-	}
-	return !same(len(l.Params))
-}
-
 // quantise puts the i-th vector on the grid, where it changed; q is zero elsewhere.
 func (c *Client) quantise(v []float32, q []int32, seed uint64, i int) error {
 	random := rand.NewPCG(seed, 0x726f756e64+uint64(i))
-	var apart []float32
 	for _, r := range c.changed {
-		part := v[r.From:r.To]
-		if c.trainer == nil { // q is the memory of v
-			apart = append(apart[:0], part...)
-			part = apart
-		}
+		part := c.engine.apart(v[r.From:r.To])
 		var saturated int
 		var err error
 		if c.a.Stochastic {

@@ -5,8 +5,7 @@ import (
 	"context"
 	"errors"
 
-	"choir.example/internal/raw"
-	"choir.example/internal/setting"
+	"choir.example/internal/leaf/raw"
 	"choir.example/model"
 	"choir.example/model/kernel"
 )
@@ -43,31 +42,34 @@ func (l *Local) pull(mu float64) {
 	l.Config.Adjust, l.correction = model.Proximal(l.Global, mu), &correction{mu: mu}
 }
 
-// checkExternal refuses settings that nobody would follow for an external model.
-func (a *Algorithm) checkExternal() error {
-	_, personal := a.Strategy.(Personal)
-	const onServer = " trains on the coordinators, which run no trainer; want another for an external model"
-	switch l := a.Local; {
-	case !a.Network.IsExternal():
-	case personal:
-		return setting.Errorf("strategy.name",
-			" is not needed: name the tensors that stay on each node in architecture.personal")
-	case a.Strategy.Needs().Public:
-		return setting.Errorf("strategy.name", onServer)
-	case a.Trusts():
-		return setting.Errorf("robust.rule", onServer)
-	case l.Clip > 0 || l.LogitAdjustment || l.Negatives > 0 || l.Schedule != model.Schedule{} ||
-		l.Optimiser != model.Optimiser{}:
-		return setting.Errorf("local",
-			": a trainer gets epochs, batch and learning_rate; the rest belongs in its own loop")
-	}
-	return nil
+// foreign is the engine of external models. It lets the work's Trainer train.
+type foreign struct {
+	*Client
+	inPlace bool      // whether training leaves the delta in local.Params, see begin
+	copied  []float32 // see apart
 }
 
-// beginExternal gives the client its buffers for one update. Such models may be large, so there is
+func (c *foreign) touched() []model.Range { return c.changed }
+
+func (c *foreign) loss(ctx context.Context) (float64, error) {
+	return c.local.work.Trainer.Loss(ctx)
+}
+
+func (c *foreign) subtract() {
+	if !c.inPlace {
+		kernel.Axpy(c.local.Params, -1, c.local.Global)
+	}
+}
+
+func (c *foreign) apart(part []float32) []float32 {
+	c.copied = append(c.copied[:0], part...)
+	return c.copied
+}
+
+// begin gives the client its buffers for one update. Such models may be large, so there is
 // only one if the work allows it and the strategy needs nothing but the delta: the global model
 // becomes the delta, and then its integers.
-func (c *Client) beginExternal(w *Work) error {
+func (c *foreign) begin(w *Work) error {
 	if w.Trainer == nil {
 		return model.ErrExternal
 	}
@@ -90,8 +92,7 @@ func (c *Client) beginExternal(w *Work) error {
 // externalPart is how many parameters are turned into integers at a time, through a copy.
 const externalPart = 1 << 16
 
-// trainExternal lets the work's trainer train.
-func (c *Client) trainExternal(
+func (c *foreign) train(
 	ctx context.Context, cfg model.TrainConfig,
 ) (done model.Training, err error) {
 	l := &c.local

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/nearest"
-	"choir.example/internal/setting"
+	"choir.example/internal/leaf/nearest"
+	"choir.example/internal/leaf/setting"
 )
 
 // RobustSettings name a robust rule that replaces the mean.

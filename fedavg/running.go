@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"choir.example/internal/setting"
+	"choir.example/internal/leaf/setting"
 	"choir.example/model"
 )
 
@@ -39,9 +39,8 @@ func (s *Settings) FitTo(e *model.External) error {
 
 // checkRunning refuses statistics outside the model, and those that would escape a clip norm.
 func (a *Algorithm) checkRunning() error {
-	_, asynchronous := a.Strategy.(Asynchronous)
-	if len(a.running) > 0 && (asynchronous || a.Clip > 0 || !a.Network.IsExternal()) {
-		return errors.New("running statistics need an external model, rounds and no privacy.clip")
+	if len(a.running) > 0 && a.Clip > 0 {
+		return errors.New("running statistics would escape privacy.clip")
 	}
 	at := 0
 	for _, r := range a.running {
@@ -64,7 +63,7 @@ func (a *Algorithm) scalarCount() int {
 }
 
 // takeRunning keeps the statistics among the trained parameters from at on, and zeroes their delta.
-func (c *Client) takeRunning(at int, trained []float32) {
+func (c *foreign) takeRunning(at int, trained []float32) {
 	l, kept := &c.local, c.running
 	for _, r := range c.a.running {
 		for k := max(r.From, at); k < min(r.To, at+len(trained)); k++ {
@@ -80,7 +79,7 @@ func (c *Client) takeRunning(at int, trained []float32) {
 }
 
 // checkRunning refuses a statistic that no scalar can hold.
-func (c *Client) checkRunning() error {
+func (c *foreign) checkRunning() error {
 	if slices.ContainsFunc(c.running, func(v float64) bool { return max(v, -v) > MaxScalar }) {
 		return errors.New("a running statistic is beyond ±2^22; scale the model's inputs down, " +
 			"or lower the learning rate")

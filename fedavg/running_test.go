@@ -104,8 +104,8 @@ func TestBadRunningStatistics(t *testing.T) {
 		"{1 0}":        func(s *Settings) { s.Running[0].To = 0 },
 		"ascending":    func(s *Settings) { s.Running = append(s.Running, s.Running...) },
 		"privacy.clip": func(s *Settings) { s.Privacy.Clip = 1 },
-		"need an":      func(s *Settings) { s.Strategy.Name = "fedbuff" },
-		"external":     func(s *Settings) { s.Architecture = model.Architecture{Name: "logistic"} },
+		"rounds":       func(s *Settings) { s.Strategy.Name = "fedbuff" },
+		"a trainer":    func(s *Settings) { s.Architecture = model.Architecture{Name: "logistic"} },
 		"scale":        func(*Settings) {},
 	} {
 		s := withRunning()

@@ -1,8 +1,7 @@
 package fedavg
 
 import (
-	"cmp"
-
+	"choir.example/internal/seam/parts"
 	"choir.example/model/kernel"
 )
 
@@ -59,9 +58,8 @@ func (s Scaffold) Server(r *Round) error {
 	return s.FedAvg.Server(r)
 }
 
-// Check rejects optimisers whose steps are not a sum of gradients, and clipping, after which c
-// would no longer be the mean of all c_i.
-func (Scaffold) Check(a *Algorithm) error {
-	return cmp.Or(a.checkTravel(0),
-		a.refuseClipping("scaffold", "whose nodes remember their whole change"))
-}
+// Check rejects optimisers whose steps are not a sum of gradients.
+func (Scaffold) Check(a *Algorithm) error { return a.checkTravel(0) }
+
+// After clipping, c would no longer be the mean of all c_i.
+func (Scaffold) traits() (needs, lacks parts.Traits) { return 0, parts.Clipping }

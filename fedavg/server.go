@@ -22,18 +22,7 @@ type Counted struct {
 // slice. It only reads global, and changes state, which starts as FirstState, in place.
 // ErrServerDiverged is returned if a result is not finite.
 func (a *Algorithm) Combine(global []float32, state [][]float32, c Counted) ([]float32, error) {
-	if a.Network == nil { // most strategies need none on the server
-		return a.step(global, state, c)
-	}
-	if a.Counts(c.Round) {
-		return a.combineCounts(global, c.Sum)
-	}
-	size := min(a.Size(), len(global))
-	next, err := a.step(global[:size], state, c)
-	if err != nil {
-		return nil, err
-	}
-	return append(next, global[size:]...), nil
+	return a.learner(c.Round).advance(global, state, c)
 }
 
 // step is Combine for the parameters that are trained.

@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/internal/setting"
+	"choir.example/internal/leaf/setting"
 	"choir.example/model"
 	"choir.example/model/codec"
 )
@@ -122,10 +122,11 @@ func (s *Settings) Algorithm(input []int, outputs int, ids ...int) (*Algorithm, 
 	if err != nil {
 		return nil, err
 	}
-	local := s.Privacy.usualRate(s.Local).Usual()
+	local := s.Local.Usual()
 	a := &Algorithm{
-		Batch: local.Batch, Stochastic: s.Compression.Rounding == "stochastic", Clip: s.Privacy.Clip,
+		Batch: local.Batch, Stochastic: s.Compression.Rounding == "stochastic",
 		WeightCap: MaxWeight, Sparse: s.Compression.Sparse, running: s.Running,
+		written: written{s.Strategy.Name, s.Robust.Rule, s.Local.Epochs != 0, s.Local.Batch != 0},
 		Local: model.TrainConfig{
 			Epochs: local.Epochs, Rate: local.LearningRate, Optimiser: local.Optimiser,
 			Schedule: local.Schedule, Clip: local.Clip, LogitAdjustment: local.LogitAdjustment,
@@ -138,10 +139,10 @@ func (s *Settings) Algorithm(input []int, outputs int, ids ...int) (*Algorithm, 
 	if a.Grid, err = s.Compression.grid(); err != nil {
 		return nil, err
 	}
-	if err := s.Privacy.check(a.Grid); err != nil {
+	if a.Strategy, err = s.Strategy.Strategy(); err != nil {
 		return nil, err
 	}
-	if a.Strategy, err = s.Strategy.Strategy(); err != nil {
+	if err := s.protect(a); err != nil {
 		return nil, err
 	}
 	if a.Rule, err = s.Robust.rule(a.Grid.Step()); err != nil {
@@ -151,8 +152,5 @@ func (s *Settings) Algorithm(input []int, outputs int, ids ...int) (*Algorithm, 
 		a.Local.Validate()); err != nil {
 		return nil, setting.In("local", err)
 	}
-	if s.Privacy.Protects() { // gradients are clipped, and updates are not
-		a.Privacy, a.Clip = s.Privacy, 0
-	}
-	return a, cmp.Or(s.checkPrivate(a), a.Check())
+	return a, a.Check()
 }

@@ -109,11 +109,11 @@ func TestSettingsAreRefused(t *testing.T) {
 			Local: LocalSettings{Optimiser: model.Optimiser{Kind: "rmsprop"}}},
 			"local: optimiser rmsprop takes steps whose length"},
 		{Settings{Strategy: StrategySettings{Name: "scaffold"}, Privacy: Privacy{Clip: 1}},
-			"privacy: clip is not for scaffold, whose nodes remember"},
+			"privacy.clip needs updates that keep their meaning when clipped, which strategy scaffold"},
 		{Settings{Strategy: StrategySettings{Name: "feddyn"}, Privacy: Privacy{Clip: 1}},
-			"privacy: clip is not for feddyn, whose nodes remember"},
+			"privacy.clip needs updates that keep their meaning when clipped, which strategy feddyn"},
 		{Settings{Strategy: StrategySettings{Name: "fednova"}, Privacy: Privacy{Clip: 1}},
-			"privacy: clip is not for fednova, whose nodes send directions"},
+			"privacy.clip needs updates that keep their meaning when clipped, which strategy fednova"},
 	} {
 		c.s.Architecture.Name = "linear"
 		if _, err := c.s.Algorithm([]int{1}, 1); err == nil || !strings.Contains(err.Error(), c.want) {

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"math"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/leaf/canon"
 )
 
 // stateVersion is the first value of an encoded state.

@@ -7,8 +7,8 @@ import (
 	"reflect"
 	"strings"
 
-	"choir.example/internal/nearest"
-	"choir.example/internal/setting"
+	"choir.example/internal/leaf/nearest"
+	"choir.example/internal/leaf/setting"
 )
 
 // StrategySettings name a strategy and its parameters. A parameter that is absent or zero has the

@@ -78,12 +78,7 @@ func (l *Local) Loss() (float64, error) { return l.loss() }
 // Touched returns the parts of Params that Train may have changed: everything except the embedding
 // rows that no example of the node reads. A strategy that only touches these parts of its vectors
 // and memory costs no more than what is learnt.
-func (l *Local) Touched() []model.Range {
-	if l.client.trainer == nil {
-		return l.client.changed
-	}
-	return l.client.trainer.Touched()
-}
+func (l *Local) Touched() []model.Range { return l.client.engine.touched() }
 
 // Round is a cohort's combined updates, as the strategy's method Server sees them.
 type Round struct {

@@ -7,7 +7,7 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/leaf/canon"
 	"choir.example/model"
 	"choir.example/model/codec"
 	"choir.example/model/kernel"

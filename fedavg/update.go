@@ -14,7 +14,8 @@
 //	}
 //	next, err := algorithm.Combine(global, state, fedavg.Counted{Sum: sum, Fleet: nodes})
 //
-// The package knows nothing about networks, keys or privacy mechanisms.
+// The package knows no keys and no network connections. It draws no noise: for DP-SGD the caller
+// passes sampling and noise in.
 package fedavg
 
 import (
@@ -25,7 +26,7 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/leaf/canon"
 	"choir.example/model"
 	"choir.example/model/codec"
 	"choir.example/model/task"

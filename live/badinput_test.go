@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/freeport"
+	"choir.example/internal/leaf/freeport"
 )
 
 // A second process on the same directory, or with a port that is in use, is refused.

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/freeport"
+	"choir.example/internal/leaf/freeport"
 	"choir.example/model"
 	"choir.example/model/data"
 )

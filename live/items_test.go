@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/freeport"
+	"choir.example/internal/leaf/freeport"
 	"choir.example/model/data"
 )
 

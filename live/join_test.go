@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/stopwatch"
+	"choir.example/internal/leaf/stopwatch"
 )
 
 // A new node gets from its token to its first receipt, including an import, while a job runs.

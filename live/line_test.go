@@ -15,9 +15,9 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/freeport"
-	"choir.example/internal/pause"
-	"choir.example/internal/slowline"
+	"choir.example/internal/leaf/freeport"
+	"choir.example/internal/leaf/pause"
+	"choir.example/internal/wire/slowline"
 )
 
 var (

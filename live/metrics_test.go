@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/freeport"
+	"choir.example/internal/leaf/freeport"
 )
 
 // series are the samples of a process's metrics by name and labels, as Prometheus writes them.

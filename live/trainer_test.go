@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/freeport"
-	"choir.example/internal/python"
+	"choir.example/internal/leaf/freeport"
+	"choir.example/internal/leaf/python"
 )
 
 // external is the architecture of the script that withTrainer saves.

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/python"
+	"choir.example/internal/leaf/python"
 	"choir.example/model"
 )
 

@@ -3,9 +3,12 @@ package model
 import (
 	"errors"
 	"fmt"
+	"slices"
 
-	"choir.example/internal/setting"
+	"choir.example/internal/leaf/setting"
 	"choir.example/model/internal/data"
+	"choir.example/model/internal/losses"
+	"choir.example/model/internal/nn"
 )
 
 // Architecture names a well-known architecture or lists layers, as job and experiment files do.
@@ -60,65 +63,27 @@ func (a Architecture) For(s *data.Schema) Architecture {
 	return a
 }
 
-// CheckColumns returns an error if a named architecture cannot read the schema's columns. It names the
-// column, and what would do.
-func (a Architecture) CheckColumns(s *data.Schema) error {
-	named, ok := architectures[a.Name]
-	if !ok || named.reads(s) {
-		return nil // Spec reports an unknown name, and CheckColumns of a Network what layers cannot read
-	}
-	ids, plain := s.IDColumn()
-	unread := max(ids, 0)
-	if len(named.ids) > 0 && plain >= 0 {
-		unread = plain
-	}
-	return setting.Errorf("architecture.name", " is %s, which does not read column %s of kind %s; %s",
-		a.Name, s.Columns[unread].Name, s.Columns[unread].Kind, readerOf(s))
-}
-
-// reads reports whether the architecture reads all columns: only plain ones, or as many of ids and
-// texts as it has tables.
-func (a architecture) reads(s *data.Schema) bool {
-	ids, plain := s.IDColumn()
-	if len(a.ids) == 0 {
-		return ids < 0
-	}
-	return plain < 0 && len(a.ids) == len(s.Tables())
-}
-
-// readerOf says which architecture reads a schema's columns, or what to leave out.
-func readerOf(s *data.Schema) string {
-	ids, _ := s.IDColumn()
-	for _, name := range []string{"mlp", "next-item", "text", "recommend-mlp"} {
-		if name == "next-item" && s.Columns[max(ids, 0)].Kind != data.Sequence {
-			continue // it reads a history
-		}
-		if architectures[name].reads(s) {
-			return "want " + name
-		}
-	}
-	return "none reads all of them: keep the plain columns, or one of ids or texts, and list the others in the schema's ignore"
-}
+// CheckColumns returns an error if a named architecture cannot read the schema's columns. It names
+// the column, and what would do.
+func (a Architecture) CheckColumns(s *data.Schema) error { return nn.CheckNamed(a.Name, s) }
 
 // Spec returns the architecture for examples of the input's shape, with a number of outputs. For
 // ids see Named.
 func (a Architecture) Spec(input []int, outputs int, ids ...int) (Spec, error) {
 	spec := Spec{Input: input, Layers: a.Layers}
 	switch {
-	case a.Name == ExternalName:
-		return spec, setting.Errorf("architecture.name",
-			" is external, which only jobs and experiments train")
 	case a.Model != "" || a.Personal != nil || a.Frozen != nil:
-		return spec, setting.Errorf("architecture", ": model, personal and frozen are for name: external")
+		return spec, setting.Errorf("architecture",
+			": model, personal and frozen are for name: external, which only jobs and experiments train")
 	case a.Name != "" && a.Layers != nil:
 		return spec, setting.At("architecture.name",
 			errors.New("architecture: both a name and layers, want one"))
-	case a.Hidden != nil && a.Name != "mlp" && (a.Name == "" || architectures[a.Name].build != nil):
+	case a.Hidden != nil && a.Name != "mlp" && (a.Name == "" || slices.Contains(Architectures(), a.Name)):
 		return spec, setting.Errorf("architecture.hidden", " is for mlp, not for %q", a.Name)
 	case a.Name == "" && a.Layers == nil:
 		return spec, setting.Errorf("architecture", ": want a name or layers")
 	}
-	if _, ok := windowOf(a.Loss); ok {
+	if losses.IsWindow(a.Loss) {
 		outputs = WindowOutputs
 	}
 	if a.Hidden != nil && a.Name == "mlp" { // Named rejects unknown names below

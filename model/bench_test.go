@@ -83,7 +83,7 @@ func benchTrain(b *testing.B, work *workload, batch int) {
 	var next, samples atomic.Int64
 	rounds, done := make([]chan int, len(workers)), make(chan bool)
 	var ends sync.WaitGroup
-	sparse := slices.ContainsFunc(network.nodes, func(n node) bool { return n.table != nil })
+	sparse := slices.ContainsFunc(network.Tensors(), func(t Tensor) bool { return t.Table })
 	for i := range workers {
 		w := &worker{newTrainer(b, network, batch), make([]float32, len(global)),
 			make([]float32, len(global)), sparse}

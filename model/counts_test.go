@@ -134,3 +134,14 @@ func TestONNXOfWindow(t *testing.T) {
 		t.Errorf("%s %v, want 24 between 16 and 40", ran.Error, got)
 	}
 }
+
+func TestCountsCannotBePrivate(t *testing.T) {
+	for _, how := range []string{RecommendCounts, RecommendBoth} {
+		n := recommender(t, how)
+		_, err := newTrainer(t, n, 1).Train(t.Context(), n.Initial(1), nil, nil,
+			TrainConfig{Private: &Private{}})
+		if err == nil || !strings.Contains(err.Error(), "recommend: "+how+" does not offer") {
+			t.Errorf("%s: %v", how, err)
+		}
+	}
+}

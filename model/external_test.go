@@ -10,13 +10,16 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/python"
+	"choir.example/internal/leaf/python"
+	"choir.example/model/internal/external"
+	"choir.example/model/internal/onnx"
+	"choir.example/model/internal/safetensors"
 )
 
 // startFile has a weight in bf16, a head, and a counter.
 func startFile(t testing.TB) string {
-	parts, err := fileParts(nil, []tensor{{"w", "BF16", []int{2}, []byte{0x80, 0x3f, 0, 0xc0}},
-		{"head/bias", "F32", []int{1}, packFloats([]float32{5})}, {"n", "I64", []int{}, make([]byte, 8)}})
+	parts, err := safetensors.Parts(nil, []safetensors.Tensor{{Name: "w", DType: "BF16", Shape: []int{2}, Body: []byte{0x80, 0x3f, 0, 0xc0}},
+		{Name: "head/bias", DType: "F32", Shape: []int{1}, Body: safetensors.PackFloats([]float32{5})}, {Name: "n", DType: "I64", Shape: []int{}, Body: make([]byte, 8)}})
 	path := filepath.Join(t.TempDir(), "start")
 	if err != nil || os.WriteFile(path, bytes.Join(parts, nil), 0o600) != nil {
 		t.Fatal(err)
@@ -36,10 +39,10 @@ func FuzzExternalFile(f *testing.F) {
 		f.Fatalf("%+v, %v", m, err)
 	}
 	exported, _ := m.Export()
-	if _, _, all, err := readAnyTensors(exported); err != nil || len(all) != 3 ||
-		all[2].dtype != "BF16" ||
-		!bytes.Equal(all[2].body, []byte{0x80, 0x3f, 0, 0xc0}) {
-		f.Fatalf("exported %v, %v", all, err)
+	if out, err := safetensors.Read(exported); err != nil || len(out.Tensors) != 3 ||
+		out.Tensors[2].DType != "BF16" ||
+		!bytes.Equal(out.Tensors[2].Body, []byte{0x80, 0x3f, 0, 0xc0}) {
+		f.Fatalf("exported %v, %v", out, err)
 	}
 	f.Add(file)
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -67,19 +70,6 @@ func TestBadExternalModels(t *testing.T) {
 	}
 }
 
-func TestHalves(t *testing.T) {
-	for h, want := range map[uint16]float32{0x3c00: 1, 0xc100: -2.5, 1: 0x1p-24, 0x7bff: 65504} {
-		if fromHalf(h) != want {
-			t.Errorf("%x is %v, want %v", h, fromHalf(h), want)
-		}
-	}
-	for h := range uint16(math.MaxUint16) {
-		if v := fromHalf(h); v == v && (toHalf(v) != h || toHalf(v*.9999) != h) {
-			t.Fatalf("%x comes back as %x", h, toHalf(v))
-		}
-	}
-}
-
 // PyTorch's own graph with a release's tensors gives the same outputs in onnxruntime as choir's
 // layers do.
 func TestONNXOfTrainer(t *testing.T) {
@@ -101,7 +91,7 @@ choir.serve(Sequential(Conv2d(3, 4, 3, padding=1), ReLU(), MaxPool2d(2), Conv2d(
 	x, want := random(rng, 2*6*8*3, 1), make([]float32, 4)
 	native.Predictor().Predict(x, want)
 	file, err := m.ONNX()
-	feed := floatFeed(permuted(x, []int{2, 6, 8, 3}, []int{0, 3, 1, 2}), 2, 3, 6, 8)
+	feed := floatFeed(onnx.Permuted(x, []int{2, 6, 8, 3}, []int{0, 3, 1, 2}), 2, 3, 6, 8)
 	ran := runONNX(t, []onnxRun{newRun(t, file, err, map[string]onnxFeed{"input": feed})})[0]
 	if got := ran.Outputs["output"].Data; len(got) != 4 || distance(got, want) > onnxFloatTolerance {
 		t.Errorf("%s %v, want %v", ran.Error, got, want)
@@ -145,8 +135,9 @@ for k in 3, 5:
 }
 
 func TestAMaskPointsToFrozen(t *testing.T) {
-	mask := tensor{"mask", "F32", []int{1}, packFloats([]float32{float32(math.Inf(-1))})}
-	_, err := (&External{}).divide([]tensor{mask}, nil, nil, nil)
+	mask := safetensors.Tensor{Name: "mask", DType: "F32", Shape: []int{1}, Body: safetensors.PackFloats([]float32{float32(math.Inf(-1))})}
+	parts, _ := safetensors.Parts(nil, []safetensors.Tensor{mask})
+	_, _, err := external.Import(bytes.Join(parts, nil), nil, nil)
 	if err == nil || !strings.Contains(err.Error(), "architecture.frozen") {
 		t.Error(err)
 	}

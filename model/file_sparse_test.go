@@ -6,6 +6,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"choir.example/model/internal/flat"
+	"choir.example/model/internal/safetensors"
 )
 
 // sparseNetwork returns a network with half of its weights, and its file.
@@ -45,20 +48,20 @@ func TestSparseFile(t *testing.T) {
 
 func TestSparseFileRefuses(t *testing.T) {
 	n, q, _ := sparseNetwork(t)
-	kept, mask := packSparse(q[0].Weights) // 99 weights: the last byte has 5 bits to spare
+	kept, mask := flat.PackSparse(q[0].Weights) // 99 weights: the last byte has 5 bits to spare
 	encoded := func(kept, mask []byte, name string) []byte {
-		var ts []tensor
-		for _, own := range n.fileTensors(nil, q) {
-			switch own.name {
+		var ts []safetensors.Tensor
+		for _, own := range n.c.Tensors.FileTensors(nil, q) {
+			switch own.Name {
 			case "layers.0.weight":
-				own.body, own.shape = kept, []int{len(kept)}
+				own.Body, own.Shape = kept, []int{len(kept)}
 			case "layers.0.mask":
-				own.body, own.shape, own.name = mask, []int{len(mask)}, name
+				own.Body, own.Shape, own.Name = mask, []int{len(mask)}, name
 			}
 			ts = append(ts, own)
 		}
 		file := encodeNetwork(t, n, nil, q)
-		meta, _, err := decodeSafetensors(file)
+		meta, _, err := decodeCanonical(file)
 		if err != nil {
 			t.Fatal(err)
 		}

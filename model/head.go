@@ -4,8 +4,12 @@ import (
 	"cmp"
 	"slices"
 
-	"choir.example/internal/setting"
+	"choir.example/internal/leaf/setting"
+	"choir.example/internal/seam/family"
 	"choir.example/model/internal/data"
+	"choir.example/model/internal/families"
+	"choir.example/model/internal/losses"
+	"choir.example/model/internal/nn"
 )
 
 // Head says how a network ends, for labels that leave a choice. The zero value leaves the
@@ -26,11 +30,12 @@ const (
 	RecommendBoth   = "both"
 )
 
-const (
-	usualRecency = 1.5
-	// keptNeighbours is how many neighbours of an item a model of counts keeps.
-	keptNeighbours = 64
-)
+// recommenders has the kind of the last layer for each value of Head.Recommend that adds one.
+var recommenders = map[string]string{RecommendCounts: families.CountsKind,
+	RecommendBoth: families.MixedKind}
+
+// keptNeighbours is how many neighbours of an item a model of counts keeps.
+const keptNeighbours = 64
 
 // CheckLabel returns an error for settings that do not suit a kind of label.
 func (h Head) CheckLabel(kind data.Kind) error {
@@ -43,10 +48,16 @@ func (h Head) CheckLabel(kind data.Kind) error {
 	return nil
 }
 
+// Family returns the family of an architecture with this head. It checks and compiles nothing.
+func (h Head) Family(a Architecture) Family {
+	named := []LayerSpec{{Kind: a.Name}, {Kind: recommenders[h.Recommend]}}
+	return family.Wrap(families.Part(slices.Concat(named[:1], a.Layers, named[1:])), nil)
+}
+
 // Spec is Architecture.Spec for an architecture with this head.
 func (h Head) Spec(a Architecture, input []int, outputs int, ids ...int) (Spec, error) {
 	if len(h.Quantiles) > 0 {
-		if err := checkQuantiles(h.Quantiles); err != nil {
+		if err := losses.CheckQuantiles(h.Quantiles); err != nil {
 			return Spec{}, setting.Errorf("quantiles", " %w", err)
 		}
 		a.Loss = WindowLoss(h.Quantiles[0], h.Quantiles[1])
@@ -55,7 +66,7 @@ func (h Head) Spec(a Architecture, input []int, outputs int, ids ...int) (Spec, 
 	switch {
 	case err != nil:
 		return spec, err
-	case h.Recommend == RecommendCounts || h.Recommend == RecommendBoth:
+	case recommenders[h.Recommend] != "":
 		return h.withCounts(spec, outputs)
 	case h.Recommend != "" && h.Recommend != RecommendNeural:
 		return spec, setting.Errorf("recommend", " is %.40q, want neural, counts or both", h.Recommend)
@@ -67,20 +78,20 @@ func (h Head) Spec(a Architecture, input []int, outputs int, ids ...int) (Spec, 
 
 // withCounts puts counts behind the layers, or in their place.
 func (h Head) withCounts(spec Spec, items int) (Spec, error) {
-	if err := setting.Within("recency", h.Recency, 0, maxRecency); err != nil {
+	if err := setting.Within("recency", h.Recency, 0, nn.MaxRecency); err != nil {
 		return spec, err
 	}
-	last := LayerSpec{Name: "counts", Kind: "counts", Units: items, Dim: min(keptNeighbours, items),
-		Recency: cmp.Or(h.Recency, usualRecency)}
+	last := LayerSpec{Name: "counts", Kind: recommenders[h.Recommend], Units: items,
+		Dim: min(keptNeighbours, items), Recency: cmp.Or(h.Recency, nn.UsualRecency)}
 	var layers []LayerSpec
-	if h.Recommend == RecommendBoth {
+	if last.Kind == families.MixedKind {
 		layers = slices.Clone(spec.Layers)
 		scores := &layers[len(layers)-1]
 		scores.Name = cmp.Or(scores.Name, "scores")
-		last.Kind, last.From = "mix-counts", []string{"input", scores.Name}
+		last.From = []string{"input", scores.Name}
 	}
 	spec.Layers = append(layers, last)
-	if _, err := spec.compile(); err != nil {
+	if _, err := families.Compile(nn.Spec(spec)); err != nil {
 		return spec, setting.Errorf("recommend", " is %s: %v", h.Recommend, err)
 	}
 	return spec, nil

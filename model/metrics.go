@@ -1,57 +1,82 @@
 package model
 
-import (
-	"cmp"
-	"errors"
-	"fmt"
-	"math"
-	"slices"
-)
+import "choir.example/model/internal/metrics"
 
-// These metrics are for final results, over all outputs of a model at once. For rounds, whose
-// figures must add up over nodes, see Evaluation. Outputs are raw, without a sigmoid or softmax.
-// With one class there is one logit for each example, positive above 0, and targets are 0 or 1.
-// With more there is a row of one logit for each class, and targets are class indexes. Inputs are
-// only read, and sums are in float64. Every metric returns an error without examples (ErrEmpty),
-// for outputs that are NaN or infinite (ErrNaN), and for invalid targets.
+// Evaluation is how well a model does on some examples, in integers that add up exactly over nodes.
+// The histograms count the logits of positive and negative examples by Bin. They are nil without
+// examples, and for models with several classes. A logit that is NaN counts as infinitely wrong, so
+// that a model with nonsense answers never looks better for it.
+type Evaluation = metrics.Evaluation
+
+// Chance is how well a classifier does that only knows how frequent each class is.
+type Chance = metrics.Chance
+
+// Bins is the number of bins of a score histogram.
+const Bins = metrics.Bins
 
 // ErrOneClass is returned by metrics that need positive and negative examples.
-var ErrOneClass = errors.New("all targets are of one class")
+var ErrOneClass = metrics.ErrOneClass
 
-// checkOutputs returns an error if outputs and targets are invalid or do not fit together.
-func checkOutputs(outputs []float32, classes int, targets []float32) error {
-	switch {
-	case classes < 1:
-		return fmt.Errorf("%d classes, want at least 1", classes)
-	case len(targets) == 0:
-		return ErrEmpty
-	case len(outputs)%classes != 0 || len(outputs)/classes != len(targets):
-		return fmt.Errorf("%d outputs of %d classes for %d targets", len(outputs), classes, len(targets))
-	}
-	if i := notFinite(outputs); i >= 0 {
-		return fmt.Errorf("example %d: output %d is %v: %w", i/classes, i%classes, outputs[i], ErrNaN)
-	}
-	top := float32(max(classes, 2) - 1)
-	for i, y := range targets {
-		if !(y >= 0 && y <= top) || y != float32(int(y)) {
-			return fmt.Errorf("example %d: target %v, want a whole number from 0 to %v", i, y, top)
-		}
-	}
-	return nil
+// scorer writes the logits of each row, as a Predictor does.
+type scorer interface {
+	Predict(x, logits []float32)
 }
+
+// Evaluate runs the predictor over len(y) rows of features x with labels y, 0 or 1.
+func Evaluate(p scorer, x, y []float32) Evaluation { return metrics.Evaluate(p, x, y) }
+
+// EvaluateClasses is Evaluate for a model with one logit for each of several classes: y holds the
+// class of each row, and the result has no histograms.
+func EvaluateClasses(p scorer, classes int, x, y []float32) Evaluation {
+	return metrics.EvaluateClasses(p, classes, x, y)
+}
+
+// Measure is EvaluateClasses for predictions that were made already.
+func Measure(logits []float32, classes int, y []float32) (e Evaluation) {
+	return metrics.Measure(logits, classes, y)
+}
+
+// Reported returns the sums of examples that another program measured, with their mean loss.
+func Reported(examples, correct int, loss float64) Evaluation {
+	return metrics.Reported(examples, correct, loss)
+}
+
+// LossOfAUCWithin reports whether e's AUC is at most ppm millionths below that of ref, computed
+// with exact integers. It is false if an evaluation lacks a class.
+func LossOfAUCWithin(ref, e Evaluation, ppm int64) bool {
+	return metrics.LossOfAUCWithin(ref, e, ppm)
+}
+
+// ExactAUC is the area under the ROC curve of the scores themselves. Tied pairs count half. A score
+// that is NaN counts as infinitely wrong, as in an Evaluation. The result is 0.5 if a class is
+// absent.
+func ExactAUC(scores, y []float32) float64 { return metrics.ExactAUC(scores, y) }
+
+// Probability is the probability of the positive class for a logit.
+func Probability(logit float32) float64 { return metrics.Probability(logit) }
+
+// Correct reports whether an example's outputs name the class of its target. Of several logits the
+// first largest one names the class. A single logit names class 1 if it is above 0, and otherwise
+// class 0; if it is NaN it is never correct.
+func Correct(outputs []float32, target float32) bool { return metrics.Correct(outputs, target) }
+
+// CrossEntropy is the loss of an example's outputs in nat: logistic for a single logit, softmax for
+// several. It is NaN if an output is NaN, or the largest of several is infinite.
+func CrossEntropy(outputs []float32, target float32) float64 {
+	return metrics.CrossEntropy(outputs, target)
+}
+
+// Scores turns a network's outputs for a label with two classes into scores for AUC, higher for the
+// second class. With one output for each example this is the output itself, with two the second
+// minus the first. With more classes the result is nil.
+func Scores(outputs []float32, classes int) []float32 { return metrics.Scores(outputs, classes) }
+
+// ChanceOf returns the chance level for labels y; classes is 1 for a yes-or-no label.
+func ChanceOf(y []float32, classes int) (c Chance) { return metrics.ChanceOf(y, classes) }
 
 // Accuracy is the share of examples, 0 to 1, whose outputs name the right class, see Correct.
 func Accuracy(outputs []float32, classes int, targets []float32) (float64, error) {
-	if err := checkOutputs(outputs, classes, targets); err != nil {
-		return 0, fmt.Errorf("accuracy: %w", err)
-	}
-	correct := 0
-	for i, y := range targets {
-		if Correct(outputs[i*classes:(i+1)*classes], y) {
-			correct++
-		}
-	}
-	return float64(correct) / float64(len(targets)), nil
+	return metrics.Accuracy(outputs, classes, targets)
 }
 
 // F1 is the harmonic mean of precision and recall, 0 to 1. For a single logit it is that of class
@@ -59,103 +84,31 @@ func Accuracy(outputs []float32, classes int, targets []float32) (float64, error
 // class without a correct prediction has 0. For a single logit it is 0 also if class 1 never
 // occurs.
 func F1(outputs []float32, classes int, targets []float32) (float64, error) {
-	if err := checkOutputs(outputs, classes, targets); err != nil {
-		return 0, fmt.Errorf("F1: %w", err)
-	}
-	correct := make([]int, max(classes, 2))
-	// number of predictions and targets that name the class
-	named := make([]int, len(correct))
-	for i, y := range targets {
-		guess := class(outputs[i*classes : (i+1)*classes])
-		if guess == int(y) {
-			correct[guess]++
-		}
-		named[guess]++
-		named[int(y)]++
-	}
-	first := 0
-	if classes == 1 {
-		first = 1
-	}
-	sum, present := 0.0, 0
-	for c := first; c < len(correct); c++ {
-		if named[c] > 0 {
-			sum += 2 * float64(correct[c]) / float64(named[c]) // 2TP/(2TP+FP+FN)
-			present++
-		}
-	}
-	return sum / float64(max(present, 1)), nil
+	return metrics.F1(outputs, classes, targets)
 }
 
 // AUC is the area under the ROC curve, 0 to 1: the share of pairs of a positive and a negative
 // example in which the positive one has the higher score. Tied pairs count half. Without such a
 // pair it returns ErrOneClass.
-func AUC(scores, targets []float32) (float64, error) {
-	if err := checkBinary(scores, targets); err != nil {
-		return 0, fmt.Errorf("AUC: %w", err)
-	}
-	return ExactAUC(scores, targets), nil
-}
-
-// checkBinary is checkOutputs for scores whose order matters. Both classes must occur.
-func checkBinary(scores, targets []float32) error {
-	if err := checkOutputs(scores, 1, targets); err != nil {
-		return err
-	}
-	if !slices.Contains(targets, 0) || !slices.Contains(targets, 1) {
-		return fmt.Errorf("%w: %v", ErrOneClass, targets[0])
-	}
-	return nil
-}
+func AUC(scores, targets []float32) (float64, error) { return metrics.AUC(scores, targets) }
 
 // AveragePrecision is the area under the steps of the precision-recall curve, 0 to 1, without
 // interpolation: the sum over all thresholds, highest first, of precision times the gain in recall.
 // Equal scores share a threshold. If a class is absent it returns ErrOneClass.
 func AveragePrecision(scores, targets []float32) (float64, error) {
-	if err := checkBinary(scores, targets); err != nil {
-		return 0, fmt.Errorf("average precision: %w", err)
-	}
-	order := make([]int, len(scores))
-	for i := range order {
-		order[i] = i
-	}
-	slices.SortFunc(order, func(a, b int) int { return cmp.Compare(scores[b], scores[a]) })
-	var area, positives, found float64
-	for i := 0; i < len(order); {
-		threshold := scores[order[i]]
-		before := found
-		for ; i < len(order) && scores[order[i]] == threshold; i++ {
-			found += float64(targets[order[i]])
-		}
-		area += (found - before) * found / float64(i)
-	}
-	for _, y := range targets {
-		positives += float64(y)
-	}
-	return area / positives, nil
+	return metrics.AveragePrecision(scores, targets)
 }
 
 // LogLoss is the mean cross entropy in nats, at least 0: logistic for a single logit, softmax for
 // several.
 func LogLoss(outputs []float32, classes int, targets []float32) (float64, error) {
-	if err := checkOutputs(outputs, classes, targets); err != nil {
-		return 0, fmt.Errorf("log loss: %w", err)
-	}
-	sum := 0.0
-	for i, y := range targets {
-		sum += CrossEntropy(outputs[i*classes:(i+1)*classes], y)
-	}
-	return sum / float64(len(targets)), nil
+	return metrics.LogLoss(outputs, classes, targets)
 }
 
 // Perplexity is e to the power of LogLoss, at least 1: the number of equally likely classes that
 // would give the same loss. It is infinite for a loss above 709 nats.
 func Perplexity(outputs []float32, classes int, targets []float32) (float64, error) {
-	loss, err := LogLoss(outputs, classes, targets)
-	if err != nil {
-		return 0, fmt.Errorf("perplexity: %w", err)
-	}
-	return math.Exp(loss), nil
+	return metrics.Perplexity(outputs, classes, targets)
 }
 
 // CalibrationError is the expected calibration error, 0 to 1 (Guo et al. 2017, §2, equation 3): the
@@ -166,71 +119,39 @@ func Perplexity(outputs []float32, classes int, targets []float32) (float64, err
 func CalibrationError(
 	outputs []float32, classes int, targets []float32, bins int,
 ) (float64, error) {
-	if bins < 1 || bins > 1<<20 {
-		return 0, fmt.Errorf("calibration error: %d bins, want 1 to 2^20", bins)
-	}
-	if err := checkOutputs(outputs, classes, targets); err != nil {
-		return 0, fmt.Errorf("calibration error: %w", err)
-	}
-	apart := make([]float64, bins) // sum of confidence − outcome
-	for i, y := range targets {
-		row := outputs[i*classes : (i+1)*classes]
-		p, outcome := confidence(row), 0.0
-		if classes == 1 && y == 1 || classes > 1 && class(row) == int(y) {
-			outcome = 1
-		}
-		apart[max(int(math.Ceil(p*float64(bins)))-1, 0)] += p - outcome
-	}
-	sum := 0.0
-	for _, d := range apart {
-		sum += math.Abs(d)
-	}
-	return sum / float64(len(targets)), nil
-}
-
-// confidence is the probability of class 1 for a single logit, and of the predicted class for
-// several.
-func confidence(row []float32) float64 {
-	if len(row) == 1 {
-		return Probability(row[0])
-	}
-	return min(math.Exp(float64(slices.Max(row))-logSumExp(row)), 1)
+	return metrics.CalibrationError(outputs, classes, targets, bins)
 }
 
 // RMSE is the root of the mean squared error, at least 0, in the unit of the targets, which may be
 // any finite numbers.
 func RMSE(predictions, targets []float32) (float64, error) {
-	sum, err := sumErrors(predictions, targets, func(d float64) float64 { return d * d })
-	if err != nil {
-		return 0, fmt.Errorf("RMSE: %w", err)
-	}
-	return math.Sqrt(sum / float64(len(targets))), nil
+	return metrics.RMSE(predictions, targets)
 }
 
 // MAE is the mean absolute error, at least 0, in the unit of the targets, which may be any finite
 // numbers.
 func MAE(predictions, targets []float32) (float64, error) {
-	sum, err := sumErrors(predictions, targets, math.Abs)
-	if err != nil {
-		return 0, fmt.Errorf("MAE: %w", err)
-	}
-	return sum / float64(len(targets)), nil
+	return metrics.MAE(predictions, targets)
 }
 
-func sumErrors(predictions, targets []float32, of func(d float64) float64) (float64, error) {
-	switch {
-	case len(targets) == 0:
-		return 0, ErrEmpty
-	case len(predictions) != len(targets):
-		return 0, fmt.Errorf("%d predictions for %d targets", len(predictions), len(targets))
-	}
-	if i := max(notFinite(predictions), notFinite(targets)); i >= 0 {
-		return 0, fmt.Errorf("example %d: prediction %v, target %v: %w",
-			i, predictions[i], targets[i], ErrNaN)
-	}
-	sum := 0.0
-	for i, y := range targets {
-		sum += of(float64(predictions[i]) - float64(y))
-	}
-	return sum, nil
+// Rank is the rank of the target among all items by descending score, 1 for the best. It ranks
+// against every item, as a sample of them would give results that are too good (Krichene and Rendle
+// 2020). Items in seen, such as those a user already has, are left out; they may repeat. An item
+// with the same score as the target is ranked before it, so that a model with equal scores for
+// everything gets no high ranks. Rank returns an error if there are no items (ErrEmpty), if a score
+// is not finite (ErrNaN), if the target or a seen item is not an index of scores, or if the target
+// was seen.
+func Rank(scores []float32, target int, seen []int32) (int, error) {
+	return metrics.Rank(scores, target, seen)
 }
+
+// HitRate is HR@k, 0 to 1: the share of ranks that are at most k. With one target for each example
+// this is also recall at k.
+func HitRate(ranks []int, k int) (float64, error) { return metrics.HitRate(ranks, k) }
+
+// NDCG is NDCG@k, 0 to 1, for one target for each example: the mean of 1/log2(1+rank), with 0 for
+// ranks beyond k. The best possible order has the value 1, so no further division is needed.
+func NDCG(ranks []int, k int) (float64, error) { return metrics.NDCG(ranks, k) }
+
+// Bin is the bin of a logit in a score histogram. z must not be NaN.
+func Bin(z float64) int { return metrics.Bin(z) }

@@ -95,8 +95,10 @@ func TestEncodeRefuses(t *testing.T) {
 		name, variant, want string
 		change              func(m *Model)
 	}{
-		{"NaN parameter", "float32", "parameter 22 is NaN", func(m *Model) { m.Params[22] = nan32 }},
-		{"infinite parameter", "student", "parameter 0 is -Inf", func(m *Model) { m.Params[0] = -inf32 }},
+		{"NaN parameter", "float32", "parameter 0 of layers.2.bias is NaN",
+			func(m *Model) { m.Params[22] = nan32 }},
+		{"infinite parameter", "student", "parameter 0 of layers.0.weight is -Inf",
+			func(m *Model) { m.Params[0] = -inf32 }},
 		{"short parameters", "float32", "22 parameters, want 23",
 			func(m *Model) { m.Params = m.Params[:22] }},
 		{"no parameters", "float32", "either float or quantised", func(m *Model) { m.Params = nil }},
@@ -261,7 +263,7 @@ func TestPublicFormat(t *testing.T) {
 			if m.Quantised != nil {
 				q := m.Quantised[i]
 				if l.Weight && (!slices.Equal(bytes[l.Name], q.Weights) ||
-					!slices.Equal(floats[l.besideName("scale")], q.Scales)) ||
+					!slices.Equal(floats[strings.Replace(l.Name, "weight", "scale", 1)], q.Scales)) ||
 					!l.Weight && !slices.Equal(floats[l.Name], q.Floats) {
 					t.Errorf("%s: %s differs", variant, l.Name)
 				}
@@ -304,8 +306,8 @@ func TestDecodeRefusesHeaders(t *testing.T) {
 		{"tensor twice", bias0, bias0 + "," + bias0, `tensor "layers.0.bias" occurs twice`},
 		{"missing tensor", bias0 + ",", "",
 			`there is a hole of 12 bytes before tensor "layers.0.weight"`},
-		{"wrong type", bias0, strings.Replace(bias0, "F32", "F16", 1),
-			`tensor "layers.0.bias": type "F16"`},
+		{"wrong type", bias0, strings.Replace(bias0, "F32", "I32", 1),
+			`tensor "layers.0.bias": type "I32"`},
 		{"type in lower case", bias0, strings.Replace(bias0, "F32", "f32", 1),
 			`tensor "layers.0.bias": type "f32"`},
 		{"no type", bias0, strings.Replace(bias0, `"dtype":"F32",`, "", 1),
@@ -319,14 +321,14 @@ func TestDecodeRefusesHeaders(t *testing.T) {
 		{"shape that wraps", bias0, strings.Replace(bias0, "[3]", "[1073741824,1073741824]", 1),
 			"more than the file holds"},
 		{"five dimensions", bias0, strings.Replace(bias0, "[3]", "[1,1,1,1,3]", 1),
-			`tensor "layers.0.bias": 5 dimensions, want 1 to 4`},
+			`tensor "layers.0.bias": shape [1 1 1 1 3], want values in 1 to 4 dimensions`},
 		{"other dimensions", bias0, strings.Replace(bias0, "[3]", "[1,1,3]", 1),
 			"tensor layers.0.bias is F32 [1 1 3], want F32 [3]"},
 		{"no dimension", bias0, strings.Replace(bias0, "[3]", "[]", 1),
-			`tensor "layers.0.bias": 0 dimensions`},
+			`tensor "layers.0.bias": offsets [0 12] for 4 bytes`},
 		{"no shape", bias0, strings.Replace(bias0, `"shape":[3],`, "", 1),
-			`tensor "layers.0.bias": 0 dimensions`},
-		{"shape of nothing", bias0, strings.Replace(bias0, "[3]", "[0]", 1), "more than the file holds"},
+			`tensor "layers.0.bias": offsets [0 12] for 4 bytes`},
+		{"shape of nothing", bias0, strings.Replace(bias0, "[3]", "[0]", 1), "for 0 bytes"},
 		{"negative shape", bias0, strings.Replace(bias0, "[3]", "[-3]", 1), "more than the file holds"},
 		{"shape of half", bias0, strings.Replace(bias0, "[3]", "[1.5]", 1),
 			`tensor "layers.0.bias": json`},
@@ -336,7 +338,7 @@ func TestDecodeRefusesHeaders(t *testing.T) {
 		{"offset beyond an int", bias0, strings.Replace(bias0, "[0,12]", "[0,99999999999999999999]", 1),
 			`tensor "layers.0.bias": json`},
 		{"unknown key", bias0, strings.Replace(bias0, `"shape"`, `"extra":1,"shape"`, 1),
-			"unknown field"},
+			"not in canonical form"},
 		{"other tensor name", `"layers.2.bias"`, `"layers.2.bias2"`, "tensor layers.2.bias is"},
 		{"other metadata", `"format":"pt"`, `"format":"pt","note":"x"`, "not in canonical form"},
 		{"other format", `"format":"pt"`, `"format":"tf"`, "not in canonical form"},

@@ -1,42 +1,9 @@
 package model
 
-import (
-	"fmt"
-	"slices"
-
-	"choir.example/internal/nearest"
-)
-
-// architecture is a row of the table of named architectures: its usual shapes, and a function that
-// adds its layers.
-type architecture struct {
-	input   []int
-	outputs int
-	ids     []int // usual number of ids of each kind
-	build   func(b *builder, outputs int)
-}
-
-// architectures is the table of architectures by name.
-var architectures = map[string]architecture{
-	"linear":   {[]int{16}, 1, nil, linear},
-	"logistic": {[]int{16}, 1, nil, logisticRegression},
-	"svm":      {[]int{16}, 1, nil, supportVector},
-	"mlp":      {[]int{784}, 10, nil, twoHidden},
-	"cnn":      {[]int{28, 28, 1}, 10, nil, mcMahanCNN},
-	"mobile":   {[]int{28, 28, 1}, 10, nil, mobileNet},
-	"shuffle":  {[]int{28, 28, 1}, 10, nil, shuffleNet},
-
-	"rnn":                  {[]int{80}, 90, nil, charRNN},
-	"lstm":                 {[]int{80}, 90, nil, charLSTM},
-	"text":                 {[]int{128}, 77, []int{1 << 14}, textBag},
-	"next-item":            {[]int{20}, 1001, []int{1001}, nextItem},
-	"recommend-mlp":        {[]int{2}, 1, []int{1000, 1000}, recommendMLP},
-	"recommend-lstm":       {[]int{1, 2}, 1, []int{1000, 1000}, recommendLSTM},
-	"matrix-factorisation": {[]int{2}, 1, []int{1000, 1000}, factors},
-}
+import "choir.example/model/internal/nn"
 
 // Architectures lists the names of all architectures.
-func Architectures() []string { return sortedNames(architectures) }
+func Architectures() []string { return nn.Architectures() }
 
 // Named returns a well-known architecture for examples of the input's shape and a number of
 // outputs; nil and 0 stand for its usual ones. A single output is a real number, the logit of the
@@ -44,167 +11,57 @@ func Architectures() []string { return sortedNames(architectures) }
 // read ids, and ids says how many exist: for text the number of buckets that n-grams are hashed to,
 // for recommenders the numbers of users and items.
 func Named(name string, input []int, outputs int, ids ...int) (Spec, error) {
-	a, ok := architectures[name]
-	if !ok {
-		return Spec{}, fmt.Errorf("architecture %w", &nearest.Unknown{Word: name, Known: Architectures()})
-	}
-	if input == nil {
-		input = a.input
-	}
-	if outputs == 0 {
-		outputs = a.outputs
-	}
-	if outputs < 1 || outputs > maxWidth {
-		return Spec{}, fmt.Errorf("%s: %d outputs, want 1 to 2^17", name, outputs)
-	}
-	if want := len(a.input); want > 1 && len(input) != want {
-		return Spec{}, fmt.Errorf("%s: input of %d axes, want %d, such as %v",
-			name, len(input), want, a.input)
-	}
-	if ids == nil {
-		ids = a.ids
-	}
-	if len(ids) != len(a.ids) {
-		return Spec{}, fmt.Errorf("%s: %d kinds of ids, want %d", name, len(ids), len(a.ids))
-	}
-	b := &builder{Spec{Input: slices.Clone(input)}, ids}
-	a.build(b, outputs)
-	if _, err := b.spec.Compile(); err != nil {
-		return Spec{}, fmt.Errorf("%s: %w", name, err)
-	}
-	return b.spec, nil
+	s, err := nn.Named(name, input, outputs, ids...)
+	return Spec(s), err
 }
 
-// builder adds layers one after the other.
-type builder struct {
-	spec Spec
-	ids  []int
+// MLP returns a multilayer perceptron for a yes-or-no label: ReLU layers of the hidden widths and
+// one output, the logit of the positive class.
+func MLP(inputs int, hidden ...int) Spec { return Spec(nn.MLP(inputs, hidden...)) }
+
+// CharLM is a language model of characters: an embedding of 8 values, recurrent layers of the given
+// kind, and scores of the next character at every step. McMahan et al. 2017, §3, use two LSTM
+// layers of 256 units.
+func CharLM(kind string, steps, classes, units, depth int) Spec {
+	return Spec(nn.CharLM(kind, steps, classes, units, depth))
 }
 
-func (b *builder) add(l LayerSpec) { b.spec.Layers = append(b.spec.Layers, l) }
-
-// mark names the last layer, so that others can read it.
-func (b *builder) mark(name string) string {
-	b.spec.Layers[len(b.spec.Layers)-1].Name = name
-	return name
+// Text classifies bags of hashed n-grams, in which id 0 is padding: it takes the mean of their
+// embeddings and adds dense layers (Joulin et al. 2017). With one class the output is the logit of
+// the positive one.
+func Text(bag, rows, dim int, hidden []int, classes int) Spec {
+	return Spec(nn.Text(bag, rows, dim, hidden, classes))
 }
 
-func (b *builder) dense(units int, activation string) {
-	b.add(LayerSpec{Kind: "dense", Units: units, Activation: activation})
+// NextItem predicts which of several items comes next after a history, in which id 0 is padding. It
+// scores them by the mean of the history's embeddings, in which newer items weigh more.
+func NextItem(history, rows, dim, items int) Spec {
+	return Spec(nn.NextItem(history, rows, dim, items))
 }
 
-// flat flattens an input with several axes.
-func (b *builder) flat() {
-	if len(b.spec.Input) > 1 {
-		b.add(LayerSpec{Kind: "flatten"})
-	}
+// RecommendMLP predicts whether a user takes an item: embeddings of both, a hidden layer, and one
+// logit for each answer.
+func RecommendMLP(users, items, dim, hidden, answers int) Spec {
+	return Spec(nn.RecommendMLP(users, items, dim, hidden, answers))
 }
 
-// conv adds a convolution with group norm, which deep networks need, and optionally ReLU.
-func (b *builder) conv(filters, kernel, stride, groups, norms int, relu bool) {
-	b.add(LayerSpec{Kind: "conv", Filters: filters, Kernel: kernel, Stride: stride,
-		Padding: kernel / 2, Groups: groups})
-	b.add(LayerSpec{Kind: "groupnorm", Groups: norms})
-	if relu {
-		b.add(LayerSpec{Kind: "activation", Activation: "relu"})
-	}
+// RecommendLSTM predicts the same from a sequence of users and items.
+func RecommendLSTM(steps, users, items, dim, units, answers int) Spec {
+	return Spec(nn.RecommendLSTM(steps, users, items, dim, units, answers))
 }
 
-// classify adds the last layer, logits, and the cross entropy that fits their number.
-func (b *builder) classify(outputs int) {
-	b.dense(outputs, "")
-	b.spec.Loss = "softmax"
-	if outputs == 1 {
-		b.spec.Loss = "logistic"
-	}
+// Factorisation scores items for a user by matrix factorisation with biases. An example is a user
+// and a number of items. For the losses bpr and sampled-softmax the first item is the chosen one,
+// and the others are randomly drawn.
+func Factorisation(users, items, factors, scored int, loss string) Spec {
+	return Spec(nn.Factorisation(users, items, factors, scored, loss))
 }
 
-func linear(b *builder, outputs int) {
-	b.flat()
-	b.dense(outputs, "")
-	b.spec.Loss = "squared"
-}
+// CheckMLP returns an error for widths that a job may not ask for. Its limits must never change, as
+// old logs contain its decisions.
+func CheckMLP(inputs int, hidden []int) error { return nn.CheckMLP(inputs, hidden) }
 
-func logisticRegression(b *builder, outputs int) {
-	b.flat()
-	b.classify(outputs)
-}
-
-// supportVector uses the squared hinge, which has no kink at the margin (see hinge). For the plain
-// one, write the same layer with loss hinge in a file.
-func supportVector(b *builder, outputs int) {
-	b.flat()
-	b.dense(outputs, "")
-	b.spec.Loss = "squared-hinge"
-}
-
-// twoHidden is the 2NN of McMahan et al. 2017, §3.
-func twoHidden(b *builder, outputs int) {
-	b.flat()
-	b.dense(200, "relu")
-	b.dense(200, "relu")
-	b.classify(outputs)
-}
-
-// mcMahanCNN is the CNN of McMahan et al. 2017, §3.
-func mcMahanCNN(b *builder, outputs int) {
-	for _, filters := range []int{32, 64} {
-		b.add(LayerSpec{Kind: "conv", Filters: filters, Kernel: 5, Padding: 2, Activation: "relu"})
-		b.add(LayerSpec{Kind: "maxpool", Kernel: 2})
-	}
-	b.add(LayerSpec{Kind: "flatten"})
-	b.dense(512, "relu")
-	b.classify(outputs)
-}
-
-// mobileNet consists of depthwise-separable blocks (Howard et al. 2017, MobileNets, §3.1), narrow
-// enough for small images.
-func mobileNet(b *builder, outputs int) {
-	const norms = 4
-	b.conv(16, 3, 1, 1, norms, true)
-	from := 16
-	for _, block := range [][2]int{{32, 1}, {64, 2}, {64, 1}, {128, 2}, {128, 1}} {
-		b.conv(from, 3, block[1], from, norms, true)
-		b.conv(block[0], 1, 1, 1, norms, true)
-		from = block[0]
-	}
-	b.add(LayerSpec{Kind: "globalpool"})
-	b.classify(outputs)
-}
-
-// shuffleNet consists of grouped 1×1 convolutions with shuffled channels (Zhang et al. 2018,
-// ShuffleNet, §3.2).
-func shuffleNet(b *builder, outputs int) {
-	const groups = 3
-	b.conv(24, 3, 1, 1, groups, true)
-	channels := 24
-	for stage, width := range []int{96, 192} {
-		for unit := range 3 {
-			b.shuffleUnit(fmt.Sprintf("unit%d%c", stage+1, 'a'+unit), channels, width, groups)
-			channels = width
-		}
-	}
-	b.add(LayerSpec{Kind: "globalpool"})
-	b.classify(outputs)
-}
-
-// shuffleUnit adds a bottleneck beside the identity, or beside a pool if it halves the image and
-// widens it.
-func (b *builder) shuffleUnit(name string, from, to, groups int) {
-	input, stride, made := b.mark(name+".in"), 1, to
-	if from != to {
-		stride, made = 2, to-from
-	}
-	b.conv(to/4, 1, 1, groups, groups, true)
-	b.add(LayerSpec{Kind: "shuffle", Groups: groups})
-	b.conv(to/4, 3, stride, to/4, groups, false)
-	b.conv(made, 1, 1, groups, groups, false)
-	output := b.mark(name + ".out")
-	if stride == 1 {
-		b.add(LayerSpec{Kind: "add", From: []string{input, output}})
-	} else {
-		b.add(LayerSpec{Name: name + ".pool", Kind: "avgpool", Kernel: 2, From: []string{input}})
-		b.add(LayerSpec{Kind: "concat", From: []string{name + ".pool", output}})
-	}
-	b.add(LayerSpec{Kind: "activation", Activation: "relu"})
+// CheckMLPBatch returns an error if a batch is too large for widths that CheckMLP has accepted.
+func CheckMLPBatch(inputs int, hidden []int, rows int) error {
+	return nn.CheckMLPBatch(inputs, hidden, rows)
 }

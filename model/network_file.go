@@ -1,7 +1,6 @@
 package model
 
 import (
-	"encoding/json"
 	"fmt"
 
 	"choir.example/model/internal/data"
@@ -30,25 +29,6 @@ func EncodeTrained(network *Network, params []float32, schema *data.Schema,
 	return m.Encode()
 }
 
-// encodeNetwork encodes a model without a schema.
-func (m *Model) encodeNetwork() ([]byte, error) {
-	n := m.Network
-	if m.Quantised != nil {
-		if err := n.checkInt8(m.Quantised); err != nil {
-			return nil, fmt.Errorf("encode network: %w", err)
-		}
-	} else if len(m.Params) != n.Size() {
-		return nil, fmt.Errorf("encode network: %d parameters, want %d", len(m.Params), n.Size())
-	} else if i := notFinite(m.Params); i >= 0 {
-		return nil, fmt.Errorf("encode network: %s is %v: %w", n.parameter(i), m.Params[i], ErrNaN)
-	}
-	meta, err := json.Marshal(n.spec)
-	if err != nil {
-		return nil, fmt.Errorf("encode network: %w", err)
-	}
-	return encodeSafetensors(string(meta), n.fileTensors(m.Params, m.Quantised))
-}
-
 // DecodeNetwork reads what EncodeNetwork wrote, into params, or EncodeInt8Network, into quantised.
 // Any other input gives an error that wraps ErrFormat.
 func DecodeNetwork(
@@ -62,42 +42,4 @@ func DecodeNetwork(
 		return nil, nil, nil, err
 	}
 	return m.Network, m.Params, m.Quantised, nil
-}
-
-// CheckFile returns an error if b is not the file of a model or a network. It does not check the
-// content.
-func CheckFile(b []byte) error {
-	if isExternalFile(b) {
-		_, err := DecodeAny(b)
-		return err
-	}
-	meta, _, err := decodeSafetensors(b)
-	if err == nil {
-		err = strictJSON([]byte(meta), new(json.RawMessage))
-	}
-	if err != nil {
-		return fmt.Errorf("%w: %w", ErrFormat, err)
-	}
-	return nil
-}
-
-// isNetwork reports whether metadata describe a network alone, whose layers stand at the top.
-func isNetwork(text string) bool {
-	var top struct{ Layers json.RawMessage }
-	return json.Unmarshal([]byte(text), &top) == nil && top.Layers != nil
-}
-
-func networkFromMetadata(text string) (*Network, error) {
-	var spec Spec
-	if err := strictJSON([]byte(text), &spec); err != nil {
-		return nil, fmt.Errorf("metadata: %w", err)
-	}
-	if again, err := json.Marshal(spec); err != nil || string(again) != text {
-		return nil, fmt.Errorf("metadata is not in canonical form")
-	}
-	network, err := spec.Compile()
-	if err != nil {
-		return nil, fmt.Errorf("metadata: %w", err)
-	}
-	return network, nil
 }

@@ -25,7 +25,7 @@ func TestNetworkFileRoundTrip(t *testing.T) {
 	params := n.Initial(3)
 	b := encodeNetwork(t, n, params, nil)
 	again, got, quantised, err := DecodeNetwork(b)
-	if err != nil || !slices.Equal(got, params) || quantised != nil || !again.spec.equal(n.spec) {
+	if err != nil || !slices.Equal(got, params) || quantised != nil || !sameSpec(again.Spec(), n.Spec()) {
 		t.Fatalf("%+v, %v, %v, %v", again, got, quantised, err)
 	}
 	if _, err := Decode(b); !errors.Is(err, ErrFormat) {
@@ -53,7 +53,7 @@ func TestNetworkFilesOfArchitectures(t *testing.T) {
 			{"half of it", nil, pruned(t, n, params, .5, x)}} {
 			file := encodeNetwork(t, n, w.params, w.quantised)
 			again, p, q, err := DecodeNetwork(file)
-			if err != nil || !again.spec.equal(c.spec) || (p == nil) != (w.params == nil) {
+			if err != nil || !sameSpec(again.Spec(), c.spec) || (p == nil) != (w.params == nil) {
 				t.Errorf("%s, %s: %v", c.name, w.name, err)
 				continue
 			}

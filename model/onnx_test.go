@@ -14,6 +14,8 @@ import (
 	"testing"
 
 	"choir.example/model/data"
+	"choir.example/model/internal/families"
+	"choir.example/model/internal/onnx"
 )
 
 // onnxCase is an architecture to export.
@@ -55,8 +57,8 @@ func onnxCases(t *testing.T) []onnxCase {
 	cases := []onnxCase{
 		{name: "perceptron", spec: MLP(30, 16, 8)},
 		{name: "dense over positions", spec: deep},
-		{name: "counts", spec: recommender(t, RecommendCounts).spec},
-		{name: "counts and a network", spec: recommender(t, RecommendBoth).spec},
+		{name: "counts", spec: recommender(t, RecommendCounts).Spec()},
+		{name: "counts and a network", spec: recommender(t, RecommendBoth).Spec()},
 	}
 	for _, name := range Architectures() {
 		spec, err := Named(name, nil, 0)
@@ -124,7 +126,7 @@ func onnxCases(t *testing.T) []onnxCase {
 
 // input returns random examples for a case.
 func (c onnxCase) input(rng *rand.Rand, n *Network, examples int) ([]float32, onnxFeed) {
-	dims := append([]int{examples}, n.spec.Input...)
+	dims := append([]int{examples}, n.Spec().Input...)
 	x := random(rng, examples*n.Inputs(), 1)
 	below := 0 // the rows of the smallest table
 	for _, l := range c.spec.Layers {
@@ -132,8 +134,8 @@ func (c onnxCase) input(rng *rand.Rand, n *Network, examples int) ([]float32, on
 			below = min(cmp.Or(below, rows), rows)
 		}
 	}
-	if n.counts != nil {
-		below = n.counts.items
+	if n.Pairs() > 0 {
+		below = n.Outputs()
 	}
 	if below == 0 {
 		return x, floatFeed(x, dims...)
@@ -141,7 +143,7 @@ func (c onnxCase) input(rng *rand.Rand, n *Network, examples int) ([]float32, on
 	for i := range x {
 		x[i] = float32(rng.IntN(below))
 	}
-	if !n.readsIDs() {
+	if !readsIDs(n) {
 		return x, floatFeed(x, dims...)
 	}
 	return x, idFeed(x, dims...)
@@ -164,7 +166,7 @@ func TestONNX(t *testing.T) {
 		for i := range params {
 			params[i] += float32(rng.NormFloat64() * .05) // also the biases
 		}
-		if n.counts != nil {
+		if n.Pairs() > 0 {
 			table := make([]int32, n.Pairs())
 			for i := range table {
 				table[i] = rng.Int32N(200)
@@ -346,17 +348,20 @@ func TestONNXFilesHold(t *testing.T) {
 		}
 		f, q, weights := readONNX(t, float), readONNX(t, int8), 0
 		for _, tensor := range n.Tensors() {
-			if tensor.scales() == 0 {
+			want := tensor.Outputs()
+			if tensor.Table {
+				want = tensor.Shape[0]
+			} else if !tensor.Weight {
 				continue
 			}
 			weights++
-			if got := f.sizes[onnxFloat][tensor.Name]; got != tensor.Len() {
+			if got := f.sizes[onnx.Float][tensor.Name]; got != tensor.Len() {
 				t.Errorf("%s: %s has %d float32s, want %d", c.name, tensor.Name, got, tensor.Len())
 			}
-			got, scales := q.sizes[onnxInt8][tensor.Name], q.sizes[onnxFloat][tensor.Name+".scale"]
-			if got != tensor.Len() || scales != tensor.scales() || q.sizes[onnxFloat][tensor.Name] > 0 {
+			got, scales := q.sizes[onnx.Int8][tensor.Name], q.sizes[onnx.Float][tensor.Name+".scale"]
+			if got != tensor.Len() || scales != want || q.sizes[onnx.Float][tensor.Name] > 0 {
 				t.Errorf("%s, int8: %s has %d int8s with %d scales, want %d with %d", c.name, tensor.Name, got,
-					scales, tensor.Len(), tensor.scales())
+					scales, tensor.Len(), want)
 			}
 		}
 		if q.operators["DequantizeLinear"] < weights || f.operators["DequantizeLinear"] > 0 {
@@ -370,14 +375,14 @@ type onnxSeen struct {
 	ir        uint64
 	opsets    map[string]uint64
 	operators map[string]int
-	sizes     map[onnxType]map[string]int // number of elements of each constant, by type and name
+	sizes     map[onnx.Type]map[string]int // number of elements of each constant, by type and name
 }
 
 // readONNX reads a file with the field numbers of onnx.proto.
 func readONNX(t *testing.T, file []byte) onnxSeen {
 	t.Helper()
 	f := onnxSeen{opsets: map[string]uint64{}, operators: map[string]int{},
-		sizes: map[onnxType]map[string]int{}}
+		sizes: map[onnx.Type]map[string]int{}}
 	whole := fieldsOf(t, file)
 	f.ir = whole[1][0].number
 	for _, set := range whole[8] {
@@ -393,7 +398,7 @@ func readONNX(t *testing.T, file []byte) onnxSeen {
 		for _, d := range own[1] {
 			size *= int(d.number)
 		}
-		kind := onnxType(own[2][0].number)
+		kind := onnx.Type(own[2][0].number)
 		if f.sizes[kind] == nil {
 			f.sizes[kind] = map[string]int{}
 		}
@@ -449,7 +454,7 @@ func TestONNXCoversLayers(t *testing.T) {
 			seen[l.Kind] = true
 		}
 	}
-	for kind := range kinds {
+	for kind := range families.Kinds() {
 		if !seen[kind] && kind != ExternalName {
 			t.Errorf("no case exports a %s layer", kind)
 		}
@@ -468,7 +473,7 @@ func TestONNXRefuses(t *testing.T) {
 	m := small(t, "float32")
 	m.Params[0] = float32(math.NaN())
 	if _, err := m.ONNX(); err == nil ||
-		!strings.Contains(err.Error(), "export model small to ONNX: parameter 0 is NaN") {
+		!strings.Contains(err.Error(), "export model small to ONNX: parameter 0 of layers.0.weight is NaN") {
 		t.Errorf("error %v", err)
 	}
 }
@@ -486,3 +491,8 @@ func TestONNXIsDeterministic(t *testing.T) {
 		}
 	}
 }
+
+func readsIDs(n *Network) bool { return n.c.Net == nil || n.c.Net.ReadsIDs() }
+
+// Wire types of protocol buffers.
+const wireVarint, wireBytes, wireFixed = 0, 2, 5

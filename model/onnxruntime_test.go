@@ -179,9 +179,9 @@ func BenchmarkOnnxruntime(b *testing.B) {
 	for _, c := range predictCases() {
 		b.Run(c.name, func(b *testing.B) {
 			network := compile(b, c.spec)
-			dims := append([]int{1}, network.spec.Input...)
+			dims := append([]int{1}, network.Spec().Input...)
 			feed := floatFeed(c.x, dims...)
-			if network.readsIDs() {
+			if readsIDs(network) {
 				feed = idFeed(c.x, dims...)
 			}
 			file, err := network.ONNX(network.Initial(1))

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"choir.example/model/internal/flat"
 )
 
 // Files of large networks shrink to a fifth when half of the weights go, and to less than a third
@@ -75,7 +77,7 @@ func TestPrune(t *testing.T) {
 		got := make([]float32, n.Size())
 		q := pruned(t, n, params, c.share, nil)
 		for i, tensor := range n.Tensors() {
-			q[i].dequantise(tensor, got)
+			flat.Dequantise(q[i], tensor, got)
 		}
 		if !slices.Equal(got[4:6], params[4:6]) || got[8] != params[8] {
 			t.Errorf("share %v: biases became %v", c.share, got)
@@ -150,11 +152,11 @@ func TestPruneRefuses(t *testing.T) {
 			t.Errorf("share %v: %v", share, err)
 		}
 	}
-	if _, err := PruneInt8(n, params[1:], .5, nil); err != errNoFloats {
+	if _, err := PruneInt8(n, params[1:], .5, nil); err != flat.ErrNoFloats {
 		t.Error(err)
 	}
 	params[3] = nan32
-	if _, err := PruneInt8(n, params, .5, nil); err != errNoFloats {
+	if _, err := PruneInt8(n, params, .5, nil); err != flat.ErrNoFloats {
 		t.Error(err)
 	}
 }

@@ -9,21 +9,23 @@ import (
 	"testing"
 
 	"choir.example/model/data"
+	"choir.example/model/internal/flat"
+	"choir.example/model/internal/safetensors"
 )
 
 // tensors are of two types and have one to four axes. They are in the order of the file.
-func someTensors() []tensor {
-	return []tensor{
-		{"a", "F32", []int{2}, packFloats([]float32{1, 2})},
-		{"c", "F32", []int{1, 2, 1, 1}, packFloats([]float32{3, 4})},
-		{"b", "I8", []int{3, 1}, []byte{5, 6, 7}},
-		{"d", "I8", []int{1, 1, 2}, []byte{8, 9}},
+func someTensors() []safetensors.Tensor {
+	return []safetensors.Tensor{
+		{Name: "a", DType: "F32", Shape: []int{2}, Body: safetensors.PackFloats([]float32{1, 2})},
+		{Name: "c", DType: "F32", Shape: []int{1, 2, 1, 1}, Body: safetensors.PackFloats([]float32{3, 4})},
+		{Name: "b", DType: "I8", Shape: []int{3, 1}, Body: []byte{5, 6, 7}},
+		{Name: "d", DType: "I8", Shape: []int{1, 1, 2}, Body: []byte{8, 9}},
 	}
 }
 
-func encodeTensors(t testing.TB, meta string, ts []tensor) []byte {
+func encodeTensors(t testing.TB, meta string, ts []safetensors.Tensor) []byte {
 	t.Helper()
-	b, err := encodeSafetensors(meta, ts)
+	b, err := safetensors.Encode(meta, ts)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -32,8 +34,8 @@ func encodeTensors(t testing.TB, meta string, ts []tensor) []byte {
 
 func TestSafetensorsRefuse(t *testing.T) {
 	good := encodeTensors(t, "m", someTensors())
-	if _, ts, err := decodeSafetensors(good); err != nil || len(ts) != 4 ||
-		string(ts["d"].body) != "\x08\x09" {
+	if _, ts, err := decodeCanonical(good); err != nil || len(ts) != 4 ||
+		string(ts["d"].Body) != "\x08\x09" {
 		t.Fatalf("%v, error %v", ts, err)
 	}
 	header, body := split(good)
@@ -43,7 +45,7 @@ func TestSafetensorsRefuse(t *testing.T) {
 		k := j + strings.Index(header[j:], "}")
 		return fmt.Sprintf(`%s"data_offsets":[%d,%d]%s`, header[:j], from, to, header[k:])
 	}
-	padded := header + strings.Repeat(" ", maxHeader)
+	padded := header + strings.Repeat(" ", 8<<20)
 	larger := append(binary.LittleEndian.AppendUint64(nil, uint64(len(padded))),
 		padded+string(body)...)
 	for _, c := range []struct {
@@ -69,7 +71,7 @@ func TestSafetensorsRefuse(t *testing.T) {
 		{"empty", nil, "0 bytes"},
 		{"only a length", binary.LittleEndian.AppendUint64(nil, 0), "header: EOF"},
 	} {
-		if _, _, err := decodeSafetensors(c.file); err == nil || !strings.Contains(err.Error(), c.want) {
+		if _, _, err := decodeCanonical(c.file); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: error %v, want %q", c.name, err, c.want)
 		}
 	}
@@ -84,7 +86,7 @@ func TestFilesOfArchitectures(t *testing.T) {
 			continue
 		}
 		schema := numbers(t, n.Inputs())
-		if n.lookups() {
+		if slices.ContainsFunc(n.Tensors(), func(t Tensor) bool { return t.Table }) {
 			schema = names(t, n.Inputs())
 		}
 		sums := make([]int64, schema.StatLen())
@@ -107,8 +109,8 @@ func TestFilesOfArchitectures(t *testing.T) {
 				t.Errorf("%s, %s: %v", c.name, m.Variant, err)
 				continue
 			}
-			if !bytes.Equal(encode(t, again), file) || !again.Network.spec.equal(c.spec) {
-				t.Errorf("%s, %s: came back as %+v", c.name, m.Variant, again.Network.spec)
+			if !bytes.Equal(encode(t, again), file) || !sameSpec(again.Network.Spec(), c.spec) {
+				t.Errorf("%s, %s: came back as %+v", c.name, m.Variant, again.Network.Spec())
 			}
 		}
 	}
@@ -125,11 +127,6 @@ func names(t testing.TB, features int) *data.Schema {
 		t.Fatal(err)
 	}
 	return s
-}
-
-// lookups reports whether the network has embeddings.
-func (n *Network) lookups() bool {
-	return slices.ContainsFunc(n.nodes, func(at node) bool { _, ok := at.layer.(lookup); return ok })
 }
 
 // numbers returns a schema with the given number of numeric features.
@@ -156,21 +153,29 @@ func FuzzSafetensors(f *testing.F) {
 	f.Add(join(strings.Replace(header, "[0,8]", "[8,16]", 1), body))
 	f.Add(join(strings.Replace(header, `"a":`, `"b":`, 1), body))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		meta, ts, err := decodeSafetensors(b)
+		meta, ts, err := decodeCanonical(b)
 		if err != nil {
 			return
 		}
-		var list []tensor
+		var list []safetensors.Tensor
 		size := 0
 		for _, x := range ts {
-			if len(x.body) != values(x.shape)*sizes[x.dtype] {
-				t.Fatalf("%s: %d bytes of shape %v", x.name, len(x.body), x.shape)
+			if size := map[string]int{"F32": 4, "I8": 1, "U8": 1}[x.DType]; len(x.Body) != flat.Values(x.Shape)*size {
+				t.Fatalf("%s: %d bytes of shape %v", x.Name, len(x.Body), x.Shape)
 			}
-			size += len(x.body)
+			size += len(x.Body)
 			list = append(list, x)
 		}
 		if again := encodeTensors(t, meta, list); !bytes.Equal(again, b) || size > len(b) {
 			t.Fatalf("%q became %q", b, again)
 		}
 	})
+}
+
+func decodeCanonical(b []byte) (string, map[string]safetensors.Tensor, error) {
+	f, err := safetensors.Read(b)
+	if err != nil {
+		return "", nil, err
+	}
+	return f.Metadata[safetensors.Key], safetensors.ByName(f.Tensors), f.CheckCanonical()
 }

@@ -2,205 +2,59 @@ package model
 
 import (
 	"fmt"
-	"reflect"
+	"maps"
 	"slices"
 	"strings"
 
-	"choir.example/internal/nearest"
-	"choir.example/internal/setting"
+	"choir.example/model/internal/families"
+	"choir.example/model/internal/losses"
+	"choir.example/model/internal/nn"
 )
 
 // Spec describes an architecture: a directed acyclic graph of layers in topological order, the
 // shape of an example, and a loss. It is plain data with the same form in JSON and YAML. Compile
 // checks it and returns a Network.
-type Spec struct {
-	// shape of one example: [features], [height, width, channels], or [ids]
-	Input []int `json:"input" yaml:"input"`
-	// each layer reads earlier ones; the last one is the output
-	Layers []LayerSpec `json:"layers" yaml:"layers"`
-	Loss   string      `json:"loss" yaml:"loss"` // what training minimises, one of Losses
+type Spec nn.Spec
+
+// LayerSpec describes one layer. Kinds says which fields a kind takes; any other field is an error.
+type LayerSpec = nn.LayerSpec
+
+// SpecError says what is wrong with an architecture, and in which part.
+type SpecError = nn.SpecError
+
+// Compile checks the architecture and makes a Network from it. Its errors name the layer, and wrap
+// a SpecError.
+func (s Spec) Compile() (*Network, error) {
+	c, err := families.Compile(nn.Spec(s))
+	if err != nil {
+		return nil, fmt.Errorf("model: %w", err)
+	}
+	return newNetwork(c), nil
 }
 
-// LayerSpec describes one layer. The table of kinds says which fields a kind takes; any other field
-// is an error.
-type LayerSpec struct {
-	// default: the kind and the layer's number, as in dense3
-	Name string `json:"name,omitempty" yaml:"name"`
-	Kind string `json:"kind" yaml:"kind"`
-	// names of the layers that it reads, or "input"; default: the previous layer
-	From []string `json:"from,omitempty" yaml:"from"`
-
-	Units int `json:"units,omitempty" yaml:"units"` // outputs of a dense layer
-	// output channels of a convolution
-	Filters int `json:"filters,omitempty" yaml:"filters"`
-	Kernel  int `json:"kernel,omitempty" yaml:"kernel"` // side of a square window
-	// step of the window; default 1, for pools the kernel
-	Stride int `json:"stride,omitempty" yaml:"stride"`
-	// rows and columns of zeros added at each side
-	Padding int `json:"padding,omitempty" yaml:"padding"`
-	Groups  int `json:"groups,omitempty" yaml:"groups"` // groups of channels; default 1
-	// relu, sigmoid or tanh; default none
-	Activation string `json:"activation,omitempty" yaml:"activation"`
-	// share of values that dropout sets to zero
-	Rate float64 `json:"rate,omitempty" yaml:"rate"`
-	// number of ids in each embedding table; a single table is shared by all columns
-	Rows []int `json:"rows,omitempty" yaml:"rows"`
-	// columns of the input that an embedding reads; default all
-	Columns []int `json:"columns,omitempty" yaml:"columns"`
-	// length of an embedding; for counts, the neighbours of an item
-	Dim int `json:"dim,omitempty" yaml:"dim"`
-	// for an embedding bag: mean, the default, or sum
-	Pool string `json:"pool,omitempty" yaml:"pool"`
-	// number of stacked recurrent layers; default 1
-	Depth int `json:"depth,omitempty" yaml:"depth"`
-	// whether a recurrent layer returns every step instead of only the last
-	Sequence bool `json:"sequence,omitempty" yaml:"sequence"`
-	// for counts and embedding bags: the n-th place from the end weighs 1/n^recency
-	Recency float64 `json:"recency,omitempty" yaml:"recency"`
-}
-
-// Limits for architectures from untrusted sources, against excessive allocations.
-const (
-	maxLayers = 256
-	// length of an axis: a dot product of this many int8 values, at most 128·127 each, stays below
-	// 2^31
-	maxWidth      = 1 << 17
-	maxExample    = 1 << 24 // values of one example in a layer
-	maxParameters = 1 << 28
-	maxValues     = 1 << 26 // values of one example in all layers together
-	maxWindows    = 1 << 28 // values in all windows of a convolution
-)
-
-// kind is a row of the table of layers.
-type kind struct {
-	fields string // fields of LayerSpec that it takes beside name, kind and from
-	reads  int    // number of inputs; 0 for two or more
-	build  func(l LayerSpec, in [][]int) (layer, error)
-}
-
-// kinds is the table of layers by LayerSpec.Kind.
-var kinds = map[string]kind{
-	"activation": {"activation", 1, newActivation},
-	"add":        {"", 0, newAdd},
-	"avgpool":    {"kernel stride", 1, newAvgPool},
-	"concat":     {"", 0, newConcat},
-	"conv":       {"filters kernel stride padding groups activation", 1, newConv},
-	"dense":      {"units activation", 1, newDense},
-	"dropout":    {"rate", 1, newDropout},
-	"external":   {"units dim", 1, newExternal},
-	"flatten":    {"", 1, newFlatten},
-	"globalpool": {"", 1, newGlobalPool},
-	"groupnorm":  {"groups", 1, newGroupNorm},
-	"layernorm":  {"", 1, newLayerNorm},
-	"maxpool":    {"kernel stride", 1, newMaxPool},
-	"shuffle":    {"groups", 1, newShuffle},
-
-	"counts":        {"units dim recency", 1, newCounts},
-	"mix-counts":    {"units dim recency", 2, newCounts},
-	"embedding":     {"rows columns dim", 1, newEmbedding},
-	"embedding-bag": {"rows dim pool recency", 1, newEmbeddingBag},
-	"factorisation": {"", 2, newFactorisation},
-	"gru":           {"units depth sequence", 1, newGRU},
-	"lstm":          {"units depth sequence", 1, newLSTM},
-	"rnn":           {"units depth sequence", 1, newRNN},
-}
+// Half returns the architecture with all layers but the last half as wide.
+func (s Spec) Half() Spec { return Spec(nn.Spec(s).Half()) }
 
 // Kinds lists the kinds of layers, each with the fields that it takes beside name, kind and from,
 // as in "dense (units, activation)".
 func Kinds() []string {
-	names := slices.DeleteFunc(sortedNames(kinds), func(k string) bool { return k == ExternalName })
+	kinds := families.Kinds()
+	delete(kinds, ExternalName) // no list of layers has it
+	names := slices.Sorted(maps.Keys(kinds))
 	for i, name := range names {
-		if fields := kinds[name].fields; fields != "" {
-			names[i] += " (" + listed(fields) + ")"
+		if fields := kinds[name]; fields != "" {
+			names[i] += " (" + strings.ReplaceAll(fields, " ", ", ") + ")"
 		}
 	}
 	return names
 }
 
-// checkFields returns an error that names a field which the layer's kind does not take.
-func (l LayerSpec) checkFields() error {
-	k, ok := kinds[l.Kind]
-	if !ok {
-		return setting.Errorf("kind", " %w", &nearest.Unknown{Word: l.Kind, Known: sortedNames(kinds)})
-	}
-	allowed := append(strings.Fields(k.fields), "name", "kind", "from")
-	v := reflect.ValueOf(l)
-	for i := range v.NumField() {
-		if name := v.Type().Field(i).Tag.Get("yaml"); !v.Field(i).IsZero() &&
-			!slices.Contains(allowed, name) {
-			return setting.At(name, fmt.Errorf("a %s layer has no %s; beside name and from it takes %s",
-				l.Kind, name, listed(k.fields)))
-		}
-	}
-	return nil
-}
+// Losses lists the losses by name.
+func Losses() []string { return losses.Names() }
 
-// listed separates words by commas.
-func listed(words string) string {
-	if words == "" {
-		return "nothing"
-	}
-	return strings.ReplaceAll(words, " ", ", ")
-}
+// WindowOutputs is the number of outputs of a model with a window: the value, and both ends.
+const WindowOutputs = losses.WindowOutputs
 
-// sortedNames returns the sorted keys of a table, without "".
-func sortedNames[V any](table map[string]V) []string {
-	var names []string
-	for name := range table {
-		if name != "" {
-			names = append(names, name)
-		}
-	}
-	slices.Sort(names)
-	return names
-}
-
-// checkRange returns an error if a setting is out of its range.
-func checkRange(field string, value, low, top int) error {
-	if value < low || value > top {
-		return setting.Errorf(field, " %d, want %d to %d", value, low, top)
-	}
-	return nil
-}
-
-// values is the number of values of a shape.
-func values(shape []int) int {
-	n := 1
-	for _, d := range shape {
-		n *= d
-	}
-	return n
-}
-
-// checkShape returns an error if a shape is empty or holds too many values.
-func checkShape(shape []int) error {
-	if len(shape) < 1 || len(shape) > 3 {
-		return fmt.Errorf("%d axes, want 1 to 3", len(shape))
-	}
-	n := int64(1)
-	for _, d := range shape {
-		if d < 1 || d > maxWidth || n*int64(d) > maxExample {
-			return fmt.Errorf("shape %v, want axes of 1 to 2^17 and at most 2^24 values", shape)
-		}
-		n *= int64(d)
-	}
-	return nil
-}
-
-// Half returns the architecture with all layers but the last half as wide.
-func (s Spec) Half() Spec {
-	s.Layers = slices.Clone(s.Layers)
-	for i := range s.Layers[:max(len(s.Layers)-1, 0)] {
-		l := &s.Layers[i]
-		l.Units, l.Filters, l.Dim = (l.Units+1)/2, (l.Filters+1)/2, (l.Dim+1)/2
-	}
-	return s
-}
-
-// equal reports whether two architectures are written in the same way.
-func (s Spec) equal(o Spec) bool {
-	return s.Loss == o.Loss && slices.Equal(s.Input, o.Input) &&
-		slices.EqualFunc(s.Layers, o.Layers, LayerSpec.equal)
-}
-
-func (l LayerSpec) equal(o LayerSpec) bool { return reflect.DeepEqual(l, o) }
+// WindowLoss returns the name of the loss for a number and two of its quantiles, such as
+// "window 0.1 0.9".
+func WindowLoss(low, high float64) string { return losses.WindowLoss(low, high) }

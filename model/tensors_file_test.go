@@ -7,18 +7,20 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"choir.example/model/internal/safetensors"
 )
 
 // foreign returns a safetensors file as other programs write it: tensors in the given order, and no
 // metadata of ours.
-func foreign(ts ...tensor) []byte {
+func foreign(ts ...safetensors.Tensor) []byte {
 	var header []string
 	var body []byte
 	for _, t := range ts {
 		header = append(header, fmt.Sprintf(`%q: {"dtype": %q, "shape": %s, "data_offsets": [%d, %d]}`,
-			t.name, t.dtype, strings.ReplaceAll(fmt.Sprint(t.shape), " ", ","), len(body),
-			len(body)+len(t.body)))
-		body = append(body, t.body...)
+			t.Name, t.DType, strings.ReplaceAll(fmt.Sprint(t.Shape), " ", ","), len(body),
+			len(body)+len(t.Body)))
+		body = append(body, t.Body...)
 	}
 	text := `{"__metadata__": {"format": "pt"}, ` + strings.Join(header, ", ") + "}"
 	return append(append(binary.LittleEndian.AppendUint64(nil, uint64(len(text))), text...), body...)
@@ -30,11 +32,11 @@ func TestReadTensors(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := network.Initial(1)
-	ts := network.fileTensors(want, nil)
-	rename := func(names ...string) []tensor {
+	ts := network.c.Tensors.FileTensors(want, nil)
+	rename := func(names ...string) []safetensors.Tensor {
 		out := slices.Clone(ts)
 		for i, name := range names {
-			out[i].name = name
+			out[i].Name = name
 		}
 		slices.Reverse(out)
 		return out
@@ -49,9 +51,9 @@ func TestReadTensors(t *testing.T) {
 			t.Errorf("%s: %v, %v, want %v", name, got, err, want)
 		}
 	}
-	spoilt := func(change func(t *tensor)) []byte {
+	spoilt := func(change func(t *safetensors.Tensor)) []byte {
 		out := slices.Clone(ts)
-		out[0].body = slices.Clone(out[0].body)
+		out[0].Body = slices.Clone(out[0].Body)
 		change(&out[0])
 		return foreign(out...)
 	}
@@ -61,14 +63,14 @@ func TestReadTensors(t *testing.T) {
 	}{
 		"empty":     {nil, "0 bytes"},
 		"no header": {[]byte("not a model file"), "header of"},
-		"NaN": {spoilt(func(t *tensor) {
-			binary.LittleEndian.PutUint32(t.body, math.Float32bits(float32(math.NaN())))
+		"NaN": {spoilt(func(t *safetensors.Tensor) {
+			binary.LittleEndian.PutUint32(t.Body, math.Float32bits(float32(math.NaN())))
 		}), "not finite"},
-		"half precision": {spoilt(func(t *tensor) { t.dtype = "F16" }), `is of type "F16", want F32`},
-		"other shape":    {spoilt(func(t *tensor) { t.shape = []int{3, 2} }), "want F32 [2 3]"},
-		"one missing":    {foreign(ts[1:]...), "is missing"},
+		"integers":    {spoilt(func(t *safetensors.Tensor) { t.DType = "I32" }), `is of type "I32", want F32`},
+		"other shape": {spoilt(func(t *safetensors.Tensor) { t.Shape = []int{3, 2} }), "want F32 [2 3]"},
+		"one missing": {foreign(ts[1:]...), "is missing"},
 		"one more": {foreign(append(slices.Clone(ts),
-			tensor{"more", "F32", []int{1}, make([]byte, 4)})...), "5 tensors, want 4"},
+			safetensors.Tensor{Name: "more", DType: "F32", Shape: []int{1}, Body: make([]byte, 4)})...), "5 tensors, want 4"},
 	} {
 		if got, err := network.ReadTensors(c.file); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, %v, want %s", name, got, err, c.want)
@@ -79,7 +81,7 @@ func TestReadTensors(t *testing.T) {
 		t.Fatal(err)
 	}
 	want = alike.Initial(1)
-	ts = alike.fileTensors(want, nil)
+	ts = alike.c.Tensors.FileTensors(want, nil)
 	numbered := rename("8.bias", "8.weight", "10.bias", "10.weight")
 	if got, err := alike.ReadTensors(foreign(numbered...)); err != nil || !slices.Equal(got, want) {
 		t.Errorf("numbers in names: %v, %v, want %v", got, err, want)

@@ -1,95 +1,60 @@
 package model
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"math/rand/v2"
 
-	"choir.example/internal/setting"
+	"choir.example/internal/seam/family"
+	"choir.example/internal/seam/parts"
+	"choir.example/model/internal/flat"
+	"choir.example/model/internal/nn"
 )
 
 // TrainConfig says how to train.
-type TrainConfig struct {
-	Epochs    int       // passes over the examples; 0 changes nothing
-	Rate      float64   // learning rate, at least 0 and finite
-	Seed      uint64    // for the order of examples and for dropout
-	Optimiser Optimiser // turns gradients into steps; its state starts anew with each training
-	Schedule  Schedule  // how the rate changes
-	Clip      float64   // largest L2 norm of a batch's gradient; 0 for no clipping
-	// LogitAdjustment adds the logarithm of each class's share of the examples to its logit, only in
-	// the loss. The model then answers as if all classes were equally frequent. It needs the loss
-	// softmax.
-	LogitAdjustment bool
-	// Negatives is the number of classes that each step draws beside the targets of its batch. The
-	// step computes only their outputs. 0 computes all. See Network.CheckNegatives.
-	Negatives int
-	// Adjust may change the mean gradient of a batch before it is clipped, for example by FedProx's
-	// term or SCAFFOLD's correction. It is called for ranges of the flat parameters that begin at at.
-	Adjust func(at int, params, grad []float32)
-	// Pause is called before each step, in the training goroutine. It may block to leave the processor
-	// to others.
-	Pause func()
-	// Redraw is called before each epoch, counted from 0, in the training goroutine. It may write
-	// other ids to x, see DrawNegatives. As these ids are not known in advance, every embedding row
-	// then counts as touched.
-	Redraw func(epoch int)
-	// Private trains with differential privacy, unless it is nil.
-	Private *Private
-}
-
-// Validate returns an error that names the first setting out of range.
-func (cfg *TrainConfig) Validate() error {
-	switch {
-	case !(cfg.Rate >= 0) || math.IsInf(cfg.Rate, 0):
-		return fmt.Errorf("learning rate %v, want a finite number of at least 0", cfg.Rate)
-	case cfg.Epochs < 0:
-		return fmt.Errorf("%d epochs, want at least 0", cfg.Epochs)
-	case cfg.Negatives < 0 || cfg.Negatives > maxWidth:
-		return setting.Errorf("negatives", " is %d, want 0 to %d", cfg.Negatives, maxWidth)
-	case cfg.Negatives > 0 && cfg.LogitAdjustment:
-		return setting.Errorf("negatives", " and logit_adjustment exclude each other")
-	case !(cfg.Clip >= 0) || math.IsInf(cfg.Clip, 0):
-		return fmt.Errorf("clip %v, want a finite norm of at least 0", cfg.Clip)
-	}
-	return cmp.Or(cfg.Optimiser.Validate(), cfg.Schedule.Validate(), cfg.Private.validate(cfg))
-}
-
-// fused reports whether steps can be taken during the backward pass.
-func (cfg *TrainConfig) fused() bool {
-	return cfg.Optimiser.plain() && cfg.Clip == 0 && cfg.Adjust == nil
-}
+type TrainConfig = nn.TrainConfig
 
 // Training is the result of a training.
-type Training struct {
-	Steps int
-	// mean loss in the last epoch, each example measured before the step that used it
-	Loss float64
-}
+type Training = nn.Training
+
+// Optimiser says how a gradient becomes a step. The zero value is plain SGD, which takes its steps
+// during the backward pass and never stores a gradient. All others cost an additional pass over the
+// parameters.
+type Optimiser = nn.Optimiser
+
+// Schedule says how the learning rate changes during training. The zero value keeps it constant.
+type Schedule = nn.Schedule
+
+// Private turns a training into DP-SGD (Abadi et al. 2016, Algorithm 1). A unit is what it hides:
+// an example, or all examples of a user. Each step sums the clipped gradients of a sample of units.
+// Adjust, TrainConfig.Clip and the optimiser see this sum only after Noise.
+//
+// No error depends on the examples, and there may be none. A unit adds nothing if one of its
+// targets or ids is out of range, or if an input, a loss or its squared norm is not finite.
+//
+// Dropout is off, and Training.Loss stays 0. Epochs, Seed and the trainer's batch size are ignored.
+// A schedule counts each step as an epoch.
+type Private = nn.Private
+
+// DivergedError is a Trainer's ErrDiverged. It says where numbers stopped being finite.
+type DivergedError = nn.DivergedError
+
+// Errors of training that callers may test for.
+var (
+	ErrEmpty    = flat.ErrEmpty
+	ErrTarget   = nn.ErrTarget
+	ErrID       = nn.ErrID // about an id that is not in its table
+	ErrNaN      = flat.ErrNaN
+	ErrDiverged = nn.ErrDiverged
+)
 
 // Trainer trains a network on batches. It owns its buffers and allocates nothing during steps. It
 // is not for concurrent use: run one Trainer in each goroutine, and one goroutine on each core.
 type Trainer struct {
-	network *Network // without counts; nil if there is nothing else
-	whole   *Network
-	sampled *sampledOutput // nil unless this training draws negatives
-	batch   int
-	loss    loss      // the network's, or adjusted to the examples of a training
-	passes  []pass    // one for each node
-	x, y    []float32 // a batch of examples and their targets
-	tables  []*tables // one for each node; nil unless it is a lookup
-	touched []Range   // parameters that this training may change
-	stepped []Range   // parameters with a gradient in this step
-	// copy of the touched parameters before training, to restore them after an error
-	before []float32
-	order  []int32
-	pcg    rand.PCG
-	rng    *rand.Rand
-	state  // for everything but plain SGD
-
-	clipper *clipper // nil before the first private training
+	network   *Network
+	tally     family.Tally // nil if everything learns by gradients
+	gradients *nn.Trainer  // nil if nothing does
 }
 
 // NewTrainer returns a trainer for batches of the given size.
@@ -97,229 +62,113 @@ func NewTrainer(network *Network, batch int) (*Trainer, error) {
 	if err := network.CheckBatch(batch); err != nil {
 		return nil, fmt.Errorf("trainer: %w", err)
 	}
-	if network.IsExternal() {
+	t := &Trainer{network: network, tally: network.c.Tally(1, 0)}
+	var err error
+	if net := network.c.Net; net != nil {
+		t.gradients, err = nn.NewTrainer(net, batch)
+	} else if t.tally == nil {
 		return nil, ErrExternal
 	}
-	whole, network := network, network.trained
-	if network == nil {
-		return &Trainer{whole: whole}, nil
-	}
-	t := allocateTrainer(network, batch)
-	t.whole, t.before = whole, make([]float32, network.Size())
-	return t, nil
-}
-
-// allocateTrainer returns a trainer with the buffers of the forward and the backward pass.
-func allocateTrainer(network *Network, batch int) *Trainer {
-	t := &Trainer{
-		network: network, batch: batch, loss: network.loss, passes: make([]pass, len(network.nodes)),
-		x: make([]float32, batch*network.Inputs()), y: make([]float32, batch*network.Targets()),
-		tables: make([]*tables, len(network.nodes)),
-	}
-	t.rng = rand.New(&t.pcg)
-	work := make([]float32, network.work(batch))
-	for i := range network.nodes {
-		t.passes[i] = pass{work: work, train: true, rng: t.rng}
-		if t.tables[i] = newTables(&network.nodes[i]); t.tables[i] != nil {
-			t.passes[i].rows = &t.tables[i].batch
-		}
-		t.connect(i)
-	}
-	return t
-}
-
-// connect allocates a node's buffers and connects them to those of the nodes before it.
-func (t *Trainer) connect(i int) {
-	n, p := &t.network.nodes[i], &t.passes[i]
-	if n.root != i {
-		if n.root >= 0 {
-			p.out, p.dout = t.passes[n.root].out, t.passes[n.root].dout
-		} else {
-			p.out = t.x
-		}
-		return
-	}
-	p.out, p.scratch, p.add = make([]float32, t.batch*n.width), make([]float32, n.scratch(t.batch)),
-		n.add
-	if n.learns {
-		p.dout = make([]float32, t.batch*n.width)
-	}
-	for _, from := range n.from {
-		in, din := t.x, []float32(nil)
-		if from >= 0 {
-			in, din = t.passes[from].out, t.passes[from].dout
-		}
-		p.in, p.din = append(p.in, in), append(p.din, din)
-	}
+	return t, err
 }
 
 // Train trains params, as many as the network's Size, in place. x holds the examples one after the
 // other, and y their targets. The last, smaller batch of an epoch is used as well. On any error
 // params are unchanged. An error names the first example or target that the network cannot use. It
 // wraps ErrDiverged if the loss or a parameter becomes NaN or infinite. If ctx ends, Train stops
-// before the next step and returns ctx's error. A layer of counts gets those of these examples.
+// before the next step and returns ctx's error. Counts become those of these examples.
 // Private says what differs in private training.
 func (t *Trainer) Train(
 	ctx context.Context, params, x, y []float32, cfg TrainConfig,
 ) (done Training, err error) {
-	if len(params) != t.whole.Size() {
-		return done, fmt.Errorf("train: %d parameters, want %d", len(params), t.whole.Size())
+	if t.tally == nil {
+		return t.gradients.Train(ctx, params, x, y, cfg)
+	}
+	if len(params) != t.network.Size() {
+		return done, fmt.Errorf("train: %d parameters, want %d", len(params), t.network.Size())
 	}
 	if cfg.Private != nil {
-		if done, err = t.trainPrivately(ctx, params, x, y, &cfg); err != nil {
-			err = fmt.Errorf("train: %w", err)
-		}
-		return done, err
+		return done, fmt.Errorf("train: %w", t.network.CheckPrivate())
 	}
-	if t.whole.counts == nil {
-		return t.descend(ctx, params, x, y, cfg)
-	}
-	table, err := t.whole.CountPairs(x, y)
-	if err == nil && t.network != nil {
-		done, err = t.descend(ctx, params[:t.network.Size()], x, y, cfg)
+	vector, err := t.tally.Contribute(params, x, y)
+	if err == nil && t.gradients != nil {
+		done, err = t.gradients.Train(ctx, params[:t.network.Trained().Size()], x, y, cfg)
 	}
 	if err == nil {
-		SetCounts(t.whole, params, table)
+		t.tally.Advance(params, widened(vector))
 	}
 	return done, err
 }
 
-// descend is Train for the layers that learn by gradients.
-func (t *Trainer) descend(
-	ctx context.Context, params, x, y []float32, cfg TrainConfig,
-) (Training, error) {
-	examples, err := t.check(params, x, y, &cfg)
-	if err != nil {
-		return Training{}, fmt.Errorf("train: %w", err)
+func widened[T int32 | int64](vector []T) []int64 {
+	sum := make([]int64, len(vector))
+	for i, v := range vector {
+		sum[i] = int64(v)
 	}
-	t.touch(x, cfg.Redraw != nil)
-	t.Reset(t.before, params)
-	done, err := t.epochs(ctx, params, x, y, examples, &cfg)
-	if err == nil || errors.Is(err, ErrDiverged) {
-		err = t.explain(err, params, x, done)
-	}
-	if err != nil {
-		t.Reset(params, t.before)
-		return done, fmt.Errorf("train: %w", err)
-	}
-	return done, nil
+	return sum
 }
 
-func (t *Trainer) epochs(
-	ctx context.Context, params, x, y []float32, examples int, cfg *TrainConfig,
-) (done Training, err error) {
-	t.begin(params, y, cfg)
-	order, batch := t.inOrder(examples), t.batch
-	if cfg.Optimiser.Kind == "gd" {
-		batch = examples
+// Loss is the mean loss of params on examples, without dropout and without a step. It changes
+// neither, and returns the same errors as Train for invalid input.
+func (t *Trainer) Loss(params, x, y []float32) (float64, error) {
+	if t.tally != nil {
+		return 0, errors.New("loss: counts are not trained; use a trainer of Network.Trained")
 	}
-	perEpoch := (examples + batch - 1) / batch
-	for epoch := range cfg.Epochs {
-		if cfg.Redraw != nil {
-			cfg.Redraw(epoch)
-			if err := t.checkIDs(x); err != nil {
-				return done, fmt.Errorf("epoch %d: %w", epoch+1, err)
-			}
-		}
-		t.rng.Shuffle(len(order), func(i, j int) { order[i], order[j] = order[j], order[i] })
-		sum := 0.0
-		for at := 0; at < len(order); at += batch {
-			if err := ctx.Err(); err != nil {
-				return done, fmt.Errorf("stopped after %d steps: %w", done.Steps, err)
-			}
-			if cfg.Pause != nil {
-				cfg.Pause()
-			}
-			rate := cfg.Rate * cfg.Schedule.at(done.Steps, cfg.Epochs*perEpoch, perEpoch)
-			rows := order[at:min(at+batch, len(order))]
-			loss := t.step(params, x, y, rows, rate, done.Steps+1, cfg)
-			if math.IsNaN(loss) || math.IsInf(loss, 0) {
-				return done, &DivergedError{fmt.Sprintf("loss is %v at step %d, in epoch %d",
-					loss, done.Steps+1, epoch+1)}
-			}
-			done.Steps++
-			sum += loss * float64(len(rows))
-		}
-		done.Loss = sum / float64(examples)
-	}
-	return done, nil
+	return t.gradients.Loss(params, x, y)
 }
 
-// begin resets the trainer and connects the layers to the parameters.
-func (t *Trainer) begin(params, y []float32, cfg *TrainConfig) {
-	t.pcg.Seed(cfg.Seed, 0x747261696e)
-	t.loss = t.network.loss
-	if l, ok := t.loss.(softmax); ok && cfg.LogitAdjustment {
-		t.loss = l.adjust(y)
+// Touched returns the ranges of the parameters that the last Train may have changed, in order:
+// everything except the embedding rows that no example read. It is valid until the next call.
+func (t *Trainer) Touched() []Range {
+	if t.gradients == nil {
+		return nil
 	}
-	if t.sampled = nil; cfg.Negatives > 0 {
-		t.sampled = newSampledOutput(t.network.last().layer.(*dense), cfg.Negatives, t.batch, y)
-	}
-	if !cfg.fused() {
-		t.state.begin(len(params), t.touched, cfg.Optimiser)
-	}
-	for i := range t.passes {
-		n := &t.network.nodes[i]
-		t.passes[i].params, t.passes[i].grad = n.of(params), nil
-		if !cfg.fused() {
-			t.passes[i].grad = n.of(t.grad)
-		}
+	return t.gradients.Touched()
+}
+
+// Reset undoes the last Train: it copies the touched parameters from global, to which params was
+// equal before.
+func (t *Trainer) Reset(params, global []float32) {
+	for _, r := range t.Touched() {
+		copy(params[r.From:r.To], global[r.From:r.To])
 	}
 }
 
-// inOrder returns the order of the examples before shuffling.
-func (t *Trainer) inOrder(examples int) []int32 {
-	if cap(t.order) < examples {
-		t.order = make([]int32, examples)
+// CheckBatch returns an error if a Trainer would need too much memory for batches of this size.
+func (n *Network) CheckBatch(rows int) error {
+	if n.c.Net == nil {
+		return nn.CheckRows(rows, max(n.Inputs(), n.Outputs()))
 	}
-	order := t.order[:examples]
-	for i := range order {
-		order[i] = int32(i)
-	}
-	return order
+	return n.c.Net.CheckBatch(rows)
 }
 
-// load copies one batch into the buffers.
-func (t *Trainer) load(x, y []float32, rows []int32) int {
-	w, k := t.network.Inputs(), t.network.Targets()
-	for i, r := range rows {
-		copy(t.x[i*w:(i+1)*w], x[int(r)*w:(int(r)+1)*w])
-		copy(t.y[i*k:(i+1)*k], y[int(r)*k:(int(r)+1)*k])
+// CheckLogitAdjustment returns an error if the network's loss has no class for each output.
+func (n *Network) CheckLogitAdjustment() error { return n.c.Spec.CheckLogitAdjustment() }
+
+// CheckNegatives returns an error if the network cannot train with TrainConfig.Negatives.
+func (n *Network) CheckNegatives() error {
+	if n.c.Net == nil || n.trained != n {
+		return nn.ErrNegatives
 	}
-	return len(rows)
+	return n.c.Net.CheckNegatives()
 }
 
-// step takes one step on the rows: during the backward pass for plain SGD, or otherwise by the
-// optimiser after the gradient is complete.
-func (t *Trainer) step(
-	params, x, y []float32, rows []int32, rate float64, number int, cfg *TrainConfig,
-) (loss float64) {
-	if !cfg.fused() {
-		loss = t.gradient(x, y, rows)
-		t.update(params, rate, number, cfg)
-		return loss
-	}
-	for i := range t.passes {
-		t.passes[i].rate = float32(rate)
-	}
-	return t.propagate(t.load(x, y, rows))
+// CheckPrivate returns an error that names the first layer that private training does not support.
+func (n *Network) CheckPrivate() error {
+	return parts.Check(n.c.Part, parts.Part{Name: "private training", Needs: parts.ExampleGradients,
+		Instead: "train without it"})
 }
 
-// propagate runs the n loaded examples forward, and the gradient of their mean loss backward.
-func (t *Trainer) propagate(n int) (loss float64) {
-	below := len(t.passes)
-	if t.sampled == nil {
-		loss = t.forward(n)
-	} else {
-		below--
-		t.forwardTo(below, n)
-		t.passes[below].n = n
-		loss = t.sampled.propagate(&t.passes[below], t.y[:n])
-	}
-	for i := below - 1; i >= 0; i-- {
-		if node := &t.network.nodes[i]; node.learns {
-			node.backward(&t.passes[i])
-		}
-	}
-	return loss
+// Proximal returns FedProx's term (Li et al. 2020, §3.2) for TrainConfig.Adjust: it pulls
+// parameters back to the global ones by mu times their distance. It keeps global and only reads it.
+func Proximal(global []float32, mu float64) func(at int, params, grad []float32) {
+	return nn.Proximal(global, mu)
+}
+
+// DrawNegatives fills the columns behind the chosen item of each example with other items, drawn
+// uniformly. The losses bpr and sampled-softmax rank the chosen item above them. width is the
+// number of columns, chosen the column of the chosen item, and items the number of items, at least
+// two. Call it before each epoch, from TrainConfig.Redraw.
+func DrawNegatives(x []float32, width, chosen, items int, rng *rand.Rand) {
+	nn.DrawNegatives(x, width, chosen, items, rng)
 }

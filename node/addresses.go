@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/internal/seeds"
+	"choir.example/internal/leaf/seeds"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

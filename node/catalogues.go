@@ -11,8 +11,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"choir.example/internal/blob"
-	"choir.example/internal/jobspec"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/blob"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/protobuf/proto"

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"choir.example/fedavg"
-	"choir.example/internal/blob"
-	"choir.example/internal/pause"
+	"choir.example/internal/leaf/blob"
+	"choir.example/internal/leaf/pause"
 	"choir.example/node/internal/nodetest"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"

@@ -10,8 +10,9 @@ import (
 	"fmt"
 	"time"
 
-	"choir.example/internal/jobspec"
-	"choir.example/internal/pause"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/pause"
+	"choir.example/internal/seam/parts"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/node/inference"
@@ -96,8 +97,8 @@ func (n *Node) changeWorth(model string, how func(*savedWorth)) {
 // keepJob remembers the job that trains a model, to train one alone by it.
 func (n *Node) keepJob(spec *choirv1.JobSpec) {
 	if n.server == nil || !n.cfg.Alone || len(spec.Schema) == 0 || !jobspec.Publishes(spec) ||
-		jobspec.IsExternal(spec) || spec.Rounds == 0 { // only others know how such a model is trained
-		return
+		spec.Rounds == 0 || jobspec.Declare(spec).Check(parts.Part{Needs: parts.Native}) != nil {
+		return // only others know how such a model is trained
 	}
 	body, err := proto.MarshalOptions{Deterministic: true}.Marshal(spec)
 	if err == nil && !bytes.Equal(body, n.worths.of(spec.Model).Job) {

@@ -10,7 +10,7 @@ import (
 	"net/http"
 	"net/url"
 
-	"choir.example/internal/kind"
+	"choir.example/internal/leaf/kind"
 	"choir.example/model/data"
 	"choir.example/node/inference"
 	"choir.example/node/store"

@@ -9,7 +9,7 @@ import (
 	"math"
 	"time"
 
-	"choir.example/internal/blob"
+	"choir.example/internal/leaf/blob"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/grpc/codes"

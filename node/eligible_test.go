@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"choir.example/fedavg"
+	"choir.example/internal/job/encoding"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/store"
@@ -88,7 +89,7 @@ func TestDeclinesAreVisible(t *testing.T) {
 	}
 	task.Job.MinimumExamples = 5
 	if err := n.trainer.work(t.Context(), task,
-		func(*fedavg.Update) error { return nil }); err != nil {
+		func(*fedavg.Update, encoding.Encoding) error { return nil }); err != nil {
 		t.Errorf("with enough examples: %v", err)
 	}
 }

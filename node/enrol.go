@@ -13,10 +13,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"choir.example/internal/canon"
-	"choir.example/internal/kind"
-	"choir.example/internal/pause"
-	"choir.example/internal/rpc"
+	"choir.example/internal/leaf/canon"
+	"choir.example/internal/leaf/kind"
+	"choir.example/internal/leaf/pause"
+	"choir.example/internal/wire/rpc"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 

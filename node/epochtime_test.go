@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"choir.example/fedavg"
-	"choir.example/internal/jobspec"
+	"choir.example/internal/job/jobspec"
 	"choir.example/model"
 	"choir.example/node/internal/nodetest"
 	choirv1 "choir.example/proto/choir/v1"

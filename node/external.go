@@ -13,10 +13,8 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/fedavg"
-	outside "choir.example/internal/trainer"
+	outside "choir.example/internal/job/trainer"
 	"choir.example/model"
-	choirv1 "choir.example/proto/choir/v1"
 )
 
 // TrainerConfig names the program that trains and runs external models; see docs/trainer.md.
@@ -119,51 +117,6 @@ func (w *trainer) session(
 	s, err := p.Open(m, outside.Who{Node: w.name, Job: m.External.Job, Round: round})
 	s.Personal = personal
 	return s, err
-}
-
-// untilRoundEnds bounds the time of a trainer. A little is left to tell the coordinators of a hang.
-func untilRoundEnds(ctx context.Context, t *choirv1.Task) (context.Context, context.CancelFunc) {
-	left := time.Duration(min(cmp.Or(t.RemainingMs, maxRoundMs), maxRoundMs)) * time.Millisecond
-	return context.WithTimeout(ctx, left-left/20)
-}
-
-// handOver gives the trainer the model of a task. It does nothing for a model of choir's own.
-func (w *trainer) handOver(t *choirv1.Task, m *model.Model) (err error) {
-	if w.takeBack(); m.External == nil {
-		return nil
-	}
-	own := w.programs.of(t.GetJob().GetModel())
-	s, err := w.session(cmp.Or(w.slot.Trainer, own.rounds), m, t.Key.GetRound())
-	if err == nil {
-		w.handed = s
-	}
-	return err
-}
-
-// takeBack removes the model that the trainer has, and drops the client that holds its memory.
-func (w *trainer) takeBack() {
-	if w.handed != nil {
-		w.handed.Close()
-		if w.handed = nil; w.testbed == nil {
-			w.ownSlot.client = nil
-		}
-	}
-}
-
-// update trains, by the trainer if that has the model.
-func (w *trainer) update(
-	ctx context.Context, client *fedavg.Client, work fedavg.Work,
-) (*fedavg.Update, error) {
-	s := w.handed
-	if s == nil {
-		return client.Update(ctx, work)
-	}
-	s.X, s.Y, work.Trainer, work.Spend = work.X, work.Y, s, w.algorithm == nil
-	u, err := client.Update(ctx, work)
-	if err != nil || len(s.Personal) == 0 {
-		return u, err
-	}
-	return u, w.strategyState.write(personalFile(s.Job()), s.Personal)
 }
 
 // predictionTimeout is how long a trainer may take for a prediction. It may have to start first.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/python"
+	"choir.example/internal/leaf/python"
 	"choir.example/model"
 	"choir.example/node/internal/nodetest"
 )

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/jobspec"
-	"choir.example/internal/pause"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/pause"
 	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/privacy/audit"

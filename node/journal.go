@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"choir.example/fedavg"
-	"choir.example/internal/jobspec"
+	"choir.example/internal/job/jobspec"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -175,11 +175,8 @@ func (j *journal) sending(t *choirv1.Task, update [32]byte, envelope int, now ti
 	s := Sent{
 		Job: t.Key.Job, Round: t.Key.Round, Attempt: t.Key.Attempt, Kind: kindName(t.Kind),
 		Time: now.UTC(), Bytes: envelope,
-		Update: hex.EncodeToString(update[:]), Policy: "plain", Mechanism: "none", Clip: clipNorm(t.Job),
-		Outcome: OutcomePending,
-	}
-	if jobspec.IsPrivate(t.Job) {
-		s.Mechanism = "gaussian"
+		Update: hex.EncodeToString(update[:]), Policy: "plain", Clip: clipNorm(t.Job),
+		Mechanism: jobspec.Declare(t.Job).Protection.Noise, Outcome: OutcomePending,
 	}
 	if old, ok := j.find(s.Job, s.Round, s.Attempt, s.Update); ok && old.Outcome != OutcomeRefused &&
 		j.isComplete() {

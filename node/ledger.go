@@ -11,8 +11,9 @@ import (
 	"sync"
 
 	"choir.example/fedavg"
-	"choir.example/internal/protect"
-	"choir.example/internal/setting"
+	"choir.example/internal/job/protect"
+	"choir.example/internal/leaf/setting"
+	"choir.example/internal/seam/mechanism"
 	"choir.example/privacy/dp"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -45,7 +46,7 @@ func (p Policy) check() error {
 			" is %.40q, want example, or none without epsilon and user", p.Protect)
 	}
 	return cmp.Or(setting.Within("policy.epsilon", p.Epsilon, 0, 1000),
-		setting.Within("policy.delta", p.delta(), 1e-12, protect.MaxDelta))
+		setting.Within("policy.delta", p.delta(), 1e-12, mechanism.MaxDelta))
 }
 
 // forbidden returns a refusal by the policy. It says nothing about rows, so coordinators hear it.

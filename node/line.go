@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"choir.example/internal/rpc"
+	"choir.example/internal/wire/rpc"
 
 	"golang.org/x/time/rate"
 )

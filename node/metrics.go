@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"choir.example/internal/scrape"
+	"choir.example/internal/leaf/scrape"
 	"choir.example/node/inference"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"

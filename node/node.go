@@ -18,8 +18,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"choir.example/internal/pause"
-	"choir.example/internal/scrape"
+	"choir.example/internal/leaf/pause"
+	"choir.example/internal/leaf/scrape"
 	"choir.example/node/inference"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"

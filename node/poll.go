@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/internal/protocol"
+	"choir.example/internal/leaf/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

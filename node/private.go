@@ -8,8 +8,10 @@ import (
 	"fmt"
 
 	"choir.example/fedavg"
-	"choir.example/internal/jobspec"
-	"choir.example/internal/protect"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/protect"
+	"choir.example/internal/leaf/canon"
+	"choir.example/internal/seam/mechanism"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/node/store"
@@ -17,28 +19,26 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// In a private job rows are read in this file alone, and reach the outside only through package
-// protect. No refusal depends on them other than by the noised count.
+// private is the guard of a job with differential privacy. Its rows are read in this file alone, and
+// reach the outside only through package protect. No refusal depends on them other than by the
+// noised count, so checkCount leaves that to admit.
+type private struct{}
 
-// accountKey differs for jobs whose noised statistics or prices differ.
-func accountKey(job *choirv1.JobSpec) string {
-	return fmt.Sprintf("%s %x %x", job.Name, sha256.Sum256(job.Algorithm), sha256.Sum256(job.Schema))
-}
+func (private) checkCount(*trainer, *choirv1.JobSpec, *data.Schema) error { return nil }
+func (private) checkRows(w *trainer, of dataNeeds) error                  { return w.checkImports(of.privacy) }
+func (private) tell(*trainer, string) string                              { return askTheOwner }
 
-// admit refuses a job that the policy does not allow, or for which the node has too few rows. A
-// node does not begin a job that it cannot afford to the end.
-func (w *trainer) admit(job *choirv1.JobSpec) error {
-	settings, err := jobspec.Settings(job)
-	if err != nil {
-		return err
-	}
-	p := settings.Privacy
-	if err := cmp.Or(w.policy.allows(job, p), protect.Check(p)); err != nil || !p.Protects() {
+// mark keeps out state without noise, which an earlier job of the same name may have left.
+func (private) mark(job *choirv1.JobSpec) []byte { return []byte(privateMark + accountKey(job)) }
+
+// admit lets a node begin only a job that it can afford to the end.
+func (private) admit(w *trainer, job *choirv1.JobSpec, p fedavg.Privacy) error {
+	if err := mechanism.Check(p); err != nil {
 		return err
 	}
 	a, entered := w.ledger.read().Jobs[accountKey(job)]
 	if !entered {
-		entry, round := protect.Prices(p)
+		entry, round := dp.Prices(p)
 		return w.ledger.affords(entry.Add(round.Times(int64(min(job.Rounds, 1<<30)))), w.policy)
 	}
 	if err := a.Enough(p, job.MinimumExamples); err != nil {
@@ -46,6 +46,11 @@ func (w *trainer) admit(job *choirv1.JobSpec) error {
 		return &unfitError{text, text}
 	}
 	return nil
+}
+
+// accountKey differs for jobs whose noised statistics or prices differ.
+func accountKey(job *choirv1.JobSpec) string {
+	return fmt.Sprintf("%s %x %x", job.Name, sha256.Sum256(job.Algorithm), sha256.Sum256(job.Schema))
 }
 
 // checkBudget refuses a further round of a job that the node has begun, if it would pass the
@@ -60,7 +65,7 @@ func (w *trainer) checkBudget(job *choirv1.JobSpec) error {
 		return err
 	}
 	p := settings.Privacy
-	entry, round := protect.Prices(p)
+	entry, round := dp.Prices(p)
 	if err := w.ledger.affords(round, w.policy); err != nil {
 		return err
 	}
@@ -114,16 +119,15 @@ func (w *trainer) enter(job *choirv1.JobSpec, s *parsedJob, rows []data.Row) (ac
 	} else {
 		a.Entry = protect.EnterRows(s.Privacy, s.Schema, rows, w.chance)
 	}
-	price, _ := protect.Prices(s.Privacy)
+	price, _ := dp.Prices(s.Privacy)
 	if err := w.ledger.pay(price, accountKey(job), a); err != nil {
 		return a, err
 	}
 	return a, w.admit(job)
 }
 
-// computePrivate is compute for a private job.
-func (w *trainer) computePrivate(
-	ctx context.Context, t *choirv1.Task, s *parsedJob,
+func (private) compute(
+	ctx context.Context, w *trainer, t *choirv1.Task, s *parsedJob,
 ) (*fedavg.Update, error) {
 	if t.Kind == choirv1.RoundKind_ROUND_KIND_EVALUATE {
 		return nil, errors.New("a private job measures nothing on a node's rows")
@@ -168,5 +172,63 @@ func (w *trainer) beginPrivate(
 		work.X, work.Y = m.Statistics.Matrix(rows)
 	}
 	a.Train(work, s.Privacy, s.Schema.Users(rows, s.Privacy.User), w.chance)
-	return nil
+	return w.handOver(t, s, m)
+}
+
+// settle pays for a training before its outcome is stored or told, and returns that outcome. A
+// failure costs as much as an update, because it says something about the noised gradients. A
+// training that was stopped says nothing.
+func (private) settle(
+	ctx context.Context, w *trainer, t *choirv1.Task, s *parsedJob, outcome error,
+) error {
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	key := accountKey(t.Job)
+	a := w.ledger.read().Jobs[key]
+	a.Rounds++
+	_, price := dp.Prices(s.Privacy)
+	if err := w.ledger.pay(price, key, a); err != nil || outcome == nil {
+		return err
+	}
+	return cmp.Or(w.keepPaid(t, nil, []byte(outcome.Error())), outcome)
+}
+
+// paidFile has a job's last noised update, so that a further attempt at its round costs nothing.
+func paidFile(job string) string { return "paid-" + jobFile(job) }
+
+// paidFor says which tasks an update answers.
+func paidFor(t *choirv1.Task) string {
+	return fmt.Sprintf("%s %d %x %x", accountKey(t.Job), t.Key.Round, t.Model, t.StrategyState)
+}
+
+// keepPaid saves an update with the strategy's memory, or no update with the text of an error.
+func (w *trainer) keepPaid(t *choirv1.Task, update, rest []byte) error {
+	var b canon.Writer
+	b.String(paidFor(t))
+	b.Bytes(update)
+	b.Bytes(rest)
+	return w.strategyState.write(paidFile(t.Job.Name), b.Buf)
+}
+
+// paidUpdate returns the update of an earlier attempt at the task's round; nil if there was none.
+func (w *trainer) paidUpdate(t *choirv1.Task, s *parsedJob) (*fedavg.Update, error) {
+	body, err := w.strategyState.read(paidFile(t.Job.Name))
+	r := canon.NewReader(body)
+	if err != nil || r.String() != paidFor(t) {
+		return nil, err
+	}
+	update, rest := r.Bytes(), r.Bytes()
+	if len(update) == 0 {
+		return nil, fmt.Errorf("in an earlier attempt: %s", rest)
+	}
+	p, err := fedavg.DecodePayload(update)
+	if err != nil {
+		return nil, err
+	}
+	memory, err := fedavg.DecodeState(rest, s.Strategy.Needs().Memory, s.Size())
+	if err == nil && len(memory) > 0 {
+		err = w.strategyState.savePending(t, memory)
+	}
+	return &p.Update, err
 }

@@ -11,12 +11,13 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/jobspec"
-	"choir.example/internal/protect"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/protect"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/store"
+	"choir.example/privacy/dp"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -164,7 +165,7 @@ func TestFailedTrainingIsPaidOnce(t *testing.T) {
 	b := newPrivateTrainer(t, 300, .5)
 	b.settings.Strategy = fedavg.StrategySettings{Name: "fedprox", Mu: 1000}
 	b.settings.Privacy.Steps, b.settings.Privacy.Epsilon = 30, 100
-	entry, round := protect.Prices(b.settings.Privacy)
+	entry, round := dp.Prices(b.settings.Privacy)
 	for attempt := range uint32(3) {
 		b.refuses(b.round(1, attempt), model.ErrDiverged.Error())
 		if b.restart(); b.ledger.read().Spent != entry.Add(round) {
@@ -239,7 +240,7 @@ func TestTooFewRowsForRate(t *testing.T) {
 	for range 2 {
 		b.refuses(b.round(0, 0), "by its noised count it has fewer than the 1000 rows")
 	}
-	if entry, _ := protect.Prices(b.settings.Privacy); b.ledger.read().Spent != entry {
+	if entry, _ := dp.Prices(b.settings.Privacy); b.ledger.read().Spent != entry {
 		t.Error("the noised count was not paid exactly once")
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"choir.example/internal/jobspec"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -27,9 +26,7 @@ func (p *progress) begin(t *choirv1.Task) (end func()) {
 	defer p.mu.Unlock()
 	p.doing = fmt.Sprintf("round %d of job %s, attempt %d: %s", t.Key.GetRound(), t.Key.GetJob(),
 		t.Key.GetAttempt(), kindName(t.Kind))
-	if p.computing = choirv1.Stage_STAGE_COMPUTING; t.Job != nil && jobspec.IsExternal(t.Job) {
-		p.computing = choirv1.Stage_STAGE_TRAINER
-	}
+	p.computing = backendOf(t.Job).stage()
 	p.stage, p.done, p.total = p.computing, 0, 0
 	return func() {
 		p.mu.Lock()

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"choir.example/internal/blob"
+	"choir.example/internal/leaf/blob"
 	"choir.example/model"
 	"choir.example/node/inference"
 	"choir.example/privacy/audit"
@@ -178,7 +178,7 @@ func (n *Node) install(
 	switch {
 	case err != nil:
 		return &finalError{because(err, "its program cannot read the release")}
-	case m.Schema == nil && m.External != nil:
+	case m.Schema == nil:
 		return &finalError{errNoSchema}
 	}
 	if m.Name != ref.Model || m.Variant != variant {

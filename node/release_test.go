@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/internal/blob"
+	"choir.example/internal/leaf/blob"
 	"choir.example/model"
 	"choir.example/node/inference"
 	"choir.example/node/internal/nodetest"

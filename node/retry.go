@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/internal/pause"
-	"choir.example/internal/rpc"
-	"choir.example/internal/seeds"
+	"choir.example/internal/leaf/pause"
+	"choir.example/internal/leaf/seeds"
+	"choir.example/internal/wire/rpc"
 )
 
 const (

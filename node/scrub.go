@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"choir.example/internal/pause"
+	"choir.example/internal/leaf/pause"
 )
 
 const (

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"choir.example/fedavg"
-	"choir.example/internal/jobspec"
-	"choir.example/internal/pause"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/pause"
 	"choir.example/model"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"

@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"choir.example/fedavg"
-	"choir.example/internal/jobspec"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -71,21 +70,13 @@ func attemptFile(k *choirv1.RoundKey) string {
 	return fmt.Sprintf("%s.%d.%d", jobFile(k.Job), k.Round, k.Attempt)
 }
 
-// stateMark begins the state of a private job. An earlier job of the same name may have left state
-// without noise, which must not get into a private update.
-func stateMark(job *choirv1.JobSpec) []byte {
-	if !jobspec.IsPrivate(job) {
-		return nil
-	}
-	return []byte(privateMark + accountKey(job))
-}
-
+// privateMark begins the state of a private job.
 const privateMark = "private "
 
 // load returns the state for a job: n vectors of a length. It returns nil if there is none.
 func (c *strategyState) load(job *choirv1.JobSpec, n, length int) ([][]float32, error) {
 	body, err := c.read(jobFile(job.Name))
-	body, own := bytes.CutPrefix(body, stateMark(job))
+	body, own := bytes.CutPrefix(body, guardOf(job).mark(job))
 	if err != nil || body == nil || !own || bytes.HasPrefix(body, []byte(privateMark)) {
 		return nil, err
 	}
@@ -98,7 +89,7 @@ func (c *strategyState) load(job *choirv1.JobSpec, n, length int) ([][]float32, 
 
 // savePending saves new state from an attempt's update until the attempt is settled.
 func (c *strategyState) savePending(t *choirv1.Task, vectors [][]float32) error {
-	k, body := t.Key, append(stateMark(t.Job), fedavg.EncodeState(vectors)...)
+	k, body := t.Key, append(guardOf(t.Job).mark(t.Job), fedavg.EncodeState(vectors)...)
 	if err := c.discard(k.Job); err != nil {
 		return err
 	}

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/jobspec"
+	"choir.example/internal/job/jobspec"
 	"choir.example/model"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"

@@ -8,6 +8,7 @@ import (
 	"fmt"
 
 	"choir.example/fedavg"
+	"choir.example/internal/job/encoding"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -113,9 +114,9 @@ func (n *Node) payload(ctx context.Context, t *choirv1.Task, h fedavg.Header) ([
 	if err := n.awaitStrategyState(ctx, t); err != nil {
 		return nil, err
 	}
-	err = n.trainer.work(ctx, t, func(u *fedavg.Update) error {
-		payload = (&fedavg.Payload{Header: h, Update: *u}).Encode()
-		return nil
+	err = n.trainer.work(ctx, t, func(u *fedavg.Update, e encoding.Encoding) (err error) {
+		payload, err = e.Encode(h, u)
+		return err
 	})
 	if err != nil {
 		return nil, err

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"choir.example/fedavg"
-	outside "choir.example/internal/trainer"
+	outside "choir.example/internal/job/trainer"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -8,11 +8,11 @@ import (
 	"sync/atomic"
 
 	"choir.example/fedavg"
-	"choir.example/internal/jobspec"
-	"choir.example/internal/protect"
-	"choir.example/internal/protocol"
-	"choir.example/internal/seeds"
-	outside "choir.example/internal/trainer"
+	"choir.example/internal/job/encoding"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/protect"
+	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/leaf/seeds"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"
@@ -40,7 +40,7 @@ type trainer struct {
 	ledger        *ledger
 	chance        protect.Chance
 	programs      programs
-	handed        *outside.Session // the model that the trainer has for the present task; may be nil
+	runner        runner // has the model of the present task; may be nil
 	ownSlot       Place
 	slot          *Place                  // slot of the present task
 	setsKey       string                  // schema and statistics of sets
@@ -51,7 +51,9 @@ type trainer struct {
 // parsedJob is a parsed job.
 type parsedJob struct {
 	jobspec.Job
-	key string // equal for equal jobs
+	key     string // equal for equal jobs
+	guard   guard
+	backend backend
 }
 
 // parseJob parses a job unless it is the same as before.
@@ -63,7 +65,7 @@ func (w *trainer) parseJob(job *choirv1.JobSpec) (*parsedJob, error) {
 	if w.lastJob != nil && w.lastJob.key == string(spec) {
 		return w.lastJob, nil
 	}
-	s := &parsedJob{key: string(spec)}
+	s := &parsedJob{key: string(spec), guard: guardOf(job), backend: backendOf(job)}
 	if s.Job, err = jobspec.Parse(job, w.algorithm); err != nil {
 		return nil, err
 	}
@@ -77,10 +79,10 @@ type examples struct {
 	has  [][]int32 // see task.LeaveOut
 }
 
-// work computes the update for a task and calls use with it. The update is valid until use returns.
-// It returns an error instead if coordinators would refuse the update.
+// work computes the update for a task and calls use with it and the round's encoding. The update is
+// valid until use returns.
 func (w *trainer) work(
-	ctx context.Context, t *choirv1.Task, use func(*fedavg.Update) error,
+	ctx context.Context, t *choirv1.Task, use func(*fedavg.Update, encoding.Encoding) error,
 ) error {
 	s, err := w.check(t)
 	if err != nil {
@@ -98,7 +100,9 @@ func (w *trainer) work(
 		do = func(f func()) { f() }
 	}
 	w.busy.Store(true)
-	do(func() { u, err = w.compute(ctx, t, s) })
+	bounded, cancel := s.backend.bound(ctx, t)
+	defer cancel()
+	do(func() { u, err = s.guard.compute(bounded, w, t, s) })
 	w.busy.Store(false)
 	if lie := w.reportUpdate(t, u, err); lie != nil {
 		leave()
@@ -108,16 +112,10 @@ func (w *trainer) work(
 	if err != nil {
 		return err
 	}
-	shape := fedavg.Shape{Scalars: len(u.Scalars), Evaluations: len(u.Evaluations), Task: s.Task,
-		WeightCap: s.WeightCap}
-	if t.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN {
-		shape = s.ShapeIn(t.Key.GetRound())
-		shape.Evaluations, shape.Task = 1, s.Task
-	}
-	if err := u.Check(shape); err != nil {
+	if err := use(u, encoding.Of(s.ShapeOf(t.Kind, t.Key.GetRound(), len(t.Candidates)))); err != nil {
 		return fmt.Errorf("round %d of job %s: %w", t.Key.GetRound(), t.Job.Name, err)
 	}
-	return use(u)
+	return nil
 }
 
 // check refuses a task that this node cannot or may not do, before any work.
@@ -144,36 +142,29 @@ func (w *trainer) check(t *choirv1.Task) (*parsedJob, error) {
 		}
 		return s, nil
 	}
-	return s, w.checkData(t.Job, s.Schema)
+	if err := w.checkData(t.Job, s.Schema); err != nil {
+		return s, err
+	}
+	if s.Schema == nil && t.Kind == choirv1.RoundKind_ROUND_KIND_STATISTICS {
+		return s, fmt.Errorf("job %s has no schema to gather statistics of", t.Job.Name)
+	}
+	return s, nil
 }
 
 // checkData explains why the node's data do not suit a job. schema is the job's, nil if it needs
 // tensors.
 func (w *trainer) checkData(job *choirv1.JobSpec, schema *data.Schema) error {
-	external := jobspec.IsExternal(job)
+	if err := backendOf(job).check(w, job, schema); err != nil || schema == nil {
+		return err
+	}
 	switch own := w.store.Schema(); {
-	case external && w.programs.rounds == nil:
-		return errNoTrainer
-	case external && schema == nil:
-		return nil // the trainer has data of its own
-	case schema == nil:
-		return &unfitError{fmt.Sprintf("job %s trains on tensors, but this node has rows", job.Name),
-			"it has no tensors"}
 	case own == nil:
 		return &unfitError{fmt.Sprintf("job %s is for schema %s, but this node has no data", job.Name,
 			schema.Name), "it has no data"}
 	case !own.Covers(schema):
 		return w.otherSchema(job, own, schema)
-	case jobspec.IsPrivate(job):
-		return nil // admit goes by the noised count
 	}
-	n, err := w.countRows(schema, store.Train)
-	if err == nil && int64(n) < job.MinimumExamples {
-		err = &unfitError{fmt.Sprintf("job %s needs at least %d training examples, but this node has %d",
-			job.Name, job.MinimumExamples, n),
-			fmt.Sprintf("it has fewer than %d training examples", job.MinimumExamples)}
-	}
-	return err
+	return guardOf(job).checkCount(w, job, schema)
 }
 
 // countRows returns the number of rows that a job's schema can use.
@@ -183,31 +174,6 @@ func (w *trainer) countRows(schema *data.Schema, part store.Part) (int, error) {
 		return 0, unreadable(err)
 	}
 	return n, nil
-}
-
-func (w *trainer) compute(
-	ctx context.Context, t *choirv1.Task, s *parsedJob,
-) (*fedavg.Update, error) {
-	if s.Privacy.Protects() {
-		return w.computePrivate(ctx, t, s)
-	}
-	if s.Network.IsExternal() {
-		var cancel context.CancelFunc
-		ctx, cancel = untilRoundEnds(ctx, t)
-		defer cancel()
-	}
-	switch t.Kind {
-	case choirv1.RoundKind_ROUND_KIND_STATISTICS:
-		return w.statistics(t.Job, s.Schema)
-	case choirv1.RoundKind_ROUND_KIND_EVALUATE:
-		return w.evaluate(ctx, t, s)
-	}
-	return w.train(ctx, t, s, func(work *fedavg.Work) (model.Evaluation, error) {
-		if s.Schema == nil {
-			return w.fromTensors(ctx, t, s, work)
-		}
-		return w.fromRows(ctx, t, s, work)
-	})
 }
 
 // errNoExamples says that the node has no training examples.
@@ -235,7 +201,8 @@ func (w *trainer) statistics(job *choirv1.JobSpec, schema *data.Schema) (*fedavg
 }
 
 // train trains on the model and the examples that begin puts into the work, and has measured. It
-// returns the difference on the job's grid, and what else the strategy sends.
+// returns the difference on the job's grid, and what else the strategy sends. The job's guard
+// settles the outcome before anything is kept or told.
 func (w *trainer) train(
 	ctx context.Context, t *choirv1.Task, s *parsedJob,
 	begin func(*fedavg.Work) (model.Evaluation, error),
@@ -262,11 +229,8 @@ func (w *trainer) train(
 	if w.testbed == nil { // the testbed decides the number of epochs
 		work.Epochs = w.epochTimes.plan(t, s)
 	}
-	u, err := w.update(ctx, client, work)
-	if work.Private != nil {
-		err = w.payRound(ctx, t, s, err)
-	}
-	if err != nil {
+	u, err := w.runner.update(ctx, client, work)
+	if err := s.guard.settle(ctx, w, t, s, err); err != nil {
 		return nil, err
 	}
 	w.epochTimes.end(t.Job.Name)
@@ -303,16 +267,16 @@ func (w *trainer) fromRows(
 	return w.measure(ctx, t, s, m)
 }
 
-// measure evaluates a model on the validation part, or on the trainer's own data. The trainer
-// keeps an external model afterwards.
+// measure evaluates a model on the validation part, or on the trainer's own data. The model stays
+// with the runner.
 func (w *trainer) measure(
 	ctx context.Context, t *choirv1.Task, s *parsedJob, m *model.Model,
 ) (e model.Evaluation, err error) {
-	if err := w.handOver(t, m); err != nil {
+	if err := w.handOver(t, s, m); err != nil {
 		return e, err
 	}
 	if s.Schema == nil {
-		return w.handed.Evaluate(ctx)
+		return w.runner.evaluateOwn(ctx)
 	}
 	set, err := w.examples(store.Validation, m.Statistics)
 	if err != nil {
@@ -323,16 +287,12 @@ func (w *trainer) measure(
 	if err != nil {
 		return e, err
 	}
-	if w.handed != nil {
-		p := &task.Asking{Ask: func(x, out []float32) error { return w.handed.Predict(ctx, x, out) }}
-		e = task.Evaluate(judge, p, m.Network.Outputs(), set.x, set.y, set.has...)
-		return e, p.Err()
-	}
-	e = task.Evaluate(judge, m.Predictor(), m.Network.Outputs(), set.x, set.y, set.has...)
+	p := &task.Asking{Ask: w.runner.predictor(ctx)}
+	e = task.Evaluate(judge, p, m.Network.Outputs(), set.x, set.y, set.has...)
 	if t.Protocol < protocol.V2 {
 		e.Sums = nil // an older coordinator cannot read them
 	}
-	return e, nil
+	return e, p.Err()
 }
 
 // globalModel fetches the model to train. In protocol V1 a model of several classes has its
@@ -372,15 +332,19 @@ func (w *trainer) fromTensors(
 		return w.measure(ctx, t, s, m)
 	}
 	work.Epochs, _ = w.testbed.Part(w.name, t.Job.Name, t.Key.Round)
-	return none, w.handOver(t, m)
+	return none, w.handOver(t, s, m)
 }
 
 // fits refuses a model with another architecture than the job's.
 func (s *parsedJob) fits(id []byte, network *model.Network) error {
-	if !reflect.DeepEqual(network.Spec(), s.Network.Spec()) {
+	if !s.has(network) {
 		return fmt.Errorf("model %x does not have the job's architecture", id)
 	}
 	return nil
+}
+
+func (s *parsedJob) has(network *model.Network) bool {
+	return reflect.DeepEqual(network.Spec(), s.Network.Spec())
 }
 
 // shared fetches the server state that the strategy shares with nodes.
@@ -413,7 +377,7 @@ func (w *trainer) evaluate(
 	u := &fedavg.Update{}
 	for _, id := range t.Candidates {
 		m, err := w.model(ctx, id, s.Schema)
-		if err == nil && m.Schema == nil && (s.Schema != nil || m.External == nil) {
+		if err == nil && m.Schema == nil && s.Schema != nil {
 			err = fmt.Errorf("model %x has no schema", id)
 		}
 		if err != nil {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"choir.example/fedavg"
+	"choir.example/internal/job/encoding"
 	"choir.example/model"
 	"choir.example/model/codec"
 	"choir.example/model/data"
@@ -70,9 +71,10 @@ func (b *testTrainer) task(change func(*choirv1.Task)) *choirv1.Task {
 func (b *testTrainer) work(
 	ctx context.Context, t *choirv1.Task,
 ) (copied *fedavg.Update, err error) {
-	err = b.trainer.work(ctx, t, func(u *fedavg.Update) error {
+	err = b.trainer.work(ctx, t, func(u *fedavg.Update, e encoding.Encoding) error {
 		copied = u.Clone()
-		return nil
+		_, err := e.Encode(fedavg.Header{}, u)
+		return err
 	})
 	return copied, err
 }

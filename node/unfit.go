@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"choir.example/fedavg"
-	"choir.example/internal/jobspec"
 	"choir.example/model/data"
 	"choir.example/node/store"
 	choirv1 "choir.example/proto/choir/v1"
@@ -53,33 +52,21 @@ func (n *Node) checkUnfitJobs() (unmet []dataNeeds, told []*choirv1.Unfit) {
 	return unmet, told
 }
 
-// checkExamples explains why the node cannot work for a job with its present data. Validation rows
-// alone are enough for evaluations; such a node declines the other rounds one by one.
+// checkExamples explains why the node cannot work for a job with its present data.
 func (w *trainer) checkExamples(of dataNeeds) error {
 	if err := cmp.Or(w.admit(of.job), w.checkData(of.job, of.schema)); err != nil ||
 		of.schema == nil {
 		return err
 	}
-	if of.privacy.Protects() {
-		return w.checkImports(of.privacy)
-	}
-	for _, part := range []store.Part{store.Train, store.Validation} {
-		if n, err := w.countRows(of.schema, part); err != nil || n > 0 {
-			return err
-		}
-	}
-	return errNoExamples
+	return guardOf(of.job).checkRows(w, of)
 }
 
-// otherSchema refuses a job whose schema the node's does not cover. A drafted schema's ranges and
-// categories may come from a single row, so only the owner of protected rows hears the difference.
+// otherSchema refuses a job whose schema the node's does not cover.
 func (w *trainer) otherSchema(job *choirv1.JobSpec, own, want *data.Schema) error {
 	how := store.SchemaDifference(own, want, "job")
 	text := fmt.Sprintf("job %s is for schema %s, which this node's data do not match: %s",
 		job.Name, want.Name, how)
-	if w.hidesRows() || jobspec.IsPrivate(job) {
-		how = "choir node status on its machine names the difference"
-	}
+	how = guardOf(job).tell(w, how)
 	return &unfitError{text, store.Shorten("its data are of another schema: "+how, maxReason)}
 }
 

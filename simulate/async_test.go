@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/seeds"
+	"choir.example/internal/leaf/seeds"
 	"choir.example/simulate/attack"
 	"choir.example/simulate/federation"
 )

@@ -52,7 +52,7 @@ func AuditCanaries(
 	}
 	r.Guesses, r.Right = guessCanaries(t.algorithm.Network.Initial(seed), t.lastModel, has)
 	r.Bound = dp.AuditBound(canaries, r.Guesses, r.Right, delta, .95)
-	r.Spent, err = t.privacySpent()
+	r.Spent, err = t.guard.spent()
 	return r, err
 }
 

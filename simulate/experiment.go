@@ -2,7 +2,7 @@ package simulate
 
 import (
 	"choir.example/fedavg"
-	"choir.example/internal/setting"
+	"choir.example/internal/leaf/setting"
 	"choir.example/model"
 	"choir.example/simulate/attack"
 	"choir.example/simulate/dataset"

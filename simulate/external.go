@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"choir.example/fedavg"
-	"choir.example/internal/setting"
-	"choir.example/internal/trainer"
+	"choir.example/internal/job/trainer"
+	"choir.example/internal/leaf/setting"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"
@@ -60,8 +60,6 @@ func (t *trial) setUpTrainers() error {
 		return setting.Errorf("trainer.models", " is for nodes; an experiment has one model")
 	case t.data.Train.Targets != 1:
 		return setting.Errorf("data", ": a trainer gets examples with one label each")
-	case t.x.Evaluation.Personal.Epochs > 0:
-		return setting.Errorf("evaluation.personal.epochs", " are not for an external model")
 	case t.cfg.Start != nil && len(a.Personal) > 0 && t.result.Fidelity == Math:
 		return errors.New("a run with personal tensors cannot be resumed; start it anew")
 	}
@@ -136,7 +134,7 @@ const trainerPatience = time.Hour
 func (w *worker) update(
 	ctx context.Context, node int, work fedavg.Work,
 ) (u *fedavg.Update, err error) {
-	w.trial.protect(node, &work)
+	w.trial.guard.protect(node, &work)
 	if w.program == nil {
 		return w.client.Update(ctx, work)
 	}

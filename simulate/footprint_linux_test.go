@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/race"
-	"choir.example/internal/stopwatch"
+	"choir.example/internal/leaf/race"
+	"choir.example/internal/leaf/stopwatch"
 	"choir.example/model"
 )
 

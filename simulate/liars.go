@@ -6,8 +6,10 @@ import (
 	"math/rand/v2"
 
 	"choir.example/fedavg"
-	"choir.example/internal/seeds"
-	"choir.example/internal/setting"
+	"choir.example/internal/leaf/seeds"
+	"choir.example/internal/leaf/setting"
+	"choir.example/internal/seam/family"
+	"choir.example/internal/seam/parts"
 	"choir.example/model/codec"
 	"choir.example/simulate/attack"
 	"choir.example/simulate/federation"
@@ -28,8 +30,9 @@ func (t *trial) setUpAttack() (err error) {
 	if t.attack == nil {
 		return nil
 	}
-	if t.algorithm.Network.Pairs() > 0 {
-		return setting.Errorf("fleet.liars", ": attacks forge deltas, not counts; want recommend: neural")
+	if err := parts.Check(family.Part(t.algorithm.Network.Family()),
+		parts.Setting("fleet.liars", true, parts.Deltas)); err != nil {
+		return err
 	}
 	if _, marks := t.attack.(attack.Triggered); marks && set.Targets != 1 {
 		return setting.Errorf("fleet.liars",

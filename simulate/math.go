@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 
 	"choir.example/fedavg"
-	"choir.example/internal/seeds"
-	"choir.example/internal/trainer"
+	"choir.example/internal/job/trainer"
+	"choir.example/internal/leaf/seeds"
 )
 
 // math runs the trial by calling the functions that nodes and coordinators call.

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"choir.example/fedavg"
-	"choir.example/internal/seeds"
-	"choir.example/internal/setting"
+	"choir.example/internal/leaf/seeds"
+	"choir.example/internal/leaf/setting"
 	"choir.example/simulate/federation"
 )
 

@@ -2,8 +2,8 @@ package simulate
 
 import (
 	"choir.example/fedavg"
-	"choir.example/internal/protect"
-	"choir.example/internal/setting"
+	"choir.example/internal/job/protect"
+	"choir.example/internal/leaf/setting"
 	"choir.example/model/data"
 	"choir.example/privacy/dp"
 )
@@ -16,23 +16,50 @@ type PrivacySpent struct {
 	NoiseMultiplier float64 `json:"noise_multiplier"`
 }
 
-// planPrivacy finds the noise of a private experiment.
+// guard is what an experiment's protection does in place of the nodes.
+type guard interface {
+	// enter does what the statistics round does, after the examples are dealt.
+	enter() error
+	// protect prepares a node's work.
+	protect(node int, work *fedavg.Work)
+	// spent returns the price of the rounds so far, or nil.
+	spent() (*PrivacySpent, error)
+}
+
+// planPrivacy finds the experiment's noise, and its guard.
 func (t *trial) planPrivacy() (err error) {
-	if t.x.Privacy, err = protect.Plan(t.x.Privacy, t.rounds); err != nil || !t.x.Privacy.Protects() {
+	t.guard = unguarded{}
+	t.x.Privacy, err = protect.Plan(t.x.Privacy, t.rounds)
+	if err != nil || !t.x.Privacy.Protects() {
 		return err
 	}
 	if t.x.Privacy.User != "" && (t.data.TrainRows == nil || t.result.Fidelity == System) {
 		return setting.Errorf("privacy.user", " needs data that are rows, and fidelity math")
 	}
+	t.guard = &private{trial: t}
 	return protect.CheckSchema(t.x.Privacy, t.data.Schema)
 }
 
-// privacySpent returns the price of the rounds so far; nil if the experiment is not private.
-func (t *trial) privacySpent() (s *PrivacySpent, err error) {
+// unguarded is the guard of an experiment without differential privacy.
+type unguarded struct{}
+
+func (unguarded) enter() error                  { return nil }
+func (unguarded) protect(int, *fedavg.Work)     {}
+func (unguarded) spent() (*PrivacySpent, error) { return nil, nil }
+
+// private is the guard of an experiment with DP-SGD.
+type private struct {
+	*trial
+	entries []protect.Entry // of each node
+}
+
+func (t *private) protect(node int, work *fedavg.Work) {
 	p := t.x.Privacy
-	if !p.Protects() {
-		return nil, nil
-	}
+	t.entries[node].Train(work, p, t.data.Schema.Users(t.rowsOf(node), p.User), t.chance(node))
+}
+
+func (t *private) spent() (s *PrivacySpent, err error) {
+	p := t.x.Privacy
 	s, events := &PrivacySpent{Delta: p.Delta, NoiseMultiplier: p.NoiseMultiplier},
 		protect.Events(p, t.result.Rounds)
 	if s.Epsilon, err = dp.RDP(p.Delta, events...); err == nil {
@@ -51,13 +78,9 @@ func (t *trial) rowsOf(node int) (rows []data.Row) {
 	return rows
 }
 
-// enterPrivately does what the statistics round of a private job does: it noises each node's count,
-// and standardises all rows by noised statistics.
-func (t *trial) enterPrivately() error {
+// enter noises each node's count, and standardises all rows by noised statistics.
+func (t *private) enter() error {
 	p, schema := t.x.Privacy, t.data.Schema
-	if !p.Protects() {
-		return nil
-	}
 	for node, part := range t.parts {
 		e := protect.Enter(p, len(part), nil, t.chance(node))
 		if t.data.TrainRows != nil {
@@ -91,11 +114,4 @@ func (t *trial) enterPrivately() error {
 	d.Test.X, d.Test.Y = stats.Matrix(d.TestRows)
 	d.Statistics, t.data = stats, &d
 	return nil
-}
-
-// protect makes a node's work private if the experiment is.
-func (t *trial) protect(node int, work *fedavg.Work) {
-	if p := t.x.Privacy; p.Protects() {
-		t.entries[node].Train(work, p, t.data.Schema.Users(t.rowsOf(node), p.User), t.chance(node))
-	}
 }

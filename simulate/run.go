@@ -213,7 +213,7 @@ func Run(ctx context.Context, x Experiment, cfg RunConfig) (*Result, error) {
 		r.Decides = t.task().Figures()[0].Key
 	}
 	if err == nil {
-		r.Privacy, err = t.privacySpent()
+		r.Privacy, err = t.guard.spent()
 	}
 	if err := cmp.Or(err, t.keepModel()); err != nil {
 		return r, fmt.Errorf("experiment %s: %w", x.Name, err)

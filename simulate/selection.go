@@ -5,8 +5,8 @@ import (
 	"math/bits"
 
 	"choir.example/fedavg"
-	"choir.example/internal/seeds"
-	"choir.example/internal/setting"
+	"choir.example/internal/leaf/seeds"
+	"choir.example/internal/leaf/setting"
 
 	"gonum.org/v1/gonum/mathext/prng"
 )

@@ -11,9 +11,9 @@ import (
 
 	"choir.example/coordinator"
 	"choir.example/fedavg"
-	"choir.example/internal/jobspec"
-	"choir.example/internal/protocol"
-	"choir.example/internal/rpc"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/wire/rpc"
 	"choir.example/model"
 	"choir.example/node"
 	"choir.example/privacy/audit"

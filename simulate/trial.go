@@ -9,9 +9,10 @@ import (
 	"time"
 
 	"choir.example/fedavg"
-	"choir.example/internal/protect"
-	"choir.example/internal/seeds"
-	"choir.example/internal/setting"
+	"choir.example/internal/leaf/seeds"
+	"choir.example/internal/leaf/setting"
+	"choir.example/internal/seam/family"
+	"choir.example/internal/seam/parts"
 	"choir.example/model"
 	"choir.example/simulate/attack"
 	"choir.example/simulate/dataset"
@@ -35,10 +36,10 @@ type trial struct {
 	names     []string // of nodes, by index
 	nodeIndex map[string]int
 	algorithm *fedavg.Algorithm
-	entries   []protect.Entry // of each node in a private experiment
-	trainers  *trainers       // nil unless the model is external
-	attack    attack.Attack   // of the liars; nil if there are none
-	liars     []bool          // by node index
+	guard     guard
+	trainers  *trainers     // nil unless the model is external
+	attack    attack.Attack // of the liars; nil if there are none
+	liars     []bool        // by node index
 	// the server's own examples, for a rule that needs a trusted update
 	root       []int32
 	rounds     int
@@ -68,7 +69,7 @@ func newTrial(x Experiment, cfg RunConfig) (*trial, error) {
 	}
 	for _, step := range []func() error{t.check, t.load, t.deal, t.planPrivacy, t.setUpTrainers,
 		t.buildAlgorithm, t.setAside,
-		t.enterPrivately, t.setUpAttack,
+		func() error { return t.guard.enter() }, t.setUpAttack,
 		t.setCohortSize, t.setUpSampler, t.countUpdates} {
 		if err := step(); err != nil {
 			return nil, err
@@ -131,7 +132,8 @@ func (t *trial) buildAlgorithm() (err error) {
 	if t.x.Own.Rule != nil {
 		t.algorithm.Rule = t.x.Own.Rule
 	}
-	return t.algorithm.Check()
+	return cmp.Or(t.algorithm.Check(), parts.Check(family.Part(t.algorithm.Network.Family()),
+		parts.Setting("evaluation.personal.epochs", t.x.Evaluation.Personal.Epochs > 0, parts.Native)))
 }
 
 // setUpSampler makes the sampler that draws the cohorts.

@@ -9,7 +9,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
-	"choir.example/internal/uptake"
+	"choir.example/internal/wire/uptake"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -24,8 +24,8 @@ import (
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/coordinator"
 	"choir.example/coordinator/state"
-	"choir.example/internal/scrape"
-	"choir.example/internal/setting"
+	"choir.example/internal/leaf/scrape"
+	"choir.example/internal/leaf/setting"
 	"choir.example/privacy/seal"
 )
 

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/daemon"
-	"choir.example/internal/setting"
+	"choir.example/internal/leaf/setting"
 )
 
 // SIGHUP reloads the configuration.

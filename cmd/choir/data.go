@@ -13,7 +13,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/daemon"
 	"choir.example/cmd/choir/internal/rowsfile"
-	"choir.example/internal/kind"
+	"choir.example/internal/leaf/kind"
 	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/node/store"

@@ -10,9 +10,11 @@ import (
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/cmd/choir/internal/quality"
-	"choir.example/internal/jobspec"
-	"choir.example/internal/jobwatch"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/protect"
+	"choir.example/internal/wire/jobwatch"
 	choirv1 "choir.example/proto/choir/v1"
+
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 )
@@ -74,11 +76,10 @@ func (c *jobSubmit) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return jobError(req.Spec.Name, err)
 	}
-	if !jobspec.IsPrivate(req.Spec) {
-		fmt.Fprintf(t.Err, "choir: note: job %s has no differential privacy, so updates and models "+
-			"may reveal rows; privacy.protect turns it on\n", reply.Name)
-	} else if s, err := jobspec.Settings(req.Spec); err == nil {
-		warnIfWeak(t.Err, s.Privacy.Epsilon, s.Privacy.Delta)
+	if s, err := jobspec.Settings(req.Spec); err == nil {
+		if caveat := protect.Of(s.Privacy).Caveat(reply.Name); caveat != "" {
+			fmt.Fprintln(t.Err, "choir:", caveat)
+		}
 	}
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, map[string]any{"name": reply.Name})

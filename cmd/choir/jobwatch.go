@@ -14,7 +14,7 @@ import (
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/quality"
 	"choir.example/coordinator/state"
-	"choir.example/internal/jobwatch"
+	"choir.example/internal/wire/jobwatch"
 	choirv1 "choir.example/proto/choir/v1"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"

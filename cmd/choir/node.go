@@ -16,9 +16,9 @@ import (
 	"choir.example/cmd/choir/internal/clock"
 	"choir.example/cmd/choir/internal/daemon"
 	"choir.example/cmd/choir/internal/yamlfile"
-	"choir.example/internal/scrape"
-	"choir.example/internal/setting"
-	"choir.example/internal/tunnel"
+	"choir.example/internal/leaf/scrape"
+	"choir.example/internal/leaf/setting"
+	"choir.example/internal/leaf/tunnel"
 	"choir.example/node"
 	"choir.example/privacy/seal"
 )

@@ -11,7 +11,8 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/clock"
-	"choir.example/internal/protect"
+	"choir.example/internal/job/protect"
+	"choir.example/internal/seam/mechanism"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -102,9 +103,10 @@ func (c *jobApprove) Run(ctx context.Context, t *cli.Terminal) error {
 
 // startText says where a job's first model comes from.
 func startText(r *audit.StartModel, terms *audit.JobTerms) string {
-	switch {
-	case terms.Protects():
-		return audit.UncoveredStart
+	p, _ := terms.Mechanism() // the log has only terms that can be read
+	switch note := mechanism.Of(p).Start; {
+	case note != "":
+		return note
 	case r.Model == "":
 		return "its model comes from a file of operator " + r.By
 	}
@@ -216,9 +218,9 @@ func (c *clusterPolicy) decision(old *choirv1.Policy) (*audit.Decision, error) {
 			"--epsilon none, without --delta, removes the cap")
 	}
 	delta, err := strconv.ParseFloat(cmp.Or(c.Delta, old.Delta, "1e-5"), 64)
-	if err != nil || !(delta > 0) || c.Delta != "" && delta > protect.MaxDelta {
+	if err != nil || !(delta > 0) || c.Delta != "" && delta > mechanism.MaxDelta {
 		return nil, cli.Usage(fmt.Sprintf("--delta is %q, want above 0 and at most %v", c.Delta,
-			protect.MaxDelta), "a larger delta makes any epsilon look small; usual is 1e-5")
+			mechanism.MaxDelta), "a larger delta makes any epsilon look small; usual is 1e-5")
 	}
 	d.SetCap(epsilon, delta)
 	return d, nil

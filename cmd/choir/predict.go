@@ -22,7 +22,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/modelfile"
-	"choir.example/internal/pause"
+	"choir.example/internal/leaf/pause"
 	"choir.example/model"
 	"choir.example/model/predict"
 	"choir.example/model/task"

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/freeport"
+	"choir.example/internal/leaf/freeport"
 	"github.com/rogpeppe/go-internal/testscript"
 )
 

@@ -5,7 +5,7 @@ import (
 	"io"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/uptake"
+	"choir.example/internal/wire/uptake"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/jobspec"
+	"choir.example/internal/job/jobspec"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"choir.example/fedavg"
-	"choir.example/internal/protocol"
+	"choir.example/internal/leaf/protocol"
 	"choir.example/model"
 	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"

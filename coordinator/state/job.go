@@ -10,9 +10,10 @@ import (
 	"time"
 
 	"choir.example/fedavg"
-	"choir.example/internal/jobspec"
-	"choir.example/internal/protocol"
-	"choir.example/internal/setting"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/leaf/setting"
+	"choir.example/internal/seam/parts"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"
@@ -33,7 +34,7 @@ func CheckSpec(s *choirv1.JobSpec) error {
 	}
 	// Apply does not check the following rules, because they may change between versions. Logs may
 	// contain jobs that break them; such a job fails when it gets to the point.
-	if err := cmp.Or(checkTask(s), checkPrivate(s)); err != nil {
+	if err := checkTask(s); err != nil {
 		return err
 	}
 	if n := SpecNeeds(s); protocol.Of(s.Protocol) < n {
@@ -53,11 +54,7 @@ func checkMakeable(s *choirv1.JobSpec) error {
 	case !jobspec.Publishes(s) && (s.PrunePercent > 0 || len(s.Student) > 0):
 		return fieldError(s, "publish", " is %s, and prune and student are for a release",
 			jobspec.PublishNone)
-	case j.Network.IsExternal() &&
-		(s.PrunePercent > 0 || len(s.Student)+len(s.Validation)+len(s.Public) > 0):
-		return fieldError(s, "architecture",
-			" is external, which coordinators cannot run; want no prune, student, validation or public")
-	case !jobspec.Publishes(s) || j.Network.IsExternal():
+	case !jobspec.Publishes(s) || len(jobspec.Variants(s)) == 1:
 		return nil
 	case s.StudentRows < 1 && jobspec.MakesUpRows(s):
 		return fieldError(s, "student_rows",
@@ -170,7 +167,8 @@ func checkRunnable(s *choirv1.JobSpec, inside bool) error {
 	if _, err := optional("public", s.Public); err != nil {
 		return fmt.Errorf("job %s: %w", s.Name, err)
 	}
-	if err := cmp.Or(checkUnevaluated(s), checkResults(s), checkSchemaSize(s)); err != nil {
+	if err := cmp.Or(checkNeeds(s, jobspec.Evaluated(s)...), checkResults(s),
+		checkSchemaSize(s)); err != nil {
 		return err
 	}
 	if s.Goal > 0 && s.Goal < s.MinimumCohort {
@@ -304,11 +302,10 @@ func checkExamples(s *choirv1.JobSpec) error {
 	switch x := s.Examples; {
 	case x == nil || len(x.Input) < 1 || len(x.Input) > 8 || len(x.Ids) > 64:
 		return fmt.Errorf("job %s: want a schema, or examples with 1 to 8 sides and at most 64 kinds of ids", s.Name)
-	case jobspec.Publishes(s) && !jobspec.IsExternal(s):
-		return fmt.Errorf("job %s: a release needs a schema; want publish %s",
-			s.Name, jobspec.PublishNone)
 	case s.MinimumExamples > 0:
 		return fmt.Errorf("job %s: minimum_examples counts rows of a schema, and it has none", s.Name)
+	case jobspec.Publishes(s):
+		return checkNeeds(s, jobspec.WithoutSchema)
 	}
 	return nil
 }
@@ -400,8 +397,13 @@ func start(c *choirv1.SubmitJob) (model, statistics Digest, err error) {
 	if model, err = digest("start_model", spec.StartModel); err != nil {
 		return model, statistics, err
 	}
-	if jobspec.IsExternal(spec) && spec.Start == nil && len(spec.StartStatistics) == 0 {
-		return model, statistics, nil // the statistics are still to be gathered, if there are rows
+	if spec.Start == nil && len(spec.StartStatistics) == 0 { // a round gathers them, if there are rows
+		bare := parts.Part{Key: "start_model", Name: "start_model without start_statistics",
+			Needs: parts.Trainer}
+		if err := jobspec.Declare(spec).Check(bare); err != nil {
+			return model, statistics, fmt.Errorf("%w: %w", ErrFormat, err)
+		}
+		return model, statistics, nil
 	}
 	statistics, err = digest("start_statistics", spec.StartStatistics)
 	if err == nil && (spec.Start != nil && spec.Start.Version == 0 || len(spec.Schema) == 0) {

@@ -2,12 +2,11 @@ package state
 
 import (
 	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"fmt"
 
-	"choir.example/internal/jobspec"
-	"choir.example/internal/protect"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/protect"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/dp"
 	choirv1 "choir.example/proto/choir/v1"
@@ -16,45 +15,34 @@ import (
 // Prices computes the prices of a job that passed CheckSpec, empty without protection. This
 // takes floats, so the coordinator that receives the job does it, and Apply sees only integers.
 func Prices(spec *choirv1.JobSpec) (*choirv1.Prices, error) {
-	if !jobspec.IsPrivate(spec) {
-		return &choirv1.Prices{}, nil
-	}
 	s, err := jobspec.Settings(spec)
 	if err != nil {
 		return nil, err
 	}
-	entry, round := protect.Prices(s.Privacy)
-	budget := dp.Budget(s.Privacy.Epsilon, s.Privacy.Delta)
-	return &choirv1.Prices{Entry: entry[:], Round: round[:], Budget: budget[:]}, nil
+	entry, round, budget := protect.Of(s.Privacy).Prices()
+	return &choirv1.Prices{Entry: entry, Round: round, Budget: budget}, nil
 }
 
 // recordTerms records the terms of a new job, which opens its account if it is private.
 func (t *transition) recordTerms(j *Job, c *choirv1.SubmitJob) error {
-	if c.Prices == nil && !jobspec.IsPrivate(c.Spec) { // as in older logs
-		return nil
-	}
 	terms := j.Stated()
 	terms.By, terms.Budget = c.By, c.Prices.GetBudget()
 	terms.EntryPrice, terms.RoundPrice = c.Prices.GetEntry(), c.Prices.GetRound()
 	if err := terms.Check(); err != nil {
 		return fmt.Errorf("job %s: %w", j.Name, err)
 	}
-	j.Terms = terms.Digest()
-	t.record(terms)
+	if c.Prices != nil { // older logs have no terms
+		j.Terms = terms.Digest()
+		t.record(terms)
+	}
 	return nil
 }
 
 // Stated returns the part of a job's terms that its specification states.
 func (j *Job) Stated() *audit.JobTerms {
 	spec := j.MustSpec()
-	terms := &audit.JobTerms{Job: j.Name, Spec: sha256.Sum256(j.Spec), Purpose: spec.Purpose,
-		Rounds: spec.Rounds, MinimumCohort: spec.MinimumCohort, Privacy: audit.Unprotected}
-	if jobspec.IsPrivate(spec) {
-		var settings struct{ Privacy json.RawMessage }
-		_ = json.Unmarshal(spec.Algorithm, &settings) // IsPrivate has read it
-		terms.Privacy = string(settings.Privacy)
-	}
-	return terms
+	return &audit.JobTerms{Job: j.Name, Spec: sha256.Sum256(j.Spec), Purpose: spec.Purpose,
+		Rounds: spec.Rounds, MinimumCohort: spec.MinimumCohort, Privacy: jobspec.Declare(spec).Terms}
 }
 
 // Epsilon is the most that a node has spent in a job, at the job's delta. It is only for people.

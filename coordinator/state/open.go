@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"choir.example/fedavg"
-	"choir.example/internal/canon"
-	"choir.example/internal/jobspec"
-	"choir.example/internal/protocol"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/canon"
+	"choir.example/internal/leaf/protocol"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/jobspec"
-	"choir.example/internal/protocol"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/protocol"
 	"choir.example/model"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"

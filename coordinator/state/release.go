@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/jobspec"
-	"choir.example/internal/protocol"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/protocol"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"
@@ -52,7 +52,8 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 	spec := j.MustSpec()
 	model, ok := j.mayRelease(spec, c.Round)
 	spent := t.BudgetSpent(j)
-	if c.Spent != "" && jobspec.IsPrivate(spec) { // only the leader hears of the nodes' own budgets
+	// only the leader hears of the nodes' own budgets
+	if c.Spent != "" && jobspec.Declare(spec).Privacy.Protects() {
 		if err := checkText("reason", c.Spent, MaxReason); err != nil {
 			return err
 		}

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"choir.example/internal/protocol"
+	"choir.example/internal/leaf/protocol"
 	"choir.example/model/task"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"

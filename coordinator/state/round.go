@@ -5,8 +5,9 @@ import (
 	"maps"
 	"slices"
 
-	"choir.example/internal/jobspec"
-	"choir.example/internal/protocol"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/seam/parts"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -194,10 +195,10 @@ func (t *transition) evaluations(
 	}
 	judge, out := jobspec.Task(spec), make([]Evaluation, len(sums))
 	for i, s := range sums {
-		if s.Examples != 0 && jobspec.IsPrivate(spec) {
-			return nil, fmt.Errorf("%w: an evaluation by the nodes of a private job", ErrFormat)
+		err := checkNeeds(spec, parts.Setting("examples", s.Examples != 0, parts.Evaluations))
+		if err != nil {
+			return nil, fmt.Errorf("%w: an evaluation by nodes, which the job's protection hides", ErrFormat)
 		}
-		var err error
 		if out[i], err = t.readEvaluation(judge, s, r.Count, spec.MinimumCohort); err != nil {
 			return nil, err
 		}
@@ -224,7 +225,8 @@ func (t *transition) abandonRound(c *choirv1.AbandonRound) error {
 	r.Phase, r.Reason, r.Ended = PhaseAbandoned, c.Reason, t.index
 	t.record(&audit.RoundAbandoned{Job: j.Name, Round: r.Number, Attempt: r.Attempt, Reason: c.Reason})
 	// An honest node is invited in vain once; a lying one must not keep the job from failing.
-	if c.Spent && jobspec.IsPrivate(spec) && int64(r.Attempt-j.Past) <= int64(len(t.Nodes)) {
+	if c.Spent && jobspec.Declare(spec).Privacy.Protects() &&
+		int64(r.Attempt-j.Past) <= int64(len(t.Nodes)) {
 		j.Forgiven = max(j.Forgiven, j.Past) + 1
 	}
 	if tries := r.Attempt - max(j.Forgiven, j.Past); tries >= spec.MaxAttempts {

@@ -11,7 +11,7 @@ import (
 	"regexp"
 	"slices"
 
-	"choir.example/internal/protocol"
+	"choir.example/internal/leaf/protocol"
 )
 
 // snapshotHeader starts a snapshot. It has the version of the format and the digest of the JSON

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/plot"
+	"choir.example/internal/leaf/plot"
 	"choir.example/model/task"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/jobspec"
+	"choir.example/internal/job/jobspec"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

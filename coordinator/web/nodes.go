@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/uptake"
+	"choir.example/internal/wire/uptake"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/uptake"
+	"choir.example/internal/wire/uptake"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

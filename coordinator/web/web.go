@@ -21,8 +21,8 @@ import (
 	"strings"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/plaintext"
-	"choir.example/internal/plot"
+	"choir.example/internal/leaf/plaintext"
+	"choir.example/internal/leaf/plot"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"choir.example/internal/uptake"
+	"choir.example/internal/wire/uptake"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 )

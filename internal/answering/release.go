@@ -9,7 +9,7 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/kind"
+	"choir.example/internal/leaf/kind"
 	"choir.example/model"
 	"choir.example/model/task"
 )

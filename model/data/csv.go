@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/kind"
-	"choir.example/internal/setting"
+	"choir.example/internal/leaf/kind"
+	"choir.example/internal/leaf/setting"
 	core "choir.example/model/internal/data"
 )
 

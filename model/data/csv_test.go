@@ -11,7 +11,7 @@ import (
 	"testing/iotest"
 	"time"
 
-	"choir.example/internal/stopwatch"
+	"choir.example/internal/leaf/stopwatch"
 )
 
 const visitsHeader = "age,spent,day,member,shop,bought\n"

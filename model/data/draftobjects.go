@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"choir.example/internal/exact"
+	"choir.example/internal/leaf/exact"
 	core "choir.example/model/internal/data"
 )
 

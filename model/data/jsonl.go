@@ -11,8 +11,8 @@ import (
 	"strconv"
 	"unicode/utf8"
 
-	"choir.example/internal/exact"
-	"choir.example/internal/kind"
+	"choir.example/internal/leaf/exact"
+	"choir.example/internal/leaf/kind"
 	core "choir.example/model/internal/data"
 )
 

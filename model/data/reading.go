@@ -8,7 +8,7 @@ import (
 	"math"
 	"strings"
 
-	"choir.example/internal/kind"
+	"choir.example/internal/leaf/kind"
 	core "choir.example/model/internal/data"
 )
 

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"io"
 
-	"choir.example/internal/kind"
+	"choir.example/internal/leaf/kind"
 
 	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/charmap"

@@ -3,7 +3,7 @@ package data
 import (
 	"time"
 
-	"choir.example/internal/setting"
+	"choir.example/internal/leaf/setting"
 	core "choir.example/model/internal/data"
 )
 

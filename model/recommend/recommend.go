@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"choir.example/internal/seeds"
+	"choir.example/internal/leaf/seeds"
 	"choir.example/model"
 	"choir.example/model/data"
 )

@@ -7,6 +7,7 @@ import (
 	"math"
 	"strconv"
 
+	"choir.example/internal/leaf/float16"
 	"choir.example/model/data"
 )
 
@@ -103,7 +104,7 @@ func unpack(datatype string, b []byte, space *scratch) (v data.Values, err error
 		}
 	case "FP16":
 		for i := range x {
-			x[i] = half(le.Uint16(b[2*i:]))
+			x[i] = float16.Decode(le.Uint16(b[2*i:]))
 		}
 	case "INT64":
 		v = integers(x, func(i int) int64 { return int64(le.Uint64(b[8*i:])) })
@@ -151,19 +152,4 @@ func unpackTexts(b string) (texts []string, err error) {
 		texts, b = append(texts, b[:n]), b[n:]
 	}
 	return texts, nil
-}
-
-// half converts a 16-bit number, IEEE 754 binary16.
-func half(bits uint16) float64 {
-	sign, exponent, fraction := 1-2*float64(bits>>15), int(bits>>10&31), float64(bits&1023)
-	switch exponent {
-	case 0:
-		return sign * math.Ldexp(fraction, -24)
-	case 31:
-		if fraction != 0 {
-			return math.NaN()
-		}
-		return sign * math.Inf(1)
-	}
-	return sign * math.Ldexp(1024+fraction, exponent-25)
 }

@@ -7,7 +7,7 @@ import (
 	"net"
 	"time"
 
-	"choir.example/internal/setting"
+	"choir.example/internal/leaf/setting"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
 )

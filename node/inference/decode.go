@@ -13,7 +13,7 @@ import (
 	"strings"
 	"sync"
 
-	"choir.example/internal/exact"
+	"choir.example/internal/leaf/exact"
 )
 
 // decodeStrict decodes a JSON object. It refuses unknown fields and text after the object.

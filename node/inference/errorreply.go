@@ -3,7 +3,7 @@ package inference
 import (
 	"errors"
 
-	"choir.example/internal/kind"
+	"choir.example/internal/leaf/kind"
 	"choir.example/model/data"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"

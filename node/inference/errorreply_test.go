@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"testing"
 
-	"choir.example/internal/kind"
+	"choir.example/internal/leaf/kind"
 	"choir.example/model/data"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"

@@ -6,7 +6,7 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/internal/exact"
+	"choir.example/internal/leaf/exact"
 	"choir.example/model/data"
 )
 

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"choir.example/internal/kind"
+	"choir.example/internal/leaf/kind"
 )
 
 // reservedSpace is how many bytes of a disk imports leave free, or a tenth of a smaller disk. The

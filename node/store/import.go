@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"choir.example/internal/kind"
+	"choir.example/internal/leaf/kind"
 	"choir.example/model/data"
 	"choir.example/privacy/seal"
 

@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/race"
+	"choir.example/internal/leaf/race"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 	"choir.example/privacy/seal"

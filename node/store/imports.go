@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/leaf/canon"
 	"choir.example/model/data"
 	"choir.example/privacy/seal"
 

@@ -19,7 +19,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/stopwatch"
+	"choir.example/internal/leaf/stopwatch"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 	"choir.example/privacy/seal"

@@ -9,7 +9,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/leaf/canon"
 	"choir.example/privacy/dp"
 	"choir.example/privacy/seal"
 )

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"choir.example/internal/protocol"
+	"choir.example/internal/leaf/protocol"
 )
 
 // ProtocolAdopted says that the rules of a protocol version hold from here on. It is recorded from

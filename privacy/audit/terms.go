@@ -7,16 +7,16 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/fedavg"
-	"choir.example/internal/protect"
+	"choir.example/internal/seam/mechanism"
+	"choir.example/internal/seam/parts"
 	"choir.example/privacy/dp"
 )
 
 // Unprotected is JobTerms.Privacy of a job without differential privacy.
-const Unprotected = "none"
+const Unprotected = mechanism.None
 
 // UncoveredStart is what people must know about a private job with a StartModel.
-const UncoveredStart = "starts from a given model, which its epsilon does not cover"
+const UncoveredStart = mechanism.UncoveredStart
 
 // JobTerms says why a job runs, what it protects and what that costs. It is what an officer
 // approves, and it never changes. Jobs from before protocol 2 have none, and no protection.
@@ -58,7 +58,7 @@ func (r *JobTerms) Digest() [32]byte {
 }
 
 // Mechanism returns the job's privacy settings, zero if it has no protection.
-func (r *JobTerms) Mechanism() (p fedavg.Privacy, err error) {
+func (r *JobTerms) Mechanism() (p mechanism.Privacy, err error) {
 	if r.Protects() {
 		err = json.Unmarshal([]byte(r.Privacy), &p)
 	}
@@ -70,23 +70,17 @@ func (r *JobTerms) String() string {
 	if r == nil {
 		return "no purpose stated, no differential privacy"
 	}
-	purpose, privacy := "no purpose stated", "no differential privacy"
+	purpose := "no purpose stated"
 	if r.Purpose != "" {
 		purpose = fmt.Sprintf("purpose %q", r.Purpose)
 	}
-	if p, err := r.Mechanism(); err == nil && p.Protects() {
-		privacy = fmt.Sprintf("epsilon %v at delta %v for %s", p.Epsilon, p.Delta, Unit(p))
-	}
-	return fmt.Sprintf("%s, %s, minimum cohort %d", purpose, privacy, r.MinimumCohort)
+	p, _ := r.Mechanism() // the log refuses settings that cannot be read
+	return fmt.Sprintf("%s, %s, minimum cohort %d", purpose, mechanism.Of(p).Promise(p),
+		r.MinimumCohort)
 }
 
-// Unit says what a private job hides.
-func Unit(p fedavg.Privacy) string {
-	if p.User != "" {
-		return fmt.Sprintf("all rows of one %q at one node", p.User)
-	}
-	return "one row"
-}
+// Unit says what a private job hides. p is a fedavg.Privacy.
+func Unit(p mechanism.Privacy) string { return mechanism.Unit(p) }
 
 // Check checks what integers can tell about the prices.
 func (r *JobTerms) Check() error {
@@ -116,10 +110,10 @@ func (r *JobTerms) checkPrices() error {
 	if err != nil || !p.Protects() {
 		return errors.New("it has prices and no mechanism")
 	}
-	if err := protect.Check(p); err != nil {
+	if err := mechanism.Check(p); err != nil {
 		return err
 	}
-	entry, round := protect.Prices(p)
+	entry, round := dp.Prices(p)
 	switch {
 	case exceeds(entry, dp.Price(r.EntryPrice), 2),
 		exceeds(round, dp.Price(r.RoundPrice), int64(p.Steps)):
@@ -158,10 +152,12 @@ func (h *history) permit(j *jobHistory, r *RoundOpened) error {
 	if err := h.allowed(r.Job); err != nil {
 		return err
 	}
+	p, _ := j.terms.Mechanism() // setTerms has read it
+	evaluation := parts.Setting("round", r.RoundKind == roundEvaluation, parts.Evaluations)
 	switch {
 	case j.terms != nil && r.MinimumCohort != j.terms.MinimumCohort:
 		return errors.New("its minimum cohort is not that of the job's terms")
-	case j.terms.Protects() && r.RoundKind == roundEvaluation:
+	case parts.Check(mechanism.Of(p).Part, evaluation) != nil:
 		return errors.New("nodes of a private job evaluate nothing")
 	case len(h.uncharged) > 0:
 		return errors.New("rounds that a restore may have lost are not written off")
@@ -191,8 +187,9 @@ func (r *WrittenOff) visit(v visitor) {
 
 func (h *history) writeOff(r *WrittenOff) error {
 	j := h.jobs[r.Job]
-	ended := j != nil && j.ended != "" && j.terms.Protects() // older logs do not write these off
-	if !h.uncharged[r.Job] && !ended || r.After != j.trained || r.To < j.terms.Rounds {
+	ended := j != nil && j.ended != "" // older logs do not write these off
+	if h.ledger.Accounts[r.Job] == nil || !h.uncharged[r.Job] && !ended ||
+		r.After != j.trained || r.To < j.terms.Rounds {
 		return fmt.Errorf("job %q wrote off other rounds than a restore may have lost", r.Job)
 	}
 	delete(h.uncharged, r.Job)
@@ -201,9 +198,11 @@ func (h *history) writeOff(r *WrittenOff) error {
 
 // forgetAfterRestore drops approvals, because a halt may be lost, and notes the jobs to write off.
 func (h *history) forgetAfterRestore() {
-	for name, j := range h.jobs {
+	for _, j := range h.jobs {
 		j.approved = false
-		if j.terms.Protects() && j.ended == "" {
+	}
+	for name := range h.ledger.Accounts {
+		if j := h.jobs[name]; j != nil && j.ended == "" {
 			h.uncharged[name] = true
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/protect"
+	"choir.example/internal/job/protect"
 	"choir.example/privacy/dp"
 	"choir.example/privacy/seal"
 )
@@ -20,7 +20,7 @@ func termsOfOneRound(t *testing.T) *JobTerms {
 		t.Fatal(err)
 	}
 	text, _ := json.Marshal(p)
-	entry, round := protect.Prices(p)
+	entry, round := dp.Prices(p)
 	budget := dp.Budget(p.Epsilon, p.Delta)
 	return &JobTerms{Job: "j", Spec: dig(1), Rounds: 1, MinimumCohort: 2, Privacy: string(text),
 		EntryPrice: entry[:], RoundPrice: round[:], Budget: budget[:]}

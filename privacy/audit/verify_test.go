@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/race"
+	"choir.example/internal/leaf/race"
 	"choir.example/privacy/seal"
 )
 

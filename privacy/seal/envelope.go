@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/leaf/canon"
 )
 
 // ErrRecipient is returned if an envelope is not for the key that should open it, or was sealed to

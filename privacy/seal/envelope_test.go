@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/leaf/canon"
 
 	"filippo.io/age"
 )

@@ -8,7 +8,7 @@ import (
 	"io"
 	"strings"
 
-	"choir.example/internal/kind"
+	"choir.example/internal/leaf/kind"
 
 	"filippo.io/age"
 )

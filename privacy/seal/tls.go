@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/internal/kind"
+	"choir.example/internal/leaf/kind"
 )
 
 // ServerTLS returns the TLS configuration of a coordinator's port. A client certificate is

@@ -14,8 +14,8 @@ import (
 	"strings"
 	"time"
 
-	"choir.example/internal/canon"
-	"choir.example/internal/kind"
+	"choir.example/internal/leaf/canon"
+	"choir.example/internal/leaf/kind"
 )
 
 var (

@@ -13,8 +13,8 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/nearest"
-	"choir.example/internal/setting"
+	"choir.example/internal/leaf/nearest"
+	"choir.example/internal/leaf/setting"
 	"choir.example/model/data"
 	"choir.example/simulate/partition"
 )

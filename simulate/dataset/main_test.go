@@ -3,7 +3,7 @@ package dataset
 import (
 	"testing"
 
-	"choir.example/internal/leak"
+	"choir.example/internal/leaf/leak"
 )
 
 // After all tests no goroutine may be left.

@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/jobspec"
-	"choir.example/internal/seeds"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/seeds"
 	"choir.example/model"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"

@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 
 	"choir.example/fedavg"
-	"choir.example/internal/jobspec"
-	"choir.example/internal/protect"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/protect"
 	"choir.example/simulate/federation"
 )
 

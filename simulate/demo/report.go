@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/plot"
+	"choir.example/internal/leaf/plot"
 )
 
 //go:embed report.html

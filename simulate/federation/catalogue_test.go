@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/internal/slowline"
+	"choir.example/internal/wire/slowline"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )

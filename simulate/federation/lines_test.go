@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/jobspec"
-	"choir.example/internal/slowline"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/wire/slowline"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"choir.example/internal/protect"
+	"choir.example/internal/job/protect"
 	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/privacy/seal"

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"choir.example/coordinator"
-	"choir.example/internal/rpc"
+	"choir.example/internal/wire/rpc"
 	"choir.example/node"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"

@@ -18,8 +18,8 @@ import (
 	"time"
 
 	"choir.example/fedavg"
-	"choir.example/internal/jobspec"
-	"choir.example/internal/rpc"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/wire/rpc"
 	"choir.example/model"
 	"choir.example/model/compress"
 	"choir.example/model/data"

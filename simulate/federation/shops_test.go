@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"choir.example/fedavg"
-	"choir.example/internal/jobspec"
-	wait "choir.example/internal/pause"
-	"choir.example/internal/slowline"
+	"choir.example/internal/job/jobspec"
+	wait "choir.example/internal/leaf/pause"
+	"choir.example/internal/wire/slowline"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/node"

@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/internal/plot"
+	"choir.example/internal/leaf/plot"
 	"choir.example/simulate"
 )
 

@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"strings"
 
-	"choir.example/internal/plot"
+	"choir.example/internal/leaf/plot"
 )
 
 //go:embed page.html

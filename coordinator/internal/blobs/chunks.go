@@ -1,7 +1,7 @@
 package blobs
 
 import (
-	"choir.example/internal/rpc"
+	"choir.example/internal/wire/rpc"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

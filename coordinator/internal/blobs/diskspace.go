@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/disk"
-	"choir.example/internal/blob"
+	"choir.example/internal/leaf/blob"
 )
 
 // diskSpace remembers whether the disk accepted the last blob.

@@ -21,7 +21,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/disk"
-	"choir.example/internal/blob"
+	"choir.example/internal/leaf/blob"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 

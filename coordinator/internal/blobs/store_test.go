@@ -21,7 +21,7 @@ import (
 	"choir.example/coordinator/internal/disk"
 	"choir.example/coordinator/internal/fixture"
 	"choir.example/coordinator/internal/tasks"
-	"choir.example/internal/blob"
+	"choir.example/internal/leaf/blob"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/grpc"

@@ -13,8 +13,8 @@ import (
 	"sync"
 	"time"
 
-	"choir.example/internal/canon"
-	"choir.example/internal/pause"
+	"choir.example/internal/leaf/canon"
+	"choir.example/internal/leaf/pause"
 
 	"github.com/hashicorp/memberlist"
 )

@@ -3,6 +3,8 @@ package rounds
 import (
 	"context"
 
+	"choir.example/internal/seam/family"
+	"choir.example/internal/seam/parts"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -43,8 +45,9 @@ func (rs *Rounds) baseline(ctx context.Context, p *ParsedJob) (*choirv1.Baseline
 	}
 	sameSchema := p.Schema == nil && m.Schema == nil || otherSchema(p.Schema, m.Schema) == ""
 	sameNetwork := encoded(p.Network.Spec()) == encoded(m.Network.Spec())
-	external := p.Network.IsExternal() || m.Network.IsExternal() // a trainer runs only its own
-	b.Comparable = sameSchema && (sameNetwork || !external)
+	// a trainer runs only its own architecture
+	b.Comparable = sameSchema && (sameNetwork || parts.Check(parts.Part{Needs: parts.Native},
+		family.Part(p.Network.Family()), family.Part(m.Network.Family())) == nil)
 	if !sameSchema || !sameNetwork {
 		return b, nil
 	}

@@ -7,7 +7,8 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
-	"choir.example/internal/canon"
+	"choir.example/internal/job/encoding"
+	"choir.example/internal/leaf/canon"
 	"choir.example/privacy/seal"
 )
 
@@ -164,7 +165,7 @@ func (rs *Rounds) openBatch(
 	rd := canon.NewReader(body)
 	var sum *fedavg.Sum
 	var err error
-	fold := &batchFold{sum: fedavg.NewSum(shape), shape: shape, round: r, each: each}
+	fold := &batchFold{sum: encoding.Of(shape).NewSum(), shape: shape, round: r, each: each}
 	switch form := rd.Uint(); {
 	case form == batchEnvelopes:
 		sum, err = fold.sum, rs.foldEnvelopes(s, rd, fold)
@@ -197,7 +198,7 @@ func (rs *Rounds) openPartial(sealed []byte, shape fedavg.Shape) (*fedavg.Sum, e
 	if err != nil {
 		return nil, err
 	}
-	if err := fedavg.NewSum(shape).Merge(sum); err != nil { // fails if the shape is not the round's
+	if err := encoding.Of(shape).NewSum().Merge(sum); err != nil { // fails if the shape is not the round's
 		return nil, err
 	}
 	return sum, nil
@@ -216,7 +217,7 @@ func (f *batchFold) add(p *fedavg.Payload, digest state.Digest) error {
 	if a, ok := f.round.Accepted[p.Node]; !ok || a.Update != digest {
 		return fmt.Errorf("it holds an update of node %s that was not accepted", p.Node)
 	}
-	if err := p.Check(f.shape); err != nil {
+	if err := encoding.Of(f.shape).Check(&p.Update); err != nil {
 		return err
 	}
 	if f.each != nil {
@@ -252,7 +253,7 @@ func (rs *Rounds) foldPayloads(sealed []byte, fold *batchFold) error {
 		if rd.Err() != nil {
 			break
 		}
-		p, err := fold.shape.Decode(body)
+		p, err := encoding.Of(fold.shape).Decode(body)
 		if err == nil {
 			err = fold.add(p, seal.UpdateDigest(body))
 		}

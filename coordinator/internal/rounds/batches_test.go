@@ -5,7 +5,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
-	"choir.example/internal/canon"
+	"choir.example/internal/leaf/canon"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 )

@@ -12,6 +12,7 @@ import (
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/job/encoding"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -254,7 +255,7 @@ func (k *Collector) open() bool {
 func (k *Collector) commit(ctx context.Context, batch []*VerifiedUpdate) error {
 	slices.SortFunc(batch,
 		func(a, b *VerifiedUpdate) int { return strings.Compare(a.Payload.Node, b.Payload.Node) })
-	sum := fedavg.NewSum(k.shape)
+	sum := encoding.Of(k.shape).NewSum()
 	for _, u := range batch {
 		if err := sum.Add(&u.Payload.Update); err != nil {
 			return err

@@ -7,6 +7,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/job/encoding"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -46,7 +47,7 @@ func (rs *Rounds) openEnvelope(
 	if err != nil {
 		return nil, refuse(audit.ReasonDecrypt, "open envelope: %w", err)
 	}
-	p, err := shape.Decode(signed.Payload)
+	p, err := encoding.Of(shape).Decode(signed.Payload)
 	if err != nil {
 		return nil, refuse(audit.ReasonEncoding, "%w", err)
 	}
@@ -94,7 +95,7 @@ func (rs *Rounds) verify(
 	case p.Model != r.Model:
 		return nil, refuse(audit.ReasonReplay, "the update started from another model than the round's")
 	}
-	if err := p.Check(shape); err != nil {
+	if err := encoding.Of(shape).Check(&p.Update); err != nil {
 		return nil, refuse(audit.ReasonShape, "%w", err)
 	}
 	return u, nil

@@ -6,8 +6,10 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/job/encoding"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
+
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 )
@@ -86,16 +88,10 @@ func (rs *Rounds) receiveUpdate(
 	})
 }
 
-// envelopeLimit returns the largest envelope that a round accepts: an uncompressed update of the
-// round's shape, with room for the header, histograms, signatures and age's framing.
+// envelopeLimit returns the largest envelope that a round accepts: its largest payload, with room
+// for signatures and age's framing.
 func (rs *Rounds) envelopeLimit(shape fedavg.Shape) int64 {
-	n := int64(64<<10) + int64(shape.Scalars)*9 + int64(shape.Evaluations)*(20<<10)
-	for _, length := range shape.Vectors {
-		n += int64(length) * 4
-		if shape.Sparse { // at worst a run for each coordinate, and half as many values
-			n += int64(length) * 2
-		}
-	}
+	n := encoding.Of(shape).Limit() + 4<<10
 	return min(n+n/256, rs.Config.MaxUpdateBytes)
 }
 

@@ -11,9 +11,9 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
-	"choir.example/internal/jobspec"
-	"choir.example/internal/protocol"
-	"choir.example/internal/seeds"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/leaf/seeds"
 	"choir.example/model"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
@@ -135,23 +135,7 @@ func (rs *Rounds) Shape(j *state.Job, r *state.Round) (fedavg.Shape, error) {
 
 // RoundShape returns the shape that an update in the round must have.
 func (p *ParsedJob) RoundShape(r *state.Round) fedavg.Shape {
-	switch r.Kind {
-	case choirv1.RoundKind_ROUND_KIND_STATISTICS:
-		return fedavg.Shape{WeightCap: p.WeightCap, Scalars: p.Schema.StatLen()}
-	case choirv1.RoundKind_ROUND_KIND_TRAIN:
-		shape := p.ShapeIn(r.Number)
-		shape.Evaluations, shape.Task = 1, p.Task
-		return shape
-	}
-	return fedavg.Shape{WeightCap: p.WeightCap, Evaluations: len(r.Candidates), Task: p.Task}
-}
-
-// statistics makes the federated statistics from the sum of a statistics round.
-func (p *ParsedJob) statistics(sum *fedavg.Sum) (*data.Statistics, error) {
-	if jobspec.IsPrivate(p.spec) {
-		return data.NoisedStatistics(p.Schema, sum.Scalars, sum.Weight)
-	}
-	return data.NewStatistics(p.Schema, sum.Scalars)
+	return p.ShapeOf(r.Kind, r.Number, len(r.Candidates))
 }
 
 // firstModel returns the model that a job starts from, with the federated statistics if its

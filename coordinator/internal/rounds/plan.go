@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/protocol"
-	"choir.example/internal/seeds"
+	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/leaf/seeds"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

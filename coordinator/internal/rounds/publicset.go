@@ -6,8 +6,8 @@ import (
 	"fmt"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/blob"
-	"choir.example/internal/jobspec"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/blob"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/jobspec"
-	"choir.example/internal/seeds"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/seeds"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/protocol"
+	"choir.example/internal/leaf/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -10,7 +10,8 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
-	"choir.example/internal/jobspec"
+	"choir.example/internal/job/encoding"
+	"choir.example/internal/job/jobspec"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -143,7 +144,7 @@ func (rs *Rounds) merge(
 		}
 	}
 	if all.sum == nil {
-		all.sum = fedavg.NewSum(shape)
+		all.sum = encoding.Of(shape).NewSum()
 	}
 	slices.SortFunc(all.each, func(a, b fedavg.Named) int { return strings.Compare(a.Node, b.Node) })
 	return all, nil
@@ -175,7 +176,7 @@ func (rs *Rounds) store(
 func (rs *Rounds) storeStatistics(
 	ctx context.Context, p *ParsedJob, sum *fedavg.Sum,
 ) (m roundResult, err error) {
-	t, err := p.statistics(sum)
+	t, err := p.Protection.Statistics(p.Schema, sum)
 	if err != nil {
 		return m, &abandonError{err.Error()}
 	}
@@ -246,7 +247,7 @@ func (rs *Rounds) close(
 // cohort had examples, as their results would not hide each other, and in a private job.
 func published(sum *fedavg.Sum, i int, spec *choirv1.JobSpec) *choirv1.EvaluationSum {
 	out := &choirv1.EvaluationSum{}
-	if sum.Evaluated[i] >= int64(spec.MinimumCohort) && !jobspec.IsPrivate(spec) {
+	if sum.Evaluated[i] >= jobspec.Declare(spec).LeastEvaluated {
 		out = evaluationSum(sum.Evaluated[i], sum.Evaluations[i])
 	}
 	out.Updates = uint64(sum.Count)

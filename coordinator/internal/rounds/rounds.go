@@ -23,7 +23,7 @@ import (
 	"choir.example/coordinator/internal/tasks"
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
-	"choir.example/internal/jobspec"
+	"choir.example/internal/job/jobspec"
 	"choir.example/privacy/seal"
 )
 

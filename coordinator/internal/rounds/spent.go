@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/jobspec"
+	"choir.example/internal/job/jobspec"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/disk"
-	"choir.example/internal/rpc"
+	"choir.example/internal/wire/rpc"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

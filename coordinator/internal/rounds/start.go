@@ -8,8 +8,10 @@ import (
 	"fmt"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/jobspec"
-	"choir.example/internal/setting"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/setting"
+	"choir.example/internal/seam/family"
+	"choir.example/internal/seam/parts"
 	"choir.example/model"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
@@ -22,11 +24,10 @@ func (rs *Rounds) StartFromRelease(ctx context.Context, spec *choirv1.JobSpec) e
 	if len(spec.GetStartModel())+len(spec.GetStartStatistics()) > 0 {
 		return errors.New("start_model and start_statistics are filled in by the coordinator; name a release in start")
 	}
-	if spec.GetStart() == nil && jobspec.IsExternal(spec) {
-		return errors.New("architecture: an external model needs the file that it starts from; want {name: external, model: FILE}")
-	}
 	if spec.GetStart() == nil {
-		return nil
+		return jobspec.Declare(spec).Check(parts.Part{Key: "architecture", Needs: parts.Native,
+			Name:    "a job without a first model",
+			Instead: "name the file that it starts from, as in {name: external, model: FILE}"})
 	}
 	s := rs.Replica.State()
 	rel, err := startRelease(s, spec.Start)
@@ -74,8 +75,8 @@ func (rs *Rounds) StartFromFile(ctx context.Context, spec *choirv1.JobSpec, file
 
 // startExternal stores the tensors that an external model starts from. It has no statistics yet.
 func (rs *Rounds) startExternal(ctx context.Context, spec *choirv1.JobSpec, m *model.Model) error {
-	if m.External == nil {
-		return fmt.Errorf("model file: %w: it has no schema", model.ErrFormat)
+	if err := parts.Check(family.Part(m.Network.Family()), jobspec.WithoutSchema); err != nil {
+		return fmt.Errorf("model file: %w: it has no schema: %w", model.ErrFormat, err)
 	}
 	p, err := ParseJob(spec, &rs.Config)
 	if err != nil {

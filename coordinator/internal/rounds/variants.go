@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/jobspec"
-	"choir.example/internal/seeds"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/seeds"
 	"choir.example/model"
 	"choir.example/model/compress"
 	choirv1 "choir.example/proto/choir/v1"

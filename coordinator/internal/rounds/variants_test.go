@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/jobspec"
+	"choir.example/internal/job/jobspec"
 	"choir.example/model"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"

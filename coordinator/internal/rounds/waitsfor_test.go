@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/protocol"
+	"choir.example/internal/leaf/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 	"google.golang.org/protobuf/proto"
 )

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"choir.example/internal/exact"
+	"choir.example/internal/leaf/exact"
 )
 
 // fromDigits reads a number that a float64 may not hold. A name keeps all its digits.

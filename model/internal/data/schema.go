@@ -17,8 +17,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"choir.example/internal/kind"
-	"choir.example/internal/setting"
+	"choir.example/internal/leaf/kind"
+	"choir.example/internal/leaf/setting"
 )
 
 // MaxFeatures is the largest length of a feature vector. It keeps a schema from an untrusted source

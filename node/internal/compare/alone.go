@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"choir.example/internal/jobspec"
+	"choir.example/internal/job/jobspec"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/jobspec"
+	"choir.example/internal/job/jobspec"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"

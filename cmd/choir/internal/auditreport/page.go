@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/plaintext"
-	"choir.example/internal/plot"
+	"choir.example/internal/leaf/plaintext"
+	"choir.example/internal/leaf/plot"
 )
 
 //go:embed page.html

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"choir.example/fedavg"
-	"choir.example/internal/protect"
+	"choir.example/internal/job/protect"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 )

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/seeds"
+	"choir.example/internal/leaf/seeds"
 	"choir.example/model"
 )
 

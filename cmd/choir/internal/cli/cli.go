@@ -11,7 +11,7 @@ import (
 	"os"
 	"strings"
 
-	"choir.example/internal/nearest"
+	"choir.example/internal/leaf/nearest"
 	"choir.example/privacy/seal"
 )
 

@@ -7,8 +7,8 @@ import (
 	"io"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/blob"
-	"choir.example/internal/rpc"
+	"choir.example/internal/leaf/blob"
+	"choir.example/internal/wire/rpc"
 	choirv1 "choir.example/proto/choir/v1"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"

@@ -16,8 +16,8 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/clock"
-	"choir.example/internal/freeport"
-	"choir.example/internal/stopwatch"
+	"choir.example/internal/leaf/freeport"
+	"choir.example/internal/leaf/stopwatch"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 	"google.golang.org/grpc"

@@ -15,7 +15,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/clock"
 	"choir.example/cmd/choir/internal/yamlfile"
-	"choir.example/internal/rpc"
+	"choir.example/internal/wire/rpc"
 	"choir.example/privacy/seal"
 )
 

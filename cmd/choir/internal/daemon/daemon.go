@@ -18,8 +18,8 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/yamlfile"
-	"choir.example/internal/setting"
-	"choir.example/internal/tunnel"
+	"choir.example/internal/leaf/setting"
+	"choir.example/internal/leaf/tunnel"
 )
 
 // LogKeys are the configuration keys for the log, which goes to standard error.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/kind"
+	"choir.example/internal/leaf/kind"
 	"choir.example/privacy/seal"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"

@@ -13,7 +13,7 @@ import (
 	"choir.example/cmd/choir/internal/experimentfile"
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/fedavg"
-	"choir.example/internal/setting"
+	"choir.example/internal/leaf/setting"
 	"choir.example/simulate"
 )
 

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/jobspec"
-	"choir.example/internal/protocol"
-	"choir.example/internal/python"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/leaf/python"
 	"choir.example/model"
 )
 

@@ -16,10 +16,12 @@ import (
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
-	"choir.example/internal/jobspec"
-	"choir.example/internal/protect"
-	"choir.example/internal/protocol"
-	"choir.example/internal/setting"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/protect"
+	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/leaf/setting"
+	"choir.example/internal/seam/family"
+	"choir.example/internal/seam/parts"
 	"choir.example/model"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
@@ -175,7 +177,8 @@ func Read(path string, given Overrides, talk io.Writer) (*Submission, error) {
 		return nil, cli.WithHint(fmt.Errorf("%s: name is missing", path),
 			"give the job a name: letters, digits, ., _ and -")
 	}
-	if j.Schema == "" && (!j.Architecture.IsExternal() || j.Validation+j.Public != "") {
+	if j.Schema == "" &&
+		(parts.Check(j.family(), jobspec.WithoutSchema) != nil || j.Validation+j.Public != "") {
 		return nil, cli.WithHint(fmt.Errorf("%s: schema is missing", path),
 			"name the file that describes the columns, such as schema: shop.yaml, or --schema shop.yaml")
 	}
@@ -204,11 +207,12 @@ func (j *File) submission(path string, talk io.Writer) (_ *Submission, err error
 	if reflect.DeepEqual(j.Architecture, model.Architecture{}) {
 		j.Architecture = model.UsualFor(schema)
 	}
-	if j.Recommend == model.RecommendCounts && j.Rounds > 1 {
+	if f := j.family(); f.Rounds > 0 && j.Rounds > f.Rounds {
 		if j.Rounds != Defaults().Rounds {
-			fmt.Fprintf(talk, "%s: counts need one round, so the job has 1 and not %d\n", path, j.Rounds)
+			fmt.Fprintf(talk, "%s: with %s the job has %d round and not %d\n", path, f.Name, f.Rounds,
+				j.Rounds)
 		}
-		j.Rounds = 1
+		j.Rounds = f.Rounds
 	}
 	spec, err := j.spec()
 	if err != nil {
@@ -234,6 +238,8 @@ func (j *File) submission(path string, talk io.Writer) (_ *Submission, err error
 	req := &choirv1.SubmitJobRequest{Spec: spec, FitDuration: j.Duration == nil}
 	return &Submission{req, start, yamlfile.Beside(path, j.Schema)}, j.readSets(path, schema, req)
 }
+
+func (j *File) family() parts.Part { return family.Part(j.Family(j.Architecture)) }
 
 func (j *File) spec() (*choirv1.JobSpec, error) {
 	for _, n := range []struct{ key, name string }{{"name", j.Name}, {"model", j.Model}} {

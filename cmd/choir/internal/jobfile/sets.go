@@ -13,8 +13,8 @@ import (
 	"choir.example/cmd/choir/internal/experimentfile"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/cmd/choir/internal/yamlfile"
-	"choir.example/internal/jobspec"
-	"choir.example/internal/setting"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/setting"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )

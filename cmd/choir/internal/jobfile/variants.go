@@ -5,8 +5,8 @@ import (
 	"reflect"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/jobspec"
-	"choir.example/internal/setting"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/setting"
 	"choir.example/model"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"

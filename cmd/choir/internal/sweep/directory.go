@@ -14,7 +14,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/yamlfile"
-	"choir.example/internal/lockdir"
+	"choir.example/internal/leaf/lockdir"
 	"choir.example/privacy/seal"
 	"choir.example/simulate"
 	"choir.example/simulate/report"

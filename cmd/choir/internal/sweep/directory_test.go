@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/lockdir"
+	"choir.example/internal/leaf/lockdir"
 	"choir.example/simulate"
 )
 

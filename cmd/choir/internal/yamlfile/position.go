@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"choir.example/internal/setting"
+	"choir.example/internal/leaf/setting"
 	"go.yaml.in/yaml/v4"
 )
 

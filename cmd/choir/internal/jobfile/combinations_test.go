@@ -1,0 +1,142 @@
+package jobfile
+
+import (
+	"encoding/binary"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"choir.example/coordinator/state"
+	"choir.example/internal/seam/parts"
+)
+
+var rewriteTable = flag.Bool("rewrite", false, "write docs/combinations.md")
+
+const private = "privacy: {protect: example, epsilon: 3, user: customer}"
+
+// The table's columns and rows are lines of a job's file.
+var (
+	kindsOfJobs = [][2]string{
+		{"network", ""},
+		{"recurrent network", "architecture: {loss: softmax, layers: [{kind: embedding, rows: [4], " +
+			"dim: 2}, {kind: lstm, units: 2}, {kind: dense, units: 4}]}"},
+		{"counts", "recommend: counts"},
+		{"counts and network", "recommend: both"},
+		{"external", "architecture: {name: external, model: start.safetensors}"},
+		{"private network", private},
+	}
+	settingsOfJobs = []string{
+		private, "privacy: {clip: 1}", "compression: {sparse: true}", "compression: {bits: 8}",
+		"strategy: {name: fedprox, mu: 0.1}", "strategy: {name: fedadam}", "strategy: {name: scaffold}",
+		"strategy: {name: q-fedavg, q: 1}", "strategy: {name: fedper, personal_last: 1}",
+		"strategy: {name: feddf}",
+		"strategy: {name: fedbuff}", "robust: {rule: median}", "robust: {rule: fltrust}",
+		"local: {epochs: 2}", "local: {optimiser: {kind: adam}}", "local: {logit_adjustment: true}",
+		"local: {negatives: 2}", "prune: 50%", "student: {name: next-item}", "validation: rows.csv",
+		"canary: 10%", "stop_early: {patience: 3}", "release: best", "every: 24h",
+	}
+)
+
+const tableHead = `# What works with what
+
+A job has a model family, a protection, a strategy and an encoding. Each of them offers some things, and they and the job's
+other settings need some. ` + "`choir job submit`" + ` refuses a job in which a need is not met, and says what would do.
+A number in the table names what is missing.
+
+`
+
+const tableFoot = `
+Some settings also rule each other out, whatever the model:
+
+- ` + "`privacy.clip`" + ` does not go with scaffold, feddyn and fednova, whose updates lose their meaning when clipped.
+- fltrust needs synchronous rounds, and a strategy that keeps no memory on nodes.
+- Asynchronous strategies, fedasync and fedbuff, run only in experiments.
+- In experiments, Byzantine nodes (` + "`fleet.liars`" + `) need what robust rules need, and
+  ` + "`evaluation.personal.epochs`" + ` what fedper needs.
+
+` + "`go test ./cmd/choir/internal/jobfile -run Combinations -rewrite`" + ` writes this page from the answers of the code.
+`
+
+// TestCombinations submits each pair, and holds docs/combinations.md to the answers.
+func TestCombinations(t *testing.T) {
+	dir, table, missing := filesOfJobs(t), "| setting |", []string{}
+	for _, kind := range kindsOfJobs {
+		table += " " + kind[0] + " |"
+	}
+	table += "\n|---|" + strings.Repeat("---|", len(kindsOfJobs)) + "\n"
+	number := func(what string) int {
+		if !slices.Contains(missing, what) {
+			missing = append(missing, what)
+		}
+		return slices.Index(missing, what) + 1
+	}
+	for _, setting := range settingsOfJobs {
+		table += "| `" + strings.Replace(setting, ", epsilon: 3, user: customer", "", 1) + "` |"
+		for _, kind := range kindsOfJobs {
+			if strings.HasPrefix(kind[1], "privacy") && strings.HasPrefix(setting, "privacy") {
+				table += " yes |" // it is one, and clip bounds its gradients
+			} else if r := refusal(t, dir, kind[1]+"\n"+setting); r != nil {
+				table += fmt.Sprintf(" **no** (%d) |", number(r.Missing))
+			} else {
+				table += " yes |"
+			}
+		}
+		table += "\n"
+	}
+	table += "\n"
+	for i, what := range missing {
+		table += fmt.Sprintf("%d. %s\n", i+1, what)
+	}
+	const path = "../../../../docs/combinations.md"
+	page := tableHead + table + tableFoot
+	if *rewriteTable {
+		write(t, path, page)
+	}
+	if have, err := os.ReadFile(path); err != nil || string(have) != page {
+		t.Errorf("docs/combinations.md is stale (%v); run this test with -rewrite", err)
+	}
+}
+
+// refusal reads a job as choir job submit does. Any other error than a refusal fails the test.
+func refusal(t *testing.T, dir, lines string) (r *parts.Refusal) {
+	path := filepath.Join(dir, "job.yaml")
+	write(t, path, "name: job\nschema: schema.yaml\nrounds: 1\n"+lines+"\n")
+	s, err := Read(path, Overrides{}, io.Discard)
+	if err == nil && len(s.Validation) > 0 { // a coordinator stores the rows, and checks again
+		s.Spec.Validation = slices.Repeat([]byte{1}, len(state.Digest{}))
+		err = state.CheckSpec(s.Spec)
+	}
+	if err != nil && !errors.As(err, &r) {
+		t.Errorf("%q: %v", lines, err)
+	}
+	return r
+}
+
+func filesOfJobs(t *testing.T) string {
+	dir, header := t.TempDir(), `{"w":{"dtype":"F32","shape":[1],"data_offsets":[0,4]}}`
+	write(t, filepath.Join(dir, "start.safetensors"),
+		string(binary.LittleEndian.AppendUint64(nil, uint64(len(header))))+header+"\x00\x00\x00\x00")
+	write(t, filepath.Join(dir, "rows.csv"), "customer,at,item\nann,2026-01-01,a\nann,2026-01-02,b\n")
+	write(t, filepath.Join(dir, "schema.yaml"), `name: purchases
+unit: purchase
+label: item
+columns:
+  - {name: customer, kind: id, hashed: true, owner: true, required: true}
+  - {name: at, kind: time, required: true}
+  - {name: history, kind: sequence, length: 2, max: 3, of: item, by: customer}
+  - {name: item, kind: id, required: true, categories: [a, b, c]}
+`)
+	return dir
+}
+
+func write(t *testing.T, path, text string) {
+	if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
+		t.Fatal(err)
+	}
+}

@@ -1,0 +1,93 @@
+package fedavg
+
+import (
+	"context"
+	"slices"
+
+	"choir.example/model"
+	"choir.example/model/kernel"
+)
+
+// engine computes a client's gradients: choir's own trainer, or another program. Its methods work
+// on the client's Local.
+type engine interface {
+	// begin gives the client its buffers for one update.
+	begin(w *Work) error
+	train(ctx context.Context, cfg model.TrainConfig) (model.Training, error)
+	loss(ctx context.Context) (float64, error)
+	// touched returns the parts of the parameters that train may have changed.
+	touched() []model.Range
+	// subtract turns the trained parameters into the delta, and sets the client's changed.
+	subtract()
+	// apart returns a part of a vector in memory that its integers do not share.
+	apart(part []float32) []float32
+}
+
+// native is the engine of models that choir trains by itself.
+type native struct {
+	*Client
+	trainer *model.Trainer
+}
+
+func newNative(c *Client, trainer *model.Trainer) native {
+	c.local.Params = make([]float32, c.a.Size())
+	for range 1 + len(c.local.Vectors) {
+		c.q = append(c.q, make([]int32, c.a.Size()))
+	}
+	return native{c, trainer}
+}
+
+func (native) begin(*Work) error              { return nil }
+func (c native) touched() []model.Range       { return c.trainer.Touched() }
+func (native) apart(part []float32) []float32 { return part }
+
+func (c native) train(ctx context.Context, cfg model.TrainConfig) (model.Training, error) {
+	w := c.local.work
+	cfg.Private = w.Private // no strategy can leave it out
+	return c.trainer.Train(ctx, c.local.Params, w.X, w.Y, cfg)
+}
+
+func (c native) loss(context.Context) (float64, error) {
+	return c.trainer.Loss(c.local.Global, c.local.work.X, c.local.work.Y)
+}
+
+func (c native) subtract() {
+	c.findChanged()
+	for _, r := range c.changed {
+		kernel.Axpy(c.local.Params[r.From:r.To], -1, c.local.Global[r.From:r.To])
+	}
+}
+
+// findChanged finds the parts that changed, and zeroes the update's vectors.
+func (c native) findChanged() {
+	for _, q := range c.q {
+		for _, r := range c.changed {
+			clear(q[r.From:r.To])
+		}
+	}
+	c.changed = append(c.changed[:0], c.local.Touched()...)
+	if c.changedElsewhere() {
+		c.changed = append(c.changed[:0], model.Range{From: 0, To: len(c.local.Params)})
+	}
+}
+
+// changedElsewhere reports whether the strategy wrote where training did not. Looking costs less
+// than quantising zeros.
+func (c native) changedElsewhere() bool {
+	l, at := &c.local, 0
+	same := func(to int) bool {
+		for _, v := range l.Vectors {
+			if slices.ContainsFunc(v[at:to], func(x float32) bool { return x != 0 }) {
+				return false
+			}
+		}
+		return slices.Equal(l.Params[at:to], l.Global[at:to])
+	}
+	for _, r := range c.changed {
+		if !same(r.From) {
+			return true
+		}
+		at = r.To
+	}
+	return !same(len(l.Params))
+}

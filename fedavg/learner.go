@@ -1,0 +1,94 @@
+package fedavg
+
+import (
+	"fmt"
+	"slices"
+
+	"choir.example/internal/seam/family"
+	"choir.example/model"
+)
+
+// learner is how a training round learns: by gradients, or by a tally of the model's family.
+type learner interface {
+	// shape describes the round's updates, without evaluations and without their encoding.
+	shape() Shape
+	// contribute makes a node's update, after Client.begin.
+	contribute(c *Client, w *Work) (*Update, error)
+	// changed returns the parts of that update's vectors that may differ from zero.
+	changed(c *Client) []model.Range
+	// advance returns the next model.
+	advance(global []float32, state [][]float32, c Counted) ([]float32, error)
+}
+
+func (a *Algorithm) learner(round uint64) learner {
+	if t := a.tally(round); t != nil {
+		return tally{t}
+	}
+	return gradients{a}
+}
+
+func (a *Algorithm) tally(round uint64) family.Tally {
+	if a.Network == nil { // most strategies need none on the server
+		return nil
+	}
+	return family.Of(a.Network.Family()).Tally(round, a.Recount)
+}
+
+// Counts reports whether nodes count in a training round, from 1, instead of training.
+func (a *Algorithm) Counts(round uint64) bool { return a.tally(round) != nil }
+
+// ShapeIn describes the updates of a training round, without their evaluations.
+func (a *Algorithm) ShapeIn(round uint64) Shape {
+	s := a.learner(round).shape()
+	s.Sparse = a.Sparse
+	return s
+}
+
+// gradients learns by the algorithm's strategy and robust rule.
+type gradients struct{ *Algorithm }
+
+func (g gradients) shape() Shape                  { return g.Shape() }
+func (gradients) changed(c *Client) []model.Range { return c.changed }
+
+func (g gradients) contribute(c *Client, w *Work) (*Update, error) {
+	if err := g.Strategy.Local(&c.local); err != nil {
+		return nil, err
+	}
+	return c.encode(w.Seed)
+}
+
+func (g gradients) advance(global []float32, state [][]float32, c Counted) ([]float32, error) {
+	size := len(global)
+	if g.Network != nil {
+		size = min(g.Size(), size)
+	}
+	next, err := g.step(global[:size], state, c)
+	if err != nil {
+		return nil, err
+	}
+	return append(next, global[size:]...), nil
+}
+
+// tally learns from the plain sum of one vector of each node.
+type tally struct{ family.Tally }
+
+func (t tally) shape() Shape                  { return Shape{Vectors: []int{t.Len()}, WeightCap: 1} }
+func (t tally) changed(*Client) []model.Range { return []model.Range{{To: t.Len()}} }
+
+func (t tally) contribute(c *Client, w *Work) (*Update, error) {
+	vector, err := t.Contribute(w.Global, w.X, w.Y)
+	if err != nil {
+		return nil, fmt.Errorf("count: %w", err)
+	}
+	c.saturated = 0
+	return &Update{Vectors: [][]int32{vector}, Weight: 1}, nil
+}
+
+func (t tally) advance(global []float32, _ [][]float32, c Counted) ([]float32, error) {
+	if s := c.Sum; s.Count == 0 || len(s.Vectors) != 1 || len(s.Vectors[0]) != t.Len() {
+		return nil, fmt.Errorf("combine: the sum is not a table of %d counts", t.Len())
+	}
+	next := slices.Clone(global)
+	t.Advance(next, c.Sum.Vectors[0])
+	return next, nil
+}

@@ -1,0 +1,78 @@
+package fedavg
+
+import (
+	"cmp"
+
+	"choir.example/internal/seam/family"
+	"choir.example/internal/seam/mechanism"
+	"choir.example/internal/seam/parts"
+	"choir.example/model"
+)
+
+// written is what the settings said and the algorithm does not keep. Refusals need it.
+type written struct {
+	strategy, rule string // names
+	epochs, batch  bool   // whether they were set
+}
+
+// declarer is a strategy that needs, or rules out, more than its Needs say.
+type declarer interface {
+	traits() (needs, lacks parts.Traits)
+}
+
+// checkParts refuses parts of the algorithm that do not go together.
+func (a *Algorithm) checkParts() error {
+	l := a.Local
+	return parts.Check(
+		family.Part(a.Network.Family()), mechanism.Of(a.Privacy).Part, a.strategyPart(), a.rulePart(),
+		parts.Setting("privacy.clip", a.Clip > 0, parts.Deltas|parts.Clipping),
+		parts.Setting("running", len(a.running) > 0, parts.Trainer|parts.Rounds),
+		parts.Setting("local.clip", l.Clip > 0, parts.Native),
+		parts.Setting("local.schedule", l.Schedule != model.Schedule{}, parts.Native),
+		parts.Setting("local.optimiser", l.Optimiser != model.Optimiser{}, parts.Native),
+		parts.Setting("local.logit_adjustment", l.LogitAdjustment, parts.Native|parts.ExactMetrics),
+		parts.Setting("local.negatives", l.Negatives > 0,
+			parts.Gradients|parts.Native|parts.ExactMetrics),
+		parts.Setting("local.epochs", a.written.epochs, parts.Epochs).Or("set privacy.steps"),
+		parts.Setting("local.batch", a.written.batch, parts.Epochs).Or("set privacy.sample_rate"),
+	)
+}
+
+func (a *Algorithm) strategyPart() parts.Part {
+	p := parts.Part{Role: parts.Strategy, Key: "strategy.name", Instead: "use strategy fedavg",
+		Name:  "strategy " + cmp.Or(a.written.strategy, "of this job"),
+		Needs: parts.Gradients, Offers: parts.Rounds | parts.NoMemory | parts.Clipping}
+	needs := a.Strategy.Needs()
+	if _, ok := a.Strategy.(FedAvg); ok {
+		p.Needs = 0 // rounds that tally are what it would do
+	}
+	if _, ok := a.Strategy.(Personal); ok {
+		p.Needs, p.Instead = p.Needs|parts.Native, "name a trainer's tensors in architecture.personal"
+	}
+	if _, ok := a.Strategy.(Asynchronous); ok {
+		p.Needs, p.Offers = p.Needs|parts.Deltas, p.Offers&^parts.Rounds
+	}
+	if needs.Each {
+		p.Needs |= parts.Deltas
+	}
+	if needs.Public { // it trains on the server
+		p.Needs |= parts.Native
+	}
+	if needs.Memory > 0 {
+		p.Offers &^= parts.NoMemory
+	}
+	if s, ok := a.Strategy.(declarer); ok {
+		more, lacks := s.traits()
+		p.Needs, p.Offers = p.Needs|more, p.Offers&^lacks
+	}
+	return p
+}
+
+func (a *Algorithm) rulePart() parts.Part {
+	p := parts.Setting("robust.rule", a.Rule != nil, parts.Deltas).Or("use rule mean")
+	if p.Name = "robust rule " + cmp.Or(a.written.rule, "of this job"); a.Trusts() {
+		// the server makes an update itself, which is never stale and has no node's memory
+		p.Needs |= parts.Native | parts.Rounds | parts.NoMemory
+	}
+	return p
+}

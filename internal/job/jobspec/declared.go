@@ -1,0 +1,74 @@
+package jobspec
+
+import (
+	"encoding/json"
+	"math"
+
+	"choir.example/fedavg"
+	"choir.example/internal/seam/family"
+	"choir.example/internal/seam/mechanism"
+	"choir.example/internal/seam/parts"
+	"choir.example/model"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// Declared is what a job's family and protection declare. It follows from a specification of any
+// version without compiling a model, so the rules of the agreed state may use it.
+type Declared struct {
+	Family     parts.Part
+	Protection mechanism.Kind
+	Privacy    fedavg.Privacy // only Protect is set
+	Terms      string         // the privacy settings as the job's terms state them
+	// number of nodes with examples from which the sum of their evaluations is published
+	LeastEvaluated int64
+	// whether the gates compare variants on the nodes' rows, or on synthetic ones; neither if the
+	// job has public validation rows
+	NodesEvaluate, Synthetic bool
+}
+
+// Declare reads a specification. What it cannot read counts as a network without protection.
+func Declare(spec *choirv1.JobSpec) Declared {
+	var sections struct {
+		Architecture, Privacy json.RawMessage
+		Recommend             string
+	}
+	var a model.Architecture
+	var privacy struct{ Protect string }
+	_ = json.Unmarshal(spec.GetAlgorithm(), &sections) // Parse refuses what is malformed
+	if json.Unmarshal(sections.Architecture, &a) != nil {
+		a = model.Architecture{}
+	}
+	_ = json.Unmarshal(sections.Privacy, &privacy)
+	p, unvalidated := fedavg.Privacy{Protect: privacy.Protect}, len(spec.GetValidation()) == 0
+	d := Declared{Family: family.Part(model.Head{Recommend: sections.Recommend}.Family(a)),
+		Protection: mechanism.Of(p), Privacy: p, Terms: mechanism.None,
+		LeastEvaluated: int64(spec.GetMinimumCohort()), NodesEvaluate: unvalidated}
+	if p.Protects() {
+		d.Terms, d.LeastEvaluated = string(sections.Privacy), math.MaxInt64
+		d.NodesEvaluate, d.Synthetic = false, unvalidated
+	}
+	return d
+}
+
+// Check refuses the first setting that needs what the family or the protection does not offer.
+func (d Declared) Check(settings ...parts.Part) error {
+	d.Protection.Part.Needs = 0 // only a compiled model can meet them
+	return parts.Check(append(settings, d.Family, d.Protection.Part)...)
+}
+
+// WithoutSchema is a model that is released although no schema describes its inputs.
+var WithoutSchema = parts.Part{Key: "schema", Name: "a release without a schema",
+	Needs: parts.Trainer, Instead: "name a schema"}
+
+// Evaluated returns the settings that depend on evaluations. Apply refuses by them, so their needs
+// must never change.
+func Evaluated(spec *choirv1.JobSpec) []parts.Part {
+	best := parts.Setting("release", ReleasesBest(spec), parts.Evaluations)
+	best.Name = "release: best"
+	return []parts.Part{
+		parts.Setting("canary", spec.CanaryPercent > 0, parts.Evaluations),
+		parts.Setting("stop_early", spec.Patience > 0, parts.Evaluations),
+		best,
+		parts.Setting("every", spec.EveryMs > 0, parts.Evaluations),
+	}
+}

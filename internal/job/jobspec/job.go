@@ -1,0 +1,83 @@
+package jobspec
+
+import (
+	"fmt"
+
+	"choir.example/fedavg"
+	"choir.example/internal/job/encoding"
+	"choir.example/internal/job/protect"
+	"choir.example/internal/seam/family"
+	"choir.example/internal/seam/mechanism"
+	"choir.example/internal/seam/parts"
+	"choir.example/model/data"
+	"choir.example/model/task"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// Job is a job with all its parts, which go together. Nodes train by it and coordinators
+// combine updates by it.
+type Job struct {
+	*fedavg.Algorithm
+	Schema     *data.Schema // schema of the rows; nil if examples are tensors
+	Task       task.Task    // what the model is asked
+	Protection protect.Protection
+}
+
+// Builder makes an algorithm from a specification. It is Algorithm, or a function of an experiment
+// whose algorithm has parts that no specification can name.
+type Builder func(spec *choirv1.JobSpec) (*fedavg.Algorithm, error)
+
+// Parse assembles a job. If build is nil, Parse uses Algorithm.
+func Parse(spec *choirv1.JobSpec, build Builder) (j Job, err error) {
+	if j.Schema, err = Schema(spec); err != nil {
+		return j, err
+	}
+	j.Task = Task(spec)
+	if build == nil {
+		j.Algorithm, err = algorithmFor(spec, j.Schema)
+	} else {
+		j.Algorithm, err = build(spec)
+	}
+	if err != nil {
+		return j, err
+	}
+	j.Protection = protect.Of(j.Privacy)
+	if err := j.checkParts(spec); err != nil {
+		return j, fmt.Errorf("job %s: %w", spec.Name, err)
+	}
+	return j, nil
+}
+
+// checkParts compares the job's settings with the parts of its algorithm.
+func (j Job) checkParts(spec *choirv1.JobSpec) error {
+	return parts.Check(append(Evaluated(spec),
+		family.Part(j.Network.Family()), mechanism.Of(j.Privacy).Part, encoding.Of(j.Shape()).Part(),
+		parts.Setting("robust.rule", j.Rule != nil, parts.SingleUpdates),
+		parts.Setting("strategy.name", j.Strategy.Needs().Each, parts.SingleUpdates),
+		parts.Setting("prune", spec.PrunePercent > 0, parts.Compression),
+		parts.Setting("student", len(spec.Student) > 0, parts.Compression),
+		parts.Setting("validation", len(spec.Validation) > 0, parts.Native),
+		parts.Setting("public", len(spec.Public) > 0, parts.Native))...)
+}
+
+// ShapeOf describes the updates of a round. An evaluation round measures a number of candidates.
+func (j Job) ShapeOf(kind choirv1.RoundKind, round uint64, candidates int) fedavg.Shape {
+	switch kind {
+	case choirv1.RoundKind_ROUND_KIND_STATISTICS:
+		return fedavg.Shape{WeightCap: j.WeightCap, Scalars: j.Schema.StatLen()}
+	case choirv1.RoundKind_ROUND_KIND_TRAIN:
+		shape := j.ShapeIn(round)
+		shape.Evaluations, shape.Task = 1, j.Task
+		return shape
+	}
+	return fedavg.Shape{WeightCap: j.WeightCap, Evaluations: candidates, Task: j.Task}
+}
+
+// Task returns what a job's model is asked, for judging its sums. Unlike Parse it also reads
+// schemas of other versions.
+func Task(spec *choirv1.JobSpec) task.Task {
+	if spec.Examples != nil {
+		return task.ForClasses(int(min(spec.Examples.Outputs, 2)))
+	}
+	return task.ByKind(task.LabelKind(spec.Schema))
+}

@@ -1,0 +1,158 @@
+// Package jobspec reads from a job's specification how the job trains. Coordinators and nodes both
+// use it, so they build exactly the same algorithm.
+//
+//	a, err := jobspec.Algorithm(spec)
+//	client, err := fedavg.NewClient(a)              // on a node
+//	next, err := a.Combine(global, state, sum, …)   // on a coordinator
+package jobspec
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"choir.example/fedavg"
+	"choir.example/internal/job/protect"
+	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/leaf/setting"
+	"choir.example/internal/seam/family"
+	"choir.example/model/data"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// Encode returns the only valid encoding of an algorithm's settings.
+func Encode(s *fedavg.Settings) ([]byte, error) {
+	b, err := json.Marshal(s)
+	if err != nil {
+		return nil, fmt.Errorf("encode algorithm: %w", err)
+	}
+	return b, nil
+}
+
+// Needs returns the oldest protocol version that has all keys of an algorithm's settings.
+func Needs(s *fedavg.Settings) uint32 {
+	if len(s.Running) > 0 {
+		return protocol.V3
+	}
+	if s.Local.LogitAdjustment || s.Local.Negatives != 0 || s.Compression.Sparse ||
+		len(s.Quantiles) > 0 || s.Recommend != "" || s.Privacy.Protect != "" {
+		return protocol.V2
+	}
+	return max(protocol.V1, family.Part(s.Family(s.Architecture)).Protocol)
+}
+
+// Settings returns a job's algorithm settings. It refuses any encoding but Encode's.
+func Settings(spec *choirv1.JobSpec) (*fedavg.Settings, error) {
+	if spec == nil {
+		return nil, errors.New("there is no job")
+	}
+	if IsOldForm(spec) {
+		return oldSettings(spec), nil
+	}
+	s := &fedavg.Settings{}
+	d := json.NewDecoder(bytes.NewReader(spec.Algorithm))
+	d.DisallowUnknownFields()
+	if err := d.Decode(s); err != nil {
+		return nil, fmt.Errorf("job %s: algorithm: %w", spec.Name, err)
+	}
+	if again, err := Encode(s); err != nil || !bytes.Equal(again, spec.Algorithm) {
+		return nil, fmt.Errorf("job %s: algorithm is not in canonical form", spec.Name)
+	}
+	return s, nil
+}
+
+// Algorithm returns the algorithm by which a job's nodes train and its coordinators combine
+// updates.
+func Algorithm(spec *choirv1.JobSpec) (*fedavg.Algorithm, error) {
+	schema, err := Schema(spec)
+	if err != nil {
+		return nil, err
+	}
+	return algorithmFor(spec, schema)
+}
+
+// algorithmFor is Algorithm with the job's parsed schema.
+func algorithmFor(spec *choirv1.JobSpec, schema *data.Schema) (*fedavg.Algorithm, error) {
+	input, outputs, ids, err := shape(spec, schema)
+	if err != nil {
+		return nil, err
+	}
+	s, err := Settings(spec)
+	if err != nil {
+		return nil, err
+	}
+	if schema != nil {
+		err = cmp.Or(s.CheckLabel(schema.LabelColumn().Kind), s.Architecture.CheckColumns(schema))
+		s.Architecture = s.Architecture.For(schema)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("job %s: %w", spec.Name, err)
+	}
+	a, err := s.Algorithm(input, outputs, ids...)
+	if err == nil && IsOldForm(spec) {
+		err = asItStands(a, spec)
+	}
+	if err == nil {
+		a.WeightCap, a.Recount = spec.WeightCap, spec.EveryRounds
+		err = cmp.Or(a.Check(), protect.Of(s.Privacy).Check(schema))
+	}
+	if err == nil && schema != nil {
+		err = setting.In("architecture", a.Network.CheckColumns(schema))
+	}
+	if err != nil {
+		return nil, fmt.Errorf("job %s: %w", spec.Name, err)
+	}
+	return a, nil
+}
+
+// Schema returns the schema of a job's rows, nil if its examples are tensors.
+func Schema(spec *choirv1.JobSpec) (*data.Schema, error) {
+	if len(spec.Schema) == 0 {
+		return nil, nil
+	}
+	if IsOutline(spec) {
+		return nil, fmt.Errorf("job %s names a schema_blob; want the schema itself", spec.Name)
+	}
+	s, err := data.ParseSchema(spec.Schema)
+	if err != nil {
+		return nil, fmt.Errorf("job %s: %w", spec.Name, err)
+	}
+	return s, nil
+}
+
+// shape returns the shape of one example, the number of outputs of the model, and the number of ids
+// of each kind.
+func shape(
+	spec *choirv1.JobSpec, schema *data.Schema,
+) (input []int, outputs int, ids []int, err error) {
+	switch {
+	case schema != nil && spec.Examples != nil:
+		return nil, 0, nil, fmt.Errorf("job %s: both a schema and examples, want one", spec.Name)
+	case schema != nil:
+		return schema.Input(), schema.Classes(), schema.Tables(), nil
+	case spec.Examples == nil || len(spec.Examples.Input) == 0:
+		return nil, 0, nil, fmt.Errorf("job %s: neither a schema nor examples, want one", spec.Name)
+	}
+	for _, n := range spec.Examples.Input {
+		input = append(input, int(min(n, 1<<30)))
+	}
+	for _, n := range spec.Examples.Ids {
+		ids = append(ids, int(min(n, 1<<30)))
+	}
+	return input, int(min(spec.Examples.Outputs, 1<<30)), ids, nil
+}
+
+// Publishes reports whether the job makes a release after its last round.
+func Publishes(spec *choirv1.JobSpec) bool { return spec.Publish != PublishNone }
+
+// ReleasesBest reports whether the job releases the model of its best training round instead of the
+// last one's.
+func ReleasesBest(spec *choirv1.JobSpec) bool { return spec.Release == ReleaseBest }
+
+// ReleaseBest is the value of JobSpec.release for a job that releases its best round's model.
+const ReleaseBest = "best"
+
+// PublishNone is the value of JobSpec.publish for a job without a release.
+const PublishNone = "none"

@@ -1,0 +1,118 @@
+package jobspec
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"strings"
+
+	"choir.example/internal/leaf/setting"
+	"choir.example/internal/seam/parts"
+	"choir.example/model"
+	"choir.example/model/compress"
+	"choir.example/model/data"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// Variants returns the variants of a job's release, in the order in which they are evaluated and
+// published.
+func Variants(spec *choirv1.JobSpec) []string {
+	if !Declare(spec).Family.Has(parts.Compression) {
+		return []string{model.VariantFloat32}
+	}
+	names := []string{model.VariantFloat32, model.VariantInt8}
+	if spec.PrunePercent > 0 {
+		names = append(names, model.VariantPrunedInt8)
+	}
+	if MakesUpRows(spec) || len(spec.Public) > 0 {
+		names = append(names, model.VariantStudent, model.VariantStudentInt8)
+	}
+	return names
+}
+
+// MakesUpRows reports whether coordinators can make up rows for a student to learn from. They make
+// up numbers, categories and ids, but no texts and images.
+func MakesUpRows(spec *choirv1.JobSpec) bool {
+	schema, err := Schema(spec)
+	return err != nil || schema == nil || compress.Synthesises(schema)
+}
+
+// Student returns the architecture of a job's student, or nil for the usual one, a perceptron with
+// one hidden layer. A model that reads ids, texts or images usually has a student like itself, half
+// as wide.
+func (j Job) Student(spec *choirv1.JobSpec) (*model.Spec, error) {
+	if len(spec.Student) > 0 {
+		s, err := j.namedStudent(spec)
+		return &s, asStudent(err)
+	}
+	if j.Schema == nil || IsPlain(j.Schema) {
+		return nil, nil
+	}
+	if j.Network.Trained() == nil { // only counts
+		s, err := model.UsualFor(j.Schema).Spec(j.Schema.Input(), j.Schema.Classes(),
+			j.Schema.Tables()...)
+		return &s, asStudent(err)
+	}
+	s := j.Network.Trained().Spec().Half()
+	_, err := s.Compile()
+	return &s, setting.In("student", err)
+}
+
+// IsPlain reports whether rows of a schema are only numbers and categories.
+func IsPlain(s *data.Schema) bool {
+	ids, _ := s.IDColumn()
+	return ids < 0 && s.Image == nil
+}
+
+func (j Job) namedStudent(spec *choirv1.JobSpec) (s model.Spec, err error) {
+	a, err := decodeStudent(spec.Student)
+	if err != nil || j.Schema == nil {
+		return s, err
+	}
+	if a.Layers != nil && a.Loss == "" || j.Network.HasWindow() {
+		a.Loss = j.Network.Spec().Loss // that of the model, whatever the student's is
+	}
+	if err := a.CheckColumns(j.Schema); err != nil {
+		return s, err
+	}
+	a = a.For(j.Schema)
+	input, outputs, ids, err := shape(spec, j.Schema)
+	if err != nil {
+		return s, err
+	}
+	if s, err = a.Spec(input, outputs, ids...); err != nil {
+		return s, err
+	}
+	network, err := s.Compile()
+	if err == nil {
+		err = network.CheckColumns(j.Schema)
+	}
+	return s, setting.In("architecture", err)
+}
+
+func decodeStudent(b []byte) (a model.Architecture, err error) {
+	d := json.NewDecoder(bytes.NewReader(b))
+	d.DisallowUnknownFields()
+	if err := d.Decode(&a); err != nil {
+		return a, setting.Errorf("student", ": %w", err)
+	}
+	if again, err := json.Marshal(a); err != nil || !bytes.Equal(again, b) {
+		return a, setting.Errorf("student", " is not in canonical form")
+	}
+	return a, nil
+}
+
+// asStudent makes an error about an architecture one about the key student.
+func asStudent(err error) error {
+	e := (*setting.Error)(nil)
+	if !errors.As(err, &e) {
+		return err
+	}
+	named := func(s string) string {
+		if rest, ok := strings.CutPrefix(s, "architecture"); ok {
+			return "student" + rest
+		}
+		return s
+	}
+	return &setting.Error{Path: named(e.Path), Name: named(e.Name), Err: e.Err}
+}

@@ -1,0 +1,128 @@
+package protect
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+
+	"choir.example/fedavg"
+	"choir.example/internal/leaf/seeds"
+	"choir.example/internal/seam/mechanism"
+	"choir.example/model"
+	"choir.example/model/data"
+	"choir.example/privacy/dp"
+)
+
+// Chance gives one node a source for each purpose and round. The zero value draws from crypto/rand.
+// Whoever knows the batches or the noise knows much more than epsilon allows, so neither may follow
+// from a job's seed.
+type Chance struct {
+	node string // empty unless seeded
+	seed uint64
+}
+
+// Seeded returns a node's chance in an experiment or a test. It protects nothing.
+func Seeded(seed uint64, node string) Chance { return Chance{node, seed} }
+
+func (c Chance) source(purpose string, round uint64) *dp.Source {
+	if c.node == "" {
+		return dp.Secret()
+	}
+	return dp.Seeded(seeds.Derive("choir/"+purpose+"/v1", c.seed, c.node, round))
+}
+
+const (
+	// momentShare is the part of the statistics' budget for means and deviations. The rest is for
+	// shares, which only made-up rows need. Gaussians compose by adding their inverse variances.
+	momentShare = .8
+)
+
+// Entry is what a node says of its rows once in a job. All of it is noised.
+type Entry struct {
+	Units      int64   `json:"units"`                // may be below 0
+	Statistics []int64 `json:"statistics,omitempty"` // see data.Bounded
+}
+
+// Enter noises a node's number of units, and its statistics if there are any.
+func Enter(p fedavg.Privacy, units int, sums *data.Bounded, chance Chance) Entry {
+	source, count := chance.source("entry", 0), []int64{int64(units)}
+	source.AddGaussian(count, mechanism.CountNoise)
+	e := Entry{Units: count[0]}
+	if sums == nil {
+		return e
+	}
+	e.Statistics = slices.Clone(sums.Sums)
+	for i, part := range []data.BoundedPart{sums.Moments, sums.Shares} {
+		share, noise := []float64{momentShare, 1 - momentShare}[i], make([]int64, len(part.Places))
+		source.AddGaussian(noise, int64(part.Norm*p.StatisticsNoise/math.Sqrt(share))+1)
+		for k, at := range part.Places {
+			e.Statistics[at] += noise[k]
+		}
+	}
+	return e
+}
+
+// EnterRows is Enter for rows of a schema.
+func EnterRows(p fedavg.Privacy, s *data.Schema, rows []data.Row, chance Chance) Entry {
+	users := s.Users(rows, p.User)
+	return Enter(p, cmp.Or(len(users), len(rows)), data.CollectBounded(s, rows, users), chance)
+}
+
+// Enough returns an error if a step would have less than one unit on average, or the node fewer
+// than least. It reads only the noised count, so its text may leave the node.
+func (e Entry) Enough(p fedavg.Privacy, least int64) error {
+	if want := max(least, int64(math.Ceil(1/p.SampleRate))); e.Units < want {
+		return fmt.Errorf("by its noised count it has fewer than the %d rows or users that the job "+
+			"needs at sample_rate %v", want, p.SampleRate)
+	}
+	return nil
+}
+
+// Update returns the update of a statistics round. The entry must have enough units.
+func (e Entry) Update(weightCap int64) *fedavg.Update {
+	u := &fedavg.Update{Weight: min(e.Units, weightCap)}
+	bound, scale := u.Weight*fedavg.MaxQ, float64(u.Weight)/float64(e.Units)
+	for _, sum := range e.Statistics {
+		u.Scalars = append(u.Scalars, min(max(int64(float64(sum)*scale), -bound), bound))
+	}
+	return u
+}
+
+const (
+	// clipSteps is the clip norm in steps of the grid on which gradients are noised.
+	clipSteps = 1 << 21
+	// floatMargin is the share of the clip norm that is left for the rounding of float32 sums.
+	floatMargin = .01
+)
+
+// Train makes the work that of DP-SGD (Abadi et al. 2016, "Deep Learning with Differential
+// Privacy", Algorithm 1). Unlike there the noise is a discrete Gaussian, which floating-point
+// numbers cannot betray (Canonne, Kamath and Steinke 2020), and the divisor is noised, too. users
+// is nil if each row is a unit.
+func (e Entry) Train(w *fedavg.Work, p fedavg.Privacy, users [][]int32, chance Chance) {
+	batches, noise := chance.source("batches", w.Round), chance.source("noise", w.Round)
+	step, deviation := p.Clip/clipSteps, int64(math.Ceil(p.NoiseMultiplier*clipSteps))
+	// rounding moves two sums apart by up to one step in each coordinate
+	rounding := math.Sqrt(float64(len(w.Global))) / clipSteps
+	var drawn []int32
+	grid := make([]int64, len(w.Global))
+	w.Examples = int(min(e.Units, math.MaxInt32))
+	w.Private = &model.Private{
+		Steps: p.Steps, Clip: p.Clip * (1 - rounding - floatMargin), Units: users,
+		Divisor: p.SampleRate * float64(e.Units),
+		Sample: func(units int) []int32 {
+			drawn = batches.Poisson(units, p.SampleRate, drawn[:0])
+			return drawn
+		},
+		Noise: func(sum []float32) {
+			for i, v := range sum {
+				grid[i] = int64(math.RoundToEven(float64(v) / step))
+			}
+			noise.AddGaussian(grid, deviation)
+			for i, q := range grid {
+				sum[i] = float32(float64(q) * step)
+			}
+		},
+	}
+}

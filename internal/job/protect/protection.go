@@ -1,0 +1,80 @@
+package protect
+
+import (
+	"cmp"
+	"fmt"
+
+	"choir.example/fedavg"
+	"choir.example/internal/seam/mechanism"
+	"choir.example/model/data"
+	"choir.example/privacy/dp"
+)
+
+// Protection is what a job's protection does on coordinators and at submission. Its half on a node
+// is the guard of package node.
+type Protection interface {
+	// Check returns an error unless the settings are planned, and suit the schema, which may be nil.
+	Check(schema *data.Schema) error
+	// Prices returns what a node pays once, for each round, and at most; nil if nothing.
+	Prices() (entry, round, budget []int64)
+	// Statistics makes the federated statistics from the sum of a statistics round.
+	Statistics(schema *data.Schema, sum *fedavg.Sum) (*data.Statistics, error)
+	// Caveat returns a note or a warning for whoever submits a job; empty if there is none.
+	Caveat(job string) string
+
+	plan(rounds int) (fedavg.Privacy, error)
+}
+
+// Of returns the protection that the settings name.
+func Of(p fedavg.Privacy) Protection {
+	if p.Protects() {
+		return private{p}
+	}
+	return plain{p}
+}
+
+// plain is a job without differential privacy.
+type plain struct{ fedavg.Privacy }
+
+func (plain) Check(*data.Schema) error               { return nil }
+func (plain) Prices() (entry, round, budget []int64) { return nil, nil, nil }
+
+func (plain) Statistics(schema *data.Schema, sum *fedavg.Sum) (*data.Statistics, error) {
+	return data.NewStatistics(schema, sum.Scalars)
+}
+
+func (plain) Caveat(job string) string {
+	return fmt.Sprintf("note: job %s has no differential privacy, so updates and models "+
+		"may reveal rows; privacy.protect turns it on", job)
+}
+
+func (p plain) plan(int) (fedavg.Privacy, error) {
+	if p.Protect == fedavg.ProtectNone {
+		p.Protect = "" // older programs do not know the key
+	}
+	return p.Privacy, nil
+}
+
+// private is a job with DP-SGD.
+type private struct{ fedavg.Privacy }
+
+func (p private) Check(schema *data.Schema) error {
+	return cmp.Or(mechanism.Check(p.Privacy), CheckSchema(p.Privacy, schema))
+}
+
+func (p private) Prices() (entry, round, budget []int64) {
+	once, each := dp.Prices(p.Privacy)
+	most := dp.Budget(p.Epsilon, p.Delta)
+	return once[:], each[:], most[:]
+}
+
+func (private) Statistics(schema *data.Schema, sum *fedavg.Sum) (*data.Statistics, error) {
+	return data.NoisedStatistics(schema, sum.Scalars, sum.Weight)
+}
+
+func (p private) Caveat(string) string {
+	if why := Weakness(p.Epsilon, p.Delta); why != "" {
+		return "warning: " + why
+	}
+	return ""
+}

@@ -1,0 +1,26 @@
+package protect
+
+import (
+	"fmt"
+	"strconv"
+
+	"choir.example/internal/seam/mechanism"
+)
+
+// TotalsDelta returns the delta at which to state totals, given that of a cap. Older logs may have a cap
+// above mechanism.MaxDelta.
+func TotalsDelta(ofCap string) float64 {
+	if delta, err := strconv.ParseFloat(ofCap, 64); err == nil && delta > 0 && delta <= mechanism.MaxDelta {
+		return delta
+	}
+	return 1e-5
+}
+
+// Weakness warns of a guarantee that promises little. It is empty for a usual one.
+func Weakness(epsilon, delta float64) string {
+	if epsilon <= 10 && delta <= 1e-4 {
+		return ""
+	}
+	return fmt.Sprintf("epsilon %.4g at delta %v is a weak guarantee; usual are an epsilon of at most 10 "+
+		"and a delta of 1e-5", epsilon, delta)
+}

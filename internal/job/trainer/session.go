@@ -1,0 +1,207 @@
+package trainer
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"os"
+
+	"choir.example/fedavg"
+	"choir.example/internal/leaf/raw"
+	"choir.example/model"
+)
+
+// Session is one model in a file that a trainer can reach. It implements fedavg.Trainer. Only
+// Predict is safe for concurrent use.
+type Session struct {
+	X, Y     []float32 // rows to train on; nil if the trainer has data of its own
+	Personal []byte    // the node's personal tensors, which Train replaces; nil before the first
+
+	program *Program
+	who     Who
+	model   model.Model // without parameters
+	file    *os.File
+	header  []byte
+}
+
+// Open writes an external model into a file. The session does not keep the model's parameters.
+func (p *Program) Open(m *model.Model, who Who) (_ *Session, err error) {
+	s := &Session{program: p, who: who, model: *m}
+	s.model.Params = nil
+	s.file, s.header, err = p.write(m)
+	return s, err
+}
+
+func (p *Program) write(m *model.Model) (f *os.File, header []byte, err error) {
+	parts, err := m.ExternalFile()
+	if err != nil {
+		return nil, nil, err
+	}
+	path, err := p.newPath(".safetensors")
+	if err != nil {
+		return nil, nil, err
+	}
+	if f, err = os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600); err != nil {
+		return nil, nil, err
+	}
+	err = f.Chmod(0o666)
+	for _, part := range parts {
+		if err == nil {
+			_, err = f.Write(part)
+		}
+	}
+	if err != nil {
+		remove(f)
+		return nil, nil, fmt.Errorf("hand the model to the trainer: %w", err)
+	}
+	return f, parts[0], nil
+}
+
+// remove removes a file. One that stays goes with the program's directory.
+func remove(f *os.File) { _, _ = f.Close(), os.Remove(f.Name()) }
+
+// Close removes the model's file.
+func (s *Session) Close() { remove(s.file) }
+
+// Job is the job under which the node keeps its personal tensors.
+func (s *Session) Job() string { return s.who.Job }
+
+// request returns a request about the model and the rows of x.
+func (s *Session) request(do string, x []float32) *request {
+	q := &request{Do: do, Who: s.who, Model: s.file.Name(), body: s.Personal}
+	if n := s.model.Network; len(x) > 0 {
+		q.Rows, q.Input, q.Outputs, q.Loss = len(x)/n.Inputs(), n.Spec().Input, n.Outputs(), n.Spec().Loss
+	}
+	return q
+}
+
+// Predict writes the outputs of each row of x.
+func (s *Session) Predict(ctx context.Context, x, out []float32) error {
+	if len(out) == 0 {
+		return nil
+	}
+	q := s.request("predict", x)
+	q.most = 4 * len(out)
+	return s.program.do(ctx, s.who, func(c *process) error {
+		r, err := c.ask(ctx, q, &stream{x: x, rows: q.Rows})
+		if err != nil {
+			return err
+		}
+		if copy(raw.Bytes(out), r.body) != q.most {
+			return fmt.Errorf("%d outputs for %d rows, want %d for each", len(r.body)/4, q.Rows, q.Outputs)
+		}
+		if !model.Finite(out) {
+			return fmt.Errorf("an output: %w", model.ErrNaN)
+		}
+		return nil
+	})
+}
+
+// Probe returns an error unless the trainer predicts synthetic rows. The model needs a schema.
+func (s *Session) Probe(ctx context.Context) error {
+	const rows = 2
+	out := make([]float32, rows*s.model.Network.Outputs())
+	return s.Predict(ctx, s.model.Statistics.Synthetic(rows, 1), out)
+}
+
+// Evaluate lets a trainer measure the model on data of its own.
+func (s *Session) Evaluate(ctx context.Context) (e model.Evaluation, err error) {
+	err = s.program.do(ctx, s.who, func(c *process) error {
+		r, err := c.ask(ctx, s.request("evaluate", nil), nil)
+		if err != nil {
+			return err
+		}
+		if r.Correct < 0 || r.Correct > r.Examples || r.Examples > fedavg.MaxExamples || r.Loss < 0 {
+			return fmt.Errorf("%d of %d examples are correct with a loss of %v, want at most %d and nothing below 0",
+				r.Correct, r.Examples, r.Loss, fedavg.MaxExamples)
+		}
+		e = model.Reported(r.Examples, r.Correct, r.Loss)
+		return nil
+	})
+	return e, err
+}
+
+// Loss implements fedavg.Trainer. A trainer with data of its own tells the loss that it evaluates.
+func (s *Session) Loss(ctx context.Context) (float64, error) {
+	if s.X == nil {
+		e, err := s.Evaluate(ctx)
+		return e.MeanLoss(), err
+	}
+	n := s.model.Network
+	out := make([]float32, len(s.X)/n.Inputs()*n.Outputs())
+	if err := s.Predict(ctx, s.X, out); err != nil {
+		return 0, err
+	}
+	return n.LossOf(out, s.Y), nil
+}
+
+// Train implements fedavg.Trainer. Afterwards the session holds the trained model.
+func (s *Session) Train(
+	ctx context.Context, l fedavg.Lesson, take func(at int, params []float32),
+) (steps, examples int, err error) {
+	q := s.request("train", s.X)
+	q.Seed, q.Epochs, q.Batch = uint32(l.Seed), l.Epochs, cmp.Or(l.Batch, q.Rows, math.MaxInt32)
+	q.Rate, q.Mu, q.most = l.Rate, l.Mu, maxPersonal
+	if l.Shift != nil {
+		shift := s.model
+		shift.Params = l.Shift
+		f, _, err := s.program.write(&shift)
+		if err != nil {
+			return 0, 0, err
+		}
+		defer remove(f)
+		q.Shift = f.Name()
+	}
+	before, err := s.digests()
+	if err != nil {
+		return 0, 0, err
+	}
+	err = s.program.do(ctx, s.who, func(c *process) error {
+		r, err := c.ask(ctx, q, &stream{x: s.X, y: s.Y, rows: q.Rows, seed: l.Seed})
+		if err != nil {
+			return err
+		}
+		examples = cmp.Or(r.Examples, q.Rows)
+		steps = cmp.Or(r.Steps, q.Epochs*((examples-1)/q.Batch+1))
+		switch {
+		case examples < 1 || steps < 1:
+			return errors.New("it did not say on how many examples it trained")
+		case (l.Mu > 0 || l.Shift != nil) && !r.Corrected:
+			return errors.New("it did not apply the strategy's correction of gradients; see docs/trainer.md")
+		}
+		if err := s.checkUntied(before); err != nil {
+			return err
+		}
+		s.Personal = r.body
+		return s.readTrained(take)
+	})
+	return steps, examples, err
+}
+
+// readTrained reads the parameters in parts. It maps nothing, so a trainer that shortens the file
+// cannot end this process.
+func (s *Session) readTrained(take func(at int, params []float32)) error {
+	header := make([]byte, len(s.header))
+	ours, _ := s.file.Stat()
+	named, _ := os.Stat(s.file.Name())
+	if _, err := s.file.ReadAt(header, 0); err != nil || !bytes.Equal(header, s.header) ||
+		!os.SameFile(ours, named) {
+		return errors.New("it replaced the model's file or its header; want the same names and shapes, changed in place")
+	}
+	size := s.model.Network.Size()
+	buffer := make([]float32, min(size, 1<<16))
+	for at := 0; at < size; at += len(buffer) {
+		part := buffer[:min(len(buffer), size-at)]
+		if _, err := s.file.ReadAt(raw.Bytes(part), int64(len(header))+4*int64(at)); err != nil {
+			return fmt.Errorf("read the trained model: %w", err)
+		}
+		if err := s.model.External.CheckFinite(at, part); err != nil {
+			return &model.DivergedError{Where: err.Error()}
+		}
+		take(at, part)
+	}
+	return nil
+}

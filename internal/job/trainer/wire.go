@@ -1,0 +1,175 @@
+package trainer
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"time"
+
+	"choir.example/internal/leaf/raw"
+)
+
+const (
+	version     = 1
+	maxLine     = 64 << 10  // bytes of a message's JSON
+	maxPersonal = 256 << 20 // bytes of a node's personal tensors
+)
+
+// Who says for whom a trainer works. Fields that are not known are empty.
+type Who struct {
+	Node  string `json:"node,omitempty"`
+	Job   string `json:"job,omitempty"`
+	Round uint64 `json:"round,omitempty"`
+}
+
+// request is a message to a trainer. docs/trainer.md explains the keys.
+type request struct {
+	Do       string  `json:"do"`
+	Protocol int     `json:"protocol,omitempty"`
+	Log      string  `json:"log,omitempty"`
+	Deadline float64 `json:"deadline,omitempty"`
+	Who
+	Model   string `json:"model,omitempty"`
+	Rows    int    `json:"rows,omitempty"`
+	Input   []int  `json:"input,omitempty"`
+	Outputs int    `json:"outputs,omitempty"`
+	Loss    string `json:"loss,omitempty"`
+
+	Seed   uint32  `json:"seed,omitempty"` // 32 bits, which every library takes
+	Epochs int     `json:"epochs,omitempty"`
+	Batch  int     `json:"batch,omitempty"`
+	Rate   float64 `json:"learning_rate,omitempty"`
+	Mu     float64 `json:"mu,omitempty"`
+	Shift  string  `json:"shift,omitempty"`
+
+	Bytes int `json:"bytes"`
+	body  []byte
+	most  int // bytes that the reply may have
+}
+
+// reply is a message from a trainer.
+type reply struct {
+	Read *read `json:"read"` // it wants rows, and replies later
+
+	Error     string  `json:"error"`
+	Protocol  int     `json:"protocol"`
+	User      *int64  `json:"user"`
+	Examples  int     `json:"examples"`
+	Steps     int     `json:"steps"`
+	Corrected bool    `json:"corrected"`
+	Correct   int     `json:"correct"`
+	Loss      float64 `json:"loss"`
+
+	Bytes int `json:"bytes"`
+	body  []byte
+}
+
+type read struct {
+	Epoch uint64 `json:"epoch"` // 0: in their own order
+	From  int    `json:"from"`
+	Count int    `json:"count"`
+}
+
+var (
+	errEnded = errors.New("it ended")
+	errLate  = errors.New("it did not answer before the deadline")
+)
+
+// ask sends a request, serves rows until the reply comes, and returns that.
+func (c *process) ask(ctx context.Context, q *request, rows *stream) (*reply, error) {
+	if deadline, ok := ctx.Deadline(); ok {
+		q.Deadline = float64(deadline.UnixMilli()) / 1e3
+	}
+	defer context.AfterFunc(ctx, func() { _ = c.conn.SetDeadline(time.Unix(1, 0)) })()
+	r, err := c.exchange(q, rows)
+	switch {
+	case err == nil && r.Error != "":
+		return nil, fmt.Errorf("%s: %.500s", q.Do, printable(r.Error))
+	case err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded):
+		return nil, errLate
+	case err != nil:
+		return nil, cmp.Or(ctx.Err(), err)
+	}
+	return r, nil
+}
+
+func (c *process) exchange(q *request, rows *stream) (*reply, error) {
+	q.Bytes = len(q.body)
+	line, err := json.Marshal(q)
+	if err != nil {
+		return nil, err
+	}
+	for next := (net.Buffers{append(line, '\n'), q.body}); ; {
+		if _, err := next.WriteTo(c.conn); err != nil {
+			return nil, errEnded
+		}
+		r, err := c.receive(q.most)
+		if err != nil || r.Read == nil {
+			return r, err
+		}
+		body, err := rows.read(*r.Read)
+		if err != nil {
+			return nil, err
+		}
+		next = net.Buffers{fmt.Appendf(nil, `{"bytes":%d}`+"\n", len(body)), body}
+	}
+}
+
+// receive reads a message with a body of at most so many bytes.
+func (c *process) receive(most int) (*reply, error) {
+	line, err := c.in.ReadSlice('\n')
+	if err != nil && !errors.Is(err, bufio.ErrBufferFull) {
+		return nil, errEnded
+	}
+	r := &reply{}
+	if err := cmp.Or(err, json.Unmarshal(line, r)); err != nil {
+		return nil, fmt.Errorf("it sent %.60q, want a line of JSON: %w", line, err)
+	}
+	if r.Bytes < 0 || r.Bytes > most {
+		return nil, fmt.Errorf("it sent %d bytes, want at most %d", r.Bytes, most)
+	}
+	r.body = make([]byte, r.Bytes)
+	if _, err := io.ReadFull(c.in, r.body); err != nil {
+		return nil, errEnded
+	}
+	return r, nil
+}
+
+// stream gives a trainer rows as it asks for them. They never touch a disk.
+type stream struct {
+	x, y []float32 // y is nil for predictions
+	rows int
+	seed uint64
+
+	epoch  uint64 // of order
+	order  []int
+	buffer []float32
+}
+
+// read returns the features of some rows, and then their labels. It is valid until the next call.
+func (s *stream) read(r read) ([]byte, error) {
+	if s == nil || r.From < 0 || r.Count < 1 || r.From > s.rows-r.Count {
+		return nil, fmt.Errorf("it asked for %d rows from row %d on, which it was not offered", r.Count,
+			r.From)
+	}
+	if r.Epoch > 0 && r.Epoch != s.epoch {
+		s.epoch, s.order = r.Epoch, rand.New(rand.NewPCG(s.seed, r.Epoch)).Perm(s.rows)
+	}
+	s.buffer = s.buffer[:0]
+	for _, values := range [][]float32{s.x, s.y} {
+		width := len(values) / s.rows
+		for i := range r.Count {
+			if i += r.From; r.Epoch > 0 {
+				i = s.order[i]
+			}
+			s.buffer = append(s.buffer, values[i*width:][:width]...)
+		}
+	}
+	return raw.Bytes(s.buffer), nil
+}

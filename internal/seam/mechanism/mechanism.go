@@ -1,0 +1,107 @@
+// Package mechanism has the settings of a job's protection, and what each protection needs and
+// offers. Training, accounting and the audit log all read them, and none of these may import
+// another.
+package mechanism
+
+import (
+	"cmp"
+	"fmt"
+
+	"choir.example/internal/leaf/setting"
+	"choir.example/internal/seam/parts"
+)
+
+// Privacy says what protects a node's update. docs/privacy.md explains the promise.
+type Privacy struct {
+	Mechanism string `json:"mechanism,omitempty" yaml:"mechanism"` // none
+	// largest L2 norm of an update, 0 for none; with Protect, of one row's or user's gradient, usually
+	// 1
+	Clip float64 `json:"clip,omitempty" yaml:"clip"`
+
+	// example: nodes train by DP-SGD; or none, the usual. The fields below are for example
+	Protect string `json:"protect,omitempty" yaml:"protect"`
+	// column of owners whose rows are hidden together; empty: each row by itself
+	User    string  `json:"user,omitempty" yaml:"user"`
+	Epsilon float64 `json:"epsilon,omitempty" yaml:"epsilon"` // of the whole job
+	Delta   float64 `json:"delta,omitempty" yaml:"delta" usual:"1e-5"`
+	// chance of a row or user to be in a step, in place of local.batch
+	SampleRate float64 `json:"sample_rate,omitempty" yaml:"sample_rate" usual:"0.05"`
+	Steps      int     `json:"steps,omitempty" yaml:"steps" usual:"20"` // a round, in place of local.epochs
+	// Deviations of the noise on gradients and on statistics, in multiples of their sensitivity.
+	// They usually follow from Epsilon.
+	NoiseMultiplier float64 `json:"noise_multiplier,omitempty" yaml:"noise_multiplier" usual:"what epsilon needs"`
+	StatisticsNoise float64 `json:"statistics_noise,omitempty" yaml:"statistics_noise" usual:"what epsilon needs"`
+}
+
+// Values of Privacy.Protect.
+const (
+	None    = "none"
+	Example = "example"
+)
+
+// Protects reports whether nodes train with differential privacy.
+func (p Privacy) Protects() bool { return p.Protect == Example }
+
+const (
+	// CountNoise is the deviation of the noise on a node's number of units, whose sensitivity is 1.
+	CountNoise = 20
+	// Bounds of the noise multipliers. Less hides nothing, and with more nothing is learnt.
+	LeastNoise, MostNoise = .1, 100
+	// MaxDelta is the largest delta of a job or a cap. At a large delta any mechanism has an epsilon
+	// near 0.
+	MaxDelta = 1e-2
+)
+
+// Check returns an error unless the settings are those of DP-SGD, planned and within their bounds.
+func Check(p Privacy) error {
+	return cmp.Or(setting.Within("privacy.epsilon", p.Epsilon, .001, 1000),
+		setting.Within("privacy.delta", p.Delta, 1e-12, MaxDelta),
+		setting.Within("privacy.clip", p.Clip, 1e-6, 1e6),
+		setting.Within("privacy.sample_rate", p.SampleRate, 1e-6, 1),
+		setting.Within("privacy.steps", float64(p.Steps), 1, 1e5),
+		setting.Within("privacy.noise_multiplier", p.NoiseMultiplier, LeastNoise, MostNoise),
+		setting.Within("privacy.statistics_noise", p.StatisticsNoise, LeastNoise, MostNoise))
+}
+
+// Kind is what a protection declares.
+type Kind struct {
+	Part  parts.Part
+	Noise string // its name in the log's charges and in a node's journal
+	// what people must know of a job that starts from a given model; may be empty
+	Start string
+	// Promise words the guarantee.
+	Promise func(Privacy) string
+}
+
+// UncoveredStart is what people must know about a private job that starts from a given model.
+const UncoveredStart = "starts from a given model, which its epsilon does not cover"
+
+var (
+	plain = Kind{Noise: "none", Promise: func(Privacy) string { return "no differential privacy" },
+		Part: parts.Part{Role: parts.Protection, Key: "privacy", Name: "a job without protection",
+			Offers: parts.Evaluations | parts.ExactMetrics | parts.Epochs}}
+	// Nodes send no evaluations: noise that hides one row would be far larger than the gates.
+	private = Kind{Noise: "gaussian", Start: UncoveredStart, Promise: promise,
+		Part: parts.Part{Role: parts.Protection, Key: "privacy", Name: "differential privacy",
+			Needs: parts.ExampleGradients | parts.Rounds, Instead: "leave privacy.protect out"}}
+)
+
+// Of returns the protection that the settings name.
+func Of(p Privacy) Kind {
+	if p.Protects() {
+		return private
+	}
+	return plain
+}
+
+func promise(p Privacy) string {
+	return fmt.Sprintf("epsilon %v at delta %v for %s", p.Epsilon, p.Delta, Unit(p))
+}
+
+// Unit says what a private job hides.
+func Unit(p Privacy) string {
+	if p.User != "" {
+		return fmt.Sprintf("all rows of one %q at one node", p.User)
+	}
+	return "one row"
+}

@@ -1,0 +1,136 @@
+package model
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"choir.example/model/internal/external"
+	"choir.example/model/internal/safetensors"
+)
+
+// format says where a model's tensors are: in choir's own order, or under the names of a trainer.
+type format interface {
+	predictor() *Predictor
+	native() (*Model, error)
+	encode() ([]byte, error)
+	export() ([]byte, error)
+	onnx() ([]byte, error)
+}
+
+func (m *Model) format() format {
+	if m.External != nil {
+		return trainerFormat{m}
+	}
+	return ownFormat{m}
+}
+
+// checkFormat returns an error unless the format suits the architecture.
+func (m *Model) checkFormat() error {
+	if m.Network.IsExternal() != (m.External != nil) {
+		return errors.New("an external architecture and the names of its tensors need each other")
+	}
+	return nil
+}
+
+// Encode returns the model as a safetensors file, always the same bytes for the same model. A
+// tensor's name is that of its layer, a dot, and weight or bias. Weights are outputs × inputs; int8
+// weights come with a scale for each output. The metadata key "choir" holds the name, variant,
+// architecture and schema, and the federated statistics that standardise features.
+//
+// The file of a model without a schema has only the architecture beside the tensors.
+func (m *Model) Encode() ([]byte, error) { return m.format().encode() }
+
+// Export returns a safetensors file for other programs. That of an external model has the types
+// that its tensors began with.
+func (m *Model) Export() ([]byte, error) { return m.format().export() }
+
+// ErrFormat is wrapped by every error about a malformed model file.
+var ErrFormat = errors.New("not a model file")
+
+// Decode reads what Encode wrote for a model with a schema. Any other input, shapes that do not
+// fit, or values that are not finite give an error that wraps ErrFormat.
+func Decode(b []byte) (*Model, error) {
+	m, err := DecodeAny(b)
+	if err == nil && m.Schema == nil {
+		return nil, fmt.Errorf("%w: metadata: it has no schema", ErrFormat)
+	}
+	return m, err
+}
+
+// DecodeAny is Decode for any file of a model, also one without a schema. The parameters of an
+// external model share the memory of b.
+func DecodeAny(b []byte) (*Model, error) {
+	m, err := decode(b)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrFormat, err)
+	}
+	return m, nil
+}
+
+func decode(b []byte) (*Model, error) {
+	f, err := safetensors.Read(b)
+	if err != nil {
+		return nil, err
+	}
+	if _, named := f.Metadata[external.Key]; named {
+		return decodeExternal(f)
+	}
+	m, err := describedBy(f.Metadata[safetensors.Key])
+	if err := cmp.Or(f.CheckCanonical(), err); err != nil {
+		return nil, err
+	}
+	if err := m.checkFormat(); err != nil {
+		return nil, err
+	}
+	m.Params, m.Quantised, err = m.Network.c.Tensors.FromFile(safetensors.ByName(f.Tensors))
+	if err == nil && m.Schema != nil {
+		err = checkVariant(m.Variant, m.Quantised != nil)
+	}
+	return m, err
+}
+
+// CheckFile returns an error if b is not the file of a model or a network. It does not check the
+// content.
+func CheckFile(b []byte) error {
+	f, err := safetensors.Read(b)
+	if err == nil {
+		err = safetensors.StrictJSON([]byte(f.Metadata[safetensors.Key]), new(json.RawMessage))
+	}
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrFormat, err)
+	}
+	if f.CheckCanonical() != nil { // a trainer's tensors have another order
+		_, err = DecodeAny(b)
+	}
+	return err
+}
+
+// ownFormat is the format of models that choir runs by itself.
+type ownFormat struct{ *Model }
+
+func (m ownFormat) native() (*Model, error) { return m.Model, nil }
+func (m ownFormat) export() ([]byte, error) { return m.encode() }
+
+func (m ownFormat) predictor() *Predictor {
+	if m.Quantised != nil {
+		return NewInt8Predictor(m.Network, m.Quantised)
+	}
+	return NewPredictor(m.Network, m.Params)
+}
+
+func (m ownFormat) encode() ([]byte, error) {
+	what, check := "model "+m.Name, m.check
+	if m.Schema == nil && m.Statistics == nil && m.Name == "" {
+		what, check = "network", m.checkParameters
+	}
+	if err := check(); err != nil {
+		return nil, fmt.Errorf("encode %s: %w", what, err)
+	}
+	description, err := m.description()
+	if err != nil {
+		return nil, fmt.Errorf("encode %s: %w", what, err)
+	}
+	return safetensors.Encode(description, m.Network.c.Tensors.FileTensors(m.Params, m.Quantised))
+}

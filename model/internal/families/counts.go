@@ -1,0 +1,219 @@
+package families
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"sync"
+
+	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/seam/family"
+	"choir.example/internal/seam/parts"
+	"choir.example/model/internal/data"
+	"choir.example/model/internal/flat"
+	"choir.example/model/internal/nn"
+	"choir.example/model/kernel"
+)
+
+// Kinds of the layer that names co-occurrence counts: alone, and behind a network.
+const (
+	CountsKind = "counts"
+	MixedKind  = "mix-counts"
+)
+
+// counts is the family that predicts the next item of a history from how often items followed each
+// other. For each item it keeps the most frequent neighbours and their shares. The items of a
+// history vote with these shares, the newest one loudest. The remaining probability goes to a base:
+// the scores of a network, or else the items' popularity. The outputs are logarithms of
+// probabilities.
+//
+// One round counts, see pairs. If there is a network, the other rounds train it as if there were no
+// counts: it would trust counts too much that contain its own examples.
+type counts struct {
+	name        string
+	items, kept int
+	votes       []float32   // weight of each place of the history
+	base        *nn.Network // nil: popularity
+	at          int         // index of the first counted parameter
+	tensors     flat.Layout // of the counted parameters
+}
+
+var (
+	countsPart = parts.Part{Role: parts.Family, Key: "recommend", Name: "recommend: counts",
+		Offers: parts.Native | parts.Compression, Protocol: protocol.V2, Rounds: 1,
+		Instead: "use recommend: neural"}
+	mixedPart = parts.Part{Role: parts.Family, Key: "recommend", Name: "recommend: both",
+		Offers: countsPart.Offers | parts.Gradients, Protocol: protocol.V2, Instead: countsPart.Instead}
+)
+
+const (
+	// MaxCountedItems bounds the ids of a model of counts. Nodes send a count for each pair of them.
+	MaxCountedItems = 5000
+	// Largest share of the probability that the votes get, alone and beside a network.
+	aloneShare = .99
+	mixedShare = .75
+	// rarest is the least probability of the base, which keeps logarithms finite.
+	rarest = 1e-30
+)
+
+func compileCounts(s nn.Spec) (*Compiled, error) {
+	last := len(s.Layers) - 1
+	f, err := newCounts(s)
+	if err != nil {
+		return nil, s.LayerError(last, err)
+	}
+	c := &Compiled{Family: f}
+	if last > 0 {
+		before := nn.Spec{Input: s.Input, Layers: s.Layers[:last], Loss: s.Loss}
+		if c.Trained, err = networkRow.build(before); err != nil {
+			return nil, err
+		}
+		if !slices.Equal(c.Trained.Output, []int{f.items}) {
+			return nil, s.LayerError(last,
+				fmt.Errorf("scores of shape %v, want one for each of %d ids", c.Trained.Output, f.items))
+		}
+		c.Net, c.Tensors, c.Layers = c.Trained.Net, c.Trained.Tensors, c.Trained.Layers
+		f.base, f.at = c.Net, c.Trained.Size
+	}
+	table := []int{f.items, f.kept}
+	f.tensors = flat.Layout{{Name: "weight", Shape: table, Table: true},
+		{Name: "neighbours", Shape: table}, {Name: "popularity", Shape: []int{f.items}}}
+	c.addLast(s, []int{f.items}, int64(2*len(f.votes)*f.kept+4*f.items), f.tensors...)
+	if size := c.Tensors.Size(); size > nn.MaxParameters {
+		return nil, s.LayerError(last, fmt.Errorf("%d parameters up to here, at most 2^28", size))
+	}
+	return c, nil
+}
+
+// newCounts checks the last layer.
+func newCounts(s nn.Spec) (*counts, error) {
+	last := len(s.Layers) - 1
+	l, placed := s.Layers[last], checkAlone(s) == nil
+	if l.Kind == MixedKind {
+		placed = last > 0 && slices.Equal(l.From, []string{"input", s.LayerName(last - 1)})
+	}
+	switch {
+	case len(s.Input) != 1:
+		return nil, fmt.Errorf("it reads the shape %v, want one history", s.Input)
+	case l.Units > MaxCountedItems+1:
+		return nil, fmt.Errorf("%d items, and pairs are counted of at most %d; want recommend: neural",
+			l.Units-1, MaxCountedItems)
+	case !placed || s.Loss != "softmax":
+		return nil, errors.New("counts must read the input, mix-counts also the layer before, " +
+			"and both need the loss softmax")
+	}
+	votes, err := nn.RecencyVotes(s.Input[0], l.Recency)
+	return &counts{name: s.LayerName(last), items: l.Units, kept: l.Dim, votes: votes},
+		cmp.Or(nn.CheckRange("units", l.Units, 2, nn.MaxWidth),
+			nn.CheckRange("dim", l.Dim, 1, l.Units), err)
+}
+
+func (c *counts) Init(params []float32, seed uint64) {
+	if clear(params); c.base != nil {
+		c.base.Init(params, seed)
+	}
+}
+
+// Tally counts in the first round of each period, or in all if there is no network.
+func (c *counts) Tally(round, period uint64) family.Tally {
+	if c.base == nil || round == 1 || period > 0 && round > 0 && (round-1)%period == 0 {
+		return pairs{c}
+	}
+	return nil
+}
+
+func (c *counts) checkTables(s *data.Schema) error {
+	columns := s.FeatureColumns()
+	for _, col := range columns {
+		if col.Of != s.Label || col.Name != columns[0].Name {
+			return fmt.Errorf("counts read one history of label %s, and not column %s", s.Label, col.Name)
+		}
+	}
+	if c.base == nil {
+		return nil
+	}
+	return c.base.CheckTables(s)
+}
+
+// split divides the counted parameters into their tensors.
+func (c *counts) split(counted []float32) (shares, neighbours, popularity []float32) {
+	n := c.items * c.kept
+	return counted[:n], counted[n : 2*n], counted[2*n:][:c.items]
+}
+
+func (c *counts) share() float32 {
+	if c.base != nil {
+		return mixedShare
+	}
+	return aloneShare
+}
+
+func (c *counts) Predictor(params []float32) family.Predictor {
+	p := &voter{counts: c, counted: params[c.at:]}
+	if c.base != nil {
+		p.scores = nn.NewPredictor(c.base, params)
+	}
+	return p
+}
+
+func (c *counts) int8Predictor(tensors []flat.Int8Tensor) family.Predictor {
+	p := &voter{counts: c, counted: dequantised(c.tensors, tensors[len(tensors)-len(c.tensors):])}
+	if c.base != nil {
+		p.scores = nn.NewInt8Predictor(c.base, tensors)
+	}
+	return p
+}
+
+// voter is the predictor of counts.
+type voter struct {
+	*counts
+	counted []float32
+	scores  *nn.Predictor // nil without a network
+	free    sync.Pool     // of *[]float32, for the softmax of one example's scores
+}
+
+func (p *voter) Predict(x, out []float32) {
+	_, _, base := p.split(p.counted)
+	if p.scores != nil {
+		buffer, ok := p.free.Get().(*[]float32)
+		if !ok {
+			buffer = new(make([]float32, p.items))
+		}
+		defer p.free.Put(buffer)
+		base = *buffer
+		p.scores.Predict(x, out)
+	}
+	for i := range len(out) / p.items {
+		row := out[i*p.items:][:p.items]
+		if p.scores != nil {
+			kernel.Softmax(base, row)
+		}
+		p.vote(row, x[i*len(p.votes):][:len(p.votes)])
+		kernel.Axpy(row, 1-kernel.Sum(row), base)
+		for k, v := range row {
+			row[k] = float32(math.Log(float64(max(v, rarest))))
+		}
+	}
+}
+
+// vote writes the probability that the items of a history give to each item.
+func (p *voter) vote(out, history []float32) {
+	shares, neighbours, _ := p.split(p.counted)
+	clear(out)
+	all := float32(rarest)
+	for place, v := range history {
+		item := nn.ID(v, p.items)
+		if item <= 0 {
+			continue
+		}
+		all += p.votes[place]
+		for k := item * p.kept; k < (item+1)*p.kept; k++ {
+			if next := nn.ID(neighbours[k], p.items); next >= 0 {
+				out[next] += p.votes[place] * shares[k]
+			}
+		}
+	}
+	kernel.Scale(out, p.share()/all)
+}

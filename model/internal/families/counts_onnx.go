@@ -1,0 +1,37 @@
+package families
+
+import "choir.example/model/internal/onnx"
+
+// onnx spreads the neighbours of each place of the history over all items, and adds up the places
+// by a product with their votes.
+func (c *counts) onnx(g *onnx.Graph, weights []onnx.Weight, input onnx.Value) onnx.Value {
+	var scores onnx.Value
+	if c.base != nil {
+		scores = c.base.ONNX(g, weights, input)
+	}
+	g.Layer, g.Own = c.name, weights[len(weights)-len(c.tensors):]
+	places := len(c.votes)
+	ids := g.IDs(input)
+	there := g.Float(g.Binary("Greater", ids, g.Ints(0)))
+	zeros := g.Binary("Mul", g.Reshape(there, places, 1),
+		g.Floats("zeros", []int{c.items}, make([]float32, c.items)))
+	neighbours := g.IDs(onnx.Value{Name: g.Gather(g.Put(g.Own[1]), ids, 0)})
+	spread := g.Op("ScatterElements",
+		[]string{zeros, neighbours, g.LookUp(g.Table(g.Own[0]), ids, places)}, onnx.IntAttribute("axis", 2))
+	sum := func(x string) string {
+		return g.Op("ReduceSum", []string{x, g.Ints(1)}, onnx.IntAttribute("keepdims", 1))
+	}
+	votes := g.Binary("Mul", there, g.Floats("votes", []int{places}, c.votes))
+	votes = g.Binary("Div", g.Binary("Mul", votes, g.Scalar(c.share())),
+		g.Binary("Add", sum(votes), g.Scalar(rarest)))
+	voted := g.Reshape(g.Binary("MatMul", g.Reshape(votes, 1, places), spread), c.items)
+	var base string
+	if c.base != nil {
+		base = g.Op("Softmax", []string{scores.Name}, onnx.IntAttribute("axis", -1))
+	} else {
+		base = g.Put(g.Own[2])
+	}
+	all := g.Binary("Add", voted, g.Binary("Mul", g.Binary("Sub", g.Scalar(1), sum(voted)), base))
+	logarithms := g.Unary("Log", g.Binary("Max", all, g.Scalar(rarest)))
+	return onnx.Value{Name: logarithms, Shape: []int{c.items}}
+}

@@ -1,0 +1,96 @@
+package families
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"choir.example/model/internal/flat"
+	"choir.example/model/internal/nn"
+)
+
+// pairWeights say how much a pair counts if its items are 1, 2, … places apart.
+var pairWeights = [...]int32{12, 6, 4, 3, 2}
+
+const (
+	// maxPair is the largest count of one pair in one place. It fits an update.
+	maxPair = 1<<23 - 1
+	// doubt is added to the sum of an item's counts, about as much as ten purchases add. So a rare
+	// item has a weak vote.
+	doubt = 800
+)
+
+// pairs is the round of counts. Each node sends how often items followed each other, and the exact
+// sum is the table of all rows in one place.
+type pairs struct{ *counts }
+
+func (p pairs) Len() int { return p.items * p.items }
+
+// Contribute counts how often each item followed each other one closely, in histories x with the
+// next items y. Row a of the square table says what followed item a, and row 0 how often each item
+// came at all. The tables of several nodes add up exactly.
+func (p pairs) Contribute(_, x, y []float32) ([]int32, error) {
+	items, width := p.items, len(p.votes)
+	if len(y) == 0 {
+		return nil, flat.ErrEmpty
+	}
+	if len(x) != len(y)*width {
+		return nil, fmt.Errorf("%d values and %d targets, want %d and 1 an example", len(x), len(y),
+			width)
+	}
+	table := make([]int32, p.Len())
+	add := func(at int, weight int32) { table[at] = min(table[at]+weight, maxPair) }
+	for i, target := range y {
+		if nn.ID(target, items) < 0 || target != float32(int(target)) {
+			return nil, fmt.Errorf("example %d: target %v, want a class, 0 to %d: %w", i, target, items-1,
+				nn.ErrTarget)
+		}
+		add(int(target), 1)
+		for back, weight := range pairWeights[:min(width, len(pairWeights))] {
+			v := x[(i+1)*width-1-back]
+			if item := nn.ID(v, items); item < 0 {
+				return nil, fmt.Errorf("example %d: item %v, want 0 to %d: %w", i, v, items-1, nn.ErrID)
+			} else if item > 0 {
+				add(item*items+int(target), weight)
+			}
+		}
+	}
+	return table, nil
+}
+
+// Advance replaces the counted parameters. Negative counts, which only a liar sends, are read as 0.
+func (p pairs) Advance(params []float32, table []int64) {
+	clear(params[p.at:])
+	shares, neighbours, popularity := p.split(params[p.at:])
+	count := func(a, b int) int64 { return max(table[a*p.items+b], 0) }
+	var purchases int64
+	for b := range p.items {
+		purchases += count(0, b) + 1
+	}
+	for b := range p.items {
+		popularity[b] = float32(float64(count(0, b)+1) / float64(purchases))
+	}
+	var row []neighbour
+	for a := 1; a < p.items; a++ {
+		row = row[:0]
+		sum := int64(doubt)
+		for b := 1; b < p.items; b++ {
+			// what came before an item counts half as much as what followed it
+			if both := 2*count(a, b) + count(b, a); both > 0 && a != b {
+				row, sum = append(row, neighbour{b, both}), sum+both
+			}
+		}
+		slices.SortFunc(row, moreFrequent)
+		for k, b := range row[:min(len(row), p.kept)] {
+			neighbours[a*p.kept+k] = float32(b.item)
+			shares[a*p.kept+k] = float32(float64(b.count) / float64(sum))
+		}
+	}
+}
+
+type neighbour struct {
+	item  int
+	count int64
+}
+
+func moreFrequent(a, b neighbour) int { return cmp.Or(cmp.Compare(b.count, a.count), a.item-b.item) }

@@ -1,0 +1,56 @@
+package families
+
+import (
+	"fmt"
+
+	"choir.example/internal/seam/family"
+	"choir.example/internal/seam/parts"
+	"choir.example/model/internal/data"
+	"choir.example/model/internal/flat"
+	"choir.example/model/internal/nn"
+	"choir.example/model/internal/onnx"
+)
+
+// network is the family of neural networks. Every round learns by gradients.
+type network struct{ net *nn.Network }
+
+var networkPart = parts.Part{Role: parts.Family, Key: "architecture", Name: "a neural network",
+	Offers: parts.Gradients | parts.Deltas | parts.Native | parts.Compression |
+		parts.ExampleGradients, Instead: "use architecture external"}
+
+func compileNetwork(s nn.Spec) (*Compiled, error) {
+	net, err := s.Compile()
+	if err != nil {
+		return nil, err
+	}
+	c := &Compiled{Family: network{net}, Output: net.OutputShape(), Tensors: net.Tensors(),
+		Layers: net.Layers(), Net: net}
+	c.Trained = c
+	return c, nil
+}
+
+// withLayers takes from a family's offers what the layers of a network rule out.
+func withLayers(p parts.Part, net *nn.Network) parts.Part {
+	if l := net.Unclippable(); l != nil && p.Has(parts.ExampleGradients) {
+		p.Offers &^= parts.ExampleGradients
+		p.Name = fmt.Sprintf("layer %s of kind %s", l.Name, l.Kind)
+		p.Instead = "use dense, conv, embedding, embedding-bag and layers without parameters"
+	}
+	return p
+}
+
+func (n network) Init(params []float32, seed uint64) { n.net.Init(params, seed) }
+func (network) Tally(_, _ uint64) family.Tally       { return nil }
+func (n network) checkTables(s *data.Schema) error   { return n.net.CheckTables(s) }
+
+func (n network) Predictor(params []float32) family.Predictor {
+	return nn.NewPredictor(n.net, params)
+}
+
+func (n network) int8Predictor(tensors []flat.Int8Tensor) family.Predictor {
+	return nn.NewInt8Predictor(n.net, tensors)
+}
+
+func (n network) onnx(g *onnx.Graph, weights []onnx.Weight, input onnx.Value) onnx.Value {
+	return n.net.ONNX(g, weights, input)
+}

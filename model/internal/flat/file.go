@@ -1,0 +1,197 @@
+package flat
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"choir.example/model/internal/safetensors"
+	"choir.example/model/kernel"
+)
+
+// A file holds a network's tensors either as float32, or with int8 weights. In the second case each
+// weight tensor comes with a tensor of scales, and with a mask if it is sparse, and all others stay
+// float32. Weight tensors have their outputs first, as in other programs.
+
+// FileTensors returns the tensors of a file that holds params, or quantised if it is not nil.
+func (l Layout) FileTensors(params []float32, quantised []Int8Tensor) []safetensors.Tensor {
+	var ts []safetensors.Tensor
+	for i, t := range l {
+		switch {
+		case quantised == nil:
+			ts = append(ts, stored(t.Name, "F32", FileShape(t), safetensors.PackFloats(ToFile(t, params))))
+		case t.scales() > 0:
+			ts = append(ts, quantised[i].inFile(t)...)
+		default:
+			ts = append(ts, stored(t.Name, "F32", FileShape(t), safetensors.PackFloats(quantised[i].Floats)))
+		}
+	}
+	return ts
+}
+
+// inFile returns the tensors of a file that hold the int8 weights and scales of t.
+func (q Int8Tensor) inFile(t Tensor) []safetensors.Tensor {
+	scales := stored(t.besideName("scale"), "F32", []int{t.scales()}, safetensors.PackFloats(q.Scales))
+	if q.Sparse {
+		if kept, mask := PackSparse(q.Weights); sparser(len(kept), t.Len()) {
+			return []safetensors.Tensor{scales, stored(t.Name, "I8", []int{len(kept)}, kept),
+				stored(t.besideName("mask"), "U8", []int{len(mask)}, mask)}
+		}
+	}
+	return []safetensors.Tensor{scales, stored(t.Name, "I8", FileShape(t), safetensors.PackInt8(q.Weights))}
+}
+
+// FromFile reads the network's parameters from a file, floats or quantised ones. The file must hold
+// exactly these tensors.
+func (l Layout) FromFile(
+	file map[string]safetensors.Tensor,
+) (params []float32, quantised []Int8Tensor, err error) {
+	i := slices.IndexFunc(l, func(t Tensor) bool { return t.scales() > 0 })
+	int8 := i >= 0 && file[l[i].Name].DType == "I8"
+	want := len(l)
+	for _, t := range l {
+		if int8 && t.scales() > 0 {
+			want++
+			if t.isSparse(file) {
+				want++
+			}
+		}
+	}
+	if len(file) != want {
+		return nil, nil, fmt.Errorf("%d tensors, want %d", len(file), want)
+	}
+	// If all tensors are there, a mask is the least of it: the memory allocated for them is at most
+	// eight times as long as the file.
+	for _, t := range l {
+		if err := t.checkFile(file, int8 && t.scales() > 0); err != nil {
+			return nil, nil, err
+		}
+	}
+	if int8 {
+		quantised, err = int8FromFile(l, file)
+		if err == nil {
+			err = l.CheckInt8(quantised)
+		}
+		return nil, quantised, err
+	}
+	params = make([]float32, l.Size())
+	for _, t := range l {
+		if err := t.FromFile(params, file[t.Name].Body); err != nil {
+			return nil, nil, fmt.Errorf("%s: %w", t.Name, err)
+		}
+	}
+	return params, nil, nil
+}
+
+// isSparse reports whether the file holds the tensor without its zeros.
+func (t Tensor) isSparse(file map[string]safetensors.Tensor) bool {
+	_, ok := file[t.besideName("mask")]
+	return ok
+}
+
+// checkFile returns an error unless the file holds the tensor in its type and shape.
+func (t Tensor) checkFile(file map[string]safetensors.Tensor, int8 bool) error {
+	dtype, shape := "F32", FileShape(t)
+	if int8 {
+		dtype = "I8"
+	}
+	if int8 && t.isSparse(file) {
+		if _, err := safetensors.Take(file, t.besideName("mask"), "U8", maskLen(t.Len())); err != nil {
+			return err
+		}
+		shape = []int{len(file[t.Name].Body)}
+	}
+	_, err := safetensors.Take(file, t.Name, dtype, shape...)
+	return err
+}
+
+func int8FromFile(ts []Tensor, file map[string]safetensors.Tensor) ([]Int8Tensor, error) {
+	out := make([]Int8Tensor, len(ts))
+	for i, t := range ts {
+		q, floats, body := &out[i], t.Len(), file[t.Name].Body
+		scales := t.scales()
+		if scales > 0 {
+			var err error
+			if body, err = safetensors.Take(file, t.besideName("scale"), "F32", scales); err != nil {
+				return nil, err
+			}
+			if err = q.readWeights(t, file); err != nil {
+				return nil, fmt.Errorf("%s: %w", t.Name, err)
+			}
+			floats = scales
+		}
+		values := make([]float32, floats)
+		if err := unpackFinite(values, body); err != nil {
+			return nil, fmt.Errorf("%s: %w", t.Name, err)
+		}
+		if scales > 0 {
+			q.Scales = values
+		} else {
+			q.Floats = values
+		}
+	}
+	return out, nil
+}
+
+// readWeights reads the int8 weights of t.
+func (q *Int8Tensor) readWeights(t Tensor, file map[string]safetensors.Tensor) (err error) {
+	body := file[t.Name].Body
+	if q.Sparse = t.isSparse(file); !q.Sparse {
+		q.Weights = safetensors.UnpackInt8(body)
+		return nil
+	}
+	q.Weights, err = unpackSparse(body, file[t.besideName("mask")].Body, t.Len())
+	return err
+}
+
+// FileShape is the tensor's shape in files.
+func FileShape(t Tensor) []int {
+	if !t.Weight {
+		return t.Shape
+	}
+	return append([]int{t.Outputs()}, t.Shape[:len(t.Shape)-1]...)
+}
+
+// besideName is the name of a tensor that belongs to int8 weights: their scale or their mask.
+func (t Tensor) besideName(role string) string {
+	at := strings.LastIndex(t.Name, "weight")
+	return t.Name[:at] + role + t.Name[at+len("weight"):]
+}
+
+// ToFile copies the tensor from the flat parameters, in the order of files.
+func ToFile(t Tensor, params []float32) []float32 {
+	body := params[t.Offset : t.Offset+t.Len()]
+	if !t.Weight {
+		return slices.Clone(body)
+	}
+	return transposed(body, t.Len()/t.Outputs(), t.Outputs())
+}
+
+// FromFile reads the tensor into the flat parameters.
+func (t Tensor) FromFile(params []float32, file []byte) error {
+	body := params[t.Offset : t.Offset+t.Len()]
+	if err := unpackFinite(body, file); err != nil || !t.Weight {
+		return err
+	}
+	copy(body, transposed(body, t.Outputs(), t.Len()/t.Outputs()))
+	return nil
+}
+
+// transposed returns a copy of a matrix of rows × columns as columns × rows.
+func transposed(x []float32, rows, columns int) []float32 {
+	y := make([]float32, len(x))
+	kernel.Transpose(kernel.Matrix{Data: y, Stride: rows}, kernel.Matrix{Data: x, Stride: columns},
+		rows, columns)
+	return y
+}
+
+func unpackFinite(dst []float32, body []byte) error {
+	if safetensors.UnpackFloats(dst, body); !Finite(dst) {
+		return ErrNaN
+	}
+	return nil
+}
+
+func stored(name, dtype string, shape []int, body []byte) safetensors.Tensor {
+	return safetensors.Tensor{Name: name, DType: dtype, Shape: shape, Body: body}
+}

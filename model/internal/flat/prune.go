@@ -1,0 +1,42 @@
+package flat
+
+import "slices"
+
+// Prune sets the share of weights with the smallest magnitudes to 0. Among equal ones, the first
+// go.
+func (l Layout) Prune(params []float32, share float64) {
+	var sizes []float32
+	for _, w := range l.weights(params) {
+		for _, v := range w {
+			sizes = append(sizes, max(v, -v))
+		}
+	}
+	left := int(share * float64(len(sizes)))
+	if left == 0 {
+		return
+	}
+	slices.Sort(sizes)
+	last := sizes[left-1] // the largest magnitude that goes
+	smaller, _ := slices.BinarySearch(sizes, last)
+	equal := left - smaller
+	for _, w := range l.weights(params) {
+		for i, v := range w {
+			switch size := max(v, -v); {
+			case size < last:
+				w[i] = 0
+			case size == last && equal > 0:
+				w[i], equal = 0, equal-1
+			}
+		}
+	}
+}
+
+// weights returns the parts of the parameters that become int8.
+func (l Layout) weights(params []float32) (parts [][]float32) {
+	for _, t := range l {
+		if t.scales() > 0 {
+			parts = append(parts, params[t.Offset:][:t.Len()])
+		}
+	}
+	return parts
+}

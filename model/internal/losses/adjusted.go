@@ -1,0 +1,45 @@
+package losses
+
+import (
+	"math"
+
+	"choir.example/model/kernel"
+)
+
+// adjusted is softmax with the logarithm of each class's share of the examples added to its logit.
+// The logits themselves then do not learn how frequent a class is, so that nodes with different
+// labels learn the same ones (Menon et al. 2021, "Long-Tail Learning via Logit Adjustment"; for
+// nodes Zhang et al. 2022, "Federated Learning with Label Distribution Skew via Logits
+// Calibration"). A class without examples is left out of the softmax and keeps its logits.
+type adjusted struct {
+	Softmax
+	shift []float32 // of each class
+}
+
+// absent is the shift of a class without examples. Its probability rounds to 0.
+const absent = -1e9
+
+// Adjust returns the loss for examples with the targets y.
+func (l Softmax) Adjust(y []float32) Loss {
+	counts := make([]int, l.classes)
+	for _, class := range y {
+		counts[int(class)]++
+	}
+	a := adjusted{l, make([]float32, l.classes)}
+	for class, n := range counts {
+		a.shift[class] = absent
+		if n > 0 {
+			a.shift[class] = float32(math.Log(float64(n) / float64(len(y))))
+		}
+	}
+	return a
+}
+
+func (l adjusted) Gradient(n int, out, y, dout []float32) float64 {
+	rows, classes := n*l.positions, len(l.shift)
+	for i := range rows {
+		row := i * classes
+		kernel.Add(dout[row:][:classes], out[row:][:classes], l.shift)
+	}
+	return kernel.SoftmaxCrossEntropy(dout, y, rows, classes, 1/float32(rows)) / float64(rows)
+}

@@ -1,0 +1,61 @@
+package losses
+
+import (
+	"fmt"
+	"math"
+
+	"choir.example/model/internal/flat"
+)
+
+// ranking is the common part of losses that rank items: at every position the first output is the
+// score of the chosen item, and the others are scores of randomly drawn items. There are no
+// targets.
+type ranking struct{ positions, scores int }
+
+func newRanking(shape []int) (ranking, error) {
+	last := len(shape) - 1
+	if shape[last] < 2 {
+		return ranking{}, fmt.Errorf("%d output, want the score of the chosen item and of one or more others", shape[last])
+	}
+	return ranking{flat.Values(shape[:last]), shape[last]}, nil
+}
+
+func (ranking) Targets() int         { return 0 }
+func (ranking) Accepts(float32) bool { return false }
+func (ranking) Wants() string        { return "none" }
+
+// bpr is Bayesian personalised ranking (Rendle et al. 2009, §4.2): -log σ(chosen - other), here the
+// mean over several others. Its regularisation is the optimiser's weight decay.
+type bpr struct{ ranking }
+
+func newBPR(shape []int) (Loss, error) {
+	r, err := newRanking(shape)
+	return bpr{r}, err
+}
+
+func (l bpr) Gradient(n int, out, _, dout []float32) float64 {
+	pairs := n * l.positions * (l.scores - 1)
+	sum, scale := 0.0, 1/float32(pairs)
+	for at := 0; at < len(out); at += l.scores {
+		z, d := out[at:at+l.scores], dout[at:at+l.scores]
+		d[0] = 0
+		for i := 1; i < len(z); i++ {
+			wrong, cost := logisticLoss(float64(z[i]) - float64(z[0]))
+			sum += cost
+			d[i] = float32(wrong) * scale
+			d[0] -= d[i]
+		}
+	}
+	return sum / float64(pairs)
+}
+
+// logisticLoss returns log(1+e^z) and its derivative, a probability. It cannot overflow, as e =
+// e^-|z| is at most 1.
+func logisticLoss(z float64) (p, cost float64) {
+	e := math.Exp(-math.Abs(z))
+	p = 1 / (1 + e)
+	if z < 0 {
+		p = e / (1 + e)
+	}
+	return p, max(z, 0) + math.Log1p(e)
+}

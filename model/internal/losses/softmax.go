@@ -1,0 +1,31 @@
+package losses
+
+import (
+	"fmt"
+
+	"choir.example/model/internal/flat"
+	"choir.example/model/kernel"
+)
+
+// Softmax is the cross entropy of one class among many, at every position. A target is the index of
+// a class.
+type Softmax struct {
+	classes
+	positions int
+}
+
+func newSoftmax(shape []int) (Loss, error) {
+	last := len(shape) - 1
+	if shape[last] < 2 {
+		return nil, fmt.Errorf("%d output, want at least two classes", shape[last])
+	}
+	return Softmax{classes(shape[last]), flat.Values(shape[:last])}, nil
+}
+
+func (l Softmax) Targets() int { return l.positions }
+
+func (l Softmax) Gradient(n int, out, y, dout []float32) float64 {
+	copy(dout, out)
+	rows := n * l.positions
+	return kernel.SoftmaxCrossEntropy(dout, y, rows, int(l.classes), 1/float32(rows)) / float64(rows)
+}

@@ -1,0 +1,53 @@
+package nn
+
+import (
+	"fmt"
+	"slices"
+
+	"choir.example/model/internal/flat"
+	"choir.example/model/kernel"
+)
+
+// add is the sum of its inputs: a residual connection (He et al. 2016, §3.2).
+type add struct {
+	stateless
+	shape  []int
+	inputs int
+}
+
+func newAdd(_ LayerSpec, in [][]int) (layer, error) {
+	for _, shape := range in[1:] {
+		if !slices.Equal(shape, in[0]) {
+			return nil, fmt.Errorf("its inputs have the shapes %v and %v, want equal ones", in[0], shape)
+		}
+	}
+	return add{shape: in[0], inputs: len(in)}, nil
+}
+
+func (a add) output() []int { return a.shape }
+func (a add) flops() int64  { return int64(flat.Values(a.shape)) * int64(a.inputs-1) }
+
+func (a add) forward(p *pass) {
+	size := p.n * flat.Values(a.shape)
+	kernel.Add(p.out[:size], p.in[0][:size], p.in[1][:size])
+	for _, in := range p.in[2:] {
+		kernel.Add(p.out[:size], p.out[:size], in[:size])
+	}
+}
+
+func (a add) backward(p *pass) {
+	for i := range p.din {
+		p.give(i, p.dout[:p.n*flat.Values(a.shape)])
+	}
+}
+
+// giveInput passes the whole gradient of input i on.
+func (p *pass) give(i int, gradient []float32) {
+	switch din := p.din[i]; {
+	case din == nil:
+	case p.add[i]:
+		kernel.Add(din[:len(gradient)], din[:len(gradient)], gradient)
+	default:
+		copy(din, gradient)
+	}
+}

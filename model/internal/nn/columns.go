@@ -1,0 +1,106 @@
+package nn
+
+import (
+	"fmt"
+	"slices"
+
+	"choir.example/internal/leaf/setting"
+	"choir.example/model/internal/data"
+)
+
+// CheckNamed returns an error if a named architecture cannot read the schema's columns.
+func CheckNamed(name string, s *data.Schema) error {
+	named, ok := architectures[name]
+	if !ok || named.reads(s) {
+		return nil // Spec reports an unknown name, and CheckColumns of a Network what layers cannot read
+	}
+	ids, plain := s.IDColumn()
+	unread := max(ids, 0)
+	if len(named.ids) > 0 && plain >= 0 {
+		unread = plain
+	}
+	return setting.Errorf("architecture.name", " is %s, which does not read column %s of kind %s; %s",
+		name, s.Columns[unread].Name, s.Columns[unread].Kind, readerOf(s))
+}
+
+// reads reports whether the architecture reads all columns: only plain ones, or as many of ids and
+// texts as it has tables.
+func (a architecture) reads(s *data.Schema) bool {
+	ids, plain := s.IDColumn()
+	if len(a.ids) == 0 {
+		return ids < 0
+	}
+	return plain < 0 && len(a.ids) == len(s.Tables())
+}
+
+// readerOf says which architecture reads a schema's columns, or what to leave out.
+func readerOf(s *data.Schema) string {
+	ids, _ := s.IDColumn()
+	for _, name := range []string{"mlp", "next-item", "text", "recommend-mlp"} {
+		if name == "next-item" && s.Columns[max(ids, 0)].Kind != data.Sequence {
+			continue // it reads a history
+		}
+		if architectures[name].reads(s) {
+			return "want " + name
+		}
+	}
+	return "none reads all of them: keep the plain columns, or one of ids or texts, and list the others in the schema's ignore"
+}
+
+// CheckColumns returns an error if the network does not read the schema's columns as what they are:
+// ids by embeddings with a row for each, and everything else as numbers.
+func (n *Network) CheckColumns(s *data.Schema) error {
+	if err := n.CheckTables(s); err != nil {
+		return err
+	}
+	ids, _ := s.IDColumn()
+	for i := range n.nodes {
+		at := &n.nodes[i]
+		numbers := at.table == nil && at.root >= 0 &&
+			slices.ContainsFunc(at.from, func(from int) bool { return n.root(from) < 0 })
+		if numbers && ids >= 0 {
+			return fmt.Errorf("layer %s reads column %s as numbers, which are ids; want an embedding",
+				at.name,
+				s.Columns[ids].Name)
+		}
+	}
+	return nil
+}
+
+// CheckTables returns an error if an embedding has no row for an id that the schema allows, or if
+// it reads a column without ids.
+func (n *Network) CheckTables(s *data.Schema) (err error) {
+	columns := s.FeatureColumns()
+	for i := range n.nodes {
+		l := n.nodes[i].table
+		if l == nil {
+			continue
+		}
+		l.reads(func(column, rows int) {
+			c := columns[column]
+			switch greatest, ids := greatestID(&c); {
+			case err != nil:
+			case !ids:
+				err = fmt.Errorf("layer %s reads column %s, which is %s and holds no ids",
+					n.nodes[i].name, c.Name, c.Kind)
+			case greatest >= rows:
+				err = fmt.Errorf("layer %s has %d rows for column %s, want %d",
+					n.nodes[i].name, rows, c.Name, greatest+1)
+			}
+		})
+	}
+	return err
+}
+
+// greatestID is the largest id among a column's features; ok is false if these are not ids.
+func greatestID(c *data.Column) (greatest int, ok bool) {
+	switch c.Kind {
+	case data.ID, data.Sequence:
+		return int(c.Max), true
+	case data.Text:
+		return c.Buckets, true
+	case data.Category, data.Boolean:
+		return 1, true
+	}
+	return 0, false
+}

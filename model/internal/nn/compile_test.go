@@ -1,0 +1,110 @@
+package nn
+
+import (
+	"math"
+	"math/rand/v2"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"choir.example/model/internal/flat"
+	"choir.example/model/internal/safetensors"
+)
+
+// TestSizesOfArchitectures checks the number of parameters against the paper of each architecture
+// or the package's documentation, and that the architecture accepts other shapes.
+func TestSizesOfArchitectures(t *testing.T) {
+	for name, want := range map[string]int{
+		"linear": 17, "logistic": 17, "svm": 17, "mlp": 199_210, "cnn": 1_663_370, "mobile": 37_610,
+		"shuffle": 26_890,
+	} {
+		s, err := Named(name, nil, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if n := compile(t, s); n.Size() != want {
+			t.Errorf("%s has %d parameters, want %d", name, n.Size(), want)
+		}
+		if s, err = Named(name, []int{32, 32, 3}, 7); err != nil {
+			t.Fatal(err)
+		}
+		if n := compile(t, s); n.Outputs() != 7 || !reflect.DeepEqual(n.Spec().Input, []int{32, 32, 3}) {
+			t.Errorf("%s of another shape: %v gives %d outputs", name, n.Spec().Input, n.Outputs())
+		}
+	}
+	for want, s := range map[string]struct {
+		name    string
+		input   []int
+		outputs int
+	}{
+		`architecture "resnet", want one of cnn, `:              {"resnet", nil, 0},
+		"cnn: input of 1 axes, want 3":                          {"cnn", []int{784}, 0},
+		"mlp: -1 outputs, want 1 to 2^17":                       {"mlp", nil, -1},
+		"cnn: model: layer maxpool4: kernel 2 is larger than":   {"cnn", []int{2, 2, 1}, 0},
+		"mlp: model: input: shape [0], want axes of 1 to 2^17 ": {"mlp", []int{0}, 0},
+	} {
+		if _, err := Named(s.name, s.input, s.outputs); err == nil ||
+			!strings.HasPrefix(err.Error(), want) {
+			t.Errorf("error %v, want %q", err, want)
+		}
+	}
+}
+
+// FuzzSpec checks that any architecture from a file is either refused or can compute. Nothing
+// panics, and no layer leaves a parameter or a value unset.
+func FuzzSpec(f *testing.F) {
+	for _, seed := range []string{
+		`{"input":[5,4,4],"layers":[{"kind":"conv","filters":4,"kernel":3,"stride":2,"padding":2,"groups":2},{"kind":"groupnorm","groups":2},{"kind":"flatten"},{"kind":"dense","units":3}],"loss":"softmax"}`,
+		`{"input":[5,4,4],"layers":[{"kind":"conv","filters":4,"kernel":2,"groups":4,"activation":"relu"},{"kind":"maxpool","kernel":2},{"kind":"globalpool"},{"kind":"dense","units":2}],"loss":"hinge"}`,
+		`{"input":[3],"layers":[{"name":"a","kind":"dense","units":3},{"kind":"add","from":["a","input"]},{"kind":"dropout","rate":0.5},{"kind":"layernorm"},{"kind":"dense","units":1}],"loss":"logistic"}`,
+		`{"input":[6,2],"layers":[{"name":"a","kind":"shuffle","groups":2},{"kind":"concat","from":["a","input"]},{"kind":"activation","activation":"tanh"},{"kind":"avgpool","kernel":2},{"kind":"dense","units":1}],"loss":"squared"}`,
+		`{"input":[4,2],"layers":[{"kind":"embedding","rows":[5,3],"dim":2},{"kind":"lstm","units":3,"depth":2,"sequence":true},{"kind":"gru","units":2},{"kind":"dense","units":3}],"loss":"bpr"}`,
+		`{"input":[4],"layers":[{"name":"a","kind":"embedding","rows":[5],"dim":3,"columns":[2]},{"name":"b","kind":"embedding","from":["input"],"rows":[5],"dim":3,"columns":[3,0]},{"kind":"factorisation","from":["a","b"]}],"loss":"sampled-softmax"}`,
+		`{"input":[4],"layers":[{"kind":"embedding-bag","rows":[5],"dim":3,"pool":"sum"},{"kind":"rnn","units":3},{"kind":"dense","units":2}],"loss":"softmax"}`,
+	} {
+		f.Add([]byte(seed))
+	}
+	f.Fuzz(func(t *testing.T, b []byte) {
+		var s Spec
+		if safetensors.StrictJSON(b, &s) != nil {
+			return
+		}
+		n, err := s.Compile()
+		if err != nil || flops(n) > 1e6 || n.Size() > 1e5 || n.widest() > 1e5 || n.work(2) > 1e6 {
+			return
+		}
+		const examples = 3
+		trainer, err := NewTrainer(n, 2)
+		if err != nil {
+			t.Fatal(err)
+		}
+		params, x := n.Initial(1), random(rand.New(rand.NewPCG(1, 1)), examples*n.Inputs(), 1)
+		if slices.ContainsFunc(n.nodes, func(at node) bool { return at.table != nil }) {
+			clear(x) // id 0 exists in every table
+		}
+		_, err = trainer.Train(t.Context(), params, x, make([]float32, examples*n.Targets()),
+			TrainConfig{Epochs: 1, Rate: 1e-3, Clip: 1})
+		if err != nil {
+			t.Fatalf("%s: %v", b, err)
+		}
+		out := slices.Repeat([]float32{float32(math.NaN())}, examples*n.Outputs())
+		if NewPredictor(n, params).Predict(x, out); !flat.Finite(out) {
+			t.Fatalf("%s answers %v", b, out)
+		}
+		tensors, err := n.Tensors().Quantise(params)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if NewInt8Predictor(n, tensors).Predict(x, out); !flat.Finite(out) {
+			t.Fatalf("%s answers %v in int8", b, out)
+		}
+	})
+}
+
+func flops(n *Network) (sum int64) {
+	for _, l := range n.Layers() {
+		sum += l.FLOPs
+	}
+	return sum
+}

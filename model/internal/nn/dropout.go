@@ -1,0 +1,50 @@
+package nn
+
+import (
+	"choir.example/internal/leaf/setting"
+	"choir.example/model/internal/flat"
+	"choir.example/model/kernel"
+)
+
+// dropout sets a random share of its values to zero while training, and scales up the others so
+// that the mean stays the same (Srivastava et al. 2014, §10). For predictions it does nothing.
+type dropout struct {
+	stateless
+	shape []int
+	rate  float64
+}
+
+func newDropout(l LayerSpec, in [][]int) (layer, error) {
+	if !(l.Rate > 0 && l.Rate < 1) {
+		return nil, setting.Errorf("rate", " %v, want above 0 and below 1", l.Rate)
+	}
+	return dropout{shape: in[0], rate: l.Rate}, nil
+}
+
+func (d dropout) output() []int         { return d.shape }
+func (d dropout) flops() int64          { return int64(flat.Values(d.shape)) }
+func (d dropout) scratch(batch int) int { return batch * flat.Values(d.shape) }
+
+func (d dropout) forward(p *pass) {
+	size := p.n * flat.Values(d.shape)
+	if !p.train {
+		copy(p.out[:size], p.in[0])
+		return
+	}
+	mask, kept := p.scratch[:size], float32(1/(1-d.rate))
+	for i := range mask {
+		mask[i] = 0
+		if p.rng.Float64() >= d.rate {
+			mask[i] = kept
+		}
+	}
+	kernel.Multiply(p.out[:size], p.in[0][:size], mask)
+}
+
+func (d dropout) backward(p *pass) {
+	size := p.n * flat.Values(d.shape)
+	if p.train {
+		kernel.Multiply(p.dout[:size], p.dout[:size], p.scratch[:size])
+	}
+	p.give(0, p.dout[:size])
+}

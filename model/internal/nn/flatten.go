@@ -1,0 +1,18 @@
+package nn
+
+import "choir.example/model/internal/flat"
+
+// view gives the same values another shape. It computes nothing and shares its input's memory.
+type view struct {
+	stateless
+	shape []int
+}
+
+func newFlatten(_ LayerSpec, in [][]int) (layer, error) {
+	return view{shape: []int{flat.Values(in[0])}}, nil
+}
+
+func (v view) output() []int  { return v.shape }
+func (v view) flops() int64   { return 0 }
+func (v view) forward(*pass)  {}
+func (v view) backward(*pass) {}

@@ -1,0 +1,230 @@
+package nn
+
+import (
+	"errors"
+	"slices"
+
+	"choir.example/model/internal/flat"
+	"choir.example/model/kernel"
+)
+
+// clipper sums clipped gradients. It takes a chunk of examples forward and backward once, and keeps
+// each layer's inputs and deltas: the gradients with respect to its outputs before the activation.
+// Norms and the sum both follow from these.
+//
+// Not a bit of an example's deltas depends on its neighbours or its place in the chunk. At the kink
+// of a ReLU, a last bit would decide about the whole gradient.
+type clipper struct {
+	chunk  *Trainer       // holds the buffers of a chunk
+	layers []clippedLayer // one for each node that owns its output
+	clip   float64
+	units  int    // number of units in the training
+	seen   rowSet // for distinct
+
+	rows   []int32   // examples that wait for the next chunk
+	ends   []int     // where each unit ends in rows
+	failed []bool    // for each example of the chunk: whether its loss is not finite
+	unit   []float32 // gradient of one unit; zero outside of formed
+	formed []flat.Range
+	total  []float64 // sum over the units that have left the float32 sum
+}
+
+// carryEvery is the number of units after which their sum moves to float64. Rounding errors would
+// otherwise grow faster than the sample.
+const carryEvery = 5 * kernel.MaxEvenRows
+
+func newClipper(n *Network) *clipper {
+	rows := kernel.MaxEvenRows
+	if n.CheckBatch(rows) != nil {
+		rows = 1
+	}
+	c := &clipper{chunk: allocateTrainer(n, rows), failed: make([]bool, rows),
+		unit: make([]float32, n.size), total: make([]float64, n.size)}
+	for i := range n.nodes {
+		if n.nodes[i].root == i {
+			c.layers = append(c.layers, newClippedLayer(&n.nodes[i], &c.chunk.passes[i]))
+		}
+	}
+	return c
+}
+
+// begin prepares a training.
+func (c *clipper) begin(params []float32, examples int, p *Private) error {
+	if c.clip, c.units = p.Clip, examples; p.Units != nil {
+		c.units = len(p.Units)
+	}
+	if !c.distinct(examples, p.Units...) {
+		return errors.New("an example of a unit occurs twice, or does not exist")
+	}
+	for i := range c.layers {
+		c.layers[i].all.params = c.layers[i].of(params)
+	}
+	return nil
+}
+
+// distinct reports whether the lists hold only numbers below n, and none twice.
+func (c *clipper) distinct(n int, lists ...[]int32) bool {
+	if len(c.seen.mark) < n {
+		c.seen.mark = make([]uint32, n)
+	}
+	c.seen.clear()
+	for _, list := range lists {
+		for _, i := range list {
+			if i < 0 || int(i) >= n || !c.seen.add(int(i)) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// sum writes the sum of the sample's clipped gradients. units is Private.Units.
+func (c *clipper) sum(sum, x, y []float32, sample []int32, units [][]int32) {
+	for i := range c.layers {
+		c.layers[i].transpose()
+	}
+	clear(sum)
+	if len(sample) <= carryEvery {
+		c.add(sum, x, y, sample, units)
+		return
+	}
+	total := c.total[:len(sum)]
+	clear(total)
+	for part := range slices.Chunk(sample, carryEvery) {
+		c.add(sum, x, y, part, units)
+		for i, v := range sum {
+			total[i] += float64(v)
+		}
+		clear(sum)
+	}
+	for i, v := range total {
+		sum[i] = float32(v)
+	}
+}
+
+// add packs whole units into chunks, and adds their clipped gradients.
+func (c *clipper) add(sum, x, y []float32, sample []int32, units [][]int32) {
+	for i, u := range sample {
+		rows := sample[i : i+1]
+		if units != nil {
+			rows = units[u]
+		}
+		switch {
+		case len(rows) == 0 || !c.usable(x, y, rows):
+		case len(rows) > c.chunk.batch:
+			c.addLarge(sum, x, y, rows)
+		default:
+			if len(c.rows)+len(rows) > c.chunk.batch {
+				c.addWaiting(sum, x, y)
+			}
+			c.rows = append(c.rows, rows...)
+			c.ends = append(c.ends, len(c.rows))
+		}
+	}
+	c.addWaiting(sum, x, y)
+}
+
+// usable reports whether the examples have finite inputs, and valid ids and targets.
+func (c *clipper) usable(x, y []float32, rows []int32) bool {
+	n := c.chunk.network
+	w, k := n.Inputs(), n.Targets()
+	for _, r := range rows {
+		in := x[int(r)*w:][:w]
+		if at, _ := n.BadID(in); at >= 0 || !flat.Finite(in) {
+			return false
+		}
+		for _, v := range y[int(r)*k:][:k] {
+			if !n.loss.Accepts(v) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// addWaiting adds the units that wait for a chunk.
+func (c *clipper) addWaiting(sum, x, y []float32) {
+	c.propagate(c.chunk.load(x, y, c.rows))
+	from := 0
+	for _, to := range c.ends {
+		if !slices.Contains(c.failed[from:to], true) {
+			c.addUnit(sum, from, to)
+		}
+		from = to
+	}
+	for i := range c.layers {
+		c.layers[i].addScaled(sum)
+	}
+	c.rows, c.ends = c.rows[:0], c.ends[:0]
+}
+
+// addUnit adds the unit that has the given examples of the chunk.
+func (c *clipper) addUnit(sum []float32, from, to int) {
+	squares := 0.0
+	for i := range c.layers {
+		l := &c.layers[i]
+		var ghost float64
+		if ghost, l.ghost = l.ghostNorm(from, to); !l.ghost {
+			l.addGradient(c.unit, from, to)
+		}
+		squares += ghost
+	}
+	factor := c.addFormed(sum, squares, true)
+	for i := range c.layers {
+		if l := &c.layers[i]; l.ghost && factor > 0 {
+			l.scale(sum, from, to, factor)
+		}
+	}
+}
+
+// addLarge adds a unit that needs several chunks.
+func (c *clipper) addLarge(sum, x, y []float32, rows []int32) {
+	ok := true
+	for part := range slices.Chunk(rows, c.chunk.batch) {
+		c.propagate(c.chunk.load(x, y, part))
+		ok = ok && !slices.Contains(c.failed[:len(part)], true)
+		for i := range c.layers {
+			c.layers[i].ghost = false
+			c.layers[i].addGradient(c.unit, 0, len(part))
+		}
+	}
+	c.addFormed(sum, 0, ok)
+}
+
+// addFormed clips the gradient in c.unit, adds it if ok, and clears it. squares is the squared norm
+// of the unit's gradient in the ghost layers, which must be scaled by the same factor.
+func (c *clipper) addFormed(sum []float32, squares float64, ok bool) (factor float32) {
+	c.formed = c.formed[:0]
+	for i := range c.layers {
+		c.formed = c.layers[i].takeFormed(c.formed)
+	}
+	for _, r := range c.formed {
+		squares += squaredNorm(c.unit[r.From:r.To])
+	}
+	if factor = clipFactor(squares, c.clip); ok && factor > 0 {
+		for _, r := range c.formed {
+			kernel.Axpy(sum[r.From:r.To], factor, c.unit[r.From:r.To])
+		}
+	}
+	zero(c.unit, c.formed)
+	return factor
+}
+
+// propagate leaves in every layer the deltas of n loaded examples, each for its own loss.
+func (c *clipper) propagate(n int) {
+	t := c.chunk
+	padded := min(t.batch, (n+kernel.EvenRows-1)/kernel.EvenRows*kernel.EvenRows)
+	for i := range c.layers {
+		c.layers[i].outputs(n, padded)
+	}
+	top, w, k := &t.passes[len(t.passes)-1], t.network.Outputs(), t.network.Targets()
+	for i := range n {
+		loss := t.loss.Gradient(1, top.out[i*w:][:w], t.y[i*k:][:k], top.dout[i*w:][:w])
+		c.failed[i] = loss-loss != 0
+	}
+	for i := len(c.layers) - 1; i >= 0; i-- {
+		if c.layers[i].learns {
+			c.layers[i].deltas(n, padded)
+		}
+	}
+}

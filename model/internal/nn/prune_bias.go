@@ -1,0 +1,85 @@
+package nn
+
+import "choir.example/model/kernel"
+
+// biased is a layer that adds a bias to each output and then activates it. The biases are its last
+// parameters, one for each index of the output's last axis.
+type biased interface {
+	// unactivated returns the layer without its activation.
+	unactivated() layer
+}
+
+func (d *dense) unactivated() layer {
+	l := *d
+	l.act = kernel.Identity
+	return &l
+}
+
+func (c *conv) unactivated() layer {
+	l := *c
+	l.act = kernel.Identity
+	return &l
+}
+
+func (d *depthwise) unactivated() layer {
+	l := *d
+	l.act = kernel.Identity
+	return &l
+}
+
+// CorrectBiases adds to the biases of pruned what the missing weights would add to an output, on
+// average over the examples x. The layers' inputs are those of the network with params.
+func (n *Network) CorrectBiases(params, pruned, x []float32) {
+	missing := make([]float32, len(params))
+	for i := range missing {
+		missing[i] = params[i] - pruned[i]
+	}
+	sums := make([][]float64, len(n.nodes))
+	for i := range n.nodes {
+		if _, ok := n.nodes[i].layer.(biased); ok {
+			shape := n.nodes[i].output()
+			sums[i] = make([]float64, shape[len(shape)-1])
+		}
+	}
+	n.walk(params, x, func(i int, p pass) {
+		if sums[i] != nil {
+			n.nodes[i].addOutputs(sums[i], p, missing)
+		}
+	})
+	examples := len(x) / n.Inputs()
+	for i, sum := range sums {
+		at := &n.nodes[i]
+		bias := at.of(pruned)[at.size()-len(sum):]
+		for j, s := range sum {
+			bias[j] += float32(s * float64(len(sum)) / float64(at.width*examples))
+		}
+	}
+}
+
+// walk calls see for each layer and batch of examples, before the layer computes its outputs.
+func (n *Network) walk(params, x []float32, see func(node int, p pass)) {
+	p := NewPredictor(n, params)
+	w := p.workspace()
+	for inputs := n.Inputs(); len(x) > 0; {
+		rows := min(len(x)/inputs, w.batch)
+		for _, in := range w.input {
+			*in = x[:rows*inputs]
+		}
+		for i := range n.nodes {
+			w.passes[i].n = rows
+			see(i, w.passes[i])
+			p.steps[i].forward(&w.passes[i])
+		}
+		x = x[rows*inputs:]
+	}
+}
+
+// addOutputs adds to sums what the layer's products with these parameters give, summed over the
+// batch and all axes but the last.
+func (at *node) addOutputs(sums []float64, p pass, params []float32) {
+	p.params, p.out = at.of(params), make([]float32, p.n*at.width)
+	at.layer.(biased).unactivated().forward(&p)
+	for i, v := range p.out {
+		sums[i%len(sums)] += float64(v)
+	}
+}

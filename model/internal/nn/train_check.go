@@ -1,0 +1,111 @@
+package nn
+
+import (
+	"errors"
+	"fmt"
+	"math"
+
+	"choir.example/model/internal/flat"
+)
+
+// Errors of training that callers may test for.
+var (
+	ErrTarget   = errors.New("target out of range")
+	ErrDiverged = errors.New("training diverged; lower the learning rate")
+)
+
+// DivergedError is a Trainer's ErrDiverged. It says where numbers stopped being finite.
+type DivergedError struct{ Where string }
+
+func (e *DivergedError) Error() string { return e.Where + ": " + ErrDiverged.Error() }
+func (e *DivergedError) Unwrap() error { return ErrDiverged }
+
+// check returns an error if the arguments do not fit the network. It does not look for values that
+// are not finite, which would take a tenth of a small training: explain does so if the loss is not
+// finite.
+func (t *Trainer) check(params, x, y []float32, cfg *TrainConfig) (examples int, err error) {
+	n := t.network
+	if examples, err = t.checkShapes(params, x, y); err != nil {
+		return 0, err
+	}
+	if examples == 0 {
+		return 0, flat.ErrEmpty
+	}
+	if err := cfg.Validate(); err != nil {
+		return 0, err
+	}
+	if cfg.LogitAdjustment {
+		if err := n.spec.CheckLogitAdjustment(); err != nil {
+			return 0, err
+		}
+	}
+	if cfg.Negatives > 0 {
+		if err := n.CheckNegatives(); err != nil {
+			return 0, err
+		}
+	}
+	for i, v := range y {
+		if !n.loss.Accepts(v) {
+			return 0, fmt.Errorf("example %d: target %v, want %s: %w",
+				i/n.Targets(), v, n.loss.Wants(), ErrTarget)
+		}
+	}
+	return examples, t.checkIDs(x)
+}
+
+// checkShapes returns the number of examples, or an error if a length does not fit the network.
+func (t *Trainer) checkShapes(params, x, y []float32) (examples int, err error) {
+	n := t.network
+	examples = len(x) / n.Inputs()
+	switch {
+	case len(params) != n.Size():
+		return 0, fmt.Errorf("%d parameters, want %d", len(params), n.Size())
+	case len(x) != examples*n.Inputs() || len(y) != examples*n.Targets():
+		return 0, fmt.Errorf("%d values and %d targets, want %d and %d an example",
+			len(x), len(y), n.Inputs(), n.Targets())
+	case examples > math.MaxInt32:
+		return 0, fmt.Errorf("%d examples, at most 2^31-1", examples)
+	}
+	return examples, nil
+}
+
+// explain returns the reason why training failed with err, or ended with parameters that are not
+// finite. Inputs that were not finite from the start come first. It returns nil if nothing is
+// wrong.
+func (t *Trainer) explain(err error, params, x []float32, done Training) error {
+	if err == nil && t.notFinite(params) < 0 {
+		return nil
+	}
+	if i := t.notFinite(t.before); i >= 0 {
+		return fmt.Errorf("%s is %v before the first step: %w",
+			t.network.Tensors().Parameter(i), t.before[i], flat.ErrNaN)
+	}
+	if i := flat.NotFinite(x); i >= 0 {
+		w := t.network.Inputs()
+		return fmt.Errorf("example %d: value %d is %v: %w", i/w, i%w, x[i], flat.ErrNaN)
+	}
+	if err != nil {
+		return err
+	}
+	i := t.notFinite(params)
+	return &DivergedError{fmt.Sprintf("%s is %v after %d steps",
+		t.network.Tensors().Parameter(i), params[i], done.Steps)}
+}
+
+// notFinite returns the index of the first touched parameter that is NaN or infinite, or -1.
+func (t *Trainer) notFinite(params []float32) int {
+	for _, r := range t.touched {
+		if part := params[r.From:r.To]; !flat.Finite(part) {
+			return r.From + flat.NotFinite(part)
+		}
+	}
+	return -1
+}
+
+// CheckLogitAdjustment returns an error if the loss has no class for each output.
+func (s Spec) CheckLogitAdjustment() error {
+	if s.Loss != "softmax" {
+		return errors.New("logit adjustment is for the loss softmax, not for " + s.Loss)
+	}
+	return nil
+}

@@ -1,0 +1,49 @@
+package nn
+
+import (
+	"fmt"
+
+	"choir.example/model/internal/flat"
+)
+
+// Loss is the mean loss of params on examples, without dropout and without a step. It changes
+// neither, and returns the same errors as Train for invalid input.
+func (t *Trainer) Loss(params, x, y []float32) (float64, error) {
+	examples, err := t.check(params, x, y, &TrainConfig{})
+	if err != nil {
+		return 0, fmt.Errorf("loss: %w", err)
+	}
+	t.loss = t.network.loss
+	for i := range t.passes {
+		t.passes[i].params, t.passes[i].train = t.network.nodes[i].of(params), false
+	}
+	sum, order := 0.0, t.inOrder(examples)
+	for at := 0; at < examples; at += t.batch {
+		rows := order[at:min(at+t.batch, examples)]
+		sum += t.forward(t.load(x, y, rows)) * float64(len(rows))
+	}
+	for i := range t.passes {
+		t.passes[i].train = true
+	}
+	if sum-sum != 0 {
+		return 0, fmt.Errorf("loss: it is %v: %w", sum, flat.ErrNaN)
+	}
+	return sum / float64(examples), nil
+}
+
+// forward returns the mean loss of the n loaded examples, and leaves its gradient at the last
+// layer.
+func (t *Trainer) forward(n int) (loss float64) {
+	t.forwardTo(len(t.passes), n)
+	top := &t.passes[len(t.passes)-1]
+	k := n * t.network.Outputs()
+	return t.loss.Gradient(n, top.out[:k], t.y[:n*t.network.Targets()], top.dout[:k])
+}
+
+// forwardTo runs the n loaded examples through a number of layers.
+func (t *Trainer) forwardTo(layers, n int) {
+	for i := range layers {
+		t.passes[i].n = n
+		t.network.nodes[i].forward(&t.passes[i])
+	}
+}

@@ -1,0 +1,104 @@
+package nn
+
+import (
+	"errors"
+	"math"
+
+	"choir.example/model/internal/losses"
+	"choir.example/model/kernel"
+)
+
+// sampledOutput trains a last layer with many classes on a few of them in each step: the targets of
+// the batch, and others that it draws evenly. Each logit is lowered by the logarithm of its class's
+// chance to be among them, so that the model learns the probabilities of the full softmax (Jean et
+// al. 2015, "On Using Very Large Target Vocabulary for Neural Machine Translation").
+type sampledOutput struct {
+	whole      *dense
+	negatives  int
+	correction []float32 // of each class's logit
+	chosen     rowSet
+	place      []int32 // of each chosen class in the narrow layer
+
+	params, grad []float32 // of the narrow layer
+}
+
+// ErrNegatives refuses TrainConfig.Negatives for a model.
+var ErrNegatives = errors.New(
+	"negatives need a dense last layer without activation, and the loss softmax")
+
+// CheckNegatives returns an error if the network cannot train with TrainConfig.Negatives.
+func (n *Network) CheckNegatives() error {
+	last, ok := n.last().layer.(*dense)
+	if _, classes := n.loss.(losses.Softmax); !ok || !classes || last.positions > 1 ||
+		last.act != kernel.Identity {
+		return ErrNegatives
+	}
+	return nil
+}
+
+// newSampledOutput prepares steps on batches of the targets y.
+func newSampledOutput(whole *dense, negatives, batch int, y []float32) *sampledOutput {
+	classes := whole.outputs
+	size := (whole.inputs + 1) * min(classes, batch+negatives)
+	s := &sampledOutput{
+		whole: whole, negatives: negatives, correction: make([]float32, classes),
+		chosen: rowSet{mark: make([]uint32, classes)}, place: make([]int32, classes),
+		params: make([]float32, size), grad: make([]float32, size),
+	}
+	for _, target := range y {
+		s.correction[int(target)]++
+	}
+	notDrawn := math.Pow(1-1/float64(classes), float64(negatives))
+	for class, n := range s.correction {
+		notTarget := math.Pow(1-float64(min(batch, len(y)))/float64(len(y)), float64(n))
+		s.correction[class] = float32(-math.Log(1 - notTarget*notDrawn))
+	}
+	return s
+}
+
+// propagate runs the last layer forward and backward, and returns the mean loss among the chosen
+// classes. It overwrites y.
+func (s *sampledOutput) propagate(p *pass, y []float32) (loss float64) {
+	s.choose(p, y)
+	n, width := len(s.chosen.list), s.whole.outputs
+	narrow, q := dense{positions: 1, inputs: s.whole.inputs, outputs: n}, *p
+	q.params, q.grad, q.dout = s.params[:narrow.size()], s.grad[:narrow.size()], p.out
+	for row := range narrow.inputs + 1 { // the last row is the bias
+		for k, class := range s.chosen.list {
+			q.params[row*n+k] = p.params[row*width+int(class)]
+		}
+	}
+	for k, class := range s.chosen.list {
+		q.params[narrow.weights()+k] += s.correction[class]
+	}
+	narrow.forward(&q)
+	for i, k := range y { // an example's own target is certain to be chosen
+		q.out[i*n+int(k)] -= s.correction[s.chosen.list[int(k)]]
+	}
+	loss = kernel.SoftmaxCrossEntropy(q.out[:p.n*n], y, p.n, n, 1/float32(p.n)) / float64(p.n)
+	narrow.backward(&q)
+	dst, alpha, beta := p.target(0, s.whole.size())
+	if beta == 0 {
+		clear(dst)
+	}
+	for row := range narrow.inputs + 1 {
+		for k, class := range s.chosen.list {
+			dst[row*width+int(class)] += alpha * q.grad[row*n+k]
+		}
+	}
+	return loss
+}
+
+// choose draws the classes of a step, and replaces each target by its place among them.
+func (s *sampledOutput) choose(p *pass, y []float32) {
+	s.chosen.clear()
+	for i, target := range y {
+		if s.chosen.add(int(target)) {
+			s.place[int(target)] = int32(len(s.chosen.list) - 1)
+		}
+		y[i] = float32(s.place[int(target)])
+	}
+	for range s.negatives {
+		s.chosen.add(p.rng.IntN(s.whole.outputs))
+	}
+}

@@ -1,0 +1,101 @@
+package nn
+
+import (
+	"math"
+
+	"choir.example/model/internal/flat"
+	"choir.example/model/kernel"
+)
+
+// state is what a trainer keeps if gradients are stored before the optimiser uses them.
+type state struct {
+	grad          []float32 // mean gradient of the rows of a step
+	part          []float32 // sum over chunks, if a step has more rows than a batch
+	first, second []float32 // state of the optimiser
+}
+
+// begin allocates the buffers, or clears the ranges that training may change.
+func (s *state) begin(size int, touched []flat.Range, o Optimiser) {
+	zeroed := func(buffer *[]float32, wanted bool) {
+		if wanted && len(*buffer) != size {
+			*buffer = make([]float32, size)
+		} else if wanted {
+			zero(*buffer, touched)
+		}
+	}
+	values := optimisers[o.Kind].state
+	zeroed(&s.grad, true)
+	zeroed(&s.part, o.Kind == "gd")
+	zeroed(&s.first, values > 0)
+	zeroed(&s.second, values > 1)
+}
+
+// zero clears the ranges.
+func zero(x []float32, ranges []flat.Range) {
+	for _, r := range ranges {
+		clear(x[r.From:r.To])
+	}
+}
+
+// gradient writes the mean gradient of the rows to grad, sets stepped to the ranges that have one,
+// and returns the mean loss. Rows beyond a batch are processed in chunks, whose gradients add up.
+func (t *Trainer) gradient(x, y []float32, rows []int32) (loss float64) {
+	if len(rows) <= t.batch {
+		loss = t.propagate(t.load(x, y, rows))
+		t.stepped = t.ranges(t.stepped[:0], batchRows)
+		return loss
+	}
+	zero(t.part, t.touched)
+	for at := 0; at < len(rows); at += t.batch {
+		chunk := rows[at:min(at+t.batch, len(rows))]
+		share := float64(len(chunk)) / float64(len(rows))
+		loss += share * t.propagate(t.load(x, y, chunk))
+		t.stepped = t.ranges(t.stepped[:0], batchRows)
+		for _, r := range t.stepped {
+			kernel.Axpy(t.part[r.From:r.To], float32(share), t.grad[r.From:r.To])
+		}
+	}
+	t.stepped = append(t.stepped[:0], t.touched...)
+	for _, r := range t.stepped {
+		copy(t.grad[r.From:r.To], t.part[r.From:r.To])
+	}
+	return loss
+}
+
+// update turns the gradient into a step: it is adjusted, clipped and passed to the optimiser.
+// Embedding rows that no example of the batch read are left alone: they are not adjusted, do not
+// decay, and the optimiser skips them (as in PyTorch's SparseAdam).
+func (t *Trainer) update(params []float32, rate float64, number int, cfg *TrainConfig) {
+	if cfg.Adjust != nil {
+		for _, r := range t.stepped {
+			cfg.Adjust(r.From, params[r.From:r.To], t.grad[r.From:r.To])
+		}
+	}
+	if cfg.Clip > 0 {
+		t.clip(cfg.Clip)
+	}
+	o := optimisers[cfg.Optimiser.Kind]
+	for _, r := range t.stepped {
+		var first, second []float32
+		if o.state > 0 {
+			first = t.first[r.From:r.To]
+		}
+		if o.state > 1 {
+			second = t.second[r.From:r.To]
+		}
+		o.step(cfg.Optimiser, rate, number, params[r.From:r.To], t.grad[r.From:r.To], first, second)
+	}
+}
+
+// clip scales the gradient down to the norm if it is larger.
+func (t *Trainer) clip(norm float64) {
+	squares := 0.0
+	for _, r := range t.stepped {
+		squares += kernel.SumSquares(t.grad[r.From:r.To])
+	}
+	if is := math.Sqrt(squares); is > norm {
+		for _, r := range t.stepped {
+			kernel.Scale(t.grad[r.From:r.To], float32(norm/is))
+		}
+	}
+}

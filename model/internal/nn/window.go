@@ -1,0 +1,96 @@
+package nn
+
+import "choir.example/model/kernel"
+
+// window describes how a square kernel slides over some channels of an image: the rows of a matrix
+// product. An example's image is height × width × channels.
+type window struct {
+	height, width, channels int
+	from, seen              int // first channel that it reads, and their number
+	kernel, stride, padding int
+	perRow                  int // windows that share a row of a product
+}
+
+// turned is an image, or its gradient, in the form that products read and write: padded, and
+// ordered by columns. The part of a pixel column under a window is then contiguous, and these parts
+// are equally spaced. So windows are rows of a matrix that consists of blocks, and a convolution is
+// one product with the weights. im2col would copy every value kernel² times instead.
+type turned struct {
+	data        []float32
+	column, row int // distance from a pixel to its right and lower neighbour
+}
+
+// pixels reports whether a window is a single pixel, which needs no turned image.
+func (v window) pixels() bool { return v.kernel == 1 && v.padding == 0 }
+
+// block is the number of values that a window reads from a pixel column.
+func (v window) block() int { return v.kernel * v.seen }
+
+// column is the number of values in a column of a turned image.
+func (v window) column() int { return (v.height + 2*v.padding) * v.seen }
+
+// size is the number of values in a turned image; 0 if none is needed.
+func (v window) size() int {
+	if v.pixels() {
+		return 0
+	}
+	return (v.width + 2*v.padding) * v.column()
+}
+
+// over returns the view of a turned image that is stored in dst, or of image itself.
+func (v window) over(dst, image []float32) turned {
+	if v.pixels() {
+		return turned{image[v.from:], v.channels, v.width * v.channels}
+	}
+	return turned{dst[:v.size()], v.column(), v.seen}
+}
+
+// inner is the part of a turned image without its padding, row by row.
+func (v window) inner(t []float32) kernel.Grid {
+	return kernel.Grid{Data: t[v.at(0, 0):], Row: v.seen, Column: v.column()}
+}
+
+// slice is the part of an image with the channels that the window reads.
+func (v window) slice(image []float32) kernel.Grid {
+	return kernel.Grid{Data: image[v.from:], Row: v.width * v.channels, Column: v.channels}
+}
+
+// turn writes the image to dst, which has length size, in turned form.
+func (v window) turn(dst, image []float32) turned {
+	t := v.over(dst, image)
+	if v.pixels() {
+		return t
+	}
+	if v.padding > 0 {
+		clear(t.data)
+	}
+	if to := v.inner(t.data); v.channels == 1 {
+		kernel.Transpose(kernel.Matrix{Data: to.Data, Stride: to.Column},
+			kernel.Matrix{Data: image, Stride: v.width}, v.height, v.width)
+	} else {
+		kernel.Move(to, v.slice(image), v.height, v.width, v.seen, false)
+	}
+	return t
+}
+
+// turnBack writes a turned gradient to that of the image, or adds it.
+func (v window) turnBack(image []float32, t turned, add bool) {
+	kernel.Move(v.slice(image), v.inner(t.data), v.height, v.width, v.seen, add)
+}
+
+// at is the index of pixel x, y in a turned image.
+func (v window) at(x, y int) int { return (x+v.padding)*v.column() + (y+v.padding)*v.seen }
+
+// rows returns the windows of the first row of the output as rows of a matrix, perRow windows in
+// each. The next rows lie stride pixels further down.
+func (v window) rows(t turned) kernel.Strided {
+	return kernel.Strided{Data: t.data, Row: v.perRow * v.stride * t.column, Column: 1,
+		Block: v.block(), Jump: t.column}
+}
+
+// values returns one column of all windows as a matrix, with a row for each value and the windows
+// in order.
+func (v window) values(t turned, column, columns int) kernel.Strided {
+	return kernel.Strided{Data: t.data[column*t.column:], Row: 1,
+		Column: v.perRow * v.stride * t.column, Block: columns, Jump: v.stride * t.row}
+}

@@ -1,0 +1,103 @@
+package onnx
+
+import (
+	"choir.example/model/internal/data"
+	"choir.example/model/internal/losses"
+)
+
+// value adds the output "value", the label in its own unit, and "window" if the model has one.
+func (g *Graph) value(s *data.Schema, t *data.Statistics, loss, output string) {
+	c, value, window := s.LabelColumn(), g.unique("value"), g.unique("window")
+	shift, scale := t.TargetScale()
+	x := g.Binary("Add", g.Binary("Mul", output, g.Scalar(float32(scale))), g.Scalar(float32(shift)))
+	if c.LongTail {
+		x = g.Binary("Sub", g.Unary("Exp", x), g.Scalar(1))
+	}
+	x = g.Binary("Min", g.Binary("Max", x, g.Scalar(float32(c.Min))), g.Scalar(float32(c.Max)))
+	g.output(value, g.Reshape(g.Gather(x, g.Ints(0), 1)))
+	if losses.IsWindow(loss) {
+		a, b := g.Gather(x, g.Ints(1), 1), g.Gather(x, g.Ints(2), 1)
+		ends := []string{g.Binary("Min", a, b), g.Binary("Max", a, b)}
+		g.output(window, g.Op("Concat", ends, IntAttribute("axis", 1)), 2)
+	}
+}
+
+// features adds inputs for the columns, and operators that turn them into a row of features.
+func (g *Graph) features(s *data.Schema, t *data.Statistics) string {
+	for i := range s.Columns {
+		g.names[s.Columns[i].Name] = true
+	}
+	var parts []string
+	for i := range s.Columns {
+		c := &s.Columns[i]
+		if c.Name == s.Label || !c.Feature() {
+			continue
+		}
+		kind, width, part := Float, 1, ""
+		switch c.Kind {
+		case data.Numeric:
+			part = g.numeric(c, t, i)
+		case data.Category:
+			kind, part = String, g.category(c)
+		case data.Boolean:
+			kind, part = Bool, g.Float(c.Name)
+		default: // ids
+			kind, width, part = Int64, max(c.Length, 1), g.Float(g.known(c))
+		}
+		g.inputs = append(g.inputs, info(c.Name, kind, []int{width}))
+		parts = append(parts, part)
+	}
+	return g.Op("Concat", parts, IntAttribute("axis", 1))
+}
+
+// numeric standardises a column of numbers. A missing number becomes the mean, which is 0.
+func (g *Graph) numeric(c *data.Column, t *data.Statistics, i int) string {
+	shift, scale := t.Standardisation(i)
+	x := g.Binary("Min", g.Binary("Max", c.Name, g.Scalar(float32(c.Min))), g.Scalar(float32(c.Max)))
+	if c.LongTail {
+		x = g.Unary("Log", g.Binary("Add", x, g.Scalar(1)))
+	}
+	x = g.Binary("Mul", g.Binary("Sub", x, g.Scalar(float32(shift))), g.Scalar(float32(scale)))
+	return g.Op("Where", []string{g.Unary("IsNaN", c.Name), g.Scalar(0), x})
+}
+
+// known replaces the unknown ids of a column by 0, a missing id. In a sequence the known ids move
+// to the end.
+func (g *Graph) known(c *data.Column) string {
+	low := int(c.Min)
+	switch {
+	case c.Kind == data.Sequence:
+		low = 1
+	case c.Kind == data.Text || low == 0:
+		// hashed ids are all known; if ids begin with 0, 0 cannot stand for a missing one
+		return c.Name
+	}
+	known := g.Binary("And", g.Binary("Greater", c.Name, g.Ints(low-1)),
+		g.Binary("Less", c.Name, g.Ints(int(c.Max)+1)))
+	ids := g.Op("Where", []string{known, c.Name, g.Ints(0)})
+	if c.Kind != data.Sequence || c.Length == 1 {
+		return ids
+	}
+	places := make([]int, 2*c.Length)
+	for i := range places {
+		places[i] = i
+	}
+	order := g.Op("Where", []string{known, g.Ints(places[c.Length:]...), g.Ints(places[:c.Length]...)})
+	sorted := []string{g.Inner("topk"), g.Inner("places")}
+	g.Operators = append(g.Operators,
+		Operator("TopK", "", []string{order, g.Ints(c.Length)}, sorted,
+			[]Attribute{IntAttribute("axis", 1), IntAttribute("largest", 0), IntAttribute("sorted", 1)}))
+	return g.Op("GatherElements", []string{ids, sorted[1]}, IntAttribute("axis", 1))
+}
+
+// category returns a one at the place of the text among the categories, and zeros for any other
+// text.
+func (g *Graph) category(c *data.Column) string {
+	g.ml = true
+	hot := g.Inner("onehot")
+	g.Operators = append(g.Operators,
+		Operator("OneHotEncoder", "ai.onnx.ml", []string{c.Name}, []string{hot},
+			[]Attribute{textsAttribute("cats_strings", c.Categories), IntAttribute("zeros", 1)}))
+	g.types = append(g.types, info(hot, Float, []int{1, len(c.Categories)}))
+	return g.Reshape(hot, len(c.Categories))
+}

@@ -1,0 +1,112 @@
+package onnx
+
+import (
+	"slices"
+
+	"choir.example/model/internal/flat"
+	"choir.example/model/internal/safetensors"
+)
+
+// Weight is a layer's tensor that is to be added to a graph, floats or int8s. Weights have
+// their outputs first.
+type Weight struct {
+	Name   string
+	Shape  []int
+	Floats []float32
+	int8s  []int8
+	scales []float32 // of int8s, along axis
+	axis   int
+}
+
+// Moved returns the weight with its axes in another order.
+func (w Weight) Moved(axes ...int) Weight {
+	shape := make([]int, len(axes))
+	for i, a := range axes {
+		shape[i] = w.Shape[a]
+	}
+	if w.int8s != nil {
+		w.int8s = Permuted(w.int8s, w.Shape, axes)
+	} else {
+		w.Floats = Permuted(w.Floats, w.Shape, axes)
+	}
+	w.Shape, w.axis = shape, slices.Index(axes, w.axis)
+	return w
+}
+
+// Permuted returns an array of the shape with its axes in another order.
+func Permuted[T any](x []T, shape, axes []int) []T {
+	strides := make([]int, len(shape))
+	for i, n := len(shape)-1, 1; i >= 0; i-- {
+		strides[i] = n
+		n *= shape[i]
+	}
+	out := make([]T, 0, len(x))
+	var walk func(depth, at int)
+	walk = func(depth, at int) {
+		if depth == len(axes) {
+			out = append(out, x[at])
+			return
+		}
+		for range shape[axes[depth]] {
+			walk(depth+1, at)
+			at += strides[axes[depth]]
+		}
+	}
+	walk(0, 0)
+	return out
+}
+
+// Blocks reorders equal blocks of the weight along its first axis.
+func (w Weight) Blocks(order ...int) Weight {
+	w.Floats, w.int8s, w.scales = Reordered(w.Floats, order), Reordered(w.int8s, order),
+		Reordered(w.scales, order)
+	return w
+}
+
+func Reordered[T any](x []T, order []int) []T {
+	if x == nil {
+		return nil
+	}
+	n := len(x) / len(order)
+	out := make([]T, 0, len(x))
+	for _, b := range order {
+		out = append(out, x[b*n:][:n]...)
+	}
+	return out
+}
+
+// Stacked returns the weight with an additional first axis of length 1.
+func (w Weight) Stacked() Weight {
+	w.Shape, w.axis = append([]int{1}, w.Shape...), w.axis+1
+	return w
+}
+
+// Put adds a weight to the graph; int8 weights are followed by a DequantizeLinear.
+func (g *Graph) Put(w Weight) string {
+	if w.int8s == nil {
+		return g.Constant(g.unique(w.Name), Float, w.Shape, safetensors.PackFloats(w.Floats))
+	}
+	q, scales := g.putInt8(w)
+	return g.Op("DequantizeLinear", []string{q, scales}, IntAttribute("axis", w.axis))
+}
+
+// putInt8 adds int8 weights and their scales.
+func (g *Graph) putInt8(w Weight) (q, scales string) {
+	q = g.Constant(g.unique(w.Name), Int8, w.Shape, safetensors.PackInt8(w.int8s))
+	return q, g.Constant(g.unique(w.Name+".scale"), Float, []int{len(w.scales)},
+		safetensors.PackFloats(w.scales))
+}
+
+// Weights returns a model's tensors: the quantised ones if there are any, or else its parameters.
+func Weights(l flat.Layout, params []float32, quantised []flat.Int8Tensor) []Weight {
+	all := make([]Weight, len(l))
+	for i, t := range l {
+		w := &all[i]
+		if w.Name, w.Shape = t.Name, flat.FileShape(t); quantised == nil {
+			w.Floats = flat.ToFile(t, params)
+		} else {
+			w.Floats, w.int8s, w.scales = quantised[i].Floats, quantised[i].Weights, quantised[i].Scales
+		}
+	}
+	return all
+}

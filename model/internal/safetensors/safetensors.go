@@ -1,0 +1,193 @@
+// Package safetensors reads and writes the safetensors format. A file consists of the header's
+// length in eight bytes, the header, and the tensors' bytes, little-endian, without gaps. The header
+// is JSON with the type, shape and place of each tensor, and with texts as metadata.
+package safetensors
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+)
+
+const (
+	maxHeader     = 8 << 20
+	maxDimensions = 64 // as in NumPy and PyTorch
+	metadataKey   = "__metadata__"
+)
+
+// Tensor is a named array.
+type Tensor struct {
+	Name  string
+	DType string // such as F32 or I8
+	Shape []int
+	Body  []byte
+}
+
+type tensorHeader struct {
+	DType   string `json:"dtype"`
+	Shape   []int  `json:"shape"`
+	Offsets [2]int `json:"data_offsets"`
+}
+
+// File is a file that was read. It shares the memory of the file's bytes.
+type File struct {
+	Metadata     map[string]string
+	Tensors      []Tensor // in order of names
+	Header, Body []byte
+}
+
+// Read reads a file of any program.
+func Read(b []byte) (*File, error) {
+	if len(b) < 8 {
+		return nil, fmt.Errorf("%d bytes", len(b))
+	}
+	n := binary.LittleEndian.Uint64(b)
+	if n > maxHeader {
+		return nil, fmt.Errorf("header of %d bytes, want at most %d", n, maxHeader)
+	}
+	if n > uint64(len(b)-8) {
+		return nil, fmt.Errorf("header of %d bytes in a file of %d", n, len(b))
+	}
+	f := &File{Header: b[8 : 8+n], Body: b[8+n:]}
+	heads, err := f.readHeader()
+	if err != nil {
+		return nil, fmt.Errorf("header: %w", err)
+	}
+	var places []place
+	for _, name := range slices.Sorted(maps.Keys(heads)) {
+		h, err := readTensor(heads[name], len(f.Body))
+		if err != nil {
+			return nil, fmt.Errorf("tensor %.60q: %w", name, err)
+		}
+		from, to := h.Offsets[0], h.Offsets[1]
+		if f.Tensors = append(f.Tensors, Tensor{name, h.DType, h.Shape, f.Body[from:to]}); to > from {
+			places = append(places, place{name, from, to})
+		}
+	}
+	return f, checkPlaces(places, len(f.Body))
+}
+
+// readHeader reads the metadata, and returns the description of each tensor.
+func (f *File) readHeader() (map[string]json.RawMessage, error) {
+	d := json.NewDecoder(bytes.NewReader(f.Header))
+	if t, err := d.Token(); err != nil || t != json.Delim('{') {
+		return nil, cmp.Or(err, errors.New("it is not a JSON object"))
+	}
+	heads := map[string]json.RawMessage{}
+	for d.More() {
+		name, err := d.Token() // a key, or an error
+		if err != nil {
+			return nil, err
+		}
+		var text json.RawMessage
+		if err := d.Decode(&text); err != nil {
+			return nil, err
+		}
+		if _, twice := heads[name.(string)]; twice {
+			return nil, fmt.Errorf("tensor %.40q occurs twice", name)
+		}
+		heads[name.(string)] = text
+	}
+	if _, err := d.Token(); err != nil {
+		return nil, err
+	}
+	if _, err := d.Token(); err != io.EOF {
+		return nil, errors.New("text after the end")
+	}
+	if text, ok := heads[metadataKey]; ok {
+		if err := json.Unmarshal(text, &f.Metadata); err != nil {
+			return nil, fmt.Errorf("metadata: %w", err)
+		}
+	}
+	delete(heads, metadataKey)
+	return heads, nil
+}
+
+// readTensor reads the description of a tensor. It must have a known type, and lie within a body
+// of that length.
+func readTensor(text json.RawMessage, body int) (h tensorHeader, err error) {
+	if err := json.Unmarshal(text, &h); err != nil {
+		return h, err
+	}
+	size := sizes[h.DType]
+	if size == 0 {
+		return h, fmt.Errorf("type %.20q, want one of %v", h.DType, slices.Sorted(maps.Keys(sizes)))
+	}
+	if len(h.Shape) > maxDimensions {
+		return h, fmt.Errorf("%d dimensions, want at most %d", len(h.Shape), maxDimensions)
+	}
+	for _, d := range h.Shape {
+		if d < 0 || d > 0 && size > body/d {
+			return h, fmt.Errorf("shape %v is more than the file holds", h.Shape)
+		}
+		size *= d
+	}
+	if from, to := h.Offsets[0], h.Offsets[1]; from < 0 || to < from || to > body || to-from != size {
+		return h, fmt.Errorf("offsets %v for %d bytes", h.Offsets, size)
+	}
+	return h, nil
+}
+
+// place is the range of a tensor's bytes.
+type place struct {
+	Name     string
+	from, to int
+}
+
+// checkPlaces returns an error unless the tensors lie one after the other and fill all size bytes.
+func checkPlaces(places []place, size int) error {
+	slices.SortStableFunc(places, func(a, b place) int { return cmp.Compare(a.from, b.from) })
+	at := place{}
+	for _, p := range places {
+		switch {
+		case p.from < at.to:
+			return fmt.Errorf("tensors %.40q and %.40q overlap", at.Name, p.Name)
+		case p.from > at.to:
+			return fmt.Errorf("there is a hole of %d bytes before tensor %.40q", p.from-at.to, p.Name)
+		}
+		at = p
+	}
+	if at.to < size {
+		return fmt.Errorf("%d bytes follow the last tensor", size-at.to)
+	}
+	return nil
+}
+
+// ByName returns the tensors by name.
+func ByName(all []Tensor) map[string]Tensor {
+	named := map[string]Tensor{}
+	for _, t := range all {
+		named[t.Name] = t
+	}
+	return named
+}
+
+// Align moves wider types to the front, so that each tensor begins at a multiple of its width.
+func Align(all []Tensor) {
+	slices.SortStableFunc(all, func(a, b Tensor) int { return sizes[b.DType] - sizes[a.DType] })
+}
+
+// Parts returns the header and the bodies of a file that has the tensors in this order. The header
+// has no spaces but those that pad it to a multiple of eight bytes.
+func Parts(metadata map[string]string, all []Tensor) ([][]byte, error) {
+	header, parts, at := map[string]any{metadataKey: metadata}, make([][]byte, 1), 0
+	for _, t := range all {
+		header[t.Name] = tensorHeader{t.DType, t.Shape, [2]int{at, at + len(t.Body)}}
+		parts, at = append(parts, t.Body), at+len(t.Body)
+	}
+	text, err := json.Marshal(header)
+	if err != nil {
+		return nil, fmt.Errorf("encode header: %w", err)
+	}
+	for len(text)%8 != 0 {
+		text = append(text, ' ')
+	}
+	parts[0] = append(binary.LittleEndian.AppendUint64(nil, uint64(len(text))), text...)
+	return parts, nil
+}

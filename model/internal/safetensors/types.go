@@ -1,0 +1,103 @@
+package safetensors
+
+import (
+	"encoding/binary"
+	"fmt"
+	"math"
+	"slices"
+
+	"choir.example/internal/leaf/float16"
+	"choir.example/internal/leaf/raw"
+)
+
+// sizes has the number of bytes in a value of each type.
+var sizes = map[string]int{"F64": 8, "F32": 4, "F16": 2, "BF16": 2,
+	"I64": 8, "I32": 4, "I16": 2, "I8": 1, "U8": 1, "BOOL": 1}
+
+// Widens has, for each type of floats, a function that appends a tensor's values as float32.
+var Widens = map[string]func(to []float32, body []byte) []float32{
+	"F32": func(to []float32, body []byte) []float32 { return append(to, raw.Floats(body)...) },
+	"F64": widenEach(8, func(b []byte) float32 {
+		return float32(math.Float64frombits(binary.LittleEndian.Uint64(b)))
+	}),
+	"F16": widenEach(2, func(b []byte) float32 {
+		return float32(float16.Decode(binary.LittleEndian.Uint16(b)))
+	}),
+	"BF16": widenEach(2, func(b []byte) float32 {
+		return math.Float32frombits(uint32(binary.LittleEndian.Uint16(b)) << 16)
+	}),
+}
+
+func widenEach(size int, read func([]byte) float32) func([]float32, []byte) []float32 {
+	return func(to []float32, body []byte) []float32 {
+		to = slices.Grow(to, len(body)/size)
+		for b := range slices.Chunk(body, size) {
+			to = append(to, read(b))
+		}
+		return to
+	}
+}
+
+// Narrows has the way back for a finite value. It rounds to the nearest, ties to even.
+var Narrows = map[string]func(to []byte, v float32) []byte{
+	"F64": func(to []byte, v float32) []byte {
+		return binary.LittleEndian.AppendUint64(to, math.Float64bits(float64(v)))
+	},
+	"F16": func(to []byte, v float32) []byte {
+		return binary.LittleEndian.AppendUint16(to, float16.Encode(v))
+	},
+	"BF16": func(to []byte, v float32) []byte {
+		bits := math.Float32bits(v)
+		return binary.LittleEndian.AppendUint16(to, uint16((bits+0x7fff+bits>>16&1)>>16))
+	},
+}
+
+// Take returns a tensor's bytes if it has the given type and shape.
+func Take(ts map[string]Tensor, name, dtype string, shape ...int) ([]byte, error) {
+	t, ok := ts[name]
+	if !ok || t.DType != dtype || !slices.Equal(t.Shape, shape) {
+		return nil, fmt.Errorf("tensor %s is %s %v, want %s %v", name, t.DType, t.Shape, dtype, shape)
+	}
+	return t.Body, nil
+}
+
+// PackFloats returns the body of a tensor of type F32.
+func PackFloats(x []float32) []byte {
+	b := make([]byte, 0, 4*len(x))
+	for _, v := range x {
+		b = binary.LittleEndian.AppendUint32(b, math.Float32bits(v))
+	}
+	return b
+}
+
+// UnpackFloats reads floats into dst.
+func UnpackFloats(dst []float32, b []byte) {
+	b = b[:4*len(dst)]
+	pairs, rest := dst[:len(dst)&^1], dst[len(dst)&^1:]
+	for len(pairs) >= 2 && len(b) >= 8 { // two at a time, so that the compiler uses one load
+		x := binary.LittleEndian.Uint64(b)
+		pairs[0], pairs[1] = math.Float32frombits(uint32(x)), math.Float32frombits(uint32(x>>32))
+		pairs, b = pairs[2:], b[8:]
+	}
+	for i := range rest {
+		rest[i] = math.Float32frombits(binary.LittleEndian.Uint32(b[4*i:]))
+	}
+}
+
+// PackInt8 returns the body of a tensor of type I8.
+func PackInt8(x []int8) []byte {
+	b := make([]byte, len(x))
+	for i, v := range x {
+		b[i] = byte(v)
+	}
+	return b
+}
+
+// UnpackInt8 reads what PackInt8 wrote.
+func UnpackInt8(b []byte) []int8 {
+	x := make([]int8, len(b))
+	for i, v := range b {
+		x[i] = int8(v)
+	}
+	return x
+}

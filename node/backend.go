@@ -1,0 +1,155 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"choir.example/fedavg"
+	"choir.example/internal/job/jobspec"
+	outside "choir.example/internal/job/trainer"
+	"choir.example/internal/seam/parts"
+	"choir.example/model"
+	"choir.example/model/data"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// backend is what runs a job's models on a node: choir's own code, or the node's trainer.
+type backend interface {
+	// check refuses a job that it has no program or no examples for. schema may be nil.
+	check(w *trainer, job *choirv1.JobSpec, schema *data.Schema) error
+	// bound limits the time of a task.
+	bound(ctx context.Context, t *choirv1.Task) (context.Context, context.CancelFunc)
+	// stage is what the node reports while it computes.
+	stage() choirv1.Stage
+	open(w *trainer, t *choirv1.Task, s *parsedJob, m *model.Model) (runner, error)
+}
+
+// runner has one model for a task.
+type runner interface {
+	predictor(ctx context.Context) func(x, out []float32) error
+	// evaluateOwn measures the model on the runner's own examples, in a job without a schema.
+	evaluateOwn(ctx context.Context) (model.Evaluation, error)
+	update(ctx context.Context, client *fedavg.Client, work fedavg.Work) (*fedavg.Update, error)
+	close()
+}
+
+func backendOf(job *choirv1.JobSpec) backend {
+	if jobspec.Declare(job).Family.Has(parts.Trainer) {
+		return byTrainer{}
+	}
+	return byChoir{}
+}
+
+// handOver gives the model of a task to a new runner.
+func (w *trainer) handOver(t *choirv1.Task, s *parsedJob, m *model.Model) (err error) {
+	w.takeBack()
+	w.runner, err = s.backend.open(w, t, s, m)
+	return err
+}
+
+// takeBack closes the runner, if there is one.
+func (w *trainer) takeBack() {
+	if w.runner != nil {
+		w.runner.close()
+		w.runner = nil
+	}
+}
+
+// byChoir is the backend of choir's own models. With a model it is their runner.
+type byChoir struct{ model *model.Model }
+
+func (byChoir) check(_ *trainer, job *choirv1.JobSpec, schema *data.Schema) error {
+	if schema == nil {
+		return &unfitError{fmt.Sprintf("job %s trains on tensors, but this node has rows", job.Name),
+			"it has no tensors"}
+	}
+	return nil
+}
+
+func (byChoir) bound(ctx context.Context, _ *choirv1.Task) (context.Context, context.CancelFunc) {
+	return ctx, func() {}
+}
+
+func (byChoir) stage() choirv1.Stage { return choirv1.Stage_STAGE_COMPUTING }
+func (byChoir) close()               {}
+
+func (byChoir) open(_ *trainer, _ *choirv1.Task, _ *parsedJob, m *model.Model) (runner, error) {
+	return byChoir{m}, nil
+}
+
+func (r byChoir) predictor(context.Context) func(x, out []float32) error {
+	p := r.model.Predictor()
+	return func(x, out []float32) error { p.Predict(x, out); return nil }
+}
+
+func (byChoir) evaluateOwn(context.Context) (model.Evaluation, error) {
+	return model.Evaluation{}, errors.New("the job has no schema, so there are no rows to evaluate")
+}
+
+func (byChoir) update(
+	ctx context.Context, client *fedavg.Client, work fedavg.Work,
+) (*fedavg.Update, error) {
+	return client.Update(ctx, work)
+}
+
+// byTrainer is the backend of external models. With a session it is their runner.
+type byTrainer struct {
+	w       *trainer
+	session *outside.Session
+}
+
+func (byTrainer) check(w *trainer, _ *choirv1.JobSpec, _ *data.Schema) error {
+	if w.programs.rounds == nil {
+		return errNoTrainer
+	}
+	return nil // without a schema the trainer has data of its own
+}
+
+// bound leaves a little of the round, to tell the coordinators of a trainer that hangs.
+func (byTrainer) bound(ctx context.Context, t *choirv1.Task) (context.Context, context.CancelFunc) {
+	left := time.Duration(min(cmp.Or(t.RemainingMs, maxRoundMs), maxRoundMs)) * time.Millisecond
+	return context.WithTimeout(ctx, left-left/20)
+}
+
+func (byTrainer) stage() choirv1.Stage { return choirv1.Stage_STAGE_TRAINER }
+
+func (byTrainer) open(w *trainer, t *choirv1.Task, s *parsedJob, m *model.Model) (runner, error) {
+	if !s.has(m.Network) {
+		return nil, errors.New("a model does not have the job's architecture")
+	}
+	program := cmp.Or(w.slot.Trainer, w.programs.of(t.GetJob().GetModel()).rounds)
+	session, err := w.session(program, m, t.Key.GetRound())
+	if err != nil {
+		return nil, err
+	}
+	return byTrainer{w, session}, nil
+}
+
+// close also drops the client, which holds the model's memory.
+func (r byTrainer) close() {
+	r.session.Close()
+	r.w.ownSlot.client = nil
+}
+
+func (r byTrainer) predictor(ctx context.Context) func(x, out []float32) error {
+	return func(x, out []float32) error { return r.session.Predict(ctx, x, out) }
+}
+
+func (r byTrainer) evaluateOwn(ctx context.Context) (model.Evaluation, error) {
+	return r.session.Evaluate(ctx)
+}
+
+func (r byTrainer) update(
+	ctx context.Context, client *fedavg.Client, work fedavg.Work,
+) (*fedavg.Update, error) {
+	s := r.session
+	s.X, s.Y, work.Trainer, work.Spend = work.X, work.Y, s, r.w.algorithm == nil
+	u, err := client.Update(ctx, work)
+	if err != nil || len(s.Personal) == 0 {
+		return u, err
+	}
+	return u, r.w.strategyState.write(personalFile(s.Job()), s.Personal)
+}
