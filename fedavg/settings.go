@@ -13,12 +13,16 @@ import (
 // Settings describe an algorithm section by section, as job and experiment files do. A field with
 // the zero value has its usual value.
 type Settings struct {
+	// the model; default: one that suits the schema
 	Architecture model.Architecture `json:"architecture" yaml:"architecture"`
-	Local        LocalSettings      `json:"local" yaml:"local"`
-	Strategy     StrategySettings   `json:"strategy" yaml:"strategy"`
-	Robust       RobustSettings     `json:"robust" yaml:"robust"`
-	Compression  Compression        `json:"compression" yaml:"compression"`
-	Privacy      Privacy            `json:"privacy" yaml:"privacy"`
+	Local        LocalSettings      `json:"local" yaml:"local"` // how a node trains
+	// how updates become the next model; see docs/strategies.md
+	Strategy StrategySettings `json:"strategy" yaml:"strategy"`
+	// an aggregation rule that tolerates Byzantine nodes; see docs/robustness.md
+	Robust      RobustSettings `json:"robust" yaml:"robust"`
+	Compression Compression    `json:"compression" yaml:"compression"` // how updates are quantised
+	// clipping and differential privacy; see docs/privacy.md
+	Privacy Privacy `json:"privacy" yaml:"privacy"`
 	model.Head
 	// parameters that are averaged plainly, whatever the strategy and the grid; FitTo finds them
 	Running []model.Range `json:"running,omitempty" yaml:"-"`
@@ -30,15 +34,18 @@ type LocalSettings struct {
 	Epochs int `json:"epochs,omitempty" yaml:"epochs" usual:"1"`
 	// examples in a step; usually 32
 	Batch int `json:"batch,omitempty" yaml:"batch" usual:"32"`
-	// usually 0.1, or the value that UsualFor sets
+	// learning rate. Without it, some architectures choose optimiser and rate (text: adam at 0.01),
+	// and DP-SGD derives the rate from clip and noise
 	LearningRate float64         `json:"learning_rate,omitempty" yaml:"learning_rate" usual:"0.1"`
-	Optimiser    model.Optimiser `json:"optimiser" yaml:"optimiser"`
-	Schedule     model.Schedule  `json:"schedule" yaml:"schedule"`
+	Optimiser    model.Optimiser `json:"optimiser" yaml:"optimiser"` // how a gradient becomes a step
+	// how the learning rate changes within a round
+	Schedule model.Schedule `json:"schedule" yaml:"schedule"`
 	// largest L2 norm of a batch's gradient; 0 for no clipping
 	Clip float64 `json:"clip,omitempty" yaml:"clip"`
-	// see model.TrainConfig; for nodes that see few of many classes
+	// train as if the node's classes were equally frequent; it helps under label skew
 	LogitAdjustment bool `json:"logit_adjustment,omitempty" yaml:"logit_adjustment"`
-	// items or classes that a step draws beside those of its batch; 0 compares with all
+	// negative sampling: items or classes that a step draws beside those of its batch; 0 compares with
+	// all
 	Negatives int `json:"negatives,omitempty" yaml:"negatives"`
 }
 
@@ -76,13 +83,13 @@ func (s LocalSettings) check() error {
 
 // Compression says how deltas are rounded to integers.
 type Compression struct {
-	// largest magnitude of a coordinate; larger ones are cut. Usually 4
+	// largest magnitude of a coordinate; larger ones saturate; usually 4
 	Range float64 `json:"range,omitempty" yaml:"range" usual:"4"`
-	// bits of a coordinate, 2 to 24; usually 24. Updates are sent in whole bytes
+	// bits of a coordinate, 2 to 24, sent in whole bytes; usually 24
 	Bits int `json:"bits,omitempty" yaml:"bits" usual:"24"`
-	// nearest, the usual, or stochastic
+	// nearest or stochastic; usually nearest
 	Rounding string `json:"rounding,omitempty" yaml:"rounding"`
-	// whether updates leave out their zeros. Their size then tells how much a node touched
+	// leave out the zeros of updates. Their size then reveals how many parameters a node changed
 	Sparse bool `json:"sparse,omitempty" yaml:"sparse"`
 }
 

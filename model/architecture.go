@@ -14,18 +14,21 @@ import (
 // Architecture names a well-known architecture or lists layers, as job and experiment files do.
 // Unlike a Spec it does not contain the shape of the examples, which follows from the data.
 type Architecture struct {
-	Name string `json:"name,omitempty" yaml:"name"` // one of Architectures
-	// widths of the hidden layers of mlp; nil for 200 and 200; an empty list for no hidden layers
-	Hidden []int       `json:"hidden,omitzero" yaml:"hidden"`
-	Layers []LayerSpec `json:"layers,omitempty" yaml:"layers"` // in place of a name
-	// loss of the layers, or a loss in place of the named architecture's usual one
+	// one of Architectures; or external, for a model that a trainer trains (docs/trainer.md)
+	Name string `json:"name,omitempty" yaml:"name"`
+	// widths of the hidden layers of mlp; an empty list means none; default: [200, 200]
+	Hidden []int `json:"hidden,omitzero" yaml:"hidden"`
+	// the layers of a network of your own, in place of a name
+	Layers []LayerSpec `json:"layers,omitempty" yaml:"layers"`
+	// one of Losses; default: that of the named architecture
 	Loss string `json:"loss,omitempty" yaml:"loss"`
 
-	// Of the architecture external: the safetensors file that training starts from, and patterns such
-	// as head.* for tensors that each node trains for itself, and that nobody trains or sends.
-	Model    string   `json:"model,omitempty" yaml:"model"`
+	// for external: the safetensors file that training starts from
+	Model string `json:"model,omitempty" yaml:"model"`
+	// for external: patterns, such as head.*, of tensors that each node trains for itself
 	Personal []string `json:"personal,omitempty" yaml:"personal"`
-	Frozen   []string `json:"frozen,omitempty" yaml:"frozen"`
+	// for external: patterns of tensors that nobody trains or sends
+	Frozen []string `json:"frozen,omitempty" yaml:"frozen"`
 }
 
 // UsualOptimiser returns the optimiser that suits the architecture, with its learning rate, or ""

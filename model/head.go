@@ -15,11 +15,11 @@ import (
 // Head says how a network ends, for labels that leave a choice. The zero value leaves the
 // architecture as it is.
 type Head struct {
-	// numeric label: the lower and the upper quantile of a window around each value
+	// for a numeric label: lower and upper quantile of a prediction interval, such as [0.1, 0.9]
 	Quantiles []float64 `json:"quantiles,omitempty" yaml:"quantiles"`
-	// label of kind id: neural, the usual; counts of items that follow each other; or both
+	// for a label of kind id: neural, counts (co-occurrence) or both; usually neural
 	Recommend string `json:"recommend,omitempty" yaml:"recommend"`
-	// counts: the n-th newest item of a history has a vote of 1/n^recency; usually 1.5
+	// for co-occurrence counts: the n-th newest item of a history weighs 1/n^recency; usually 1.5
 	Recency float64 `json:"recency,omitempty" yaml:"recency" usual:"1.5"`
 }
 

@@ -13,24 +13,25 @@ import (
 
 // Privacy says what protects a node's update. docs/privacy.md explains the promise.
 type Privacy struct {
-	Mechanism string `json:"mechanism,omitempty" yaml:"mechanism"` // none
-	// largest L2 norm of an update, 0 for none; with Protect, of one row's or user's gradient, usually
-	// 1
+	// only none is accepted; protect switches differential privacy on
+	Mechanism string `json:"mechanism,omitempty" yaml:"mechanism"`
+	// largest L2 norm of an update, 0 for no clipping. With protect it bounds one row's or user's
+	// gradient, and is 1 unless set
 	Clip float64 `json:"clip,omitempty" yaml:"clip"`
 
-	// example: nodes train by DP-SGD; or none, the usual. The fields below are for example
+	// example trains by DP-SGD, which the keys below configure; or none; usually none
 	Protect string `json:"protect,omitempty" yaml:"protect"`
-	// column of owners whose rows are hidden together; empty: each row by itself
+	// column of the users whose rows are protected together; default: each row by itself
 	User    string  `json:"user,omitempty" yaml:"user"`
-	Epsilon float64 `json:"epsilon,omitempty" yaml:"epsilon"` // of the whole job
-	Delta   float64 `json:"delta,omitempty" yaml:"delta" usual:"1e-5"`
-	// chance of a row or user to be in a step, in place of local.batch
+	Epsilon float64 `json:"epsilon,omitempty" yaml:"epsilon"` // privacy budget of the whole job
+	// delta at which that epsilon holds
+	Delta float64 `json:"delta,omitempty" yaml:"delta" usual:"1e-5"`
+	// Poisson sampling rate: the probability that a step has a row or user. It replaces local.batch
 	SampleRate float64 `json:"sample_rate,omitempty" yaml:"sample_rate" usual:"0.05"`
-	Steps      int     `json:"steps,omitempty" yaml:"steps" usual:"20"` // a round, in place of local.epochs
-	// Deviations of the noise on gradients and on statistics, in multiples of their sensitivity.
-	// They usually follow from Epsilon.
-	NoiseMultiplier float64 `json:"noise_multiplier,omitempty" yaml:"noise_multiplier" usual:"what epsilon needs"`
-	StatisticsNoise float64 `json:"statistics_noise,omitempty" yaml:"statistics_noise" usual:"what epsilon needs"`
+	// steps in a round, in place of local.epochs
+	Steps           int     `json:"steps,omitempty" yaml:"steps" usual:"20"`
+	NoiseMultiplier float64 `json:"noise_multiplier,omitempty" yaml:"noise_multiplier" usual:"what epsilon needs"` // standard deviation of the noise on gradients, as a multiple of their sensitivity
+	StatisticsNoise float64 `json:"statistics_noise,omitempty" yaml:"statistics_noise" usual:"what epsilon needs"` // standard deviation of the noise on statistics, as a multiple of their sensitivity
 }
 
 // Values of Privacy.Protect.

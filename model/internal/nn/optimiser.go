@@ -16,18 +16,18 @@ import (
 // during the backward pass and never stores a gradient. All others cost an additional pass over the
 // parameters.
 type Optimiser struct {
-	// Kind is one of: sgd, the default; gd, one step an epoch with the gradient of all examples;
-	// momentum (Polyak 1964, as in Sutskever et al. 2013, §2, without dampening); nesterov (the same);
-	// rmsprop (Hinton 2012, lecture 6e); adam (Kingma and Ba 2015, Algorithm 1); adamw (Loshchilov and
-	// Hutter 2019, Algorithm 2); adagrad (Duchi et al. 2011).
+	// sgd; gd, one step an epoch with the gradient of all examples; momentum (Polyak 1964, as in
+	// Sutskever et al. 2013, §2, without dampening); nesterov (the same); rmsprop (Hinton 2012,
+	// lecture 6e); adam (Kingma and Ba 2015, Algorithm 1); adamw (Loshchilov and Hutter 2019,
+	// Algorithm 2); or adagrad (Duchi et al. 2011); usually sgd
 	Kind string `json:"kind,omitempty" yaml:"kind"`
-	// for momentum and nesterov, in [0, 1); 0 stands for .9
+	// for momentum and nesterov: the momentum, in [0, 1); usually 0.9
 	Momentum float64 `json:"momentum,omitempty" yaml:"momentum" usual:"0.9"`
-	// share of the old mean that adam and adamw keep; 0 stands for .9
+	// for adam and adamw: decay of the first moment; usually 0.9
 	Beta1 float64 `json:"beta1,omitempty" yaml:"beta1" usual:"0.9"`
-	// share of the old squares that they keep; 0 stands for .999, for rmsprop .99
+	// for adam, adamw and rmsprop: decay of the second moment; usually 0.999, for rmsprop 0.99
 	Beta2 float64 `json:"beta2,omitempty" yaml:"beta2" usual:"0.999 of adam and 0.99 of rmsprop"`
-	// added to the root of the squares; 0 stands for 1e-8
+	// added to the root of the second moment; usually 1e-8
 	Epsilon float64 `json:"epsilon,omitempty" yaml:"epsilon" usual:"1e-8"`
 	// weight decay: added to the gradient, for adamw to the step
 	Decay float64 `json:"decay,omitempty" yaml:"decay"`

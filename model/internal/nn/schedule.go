@@ -9,7 +9,7 @@ import (
 
 // Schedule says how the learning rate changes during training. The zero value keeps it constant.
 type Schedule struct {
-	Kind string `json:"kind,omitempty" yaml:"kind"` // constant or empty, step, cosine
+	Kind string `json:"kind,omitempty" yaml:"kind"` // constant, step or cosine; usually constant
 	// for step: number of epochs between changes
 	Every int `json:"every,omitempty" yaml:"every"`
 	// for step: factor of each change, in (0, 1]

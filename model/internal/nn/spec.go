@@ -29,9 +29,9 @@ type Spec struct {
 // LayerSpec describes one layer. The table of kinds says which fields a kind takes; any other field
 // is an error.
 type LayerSpec struct {
-	// default: the kind and the layer's number, as in dense3
+	// name of the layer; default: the kind and the layer's number, as in dense3
 	Name string `json:"name,omitempty" yaml:"name"`
-	Kind string `json:"kind" yaml:"kind"`
+	Kind string `json:"kind" yaml:"kind"` // one of Kinds. Each takes the keys in its brackets
 	// names of the layers that it reads, or "input"; default: the previous layer
 	From []string `json:"from,omitempty" yaml:"from"`
 
@@ -52,10 +52,9 @@ type LayerSpec struct {
 	Rows []int `json:"rows,omitempty" yaml:"rows"`
 	// columns of the input that an embedding reads; default all
 	Columns []int `json:"columns,omitempty" yaml:"columns"`
-	// length of an embedding; for counts, the neighbours of an item
-	Dim int `json:"dim,omitempty" yaml:"dim"`
-	// for an embedding bag: mean, the default, or sum
-	Pool string `json:"pool,omitempty" yaml:"pool"`
+	// length of an embedding; for counts, the number of neighbours kept for an item
+	Dim  int    `json:"dim,omitempty" yaml:"dim"`
+	Pool string `json:"pool,omitempty" yaml:"pool"` // for an embedding bag: mean or sum; default mean
 	// number of stacked recurrent layers; default 1
 	Depth int `json:"depth,omitempty" yaml:"depth"`
 	// whether a recurrent layer returns every step instead of only the last

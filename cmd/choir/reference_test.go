@@ -1,0 +1,254 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"os"
+	"path/filepath"
+	"reflect"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/jobfile"
+	"choir.example/cmd/choir/internal/yamlfile"
+	"choir.example/fedavg"
+	"choir.example/model"
+)
+
+const referenceCommand = "go test ./cmd/choir -run TestReference -rewrite"
+
+const referenceHead = "# Configuration reference\n\n<!-- Generated from the code by: " +
+	referenceCommand + ` -->
+
+All keys of a [job](#job), a [node](#node) and a [coordinator](#coordinator). [deploy/local](../deploy/local) has an
+example of each. [Schemas](data.md#schema) and [experiments](simulate.md#the-file) have their own pages, and
+[combinations](combinations.md) says which settings work together.
+
+The files are YAML. An unknown key is an error. Paths are relative to the file. Durations are written as 500ms, 30s or 24h.
+`
+
+// docs/reference.md has every key with its type, its default and the comment of its field.
+func TestReference(t *testing.T) {
+	r := &reference{T: t, sections: map[reflect.Type]string{}, packages: map[string][]*ast.File{}}
+	r.page.WriteString(referenceHead)
+	r.section("## Job", "", "Read by `choir job submit FILE`.", reflect.ValueOf(jobfile.Defaults()))
+	node, coordinator := daemonDefaults(t)
+	r.section("## Node", "", "Read by `choir node --config FILE`.", reflect.ValueOf(node))
+	r.section("## Coordinator", "", "Read by `choir coordinator --config FILE`.",
+		reflect.ValueOf(coordinator))
+
+	path := filepath.Join("..", "..", "docs", "reference.md")
+	if *rewrite {
+		if err := os.WriteFile(path, []byte(r.page.String()), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if stored, err := os.ReadFile(path); err != nil || string(stored) != r.page.String() {
+		t.Errorf("docs/reference.md is stale; run: %s", referenceCommand)
+	}
+}
+
+// daemonDefaults reads files that have only the keys without a fixed default, and clears those.
+func daemonDefaults(t *testing.T) (nodeFile, coordinatorFile) {
+	t.Helper()
+	file := func(text string) string {
+		path := filepath.Join(t.TempDir(), "config.yaml")
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return path
+	}
+	n, err := readNode(file("name: n1\ndir: n1\n"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, err := readCoordinator(file("name: c1\ndir: c1\naddress: 127.0.0.1:7101\n"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	n.Name, n.Dir, c.Name, c.Dir, c.Address = "", "", "", "", ""
+	return n, c
+}
+
+// reference is the page while it is written.
+type reference struct {
+	*testing.T
+	page     strings.Builder
+	sections map[reflect.Type]string // key under which a struct is described; others link there
+	packages map[string][]*ast.File  // by import path
+}
+
+// section writes the table of a struct's keys, and then a section for each struct inside it.
+func (r *reference) section(heading, prefix, about string, defaults reflect.Value) {
+	fmt.Fprintf(&r.page, "\n%s\n\n%s\n\n| key | type | default | description |\n|---|---|---|---|\n",
+		heading, about)
+	var later []func()
+	for _, f := range yamlfile.Fields(defaults) {
+		key := prefix + f.Key
+		comment := r.comment(defaults.Type(), f.Key)
+		if comment == "" {
+			r.Errorf("the key %s has no description: comment its field in %v", key, defaults.Type())
+			continue
+		}
+		text, stated := splitDefault(comment)
+		text = markdown(text)
+		if inner := structIn(f.Value); inner.IsValid() && r.sections[inner.Type()] == "" {
+			r.sections[inner.Type()] = key
+			about := strings.ToUpper(text[:1]) + text[1:] + "."
+			later = append(later, func() { r.section("### "+key, key+".", about, inner) })
+		}
+		fmt.Fprintf(&r.page, "| `%s` | %s | %s | %s |\n", f.Key, r.typeName(f.Value.Type()),
+			defaultOf(f, stated), text)
+	}
+	for _, write := range later {
+		write()
+	}
+}
+
+// structIn returns the struct that a value is or holds, or the zero Value.
+func structIn(v reflect.Value) reflect.Value {
+	switch v.Kind() {
+	case reflect.Struct:
+		return v
+	case reflect.Slice, reflect.Map, reflect.Pointer:
+		return structIn(reflect.Zero(v.Type().Elem()))
+	}
+	return reflect.Value{}
+}
+
+func (r *reference) typeName(t reflect.Type) string {
+	switch v := reflect.Zero(t); {
+	case t == yamlfile.DurationType:
+		return "duration"
+	case t == reflect.TypeFor[cli.Percent]():
+		return "percentage"
+	case t.Kind() == reflect.Struct:
+		return fmt.Sprintf("[section](#%s)", strings.ReplaceAll(r.sections[t], ".", ""))
+	case t.Kind() == reflect.Pointer:
+		return r.typeName(t.Elem())
+	case t.Kind() == reflect.Slice:
+		return "list of " + r.typeName(t.Elem())
+	case t.Kind() == reflect.Map:
+		return "map of " + r.typeName(t.Elem())
+	case t.Kind() == reflect.Bool:
+		return "boolean"
+	case v.CanInt() || v.CanUint():
+		return "integer"
+	case v.CanFloat():
+		return "number"
+	}
+	return t.Kind().String()
+}
+
+// statedDefault matches the end of a comment that names a default, as in "; usually 32".
+var statedDefault = regexp.MustCompile(`(?i)[;.] (?:(?:usually|default:?) ([^;]+)|(required))$`)
+
+// splitDefault divides a comment into the description and the default that it states.
+func splitDefault(comment string) (text, stated string) {
+	comment = strings.TrimSuffix(comment, ".")
+	m := statedDefault.FindStringSubmatch(comment)
+	if m == nil {
+		return comment, ""
+	}
+	return strings.TrimSuffix(comment, m[0]), m[1] + m[2]
+}
+
+// wholeUnits drops the zeros at the end of a duration, as in 24h0m0s.
+var wholeUnits = strings.NewReplacer("h0m0s", "h", "m0s", "m")
+
+// defaultOf prefers the value that the program sets, then the tag usual, then the comment's word.
+func defaultOf(f yamlfile.Field, stated string) string {
+	v := f.Value
+	if said := cmp.Or(f.Usual, stated); v.IsZero() && said != "" {
+		return said
+	}
+	switch value := v.Interface().(type) {
+	case time.Duration:
+		return wholeUnits.Replace(value.String())
+	case cli.Percent:
+		return fmt.Sprintf("%d%%", v.Uint())
+	}
+	if v.Kind() == reflect.Struct ||
+		v.IsZero() && !v.CanInt() && !v.CanUint() && !v.CanFloat() && v.Kind() != reflect.Bool {
+		return "–"
+	}
+	return fmt.Sprint(v.Interface())
+}
+
+// comment returns the comment of the field that has a key, in a struct or in one that it embeds.
+func (r *reference) comment(t reflect.Type, key string) string {
+	for _, field := range reflect.VisibleFields(t) {
+		if field.Tag.Get("yaml") != key {
+			continue
+		}
+		owner := t
+		if depth := len(field.Index); depth > 1 {
+			owner = t.FieldByIndex(field.Index[:depth-1]).Type
+		}
+		for _, f := range r.declaration(owner).Fields.List {
+			if len(f.Names) > 0 && f.Names[0].Name == field.Name {
+				return strings.Join(strings.Fields(f.Doc.Text()+f.Comment.Text()), " ")
+			}
+		}
+	}
+	return ""
+}
+
+// declaration finds a struct in the source of the package that defines it, behind any alias.
+func (r *reference) declaration(t reflect.Type) *ast.StructType {
+	for _, file := range r.source(t.PkgPath()) {
+		for n := range ast.Preorder(file) {
+			if spec, ok := n.(*ast.TypeSpec); ok && spec.Name.Name == t.Name() {
+				if s, ok := spec.Type.(*ast.StructType); ok {
+					return s
+				}
+			}
+		}
+	}
+	r.Fatalf("no declaration of %v in %s", t, t.PkgPath())
+	return nil
+}
+
+func (r *reference) source(importPath string) []*ast.File {
+	if files, ok := r.packages[importPath]; ok {
+		return files
+	}
+	dir := "." // package main
+	if below, ok := strings.CutPrefix(importPath, "choir.example/"); ok {
+		dir = filepath.Join("..", "..", below)
+	}
+	paths, _ := filepath.Glob(filepath.Join(dir, "*.go")) // the pattern is valid
+	for _, path := range paths {
+		if strings.HasSuffix(path, "_test.go") {
+			continue
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.ParseComments)
+		if err != nil {
+			r.Fatal(err)
+		}
+		r.packages[importPath] = append(r.packages[importPath], file)
+	}
+	return r.packages[importPath]
+}
+
+var pageName = regexp.MustCompile(`docs/(([a-z-]+\.md)(#[a-z-]+)?)`)
+
+// markdown turns a comment into a table's cell. It links pages, and spells out the choices where
+// the comment names the function that lists them.
+func markdown(comment string) string {
+	for function, choices := range map[string][]string{
+		"Architectures": model.Architectures(), "Kinds": model.Kinds(), "Losses": model.Losses(),
+		"Rules": fedavg.Rules(), "Strategies": fedavg.Strategies(),
+	} {
+		comment = strings.ReplaceAll(comment, "one of "+function,
+			"one of `"+strings.Join(choices, "`, `")+"`")
+	}
+	comment = pageName.ReplaceAllString(comment, "[$2]($1)")
+	return strings.NewReplacer("|", `\|`, "*", `\*`).Replace(comment)
+}
