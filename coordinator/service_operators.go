@@ -10,7 +10,9 @@ import (
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
+	"choir.example/internal/job/jobspec"
 	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/seam/mechanism"
 	"choir.example/internal/wire/uptake"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -173,7 +175,9 @@ func (c *Coordinator) submit(
 	if err != nil {
 		return nil, rpcError("submit job", err)
 	}
-	c.deps.Log.Info("job submitted", "job", req.Spec.Name, "noise", state.Mechanism(req.Spec))
+	if s, err := jobspec.Settings(req.Spec); err == nil {
+		c.deps.Log.Info("job has "+mechanism.Of(s.Privacy).Promise(s.Privacy), "job", req.Spec.Name)
+	}
 	return &choirv1.SubmitJobReply{Name: req.Spec.Name}, nil
 }
 
