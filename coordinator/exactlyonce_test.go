@@ -13,6 +13,7 @@ import (
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/leaf/slow"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -341,6 +342,7 @@ func TestLostBatchAbandonsTheRound(t *testing.T) {
 // The same counted updates give the same model, whatever the coordinators, batches, order of
 // arrival and attempts.
 func TestSameUpdatesSameModel(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	var models []state.Digest
 	for _, coordinators := range []int{1, 3} {

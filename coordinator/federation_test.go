@@ -22,6 +22,7 @@ import (
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/leaf/freeport"
 	"choir.example/internal/leaf/pause"
+	"choir.example/internal/leaf/slow"
 	"choir.example/internal/wire/rpc"
 	"choir.example/model"
 	"choir.example/model/data"
@@ -119,6 +120,7 @@ func startOn(
 	t testing.TB, memory *fixture.Network, n int, tune func(*Config), observe Observer,
 ) *testFederation {
 	t.Helper()
+	slow.Test(t)
 	root, err := seal.NewRoot("test", time.Now(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)

@@ -22,6 +22,7 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
 	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/leaf/slow"
 	"choir.example/model"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -83,6 +84,7 @@ func TestFleets(t *testing.T) {
 
 // runFleet trains a job with the fleet of a seed.
 func runFleet(t *testing.T, seed uint64) (f *fleet) {
+	slow.Test(t)
 	dir := fleetDir(t)
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())

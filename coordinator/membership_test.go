@@ -14,6 +14,7 @@ import (
 
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/state"
+	"choir.example/internal/leaf/slow"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -25,6 +26,7 @@ import (
 // startOnDisk founds a federation as --bootstrap does: its coordinators are directories.
 func startOnDisk(t testing.TB) *testFederation {
 	t.Helper()
+	slow.Test(t)
 	root, err := seal.NewRoot("test", time.Now(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)

@@ -22,6 +22,7 @@ import (
 	"choir.example/internal/leaf/freeport"
 	"choir.example/internal/leaf/protocol"
 	"choir.example/internal/leaf/race"
+	"choir.example/internal/leaf/slow"
 	"choir.example/internal/leaf/stopwatch"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
@@ -41,6 +42,7 @@ const inYears = "CHOIR_TEST_YEARS"
 // seconds of its start, writes snapshots of less than 100 MB, and never takes more than 700 MB of
 // memory. With fewer rounds it takes less: 100 MB, and 6 for each thousand.
 func TestYears(t *testing.T) {
+	slow.Proof(t)
 	if at := os.Getenv(inYears); at != "" {
 		liveOn(t, at)
 		return

@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"choir.example/internal/leaf/slow"
 )
 
 // maxLines is the most lines that an example may have.
@@ -17,6 +19,7 @@ var maxLines = map[string]int{"strategy": 39}
 
 // Every example runs, learns, and is as short as docs/extend.md claims.
 func TestExamplesRun(t *testing.T) {
+	slow.Proof(t)
 	programs, err := filepath.Glob("*/main.go")
 	if err != nil || len(programs) < 3 {
 		t.Fatalf("programs %v: %v", programs, err)

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"choir.example/internal/leaf/slow"
 )
 
 // combineBy runs a rule on vectors, after the rule's own check of their number.
@@ -237,6 +239,7 @@ func closeTo(a, b []float64, tolerance float64) bool {
 // TestRulesMatchTheirDefinitions compares with and without liars, and for vectors that are shorter
 // and longer than the blocks in which the rules work.
 func TestRulesMatchTheirDefinitions(t *testing.T) {
+	slow.Test(t)
 	for _, r := range robustRules() {
 		for _, size := range []int{1, 5, 130, 700} {
 			for _, liars := range []int{0, liarsInTests} {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"choir.example/internal/leaf/freeport"
+	"choir.example/internal/leaf/slow"
 )
 
 // A second process on the same directory, or with a port that is in use, is refused.
@@ -84,6 +85,7 @@ func (s *site) copyConfig(from, to string) {
 
 // The context of a person and a token from another federation are refused.
 func TestForeignContextAndTokenAreRefused(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	s := federation(t)
 	other := newSite(t)

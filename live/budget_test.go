@@ -7,10 +7,13 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"choir.example/internal/leaf/slow"
 )
 
 // Two jobs at once use up one budget, while the leader dies. Both end with a release.
 func TestBudgetRunsOut(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	t.Run("of the federation", func(t *testing.T) {
 		s := federation(t)

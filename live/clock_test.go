@@ -14,6 +14,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"choir.example/internal/leaf/slow"
 )
 
 // skewed is choir with a wrong clock.
@@ -108,6 +110,16 @@ func (s *site) refusesClock(binary string, off time.Duration, args ...string) {
 
 var validFrom = regexp.MustCompile(`valid from \d{4}-\d\d-\d\d \d\d:\d\d:\d\d to \d{4}-`)
 
+// borrowsTime wants a node to enrol by the coordinators' time and to say so. It stops the node.
+func (s *site) borrowsTime(p *process, name string) {
+	s.t.Helper()
+	s.ready(name)
+	if !strings.Contains(p.log.String(), "takes the time from a majority of the coordinators") {
+		s.t.Errorf("%s does not say that it takes the coordinators' time:\n%s", name, p.log)
+	}
+	p.stop(s.t)
+}
+
 // rightAgain starts everything with a right clock, including what was refused, and checks that
 // nothing was lost.
 func (s *site) rightAgain(joined string) {
@@ -118,7 +130,6 @@ func (s *site) rightAgain(joined string) {
 		}
 	}
 	s.startAll()
-	// the token still admits it
 	s.start(joined, "node", "--join-file", joined+".token", "--config", joined+".yaml")
 	s.ready(joined)
 	s.submit("second", small(2))
@@ -129,6 +140,7 @@ func (s *site) rightAgain(joined string) {
 // On a machine whose clock is a day behind, credentials are not valid yet, and errors show both
 // times. A node with a certificate uses the certificate's time, reports that, and continues.
 func TestClockBehind(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	s := federation(t)
 	behind := skewed(t, -day)
@@ -137,14 +149,10 @@ func TestClockBehind(t *testing.T) {
 
 	s.choir("token", "create", "--out", "n8.token")
 	s.copyConfig("n1", "n8")
-	p := s.with(behind, "n8", "node", "--join-file", "n8.token", "--config", "n8.yaml")
-	s.fails(p, "choir: error: enrol n8: ", clockSays(-day), "set it if that is wrong")
-	if !validFrom.MatchString(p.log.String()) {
-		t.Errorf("n8 does not say when the certificate is valid:\n%s", p.log)
-	}
+	s.borrowsTime(s.with(behind, "n8", "node", "--join-file", "n8.token", "--config", "n8.yaml"), "n8")
 
 	s.procs["c3"].stop(t)
-	p = s.with(behind, "c3", "coordinator", "--config", "c3.yaml")
+	p := s.with(behind, "c3", "coordinator", "--config", "c3.yaml")
 	s.fails(p, "choir: error: open coordinator c3: ", "certificate of c3", clockSays(-day))
 	if !validFrom.MatchString(p.log.String()) {
 		t.Errorf("c3 does not say when its certificate is valid:\n%s", p.log)
@@ -163,9 +171,10 @@ func TestClockBehind(t *testing.T) {
 	s.rightAgain("n8")
 }
 
-// On a machine whose clock is a day ahead, a token has expired, and the error shows both times.
-// Longer certificates still work.
+// On a machine whose clock is a day ahead, a token seems to have expired. The node enrols by the
+// coordinators' time. Longer certificates still work.
 func TestClockAhead(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	s := federation(t)
 	ahead := skewed(t, day)
@@ -175,11 +184,7 @@ func TestClockAhead(t *testing.T) {
 
 	s.choir("token", "create", "--expiry", "1h", "--out", "n8.token")
 	s.copyConfig("n1", "n8")
-	p := s.with(ahead, "n8", "node", "--join-file", "n8.token", "--config", "n8.yaml")
-	s.fails(p, "choir: error: enrol n8: ", clockSays(day), "set it if that is wrong")
-	if !regexp.MustCompile(`expired at \d{4}-\d\d-\d\d \d\d:\d\d:\d\d`).MatchString(p.log.String()) {
-		t.Errorf("n8 does not say when the token expired:\n%s", p.log)
-	}
+	s.borrowsTime(s.with(ahead, "n8", "node", "--join-file", "n8.token", "--config", "n8.yaml"), "n8")
 
 	s.procs["c3"].stop(t)
 	s.with(ahead, "c3", "coordinator", "--config", "c3.yaml")

@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"choir.example/internal/leaf/slow"
 )
 
 // builder is buildah with its own store. It uses no daemon and no namespaces, because a container
@@ -124,6 +126,7 @@ func TestContainer(t *testing.T) {
 // A coordinator in the container, running as its user, founds a federation on a fresh volume and
 // gets ready.
 func TestContainerRuns(t *testing.T) {
+	slow.Proof(t)
 	b := newBuilder(t)
 	container := b.image()
 	s := newSite(t)

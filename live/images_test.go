@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"choir.example/internal/leaf/freeport"
+	"choir.example/internal/leaf/slow"
 	"choir.example/model"
 	"choir.example/model/data"
 )
@@ -119,6 +120,7 @@ func (p *pictures) learnt(t testing.TB, path string) (images []int) {
 // Nodes that train on images of their own give the same model as an experiment with the same
 // images, to the last bit.
 func TestImages(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	p := stripes()
 	if *fashion != "" {

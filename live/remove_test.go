@@ -8,11 +8,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"choir.example/internal/leaf/slow"
 )
 
 // Three coordinators become two and then one. A removed coordinator ends and says why, even if it
 // was down at the time. The last one decides alone, also after a restart.
 func TestRemoveCoordinatorsDownToOne(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	s := stopped(t)
 	for _, c := range coordinators {

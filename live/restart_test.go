@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"choir.example/internal/leaf/slow"
 )
 
 // small is a job whose rounds take less than two seconds.
@@ -43,6 +45,7 @@ func (s *site) exact(job string) tally {
 // All processes are killed at once in the middle of a round and started again with the same
 // commands.
 func TestAllProcessesKilledAtOnce(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	s := federation(t)
 	s.submit("again", small(6))
@@ -61,6 +64,7 @@ func TestAllProcessesKilledAtOnce(t *testing.T) {
 // A node that is killed during an upload and during an import continues where it was. The import
 // has happened completely or not at all.
 func TestNodeKilledDuringUploadAndImport(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	s := federation(t)
 	s.submit("again", small(6))
@@ -143,6 +147,7 @@ func TestGracefulStop(t *testing.T) {
 // A coordinator that lost its disk is removed, joins again with an empty directory, and counts for
 // the majority.
 func TestLostDisk(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	s := federation(t)
 	s.submit("first", small(2))

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"choir.example/internal/leaf/slow"
 )
 
 // fails checks that a process ends by itself with exit code 1 and a text.
@@ -89,6 +91,7 @@ func TestTornCoordinator(t *testing.T) {
 
 // A coordinator whose blobs are all damaged says so and gets them from the others.
 func TestTornBlobs(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	s := federation(t)
 	s.submit("first", small(2))

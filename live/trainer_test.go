@@ -16,6 +16,7 @@ import (
 
 	"choir.example/internal/leaf/freeport"
 	"choir.example/internal/leaf/python"
+	"choir.example/internal/leaf/slow"
 )
 
 // external is the architecture of the script that withTrainer saves.
@@ -67,6 +68,7 @@ func (s *site) prints(command string, texts ...string) string {
 // The example in plain Python trains on the nodes' rows, and answers their predictions with each
 // node's own bias. A crash costs one attempt.
 func TestTrainerOnRows(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	s, nodes := withTrainer(t, 1, 2, "json", strings.Replace(python.Example(t, "plain.py"),
 		"    for epoch in", `    import os
@@ -104,6 +106,7 @@ func TestTrainerOnRows(t *testing.T) {
 
 // Clients with Flower's methods train on data of their own. Their release can be pulled.
 func TestTrainerOfFlower(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	s, _ := withTrainer(t, 1, 2, "numpy", python.Example(t, "flower.py"))
 	s.submitText("points", external+"rounds: 3\n")
@@ -145,6 +148,7 @@ choir.serve({"w": [0]})
 // With the users, modes and variables of the shipped units, a trainer trains but gets EACCES at the
 // node's keys, spool and control socket. systemd's own tool starts it from its socket.
 func TestTrainerUnderUnits(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	activate, err := exec.LookPath("systemd-socket-activate")
 	if err != nil || os.Getuid() != 0 {
@@ -193,6 +197,7 @@ func TestTrainerUnderUnits(t *testing.T) {
 
 // A trainer that hangs costs its node one round, however long the job's duration.
 func TestHangEndsWithItsRound(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	s, nodes := withTrainer(t, 1, 3, "json", strings.Replace(python.Example(t, "plain.py"),
 		"    for epoch in", `    import signal

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"choir.example/internal/leaf/python"
+	"choir.example/internal/leaf/slow"
 	"choir.example/model"
 )
 
@@ -83,6 +84,7 @@ func TestMemoryBesideTrainer(t *testing.T) {
 // counted twice, and nodes answer without PyTorch. On Fashion-MNIST it ends within a point of
 // choir's own cnn.
 func TestTrainerOfImages(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	p, script := stripes(), python.Example(t, "cnn.py")
 	if *fashion == "" {

@@ -6,12 +6,15 @@ import (
 	"os"
 	"testing"
 	"time"
+
+	"choir.example/internal/leaf/slow"
 )
 
 // A node and a coordinator whose keys are sealed anew under a passphrase start with it, by
 // themselves and in the memory that they have otherwise: what scrypt took is given back. So do
 // those that get an identity as a credential.
 func TestStartWithResealedKeys(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	s := stopped(t)
 	write(t, s.path("unseal.pass"), passphrase+"\n")

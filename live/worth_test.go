@@ -7,10 +7,13 @@ import (
 	"regexp"
 	"testing"
 	"time"
+
+	"choir.example/internal/leaf/slow"
 )
 
 // The owner of a node sees what a released model is worth, also while the node does not run.
 func TestWorth(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	s := federation(t)
 	s.submit("purchase", small(3))

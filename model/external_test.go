@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"choir.example/internal/leaf/python"
+	"choir.example/internal/leaf/slow"
 	"choir.example/model/internal/external"
 	"choir.example/model/internal/onnx"
 	"choir.example/model/internal/safetensors"
@@ -73,6 +74,7 @@ func TestBadExternalModels(t *testing.T) {
 // PyTorch's own graph with a release's tensors gives the same outputs in onnxruntime as choir's
 // layers do.
 func TestONNXOfTrainer(t *testing.T) {
+	slow.Proof(t)
 	_, start := python.Trainer(t, t.TempDir(), "torch", `
 import choir, torch
 from torch.nn import *
@@ -100,6 +102,7 @@ choir.serve(Sequential(Conv2d(3, 4, 3, padding=1), ReLU(), MaxPool2d(2), Conv2d(
 
 // The filters of 3×3 on three channels have the same shape in both orders.
 func TestPushedConvolutionsAnswerLikePyTorch(t *testing.T) {
+	slow.Proof(t)
 	_, start := python.Trainer(t, t.TempDir(), "torch", `
 import choir, sys, torch
 from torch.nn import *

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/leaf/slow"
 	"choir.example/model/data"
 )
 
@@ -448,6 +449,7 @@ func TestDecodeRefusesBodies(t *testing.T) {
 
 // TestEveryBitCounts checks that a file with one flipped bit is an error or another model.
 func TestEveryBitCounts(t *testing.T) {
+	slow.Test(t)
 	good := encode(t, small(t, "int8"))
 	for bit := range 8 * len(good) {
 		b := slices.Clone(good)

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"choir.example/internal/leaf/slow"
 )
 
 func imageNetwork(t testing.TB) *Network {
@@ -36,6 +38,7 @@ func TestNetworkFileRoundTrip(t *testing.T) {
 // Every architecture can be written to a file and read again, in float32 and in int8, and gives the
 // same bits as before.
 func TestNetworkFilesOfArchitectures(t *testing.T) {
+	slow.Test(t)
 	rng := rand.New(rand.NewPCG(5, 0))
 	for _, c := range onnxCases(t) {
 		n := compile(t, c.spec)

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/leaf/slow"
 	"choir.example/model/data"
 	"choir.example/model/internal/families"
 	"choir.example/model/internal/onnx"
@@ -151,6 +152,7 @@ func (c onnxCase) input(rng *rand.Rand, n *Network, examples int) ([]float32, on
 
 // onnxruntime computes the same from the exported files as Predictors do, in float32 and in int8.
 func TestONNX(t *testing.T) {
+	slow.Test(t)
 	type check struct {
 		name      string
 		want      []float32

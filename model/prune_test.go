@@ -7,12 +7,14 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/leaf/slow"
 	"choir.example/model/internal/flat"
 )
 
 // Files of large networks shrink to a fifth when half of the weights go, and to less than a third
 // without pruning, whatever the architecture and the number of outputs.
 func TestSizesOfVariants(t *testing.T) {
+	slow.Test(t)
 	large := 0
 	for _, name := range Architectures() {
 		for _, outputs := range []int{0, 5} {

@@ -13,6 +13,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/leaf/blob"
 	"choir.example/internal/leaf/pause"
+	"choir.example/internal/leaf/slow"
 	"choir.example/node/internal/nodetest"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
@@ -425,6 +426,7 @@ func blobs(
 // The node fetches a blob from any coordinator that has it. It refuses wrong, long, short and
 // stalled ones.
 func TestFetchTakesTheBlobOnly(t *testing.T) {
+	slow.Test(t)
 	body := bytes.Repeat([]byte("model"), 100_000)
 	id := blob.ID(body)
 	endless := func(data []byte) func(*choirv1.BlobRequest, choirv1.Nodes_GetBlobServer) error {

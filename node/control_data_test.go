@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/leaf/slow"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/store"
@@ -25,6 +26,7 @@ func heldNode(t *testing.T) (*Node, *Controller) {
 
 // All commands on data work on a running node, too.
 func TestDataOfARunningNode(t *testing.T) {
+	slow.Test(t)
 	n, c := heldNode(t)
 	if s, err := c.Schema(t.Context()); err != nil || s != nil {
 		t.Errorf("the schema before: %v, %v", s, err)

@@ -11,6 +11,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/encoding"
+	"choir.example/internal/leaf/slow"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/store"
@@ -19,6 +20,7 @@ import (
 
 // Outside its hours a node says so in its polls and declines tasks. Within them it works.
 func TestNodeKeepsItsHours(t *testing.T) {
+	slow.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		p := newTestFederation(t, "test")
 		s := newPublisher().service()

@@ -7,11 +7,13 @@ import (
 	"testing"
 
 	"choir.example/internal/leaf/python"
+	"choir.example/internal/leaf/slow"
 	"choir.example/model"
 	"choir.example/node/internal/nodetest"
 )
 
 func TestAReleaseNeedsAnAnswerOfItsOwnTrainer(t *testing.T) {
+	slow.Test(t)
 	const script = `
 import choir
 choir.predictor(lambda model, x: [0 for _ in x])

@@ -16,6 +16,7 @@ import (
 
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/leaf/pause"
+	"choir.example/internal/leaf/slow"
 	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/privacy/audit"
@@ -49,6 +50,7 @@ func (j *journal) observer(sending func()) node.Observer {
 // sends an update. After a restart it sends the same bytes, is counted once in each round, and
 // serves the release.
 func TestNodeComesBackAmongRealCoordinators(t *testing.T) {
+	slow.Test(t)
 	schema, rows, regions, err := data.Shoppers()
 	if err != nil {
 		t.Fatal(err)
@@ -214,6 +216,7 @@ func importRows(t *testing.T, s *node.Store, part node.Part, schema *data.Schema
 // and refuses the second, which does worse on its rows, until its owner wants it. It says what a
 // model is worth that it trains alone.
 func TestNodeJudgesReleasesOfRealCoordinators(t *testing.T) {
+	slow.Test(t)
 	schema, rows, regions, err := data.Shoppers()
 	if err != nil {
 		t.Fatal(err)

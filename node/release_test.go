@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"choir.example/internal/leaf/blob"
+	"choir.example/internal/leaf/slow"
 	"choir.example/model"
 	"choir.example/node/inference"
 	"choir.example/node/internal/nodetest"
@@ -280,6 +281,7 @@ func TestALackingVariantIsReplaced(t *testing.T) {
 // A bad release never replaces the one in use, in memory or on disk. The node does not ask again
 // for a release that cannot work, but does for one that may come later.
 func TestBadReleasesLeaveTheOldOne(t *testing.T) {
+	slow.Test(t)
 	good := nodetest.Model(t, "toy", 2)
 	for name, c := range map[string]struct {
 		change func(s *publisher, rel *audit.Released)
@@ -384,6 +386,7 @@ func (s *publisher) addFile(body []byte) audit.Variant {
 // If one of three coordinators lies about a release, the node reports it once and keeps the old
 // release until it reaches an honest coordinator.
 func TestALyingCoordinatorReleasesNothing(t *testing.T) {
+	slow.Test(t)
 	for name, c := range map[string]struct {
 		lie func(s *publisher, false *audit.Released, stranger *publisher) []byte // the proof with it
 		say string

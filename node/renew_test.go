@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"choir.example/internal/leaf/slow"
 	"choir.example/node/internal/nodetest"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -61,6 +62,7 @@ func (n *Node) shorten(t *testing.T, p *testFederation, life time.Duration) {
 // Over months a node renews its certificate at half of its lifetime, keeps it over restarts, and
 // always has a valid one.
 func TestCertificatesRenewThemselves(t *testing.T) {
+	slow.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		p, dir := newTestFederation(t, "test"), t.TempDir()
 		s := newPublisher().service()

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"choir.example/internal/leaf/slow"
 	"choir.example/internal/wire/slowline"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
@@ -177,6 +178,7 @@ func TestTimeNeedsAMajority(t *testing.T) {
 // A node that cannot follow five coordinators moves at most 3 MB a day, also on the first, when it
 // tries most often.
 func TestNodeThatRefusesARosterIsQuiet(t *testing.T) {
+	slow.Proof(t)
 	const all, day = "c1 c2 c3 c4 c5", 24 * time.Hour
 	for name, x := range map[string]struct {
 		known string // coordinators that are still in the node's roster

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"choir.example/internal/leaf/slow"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/store"
@@ -115,6 +116,7 @@ func TestUnfitUntilTheDataChange(t *testing.T) {
 // A change of data that leaves the reasons the same ends no poll. The number of reported jobs is
 // limited.
 func TestUnfitIsQuietAndBounded(t *testing.T) {
+	slow.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		p, heard := newTestFederation(t, "test"), &polls{}
 		cred := p.certify("coordinator", "c1")

@@ -10,6 +10,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/leaf/seeds"
+	"choir.example/internal/leaf/slow"
 	"choir.example/simulate/attack"
 	"choir.example/simulate/federation"
 )
@@ -42,6 +43,7 @@ func TestAsynchronousLearns(t *testing.T) {
 // The models are the same however many workers train ahead of the clock, even with drop-outs,
 // stragglers and nights.
 func TestAsynchronousIgnoresWorkerCount(t *testing.T) {
+	slow.Test(t)
 	busy := FleetSettings{
 		Dropout: .2, Stragglers: .3, Partial: true, Bandwidth: BandwidthSettings{Up: 100, Latency: 1},
 		Availability: AvailabilitySettings{Day: .2, Night: .5},
@@ -187,6 +189,7 @@ func TestAsynchronousClock(t *testing.T) {
 }
 
 func TestAsynchronousRefusals(t *testing.T) {
+	slow.Test(t)
 	for _, c := range []struct {
 		change func(x *Experiment, cfg *RunConfig)
 		want   string
@@ -214,7 +217,7 @@ func TestAsynchronousRefusals(t *testing.T) {
 			x.Strategy.Name, x.Robust = "fedbuff", fedavg.RobustSettings{Rule: "krum", F: 4}
 		}, "robust: krum with f 4 needs 11 updates and there are 10: want f at most 3, or 11 updates"},
 		{func(x *Experiment, _ *RunConfig) { x.Strategy.Name, x.Robust.Rule = "fedbuff", "fltrust" },
-			"robust: fltrust compares updates with one from the server, which is never stale"},
+			"robust rule fltrust needs synchronous rounds"},
 	} {
 		x, cfg := asyncExperiment("fedasync", FleetSettings{}), RunConfig{Seed: 1}
 		c.change(&x, &cfg)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/leaf/slow"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/simulate/dataset"
@@ -85,6 +86,7 @@ func TestCountsNeedOneRound(t *testing.T) {
 
 // Real coordinators and nodes give the simulator's models of numbers and items.
 func TestShopInBothFidelities(t *testing.T) {
+	slow.Test(t)
 	items := smallShop(t, model.RecommendBoth)
 	items.Rounds, items.Strategy.Name = 3, "scaffold"
 	items.Local.Negatives, items.Compression.Sparse = 5, true
@@ -114,12 +116,12 @@ func TestShopInBothFidelities(t *testing.T) {
 
 func TestWhatCountsRefuse(t *testing.T) {
 	for want, change := range map[string]func(*Experiment){
-		"cannot protect counts": func(x *Experiment) { x.Robust.Rule = "median" },
-		"cannot bound counts":   func(x *Experiment) { x.Privacy.Clip = 1 },
-		"does not suit counts":  func(x *Experiment) { x.Strategy.Name = "fedadam" },
-		"a dense last layer":    func(x *Experiment) { x.Local.Negatives = 5 },
-		"for a numeric label":   func(x *Experiment) { x.Quantiles = []float64{.1, .9} },
-		"label of kind id":      func(x *Experiment) { x.Own.Data = small().Own.Data },
+		"robust rule median needs": func(x *Experiment) { x.Robust.Rule = "median" },
+		"privacy.clip needs":       func(x *Experiment) { x.Privacy.Clip = 1 },
+		"strategy fedadam needs":   func(x *Experiment) { x.Strategy.Name = "fedadam" },
+		"local.negatives needs":    func(x *Experiment) { x.Local.Negatives = 5 },
+		"for a numeric label":      func(x *Experiment) { x.Quantiles = []float64{.1, .9} },
+		"label of kind id":         func(x *Experiment) { x.Own.Data = small().Own.Data },
 	} {
 		x := smallShop(t, model.RecommendCounts)
 		change(&x)

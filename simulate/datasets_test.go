@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
+	"choir.example/internal/leaf/slow"
 	"choir.example/model"
 	"choir.example/simulate/dataset"
 	"choir.example/simulate/internal/fixture"
@@ -15,6 +16,7 @@ import (
 
 // Every data set can be read, has complete columns, and trains with a suitable architecture.
 func TestDataSets(t *testing.T) {
+	slow.Test(t)
 	csv, jsonl := fixture.VisitRows(90)
 	own := fixture.Files(t,
 		map[string]string{"v.csv": csv, "v.jsonl": jsonl, "v.json": fixture.VisitSchema})

@@ -8,6 +8,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/leaf/python"
+	"choir.example/internal/leaf/slow"
 	"choir.example/model"
 	"choir.example/simulate/dataset"
 	"choir.example/simulate/partition"
@@ -50,6 +51,7 @@ func resultOf(t *testing.T, x Experiment, cfg RunConfig) *Result {
 
 // Strategies, rules, clipping and compression do to a trainer's model what they do to choir's own.
 func TestTrainerLearnsAsChoirDoes(t *testing.T) {
+	slow.Test(t)
 	own, external := logisticPair(t)
 	for name, change := range map[string]func(*Experiment){
 		"fedavg":   func(x *Experiment) {},
@@ -78,6 +80,7 @@ func TestTrainerLearnsAsChoirDoes(t *testing.T) {
 // One seed gives one model, by any number of processes, and through real coordinators and nodes.
 // That holds with personal tensors, too.
 func TestTrainerInBothFidelities(t *testing.T) {
+	slow.Test(t)
 	_, x := logisticPair(t)
 	x.Local.Batch, x.Architecture.Personal = 16, []string{"bias"}
 	want := resultOf(t, x, RunConfig{Workers: 1}).ModelDigest
@@ -89,6 +92,7 @@ func TestTrainerInBothFidelities(t *testing.T) {
 }
 
 func TestTrainerWithOwnData(t *testing.T) {
+	slow.Test(t)
 	x := withTrainer(t, Experiment{Partition: partition.Settings{Nodes: 3}, Rounds: 5}, "numpy",
 		python.Example(t, "flower.py"))
 	if got := resultOf(t, x, RunConfig{}).Final; got.Accuracy < .8 || got.Loss > .5 {

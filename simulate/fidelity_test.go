@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
+	"choir.example/internal/leaf/slow"
 	"choir.example/simulate/attack"
 	"choir.example/simulate/internal/fixture"
 )
@@ -33,6 +34,7 @@ func digests(t *testing.T, x Experiment, cfg RunConfig) (series []string, r *Res
 
 // Real coordinators and nodes make exactly the same models as the arithmetic alone, in every round.
 func TestFidelitiesAgree(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	for _, c := range strategySettings {
 		t.Run(c.Name, func(t *testing.T) {
@@ -47,6 +49,7 @@ func TestFidelitiesAgree(t *testing.T) {
 // Both fidelities agree for every robust rule, including rules with memory, with a trusted update
 // and with buckets.
 func TestFidelitiesAgreeOnRules(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	tested := []string{"mean"} // see TestFidelitiesAgree
 	for _, rule := range append(rulesAgainstFour, fedavg.RobustSettings{Rule: "norm-bound", F: 1}) {
@@ -69,6 +72,7 @@ func TestFidelitiesAgreeOnRules(t *testing.T) {
 // Both fidelities agree for every attack, each against another rule, in rounds in which not all
 // liars take part.
 func TestFidelitiesAgreeOnAttacks(t *testing.T) {
+	slow.Proof(t)
 	for i, name := range attack.Attacks() {
 		rule := rulesAgainstFour[i%len(rulesAgainstFour)]
 		rule.F = min(rule.F, 2)
@@ -100,6 +104,7 @@ func sameModels(t *testing.T, x Experiment, cfg RunConfig) {
 
 // Both fidelities agree on who is available, drops out, is late or does fewer epochs.
 func TestFidelitiesAgreeOnFleets(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	for name, fleet := range map[string]FleetSettings{
 		"dropout":      {Dropout: .3},
@@ -126,6 +131,7 @@ func TestFidelitiesAgreeOnFleets(t *testing.T) {
 
 // Three coordinators make the same models as one.
 func TestThreeCoordinatorsMakeSameModels(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	x := small()
 	x.Rounds, x.Fleet.Dropout = 3, .2
@@ -134,6 +140,7 @@ func TestThreeCoordinatorsMakeSameModels(t *testing.T) {
 
 // A run ends when it reaches its target, in both fidelities.
 func TestTargetEndsASystem(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	x := small()
 	x.Rounds, x.Target.Accuracy = 30, .6
@@ -169,6 +176,7 @@ func (h roundsClosed) Handle(_ context.Context, r slog.Record) error {
 // A run ends in the round in which it reached its target, even if the coordinators have finished
 // all rounds by then.
 func TestTargetIsReachedAfterCoordinatorsFinish(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	x := small()
 	x.Rounds, x.Target.Accuracy = 3, .01
@@ -202,6 +210,7 @@ func TestSystemRefusesRoundsThatWouldBeSkipped(t *testing.T) {
 
 // Strategies, their memories and robust rules work on noised updates as they are.
 func TestFidelitiesAgreeInPrivate(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	for strategy, rule := range map[string]string{"fedavg": "median", "scaffold": "", "fednova": ""} {
 		x := Experiment{Name: strategy, Rounds: 3,

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"choir.example/internal/leaf/race"
+	"choir.example/internal/leaf/slow"
 	"choir.example/internal/leaf/stopwatch"
 	"choir.example/model"
 )
@@ -34,6 +35,7 @@ func resident(t *testing.T, name string) float64 {
 // Measures the memory of a run with 3,400 nodes in addition to its data, and how long the run takes
 // to start. The data are in memory before. The test must not run in parallel with others.
 func TestFootprint(t *testing.T) {
+	slow.Test(t)
 	if race.Watches {
 		t.Skip("the race detector takes memory and time of its own")
 	}

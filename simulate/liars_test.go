@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
+	"choir.example/internal/leaf/slow"
 	"choir.example/model/data"
 	"choir.example/simulate/attack"
 	"choir.example/simulate/dataset"
@@ -46,6 +47,7 @@ var normBound = fedavg.RobustSettings{Rule: "norm-bound", F: 4}
 // Under attacks with a floor, the mean falls below it. All rules keep at least .8 under every
 // attack, and the norm bound .75. With an honest fleet all reach about .9.
 func TestRulesHoldAgainstAttacks(t *testing.T) {
+	slow.Test(t)
 	for _, c := range []struct {
 		attack.Settings
 		floor float64
@@ -81,6 +83,7 @@ func TestRulesHoldAgainstAttacks(t *testing.T) {
 // updates do not, because no honest update contradicts it where honest examples have zeros. With an
 // honest fleet the result has no figure for the backdoor.
 func TestBackdoor(t *testing.T) {
+	slow.Test(t)
 	liars := attack.Settings{Attack: "backdoor", Nodes: 4, Scale: 5, Target: 1}
 	for _, rule := range append([]fedavg.RobustSettings{{}, normBound}, rulesAgainstFour...) {
 		r, err := Run(t.Context(), withLiars(rule, liars), RunConfig{Seed: 3})
@@ -151,6 +154,7 @@ func (silentAttack) Forge(r *attack.Round) { r.Sent[0] = []float64{} }
 // Whatever an attack of the experiment's own sends becomes an update that a coordinator would
 // accept. An update of the wrong length is an error.
 func TestOwnAttack(t *testing.T) {
+	slow.Test(t)
 	x := withLiars(fedavg.RobustSettings{Rule: "krum", F: 4}, attack.Settings{Nodes: 4})
 	x.Own.Attack = loudAttack{}
 	r, err := Run(t.Context(), x, RunConfig{Seed: 3})
@@ -194,7 +198,7 @@ func TestRobustExperimentsAreRefused(t *testing.T) {
 			"robust: root is 1001, want at most 1000, half of the examples"},
 		{fedavg.RobustSettings{Rule: "fltrust"}, four,
 			func(x *Experiment) { x.Strategy.Name = "scaffold" },
-			"robust: fltrust needs an update from the server itself, which cannot keep the node memory"},
+			"robust rule fltrust needs updates that depend on no memory of a node"},
 		{fedavg.RobustSettings{}, attack.Settings{Attack: "mimic"}, nil,
 			"fleet: liars: 0 of 20 nodes lie, want 1 to 19"},
 		{fedavg.RobustSettings{}, attack.Settings{Attack: "backdoor", Nodes: 4, Target: 3}, nil,

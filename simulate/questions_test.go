@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/leaf/slow"
 	"choir.example/simulate/internal/fixture"
 )
 
@@ -32,6 +33,7 @@ func questions(t *testing.T) string {
 
 // Nodes that see some subjects often and others never learn better with logit adjustment.
 func TestQuestionsWithSkewedSubjects(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	b, _ := BuiltinNamed("banking77-questions")
 	x := b.Experiment

@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"choir.example/fedavg"
+	"choir.example/internal/leaf/slow"
 	"choir.example/simulate/attack"
 	"choir.example/simulate/federation"
 	"choir.example/simulate/internal/fixture"
@@ -164,6 +165,7 @@ func brokenRun(name string) (Experiment, RunConfig) {
 // A run of fidelity system that is killed or stopped during rounds, when some updates count
 // already, resumes to the same models and results as a run without interruptions.
 func TestSystemResumes(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	for name, c := range brokenRuns {
 		t.Run(name, func(t *testing.T) {
@@ -303,6 +305,7 @@ func refuses(t *testing.T, words string, cure bool, x Experiment, cfg RunConfig)
 // Fidelity system refuses coordinators and nodes of another run, and does not touch a directory
 // with other content.
 func TestSystemRefusesAnotherRun(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	x, cfg, snapshot := stoppedRun(t)
 	other := cfg
@@ -338,6 +341,7 @@ func TestSystemRefusesAnotherRun(t *testing.T) {
 // A run can be resumed weeks later, after the certificates of its nodes have expired, as long as
 // those of its coordinators are valid.
 func TestSystemResumesAfterWeeks(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	x, cfg, snapshot := stoppedRun(t)
 	cfg.Start = snapshot
@@ -356,6 +360,7 @@ func TestSystemResumesAfterWeeks(t *testing.T) {
 
 // If files of a stopped run are damaged or missing, resuming it fails at once with the reason.
 func TestSystemRefusesDamagedFiles(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	x, cfg, snapshot := stoppedRun(t)
 	cfg.Start = snapshot

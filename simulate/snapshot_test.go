@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
+	"choir.example/internal/leaf/slow"
 	"choir.example/simulate/attack"
 )
 
@@ -41,6 +42,7 @@ func (r remembering) Server(round *fedavg.Round) error {
 // A run that is resumed from any of its snapshots makes the same models as one without
 // interruptions.
 func TestSnapshotResumes(t *testing.T) {
+	slow.Test(t)
 	for name, change := range map[string]func(x *Experiment){
 		"vectors everywhere": func(x *Experiment) { x.Own.Strategy = remembering{} },
 		"scaffold":           func(x *Experiment) { x.Strategy.Name = "scaffold" },

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/leaf/slow"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 )
@@ -47,6 +48,7 @@ func foundation(t *testing.T) (bundle []byte, fingerprint string) {
 }
 
 func TestAuditVerify(t *testing.T) {
+	slow.Test(t)
 	dir := t.TempDir()
 	bundle, root := foundation(t)
 	_, other := foundation(t)
@@ -197,6 +199,7 @@ func TestAuditVerifyJSON(t *testing.T) {
 // A large file that is not a bundle is refused without being held in memory, even if it starts like
 // one.
 func TestAuditVerifyOfALargeFile(t *testing.T) {
+	slow.Test(t)
 	for name, c := range map[string]struct {
 		begin string
 		size  int64

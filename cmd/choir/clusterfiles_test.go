@@ -14,6 +14,8 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/leaf/slow"
+
 	"go.yaml.in/yaml/v4"
 )
 
@@ -54,6 +56,7 @@ type indexedJob struct {
 // pods how many there are, because Kubernetes only gives them their own number. All pods together
 // run the sweep.
 func TestKubernetesSweep(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	text, err := os.ReadFile(filepath.Join("..", "..", "deploy", "kubernetes", "sweep.yaml"))
 	if err != nil {
@@ -101,6 +104,7 @@ func TestKubernetesSweep(t *testing.T) {
 
 // All tasks of the array together run the sweep.
 func TestSlurmSweep(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	bash, err := exec.LookPath("bash")
 	if err != nil {

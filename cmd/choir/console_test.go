@@ -22,6 +22,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
+	"choir.example/internal/leaf/slow"
 	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/privacy/seal"
@@ -29,6 +30,7 @@ import (
 	"choir.example/simulate"
 	"choir.example/simulate/federation"
 	"choir.example/simulate/partition"
+
 	"github.com/chromedp/cdproto/cdp"
 	"github.com/chromedp/cdproto/emulation"
 	cdplog "github.com/chromedp/cdproto/log"
@@ -208,6 +210,7 @@ func (r *reader) read(url string, change func(*http.Request)) (*http.Response, s
 // The console, from the outside in: who gets to the pages, and what survives the death of a
 // coordinator.
 func TestConsole(t *testing.T) {
+	slow.Proof(t)
 	s := startSite(t)
 	t.Run("lets in one browser only", func(t *testing.T) { testOneBrowser(t, s) })
 	t.Run("is for officers and auditors, too", func(t *testing.T) { testOtherRoles(t, s) })

@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/leaf/slow"
 )
 
 // choir runs a command line in this process.
@@ -26,6 +27,7 @@ func choir(t *testing.T, args ...string) (out, errs string, code int) {
 }
 
 func TestExitCodesOfWrongUsage(t *testing.T) {
+	slow.Test(t)
 	full := t.TempDir()
 	if err := os.WriteFile(filepath.Join(full, "something"), nil, 0o600); err != nil {
 		t.Fatal(err)
@@ -90,6 +92,7 @@ func keys(prefix string, v any) []string {
 
 // Exactly one JSON object comes on standard output, with the keys that scripts rely on.
 func TestDemoJSON(t *testing.T) {
+	slow.Test(t)
 	dir := filepath.Join(t.TempDir(), "kept")
 	out, errs, code := choir(t, "demo", "--rounds", "2", "--nodes", "3", "--seed", "5", "-o", "json",
 		"--keep", dir)
@@ -145,6 +148,7 @@ func TestDemoJSON(t *testing.T) {
 // hardly learnt, so its student misses the gate. The other results are there, and failover is an
 // object although no coordinator was killed.
 func TestDemoFails(t *testing.T) {
+	slow.Proof(t)
 	dir := filepath.Join(t.TempDir(), "kept")
 	out, errs, code := choir(t, "demo", "--rounds", "1", "--nodes", "100", "--seed", "2", "--no-kill",
 		"--coordinators", "1", "-o", "json", "--keep", dir)
@@ -179,6 +183,7 @@ func TestDemoFails(t *testing.T) {
 
 // An interrupted demo prints one line, exits 1 and leaves no files.
 func TestDemoInterrupted(t *testing.T) {
+	slow.Test(t)
 	t.Setenv("TMPDIR", t.TempDir())
 	ctx, cancel := context.WithCancel(t.Context())
 	var out bytes.Buffer

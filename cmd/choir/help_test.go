@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/leaf/slow"
+
 	"github.com/alecthomas/kong"
 )
 
@@ -22,6 +24,7 @@ func commands(t *testing.T) []*kong.Node {
 // Every command explains itself with an example that starts with its own name and that the parser
 // takes.
 func TestEveryCommandHasAnExample(t *testing.T) {
+	slow.Test(t)
 	for _, leaf := range commands(t) {
 		words := strings.Fields(leaf.FullPath())[1:]
 		var short []string

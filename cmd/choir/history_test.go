@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/leaf/slow"
 	"choir.example/model"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
@@ -18,6 +19,7 @@ import (
 // The verifier accepts every history that the replicated state records, whatever coordinators,
 // nodes and operators ask for. So a bundle that does not verify was not written by the state.
 func TestAuditLogOfRandomHistoryVerifies(t *testing.T) {
+	slow.Test(t)
 	seen := map[audit.Kind]int{}
 	for seed := range uint64(20) {
 		w := newWorld(t, seed)

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+
+	"choir.example/internal/leaf/slow"
 )
 
 // This is a model-based test of a federation's life. A seed draws a kind of label and a sequence of
@@ -35,6 +37,7 @@ type lifeStep struct {
 }
 
 func TestLife(t *testing.T) {
+	slow.Test(t)
 	var mu sync.Mutex // guards counts
 	counts := map[string]int{}
 	t.Cleanup(func() {

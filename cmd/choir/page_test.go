@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"choir.example/cmd/choir/internal/auditreport"
+	"choir.example/internal/leaf/slow"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/dp"
 
@@ -16,6 +17,7 @@ import (
 // The pages of an experiment and of a sweep fit a telephone, follow its light or dark setting, and
 // start with the accuracy.
 func TestPagesInABrowser(t *testing.T) {
+	slow.Proof(t)
 	dir := t.TempDir()
 	if out, errs, code := choir(t, "simulate", "run", "quick", "--out",
 		filepath.Join(dir, "run")); code != exitOK {
@@ -48,6 +50,7 @@ func TestPagesInABrowser(t *testing.T) {
 
 // The officer's report fits a telephone, also with long names and the table of a private job.
 func TestReportFitsATelephone(t *testing.T) {
+	slow.Test(t)
 	job, shop := strings.Repeat("churn", 10), strings.Repeat("shop", 10)
 	price, budget := dp.Gaussian(10, 1), dp.Budget(3, 1e-5)
 	page, err := auditreport.New([]audit.Record{

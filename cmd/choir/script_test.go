@@ -16,6 +16,8 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/leaf/freeport"
+	"choir.example/internal/leaf/slow"
+
 	"github.com/rogpeppe/go-internal/testscript"
 )
 
@@ -36,6 +38,7 @@ func cheap() {
 
 // Each file in testdata/script tells one story in commands, as separate processes of this program.
 func TestScripts(t *testing.T) {
+	slow.Test(t)
 	testscript.Run(t, testscript.Params{
 		Dir:                 "testdata/script",
 		RequireExplicitExec: true,
@@ -45,8 +48,11 @@ func TestScripts(t *testing.T) {
 			return os.WriteFile(env.WorkDir+"/pass", []byte("many voices, one song\n"), 0o600)
 		},
 		Condition: func(cond string) (bool, error) {
-			if cond == "root" {
+			switch cond {
+			case "root":
 				return os.Geteuid() == 0, nil
+			case "proofs":
+				return slow.Proofs(), nil
 			}
 			return false, fmt.Errorf("unknown condition %q", cond)
 		},

@@ -6,11 +6,13 @@ import (
 	"testing"
 
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/internal/leaf/slow"
 	"choir.example/model/data"
 )
 
 // The schemas in examples/shop are those of the demos.
 func TestShopExamplesHaveTheSchemasOfTheDemos(t *testing.T) {
+	slow.Test(t)
 	for name, table := range map[string]string{"questions": "questions", "risk": "loans",
 		"delivery": "trips", "purchase": ""} {
 		want, err := data.ShoppersSchema()

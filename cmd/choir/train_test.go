@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/leaf/slow"
 )
 
 // trainAndTest trains in one place and returns the figures of the test part.
@@ -37,6 +38,7 @@ func trainAndMeasure(t *testing.T, args ...string) (done parts) {
 
 // Central training reaches this AUC on the test part of the built-in data.
 func TestCentralShoppers(t *testing.T) {
+	slow.Test(t)
 	for name, floor := range map[string]float64{"logistic": .912, "mlp": .925, "svm": .90} {
 		rate := map[string]string{"logistic": "0.05", "mlp": "0.05", "svm": "0.01"}[name]
 		for seed := 1; seed <= 3; seed++ {

@@ -15,6 +15,7 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/leaf/slow"
 	"choir.example/model"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
@@ -497,6 +498,7 @@ func (l *life) other(f protoreflect.FieldDescriptor, v protoreflect.Value) proto
 }
 
 func TestRandomLives(t *testing.T) {
+	slow.Proof(t)
 	f := newFounders(t)
 	closed, released, refusals, joined, again := 0, 0, 0, 0, 0
 	best, rested, stayed, early := 0, 0, 0, 0

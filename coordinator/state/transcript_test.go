@@ -22,6 +22,7 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/slow"
 	"choir.example/model"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/dp"
@@ -168,6 +169,7 @@ func (e *telling) restored(text string) string {
 }
 
 func TestTranscriptsTellWhatApplyDoes(t *testing.T) {
+	slow.Test(t)
 	for _, tr := range transcripts(t) {
 		t.Run(tr.name, func(t *testing.T) {
 			s := state.New()

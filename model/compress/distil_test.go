@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/leaf/slow"
 	"choir.example/model"
 	"choir.example/model/data"
 )
@@ -48,6 +49,7 @@ func months(t *testing.T) (teacher *model.Model, held data.Set) {
 
 // A student of any architecture learns every class from its teacher.
 func TestDistilClasses(t *testing.T) {
+	slow.Test(t)
 	teacher, held := months(t)
 	want := accuracy(t, teacher, held)
 	for name, a := range map[string]model.Architecture{

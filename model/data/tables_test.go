@@ -5,10 +5,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"choir.example/internal/leaf/slow"
 )
 
 // Every built-in table can be read, each row has an owner, and the notice names its source.
 func TestTables(t *testing.T) {
+	slow.Test(t)
 	for _, c := range []struct {
 		name                string
 		train, test, owners int

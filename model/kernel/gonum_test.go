@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"choir.example/internal/leaf/slow"
+
 	"gonum.org/v1/gonum/blas"
 	"gonum.org/v1/gonum/blas/blas64"
 )
@@ -23,6 +25,7 @@ func general(m Matrix, rows, cols int) blas64.General {
 // On every path the three products agree with gonum's float64 BLAS, for random shapes, except for
 // the rounding of k additions.
 func TestProductsAgainstGonum(t *testing.T) {
+	slow.Test(t)
 	trans := map[string][2]blas.Transpose{
 		"NN": {blas.NoTrans, blas.NoTrans}, "TN": {blas.Trans, blas.NoTrans},
 		"NT": {blas.NoTrans, blas.Trans},

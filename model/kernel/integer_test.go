@@ -6,6 +6,8 @@ import (
 	"reflect"
 	"slices"
 	"testing"
+
+	"choir.example/internal/leaf/slow"
 )
 
 // fixedPoints are the values where rounding and clamping change: halves, limits, values beyond
@@ -151,6 +153,7 @@ func TestDotInt8(t *testing.T) {
 // weights of ±127. The expected sums for a depth are those for the depth before, plus one more
 // product.
 func TestProductInt8(t *testing.T) {
+	slow.Test(t)
 	onPaths(t, func(t *testing.T) {
 		rng := rand.New(rand.NewPCG(5, 5))
 		a, weights, want := make([]int8, edge*edge), make([]int8, edge*edge), make([]int32, edge*edge)

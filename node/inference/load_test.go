@@ -15,6 +15,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"choir.example/internal/leaf/slow"
+	"choir.example/internal/leaf/stopwatch"
 	"choir.example/model"
 	"choir.example/model/data"
 )
@@ -236,6 +238,7 @@ func TestTrainingWaitsForPredictions(t *testing.T) {
 // makes progress. On a busy machine they may take three times as long as without training, in the
 // best of five tries.
 func TestPredictionsWhileTraining(t *testing.T) {
+	slow.Test(t)
 	m, body := purchaseModel(t)
 	s := bareServer(t)
 	s.Swap(m, 1, [32]byte{})
@@ -261,11 +264,8 @@ func TestPredictionsWhileTraining(t *testing.T) {
 			t.Errorf("only %d steps: training has no share left", steps)
 		}
 		p99, most := quantile(beside, .99), max(5*time.Millisecond, 3*quantile(alone, .99))
-		if p99 <= most {
-			break
-		}
-		if try == 5 {
-			t.Errorf("p99 is %v, want at most %v", p99, most)
+		if p99 <= most || try == 5 {
+			stopwatch.Limit(t, "the 99th percentile", p99, most)
 			break
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/leaf/slow"
 	"choir.example/node/internal/nodetest"
 )
 
@@ -188,6 +189,7 @@ var spoils = map[string]func(s *Server, c *call){
 // The document describes exactly the existing routes. Each reply matches its description, and each
 // described status code occurs.
 func TestOpenAPIIsWhatIsServed(t *testing.T) {
+	slow.Test(t)
 	page := openAPIPage(t)
 	s, _ := toyServer(t)
 	var routes, described []string

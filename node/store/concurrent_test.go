@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/leaf/slow"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 )
@@ -20,6 +21,7 @@ import (
 // Imports, feedback, deletions, backups and reads can run concurrently. Each sees whole imports,
 // and nothing is lost.
 func TestConcurrentUse(t *testing.T) {
+	slow.Test(t)
 	s := toyStore(t, t.TempDir(), 0)
 	lock, unlock := nodetest.LockPair(t)
 	var wg sync.WaitGroup

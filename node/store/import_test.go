@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"choir.example/internal/leaf/race"
+	"choir.example/internal/leaf/slow"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 	"choir.example/privacy/seal"
@@ -301,6 +302,7 @@ func (r *sessionsReader) Read(b []byte) (int, error) {
 
 // The memory of the process does not grow with the size of the file.
 func TestLargeFileStreams(t *testing.T) {
+	slow.Proof(t)
 	if testing.Short() || race.Watches {
 		t.Skip("a file of 200 MB")
 	}
@@ -367,6 +369,7 @@ func TestFullDiskDuringImport(t *testing.T) {
 }
 
 func TestCancelledLargeImportIsErased(t *testing.T) {
+	slow.Test(t)
 	s := toyStore(t, t.TempDir(), 1)
 	ctx, cancel := context.WithCancel(t.Context())
 	csv := nodetest.CSV(200_000) // several transactions

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/leaf/slow"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 
@@ -32,6 +33,7 @@ func storeSize(t *testing.T, s *Store) int64 {
 // An import that fails at its last row leaves no used disk space, nor does a deleted import. The
 // store still works.
 func TestStoreGivesSpaceBack(t *testing.T) {
+	slow.Test(t)
 	s := toyStore(t, t.TempDir(), 100)
 	before := storeSize(t, s) + 1<<20
 	_, err := importAs(t, s, Train, nodetest.CSV(manyRows)+"old,1,red,1,1\n", "bad.csv")
@@ -58,6 +60,7 @@ func TestStoreGivesSpaceBack(t *testing.T) {
 // Readers during the replacement see the old data. Later writes go to the new file. No other
 // process can open the directory in between.
 func TestReadersGoOnWhileTheStoreShrinks(t *testing.T) {
+	slow.Test(t)
 	s := toyStore(t, t.TempDir(), 100)
 	importCSV(t, s, Train, nodetest.CSV(manyRows))
 	big := s.List()[1].ID

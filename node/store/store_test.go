@@ -19,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/leaf/slow"
 	"choir.example/internal/leaf/stopwatch"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
@@ -598,6 +599,7 @@ func TestCutStoreIsRefused(t *testing.T) {
 // crashes, hangs or returns wrong rows. A flip in a meta page undoes the last import, as after an
 // incomplete write.
 func TestFlippedBitsNeverPassSilently(t *testing.T) {
+	slow.Proof(t)
 	dir := t.TempDir()
 	s := toyStore(t, dir, 700)
 	importCSV(t, s, Train, nodetest.CSV(40))
@@ -722,6 +724,7 @@ func TestStoreWhoseFileShrinks(t *testing.T) {
 
 // A second process in the same directory gets an error at once.
 func TestSecondProcessIsTurnedAway(t *testing.T) {
+	slow.Test(t)
 	dir := os.Getenv("CHOIR_TEST_STORE")
 	if dir != "" { // this is the second process
 		_, err := openIn(dir)
@@ -780,6 +783,7 @@ func sessions(t testing.TB, n int) (*data.Schema, []byte) {
 }
 
 func TestLargeImportIsQuick(t *testing.T) {
+	slow.Test(t)
 	const rows = 100_000
 	schema, csv := sessions(t, rows)
 	s := openTestStore(t, t.TempDir())

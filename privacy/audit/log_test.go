@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/leaf/slow"
+
 	"golang.org/x/mod/sumdb/tlog"
 )
 
@@ -88,6 +90,7 @@ func TestNewLogIsTheAppendedLog(t *testing.T) {
 // For every log of up to 200 records, there is a proof for each of its records, and a proof that
 // each shorter log is its beginning.
 func TestProofs(t *testing.T) {
+	slow.Test(t)
 	all := logs(200)
 	for size, l := range all {
 		root := tlog.Hash(l.Root())

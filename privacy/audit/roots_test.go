@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/leaf/slow"
 	"choir.example/privacy/seal"
 )
 
@@ -189,6 +190,7 @@ func TestForgedSuccessionIsFound(t *testing.T) {
 
 // If any bit of the new records changes, the history is invalid or the signatures of its head are.
 func TestFlippedBitsOfTheSuccession(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	unwatched(t)
 	f := found(t, 1, "a", "b")

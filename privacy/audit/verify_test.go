@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"choir.example/internal/leaf/race"
+	"choir.example/internal/leaf/slow"
 	"choir.example/privacy/seal"
 )
 
@@ -246,6 +247,7 @@ func repaired(file []byte) []byte {
 
 // Every flipped bit is found, even if a forger computes a new checksum.
 func TestEveryFlippedBitOfASmallBundleIsFound(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	unwatched(t)
 	f := found(t, 1, "a")
@@ -257,6 +259,7 @@ func TestEveryFlippedBitOfASmallBundleIsFound(t *testing.T) {
 
 // In the bundle of a whole story, one bit of each byte is flipped.
 func TestFlippedBitInAnyByteIsFound(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	unwatched(t)
 	const seed = 1

@@ -5,6 +5,8 @@ import (
 	"math"
 	"math/rand/v2"
 	"testing"
+
+	"choir.example/internal/leaf/slow"
 )
 
 var millions = flag.Int("millions", 2, "millions of draws for each chi-square test")
@@ -57,6 +59,7 @@ func gaussianMisfit(deviation int64, add func([]int64, int64)) float64 {
 }
 
 func TestGaussianFits(t *testing.T) {
+	slow.Test(t)
 	s := Seeded(1)
 	for _, deviation := range deviations {
 		between(t, deviation, gaussianMisfit(deviation, s.AddGaussian), -4, 4)

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math"
 	"testing"
+
+	"choir.example/internal/leaf/slow"
 )
 
 func TestPLDPublished(t *testing.T) {
@@ -61,6 +63,7 @@ func TestPLDOfOneStep(t *testing.T) {
 // A rate just below 1 goes through every convolution, but the closed form still holds. Most of
 // these deltas are far below the round-off of an FFT.
 func TestPLDComposesInBothDirections(t *testing.T) {
+	slow.Test(t)
 	const q = 1 - 1e-15
 	events := []Event{{200, q, 40000}, {10, q, 77}, {10, q, 23}, {2, 1, 4}, {1, 1, 1}}
 	for _, delta := range []float64{1e-3, 1e-18, 1e-60} {

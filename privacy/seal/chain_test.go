@@ -15,6 +15,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"choir.example/internal/leaf/slow"
 )
 
 func TestVerifyChainNamesTheHolder(t *testing.T) {
@@ -263,6 +265,7 @@ func TestVerifyChainRefusesOtherSpellings(t *testing.T) {
 }
 
 func TestVerifyChainRefusesForeignAndDamaged(t *testing.T) {
+	slow.Test(t)
 	f, g := newFederation(t, "shop", noon), newFederation(t, "shop", noon)
 	for role, cred := range f.creds {
 		if _, err := VerifyChain(cred.Chain, g.cert(), noon); !errors.Is(err, ErrForeign) {

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"choir.example/internal/leaf/canon"
+	"choir.example/internal/leaf/slow"
 
 	"filippo.io/age"
 )
@@ -115,6 +116,7 @@ func TestRecipientsAreASet(t *testing.T) {
 }
 
 func TestEveryBitOfAnEnvelopeMatters(t *testing.T) {
+	slow.Test(t)
 	signer := newKey(t)
 	keys, recipients := voters(t, 2)
 	envelope := sealUpdate(t, []byte("small"), signer, recipients)

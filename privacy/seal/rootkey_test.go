@@ -5,6 +5,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"choir.example/internal/leaf/slow"
 )
 
 func TestRootKeyFile(t *testing.T) {
@@ -53,9 +55,7 @@ func TestRootKeyFile(t *testing.T) {
 }
 
 func TestRootKeyFileAtFullStrength(t *testing.T) {
-	if testing.Short() {
-		t.Skip("two seconds of scrypt")
-	}
+	slow.Proof(t)
 	f := newFederation(t, "shop", noon)
 	path := filepath.Join(t.TempDir(), "root.key")
 	if err := WriteRootKey(path, f.root, "correct horse", 0); err != nil {

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/leaf/slow"
+
 	"filippo.io/age"
 )
 
@@ -78,6 +80,7 @@ func TestStreamForRecipients(t *testing.T) {
 }
 
 func TestStreamUnderAPassphrase(t *testing.T) {
+	slow.Test(t)
 	sealed := sealStream(t, Lock{Passphrase: "correct horse"}, []byte("plain"))
 	if got, err := openStream(sealed, Unlock{Passphrase: "correct horse"}); err != nil ||
 		string(got) != "plain" {

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/leaf/slow"
 	"choir.example/model/data"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
@@ -64,6 +65,7 @@ const maxFailover = 3 * time.Second
 // The leader dies while it holds a committed batch and an uncommitted update. For every seed the
 // round goes on, and no update is lost or counted twice.
 func TestFailover(t *testing.T) {
+	slow.Proof(t)
 	var took []float64
 	for seed := range *failovers {
 		f := runDemo(t, func(c *DemoConfig) { c.Seed = uint64(seed) }).Failover
@@ -88,6 +90,7 @@ func TestFailover(t *testing.T) {
 
 // The seed alone decides the model, even if a leader dies, and for any number of coordinators.
 func TestSeedDecidesTheModel(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	var mu sync.Mutex
 	results := map[string]*DemoResult{}
@@ -126,6 +129,7 @@ func TestSeedDecidesTheModel(t *testing.T) {
 
 // A variant that misses its gate is recorded but not published, and the demo reports it.
 func TestMissedGateFailsTheDemo(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	d := testDemo(t, 2)
 	d.spec.StudentEpochs = 0 // an untrained student
@@ -151,6 +155,7 @@ func TestMissedGateFailsTheDemo(t *testing.T) {
 
 // If a job has a public validation set, variants are measured on it, and no node evaluates them.
 func TestPublicValidationSet(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	schema, parts := fixture.Parts(t, 2, 0)
 	f, err := federation.Start(t.Context(), federation.FederationConfig{
@@ -196,6 +201,7 @@ func TestPublicValidationSet(t *testing.T) {
 // The files that the demo keeps are enough to verify the run, and the page loads nothing from the
 // network.
 func TestDemoKeepsVerifiableFiles(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	var cfg DemoConfig
 	var stages []string
@@ -242,6 +248,7 @@ func TestDemoKeepsVerifiableFiles(t *testing.T) {
 // Neither the demo's page nor its audit log contains a row, or the features that a model computes
 // from it.
 func TestDemoPageHoldsNoRow(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	d := testDemo(t, 1)
 	s := fixture.NewSecret(t, d.schema)

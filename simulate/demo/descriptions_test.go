@@ -4,10 +4,13 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+
+	"choir.example/internal/leaf/slow"
 )
 
 // Every demo runs: it shows its own figures, and a node answers its request.
 func TestDescriptions(t *testing.T) {
+	slow.Proof(t)
 	for _, d := range Descriptions()[1:] {
 		t.Run(d.Name, func(t *testing.T) {
 			t.Parallel()

@@ -4,11 +4,14 @@ import (
 	"flag"
 	"strings"
 	"testing"
+
+	"choir.example/internal/leaf/slow"
 )
 
 var privacyCost = flag.Bool("privacy", false, "run TestCostOfPrivacy, which takes two minutes")
 
 func TestPrivateDemo(t *testing.T) {
+	slow.Test(t)
 	r := runDemo(t, func(cfg *DemoConfig) { cfg.Epsilon = 3 })
 	if auc := r.Metrics.Federated.AUC; auc < .8 || auc >= r.Privacy.Unprotected ||
 		len(r.Learning) > 0 {

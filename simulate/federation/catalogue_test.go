@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"choir.example/internal/leaf/slow"
 	"choir.example/internal/wire/slowline"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
@@ -15,6 +16,7 @@ import (
 // A catalogue that no log entry holds crosses a slow line twice in a job of many rounds, as the schema
 // and in the first model, despite a restart in its download and one between rounds.
 func TestCatalogueIsNotFetchedWithEveryTask(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := shopsWithCatalogue(t, 8192)

@@ -13,6 +13,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/slow"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/node"
@@ -66,6 +67,7 @@ func visitsJob(t *testing.T, schema *data.Schema) *choirv1.JobSpec {
 // four the imported labels are wrong, so that day's model is not released. The import is deleted,
 // and day five continues from the released model.
 func TestSevenDaysOfShops(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	schema := visits(t)
 	rng := rand.New(rand.NewPCG(7, 7))

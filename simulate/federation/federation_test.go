@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/leaf/slow"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 	"choir.example/simulate/internal/fixture"
@@ -16,6 +17,7 @@ import (
 // start starts a federation that stops at the end of the test.
 func start(t *testing.T, cfg FederationConfig) *Federation {
 	t.Helper()
+	slow.Test(t)
 	cfg.Dir, cfg.Cluster, cfg.Log = t.TempDir(), "test", fixture.Log(t)
 	if cfg.Network == nil {
 		cfg.Network = NewNetwork()

@@ -22,6 +22,7 @@ import (
 	"choir.example/coordinator/internal/fixture"
 	"choir.example/coordinator/internal/tasks"
 	"choir.example/internal/leaf/blob"
+	"choir.example/internal/leaf/slow"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/grpc"
@@ -137,6 +138,7 @@ func body(seed uint64, n int) []byte {
 }
 
 func TestBlobsKeepEverySize(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	h := holders(t, "ada")[0]
 	for i, n := range []int{0, 1, blob.LeafBytes - 1, blob.LeafBytes, blob.LeafBytes + 1,
@@ -272,6 +274,7 @@ func TestLoneVoterIsItsOwnMajority(t *testing.T) {
 }
 
 func TestDamagedBlobIsFetchedAgain(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	want := body(1, 2*blob.LeafBytes+100)
 	part := blob.LeafBytes + 40 // a sealed leaf

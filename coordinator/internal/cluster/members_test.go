@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"choir.example/coordinator/internal/fixture"
+	"choir.example/internal/leaf/slow"
 
 	"github.com/hashicorp/memberlist"
 )
@@ -102,9 +103,7 @@ func TestMemberLeavesAndComesBack(t *testing.T) {
 }
 
 func TestKilledMemberIsMissed(t *testing.T) {
-	if testing.Short() {
-		t.Skip("suspicion takes seconds")
-	}
+	slow.Test(t)
 	t.Parallel()
 	s := newSite(t, "ada", "bob", "cyd")
 	all := []*gossiper{s.gossip(t, "ada"), s.gossip(t, "bob"), s.gossip(t, "cyd")}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/fixture"
+	"choir.example/internal/leaf/slow"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/health"
@@ -23,6 +24,7 @@ func behind(w *Wire) *fixture.Blackhole {
 // A connection on which nobody answers is given up, and the next call to that coordinator makes
 // another.
 func TestDeadConnectionToAPeerIsLeft(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	s := newSite(t, "ada", "bob")
 	ada, bob := s.wire(t, "ada"), s.wire(t, "bob")

@@ -20,6 +20,7 @@ import (
 	"choir.example/coordinator/internal/disk"
 	"choir.example/coordinator/internal/fixture"
 	"choir.example/coordinator/state"
+	"choir.example/internal/leaf/slow"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -180,6 +181,7 @@ func agreeAt(t *testing.T, index uint64, all ...*seat) {
 }
 
 func TestReplicasApplyTheSame(t *testing.T) {
+	slow.Test(t)
 	s := newSite(t, "ada", "bob", "cyd")
 	all := s.seats(t, 3*fixture.SteadyHeartbeat) // the one who leads at first is told everything
 	first, others := leader(t, all)
@@ -253,6 +255,7 @@ func testLeaderKilled(t *testing.T) {
 }
 
 func TestReplicaCatchesUp(t *testing.T) {
+	slow.Test(t)
 	for _, way := range []string{"log", "snapshot"} {
 		t.Run(way, func(t *testing.T) {
 			s := newSite(t, "ada", "bob", "cyd")
@@ -347,6 +350,7 @@ func forget(t *testing.T, x *seat) {
 }
 
 func TestReplicasStartAgainFromDisk(t *testing.T) {
+	slow.Test(t)
 	s := newSite(t, "ada", "bob", "cyd")
 	all := s.seats(t, 2*fixture.SteadyHeartbeat)
 	first, _ := leader(t, all)
@@ -428,6 +432,7 @@ func TestLeadRunsOneReignAtATime(t *testing.T) {
 }
 
 func TestDamagedSnapshotIsRefused(t *testing.T) {
+	slow.Test(t)
 	for _, file := range []string{"state.bin", "meta.json"} {
 		t.Run(file, func(t *testing.T) {
 			s := newSite(t, "ada")
@@ -655,6 +660,7 @@ func TestNewerSnapshotOnDisk(t *testing.T) {
 // A leader answers for the log up to its last command, past what raft itself writes there, and only
 // when it has applied what the leaders before it committed.
 func TestCommittedCountsCommands(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	s := newSite(t, "ada", "bob", "cyd")
 	all := s.seats(t, 1500*time.Millisecond) // one leader for the whole test

@@ -8,12 +8,14 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/fixture"
+	"choir.example/internal/leaf/slow"
 
 	"github.com/hashicorp/raft"
 )
 
 // A replica whose disk does not answer keeps nobody longer than the caller wants to wait.
 func TestCallsOfAStuckReplicaEnd(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	s := newSite(t, "ada")
 	x, _ := leader(t, s.seats(t, fixture.SteadyHeartbeat))
@@ -43,6 +45,7 @@ func TestCallsOfAStuckReplicaEnd(t *testing.T) {
 // A snapshot that stops in the middle, as the machine of the leader is gone, keeps a follower from
 // votes for seconds only.
 func TestHalfASnapshot(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	s := newSite(t, "ada", "bob", "cyd")
 	x := s.seat(t, "ada")

@@ -16,6 +16,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/leaf/python"
+	"choir.example/internal/leaf/slow"
 	"choir.example/model"
 )
 
@@ -76,6 +77,7 @@ func listening(t *testing.T, command []string) Config {
 // Each fault is named with the node, the round and the trainer's last lines. The next round works,
 // however much the trainer prints.
 func TestTrainerFaults(t *testing.T) {
+	slow.Test(t)
 	command, start := python.Trainer(t, t.TempDir(), "json", faulty)
 	const sound = `print("x" * 3000000); model["w"][0] = sum(r[0] * v for x, y in rows for r, v in zip(x, y))`
 	for name, cfg := range map[string]Config{"command": {Command: command},
@@ -146,6 +148,7 @@ choir.serve()
 // Of a PyTorch module only the adapters travel, whatever their types. Its gradients are corrected
 // without a word in its loop, and its head comes back in the next round.
 func TestTrainerOfPyTorch(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	command, start := python.Trainer(t, t.TempDir(), "torch", adapted)
 	p, m := opened(t, Config{Command: command},

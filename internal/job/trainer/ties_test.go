@@ -13,6 +13,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/leaf/python"
+	"choir.example/internal/leaf/slow"
 	"choir.example/model"
 )
 
@@ -48,6 +49,7 @@ choir.serve(net)
 `
 
 func TestTiedTensorsAndFrozenStatisticsStay(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	command, start := python.Trainer(t, t.TempDir(), "torch", tied)
 	p, _ := opened(t, Config{Command: command}, model.Architecture{Model: start})
@@ -64,6 +66,7 @@ func TestTiedTensorsAndFrozenStatisticsStay(t *testing.T) {
 }
 
 func TestCopiesAndOtherTensorsAreRefused(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	with := func(tensors string) ([]string, string) {
 		return python.Trainer(t, t.TempDir(), "json", strings.Replace(faulty, `"w": [1, 2]`, tensors, 1))
@@ -115,6 +118,7 @@ func TestStartOutlastsARequest(t *testing.T) {
 
 // Current PyTorch fails like this where the package onnx is missing.
 func TestSavingNeedsNoONNX(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	_, start := python.Trainer(t, t.TempDir(), "torch", `
 import choir, torch

@@ -10,6 +10,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/leaf/slow"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/predict"
@@ -52,6 +53,7 @@ func meanJob(t *testing.T, change func(*fedavg.Settings)) *choirv1.JobSpec {
 // The family of mean_test.go trains on real nodes, is released, and is served. The nodes have 2 of
 // 10, 3 of 30 and 15 of 40 purchases, so the mean is 20 of 80.
 func TestANewFamilyIsServed(t *testing.T) {
+	slow.Test(t)
 	released := make(chan string, 3)
 	cfg := federation.FederationConfig{Dir: t.TempDir(), Cluster: "shops", Coordinators: 1,
 		Schema: visits(t), Serve: true, Log: slog.New(slog.DiscardHandler),

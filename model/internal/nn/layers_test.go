@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"choir.example/internal/leaf/slow"
 	"choir.example/model/internal/flat"
 )
 
@@ -98,6 +99,7 @@ func TestNormGradient(t *testing.T) {
 // TestBranchGradient checks that a layer with several readers gets the sum of their gradients,
 // however each reader writes its own.
 func TestBranchGradient(t *testing.T) {
+	slow.Test(t)
 	for _, c := range []LayerSpec{
 		{Kind: "conv", Filters: 6, Kernel: 3, Padding: 1},
 		{Kind: "conv", Filters: 6, Kernel: 3, Padding: 1, Groups: 6},

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"testing"
 
+	"choir.example/internal/leaf/slow"
 	"choir.example/model/internal/flat"
 )
 
@@ -77,6 +78,7 @@ func both(t *testing.T, n *Network, params []float32) map[string]*Predictor {
 // Every architecture can memorise twenty examples. Its float32 predictor then gives the same
 // answers as the forward pass of training, and its int8 predictor nearly the same.
 func TestArchitecturesTrainAndPredict(t *testing.T) {
+	slow.Test(t)
 	const examples = 20
 	eachArchitecture(t, examples, func(t *testing.T, n *Network, x, y []float32) {
 		trainer, params := newTrainer(t, n, examples), n.Initial(1)
@@ -118,6 +120,7 @@ func sumSquares(x []float32) (sum float64) {
 // After the first time, training allocates nothing, with any optimiser, and neither does
 // prediction, even if the garbage collector ran in between.
 func TestArchitecturesDoNotAllocate(t *testing.T) {
+	slow.Test(t)
 	eachArchitecture(t, 20, func(t *testing.T, n *Network, x, y []float32) {
 		trainer, params := newTrainer(t, n, 8), n.Initial(1)
 		for _, cfg := range []TrainConfig{{}, {Clip: 1}, {Optimiser: Optimiser{Kind: "adam"}},
@@ -173,6 +176,7 @@ func TestArchitecturesAreShared(t *testing.T) {
 // other rows. An optimiser that updates only the rows it has seen gives the same as one that
 // updates all, if the others have no gradient, decay or memory.
 func TestArchitecturesAreDeterministic(t *testing.T) {
+	slow.Test(t)
 	eachArchitecture(t, 20, func(t *testing.T, n *Network, x, y []float32) {
 		for _, kind := range []string{"sgd", "momentum", "adam"} {
 			cfg := TrainConfig{Epochs: 2, Rate: .005, Seed: 7, Optimiser: Optimiser{Kind: kind}}

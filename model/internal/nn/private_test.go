@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/leaf/slow"
 	"choir.example/model/internal/flat"
 	"choir.example/model/kernel"
 )
@@ -83,6 +84,7 @@ func checkNear(t *testing.T, got, want []float32, share float64) {
 }
 
 func TestPrivateSumIsTheNaiveOne(t *testing.T) {
+	slow.Test(t)
 	const examples = carryEvery + 13
 	all := everyUnit(examples)
 	users := [][]int32{{7, 2}, {}, {1}, all[100:], all[10:45], all[45:50], all[50:98], {4, 3, 9}}

@@ -8,6 +8,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/slow"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"
@@ -40,6 +41,7 @@ func answers(rng *rand.Rand, judge task.Task, outputs, n int, right float64) Mea
 
 // A loss counts if chance hardly explains it and a user would notice it.
 func TestClearlyWorse(t *testing.T) {
+	slow.Test(t)
 	const trials = 100
 	for name, c := range map[string]struct {
 		rows          int

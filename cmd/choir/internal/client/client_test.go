@@ -17,9 +17,11 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/clock"
 	"choir.example/internal/leaf/freeport"
+	"choir.example/internal/leaf/slow"
 	"choir.example/internal/leaf/stopwatch"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
+
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
@@ -127,6 +129,7 @@ func withProxyHeader(t *testing.T, to string) string {
 // A silent coordinator is given up within two seconds, once for all calls of a command, and no call
 // is made twice.
 func TestSilentCoordinator(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	shop := newTestRoot(t)
 	// the kernel accepts connections for it, as for a stopped process

@@ -8,10 +8,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"choir.example/internal/leaf/slow"
 )
 
 // A job may list as many ids as a schema, and leaves room for its sets in one message.
 func TestLargestCatalogue(t *testing.T) {
+	slow.Test(t)
 	for width, want := range map[int]string{44: "<nil>", 46: "list fewer or shorter ids"} {
 		schema := []byte("name: s\nunit: sale\nlabel: back\ncolumns:\n" +
 			"- {name: back, kind: boolean}\n- {name: sum, kind: numeric, max: 9}\n" +

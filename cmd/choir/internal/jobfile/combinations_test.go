@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/leaf/slow"
 	"choir.example/internal/seam/parts"
 )
 
@@ -65,6 +66,7 @@ Some settings also rule each other out, whatever the model:
 
 // TestCombinations submits each pair, and holds docs/combinations.md to the answers.
 func TestCombinations(t *testing.T) {
+	slow.Test(t)
 	dir, table, missing := filesOfJobs(t), "| setting |", []string{}
 	for _, kind := range kindsOfJobs {
 		table += " " + kind[0] + " |"
