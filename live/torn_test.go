@@ -53,6 +53,7 @@ func cut(t testing.TB, path string) {
 
 // A coordinator does not start with a damaged log, vote or key.
 func TestTornCoordinator(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	for _, c := range []struct {
 		name, file string
@@ -120,6 +121,7 @@ func TestTornBlobs(t *testing.T) {
 
 // A node with a damaged store does not start and says why. It never trains on half a store.
 func TestTornStore(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	for _, c := range []struct {
 		name   string

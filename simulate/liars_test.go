@@ -47,7 +47,7 @@ var normBound = fedavg.RobustSettings{Rule: "norm-bound", F: 4}
 // Under attacks with a floor, the mean falls below it. All rules keep at least .8 under every
 // attack, and the norm bound .75. With an honest fleet all reach about .9.
 func TestRulesHoldAgainstAttacks(t *testing.T) {
-	slow.Test(t)
+	slow.Proof(t)
 	for _, c := range []struct {
 		attack.Settings
 		floor float64

@@ -341,7 +341,7 @@ func TestSystemRefusesAnotherRun(t *testing.T) {
 // A run can be resumed weeks later, after the certificates of its nodes have expired, as long as
 // those of its coordinators are valid.
 func TestSystemResumesAfterWeeks(t *testing.T) {
-	slow.Test(t)
+	slow.Proof(t)
 	t.Parallel()
 	x, cfg, snapshot := stoppedRun(t)
 	cfg.Start = snapshot

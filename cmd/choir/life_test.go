@@ -37,7 +37,7 @@ type lifeStep struct {
 }
 
 func TestLife(t *testing.T) {
-	slow.Test(t)
+	slow.Proof(t)
 	var mu sync.Mutex // guards counts
 	counts := map[string]int{}
 	t.Cleanup(func() {

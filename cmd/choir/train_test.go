@@ -38,7 +38,7 @@ func trainAndMeasure(t *testing.T, args ...string) (done parts) {
 
 // Central training reaches this AUC on the test part of the built-in data.
 func TestCentralShoppers(t *testing.T) {
-	slow.Test(t)
+	slow.Proof(t)
 	for name, floor := range map[string]float64{"logistic": .912, "mlp": .925, "svm": .90} {
 		rate := map[string]string{"logistic": "0.05", "mlp": "0.05", "svm": "0.01"}[name]
 		for seed := 1; seed <= 3; seed++ {

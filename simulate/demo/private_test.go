@@ -11,7 +11,7 @@ import (
 var privacyCost = flag.Bool("privacy", false, "run TestCostOfPrivacy, which takes two minutes")
 
 func TestPrivateDemo(t *testing.T) {
-	slow.Test(t)
+	slow.Proof(t)
 	r := runDemo(t, func(cfg *DemoConfig) { cfg.Epsilon = 3 })
 	if auc := r.Metrics.Federated.AUC; auc < .8 || auc >= r.Privacy.Unprotected ||
 		len(r.Learning) > 0 {
