@@ -13,6 +13,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/leaf/scrape"
+	"choir.example/internal/wire/rpc"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -59,9 +60,9 @@ func newMetrics() *metrics {
 	}
 	for _, kind := range []choirv1.RoundKind{choirv1.RoundKind_ROUND_KIND_STATISTICS,
 		choirv1.RoundKind_ROUND_KIND_TRAIN, choirv1.RoundKind_ROUND_KIND_EVALUATE} {
-		m.rounds.WithLabelValues(kindName(kind), state.PhaseClosed)
-		m.rounds.WithLabelValues(kindName(kind), state.PhaseAbandoned)
-		m.took.WithLabelValues(kindName(kind))
+		m.rounds.WithLabelValues(rpc.KindName(kind), state.PhaseClosed)
+		m.rounds.WithLabelValues(rpc.KindName(kind), state.PhaseAbandoned)
+		m.took.WithLabelValues(rpc.KindName(kind))
 	}
 	m.registry.MustRegister(m.updates, m.bytes, m.rounds, m.refused, m.took)
 	return m

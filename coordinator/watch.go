@@ -5,7 +5,7 @@ import (
 
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
-	choirv1 "choir.example/proto/choir/v1"
+	"choir.example/internal/wire/rpc"
 )
 
 // watch follows the applied state. It tells the observer what changed, in the order of the log as
@@ -91,15 +91,15 @@ func (c *Coordinator) reportRound(job string, old, now *state.Round) {
 
 // roundEnded counts a round. The leader also logs it.
 func (c *Coordinator) roundEnded(job string, r *state.Round) {
-	c.metrics.rounds.WithLabelValues(kindName(r.Kind), r.Phase).Inc()
+	c.metrics.rounds.WithLabelValues(rpc.KindName(r.Kind), r.Phase).Inc()
 	defer c.rounds.Openings.Forget(job)
 	if r.Phase == state.PhaseClosed && r.Opened > c.upToDate.start().Index {
 		// otherwise the round opened before this coordinator looked
-		c.metrics.took.WithLabelValues(kindName(r.Kind)).Set(c.deps.Now().Sub(c.rounds.Openings.Of(r.Key(job)).At).Seconds())
+		c.metrics.took.WithLabelValues(rpc.KindName(r.Kind)).Set(c.deps.Now().Sub(c.rounds.Openings.Of(r.Key(job)).At).Seconds())
 	}
 	if leader, _ := c.replica.Leader(); leader == c.cfg.Name {
 		c.deps.Log.Info("round is "+r.Phase, "job", job, "round", r.Number, "attempt", r.Attempt, "kind",
-			kindName(r.Kind),
+			rpc.KindName(r.Kind),
 			"updates", r.Count, "invited", r.Invited, "reason", r.Reason)
 	}
 }
@@ -112,17 +112,5 @@ func (c *Coordinator) isNews(r *state.Round) bool {
 }
 
 func roundEvent(job string, r *state.Round) RoundEvent {
-	return RoundEvent{Job: job, Round: r.Number, Attempt: r.Attempt, Kind: kindName(r.Kind)}
-}
-
-func kindName(k choirv1.RoundKind) string {
-	switch k {
-	case choirv1.RoundKind_ROUND_KIND_STATISTICS:
-		return "statistics"
-	case choirv1.RoundKind_ROUND_KIND_TRAIN:
-		return "train"
-	case choirv1.RoundKind_ROUND_KIND_EVALUATE:
-		return "evaluate"
-	}
-	return "unknown"
+	return RoundEvent{Job: job, Round: r.Number, Attempt: r.Attempt, Kind: rpc.KindName(r.Kind)}
 }

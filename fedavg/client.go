@@ -33,13 +33,12 @@ func NewClient(a *Algorithm) (*Client, error) {
 		return nil, fmt.Errorf("client: %w", err)
 	}
 	needs := a.Strategy.Needs()
-	c := &Client{a: a, scalars: make([]int64, scalarDigits*a.scalarCount()),
+	c := &Client{a: a, learner: gradients{a}, scalars: make([]int64, scalarDigits*a.scalarCount()),
 		running: make([]float64, a.scalarCount()-needs.Scalars)}
 	c.local = Local{
 		Network: a.trained(), Memory: a.FirstMemory(), Vectors: a.zeros(needs.Vectors),
 		Scalars: make([]float64, needs.Scalars), client: c,
 	}
-	c.learner = gradients{a}
 	trainer, err := model.NewTrainer(a.trained(), a.Batch)
 	switch {
 	case errors.Is(err, model.ErrExternal):

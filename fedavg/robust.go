@@ -3,6 +3,7 @@ package fedavg
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -62,7 +63,7 @@ var rules = map[string]ruleKind{
 
 // Rules are the names of all rules, in order.
 func Rules() []string {
-	names := append(sorted(rules), "mean")
+	names := append(slices.Sorted(maps.Keys(rules)), "mean")
 	slices.Sort(names)
 	return names
 }
@@ -121,7 +122,7 @@ func (s RobustSettings) check(name string, fields []string) error {
 
 // rulesWith returns the rules that take a field.
 func rulesWith(field string) (names []string) {
-	for _, name := range sorted(rules) {
+	for _, name := range slices.Sorted(maps.Keys(rules)) {
 		if f := strings.Fields(rules[name].fields); slices.Contains(f, field) ||
 			slices.Contains(f, field+"!") {
 			names = append(names, name)

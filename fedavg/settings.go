@@ -113,15 +113,6 @@ func (c Compression) grid() (codec.Grid, error) {
 	return g, nil
 }
 
-func sorted[V any](table map[string]V) []string {
-	var names []string
-	for name := range table {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	return names
-}
-
 // Algorithm returns the algorithm for examples with the input's shape and a number of outputs. For
 // ids see model.Named. Errors name the field as files write it.
 func (s *Settings) Algorithm(input []int, outputs int, ids ...int) (*Algorithm, error) {

@@ -1,11 +1,10 @@
 package fedavg
 
 import (
-	"encoding/binary"
 	"fmt"
-	"math"
 
 	"choir.example/internal/leaf/canon"
+	"choir.example/internal/leaf/raw"
 )
 
 // stateVersion is the first value of an encoded state.
@@ -23,9 +22,7 @@ func EncodeState(vectors [][]float32) []byte {
 	w.Uint(uint64(len(vectors)))
 	for _, v := range vectors {
 		w.Uint(uint64(len(v)))
-		for _, x := range v {
-			w.Buf = binary.LittleEndian.AppendUint32(w.Buf, math.Float32bits(x))
-		}
+		w.Fixed(raw.Bytes(v))
 	}
 	return w.Buf
 }
@@ -50,11 +47,9 @@ func DecodeState(b []byte, n, length int) ([][]float32, error) {
 			break
 		}
 		v := make([]float32, length)
-		for i := range v {
-			v[i] = math.Float32frombits(binary.LittleEndian.Uint32(body[4*i:]))
-			if x := float64(v[i]); math.IsNaN(x) || math.IsInf(x, 0) {
-				return nil, fmt.Errorf("decode state: value %d is %v", i, x)
-			}
+		copy(raw.Bytes(v), body)
+		if i := notFinite(v); i >= 0 {
+			return nil, fmt.Errorf("decode state: value %d is %v", i, v[i])
 		}
 		vectors = append(vectors, v)
 	}

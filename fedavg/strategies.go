@@ -3,8 +3,10 @@ package fedavg
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"math"
 	"reflect"
+	"slices"
 	"strings"
 
 	"choir.example/internal/leaf/nearest"
@@ -124,7 +126,7 @@ func (s StrategySettings) fedopt() FedOpt { return FedOpt{s.ServerRate, s.Unifor
 var below1 = map[string]bool{"momentum": true, "beta1": true, "beta2": true}
 
 // Strategies are the names of all strategies, in order.
-func Strategies() []string { return sorted(strategies) }
+func Strategies() []string { return slices.Sorted(maps.Keys(strategies)) }
 
 // Strategy returns the strategy that the settings name.
 func (s StrategySettings) Strategy() (Strategy, error) {

@@ -2,7 +2,6 @@ package model
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 
 	"choir.example/internal/leaf/setting"
@@ -90,7 +89,7 @@ func (a Architecture) Spec(input []int, outputs int, ids ...int) (Spec, error) {
 		outputs = WindowOutputs
 	}
 	if a.Hidden != nil && a.Name == "mlp" { // Named rejects unknown names below
-		spec.Layers, spec.Loss = hiddenLayers(len(input) > 1, a.Hidden, outputs)
+		spec.Layers, spec.Loss = nn.HiddenLayers(len(input) > 1, a.Hidden, outputs)
 	} else if a.Name != "" {
 		var err error
 		if spec, err = Named(a.Name, input, outputs, ids...); err != nil {
@@ -109,21 +108,4 @@ func (a Architecture) Spec(input []int, outputs int, ids ...int) (Spec, error) {
 			": %d outputs, want %d: one for each class", got, outputs)
 	}
 	return spec, nil
-}
-
-// hiddenLayers returns the layers of a perceptron, with the names that MLP gives them.
-func hiddenLayers(flatten bool, hidden []int, outputs int) (layers []LayerSpec, loss string) {
-	if flatten {
-		layers = append(layers, LayerSpec{Kind: "flatten"})
-	}
-	for i, h := range hidden {
-		layers = append(layers,
-			LayerSpec{Name: fmt.Sprintf("layers.%d", i), Kind: "dense", Units: h, Activation: "relu"})
-	}
-	layers = append(layers,
-		LayerSpec{Name: fmt.Sprintf("layers.%d", len(hidden)), Kind: "dense", Units: outputs})
-	if outputs == 1 {
-		return layers, "logistic"
-	}
-	return layers, "softmax"
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"choir.example/internal/leaf/python"
+	"choir.example/internal/leaf/raw"
 	"choir.example/internal/leaf/slow"
 	"choir.example/model/internal/external"
 	"choir.example/model/internal/onnx"
@@ -20,7 +21,7 @@ import (
 // startFile has a weight in bf16, a head, and a counter.
 func startFile(t testing.TB) string {
 	parts, err := safetensors.Parts(nil, []safetensors.Tensor{{Name: "w", DType: "BF16", Shape: []int{2}, Body: []byte{0x80, 0x3f, 0, 0xc0}},
-		{Name: "head/bias", DType: "F32", Shape: []int{1}, Body: safetensors.PackFloats([]float32{5})}, {Name: "n", DType: "I64", Shape: []int{}, Body: make([]byte, 8)}})
+		{Name: "head/bias", DType: "F32", Shape: []int{1}, Body: raw.Bytes([]float32{5})}, {Name: "n", DType: "I64", Shape: []int{}, Body: make([]byte, 8)}})
 	path := filepath.Join(t.TempDir(), "start")
 	if err != nil || os.WriteFile(path, bytes.Join(parts, nil), 0o600) != nil {
 		t.Fatal(err)
@@ -138,7 +139,7 @@ for k in 3, 5:
 }
 
 func TestAMaskPointsToFrozen(t *testing.T) {
-	mask := safetensors.Tensor{Name: "mask", DType: "F32", Shape: []int{1}, Body: safetensors.PackFloats([]float32{float32(math.Inf(-1))})}
+	mask := safetensors.Tensor{Name: "mask", DType: "F32", Shape: []int{1}, Body: raw.Bytes([]float32{float32(math.Inf(-1))})}
 	parts, _ := safetensors.Parts(nil, []safetensors.Tensor{mask})
 	_, _, err := external.Import(bytes.Join(parts, nil), nil, nil)
 	if err == nil || !strings.Contains(err.Error(), "architecture.frozen") {

@@ -81,14 +81,11 @@ func decode(b []byte) (*Model, error) {
 	if err := cmp.Or(f.CheckCanonical(), err); err != nil {
 		return nil, err
 	}
-	if err := m.checkFormat(); err != nil {
-		return nil, err
-	}
 	m.Params, m.Quantised, err = m.Network.c.Tensors.FromFile(safetensors.ByName(f.Tensors))
 	if err == nil && m.Schema != nil {
 		err = checkVariant(m.Variant, m.Quantised != nil)
 	}
-	return m, err
+	return m, cmp.Or(m.checkFormat(), err)
 }
 
 // CheckFile returns an error if b is not the file of a model or a network. It does not check the

@@ -23,12 +23,14 @@ type scorer interface {
 }
 
 // Evaluate runs the predictor over len(y) rows of features x with labels y, 0 or 1.
-func Evaluate(p scorer, x, y []float32) Evaluation { return metrics.Evaluate(p, x, y) }
+func Evaluate(p scorer, x, y []float32) Evaluation { return EvaluateClasses(p, 1, x, y) }
 
 // EvaluateClasses is Evaluate for a model with one logit for each of several classes: y holds the
 // class of each row, and the result has no histograms.
 func EvaluateClasses(p scorer, classes int, x, y []float32) Evaluation {
-	return metrics.EvaluateClasses(p, classes, x, y)
+	logits := make([]float32, len(y)*classes)
+	p.Predict(x, logits)
+	return Measure(logits, classes, y)
 }
 
 // Measure is EvaluateClasses for predictions that were made already.

@@ -1,6 +1,9 @@
 package model
 
-import "fmt"
+import (
+	"cmp"
+	"fmt"
+)
 
 // ONNX returns the model as an ONNX file that needs no other file. Its inputs are the schema's
 // columns, without label and times, by name, with the shape [batch, 1]: numbers are float32, NaN if
@@ -41,24 +44,13 @@ func (m ownFormat) onnx() ([]byte, error) {
 	if m.Schema == nil || m.Schema.Image != nil {
 		return m.Network.onnx(m.Params, m.Quantised)
 	}
-	file, err := m.onnxOfColumns()
-	if err != nil {
+	if err := m.check(); err != nil {
 		return nil, fmt.Errorf("export model %s to ONNX: %w", m.Name, err)
 	}
-	return file, nil
-}
-
-func (m ownFormat) onnxOfColumns() ([]byte, error) {
-	if err := m.check(); err != nil {
-		return nil, err
-	}
 	description, err := m.description()
-	if err != nil {
-		return nil, err
-	}
-	e, err := m.Network.c.Export(m.Params, m.Quantised)
-	if err != nil {
-		return nil, err
+	e, unable := m.Network.c.Export(m.Params, m.Quantised)
+	if err := cmp.Or(err, unable); err != nil {
+		return nil, fmt.Errorf("export model %s to ONNX: %w", m.Name, err)
 	}
 	return e.Columns(m.Schema, m.Statistics, description)
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/leaf/raw"
 	"choir.example/model/data"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/safetensors"
@@ -16,8 +17,8 @@ import (
 // tensors are of two types and have one to four axes. They are in the order of the file.
 func someTensors() []safetensors.Tensor {
 	return []safetensors.Tensor{
-		{Name: "a", DType: "F32", Shape: []int{2}, Body: safetensors.PackFloats([]float32{1, 2})},
-		{Name: "c", DType: "F32", Shape: []int{1, 2, 1, 1}, Body: safetensors.PackFloats([]float32{3, 4})},
+		{Name: "a", DType: "F32", Shape: []int{2}, Body: raw.Bytes([]float32{1, 2})},
+		{Name: "c", DType: "F32", Shape: []int{1, 2, 1, 1}, Body: raw.Bytes([]float32{3, 4})},
 		{Name: "b", DType: "I8", Shape: []int{3, 1}, Body: []byte{5, 6, 7}},
 		{Name: "d", DType: "I8", Shape: []int{1, 1, 2}, Body: []byte{8, 9}},
 	}

@@ -129,8 +129,8 @@ func (t *Trainer) Touched() []Range {
 // Reset undoes the last Train: it copies the touched parameters from global, to which params was
 // equal before.
 func (t *Trainer) Reset(params, global []float32) {
-	for _, r := range t.Touched() {
-		copy(params[r.From:r.To], global[r.From:r.To])
+	if t.gradients != nil {
+		t.gradients.Reset(params, global)
 	}
 }
 

@@ -114,11 +114,9 @@ func (byTrainer) bound(ctx context.Context, t *choirv1.Task) (context.Context, c
 	return context.WithTimeout(ctx, left-left/20)
 }
 
-func (byTrainer) stage() choirv1.Stage { return choirv1.Stage_STAGE_TRAINER }
-
 func (byTrainer) open(w *trainer, t *choirv1.Task, s *parsedJob, m *model.Model) (runner, error) {
-	if !s.has(m.Network) {
-		return nil, errors.New("a model does not have the job's architecture")
+	if err := s.fits(t.Model, m.Network); err != nil {
+		return nil, err
 	}
 	program := cmp.Or(w.slot.Trainer, w.programs.of(t.GetJob().GetModel()).rounds)
 	session, err := w.session(program, m, t.Key.GetRound())
@@ -127,6 +125,8 @@ func (byTrainer) open(w *trainer, t *choirv1.Task, s *parsedJob, m *model.Model)
 	}
 	return byTrainer{w, session}, nil
 }
+
+func (byTrainer) stage() choirv1.Stage { return choirv1.Stage_STAGE_TRAINER }
 
 // close also drops the client, which holds the model's memory.
 func (r byTrainer) close() {

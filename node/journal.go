@@ -14,6 +14,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/wire/rpc"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -173,7 +174,7 @@ func (j *journal) isComplete() bool {
 // entry, even if it was counted.
 func (j *journal) sending(t *choirv1.Task, update [32]byte, envelope int, now time.Time) error {
 	s := Sent{
-		Job: t.Key.Job, Round: t.Key.Round, Attempt: t.Key.Attempt, Kind: kindName(t.Kind),
+		Job: t.Key.Job, Round: t.Key.Round, Attempt: t.Key.Attempt, Kind: rpc.KindName(t.Kind),
 		Time: now.UTC(), Bytes: envelope,
 		Update: hex.EncodeToString(update[:]), Policy: "plain", Clip: clipNorm(t.Job),
 		Mechanism: jobspec.Declare(t.Job).Protection.Noise, Outcome: OutcomePending,
@@ -238,17 +239,4 @@ func (j *journal) close() error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.closeFile()
-}
-
-// kindName returns the name of a kind of round.
-func kindName(k choirv1.RoundKind) string {
-	switch k {
-	case choirv1.RoundKind_ROUND_KIND_STATISTICS:
-		return "statistics"
-	case choirv1.RoundKind_ROUND_KIND_TRAIN:
-		return "train"
-	case choirv1.RoundKind_ROUND_KIND_EVALUATE:
-		return "evaluate"
-	}
-	return "unknown"
 }

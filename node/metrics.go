@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"choir.example/internal/leaf/scrape"
+	"choir.example/internal/wire/rpc"
 	"choir.example/node/inference"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
@@ -57,8 +58,8 @@ func newMetrics() *metrics {
 	}
 	for _, kind := range []choirv1.RoundKind{choirv1.RoundKind_ROUND_KIND_STATISTICS,
 		choirv1.RoundKind_ROUND_KIND_TRAIN, choirv1.RoundKind_ROUND_KIND_EVALUATE} {
-		m.rounds.WithLabelValues(kindName(kind), "done")
-		m.rounds.WithLabelValues(kindName(kind), "not_done")
+		m.rounds.WithLabelValues(rpc.KindName(kind), "done")
+		m.rounds.WithLabelValues(rpc.KindName(kind), "not_done")
 	}
 	m.registry.MustRegister(m.rounds, m.sent, m.updates, m.sentBytes, m.refused)
 	m.predictions = inference.NewMetrics(m.registry)
@@ -71,7 +72,7 @@ func (m *metrics) task(kind choirv1.RoundKind, err error) {
 	if err != nil {
 		result = "not_done"
 	}
-	m.rounds.WithLabelValues(kindName(kind), result).Inc()
+	m.rounds.WithLabelValues(rpc.KindName(kind), result).Inc()
 }
 
 // sending counts an update that is sent.

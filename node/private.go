@@ -25,8 +25,9 @@ import (
 type private struct{}
 
 func (private) checkCount(*trainer, *choirv1.JobSpec, *data.Schema) error { return nil }
-func (private) checkRows(w *trainer, of dataNeeds) error                  { return w.checkImports(of.privacy) }
-func (private) tell(*trainer, string) string                              { return askTheOwner }
+
+func (private) checkRows(w *trainer, of dataNeeds) error { return w.checkImports(of.privacy) }
+func (private) tell(*trainer, string) string             { return askTheOwner }
 
 // mark keeps out state without noise, which an earlier job of the same name may have left.
 func (private) mark(job *choirv1.JobSpec) []byte { return []byte(privateMark + accountKey(job)) }

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"choir.example/internal/wire/rpc"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -25,7 +26,7 @@ func (p *progress) begin(t *choirv1.Task) (end func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.doing = fmt.Sprintf("round %d of job %s, attempt %d: %s", t.Key.GetRound(), t.Key.GetJob(),
-		t.Key.GetAttempt(), kindName(t.Kind))
+		t.Key.GetAttempt(), rpc.KindName(t.Kind))
 	p.computing = backendOf(t.Job).stage()
 	p.stage, p.done, p.total = p.computing, 0, 0
 	return func() {

@@ -36,11 +36,8 @@ func openRoots(
 	b := &rootBook{path: filepath.Join(dir, rootsFile), box: box, log: log,
 		roots: seal.LineageFrom(enrolled)}
 	plain, ok, err := readSealed(b.path, box)
-	if err != nil {
-		return nil, err
-	}
-	if !ok {
-		return b, nil
+	if err != nil || !ok {
+		return b, err
 	}
 	r := canon.NewReader(plain)
 	certificates := [][]byte{}

@@ -36,11 +36,8 @@ type rosterBook struct {
 func openRoster(dir string, box *seal.Box) (*rosterBook, error) {
 	b := &rosterBook{path: filepath.Join(dir, rosterFile), box: box}
 	plain, ok, err := readSealed(b.path, box)
-	if err != nil {
-		return nil, err
-	}
-	if !ok {
-		return b, nil
+	if err != nil || !ok {
+		return b, err
 	}
 	r, err := audit.DecodeRoster(plain)
 	if err != nil {

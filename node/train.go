@@ -13,6 +13,7 @@ import (
 	"choir.example/internal/job/protect"
 	"choir.example/internal/leaf/protocol"
 	"choir.example/internal/leaf/seeds"
+	"choir.example/internal/wire/rpc"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"
@@ -126,7 +127,7 @@ func (w *trainer) check(t *choirv1.Task) (*parsedJob, error) {
 	case t.Job.WeightCap < 1 || t.Job.WeightCap > fedavg.MaxWeight:
 		return nil, fmt.Errorf("job %s: weight_cap is %d, want 1 to %d", t.Job.Name, t.Job.WeightCap,
 			fedavg.MaxWeight)
-	case kindName(t.Kind) == "unknown":
+	case rpc.KindName(t.Kind) == "unknown":
 		return nil, fmt.Errorf("this version does not know rounds of kind %v", t.Kind)
 	}
 	s, err := w.parseJob(t.Job)
@@ -337,14 +338,10 @@ func (w *trainer) fromTensors(
 
 // fits refuses a model with another architecture than the job's.
 func (s *parsedJob) fits(id []byte, network *model.Network) error {
-	if !s.has(network) {
+	if !reflect.DeepEqual(network.Spec(), s.Network.Spec()) {
 		return fmt.Errorf("model %x does not have the job's architecture", id)
 	}
 	return nil
-}
-
-func (s *parsedJob) has(network *model.Network) bool {
-	return reflect.DeepEqual(network.Spec(), s.Network.Spec())
 }
 
 // shared fetches the server state that the strategy shares with nodes.

@@ -106,14 +106,12 @@ func (t *trial) settings() *fedavg.Settings {
 	if x.Recommend != "" && x.Architecture.Name == "" && x.Architecture.Layers == nil {
 		x.Architecture.Name = model.UsualFor(t.data.Schema).Name
 	}
+	var running []model.Range
 	if t.trainers != nil {
-		x.Architecture = t.trainers.first.Network.Architecture()
+		x.Architecture, running = t.trainers.first.Network.Architecture(), t.trainers.running
 	}
 	s := x.settings()
-	s.Architecture = s.Architecture.For(t.data.Schema)
-	if t.trainers != nil {
-		s.Running = t.trainers.running
-	}
+	s.Architecture, s.Running = s.Architecture.For(t.data.Schema), running
 	return s
 }
 

@@ -75,9 +75,6 @@ type lineFile struct {
 }
 
 func (c CSV) openLines(r io.Reader, name string, s *Schema) (*lineFile, error) {
-	if err := c.Check(); err != nil {
-		return nil, fmt.Errorf("read %s: %w", name, err)
-	}
 	text, err := c.plain(r, name)
 	if err != nil {
 		return nil, err

@@ -32,9 +32,6 @@ const maxAbove = 20
 // openTable reads up to the header: the line that names most columns of the schema or, without a
 // schema, has most fields.
 func (c CSV) openTable(r io.Reader, name string, s *Schema) (*table, error) {
-	if err := c.Check(); err != nil {
-		return nil, fmt.Errorf("read %s: %w", name, err)
-	}
 	text, err := c.plain(r, name)
 	if err != nil {
 		return nil, err

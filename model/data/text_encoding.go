@@ -32,6 +32,9 @@ var ErrOtherFile = errors.New("the file is of another kind")
 // plain returns a file's text as UTF-8, without gzip and byte-order mark, and with line feeds at
 // the ends of lines.
 func (c CSV) plain(r io.Reader, name string) (*bufio.Reader, error) {
+	if err := c.Check(); err != nil {
+		return nil, fmt.Errorf("read %s: %w", name, err)
+	}
 	unzipped, err := Decompress(r)
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", name, err)

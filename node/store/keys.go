@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"choir.example/internal/leaf/canon"
+	"choir.example/internal/leaf/shred"
 	"choir.example/privacy/seal"
 )
 
@@ -107,17 +108,5 @@ func (k *keyFile) write(keys map[string][]byte) error {
 	if before == nil {
 		return nil
 	}
-	return errors.Join(overwrite(before), before.Close())
-}
-
-// overwrite fills a file with zeros in place.
-func overwrite(f *os.File) error {
-	info, err := f.Stat()
-	if err != nil {
-		return err
-	}
-	if _, err := f.WriteAt(make([]byte, info.Size()), 0); err != nil {
-		return err
-	}
-	return f.Sync()
+	return errors.Join(shred.Overwrite(before), before.Close())
 }

@@ -1,6 +1,10 @@
 package dp
 
-import "math"
+import (
+	"math"
+
+	"choir.example/internal/seam/mechanism"
+)
 
 const (
 	// Orders is the number of Rényi orders: 1.1 to 10.9 in steps of .1, then 12 to 63.
@@ -115,4 +119,12 @@ func order(i int) float64 {
 		return float64(11+i) / 10
 	}
 	return float64(12 + i - tenths)
+}
+
+// Prices returns what a node pays in a job with these settings, a fedavg.Privacy: once for its
+// noised count and statistics, and for each training round. Audits recompute them, so they must
+// never rise for the same settings.
+func Prices(p mechanism.Privacy) (entry, round Price) {
+	return Gaussian(mechanism.CountNoise, 1).Add(Gaussian(p.StatisticsNoise, 1)),
+		Gaussian(p.NoiseMultiplier, p.SampleRate).Times(int64(p.Steps))
 }

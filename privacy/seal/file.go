@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+
+	"choir.example/internal/leaf/shred"
 )
 
 // WriteFile writes a file of mode 0600 atomically, even in case of a power failure: by a temporary
@@ -54,36 +56,8 @@ func replaceFile(path string, body []byte) error {
 	if err := WriteFile(path, body); err != nil {
 		return err
 	}
-	if err := overwrite(before); err != nil {
+	if err := shred.Overwrite(before); err != nil {
 		return fmt.Errorf("overwrite what was %s: %w", path, err)
 	}
 	return nil
-}
-
-// destroyFile overwrites a file and removes it. A missing file is not an error.
-func destroyFile(path string) error {
-	f, err := os.OpenFile(path, os.O_WRONLY, 0)
-	if errors.Is(err, os.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return fmt.Errorf("destroy %s: %w", path, err)
-	}
-	defer f.Close()
-	if err := errors.Join(overwrite(f), os.Remove(path)); err != nil {
-		return fmt.Errorf("destroy %s: %w", path, err)
-	}
-	return nil
-}
-
-// overwrite fills a file with zeros in place.
-func overwrite(f *os.File) error {
-	info, err := f.Stat()
-	if err != nil {
-		return err
-	}
-	if _, err := f.WriteAt(make([]byte, info.Size()), 0); err != nil {
-		return err
-	}
-	return f.Sync()
 }

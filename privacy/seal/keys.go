@@ -10,6 +10,8 @@ import (
 	"os"
 	"path/filepath"
 
+	"choir.example/internal/leaf/shred"
+
 	"filippo.io/age"
 	"golang.org/x/crypto/chacha20poly1305"
 )
@@ -245,7 +247,7 @@ func Reseal(dir string, from, to Unseal) error {
 	if to.Mode == UnsealFile {
 		return nil
 	}
-	return destroyFile(unseal)
+	return shred.File(unseal)
 }
 
 // fresh is lock for a directory whose data key is sealed in another mode. With UnsealFile it

@@ -198,7 +198,7 @@ func (rs *Rounds) openPartial(sealed []byte, shape fedavg.Shape) (*fedavg.Sum, e
 	if err != nil {
 		return nil, err
 	}
-	if err := encoding.Of(shape).NewSum().Merge(sum); err != nil { // fails if the shape is not the round's
+	if err := encoding.Of(shape).NewSum().Merge(sum); err != nil { // not the round's shape
 		return nil, err
 	}
 	return sum, nil

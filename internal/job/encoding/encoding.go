@@ -7,7 +7,6 @@ package encoding
 
 import (
 	"choir.example/fedavg"
-	"choir.example/internal/leaf/protocol"
 	"choir.example/internal/seam/parts"
 )
 
@@ -39,7 +38,7 @@ func Of(shape fedavg.Shape) Encoding {
 type dense struct{ shape fedavg.Shape }
 
 func (dense) Part() parts.Part {
-	return parts.Part{Role: parts.Encoding, Key: "compression", Name: "the dense encoding",
+	return parts.Part{Role: parts.Encoding, Key: "compression", Name: "the plain encoding",
 		Offers: parts.SingleUpdates}
 }
 
@@ -70,11 +69,6 @@ func (d dense) NewSum() *fedavg.Sum                            { return fedavg.N
 
 // sparse leaves out runs of zeros. It reads dense payloads, too.
 type sparse struct{ dense }
-
-func (sparse) Part() parts.Part {
-	return parts.Part{Role: parts.Encoding, Key: "compression.sparse", Name: "the sparse encoding",
-		Offers: parts.SingleUpdates, Protocol: protocol.V2}
-}
 
 // Limit allows for the worst: a run for each coordinate, and half as many values.
 func (s sparse) Limit() int64 { return s.dense.Limit() + 2*s.coordinates() }

@@ -66,11 +66,8 @@ func Settings(spec *choirv1.JobSpec) (*fedavg.Settings, error) {
 // Algorithm returns the algorithm by which a job's nodes train and its coordinators combine
 // updates.
 func Algorithm(spec *choirv1.JobSpec) (*fedavg.Algorithm, error) {
-	schema, err := Schema(spec)
-	if err != nil {
-		return nil, err
-	}
-	return algorithmFor(spec, schema)
+	j, err := Parse(spec, nil)
+	return j.Algorithm, err
 }
 
 // algorithmFor is Algorithm with the job's parsed schema.

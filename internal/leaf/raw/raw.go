@@ -8,8 +8,8 @@ import (
 )
 
 // Bytes returns the memory of x.
-func Bytes(x []float32) []byte {
-	return unsafe.Slice((*byte)(unsafe.Pointer(unsafe.SliceData(x))), 4*len(x))
+func Bytes[T float32 | int8](x []T) []byte {
+	return unsafe.Slice((*byte)(unsafe.Pointer(unsafe.SliceData(x))), int(unsafe.Sizeof(x[0]))*len(x))
 }
 
 // Floats returns b as numbers. It shares b's memory unless that is not aligned.

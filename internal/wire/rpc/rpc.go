@@ -7,6 +7,8 @@ package rpc
 import (
 	"time"
 
+	choirv1 "choir.example/proto/choir/v1"
+
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/experimental"
 	"google.golang.org/grpc/keepalive"
@@ -53,4 +55,17 @@ func EdgeClient() []grpc.DialOption {
 		grpc.WithReadBufferSize(readBytes), grpc.WithWriteBufferSize(writeBytes),
 		grpc.WithDefaultCallOptions(grpc.ForceCodecV2(newCodec())), grpc.WithKeepaliveParams(alive),
 	}
+}
+
+// KindName returns the name of a kind of round.
+func KindName(k choirv1.RoundKind) string {
+	switch k {
+	case choirv1.RoundKind_ROUND_KIND_STATISTICS:
+		return "statistics"
+	case choirv1.RoundKind_ROUND_KIND_TRAIN:
+		return "train"
+	case choirv1.RoundKind_ROUND_KIND_EVALUATE:
+		return "evaluate"
+	}
+	return "unknown"
 }

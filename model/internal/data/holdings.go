@@ -25,8 +25,6 @@ type holding struct {
 	times []float64
 }
 
-// NewHoldings returns the holdings in rows, which are in the order of their files. It returns nil
-// unless the schema has a time, and gathers a history of its label.
 func NewHoldings(s *Schema, rows []Row) *Holdings {
 	i := slices.IndexFunc(s.Columns, func(c Column) bool { return c.gathered() && c.Of == s.Label })
 	if i < 0 || NewGathering(s).time() < 0 {

@@ -15,8 +15,6 @@ const (
 	PartMonth   = "month"
 )
 
-// PartCategories returns the categories that a column for a part must have, or nil if there is no
-// such part.
 func PartCategories(part string) []string {
 	numbers := func(from, to int) (all []string) {
 		for i := from; i <= to; i++ {

@@ -4,6 +4,8 @@
 //
 // Package model/data has aliases of its types, so their exported methods and fields are public.
 // What only the readers of files need is a function in readers.go.
+//
+// A function that package model/data offers under the same name has its comment there.
 package data
 
 import (
@@ -102,8 +104,6 @@ type Schema struct {
 	Image []int `json:"image,omitempty"`
 }
 
-// ParseSchema reads a schema from JSON. Unknown keys, keys in the wrong case, duplicate keys, text
-// after the end, and everything that Validate rejects are errors.
 func ParseSchema(b []byte) (*Schema, error) {
 	if err := checkKeys(b); err != nil {
 		return nil, fmt.Errorf("parse schema: %w", err)

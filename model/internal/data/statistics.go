@@ -49,8 +49,6 @@ func (s *Schema) labelLen() int {
 	return 1
 }
 
-// Collect sums over rows what standardisation needs, in StatLen's layout. Each row adds at most
-// 2^22 to an entry. The statistics of several nodes are the sums of their entries.
 func Collect(s *Schema, rows []Row) []int64 {
 	sums, places := make([]int64, s.StatLen()), s.places()
 	label := s.LabelColumn()
@@ -118,8 +116,6 @@ type columnStats struct {
 // maxStatRows is the largest number of rows in statistics. Every sum then stays below 2^62.
 const maxStatRows = 1 << 40
 
-// NewStatistics returns the statistics for sums in Collect's layout, which it copies. Sums that no
-// rows can have are an error.
 func NewStatistics(s *Schema, sums []int64) (_ *Statistics, err error) {
 	if len(sums) != s.StatLen() {
 		return nil, fmt.Errorf("statistics of schema %s: %d sums, want %d",

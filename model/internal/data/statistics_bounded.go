@@ -59,8 +59,6 @@ func (s *Schema) Users(rows []Row, column string) [][]int32 {
 	return users
 }
 
-// CollectBounded sums over units, each with the mean of its rows. users is nil if each row is a
-// unit.
 func CollectBounded(s *Schema, rows []Row, users [][]int32) *Bounded {
 	b, counts, columns := &Bounded{Sums: make([]int64, s.StatLen())}, []int(nil), 0.
 	s.eachStat(func(c *Column, at int) {
@@ -113,8 +111,6 @@ func (b *Bounded) add(part BoundedPart, sums []int64, one int64) {
 	}
 }
 
-// NoisedStatistics returns statistics near to noised Bounded sums over so many units. Noise gives
-// sums that no rows have, such as negative counts. The result has the same bits on every processor.
 func NoisedStatistics(s *Schema, noised []int64, units int64) (*Statistics, error) {
 	if len(noised) != s.StatLen() || units < 1 {
 		return nil, fmt.Errorf("statistics of schema %s: %d sums of %d units, want %d of at least 1",

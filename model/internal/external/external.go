@@ -97,10 +97,10 @@ func checkPatterns(key string, patterns []string, all []safetensors.Tensor, tied
 
 // CheckFinite names the tensor of the first value that is not finite, among parameters from at on.
 func (e *External) CheckFinite(at int, params []float32) error {
-	if flat.Finite(params) {
+	i := flat.NotFinite(params)
+	if i < 0 {
 		return nil
 	}
-	i := flat.NotFinite(params)
 	at += i
 	for _, t := range e.trained {
 		if at < flat.Values(t.Shape) {

@@ -33,7 +33,7 @@ func compileExternal(s nn.Spec) (*Compiled, error) {
 		nn.CheckRange("dim", l.Dim, 1, nn.MaxParameters)); err != nil {
 		return nil, s.LayerError(last, err)
 	}
-	c := &Compiled{Family: external{}}
+	c := &Compiled{Family: external{}, elsewhere: ErrExternal}
 	c.addLast(s, []int{l.Units}, 0, flat.Tensor{Name: "all", Shape: []int{l.Dim}})
 	c.Trained = c
 	return c, nil
@@ -42,7 +42,6 @@ func compileExternal(s nn.Spec) (*Compiled, error) {
 func (external) Init([]float32, uint64)               {} // the job's file has the first parameters
 func (external) Tally(_, _ uint64) family.Tally       { return nil }
 func (external) Predictor([]float32) family.Predictor { return Asking(nil) }
-func (external) unable() error                        { return ErrExternal }
 
 // Asking is the predictor of an external model: a function that asks its trainer, or nil.
 type Asking func(x, out []float32) error

@@ -6,6 +6,7 @@
 package families
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -71,8 +72,9 @@ type Compiled struct {
 	Layers  []nn.LayerInfo
 	// Trained is the part that learns by gradients, whose parameters come first. It may be this
 	// architecture itself, or nil.
-	Trained *Compiled
-	Net     *nn.Network // the layers of Trained if choir runs them, or nil
+	Trained   *Compiled
+	Net       *nn.Network // the layers of Trained if choir runs them, or nil
+	elsewhere error       // says who runs the model, if choir does not
 
 	// Compile sets the fields below.
 	Spec nn.Spec
@@ -212,11 +214,7 @@ func (c *Compiled) Export(params []float32, tensors []flat.Int8Tensor) (e onnx.E
 		}}, err
 }
 
-// unable returns the error for something that the family cannot do. A family may give its own
-// reason.
+// unable returns the error for something that the family cannot do.
 func (c *Compiled) unable(what string) error {
-	if f, ok := c.Family.(interface{ unable() error }); ok {
-		return f.unable()
-	}
-	return fmt.Errorf("%s %s", c.Part.Name, what)
+	return cmp.Or(c.elsewhere, fmt.Errorf("%s %s", c.Part.Name, what))
 }

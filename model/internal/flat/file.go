@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/leaf/raw"
 	"choir.example/model/internal/safetensors"
 	"choir.example/model/kernel"
 )
@@ -19,11 +20,11 @@ func (l Layout) FileTensors(params []float32, quantised []Int8Tensor) []safetens
 	for i, t := range l {
 		switch {
 		case quantised == nil:
-			ts = append(ts, stored(t.Name, "F32", FileShape(t), safetensors.PackFloats(ToFile(t, params))))
+			ts = append(ts, stored(t.Name, "F32", FileShape(t), raw.Bytes(ToFile(t, params))))
 		case t.scales() > 0:
 			ts = append(ts, quantised[i].inFile(t)...)
 		default:
-			ts = append(ts, stored(t.Name, "F32", FileShape(t), safetensors.PackFloats(quantised[i].Floats)))
+			ts = append(ts, stored(t.Name, "F32", FileShape(t), raw.Bytes(quantised[i].Floats)))
 		}
 	}
 	return ts
@@ -31,14 +32,14 @@ func (l Layout) FileTensors(params []float32, quantised []Int8Tensor) []safetens
 
 // inFile returns the tensors of a file that hold the int8 weights and scales of t.
 func (q Int8Tensor) inFile(t Tensor) []safetensors.Tensor {
-	scales := stored(t.besideName("scale"), "F32", []int{t.scales()}, safetensors.PackFloats(q.Scales))
+	scales := stored(t.besideName("scale"), "F32", []int{t.scales()}, raw.Bytes(q.Scales))
 	if q.Sparse {
 		if kept, mask := PackSparse(q.Weights); sparser(len(kept), t.Len()) {
 			return []safetensors.Tensor{scales, stored(t.Name, "I8", []int{len(kept)}, kept),
 				stored(t.besideName("mask"), "U8", []int{len(mask)}, mask)}
 		}
 	}
-	return []safetensors.Tensor{scales, stored(t.Name, "I8", FileShape(t), safetensors.PackInt8(q.Weights))}
+	return []safetensors.Tensor{scales, stored(t.Name, "I8", FileShape(t), raw.Bytes(q.Weights))}
 }
 
 // FromFile reads the network's parameters from a file, floats or quantised ones. The file must hold
@@ -76,7 +77,7 @@ func (l Layout) FromFile(
 	}
 	params = make([]float32, l.Size())
 	for _, t := range l {
-		if err := t.FromFile(params, file[t.Name].Body); err != nil {
+		if err := t.fromFile(params, file[t.Name].Body); err != nil {
 			return nil, nil, fmt.Errorf("%s: %w", t.Name, err)
 		}
 	}
@@ -137,7 +138,8 @@ func int8FromFile(ts []Tensor, file map[string]safetensors.Tensor) ([]Int8Tensor
 func (q *Int8Tensor) readWeights(t Tensor, file map[string]safetensors.Tensor) (err error) {
 	body := file[t.Name].Body
 	if q.Sparse = t.isSparse(file); !q.Sparse {
-		q.Weights = safetensors.UnpackInt8(body)
+		q.Weights = make([]int8, len(body))
+		copy(raw.Bytes(q.Weights), body)
 		return nil
 	}
 	q.Weights, err = unpackSparse(body, file[t.besideName("mask")].Body, t.Len())
@@ -167,8 +169,8 @@ func ToFile(t Tensor, params []float32) []float32 {
 	return transposed(body, t.Len()/t.Outputs(), t.Outputs())
 }
 
-// FromFile reads the tensor into the flat parameters.
-func (t Tensor) FromFile(params []float32, file []byte) error {
+// fromFile reads the tensor into the flat parameters.
+func (t Tensor) fromFile(params []float32, file []byte) error {
 	body := params[t.Offset : t.Offset+t.Len()]
 	if err := unpackFinite(body, file); err != nil || !t.Weight {
 		return err
@@ -186,7 +188,7 @@ func transposed(x []float32, rows, columns int) []float32 {
 }
 
 func unpackFinite(dst []float32, body []byte) error {
-	if safetensors.UnpackFloats(dst, body); !Finite(dst) {
+	if copy(raw.Bytes(dst), body); !Finite(dst) {
 		return ErrNaN
 	}
 	return nil

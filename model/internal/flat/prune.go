@@ -6,7 +6,13 @@ import "slices"
 // go.
 func (l Layout) Prune(params []float32, share float64) {
 	var sizes []float32
-	for _, w := range l.weights(params) {
+	var weights [][]float32 // the parts that become int8
+	for _, t := range l {
+		if t.scales() > 0 {
+			weights = append(weights, params[t.Offset:][:t.Len()])
+		}
+	}
+	for _, w := range weights {
 		for _, v := range w {
 			sizes = append(sizes, max(v, -v))
 		}
@@ -19,7 +25,7 @@ func (l Layout) Prune(params []float32, share float64) {
 	last := sizes[left-1] // the largest magnitude that goes
 	smaller, _ := slices.BinarySearch(sizes, last)
 	equal := left - smaller
-	for _, w := range l.weights(params) {
+	for _, w := range weights {
 		for i, v := range w {
 			switch size := max(v, -v); {
 			case size < last:
@@ -29,14 +35,4 @@ func (l Layout) Prune(params []float32, share float64) {
 			}
 		}
 	}
-}
-
-// weights returns the parts of the parameters that become int8.
-func (l Layout) weights(params []float32) (parts [][]float32) {
-	for _, t := range l {
-		if t.scales() > 0 {
-			parts = append(parts, params[t.Offset:][:t.Len()])
-		}
-	}
-	return parts
 }

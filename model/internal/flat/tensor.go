@@ -59,6 +59,9 @@ func Finite(x []float32) bool {
 
 // NotFinite returns the index of the first value that is NaN or infinite, or -1.
 func NotFinite(x []float32) int {
+	if Finite(x) {
+		return -1
+	}
 	return slices.IndexFunc(x, func(v float32) bool { return v-v != 0 })
 }
 

@@ -16,8 +16,6 @@ type windowed struct {
 // WindowOutputs is the number of outputs of a model with a window: the value, and both ends.
 const WindowOutputs = 3
 
-// WindowLoss returns the name of the loss for a number and two of its quantiles, such as
-// "window 0.1 0.9".
 func WindowLoss(low, high float64) string { return fmt.Sprintf("window %v %v", low, high) }
 
 // windowOf reads a name that WindowLoss wrote.

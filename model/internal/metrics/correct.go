@@ -5,9 +5,6 @@ import (
 	"slices"
 )
 
-// Correct reports whether an example's outputs name the class of its target. Of several logits the
-// first largest one names the class. A single logit names class 1 if it is above 0, and otherwise
-// class 0; if it is NaN it is never correct.
 func Correct(outputs []float32, target float32) bool {
 	if len(outputs) > 1 {
 		return class(outputs) == int(target)
@@ -18,8 +15,6 @@ func Correct(outputs []float32, target float32) bool {
 	return outputs[0] <= 0
 }
 
-// CrossEntropy is the loss of an example's outputs in nat: logistic for a single logit, softmax for
-// several. It is NaN if an output is NaN, or the largest of several is infinite.
 func CrossEntropy(outputs []float32, target float32) float64 {
 	if len(outputs) > 1 {
 		return logSumExp(outputs) - float64(outputs[int(target)])

@@ -1,5 +1,7 @@
 // Package metrics measures a model's outputs: as integer sums that add up over nodes (Evaluation),
 // or over all outputs at once. It runs no model, and knows no schema.
+//
+// A function that package model offers under the same name has its comment there.
 package metrics
 
 import (
@@ -44,22 +46,6 @@ func Bin(z float64) int {
 	z = min(max(z, -math.MaxFloat32), math.MaxFloat32) // ∞/∞ is no number
 	squashed := z / (1 + math.Abs(z))
 	return int(min((squashed+1)*(Bins/2), Bins-1))
-}
-
-// scorer writes the logits of each row, as a Predictor does.
-type scorer interface {
-	Predict(x, logits []float32)
-}
-
-// Evaluate runs the predictor over len(y) rows of features x with labels y, 0 or 1.
-func Evaluate(p scorer, x, y []float32) Evaluation { return EvaluateClasses(p, 1, x, y) }
-
-// EvaluateClasses is Evaluate for a model with one logit for each of several classes: y holds the
-// class of each row, and the result has no histograms.
-func EvaluateClasses(p scorer, classes int, x, y []float32) Evaluation {
-	logits := make([]float32, len(y)*classes)
-	p.Predict(x, logits)
-	return Measure(logits, classes, y)
 }
 
 // Measure is EvaluateClasses for predictions that were made already.
@@ -177,8 +163,6 @@ func (e Evaluation) AUCMillionths() int64 {
 	return twice.Div(twice, pairs).Int64()
 }
 
-// LossOfAUCWithin reports whether e's AUC is at most ppm millionths below that of ref, computed
-// with exact integers. It is false if an evaluation lacks a class.
 func LossOfAUCWithin(ref, e Evaluation, ppm int64) bool {
 	a, m := ref.ranks() // AUC = a / 2m
 	b, n := e.ranks()
@@ -193,9 +177,6 @@ func LossOfAUCWithin(ref, e Evaluation, ppm int64) bool {
 	return left.Cmp(right) <= 0
 }
 
-// ExactAUC is the area under the ROC curve of the scores themselves. Tied pairs count half. A score
-// that is NaN counts as infinitely wrong, as in an Evaluation. The result is 0.5 if a class is
-// absent.
 func ExactAUC(scores, y []float32) float64 {
 	type scored struct {
 		score    float64

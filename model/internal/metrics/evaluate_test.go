@@ -290,3 +290,15 @@ func auc(positives, negatives []int64) *big.Rat {
 	}
 	return big.NewRat(twice, 2*n)
 }
+
+type scorer interface {
+	Predict(x, logits []float32)
+}
+
+func Evaluate(p scorer, x, y []float32) Evaluation { return EvaluateClasses(p, 1, x, y) }
+
+func EvaluateClasses(p scorer, classes int, x, y []float32) Evaluation {
+	logits := make([]float32, len(y)*classes)
+	p.Predict(x, logits)
+	return Measure(logits, classes, y)
+}

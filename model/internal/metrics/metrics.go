@@ -56,10 +56,6 @@ func Accuracy(outputs []float32, classes int, targets []float32) (float64, error
 	return float64(correct) / float64(len(targets)), nil
 }
 
-// F1 is the harmonic mean of precision and recall, 0 to 1. For a single logit it is that of class
-// 1; for several, the unweighted mean over the classes that occur as a prediction or a target. A
-// class without a correct prediction has 0. For a single logit it is 0 also if class 1 never
-// occurs.
 func F1(outputs []float32, classes int, targets []float32) (float64, error) {
 	if err := checkOutputs(outputs, classes, targets); err != nil {
 		return 0, fmt.Errorf("F1: %w", err)
@@ -89,9 +85,6 @@ func F1(outputs []float32, classes int, targets []float32) (float64, error) {
 	return sum / float64(max(present, 1)), nil
 }
 
-// AUC is the area under the ROC curve, 0 to 1: the share of pairs of a positive and a negative
-// example in which the positive one has the higher score. Tied pairs count half. Without such a
-// pair it returns ErrOneClass.
 func AUC(scores, targets []float32) (float64, error) {
 	if err := checkBinary(scores, targets); err != nil {
 		return 0, fmt.Errorf("AUC: %w", err)
@@ -110,9 +103,6 @@ func checkBinary(scores, targets []float32) error {
 	return nil
 }
 
-// AveragePrecision is the area under the steps of the precision-recall curve, 0 to 1, without
-// interpolation: the sum over all thresholds, highest first, of precision times the gain in recall.
-// Equal scores share a threshold. If a class is absent it returns ErrOneClass.
 func AveragePrecision(scores, targets []float32) (float64, error) {
 	if err := checkBinary(scores, targets); err != nil {
 		return 0, fmt.Errorf("average precision: %w", err)
@@ -137,8 +127,6 @@ func AveragePrecision(scores, targets []float32) (float64, error) {
 	return area / positives, nil
 }
 
-// LogLoss is the mean cross entropy in nats, at least 0: logistic for a single logit, softmax for
-// several.
 func LogLoss(outputs []float32, classes int, targets []float32) (float64, error) {
 	if err := checkOutputs(outputs, classes, targets); err != nil {
 		return 0, fmt.Errorf("log loss: %w", err)
@@ -150,8 +138,6 @@ func LogLoss(outputs []float32, classes int, targets []float32) (float64, error)
 	return sum / float64(len(targets)), nil
 }
 
-// Perplexity is e to the power of LogLoss, at least 1: the number of equally likely classes that
-// would give the same loss. It is infinite for a loss above 709 nats.
 func Perplexity(outputs []float32, classes int, targets []float32) (float64, error) {
 	loss, err := LogLoss(outputs, classes, targets)
 	if err != nil {
@@ -160,11 +146,6 @@ func Perplexity(outputs []float32, classes int, targets []float32) (float64, err
 	return math.Exp(loss), nil
 }
 
-// CalibrationError is the expected calibration error, 0 to 1 (Guo et al. 2017, §2, equation 3): the
-// mean distance between how sure the model is and how often it is right, over equal bins in (0, 1],
-// weighted by their examples. A probability of 0 belongs to the first bin. For a single logit it
-// compares the probability of class 1 with its frequency; for several, the probability of the
-// predicted class with the accuracy.
 func CalibrationError(
 	outputs []float32, classes int, targets []float32, bins int,
 ) (float64, error) {
@@ -199,8 +180,6 @@ func confidence(row []float32) float64 {
 	return min(math.Exp(float64(slices.Max(row))-logSumExp(row)), 1)
 }
 
-// RMSE is the root of the mean squared error, at least 0, in the unit of the targets, which may be
-// any finite numbers.
 func RMSE(predictions, targets []float32) (float64, error) {
 	sum, err := sumErrors(predictions, targets, func(d float64) float64 { return d * d })
 	if err != nil {
@@ -209,8 +188,6 @@ func RMSE(predictions, targets []float32) (float64, error) {
 	return math.Sqrt(sum / float64(len(targets))), nil
 }
 
-// MAE is the mean absolute error, at least 0, in the unit of the targets, which may be any finite
-// numbers.
 func MAE(predictions, targets []float32) (float64, error) {
 	sum, err := sumErrors(predictions, targets, math.Abs)
 	if err != nil {

@@ -8,13 +8,6 @@ import (
 	"choir.example/model/internal/flat"
 )
 
-// Rank is the rank of the target among all items by descending score, 1 for the best. It ranks
-// against every item, as a sample of them would give results that are too good (Krichene and Rendle
-// 2020). Items in seen, such as those a user already has, are left out; they may repeat. An item
-// with the same score as the target is ranked before it, so that a model with equal scores for
-// everything gets no high ranks. Rank returns an error if there are no items (ErrEmpty), if a score
-// is not finite (ErrNaN), if the target or a seen item is not an index of scores, or if the target
-// was seen.
 func Rank(scores []float32, target int, seen []int32) (int, error) {
 	if err := checkRank(scores, target, seen); err != nil {
 		return 0, fmt.Errorf("rank: %w", err)
@@ -54,14 +47,10 @@ func checkRank(scores []float32, target int, seen []int32) error {
 	return nil
 }
 
-// HitRate is HR@k, 0 to 1: the share of ranks that are at most k. With one target for each example
-// this is also recall at k.
 func HitRate(ranks []int, k int) (float64, error) {
 	return overRanks("hit rate", ranks, k, func(int) float64 { return 1 })
 }
 
-// NDCG is NDCG@k, 0 to 1, for one target for each example: the mean of 1/log2(1+rank), with 0 for
-// ranks beyond k. The best possible order has the value 1, so no further division is needed.
 func NDCG(ranks []int, k int) (float64, error) {
 	return overRanks("NDCG", ranks, k,
 		func(rank int) float64 { return 1 / math.Log2(1+float64(rank)) })

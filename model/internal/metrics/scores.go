@@ -1,8 +1,5 @@
 package metrics
 
-// Scores turns a network's outputs for a label with two classes into scores for AUC, higher for the
-// second class. With one output for each example this is the output itself, with two the second
-// minus the first. With more classes the result is nil.
 func Scores(outputs []float32, classes int) []float32 {
 	switch classes {
 	case 1:

@@ -47,8 +47,6 @@ func readerOf(s *data.Schema) string {
 	return "none reads all of them: keep the plain columns, or one of ids or texts, and list the others in the schema's ignore"
 }
 
-// CheckColumns returns an error if the network does not read the schema's columns as what they are:
-// ids by embeddings with a row for each, and everything else as numbers.
 func (n *Network) CheckColumns(s *data.Schema) error {
 	if err := n.CheckTables(s); err != nil {
 		return err

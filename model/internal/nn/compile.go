@@ -60,8 +60,6 @@ func (s Spec) LayerError(i int, err error) error {
 		setting.At(fmt.Sprintf("layers.%d", i), fmt.Errorf("layer %.40s: %w", s.LayerName(i), err))}
 }
 
-// Compile checks the architecture and makes a Network from it. Its errors name the layer, and wrap
-// a SpecError.
 func (s Spec) Compile() (*Network, error) {
 	if err := s.CheckOutline(); err != nil {
 		return nil, err
@@ -200,17 +198,12 @@ func (n *Network) root(i int) int {
 	return n.nodes[i].root
 }
 
-// Spec returns the architecture that the network was compiled from.
-func (n *Network) Spec() Spec { return n.spec }
-
 // Size is the number of parameters.
 func (n *Network) Size() int { return n.size }
 
 // Inputs is the number of values of one example.
 func (n *Network) Inputs() int { return flat.Values(n.spec.Input) }
 
-// Outputs is the number of values that the last layer returns for one example: logits, scores or
-// real numbers.
 func (n *Network) Outputs() int { return n.last().width }
 
 // OutputShape is the shape of these values.
@@ -239,20 +232,11 @@ func (n *node) named() []flat.Tensor {
 	return ts
 }
 
-// Init draws initial parameters from the seed, the same bits on every processor. len(params) must
-// be Size.
 func (n *Network) Init(params []float32, seed uint64) {
 	rng := rand.New(rand.NewPCG(seed, 0x696e6974))
 	for i := range n.nodes {
 		n.nodes[i].init(n.nodes[i].of(params), rng)
 	}
-}
-
-// Initial returns newly drawn parameters, see Init.
-func (n *Network) Initial(seed uint64) []float32 {
-	params := make([]float32, n.size)
-	n.Init(params, seed)
-	return params
 }
 
 // of returns the node's part of the flat parameters, or of a gradient.

@@ -29,8 +29,8 @@ func TestSizesOfArchitectures(t *testing.T) {
 		if s, err = Named(name, []int{32, 32, 3}, 7); err != nil {
 			t.Fatal(err)
 		}
-		if n := compile(t, s); n.Outputs() != 7 || !reflect.DeepEqual(n.Spec().Input, []int{32, 32, 3}) {
-			t.Errorf("%s of another shape: %v gives %d outputs", name, n.Spec().Input, n.Outputs())
+		if n := compile(t, s); n.Outputs() != 7 || !reflect.DeepEqual(n.spec.Input, []int{32, 32, 3}) {
+			t.Errorf("%s of another shape: %v gives %d outputs", name, n.spec.Input, n.Outputs())
 		}
 	}
 	for want, s := range map[string]struct {

@@ -188,3 +188,10 @@ func TestDenseGradient(t *testing.T) {
 }
 
 var nan32, inf32 = float32(math.NaN()), float32(math.Inf(1))
+
+// Initial returns newly drawn parameters, see Init.
+func (n *Network) Initial(seed uint64) []float32 {
+	params := make([]float32, n.size)
+	n.Init(params, seed)
+	return params
+}

@@ -2,24 +2,32 @@ package nn
 
 import (
 	"fmt"
+	"reflect"
 	"slices"
 )
 
-// MLP returns a multilayer perceptron for a yes-or-no label: ReLU layers of the hidden widths and
-// one output, the logit of the positive class.
 func MLP(inputs int, hidden ...int) Spec {
-	s := Spec{Input: []int{inputs}, Loss: "logistic"}
-	for i, h := range hidden {
-		s.Layers = append(s.Layers,
-			LayerSpec{Name: fmt.Sprintf("layers.%d", i), Kind: "dense", Units: h, Activation: "relu"})
-	}
-	last := LayerSpec{Name: fmt.Sprintf("layers.%d", len(hidden)), Kind: "dense", Units: 1}
-	s.Layers = append(s.Layers, last)
-	return s
+	layers, loss := HiddenLayers(false, hidden, 1)
+	return Spec{[]int{inputs}, layers, loss}
 }
 
-// CheckMLP returns an error for widths that a job may not ask for. Its limits must never change, as
-// old logs contain its decisions.
+// HiddenLayers returns the layers of a perceptron.
+func HiddenLayers(flatten bool, hidden []int, outputs int) (layers []LayerSpec, loss string) {
+	if flatten {
+		layers = append(layers, LayerSpec{Kind: "flatten"})
+	}
+	for i, h := range hidden {
+		layers = append(layers,
+			LayerSpec{Name: fmt.Sprintf("layers.%d", i), Kind: "dense", Units: h, Activation: "relu"})
+	}
+	layers = append(layers,
+		LayerSpec{Name: fmt.Sprintf("layers.%d", len(hidden)), Kind: "dense", Units: outputs})
+	if outputs == 1 {
+		return layers, "logistic"
+	}
+	return layers, "softmax"
+}
+
 func CheckMLP(inputs int, hidden []int) error {
 	if inputs < 1 || inputs > MaxWidth {
 		return fmt.Errorf("model: %d inputs, want 1 to 2^17", inputs)
@@ -54,5 +62,5 @@ func (s Spec) Hidden() (widths []int, ok bool) {
 	for _, l := range s.Layers[:len(s.Layers)-1] {
 		widths = append(widths, l.Units)
 	}
-	return widths, s.equal(MLP(s.Input[0], widths...))
+	return widths, reflect.DeepEqual(s, MLP(s.Input[0], widths...))
 }

@@ -38,11 +38,6 @@ var architectures = map[string]architecture{
 // Architectures lists the names of all architectures.
 func Architectures() []string { return sortedNames(architectures) }
 
-// Named returns a well-known architecture for examples of the input's shape and a number of
-// outputs; nil and 0 stand for its usual ones. A single output is a real number, the logit of the
-// positive class, or for svm its score. Several outputs are one for each class. Some architectures
-// read ids, and ids says how many exist: for text the number of buckets that n-grams are hashed to,
-// for recommenders the numbers of users and items.
 func Named(name string, input []int, outputs int, ids ...int) (Spec, error) {
 	a, ok := architectures[name]
 	if !ok {

@@ -31,9 +31,6 @@ func factors(b *builder, outputs int) {
 	b.take(Factorisation(b.ids[0], b.ids[1], 32, outputs, loss))
 }
 
-// CharLM is a language model of characters: an embedding of 8 values, recurrent layers of the given
-// kind, and scores of the next character at every step. McMahan et al. 2017, §3, use two LSTM
-// layers of 256 units.
 func CharLM(kind string, steps, classes, units, depth int) Spec {
 	return Spec{[]int{steps}, []LayerSpec{
 		{Name: "embedding", Kind: "embedding", Rows: []int{classes}, Dim: 8},
@@ -42,9 +39,6 @@ func CharLM(kind string, steps, classes, units, depth int) Spec {
 	}, "softmax"}
 }
 
-// Text classifies bags of hashed n-grams, in which id 0 is padding: it takes the mean of their
-// embeddings and adds dense layers (Joulin et al. 2017). With one class the output is the logit of
-// the positive one.
 func Text(bag, rows, dim int, hidden []int, classes int) Spec {
 	s := Spec{[]int{bag},
 		[]LayerSpec{{Name: "embedding", Kind: "embedding-bag", Rows: []int{rows}, Dim: dim}}, "softmax"}
@@ -61,8 +55,6 @@ func Text(bag, rows, dim int, hidden []int, classes int) Spec {
 // UsualRecency is the recency of histories, see LayerSpec.
 const UsualRecency = 1.5
 
-// NextItem predicts which of several items comes next after a history, in which id 0 is padding. It
-// scores them by the mean of the history's embeddings, in which newer items weigh more.
 func NextItem(history, rows, dim, items int) Spec {
 	return Spec{[]int{history}, []LayerSpec{
 		{Name: "history", Kind: "embedding-bag", Rows: []int{rows}, Dim: dim, Recency: UsualRecency},
@@ -71,8 +63,6 @@ func NextItem(history, rows, dim, items int) Spec {
 	}, "softmax"}
 }
 
-// RecommendMLP predicts whether a user takes an item: embeddings of both, a hidden layer, and one
-// logit for each answer.
 func RecommendMLP(users, items, dim, hidden, answers int) Spec {
 	return Spec{[]int{2}, []LayerSpec{
 		{Name: "embedding", Kind: "embedding", Rows: []int{users, items}, Dim: dim},
@@ -90,9 +80,6 @@ func RecommendLSTM(steps, users, items, dim, units, answers int) Spec {
 	}, "logistic"}
 }
 
-// Factorisation scores items for a user by matrix factorisation with biases. An example is a user
-// and a number of items. For the losses bpr and sampled-softmax the first item is the chosen one,
-// and the others are randomly drawn.
 func Factorisation(users, items, factors, scored int, loss string) Spec {
 	columns := make([]int, scored)
 	for i := range columns {

@@ -55,7 +55,7 @@ func eachArchitecture(
 // someTargets returns targets that suit the network's loss.
 func (n *Network) someTargets(examples int) []float32 {
 	count := examples * n.Targets()
-	switch n.Spec().Loss {
+	switch n.spec.Loss {
 	case "squared":
 		return reals(count)
 	case "logistic":

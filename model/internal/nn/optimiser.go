@@ -143,8 +143,6 @@ func (o Optimiser) adam(rate float64, steps int, params, grad, mean, squares []f
 	kernel.Adaptive(params, mean, squares, grad, s)
 }
 
-// Proximal returns FedProx's term (Li et al. 2020, §3.2) for TrainConfig.Adjust: it pulls
-// parameters back to the global ones by mu times their distance. It keeps global and only reads it.
 func Proximal(global []float32, mu float64) func(at int, params, grad []float32) {
 	return func(at int, params, grad []float32) {
 		kernel.Axpy(grad, float32(mu), params)

@@ -23,8 +23,6 @@ const (
 	predictValues = 1 << 18 // of the widest layer
 )
 
-// NewPredictor returns a predictor for params, as many as the network's Size. It keeps params and
-// only reads them.
 func NewPredictor(network *Network, params []float32) *Predictor {
 	return newPredictor(network, params[:network.Size()], make([]int8Layer, len(network.nodes)))
 }

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"choir.example/model/internal/flat"
-	"choir.example/model/internal/metrics"
 	"choir.example/model/internal/onnx"
 )
 
@@ -181,7 +180,7 @@ func TestEvaluateAgainstNaive(t *testing.T) {
 			correct++
 		}
 	}
-	e := metrics.Evaluate(NewPredictor(spec.network(t), params), x, y)
+	e := measured(spec.network(t), params, x, y)
 	if want := naiveLoss(spec, wide(params), x, y); math.Abs(e.MeanLoss()-want) > 1e-4*want {
 		t.Errorf("loss %v, want %v", e.MeanLoss(), want)
 	}

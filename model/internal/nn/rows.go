@@ -76,9 +76,6 @@ func newTables(n *node) *tables {
 		batch: rowSet{mark: make([]uint32, rows)}}
 }
 
-// BadID returns the index of the first value in x that should be an id of an embedding but is not,
-// and the number of rows in its table. x holds examples one after the other. The index is -1 if all
-// are valid, or if there are no embeddings. Predictions read such ids as zeros.
 func (n *Network) BadID(x []float32) (at, rows int) {
 	for i := range n.nodes {
 		if l := n.nodes[i].table; l != nil {
@@ -152,12 +149,8 @@ func appendRange(to []flat.Range, r flat.Range) []flat.Range {
 	return append(to, r)
 }
 
-// Touched returns the ranges of the parameters that the last Train may have changed, in order:
-// everything except the embedding rows that no example read. It is valid until the next call.
 func (t *Trainer) Touched() []flat.Range { return t.touched }
 
-// Reset undoes the last Train: it copies the touched parameters from global, to which params was
-// equal before.
 func (t *Trainer) Reset(params, global []float32) {
 	for _, r := range t.touched {
 		copy(params[r.From:r.To], global[r.From:r.To])

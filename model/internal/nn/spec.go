@@ -1,12 +1,15 @@
 // Package nn has neural networks: layers, and a trainer and a predictor for any graph of them. All
 // parameters lie in one flat slice. It knows no other family of models, and no files.
 // model/DESIGN.md explains how it trains.
+//
+// A function that package model offers under the same name has its comment there.
 package nn
 
 import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -115,9 +118,21 @@ func Kinds() map[string]string {
 	return fields
 }
 
-// checkFields returns an error that names a field which the layer has, and which is not among
-// those that its kind takes.
-func checkFields(l LayerSpec, fields string) error {
+// LayerName returns the name of layer i, which is its kind and number unless it has another.
+func (s Spec) LayerName(i int) string {
+	return cmp.Or(s.Layers[i].Name, fmt.Sprintf("%s%d", s.Layers[i].Kind, i+1))
+}
+
+// CheckLayer checks the name of layer i, and that it has only these fields.
+func (s Spec) CheckLayer(i int, fields string) error {
+	l, name := s.Layers[i], s.LayerName(i)
+	taken := name == "input"
+	for before := range i {
+		taken = taken || s.LayerName(before) == name
+	}
+	if taken || !layerName.MatchString(name) {
+		return errors.New("the name is taken, or is not 1 to 40 of a-z, 0-9, dot, dash and underscore")
+	}
 	allowed := append(strings.Fields(fields), "name", "kind", "from")
 	v := reflect.ValueOf(l)
 	for i := range v.NumField() {
@@ -128,24 +143,6 @@ func checkFields(l LayerSpec, fields string) error {
 		}
 	}
 	return nil
-}
-
-// LayerName returns the name of layer i, which is its kind and number unless it has another.
-func (s Spec) LayerName(i int) string {
-	return cmp.Or(s.Layers[i].Name, fmt.Sprintf("%s%d", s.Layers[i].Kind, i+1))
-}
-
-// CheckLayer checks the name of layer i, and that it has only these fields.
-func (s Spec) CheckLayer(i int, fields string) error {
-	name := s.LayerName(i)
-	taken := name == "input"
-	for before := range i {
-		taken = taken || s.LayerName(before) == name
-	}
-	if taken || !layerName.MatchString(name) {
-		return errors.New("the name is taken, or is not 1 to 40 of a-z, 0-9, dot, dash and underscore")
-	}
-	return checkFields(s.Layers[i], fields)
 }
 
 // CheckOutline checks what all families have: the input's shape and the number of layers.
@@ -170,14 +167,7 @@ func (s Spec) NewLoss(output []int) (losses.Loss, error) {
 
 // sortedNames returns the sorted keys of a table, without "".
 func sortedNames[V any](table map[string]V) []string {
-	var names []string
-	for name := range table {
-		if name != "" {
-			names = append(names, name)
-		}
-	}
-	slices.Sort(names)
-	return names
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(table)), func(s string) bool { return s == "" })
 }
 
 // CheckRange returns an error if a setting is out of its range.
@@ -212,11 +202,3 @@ func (s Spec) Half() Spec {
 	}
 	return s
 }
-
-// equal reports whether two architectures are written in the same way.
-func (s Spec) equal(o Spec) bool {
-	return s.Loss == o.Loss && slices.Equal(s.Input, o.Input) &&
-		slices.EqualFunc(s.Layers, o.Layers, LayerSpec.equal)
-}
-
-func (l LayerSpec) equal(o LayerSpec) bool { return reflect.DeepEqual(l, o) }

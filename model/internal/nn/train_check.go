@@ -95,8 +95,8 @@ func (t *Trainer) explain(err error, params, x []float32, done Training) error {
 // notFinite returns the index of the first touched parameter that is NaN or infinite, or -1.
 func (t *Trainer) notFinite(params []float32) int {
 	for _, r := range t.touched {
-		if part := params[r.From:r.To]; !flat.Finite(part) {
-			return r.From + flat.NotFinite(part)
+		if i := flat.NotFinite(params[r.From:r.To]); i >= 0 {
+			return r.From + i
 		}
 	}
 	return -1

@@ -6,8 +6,6 @@ import (
 	"choir.example/model/internal/flat"
 )
 
-// Loss is the mean loss of params on examples, without dropout and without a step. It changes
-// neither, and returns the same errors as Train for invalid input.
 func (t *Trainer) Loss(params, x, y []float32) (float64, error) {
 	examples, err := t.check(params, x, y, &TrainConfig{})
 	if err != nil {

@@ -175,17 +175,17 @@ func TestTrainingLearns(t *testing.T) {
 	network := compile(t, MLP(2, 16))
 	x, y := rings(200)
 	params, trainer := network.Initial(4), newTrainer(t, network, 10)
-	start := metrics.Evaluate(NewPredictor(network, params), x, y)
+	start := measured(network, params, x, y)
 	previous := start.MeanLoss()
 	for round := range uint64(3) {
 		params = train(t, trainer, params, x, y, TrainConfig{Epochs: 20, Rate: .1, Seed: round})
-		loss := metrics.Evaluate(NewPredictor(network, params), x, y).MeanLoss()
+		loss := measured(network, params, x, y).MeanLoss()
 		if loss >= previous {
 			t.Errorf("round %d: loss rose from %v to %v", round, previous, loss)
 		}
 		previous = loss
 	}
-	e := metrics.Evaluate(NewPredictor(network, params), x, y)
+	e := measured(network, params, x, y)
 	if e.MeanLoss() > .1 || e.Accuracy() != 1 || e.AUC() != 1 {
 		t.Errorf("separable rings: loss %v, accuracy %v, AUC %v", e.MeanLoss(), e.Accuracy(), e.AUC())
 	}
@@ -321,4 +321,10 @@ func infiniteAt(step int) func(at int, params, grad []float32) {
 			grad[0] = inf32
 		}
 	}
+}
+
+func measured(n *Network, params, x, y []float32) metrics.Evaluation {
+	logits := make([]float32, len(y))
+	NewPredictor(n, params).Predict(x, logits)
+	return metrics.Measure(logits, 1, y)
 }

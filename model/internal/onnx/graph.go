@@ -17,7 +17,7 @@ import (
 	"fmt"
 	"strings"
 
-	"choir.example/model/internal/safetensors"
+	"choir.example/internal/leaf/raw"
 	"choir.example/model/kernel"
 )
 
@@ -88,12 +88,12 @@ func (g *Graph) Ints(v ...int) string {
 
 // Scalar adds a constant without axes.
 func (g *Graph) Scalar(v float32) string {
-	return g.Constant(g.Inner("scalar"), Float, nil, safetensors.PackFloats([]float32{v}))
+	return g.Constant(g.Inner("scalar"), Float, nil, raw.Bytes([]float32{v}))
 }
 
 // Floats adds a constant with the given shape.
 func (g *Graph) Floats(what string, shape []int, v []float32) string {
-	return g.Constant(g.Inner(what), Float, shape, safetensors.PackFloats(v))
+	return g.Constant(g.Inner(what), Float, shape, raw.Bytes(v))
 }
 
 // Reshape changes the shape of a value's examples; the batch axis stays.
@@ -193,7 +193,6 @@ func (g *Graph) file(name string, properties ...message) ([]byte, error) {
 
 // maxONNX keeps a file below 2^31 bytes, the most that readers of protocol buffers accept.
 const maxONNX = 1<<31 - 1<<24
-
 
 // Aligned returns the names of values with the same order of axes: channels first if any value has
 // this order. like describes a value made from them.

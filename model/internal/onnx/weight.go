@@ -3,8 +3,8 @@ package onnx
 import (
 	"slices"
 
+	"choir.example/internal/leaf/raw"
 	"choir.example/model/internal/flat"
-	"choir.example/model/internal/safetensors"
 )
 
 // Weight is a layer's tensor that is to be added to a graph, floats or int8s. Weights have
@@ -84,7 +84,7 @@ func (w Weight) Stacked() Weight {
 // Put adds a weight to the graph; int8 weights are followed by a DequantizeLinear.
 func (g *Graph) Put(w Weight) string {
 	if w.int8s == nil {
-		return g.Constant(g.unique(w.Name), Float, w.Shape, safetensors.PackFloats(w.Floats))
+		return g.Constant(g.unique(w.Name), Float, w.Shape, raw.Bytes(w.Floats))
 	}
 	q, scales := g.putInt8(w)
 	return g.Op("DequantizeLinear", []string{q, scales}, IntAttribute("axis", w.axis))
@@ -92,9 +92,9 @@ func (g *Graph) Put(w Weight) string {
 
 // putInt8 adds int8 weights and their scales.
 func (g *Graph) putInt8(w Weight) (q, scales string) {
-	q = g.Constant(g.unique(w.Name), Int8, w.Shape, safetensors.PackInt8(w.int8s))
+	q = g.Constant(g.unique(w.Name), Int8, w.Shape, raw.Bytes(w.int8s))
 	return q, g.Constant(g.unique(w.Name+".scale"), Float, []int{len(w.scales)},
-		safetensors.PackFloats(w.scales))
+		raw.Bytes(w.scales))
 }
 
 // Weights returns a model's tensors: the quantised ones if there are any, or else its parameters.
@@ -109,4 +109,32 @@ func Weights(l flat.Layout, params []float32, quantised []flat.Int8Tensor) []Wei
 		}
 	}
 	return all
+}
+
+// table is an embedding table in a graph.
+type table struct {
+	floats        string // or
+	int8s, scales string // one scale for each row
+	dim           int
+}
+
+func (g *Graph) Table(w Weight) table {
+	t := table{dim: w.Shape[1]}
+	if w.int8s == nil {
+		t.floats = g.Put(w)
+	} else {
+		t.int8s, t.scales = g.putInt8(w)
+	}
+	return t
+}
+
+// LookUp returns the rows that ids of the given shape name. It dequantises only these.
+func (g *Graph) LookUp(t table, ids string, shape ...int) string {
+	if t.floats != "" {
+		return g.Gather(t.floats, ids, 0)
+	}
+	ids = g.Reshape(ids)
+	in := []string{g.Gather(t.int8s, ids, 0), g.Gather(t.scales, ids, 0)}
+	return g.Reshape(g.Op("DequantizeLinear", in, IntAttribute("axis", 0)),
+		append(slices.Clone(shape), t.dim)...)
 }

@@ -1,0 +1,33 @@
+// Package shred destroys files of keys. It cannot reach copies that the file system keeps elsewhere.
+package shred
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+)
+
+// File overwrites a file and removes it. A missing file is not an error.
+func File(path string) error {
+	f, err := os.OpenFile(path, os.O_WRONLY, 0)
+	if err == nil {
+		err = cmp.Or(Overwrite(f), f.Close(), os.Remove(path)) // each happens, whatever failed before
+	}
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return fmt.Errorf("destroy %s: %w", path, err)
+	}
+	return nil
+}
+
+// Overwrite fills a file with zeros in place.
+func Overwrite(f *os.File) error {
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	if _, err := f.WriteAt(make([]byte, info.Size()), 0); err != nil {
+		return err
+	}
+	return f.Sync()
+}
