@@ -1,9 +1,6 @@
 package fedavg
 
-import (
-	"choir.example/internal/seam/parts"
-	"choir.example/model/kernel"
-)
+import "choir.example/model/kernel"
 
 // FedDyn adapts each node's loss round by round until the optima of all nodes coincide with that of
 // the federation (Acar et al. 2021, "Federated Learning Based on Dynamic Regularization", Algorithm
@@ -49,8 +46,5 @@ func (f FedDyn) Server(r *Round) error {
 	return nil
 }
 
-// Check rejects what does not go with the strategy, such as clipping.
-func (FedDyn) Check(a *Algorithm) error { return a.checkParts() }
-
-// After clipping, h would no longer be the mean of all g.
-func (FedDyn) traits() (needs, lacks parts.Traits) { return 0, parts.Clipping }
+// Check rejects clipping, after which h would no longer be the mean of all g.
+func (FedDyn) Check(a *Algorithm) error { return a.checkUnclipped("feddyn") }

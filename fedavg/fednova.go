@@ -1,6 +1,6 @@
 package fedavg
 
-import "choir.example/internal/seam/parts"
+import "cmp"
 
 // FedNova averages directions instead of deltas, so that a node which takes more steps than others
 // does not pull the model to its own optimum (Wang et al. 2020, "Tackling the Objective
@@ -49,8 +49,8 @@ func (f FedNova) Server(r *Round) error {
 	return nil
 }
 
-// Check rejects optimisers without a known ‖a‖₁.
-func (f FedNova) Check(a *Algorithm) error { return a.checkTravel(f.Mu) }
-
-// Nodes send directions, whose length does not say how far they moved.
-func (FedNova) traits() (needs, lacks parts.Traits) { return 0, parts.Clipping }
+// Check rejects optimisers without a known ‖a‖₁, and clipping: the length of a direction does not
+// say how far a node moved.
+func (f FedNova) Check(a *Algorithm) error {
+	return cmp.Or(a.checkTravel(f.Mu), a.checkUnclipped("fednova"))
+}

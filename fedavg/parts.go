@@ -15,17 +15,12 @@ type written struct {
 	epochs, batch  bool   // whether they were set
 }
 
-// declarer is a strategy that needs, or rules out, more than its Needs say.
-type declarer interface {
-	traits() (needs, lacks parts.Traits)
-}
-
 // checkParts refuses parts of the algorithm that do not go together.
 func (a *Algorithm) checkParts() error {
 	l := a.Local
 	return parts.Check(
 		family.Part(a.Network.Family()), mechanism.Of(a.Privacy).Part, a.strategyPart(), a.rulePart(),
-		parts.Setting("privacy.clip", a.Clip > 0, parts.Deltas|parts.Clipping),
+		parts.Setting("privacy.clip", a.Clip > 0, parts.Deltas),
 		parts.Setting("running", len(a.running) > 0, parts.Trainer|parts.Rounds),
 		parts.Setting("local.clip", l.Clip > 0, parts.Native),
 		parts.Setting("local.schedule", l.Schedule != model.Schedule{}, parts.Native),
@@ -41,7 +36,7 @@ func (a *Algorithm) checkParts() error {
 func (a *Algorithm) strategyPart() parts.Part {
 	p := parts.Part{Role: parts.Strategy, Key: "strategy.name", Instead: "use strategy fedavg",
 		Name:  "strategy " + cmp.Or(a.written.strategy, "of this job"),
-		Needs: parts.Gradients, Offers: parts.Rounds | parts.NoMemory | parts.Clipping}
+		Needs: parts.Gradients, Offers: parts.Rounds | parts.NoMemory}
 	needs := a.Strategy.Needs()
 	if _, ok := a.Strategy.(FedAvg); ok {
 		p.Needs = 0 // rounds that tally are what it would do
@@ -61,11 +56,16 @@ func (a *Algorithm) strategyPart() parts.Part {
 	if needs.Memory > 0 {
 		p.Offers &^= parts.NoMemory
 	}
-	if s, ok := a.Strategy.(declarer); ok {
-		more, lacks := s.traits()
-		p.Needs, p.Offers = p.Needs|more, p.Offers&^lacks
+	if _, ok := a.Strategy.(QFedAvg); ok { // it weighs a node by its loss
+		p.Needs |= parts.ExactMetrics
 	}
 	return p
+}
+
+// checkUnclipped is the check of a strategy that does not offer parts.Clipping.
+func (a *Algorithm) checkUnclipped(name string) error {
+	return parts.Check(parts.Setting("privacy.clip", a.Clip > 0, parts.Clipping),
+		parts.Part{Role: parts.Strategy, Name: "strategy " + name, Instead: "use strategy fedavg"})
 }
 
 func (a *Algorithm) rulePart() parts.Part {

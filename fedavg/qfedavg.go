@@ -1,10 +1,6 @@
 package fedavg
 
-import (
-	"math"
-
-	"choir.example/internal/seam/parts"
-)
+import "math"
 
 // QFedAvg gives more weight to nodes on whose examples the model does badly (Li et al. 2020, "Fair
 // Resource Allocation in Federated Learning", Algorithm 2): it minimises Σ F^(q+1)/(q+1) over the
@@ -22,9 +18,6 @@ const fairLoss = 4
 
 // Needs implements Strategy.
 func (q QFedAvg) Needs() Needs { return Needs{Scalars: 1} }
-
-// A node weighs its update by its exact loss.
-func (QFedAvg) traits() (needs, lacks parts.Traits) { return parts.ExactMetrics, 0 }
 
 // Local implements Strategy.
 func (q QFedAvg) Local(l *Local) error {

@@ -1,7 +1,8 @@
 package fedavg
 
 import (
-	"choir.example/internal/seam/parts"
+	"cmp"
+
 	"choir.example/model/kernel"
 )
 
@@ -58,8 +59,8 @@ func (s Scaffold) Server(r *Round) error {
 	return s.FedAvg.Server(r)
 }
 
-// Check rejects optimisers whose steps are not a sum of gradients.
-func (Scaffold) Check(a *Algorithm) error { return a.checkTravel(0) }
-
-// After clipping, c would no longer be the mean of all c_i.
-func (Scaffold) traits() (needs, lacks parts.Traits) { return 0, parts.Clipping }
+// Check rejects optimisers whose steps are not a sum of gradients, and clipping, after which c
+// would no longer be the mean of all c_i.
+func (Scaffold) Check(a *Algorithm) error {
+	return cmp.Or(a.checkTravel(0), a.checkUnclipped("scaffold"))
+}

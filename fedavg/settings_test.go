@@ -196,3 +196,12 @@ func TestStrategiesAreDocumented(t *testing.T) {
 		}
 	}
 }
+
+// A strategy of one's own that holds one of these forwards its Check.
+func TestStrategiesRefuseClippingByThemselves(t *testing.T) {
+	for _, s := range []checker{Scaffold{}, FedNova{}, FedDyn{}} {
+		if err := s.Check(&Algorithm{Clip: 1}); err == nil || s.Check(&Algorithm{}) != nil {
+			t.Errorf("%T: %v", s, err)
+		}
+	}
+}

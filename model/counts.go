@@ -24,5 +24,5 @@ func (n *Network) CountPairs(x, y []float32) ([]int32, error) {
 // CountPairs, or from a sum of such tables. The result has the same bits on every processor.
 // Negative counts, which only a liar sends, are read as 0.
 func SetCounts[T int32 | int64](n *Network, params []float32, table []T) {
-	n.c.Tally(1, 0).Advance(params, widened(table))
+	families.Advance(n.c.Tally(1, 0), params, table)
 }

@@ -84,11 +84,8 @@ func (m trainerFormat) encode() ([]byte, error) {
 // ExternalFile returns the file of an external model in parts that share the model's memory. The
 // first part is the header; the parameters follow it.
 func (m *Model) ExternalFile() ([][]byte, error) {
-	if err := m.checkFormat(); err != nil {
-		return nil, err
-	}
-	if len(m.Params) != m.Network.Size() {
-		return nil, fmt.Errorf("%d parameters do not fit its architecture", len(m.Params))
+	if m.External == nil || !m.Network.IsExternal() || len(m.Params) != m.Network.Size() {
+		return nil, fmt.Errorf("%d parameters do not fit an external architecture", len(m.Params))
 	}
 	err := m.External.CheckFinite(0, m.Params)
 	if err == nil && m.Schema != nil {

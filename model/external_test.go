@@ -146,3 +146,9 @@ func TestAMaskPointsToFrozen(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestOwnModelHasNoExternalFile(t *testing.T) {
+	if _, err := small(t, "float32").ExternalFile(); err == nil {
+		t.Error("no error")
+	}
+}

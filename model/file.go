@@ -26,14 +26,6 @@ func (m *Model) format() format {
 	return ownFormat{m}
 }
 
-// checkFormat returns an error unless the format suits the architecture.
-func (m *Model) checkFormat() error {
-	if m.Network.IsExternal() != (m.External != nil) {
-		return errors.New("an external architecture and the names of its tensors need each other")
-	}
-	return nil
-}
-
 // Encode returns the model as a safetensors file, always the same bytes for the same model. A
 // tensor's name is that of its layer, a dot, and weight or bias. Weights are outputs × inputs; int8
 // weights come with a scale for each output. The metadata key "choir" holds the name, variant,
@@ -81,11 +73,14 @@ func decode(b []byte) (*Model, error) {
 	if err := cmp.Or(f.CheckCanonical(), err); err != nil {
 		return nil, err
 	}
+	if m.Network.IsExternal() {
+		return nil, errors.New("an external model without the names of its tensors")
+	}
 	m.Params, m.Quantised, err = m.Network.c.Tensors.FromFile(safetensors.ByName(f.Tensors))
 	if err == nil && m.Schema != nil {
 		err = checkVariant(m.Variant, m.Quantised != nil)
 	}
-	return m, cmp.Or(m.checkFormat(), err)
+	return m, err
 }
 
 // CheckFile returns an error if b is not the file of a model or a network. It does not check the

@@ -8,6 +8,7 @@ import (
 
 	"choir.example/internal/seam/family"
 	"choir.example/internal/seam/parts"
+	"choir.example/model/internal/families"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/nn"
 )
@@ -95,17 +96,9 @@ func (t *Trainer) Train(
 		done, err = t.gradients.Train(ctx, params[:t.network.Trained().Size()], x, y, cfg)
 	}
 	if err == nil {
-		t.tally.Advance(params, widened(vector))
+		families.Advance(t.tally, params, vector)
 	}
 	return done, err
-}
-
-func widened[T int32 | int64](vector []T) []int64 {
-	sum := make([]int64, len(vector))
-	for i, v := range vector {
-		sum[i] = int64(v)
-	}
-	return sum
 }
 
 // Loss is the mean loss of params on examples, without dropout and without a step. It changes

@@ -10,6 +10,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
 	outside "choir.example/internal/job/trainer"
+	"choir.example/internal/seam/family"
 	"choir.example/internal/seam/parts"
 	"choir.example/model"
 	"choir.example/model/data"
@@ -77,7 +78,8 @@ func (byChoir) stage() choirv1.Stage { return choirv1.Stage_STAGE_COMPUTING }
 func (byChoir) close()               {}
 
 func (byChoir) open(_ *trainer, _ *choirv1.Task, _ *parsedJob, m *model.Model) (runner, error) {
-	return byChoir{m}, nil
+	return byChoir{m}, parts.Check(family.Part(m.Network.Family()),
+		parts.Part{Name: "this job", Needs: parts.Native, Instead: "evaluate it in a job of its own"})
 }
 
 func (r byChoir) predictor(context.Context) func(x, out []float32) error {

@@ -2,9 +2,12 @@ package node
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -511,4 +514,24 @@ func TestLargeStoresUseTheirNewestRows(t *testing.T) {
 	if got := usedRows(rows, new(data.Purchases).Schema(1), store.Train); len(got) != len(rows) {
 		t.Errorf("a recommender counts %d of %d rows", len(got), len(rows))
 	}
+}
+
+// Without its trainer an external model answers NaN, which must not pass for an evaluation.
+func TestExternalCandidateIsNotEvaluatedNatively(t *testing.T) {
+	b, toy := newTestTrainer(t, "node-01", 40, 10), nodetest.Model(t, "toy", 1)
+	const header = `{"w":{"dtype":"F32","shape":[1],"data_offsets":[0,4]}}`
+	path := filepath.Join(t.TempDir(), "start")
+	file := append(binary.LittleEndian.AppendUint64(nil, uint64(len(header))), header+"\x00\x00\x00\x00"...)
+	if err := os.WriteFile(path, file, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	m, err := model.Architecture{Model: path}.ReadExternal(model.Head{}, toy.Schema.Input(), 1, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	toy.Network, toy.Params, toy.External = m.Network, m.Params, m.External
+	_, err = b.work(t.Context(), b.task(func(task *choirv1.Task) {
+		task.Kind, task.Candidates = choirv1.RoundKind_ROUND_KIND_EVALUATE, [][]byte{b.publish(toy)}
+	}))
+	nodetest.WantError(t, err, "an external model does not offer")
 }

@@ -10,6 +10,8 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/job/trainer"
 	"choir.example/internal/leaf/setting"
+	"choir.example/internal/seam/family"
+	"choir.example/internal/seam/parts"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"
@@ -50,10 +52,14 @@ func (x *Experiment) placeholders() (*dataset.Dataset, error) {
 // setUpTrainers reads the model that an external architecture starts from. It starts no process.
 func (t *trial) setUpTrainers() error {
 	a, cfg := t.x.Architecture, t.x.Trainer
+	alone := parts.Setting("trainer", !cfg.IsSet(), parts.Native).
+		Or("set trainer: {command: [python3, train.py]}")
+	alone.Name = "an experiment without a trainer"
+	unfit := parts.Check(family.Part(t.x.Head.Family(a)), alone,
+		parts.Setting("trainer", cfg.IsSet(), parts.Trainer))
 	switch {
-	case a.IsExternal() != cfg.IsSet():
-		return setting.Errorf("trainer", " and an external architecture need each other, such as "+
-			"trainer: {command: [python3, train.py]} and architecture: {name: external, model: start.safetensors}")
+	case unfit != nil:
+		return unfit
 	case !cfg.IsSet():
 		return cfg.Check()
 	case cfg.Models != nil:

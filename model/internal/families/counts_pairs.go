@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/seam/family"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/nn"
 )
@@ -58,11 +59,26 @@ func (p pairs) Contribute(_, x, y []float32) ([]int32, error) {
 	return table, nil
 }
 
-// Advance replaces the counted parameters. Negative counts, which only a liar sends, are read as 0.
-func (p pairs) Advance(params []float32, table []int64) {
+func (p pairs) Advance(params []float32, table []int64) { setCounts(p, params, table) }
+
+// Advance is t.Advance for a sum of either width. It spares the large table of pairs a copy.
+func Advance[T int32 | int64](t family.Tally, params []float32, sum []T) {
+	if p, ok := t.(pairs); ok {
+		setCounts(p, params, sum)
+		return
+	}
+	wide := make([]int64, len(sum))
+	for i, v := range sum {
+		wide[i] = int64(v)
+	}
+	t.Advance(params, wide)
+}
+
+// setCounts replaces the counted parameters. Negative counts, which only a liar sends, count as 0.
+func setCounts[T int32 | int64](p pairs, params []float32, table []T) {
 	clear(params[p.at:])
 	shares, neighbours, popularity := p.split(params[p.at:])
-	count := func(a, b int) int64 { return max(table[a*p.items+b], 0) }
+	count := func(a, b int) int64 { return max(int64(table[a*p.items+b]), 0) }
 	var purchases int64
 	for b := range p.items {
 		purchases += count(0, b) + 1

@@ -17,7 +17,7 @@ func (n *Network) ChannelsLast(file map[string]safetensors.Tensor) error {
 		at := &n.nodes[i]
 		w, found := file[at.name+".weight"]
 		reorder := func(shape []int, axes ...int) {
-			if found && flat.Values(shape) == flat.Values(w.Shape) { // otherwise fromFile says what is wrong
+			if found && flat.Values(shape) == flat.Values(w.Shape) { // otherwise FromFile says what is wrong
 				w.Body = raw.Bytes(onnx.Permuted(raw.Floats(w.Body), shape, axes))
 				file[w.Name] = w
 			}
