@@ -206,11 +206,9 @@ func TestLeaderDiesMidRound(t *testing.T) {
 		t.Fatal("a dead coordinator answered")
 	}
 	next := f.leader()
-	out, err := nodes[1].upload(f.ctx(), next, tasks[1].Key, envelope, digest)
-	if err != nil {
-		t.Fatal(err)
-	}
-	nodes[1].receipt(out)
+	nodes[1].receipt(heard(t, "b uploads again", func() (*choirv1.Outcome, error) {
+		return nodes[1].upload(f.ctx(), next, tasks[1].Key, envelope, digest)
+	}))
 	r := f.round(next, 1, state.PhaseClosed)
 	if r.Count != 2 || r.Attempt != 1 || r.Accepted["a"].Index != first.Index {
 		t.Fatalf("round %+v", r)
@@ -303,6 +301,10 @@ func abandonTwice(t *testing.T, duration time.Duration) bool {
 	j := s.Jobs["job"]
 	if len(j.Rounds) != 2 || j.Rounds[1].Attempt != 2 || j.Rounds[0].Phase != state.PhaseAbandoned {
 		t.Fatalf("rounds %+v", j.Rounds)
+	}
+	if strings.HasPrefix(j.Rounds[0].Reason, "0 of 2") {
+		t.Logf("the update was still being agreed on when %v had passed", duration)
+		return false
 	}
 	want := "1 of 2 updates in " + duration.String() + ", the minimum cohort is 2"
 	if j.Rounds[0].Reason != want {

@@ -582,21 +582,28 @@ func (n *testNode) answer(coordinator string, t *choirv1.Task, q int32) audit.Re
 	return n.deliver(coordinator, t, n.payload(t, q))
 }
 
-// deliver sends a payload until it is heard, the same bytes each time: a coordinator that knows of
-// no leader says "send to another", and on a busy machine an election may come at any time.
-func (n *testNode) deliver(coordinator string, t *choirv1.Task, p *fedavg.Payload) audit.Receipt {
-	n.f.t.Helper()
-	envelope, digest := n.sealed(t, p)
-	var out *choirv1.Outcome
+// heard repeats a call while it is unavailable: a coordinator that knows of no leader says "send to
+// another", and on a busy machine an election may come at any time.
+func heard[T any](t testing.TB, what string, call func() (T, error)) (out T) {
+	t.Helper()
 	var err error
-	fixture.Eventually(n.f.t, n.name+" uploads", func() bool {
-		out, err = n.upload(n.f.ctx(), coordinator, t.Key, envelope, digest)
+	fixture.Eventually(t, what, func() bool {
+		out, err = call()
 		return status.Code(err) != codes.Unavailable
 	})
 	if err != nil {
-		n.f.t.Fatalf("%s uploads: %v", n.name, err)
+		t.Fatalf("%s: %v", what, err)
 	}
-	return n.receipt(out)
+	return out
+}
+
+// deliver sends a payload until it is heard, the same bytes each time.
+func (n *testNode) deliver(coordinator string, t *choirv1.Task, p *fedavg.Payload) audit.Receipt {
+	n.f.t.Helper()
+	envelope, digest := n.sealed(t, p)
+	return n.receipt(heard(n.f.t, n.name+" uploads", func() (*choirv1.Outcome, error) {
+		return n.upload(n.f.ctx(), coordinator, t.Key, envelope, digest)
+	}))
 }
 
 func (n *testNode) receipt(out *choirv1.Outcome) audit.Receipt {

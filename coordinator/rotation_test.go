@@ -268,10 +268,9 @@ func TestCoordinatorIsRenewed(t *testing.T) {
 	t.Parallel()
 	f := startOnDisk(t)
 	f.join("c2")
-	list, err := f.operators().ListCertificates(f.ctx(), &choirv1.ListCertificatesRequest{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	list := heard(t, "certificates", func() (*choirv1.ListCertificatesReply, error) {
+		return f.operators().ListCertificates(f.ctx(), &choirv1.ListCertificatesRequest{})
+	})
 	for _, c := range list.Coordinators {
 		was := f.member(c.Name).certificates.Load().credential.Chain
 		next := f.certifiedAnew(f.root, c)

@@ -47,6 +47,8 @@ func (s testSpool) send(node, envelope string, offset int64, chunk string) *spoo
 func (s testSpool) holds(want int) {
 	s.t.Helper()
 	synctest.Wait()
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	if files, _ := os.ReadDir(s.dir); len(files) != want || s.used != int64(10*want) {
 		s.t.Errorf("%d files for %d bytes, want %d files", len(files), s.used, want)
 	}
