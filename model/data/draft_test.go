@@ -247,6 +247,7 @@ func FuzzDraft(f *testing.F) {
 		`[{"a":[1,2],"b":"x"},{"a":null,"b":"y","c":true}]`, "a,b\n 1,0\n007,1\n",
 		"a,a id,b\n1,3,x\n2,2,y\n", "t,b\n2026-01-01,1\n1767225600,0\n", "a\tb\n1e99\t2\n-1e99\t3\n",
 		`{"a":1,"b":true}` + "\n" + `{"a":"x","b":0}`,
+		"{\"a\":1,\"b\":true}\n{\"a\xa0\":\"x\",\"b\":0}",
 	} {
 		f.Add(seed, "")
 	}

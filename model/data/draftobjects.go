@@ -8,6 +8,7 @@ import (
 	"io"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"choir.example/internal/leaf/exact"
 	core "choir.example/model/internal/data"
@@ -37,6 +38,9 @@ func (d *drafting) readObjects(r io.Reader) error {
 
 // object observes one object after reading it completely.
 func (d *drafting) object(text []byte) error {
+	if !utf8.Valid(text) { // the decoder would replace such bytes
+		return errNotUTF8
+	}
 	j := json.NewDecoder(bytes.NewReader(text))
 	if t, err := j.Token(); err != nil || t != json.Delim('{') {
 		return jsonError(j, err, "the line is not a JSON object")

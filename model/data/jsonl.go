@@ -82,6 +82,8 @@ func (c CSV) openLines(r io.Reader, name string, s *Schema) (*lineFile, error) {
 	return &lineFile{reading: newReading(name, s, c), r: text, array: openArray(text)}, nil
 }
 
+var errNotUTF8 = errors.New("the line is not UTF-8")
+
 // next parses the next line. After a BadRow the file can be read further; any other error is final.
 func (f *lineFile) next(parse func(line []byte, row Row) error) (int, Row, error) {
 	text, err := f.full()
@@ -90,7 +92,7 @@ func (f *lineFile) next(parse func(line []byte, row Row) error) (int, Row, error
 	}
 	row := f.empty()
 	if !utf8.Valid(text) {
-		err = errors.New("the line is not UTF-8")
+		err = errNotUTF8
 	} else {
 		err = parse(text, row)
 	}
