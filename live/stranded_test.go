@@ -23,9 +23,9 @@ func stranded(t *testing.T) (*site, *shopLine) {
 	s := newSite(t)
 	s.binary = old
 	line := s.foundBehindLine()
-	logs := func(text string) {
-		eventually(t, time.Minute, "n1 logs "+text, func() error {
-			if log := s.procs["n1"].log.String(); !strings.Contains(log, text) {
+	logs := func(node, text string, times int) {
+		eventually(t, time.Minute, node+" logs "+text, func() error {
+			if log := s.procs[node].log.String(); strings.Count(log, text) < times {
 				return errors.New(last(log, 5))
 			}
 			return nil
@@ -33,10 +33,12 @@ func stranded(t *testing.T) (*site, *shopLine) {
 	}
 	s.relay("c2", line)
 	s.join("c2")
-	logs("the coordinators changed")
+	for _, node := range []string{"n1", "n2"} {
+		logs(node, "the coordinators changed", 2) // the first roster has only c1
+	}
 	s.choir("cluster", "status") // the context learns the new address
 	s.choir("cluster", "remove", "c1", "--yes")
-	logs("is not signed by a majority")
+	logs("n1", "is not signed by a majority", 1)
 
 	for _, name := range []string{"n1", "n2", "c2"} {
 		s.procs[name].stop(t)
