@@ -40,6 +40,7 @@ var arrows = map[string][]string{
 	"internal/wire/rpc":      {"proto/choir/v1"},
 	"internal/wire/uptake":   {"proto/choir/v1"},
 	"internal/wire/jobwatch": {"proto/choir/v1"},
+	"internal/job/defaults":  {"fedavg", "model"},
 	"internal/job/encoding":  {"fedavg"},
 	"internal/job/protect":   {"fedavg", "model", "privacy/dp"},
 	"internal/job/trainer":   {"fedavg", "model"},
