@@ -14,6 +14,8 @@ type Builtin struct {
 	Experiment
 	Expected           []Expected
 	Table, Row, Column string
+	// on other data, the command line drops its settings, so that they follow from those data
+	FollowsData bool
 }
 
 // Expected is a result that the experiment's source reports, or that another program found.

@@ -22,7 +22,8 @@ func quickBuiltins() []Builtin {
 			Rounds:       20,
 			Evaluation:   EvaluationSettings{RoundsTo: []float64{.86, .88}},
 		},
-		Expected: []Expected{final(.8888, 0, "all data in one place, choir demo")},
+		Expected:    []Expected{final(.8888, 0, "all data in one place, choir demo")},
+		FollowsData: true,
 	}}
 }
 

@@ -30,8 +30,11 @@ type Experiment struct {
 	model.Head
 	Trainer TrainerSettings `json:"trainer,omitzero" yaml:"trainer"`
 
-	// the most rounds to run; usually 20
-	Rounds     int                `json:"rounds,omitempty" yaml:"rounds" usual:"20"`
+	// the most rounds to run; usually 20, or as in a job with default settings
+	Rounds    int       `json:"rounds,omitempty" yaml:"rounds" usual:"20"`
+	StopEarly StopEarly `json:"stop_early,omitzero" yaml:"stop_early"`
+	// which round's model is the result: last, the usual, or best
+	Release    string             `json:"release,omitempty" yaml:"release"`
 	Cohort     CohortSettings     `json:"cohort" yaml:"cohort"`
 	Target     Target             `json:"target" yaml:"target"`
 	Evaluation EvaluationSettings `json:"evaluation" yaml:"evaluation"`
@@ -110,5 +113,5 @@ func (x *Experiment) check() error {
 				a)
 		}
 	}
-	return nil
+	return x.checkComparison()
 }

@@ -43,6 +43,12 @@ func (t *trial) math(ctx context.Context) error {
 			return err
 		}
 	}
+	if err := t.release(ctx); err != nil {
+		return err
+	}
+	if t.validator != nil {
+		e.global = t.lastModel
+	}
 	return e.personal(ctx)
 }
 

@@ -44,7 +44,7 @@ type RunConfig struct {
 	Loader   *dataset.Loader // reads data sets, and may be shared between runs; nil: a new one
 	Progress func(Point)     // called after each round, in the goroutine of Run; may be nil
 
-	// called with the last round's model, a safetensors file, unless the run fails; may be nil
+	// called with the released round's model, a safetensors file, unless the run fails; may be nil
 	Model func(file []byte) error
 
 	// called before each stage up to the first round, such as reading data, in the goroutine of Run;
@@ -121,6 +121,13 @@ type Result struct {
 
 	// the server's step diverged; missing in results of earlier versions
 	ServerDiverged bool `json:"server_diverged,omitempty"`
+
+	// The fields below are set in a run with stop_early or release: best. Its ModelDigest, Final and
+	// Figures are those of the released round.
+	ReleasedRound int          `json:"released_round,omitempty"`
+	Validation    []Validation `json:"validation,omitempty"` // of each round
+	Validated     *Validation  `json:"validated,omitempty"`  // of the released round
+	Notes         []string     `json:"notes,omitempty"`      // that training ended too soon or went wrong
 }
 
 // Ended reports whether Final belongs to the last round. It does not if nothing was measured or the
@@ -248,14 +255,18 @@ func (t *trial) timedResult() *Result {
 	return r
 }
 
-// finishRound takes in a round's model and reports whether it reached the target, which ends the
-// run. It refuses a model that diverged.
+// finishRound takes in a round's model and reports whether the run ends, because it has reached
+// the target or no longer improves. It refuses a model that diverged.
 func (t *trial) finishRound(
 	ctx context.Context, round, counted int, params []float32,
 ) (reached bool, err error) {
 	p := t.point(round, counted, params)
+	stalled, err := t.compareRound(ctx, round, params)
+	if err != nil {
+		return false, err
+	}
 	every := cmp.Or(t.x.Evaluation.Every, 1)
-	measured, m := round%every == 0 || round == t.rounds, Measured{}
+	measured, m := round%every == 0 || round == t.rounds || stalled, Measured{}
 	if measured {
 		m, err = t.measure(ctx, params)
 		if err := cmp.Or(err, checkLoss(m)); err != nil {
@@ -276,7 +287,7 @@ func (t *trial) finishRound(
 	if t.cfg.Progress != nil {
 		t.cfg.Progress(p)
 	}
-	return reached, nil
+	return reached || stalled, nil
 }
 
 // point returns the state after a round, before its model is measured.

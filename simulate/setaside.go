@@ -112,19 +112,22 @@ func (t *trial) holdOut() error {
 	t.held = make([][]int32, len(t.parts))
 	for i, part := range t.parts {
 		n := min(max(1, int(p.Holdout*float64(len(part))+.5)), len(part)-1)
-		taken := randomMarks(len(part), n,
+		t.held[i], t.parts[i] = divide(part, n,
 			seeds.Derive("choir/holdout/v1", t.cfg.Seed, federation.NodeName(i), 0))
-		var rest []int32
-		for k, e := range part {
-			if taken[k] {
-				t.held[i] = append(t.held[i], e)
-			} else {
-				rest = append(rest, e)
-			}
-		}
-		t.parts[i] = rest
 	}
 	return nil
+}
+
+// divide takes n random examples from a part.
+func divide(part []int32, n int, seed uint64) (taken, rest []int32) {
+	for k, mine := range randomMarks(len(part), n, seed) {
+		if mine {
+			taken = append(taken, part[k])
+		} else {
+			rest = append(rest, part[k])
+		}
+	}
+	return taken, rest
 }
 
 // randomMarks marks n random indices below size.

@@ -27,6 +27,7 @@ type Snapshot struct {
 	state    [][]float32         // server state
 	memories map[int][][]float32 // of the nodes that have one, by index
 	async    *asyncState         // nil unless the strategy is asynchronous
+	compared *comparison         // nil unless the run compares its rounds
 }
 
 // ErrTorn means that a snapshot is incomplete or was altered.
@@ -46,6 +47,7 @@ type snapshotHeader struct {
 	Memory     int         `json:"memory"`     // number of vectors for each node
 	Nodes      []int       `json:"nodes"`      // nodes that have a memory, in order
 	Async      *asyncState `json:"aloft,omitempty"`
+	Compared   *comparison `json:"compared,omitempty"`
 }
 
 // WriteTo writes the snapshot.
@@ -53,6 +55,7 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	h := snapshotHeader{
 		Round: s.Round, Identity: s.identity, Result: s.Result, Parameters: len(s.global),
 		State: len(s.state), Nodes: slices.Sorted(maps.Keys(s.memories)), Async: s.async,
+		Compared: s.compared,
 	}
 	vectors := append([][]float32{s.global}, s.state...)
 	for _, node := range h.Nodes {
@@ -126,7 +129,7 @@ func (h *snapshotHeader) snapshot(b []byte) (*Snapshot, error) {
 	switch {
 	case n == 0 && len(b) == 0 && h.State == 0 && len(h.Nodes) == 0 && h.Async == nil:
 		// fidelity system
-		return &Snapshot{Round: h.Round, Result: h.Result, identity: h.Identity}, nil
+		return &Snapshot{Round: h.Round, Result: h.Result, identity: h.Identity, compared: h.Compared}, nil
 	case n < 1 || len(b)%4 != 0 || held%n != 0 || h.State < 0 || h.State > held || h.Memory < 0:
 		return nil, ErrTorn
 	case h.Memory > 0 && len(h.Nodes) > held/h.Memory: // the product could overflow
@@ -145,7 +148,7 @@ func (h *snapshotHeader) snapshot(b []byte) (*Snapshot, error) {
 		}
 		return vs
 	}
-	s := &Snapshot{Round: h.Round, Result: h.Result, identity: h.Identity,
+	s := &Snapshot{Round: h.Round, Result: h.Result, identity: h.Identity, compared: h.Compared,
 		memories: map[int][][]float32{}}
 	s.global, s.state = take(1)[0], take(h.State)
 	for _, node := range h.Nodes {
@@ -192,8 +195,11 @@ func (t *trial) restore() error {
 		return errors.New("the snapshot belongs to another experiment or seed")
 	case s.Result.Fidelity != t.result.Fidelity:
 		return fmt.Errorf("the snapshot has fidelity %s, want %s", s.Result.Fidelity, t.result.Fidelity)
-	case s.Round < 1 || s.Round > t.rounds:
+	case s.Round < 1 || s.Round > t.rounds || (s.compared == nil) != (t.validator == nil):
 		return errSnapshotMismatch
+	}
+	if s.compared != nil {
+		t.validator.comparison = *s.compared
 	}
 	report := t.result.Report
 	*t.result = s.Result
@@ -231,7 +237,9 @@ func (t *trial) keep(s *Snapshot) (err error) {
 	if s.identity, err = t.identity(); err != nil {
 		return err
 	}
-	s.Result = *t.timedResult()
+	if s.Result = *t.timedResult(); t.validator != nil {
+		s.compared = new(t.validator.comparison)
+	}
 	if err := t.cfg.Keep(s); err != nil {
 		return fmt.Errorf("save snapshot of round %d: %w", s.Round, err)
 	}

@@ -106,6 +106,9 @@ func (s *systemRun) train(ctx context.Context, spec *choirv1.JobSpec) error {
 		}
 	}
 	err := s.follow(ctx)
+	if err == nil {
+		err = s.trial.release(ctx)
+	}
 	if err != nil && !errors.Is(err, model.ErrDiverged) {
 		return err
 	}

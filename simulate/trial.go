@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"choir.example/fedavg"
+	"choir.example/internal/job/defaults"
+	"choir.example/internal/job/stopping"
 	"choir.example/internal/leaf/seeds"
 	"choir.example/internal/leaf/setting"
 	"choir.example/internal/seam/family"
@@ -21,7 +23,7 @@ import (
 )
 
 // UsualRounds is the number of rounds if an experiment does not set one.
-const UsualRounds = 20
+const UsualRounds = defaults.FixedRounds
 
 // trial is a run of an experiment with one seed.
 type trial struct {
@@ -43,6 +45,8 @@ type trial struct {
 	// the server's own examples, for a rule that needs a trusted update
 	root       []int32
 	rounds     int
+	stop       stopping.Rule
+	validator  *validator // nil unless the trial compares its rounds
 	cohortSize int
 	sampler    *sampler                     // draws the cohorts
 	summary    func(round int) roundSummary // of a round that is over
@@ -50,14 +54,15 @@ type trial struct {
 	expectedUpdates []int
 	start           time.Time
 	result          *Result
-	lastModel       []float32 // model of the last closed round
+	lastModel       []float32 // of the last closed round; in the end, the released one
 
 	// Of the current round:
 	sent      atomic.Int64 // bytes of updates
 	saturated atomic.Int64 // coordinates outside the grid
 }
 
-func newTrial(x Experiment, cfg RunConfig) (*trial, error) {
+// blankTrial returns a trial that has read and checked nothing.
+func blankTrial(x Experiment, cfg RunConfig) *trial {
 	t := &trial{x: &x, cfg: cfg, data: x.Own.Data, rounds: cmp.Or(x.Rounds, UsualRounds)}
 	if t.cfg.Stage == nil {
 		t.cfg.Stage = func(string) {}
@@ -67,8 +72,13 @@ func newTrial(x Experiment, cfg RunConfig) (*trial, error) {
 	if t.cfg.Workers == 0 {
 		t.cfg.Workers = runtime.GOMAXPROCS(0)
 	}
-	for _, step := range []func() error{t.check, t.load, t.deal, t.planPrivacy, t.setUpTrainers,
-		t.buildAlgorithm, t.setAside,
+	return t
+}
+
+func newTrial(x Experiment, cfg RunConfig) (*trial, error) {
+	t := blankTrial(x, cfg)
+	for _, step := range []func() error{t.check, t.load, t.resolve, t.deal, t.planPrivacy,
+		t.setUpTrainers, t.buildAlgorithm, t.setAside, t.setUpValidator,
 		func() error { return t.guard.enter() }, t.setUpAttack,
 		t.setCohortSize, t.setUpSampler, t.countUpdates} {
 		if err := step(); err != nil {
@@ -146,15 +156,15 @@ func (t *trial) setUpSampler() (err error) {
 // deal deals the examples to the nodes.
 func (t *trial) deal() (err error) {
 	t.cfg.Stage("dealing examples")
-	p := t.x.Own.Partition
+	p, examples := t.x.Own.Partition, t.data.Examples()
+	settings := t.x.Partition.For(examples)
 	if p == nil {
-		if p, err = t.x.Partition.Partitioner(); err != nil {
+		if p, err = settings.Partitioner(); err != nil {
 			return err
 		}
 	}
 	t.partitioner = p
-	if t.parts, err = partition.Divide(p, t.data.Examples(), t.x.Partition.Nodes,
-		t.cfg.Seed); err != nil {
+	if t.parts, err = partition.Divide(p, examples, settings.Nodes, t.cfg.Seed); err != nil {
 		return err
 	}
 	t.nodeIndex = map[string]int{}

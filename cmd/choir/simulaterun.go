@@ -58,6 +58,9 @@ With -o json it prints one object with the keys
   report: the path of the page
   privacy: epsilon, epsilon_pld, delta and noise_multiplier of a private run
   chance: true if the last model is no better than guessing by class frequency
+  released_round, validated, validation, notes: with stop_early or release: best,
+    the round that model_digest and final belong to, its metrics on the nodes'
+    validation rows, those of all rounds, and advice
   diverged: the round that diverged, and why; server_diverged is true if it was
     the server's step
 
@@ -76,6 +79,11 @@ func (c *simulateRun) Run(ctx context.Context, t *cli.Terminal) error {
 	x.Seeds = []uint64{c.seed(t.Err, &x)}
 	one := sweep.Run{Experiment: x, Fidelity: simulate.Fidelity(c.Fidelity), Dir: c.Out,
 		Resume: c.Resume, Model: c.Out != "", Loader: experimentfile.NewLoader(t)}
+	x, err = simulate.Resolve(x, simulate.RunConfig{Seed: x.Seeds[0], Loader: one.Loader})
+	if err != nil {
+		return c.Explain(err)
+	}
+	one.Experiment = x
 	early, m := cli.NewStages(t.Err, x.Name), cli.NewMeter(t.Err, x.Name)
 	one.Stage = func(what string) {
 		early.Begin(what)
@@ -163,10 +171,13 @@ func printResult(w io.Writer, o *sweep.Run, r *simulate.Result) error {
 	all := report.New([]report.Run{o.ReportRun(r)})
 	table := roundsTable(r.Series)
 	if !all.Classifies() {
-		table = cli.NewTable("FIGURE", "LAST MODEL")
+		table = cli.NewTable("FIGURE", "MODEL")
 		for _, name := range slices.Sorted(maps.Keys(r.Figures)) {
 			table.Add(name, fmt.Sprintf("%.4f", r.Figures[name]))
 		}
+	}
+	if all.Classifies() && r.ReleasedRound > 0 {
+		table.Add(metricsRow(fmt.Sprintf("result (%d)", r.ReleasedRound), r.Final)...)
 	}
 	if err := table.Print(w, "nothing was measured"); err != nil {
 		return err
@@ -204,14 +215,18 @@ func roundsTable(series []simulate.Measurement) *cli.Table {
 	}
 	tab := cli.NewTable(head...)
 	for _, m := range sampleRounds(series) {
-		row := []any{m.Round}
-		_, values := report.OfRound(m.Measured)
-		for _, v := range values {
-			row = append(row, fmt.Sprintf("%.4f", v))
-		}
-		tab.Add(row...)
+		tab.Add(metricsRow(m.Round, m.Measured)...)
 	}
 	return tab
+}
+
+func metricsRow(round any, m simulate.Measured) []any {
+	row := []any{round}
+	_, values := report.OfRound(m)
+	for _, v := range values {
+		row = append(row, fmt.Sprintf("%.4f", v))
+	}
+	return row
 }
 
 func isThere(path string) bool {
@@ -221,6 +236,13 @@ func isThere(path string) bool {
 
 // printNotes prints figures and warnings that only some runs have.
 func printNotes(w io.Writer, r *simulate.Result) {
+	if r.ReleasedRound > 0 && r.ReleasedRound != r.Rounds {
+		fmt.Fprintf(w, "\nthe result is the model of round %d, the best on the nodes' validation rows\n",
+			r.ReleasedRound)
+	}
+	for _, note := range r.Notes {
+		fmt.Fprintln(w, "\n"+note)
+	}
 	if p := r.Personal; p != nil {
 		fmt.Fprintf(w, "\non the examples of %s: accuracy %.4f (deviation %.4f, worst %.4f) with the global model, %.4f (%.4f, %.4f) with their personal models\n",
 			cli.Count(p.Nodes, "node"), p.Global.Mean, p.Global.Deviation, p.Global.Worst, p.Own.Mean,

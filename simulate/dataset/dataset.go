@@ -94,6 +94,12 @@ type Dataset struct {
 	Schema              *data.Schema     // of rows; nil for other data
 	TrainRows, TestRows []data.Row       // that the examples were made from; nil if there are none
 	Statistics          *data.Statistics // of rows: standardised the features
+
+	// rows on which nodes compare the models of their rounds; nil if the data set has none
+	ValidationRows   []data.Row
+	ValidationHas    [][]int32 // as TestHas
+	ValidationOwners []int32   // as TestOwners
+
 	// of the natural column's groups; nil if unknown or in the schema
 	names []string
 }

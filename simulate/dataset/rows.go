@@ -89,14 +89,19 @@ func (r *rowsWithOwners) divide(seed uint64) (*Dataset, error) {
 	if err != nil {
 		return nil, err
 	}
+	owned := data.NewHoldings(r.schema, rows)
 	d := &Dataset{
 		Train: train, Test: test, Columns: r.schema.Groups(parts.Train), Natural: r.natural,
 		Tables: r.schema.Tables(), Schema: r.schema, Statistics: stats, names: r.names,
 		TrainRows: parts.Train, TestRows: parts.Held,
-		TestHas: data.NewHoldings(r.schema, rows).Before(parts.Held),
+		TestHas: owned.Before(parts.Held), ValidationRows: parts.Validation,
+		ValidationHas: owned.Before(parts.Validation),
 	}
 	if r.natural != "" {
 		if d.Columns[r.natural], err = ownersOf(r.all, r.owners, parts.Train); err != nil {
+			return nil, err
+		}
+		if d.ValidationOwners, err = ownersOf(r.all, r.owners, parts.Validation); err != nil {
 			return nil, err
 		}
 	}

@@ -44,6 +44,7 @@ type kind struct {
 
 var kinds = map[string]kind{
 	"iid":     {nil, func(Settings) Partitioner { return IID{} }},
+	autoKind:  {nil, func(Settings) Partitioner { return auto{} }},
 	"natural": {nil, func(Settings) Partitioner { return Column{} }},
 	"column":  {[]string{"column"}, func(s Settings) Partitioner { return Column{s.Column} }},
 	"shards": {[]string{"shards"},

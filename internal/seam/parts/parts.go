@@ -80,6 +80,10 @@ type Part struct {
 	Instead  string
 	Protocol uint32 // the oldest version that has the part; 0 for all
 	Rounds   uint64 // the most training rounds that are of use; 0 for any number
+	// A family may bound the rounds of a job that names none, and end it after Patience rounds
+	// without improvement.
+	UsualRounds uint64
+	Patience    uint32
 }
 
 // Has reports whether the part offers the traits.

@@ -78,6 +78,9 @@ func (e *Source) has(key string) bool {
 func (e *Source) Read() (x simulate.Experiment, err error) {
 	if b, ok := simulate.BuiltinNamed(e.name); ok {
 		x = b.Experiment
+		if b.FollowsData && (e.has("data") || e.has("data.path") || e.has("data.schema")) {
+			x = e.withoutSettings(x)
+		}
 		if e.has("data.path") {
 			x.Data = x.Data.At("") // a file replaces generated data
 		}
@@ -101,6 +104,17 @@ func (e *Source) Read() (x simulate.Experiment, err error) {
 		}
 	}
 	return x, MakeAbsolute(&x)
+}
+
+// withoutSettings leaves the settings of a built-in experiment to the user's rows.
+func (e *Source) withoutSettings(x simulate.Experiment) simulate.Experiment {
+	x = simulate.Experiment{Name: x.Name, Source: "your rows, with the default settings of a job"}
+	if !slices.ContainsFunc(e.Changes, func(c Change) bool {
+		return strings.HasPrefix(c.key(), "partition") && c.key() != "partition.nodes"
+	}) {
+		x.Partition.Kind = "auto"
+	}
+	return x
 }
 
 // ReadFile reads an experiment's file. Paths in it are relative to the file.

@@ -1,0 +1,96 @@
+package defaults
+
+import (
+	"cmp"
+	"reflect"
+
+	"choir.example/fedavg"
+	"choir.example/internal/job/stopping"
+	"choir.example/internal/leaf/setting"
+	"choir.example/internal/seam/family"
+	"choir.example/internal/seam/parts"
+	"choir.example/model"
+	"choir.example/model/data"
+)
+
+// FixedRounds is the length of a training that neither names its rounds nor stops by itself.
+const FixedRounds = 20
+
+// usualMinGain is the default of stop_early.min_gain in millionths.
+const usualMinGain = 1000
+
+// The values of the key release.
+const (
+	ReleaseLast = "last"
+	ReleaseBest = "best"
+)
+
+// Plan is what jobs and experiments have in common. Zero stands for a key that a file leaves out.
+type Plan struct {
+	fedavg.Settings
+	Rounds  uint64
+	Stop    stopping.Rule
+	Release string
+	Recurs  bool // the job trains again and again
+}
+
+// Apply reports whether the settings name none of architecture, local and strategy.
+func Apply(s *fedavg.Settings) bool {
+	return reflect.DeepEqual(s.Architecture, model.Architecture{}) &&
+		reflect.ValueOf(s.Local).IsZero() && reflect.ValueOf(s.Strategy).IsZero()
+}
+
+// Complete fills in what a plan leaves out. schema is nil if examples are not rows.
+func (p Plan) Complete(schema *data.Schema) Plan {
+	if schema == nil || !Apply(&p.Settings) {
+		return p.CompleteAsBefore(schema)
+	}
+	j := For(schema, p.Settings)
+	p.Settings = j.Settings
+	return p.withLength(j.Rounds, j.Patience)
+}
+
+// CompleteAsBefore is Complete with the defaults of protocol 2, which older nodes can train.
+func (p Plan) CompleteAsBefore(schema *data.Schema) Plan {
+	if schema != nil && reflect.DeepEqual(p.Architecture, model.Architecture{}) {
+		p.Architecture = model.UsualFor(schema)
+	}
+	return p.withLength(FixedRounds, 0)
+}
+
+// withLength decides how long a plan without rounds trains. A family's own length comes first.
+func (p Plan) withLength(bound uint64, patience uint32) Plan {
+	if p.Rounds > 0 {
+		return p
+	}
+	f := family.Part(p.Family(p.Architecture))
+	if f.UsualRounds > 0 {
+		bound, patience = f.UsualRounds, f.Patience
+	}
+	switch {
+	case f.Rounds > 0 && f.Rounds < bound:
+		bound, patience = f.Rounds, 0
+	case p.Recurs && f.Has(parts.Gradients) && !f.Has(parts.Deltas):
+		// its tallies come at fixed distances, so runs must be equally long
+		bound, patience = FixedRounds, 0
+	}
+	if p.Rounds = bound; patience == 0 {
+		return p
+	}
+	p.Stop = stopping.Rule{Patience: cmp.Or(p.Stop.Patience, patience),
+		MinGain: cmp.Or(p.Stop.MinGain, usualMinGain)}
+	// No rule protects evaluations, so a Byzantine node could make the first round look best.
+	if cmp.Or(p.Robust.Rule, "mean") == "mean" {
+		p.Release = cmp.Or(p.Release, ReleaseBest)
+	}
+	return p
+}
+
+// MinGain returns the key stop_early.min_gain in millionths.
+func MinGain(share float64) (uint32, error) {
+	if share != 0 && !(share >= 1e-6 && share <= 1) {
+		return 0, setting.Errorf("stop_early.min_gain", " is %v, want a share from 1e-06 to 1, or 0",
+			share)
+	}
+	return uint32(share*1e6 + .5), nil
+}

@@ -1,0 +1,173 @@
+// Package stopping decides from the nodes' evaluations when a training ends, which of its rounds
+// was the best, and whether it ended too soon or went wrong. Coordinators and experiments both use
+// it:
+//
+//	if rule.Better(judge, latest, best) {
+//		best = latest
+//	}
+//	done := rule.Ends(judge, curve, worse)
+//
+// Coordinators replay Better and Ends from their logs. So both compute in integers, and their
+// results for given points must never change.
+package stopping
+
+import (
+	"math/big"
+
+	"choir.example/model"
+	"choir.example/model/task"
+)
+
+// Rule is the section stop_early of a job.
+type Rule struct {
+	Patience uint32 // in rounds; 0 never stops
+	// smallest gain that counts, in millionths of a figure. With 0 there is no allowance for noise:
+	// the first figure decides, and training ends Patience rounds after the best one.
+	MinGain uint32
+}
+
+// Point is the evaluation of one round's model, summed over nodes.
+type Point struct {
+	Round           uint64  // that made the model
+	Nodes, Examples int64   // 0 if nobody evaluated it
+	Values          []int64 // the task's figures in millionths
+	Loss            int64   // mean, in millionths
+	Rarest          int64   // examples of the rarer answer of a yes-or-no label; 0 if unknown
+}
+
+// PointOf returns the point of a sum of evaluations, with the figures that follow from it.
+func PointOf(round uint64, nodes int64, e *model.Evaluation, values []int64) Point {
+	var yes, no int64
+	for i := range min(len(e.Positives), len(e.Negatives)) {
+		yes, no = yes+e.Positives[i], no+e.Negatives[i]
+	}
+	return Point{round, nodes, e.Examples, values, e.Loss / max(e.Examples, 1) * 1e6 >> 20,
+		min(yes, no)}
+}
+
+// Better reports whether a's model is better than b's. With MinGain the loss decides if the first
+// figures differ by no more than one example can cause, and an evaluation of more than twice the
+// examples outweighs the other.
+func (r Rule) Better(judge task.Task, a, b Point) bool {
+	if r.MinGain == 0 || a.Examples == 0 || b.Examples == 0 {
+		return task.Better(judge, a.Values, b.Values)
+	}
+	if a.Examples > 2*b.Examples || b.Examples > 2*a.Examples {
+		return a.Examples > b.Examples
+	}
+	n := a.Examples
+	if a.Rarest > 0 {
+		n = a.Rarest
+	}
+	first, loss := figuresOf(judge)
+	if first.known(a) && first.known(b) {
+		x, y := first.of(a), first.of(b)
+		if abs(x-y) > max(abs(x), abs(y))/n {
+			return x > y
+		}
+	}
+	return loss.of(a) > loss.of(b)
+}
+
+// Ends reports whether a training should end. curve has a point for each round so far, and worse
+// counts the evaluated rounds since the best one.
+func (r Rule) Ends(judge task.Task, curve []Point, worse uint32) bool {
+	return r.Patience > 0 &&
+		(r.MinGain == 0 && worse >= r.Patience || r.MinGain > 0 && r.stalled(judge, curve))
+}
+
+// stalled is false while the first figure or the loss gains MinGain in Patience rounds, by either
+// of two estimates. The means of two windows average out which nodes took part. The steps between
+// rounds with the same examples leave out the jump when a node comes or goes.
+func (r Rule) stalled(judge task.Task, curve []Point) bool {
+	n, window := len(curve), int(r.Patience)
+	if n < 2*window {
+		return false
+	}
+	first, loss := figuresOf(judge)
+	for _, f := range []figure{first, loss} {
+		late, measured := f.mean(curve[n-window:])
+		early, before := f.mean(curve[n-2*window : n-window])
+		if !measured {
+			continue
+		}
+		least := share(max(abs(f.start(curve)), abs(late)), r.MinGain)
+		if !before || late-early > least || f.steps(curve[n-window-1:]) > least {
+			return false
+		}
+	}
+	return true
+}
+
+// figure reads one figure of points, with the sign by which more is better.
+type figure struct {
+	title string
+	lower bool // less is better
+	value func(Point) int64
+}
+
+func figuresOf(judge task.Task) (first, loss figure) {
+	f := judge.Figures()[0]
+	return figure{f.Title, f.Lower, func(p Point) int64 { return p.Values[0] }},
+		figure{"the loss", true, func(p Point) int64 { return p.Loss }}
+}
+
+func (f figure) known(p Point) bool {
+	return len(p.Values) > 0 && f.value(p) != task.Unknown
+}
+
+// largest bounds figures, so that sums of their differences cannot overflow.
+const largest = 1 << 60
+
+func (f figure) of(p Point) int64 {
+	v := min(max(f.value(p), -largest), largest)
+	if f.lower {
+		return -v
+	}
+	return v
+}
+
+// start returns the first known value. Gains are shares of it, or a loss that halves for ever
+// would never stall.
+func (f figure) start(curve []Point) int64 {
+	for _, p := range curve {
+		if f.known(p) {
+			return f.of(p)
+		}
+	}
+	return 0
+}
+
+// mean weighs the points by their examples. ok is false if none has the figure.
+func (f figure) mean(points []Point) (mean int64, ok bool) {
+	var sum, weight, term big.Int
+	for _, p := range points {
+		if f.known(p) {
+			sum.Add(&sum, term.Mul(big.NewInt(f.of(p)), big.NewInt(p.Examples)))
+			weight.Add(&weight, big.NewInt(p.Examples))
+		}
+	}
+	if weight.Sign() == 0 {
+		return 0, false
+	}
+	return sum.Quo(&sum, &weight).Int64(), true
+}
+
+// steps adds up the gains between successive points that have as many nodes and examples.
+func (f figure) steps(points []Point) (gain int64) {
+	for i, p := range points[1:] {
+		q := points[i]
+		if f.known(p) && f.known(q) && p.Nodes == q.Nodes && p.Examples == q.Examples {
+			gain = min(max(gain+f.of(p)-f.of(q), -2*largest), 2*largest)
+		}
+	}
+	return gain
+}
+
+// share returns millionths of a value that is not negative.
+func share(value int64, millionths uint32) int64 {
+	m := int64(min(millionths, 1e6))
+	return value/1e6*m + value%1e6*m/1e6
+}
+
+func abs(x int64) int64 { return max(x, -x) }

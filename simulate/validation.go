@@ -1,0 +1,88 @@
+package simulate
+
+import (
+	"cmp"
+	"math/rand/v2"
+
+	"choir.example/internal/leaf/seeds"
+	"choir.example/internal/leaf/setting"
+	"choir.example/simulate/partition"
+)
+
+// validationSet holds the validation examples of one node, as the node sees them.
+type validationSet struct {
+	x, y []float32
+	has  [][]int32 // see task.LeaveOut
+}
+
+// dealValidation gives each node its validation examples: its share of the data set's validation
+// rows, or else a tenth of its own examples.
+func (t *trial) dealValidation() ([]validationSet, error) {
+	sets, d := make([]validationSet, len(t.parts)), t.data
+	if d.ValidationRows == nil {
+		return sets, t.holdOutValidation(sets)
+	}
+	x, y := d.Statistics.Matrix(d.ValidationRows)
+	width := d.Train.Values()
+	for i, node := range t.validationNodes(y) {
+		s := &sets[node]
+		s.x, s.y = append(s.x, x[i*width:][:width]...), append(s.y, y[i])
+		if d.ValidationHas != nil {
+			s.has = append(s.has, d.ValidationHas[i])
+		}
+	}
+	if t.distorter != nil {
+		for node, s := range sets {
+			t.distort("validation", node, s.x)
+		}
+	}
+	return sets, nil
+}
+
+// validationNodes returns the node of each validation row. It is the node of a random training
+// example with the same owner, or the same label if the partition is not by owners. So a node's
+// validation rows resemble its training rows.
+func (t *trial) validationNodes(labels []float32) []int {
+	d := t.data
+	examples := d.Examples()
+	train, groups := examples.Labels, make([]int32, len(labels))
+	if by, ok := t.partitioner.(partition.Column); ok && cmp.Or(by.Name, d.Natural) == d.Natural &&
+		d.ValidationOwners != nil {
+		train, groups = d.Columns[d.Natural], d.ValidationOwners
+	} else if examples.Classes > 1 {
+		for i, y := range labels {
+			groups[i] = int32(y)
+		}
+	}
+	holders, all := map[int32][]int{}, []int(nil)
+	for node, part := range t.parts {
+		for _, e := range part {
+			holders[train[e]], all = append(holders[train[e]], node), append(all, node)
+		}
+	}
+	rng := rand.New(rand.NewPCG(seeds.Derive("choir/validation/v1", t.cfg.Seed, "", 0), 0))
+	nodes := make([]int, len(groups))
+	for i, g := range groups {
+		from := holders[g]
+		if from == nil {
+			from = all
+		}
+		nodes[i] = from[rng.IntN(len(from))]
+	}
+	return nodes
+}
+
+// holdOutValidation moves a tenth of each node's examples into its validation set.
+func (t *trial) holdOutValidation(sets []validationSet) error {
+	if t.x.ownData() || t.task() == nil {
+		return setting.Errorf(t.x.comparingKey(),
+			" needs examples with one label each, on which choir can evaluate a model; leave it out")
+	}
+	for node, part := range t.parts {
+		var held []int32
+		held, t.parts[node] = divide(part, min((len(part)+5)/10, len(part)-1),
+			seeds.Derive("choir/validation/v1", t.cfg.Seed, t.names[node], 0))
+		sets[node].x, sets[node].y = t.appendExamples("validation", node, held, nil, nil)
+	}
+	return nil
+}
