@@ -422,6 +422,9 @@ type dataSchema struct {
 	File   string `arg:"" optional:"" help:"Set this schema, in YAML or JSON. If the store holds rows, it may only add to the old one." type:"path"`
 	Draft  string `help:"Print a draft schema for this file of rows, CSV or JSON lines. It needs no node." placeholder:"FILE" type:"path"`
 	Format string `help:"Format of the file for --draft: csv or jsonl. Default: detected." enum:"csv,jsonl," default:""`
+
+	Label   string `help:"For --draft: the column to predict. Default: guessed." placeholder:"COLUMN"`
+	NodesBy string `help:"For --draft: a column that only says which node holds the row. The schema ignores it." placeholder:"COLUMN"`
 	rowsfile.Flags
 }
 
@@ -431,7 +434,7 @@ func (dataSchema) Help() string {
 rows fit. Comments mark what only you can decide. FILE sets the schema. While the store holds
 rows, a new schema may only add categories or ids and widen ranges.
 
-Example: choir data schema --draft visits.csv > visits.yaml`
+Example: choir data schema --draft visits.csv --label bought > visits.yaml`
 }
 
 // Run shows, sets or drafts a schema.
@@ -441,8 +444,13 @@ func (c *dataSchema) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		return cli.Usage("--draft prints a schema in YAML and cannot be used with FILE or -o json",
 			"choir data schema --draft "+filepath.Base(c.Draft)+" > schema.yaml")
 	case c.Draft != "":
-		return rowsfile.DraftSchema(t, c.Draft, c.Format, &c.Flags)
-	case c.Format != "" || c.Flags != rowsfile.Flags{}:
+		d, err := rowsfile.Draft(t, c.Draft, c.Format, &c.Flags,
+			data.DraftOptions{Label: c.Label, NodesBy: c.NodesBy})
+		if err == nil {
+			_, err = t.Out.Write(d.Text)
+		}
+		return err
+	case c.Format != "" || c.Label != "" || c.NodesBy != "" || c.Flags != rowsfile.Flags{}:
 		return cli.Usage("flags about rows need --draft", "")
 	}
 	h, done, err := c.open(ctx, t)

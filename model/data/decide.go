@@ -180,7 +180,7 @@ func (o *observed) predicted(rows int, d *Draft) {
 	switch {
 	case positive:
 		o.column, o.ignored, o.note = Column{Name: o.name, Kind: Boolean}, "", ""
-	case o.column.Kind == Numeric:
+	case o.classes():
 		o.column = Column{Name: o.name}
 		o.classify()
 		o.note = "numbers are taken for classes"

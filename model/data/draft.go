@@ -19,6 +19,18 @@ type Draft struct {
 	Notes   map[string]string // what a person should check, by column
 	Ignored []Ignored         // the columns in the schema's Ignore, with reasons
 	Parts   []Column          // columns that could be derived from the time column
+
+	How      CSV      // how the file must be read: the caller's settings, and those that were found
+	Warnings []string // what a person must know before using the schema
+}
+
+// DraftOptions say what the caller knows about the columns of a file.
+type DraftOptions struct {
+	Label   string // the column to predict; empty to guess it
+	NodesBy string // a column that only says which node holds the row; the schema ignores it
+	// Assume also chooses settings without which the file can be read, but less well, such as the
+	// word for true in a label of two words. It is for callers that read the file by Draft.How.
+	Assume bool
 }
 
 // Ignored is a column of the file that the draft leaves out.
@@ -32,8 +44,17 @@ type Ignored struct {
 // and the same how. A value with two possible readings is an error here as well. Memory is bounded
 // for files of any length.
 func (f Format) Draft(r io.Reader, name string, how CSV) (*Draft, error) {
+	return f.draft(r, name, how, DraftOptions{})
+}
+
+// DraftFor is Draft with options. The file must be read with the draft's How.
+func (f Format) DraftFor(r io.ReadSeeker, name string, how CSV, want DraftOptions) (*Draft, error) {
+	return f.draft(r, name, how, want)
+}
+
+func (f Format) draft(r io.Reader, name string, how CSV, want DraftOptions) (*Draft, error) {
 	f, r = f.detected(r)
-	d := &drafting{name: name, how: how, byName: map[string]int{}}
+	d := &drafting{name: name, how: how, want: want, byName: map[string]int{}}
 	var err error
 	switch f {
 	case FormatCSV:
@@ -66,6 +87,7 @@ func (f Format) Draft(r io.Reader, name string, how CSV) (*Draft, error) {
 type drafting struct {
 	name    string
 	how     CSV
+	want    DraftOptions
 	columns []*observed
 	byName  map[string]int
 	rows    int
@@ -77,8 +99,20 @@ func (d *drafting) draft() (*Draft, error) {
 	for _, o := range d.columns {
 		o.decide(d.rows)
 	}
-	label := d.label()
+	nodes, err := d.named(d.want.NodesBy)
+	if err != nil {
+		return nil, err
+	}
+	if nodes != nil {
+		nodes.ignored = "it says which node holds the row"
+	}
+	label, err := d.named(d.want.Label)
+	if label == nil {
+		label = d.label()
+	}
 	switch {
+	case err != nil:
+		return nil, err
 	case label == nil && d.how.Positive != "":
 		return nil, fmt.Errorf("%s: no column has two words, one of them %s, which is to count as true",
 			d.name, core.Quoted(d.how.Positive))
@@ -86,7 +120,7 @@ func (d *drafting) draft() (*Draft, error) {
 		return nil, fmt.Errorf("%s: no column can be the label: want one with a value in each row, and two or more values that repeat", d.name)
 	}
 	out := &Draft{Schema: &Schema{Name: d.title(), Unit: "row", Label: label.name}, Rows: d.rows,
-		Skipped: d.skipped, Notes: map[string]string{}}
+		Skipped: d.skipped, How: d.how, Notes: map[string]string{}}
 	label.predicted(d.rows, out)
 	plain := label.column.Kind != ID &&
 		slices.ContainsFunc(d.columns, func(o *observed) bool { return o != label && o.plain() })
@@ -117,6 +151,19 @@ func (d *drafting) draft() (*Draft, error) {
 		return nil, fmt.Errorf("%s: cannot draft a schema: %w", d.name, err)
 	}
 	return out, nil
+}
+
+// named returns the column that an option names; nil for an empty name.
+func (d *drafting) named(name string) (*observed, error) {
+	if name == "" {
+		return nil, nil
+	}
+	for _, o := range d.columns {
+		if o.name == core.Composed(name) {
+			return o, nil
+		}
+	}
+	return nil, fmt.Errorf("%s has no column %s", d.name, core.Quoted(name))
 }
 
 // title returns the file's name without its extension, as a name for the schema.

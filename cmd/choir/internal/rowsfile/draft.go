@@ -12,31 +12,45 @@ import (
 	"choir.example/model/data"
 )
 
-// DraftSchema prints a draft schema for a file of rows.
-func DraftSchema(t *cli.Terminal, path, format string, flags *Flags) error {
+// Drafted is a draft with what a command needs to use it.
+type Drafted struct {
+	*data.Draft
+	Text []byte       // the schema file, with comments
+	Read data.Options // how to read the file, as the key read of jobs and experiments has it
+}
+
+// Draft drafts a schema for a file of rows, and prints its warnings.
+func Draft(
+	t *cli.Terminal, path, format string, flags *Flags, want data.DraftOptions,
+) (*Drafted, error) {
 	found, how, err := flags.How(format)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	file, _, err := Open(path)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer file.Close()
-	d, err := found.Draft(file, filepath.Base(path), how)
+	d, err := found.DraftFor(file, filepath.Base(path), how, want)
 	if err != nil {
 		if cure := Hint(err); cure != "" {
-			return cli.WithHint(err, cure)
+			return nil, cli.WithHint(err, cure)
 		}
-		return err
+		return nil, err
 	}
 	PrintSkipped(t, d.Skipped)
-	text, err := draftText(d, filepath.Base(path))
-	if err != nil {
-		return err
+	for _, warning := range d.Warnings {
+		fmt.Fprintf(t.Err, "warning: %s\n", warning)
 	}
-	_, err = t.Out.Write(text)
-	return err
+	read := flags.options(format)
+	read.Numbers, read.Dates, read.Encoding = d.How.Numbers, d.How.Dates, d.How.Encoding
+	read.Missing, read.Positive, read.SkipBad = d.How.Missing, d.How.Positive, d.How.SkipBad
+	if d.How.DecimalComma {
+		read.Numbers = data.NumbersComma
+	}
+	text, err := draftText(d, filepath.Base(path))
+	return &Drafted{d, text, read}, err
 }
 
 // draftText writes a draft as a schema file with a line for each column. Comments mark what a
