@@ -26,7 +26,7 @@ var everyKind = []Settings{
 	{}, {Kind: "shards"}, {Kind: "labels", Labels: 3}, {Kind: "dirichlet", Alpha: .3},
 	{Kind: "quantity-dirichlet", Alpha: 2}, {Kind: "quantity-lognormal"},
 	{Kind: "quantity-power-law"}, {Kind: "column", Column: "region"}, {Kind: "column", Column: "all"},
-	{Kind: "natural"}, {Kind: "noise"},
+	{Kind: "natural"}, {Kind: "noise"}, {Kind: "auto"},
 }
 
 func divide(t *testing.T, s Settings, x Examples, seed uint64) [][]int32 {
@@ -45,8 +45,8 @@ func divide(t *testing.T, s Settings, x Examples, seed uint64) [][]int32 {
 // Every kind deals each example exactly once and leaves no node without any. The same seed gives
 // the same partition.
 func TestEveryExampleIsDealtOnce(t *testing.T) {
-	if kinds := Kinds(); len(kinds) != 10 {
-		t.Fatalf("%d kinds, and this test knows 10", len(kinds))
+	if kinds := Kinds(); len(kinds) != 11 {
+		t.Fatalf("%d kinds, and this test knows 11", len(kinds))
 	}
 	for _, s := range everyKind {
 		for _, nodes := range []int{1, 7, 24} {
@@ -339,7 +339,7 @@ func TestInvalidPartitionsAreRefused(t *testing.T) {
 		{Settings{Nodes: 301}, x, "301 nodes for 300 examples, want 1 to 300"},
 		{Settings{Nodes: -1}, x, "-1 nodes for 300 examples, want 1 to 300"},
 		{Settings{Kind: "shard"}, x, `kind "shard": did you mean shards?`},
-		{Settings{Kind: "x"}, x, `kind "x": want one of column, dirichlet,`},
+		{Settings{Kind: "x"}, x, `kind "x": want one of auto, column, dirichlet,`},
 		{Settings{Kind: "shards", Shards: 31}, x, "31 shards for each node, want 1 to 30"},
 		{Settings{Kind: "shards", Shards: -1}, x, "-1 shards for each node, want 1 to 30"},
 		{Settings{Kind: "shards"}, plain, "no label with several classes; want kind iid, natural"},
