@@ -15,7 +15,10 @@ import (
 type Settings struct {
 	// the model; default: one that suits the schema
 	Architecture model.Architecture `json:"architecture" yaml:"architecture"`
-	Local        LocalSettings      `json:"local" yaml:"local"` // how a node trains
+	// what the model reads of a number: standard (one standardised input), piecewise (ramps between
+	// quantiles), or for trees bins; see docs/data.md
+	Inputs string        `json:"inputs,omitempty" yaml:"inputs"`
+	Local  LocalSettings `json:"local" yaml:"local"` // how a node trains
 	// how updates become the next model; see docs/strategies.md
 	Strategy StrategySettings `json:"strategy" yaml:"strategy"`
 	// an aggregation rule that tolerates Byzantine nodes; see docs/robustness.md

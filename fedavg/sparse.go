@@ -73,3 +73,48 @@ func runsFit(length int64, runs, values []int32) bool {
 	return len(runs)%2 == 0 && sums[0]+sums[1] <= length && sums[1] == int64(len(values)) &&
 		!slices.Contains(values, 0)
 }
+
+// A sparse update without vectors, such as histograms, has sparse scalars: their number, and then
+// a varint for each. A 0 stands for a whole run of zeros, whose length follows it.
+
+// maxScalars bounds sparse scalars. The histograms of the widest schema have half as many.
+const maxScalars = 1 << 24
+
+func (u *Update) sparseScalars() bool { return u.Sparse && len(u.Vectors) == 0 }
+
+func writeSparseScalars(w *canon.Writer, v []int64) {
+	w.Uint(uint64(len(v)))
+	for len(v) > 0 {
+		w.Int(v[0])
+		n := 1
+		if v[0] == 0 {
+			for n < len(v) && v[n] == 0 {
+				n++
+			}
+			w.Uint(uint64(n))
+		}
+		v = v[n:]
+	}
+}
+
+// readSparseScalars reads what writeSparseScalars wrote, up to most scalars.
+func readSparseScalars(r *canon.Reader, most int) []int64 {
+	length := r.Uint()
+	if most = min(most, maxScalars); length > uint64(most) {
+		r.Fail("%d sparse scalars, want at most %d", length, most)
+	}
+	if length == 0 || r.Err() != nil {
+		return nil
+	}
+	v := make([]int64, length)
+	for at := uint64(0); at < length && r.Err() == nil; {
+		n := uint64(1)
+		if v[at] = r.Int(); v[at] == 0 {
+			if n = r.Uint(); n == 0 || n > length-at || at > 0 && v[at-1] == 0 {
+				r.Fail("a run of zeros is empty, too long or split")
+			}
+		}
+		at += n
+	}
+	return v
+}

@@ -71,7 +71,7 @@ type Update struct {
 	// of the received model in training rounds, of each candidate in order in evaluation rounds
 	Evaluations []model.Evaluation
 	Cut         Cut  // of Vectors; Updates is 1 if it was counted
-	Sparse      bool // whether the encoding leaves out the zeros of Vectors
+	Sparse      bool // whether the encoding leaves out the zeros of Vectors, or of Scalars alone
 }
 
 // Cut counts the coordinates that lay outside the grid's range and were sent as its limit. If
@@ -281,7 +281,11 @@ func (p *Payload) Encode() []byte {
 	w.Fixed(p.Model[:])
 	w.Int(p.Weight)
 	vectors(&w, p.Vectors)
-	writeInts(&w, p.Scalars)
+	if p.sparseScalars() {
+		writeSparseScalars(&w, p.Scalars)
+	} else {
+		writeInts(&w, p.Scalars)
+	}
 	writeEvaluations(&w, p.Evaluations)
 	writeEnd(&w, p.Cut, p.Evaluations)
 	return w.Buf
@@ -294,7 +298,7 @@ func DecodePayload(b []byte) (*Payload, error) { return decodePayload(b, maxCoor
 // Decode is DecodePayload for bytes from somebody else. Sparse vectors get no more memory than the
 // shape's need.
 func (s Shape) Decode(b []byte) (*Payload, error) {
-	most := 0
+	most := s.Scalars
 	for _, n := range s.Vectors {
 		most += n
 	}
@@ -322,7 +326,11 @@ func decodePayload(b []byte, most int) (*Payload, error) {
 	} else {
 		p.Vectors = readVectors[int32](r)
 	}
-	p.Scalars = readInts[int64](r)
+	if p.sparseScalars() {
+		p.Scalars = readSparseScalars(r, most)
+	} else {
+		p.Scalars = readInts[int64](r)
+	}
 	p.Evaluations = readEvaluations(r)
 	p.Cut = readEnd(r, version, p.Evaluations)
 	if err := r.Close(); err != nil {

@@ -88,7 +88,7 @@ func fromMetadata(text string) (*Model, error) {
 	if err != nil {
 		return nil, fmt.Errorf("metadata: %w", err)
 	}
-	m := &Model{Name: meta.Name, Variant: meta.Variant, Network: network, Schema: schema,
+	m := &Model{Name: meta.Name, Variant: meta.Variant, Network: network, Schema: t.Schema(),
 		Statistics: t, Unseen: meta.Unseen, Thresholds: meta.Thresholds}
 	if err := cmp.Or(checkUnseen(m.Unseen), m.Thresholds.Check(), m.checkShape()); err != nil {
 		return nil, fmt.Errorf("metadata: %w", err)

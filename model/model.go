@@ -85,6 +85,9 @@ func (m *Model) check() error {
 	if m.Statistics.Schema().Digest() != m.Schema.Digest() {
 		return fmt.Errorf("its statistics belong to another schema")
 	}
+	if got, want := m.Statistics.Schema().Inputs(), m.Schema.Inputs(); got != want {
+		return fmt.Errorf("its statistics are for %s inputs, and its schema has %s ones", got, want)
+	}
 	if err := m.checkShape(); err != nil {
 		return err
 	}

@@ -22,6 +22,7 @@ type Experiment struct {
 	Fleet     FleetSettings        `json:"fleet" yaml:"fleet"`
 
 	Architecture model.Architecture      `json:"architecture" yaml:"architecture"`
+	Inputs       string                  `json:"inputs,omitempty" yaml:"inputs"`
 	Local        fedavg.LocalSettings    `json:"local" yaml:"local"`
 	Strategy     fedavg.StrategySettings `json:"strategy" yaml:"strategy"`
 	Robust       fedavg.RobustSettings   `json:"robust" yaml:"robust"`
@@ -87,7 +88,7 @@ func (x *Experiment) settings() *fedavg.Settings {
 	return &fedavg.Settings{
 		Architecture: x.Architecture, Local: x.Local.UsualFor(x.Architecture, x.Strategy.Name),
 		Strategy: x.Strategy, Robust: x.Robust, Compression: x.Compression, Privacy: x.Privacy,
-		Head: x.Head,
+		Head: x.Head, Inputs: x.Inputs,
 	}
 }
 

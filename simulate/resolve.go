@@ -65,5 +65,5 @@ func (t *trial) resolve() error {
 // setSettings is the reverse of settings.
 func (x *Experiment) setSettings(s *fedavg.Settings) {
 	x.Architecture, x.Local, x.Strategy, x.Robust = s.Architecture, s.Local, s.Strategy, s.Robust
-	x.Compression, x.Privacy, x.Head = s.Compression, s.Privacy, s.Head
+	x.Compression, x.Privacy, x.Head, x.Inputs = s.Compression, s.Privacy, s.Head, s.Inputs
 }

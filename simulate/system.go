@@ -196,7 +196,9 @@ func (t *trial) countUpdates() error {
 
 // job returns the trial as a job. Its rounds have no deadline that matters.
 func (t *trial) job() (*choirv1.JobSpec, error) {
-	algorithm, err := jobspec.Encode(t.settings())
+	settings := t.settings()
+	settings.Inputs = "" // the nodes get features, not rows
+	algorithm, err := jobspec.Encode(settings)
 	if err != nil {
 		return nil, err
 	}
@@ -208,7 +210,7 @@ func (t *trial) job() (*choirv1.JobSpec, error) {
 		examples.Ids = append(examples.Ids, uint32(n))
 	}
 	needs := uint32(0)
-	if n := jobspec.Needs(t.settings()); n > protocol.V1 {
+	if n := jobspec.Needs(settings); n > protocol.V1 {
 		needs = n
 	}
 	return &choirv1.JobSpec{

@@ -10,6 +10,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/defaults"
+	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/stopping"
 	"choir.example/internal/leaf/seeds"
 	"choir.example/internal/leaf/setting"
@@ -77,8 +78,8 @@ func blankTrial(x Experiment, cfg RunConfig) *trial {
 
 func newTrial(x Experiment, cfg RunConfig) (*trial, error) {
 	t := blankTrial(x, cfg)
-	for _, step := range []func() error{t.check, t.load, t.resolve, t.deal, t.planPrivacy,
-		t.setUpTrainers, t.buildAlgorithm, t.setAside, t.setUpValidator,
+	for _, step := range []func() error{t.check, t.load, t.resolve, t.makeFeatures, t.deal,
+		t.planPrivacy, t.setUpTrainers, t.buildAlgorithm, t.setAside, t.setUpValidator,
 		func() error { return t.guard.enter() }, t.setUpAttack,
 		t.setCohortSize, t.setUpSampler, t.countUpdates} {
 		if err := step(); err != nil {
@@ -106,7 +107,22 @@ func (t *trial) load() (err error) {
 		return err
 	}
 	t.cfg.Stage("reading data")
-	t.data, err = cmp.Or(t.cfg.Loader, &dataset.Loader{}).Load(t.x.Data, t.cfg.Seed)
+	t.data, err = cmp.Or(t.cfg.Loader, &dataset.Loader{}).LoadRows(t.x.Data, t.cfg.Seed)
+	return err
+}
+
+// makeFeatures turns rows into the inputs that the model reads.
+func (t *trial) makeFeatures() error {
+	if t.data.Schema == nil {
+		if t.x.Inputs != "" {
+			return jobspec.ErrInputsWithoutRows
+		}
+		return nil
+	}
+	view, err := jobspec.View(t.x.settings(), t.data.Schema)
+	if err == nil {
+		t.data, err = t.data.WithInputs(view.Inputs())
+	}
 	return err
 }
 

@@ -126,15 +126,12 @@ func Needs(c *choirv1.Command) uint32 {
 // boolean labels only, and no pruned ones.
 func SpecNeeds(s *choirv1.JobSpec) uint32 {
 	label := task.LabelKind(s.GetSchema())
-	if s.GetUnseen() != "" || s.GetAlert() > 0 || s.GetPrunePercent() > 0 || label != "" &&
-		label != data.Boolean &&
-		jobspec.Publishes(s) {
-		return protocol.V2
+	least := max(SchemaNeeds(s.GetSchema()), algorithmNeeds(s.GetAlgorithm()))
+	if label == data.Numeric || s.GetUnseen() != "" || s.GetAlert() > 0 || s.GetPrunePercent() > 0 ||
+		label != "" && label != data.Boolean && jobspec.Publishes(s) {
+		return max(least, protocol.V2)
 	}
-	if label == data.Numeric {
-		return protocol.V2
-	}
-	return max(SchemaNeeds(s.GetSchema()), algorithmNeeds(s.GetAlgorithm()))
+	return least
 }
 
 // algorithmNeeds returns the oldest protocol version that supports a job's algorithm.

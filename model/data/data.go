@@ -33,6 +33,8 @@ type (
 	Unseen = core.Unseen
 	// Statistics holds federated sums, and standardises features by them.
 	Statistics = core.Statistics
+	// Bin describes an input that is the number of a bin.
+	Bin = core.Bin
 	// Bounded are statistics that one row or user can move only so far, so that noise can hide it.
 	Bounded = core.Bounded
 	// BoundedPart names some of the sums, and the largest L2 norm of what a unit adds to them.
@@ -54,6 +56,13 @@ const (
 	Text     = core.Text     // words, stored as up to Length hashed n-grams
 	Sequence = core.Sequence // up to Length ids of earlier events, the newest last
 	Time     = core.Time     // time of the row; it orders sequences and is not a feature
+)
+
+// Kinds of a model's inputs, for Schema.WithInputs.
+const (
+	InputsStandard  = core.InputsStandard  // a number is one standardised input
+	InputsPiecewise = core.InputsPiecewise // a number is ramps between its quantiles
+	InputsBins      = core.InputsBins      // a column is the number of a bin, for trees
 )
 
 // Parts of a time, for Column.Part.
@@ -97,7 +106,8 @@ func NewStatistics(s *Schema, sums []int64) (*Statistics, error) {
 	return core.NewStatistics(s, sums)
 }
 
-// DecodeStatistics reads what Encode wrote for the same schema.
+// DecodeStatistics reads what Encode wrote for the same schema. The result's Schema has the inputs
+// that the encoding names.
 func DecodeStatistics(s *Schema, b []byte) (*Statistics, error) {
 	return core.DecodeStatistics(s, b)
 }

@@ -102,6 +102,8 @@ type Dataset struct {
 
 	// of the natural column's groups; nil if unknown or in the schema
 	names []string
+	// nil unless the examples have only their labels yet
+	features *features
 }
 
 // LabelKind is the kind of the label's column; empty if the examples are not rows.

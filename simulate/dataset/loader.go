@@ -45,6 +45,15 @@ const maxKept = 4
 // division into training and test data if the data set has none. The result is shared and
 // read-only.
 func (l *Loader) Load(s DataSettings, seed uint64) (*Dataset, error) {
+	d, err := l.LoadRows(s, seed)
+	if err != nil {
+		return nil, err
+	}
+	return d.WithInputs(data.InputsStandard)
+}
+
+// LoadRows is Load, but rows may have no features and statistics until WithInputs makes them.
+func (l *Loader) LoadRows(s DataSettings, seed uint64) (*Dataset, error) {
 	entry, err := s.find()
 	if err != nil {
 		return nil, setting.In("data", err)

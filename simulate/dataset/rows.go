@@ -85,14 +85,14 @@ func (r *rowsWithOwners) divide(seed uint64) (*Dataset, error) {
 		parts.Held = parts.Validation
 	}
 	rows := slices.Concat(r.all, r.test)
-	train, _, test, stats, err := parts.Sets(r.schema)
+	train, test, err := labels(r.schema, parts)
 	if err != nil {
 		return nil, err
 	}
 	owned := data.NewHoldings(r.schema, rows)
 	d := &Dataset{
 		Train: train, Test: test, Columns: r.schema.Groups(parts.Train), Natural: r.natural,
-		Tables: r.schema.Tables(), Schema: r.schema, Statistics: stats, names: r.names,
+		Tables: r.schema.Tables(), Schema: r.schema, features: &features{}, names: r.names,
 		TrainRows: parts.Train, TestRows: parts.Held,
 		TestHas: owned.Before(parts.Held), ValidationRows: parts.Validation,
 		ValidationHas: owned.Before(parts.Validation),

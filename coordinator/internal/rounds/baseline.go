@@ -48,7 +48,7 @@ func (rs *Rounds) baseline(ctx context.Context, p *ParsedJob) (*choirv1.Baseline
 	// a trainer runs only its own architecture
 	b.Comparable = sameSchema && (sameNetwork || parts.Check(parts.Part{Needs: parts.Native},
 		family.Part(p.Network.Family()), family.Part(m.Network.Family())) == nil)
-	if !sameSchema || !sameNetwork {
+	if !sameSchema || !sameNetwork || p.Schema != nil && p.Schema.Inputs() != m.Schema.Inputs() {
 		return b, nil
 	}
 	if m.External != nil {

@@ -103,6 +103,9 @@ func (rs *Rounds) startFrom(
 	if why := otherSchema(p.Schema, m.Schema); why != "" {
 		return fmt.Errorf("%s is of another schema than the job: %s", named, why)
 	}
+	if inputs := m.Schema.Inputs(); inputs != p.Schema.Inputs() {
+		return fmt.Errorf("%s has other inputs than the job; want inputs: %s", named, inputs)
+	}
 	if encoded(p.Network.Spec()) != encoded(m.Network.Spec()) {
 		return fmt.Errorf("%s has another architecture than the job%s", named, architecture)
 	}

@@ -18,7 +18,7 @@ import (
 // combine updates by it.
 type Job struct {
 	*fedavg.Algorithm
-	Schema     *data.Schema // schema of the rows; nil if examples are tensors
+	Schema     *data.Schema // schema of the rows, with the job's inputs; nil if examples are tensors
 	Task       task.Task    // what the model is asked
 	Protection protect.Protection
 }
@@ -30,6 +30,9 @@ type Builder func(spec *choirv1.JobSpec) (*fedavg.Algorithm, error)
 // Parse assembles a job. If build is nil, Parse uses Algorithm.
 func Parse(spec *choirv1.JobSpec, build Builder) (j Job, err error) {
 	if j.Schema, err = Schema(spec); err != nil {
+		return j, err
+	}
+	if j.Schema, err = viewOf(spec, j.Schema); err != nil {
 		return j, err
 	}
 	j.Task = Task(spec)
@@ -64,7 +67,8 @@ func (j Job) checkParts(spec *choirv1.JobSpec) error {
 func (j Job) ShapeOf(kind choirv1.RoundKind, round uint64, candidates int) fedavg.Shape {
 	switch kind {
 	case choirv1.RoundKind_ROUND_KIND_STATISTICS:
-		return fedavg.Shape{WeightCap: j.WeightCap, Scalars: j.Schema.StatLen()}
+		return fedavg.Shape{WeightCap: j.WeightCap, Scalars: j.Schema.StatLen(),
+			Sparse: j.Schema.Inputs() != data.InputsStandard} // histograms are mostly zeros
 	case choirv1.RoundKind_ROUND_KIND_TRAIN:
 		shape := j.ShapeIn(round)
 		shape.Evaluations, shape.Task = 1, j.Task

@@ -33,7 +33,7 @@ func Encode(s *fedavg.Settings) ([]byte, error) {
 
 // Needs returns the oldest protocol version that has all keys of an algorithm's settings.
 func Needs(s *fedavg.Settings) uint32 {
-	if len(s.Running) > 0 {
+	if len(s.Running) > 0 || s.Inputs != "" {
 		return protocol.V3
 	}
 	if s.Local.LogitAdjustment || s.Local.Negatives != 0 || s.Compression.Sparse ||
@@ -104,7 +104,7 @@ func algorithmFor(spec *choirv1.JobSpec, schema *data.Schema) (*fedavg.Algorithm
 	return a, nil
 }
 
-// Schema returns the schema of a job's rows, nil if its examples are tensors.
+// Schema returns the schema of a job's rows, with standard inputs; nil if its examples are tensors.
 func Schema(spec *choirv1.JobSpec) (*data.Schema, error) {
 	if len(spec.Schema) == 0 {
 		return nil, nil

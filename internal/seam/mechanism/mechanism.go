@@ -80,7 +80,7 @@ const UncoveredStart = "starts from a given model, which its epsilon does not co
 var (
 	plain = Kind{Noise: "none", Promise: func(Privacy) string { return "no differential privacy" },
 		Part: parts.Part{Role: parts.Protection, Key: "privacy", Name: "a job without protection",
-			Offers: parts.Evaluations | parts.ExactMetrics | parts.Epochs}}
+			Offers: parts.Evaluations | parts.ExactMetrics | parts.Histograms | parts.Epochs}}
 	// Nodes send no evaluations: noise that hides one row would be far larger than the gates.
 	private = Kind{Noise: "gaussian", Start: UncoveredStart, Promise: promise,
 		Part: parts.Part{Role: parts.Protection, Key: "privacy", Name: "differential privacy",

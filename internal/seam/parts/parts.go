@@ -41,6 +41,7 @@ const (
 	Trainer
 	Evaluations
 	ExactMetrics
+	Histograms
 	Epochs
 	Rounds
 	NoMemory
@@ -62,6 +63,7 @@ var traits = []struct {
 	{Trainer, Family, "a trainer with examples and tensors of its own"},
 	{Evaluations, Protection, "evaluations by nodes"},
 	{ExactMetrics, Protection, "a node's exact loss or counts of labels"},
+	{Histograms, Protection, "exact histograms of a node's numbers"},
 	{Epochs, Protection, "training in epochs and batches"},
 	{Rounds, Strategy, "synchronous rounds"},
 	{NoMemory, Strategy, "updates that depend on no memory of a node"},
@@ -84,6 +86,8 @@ type Part struct {
 	// without improvement.
 	UsualRounds uint64
 	Patience    uint32
+	// of a family that reads only one kind of inputs: those of a job that names none
+	Inputs string
 }
 
 // Has reports whether the part offers the traits.

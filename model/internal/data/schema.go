@@ -102,6 +102,8 @@ type Schema struct {
 	Ignore []string `json:"ignore,omitempty"` // columns in files that are not read
 	// height, width and perhaps channels, if rows are images; nil otherwise
 	Image []int `json:"image,omitempty"`
+
+	view view // see WithInputs
 }
 
 func ParseSchema(b []byte) (*Schema, error) {
@@ -414,11 +416,12 @@ func (s *Schema) checkPlain(check func(label *Column) error) error {
 
 // Features is the length of the feature vector: one feature for a numeric, boolean or id column,
 // one for each category, and one for each id of a text or sequence. The label and times have none.
+// That holds for standard inputs; see WithInputs.
 func (s *Schema) Features() int {
 	n := 0
 	for i := range s.Columns {
 		if s.Columns[i].Name != s.Label {
-			n += s.Columns[i].width()
+			n += s.width(&s.Columns[i])
 		}
 	}
 	return n
@@ -429,7 +432,7 @@ func (s *Schema) FeatureColumns() []Column {
 	var of []Column
 	for i := range s.Columns {
 		if s.Columns[i].Name != s.Label {
-			of = append(of, slices.Repeat(s.Columns[i:i+1], s.Columns[i].width())...)
+			of = append(of, slices.Repeat(s.Columns[i:i+1], s.width(&s.Columns[i]))...)
 		}
 	}
 	return of
@@ -438,6 +441,7 @@ func (s *Schema) FeatureColumns() []Column {
 // Feature reports whether models read the column, if it is not the label.
 func (c *Column) Feature() bool { return c.Kind != Time && !c.Owner }
 
+// width is the number of the column's standard features.
 func (c *Column) width() int {
 	switch {
 	case !c.Feature():

@@ -1,6 +1,7 @@
 package data
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -18,7 +19,11 @@ const StatGrid = 1 << 22
 // order, these are: four for a numeric column (count, count at the minimum, sum, sum of squares),
 // one for each category, two for a boolean (count, ones), and none for ids and times, which are not
 // standardised. Last come those of the label if it is numeric or boolean, or else its count.
-func (s *Schema) StatLen() int {
+// Other inputs than the standard ones add the counts of a category label's classes, and a histogram
+// of each number.
+func (s *Schema) StatLen() int { return s.standardLen() + s.classLen() + s.histogramsLen() }
+
+func (s *Schema) standardLen() int {
 	n := s.labelLen()
 	for i := range s.Columns {
 		if s.Columns[i].Name != s.Label {
@@ -72,6 +77,9 @@ func Collect(s *Schema, rows []Row) []int64 {
 			label.collect(sums[at:], row[place])
 		}
 	}
+	if s.view != (view{}) {
+		s.collectView(sums[s.standardLen():], rows)
+	}
 	return sums
 }
 
@@ -96,11 +104,12 @@ func (c *Column) collect(sums []int64, x float64) {
 // Statistics holds federated sums and what follows from them: how each column is standardised, and
 // how synthetic rows are drawn.
 type Statistics struct {
-	schema  *Schema
-	sums    []int64
-	columns []columnStats
-	label   float64     // share of positive labels
-	target  columnStats // of a numeric label
+	schema      *Schema
+	sums        []int64 // without histograms
+	rows        int64
+	columns     []columnStats
+	labelShares []float64
+	target      columnStats // of a numeric label
 }
 
 type columnStats struct {
@@ -111,17 +120,39 @@ type columnStats struct {
 	midStd    float64   //
 	shares    []float64 // category: share of each; boolean: share of true
 	pixel     bool      // numeric: not standardised, as a pixel of an image
+	values    int64     // number of rows in which the value is not missing
+	pieces    *Pieces   // numeric: nil for standard inputs
 }
 
 // maxStatRows is the largest number of rows in statistics. Every sum then stays below 2^62.
 const maxStatRows = 1 << 40
 
-func NewStatistics(s *Schema, sums []int64) (_ *Statistics, err error) {
-	if len(sums) != s.StatLen() {
-		return nil, fmt.Errorf("statistics of schema %s: %d sums, want %d",
-			s.Name, len(sums), s.StatLen())
+func NewStatistics(s *Schema, sums []int64) (*Statistics, error) {
+	if err := s.checkLen(sums, s.StatLen()); err != nil {
+		return nil, err
 	}
+	n := len(sums) - s.histogramsLen()
+	t, err := fromSums(s, sums[:n])
+	if err == nil {
+		err = t.cutAtQuantiles(sums[n:])
+	}
+	if err != nil {
+		return nil, err
+	}
+	return t, nil
+}
+
+func (s *Schema) checkLen(sums []int64, want int) error {
+	if len(sums) != want {
+		return fmt.Errorf("statistics of schema %s: %d sums, want %d", s.Name, len(sums), want)
+	}
+	return nil
+}
+
+// fromSums returns the statistics for the sums before the histograms. They have no pieces yet.
+func fromSums(s *Schema, sums []int64) (_ *Statistics, err error) {
 	t := &Statistics{schema: s, sums: slices.Clone(sums)}
+	sums, classes := sums[:s.standardLen()], sums[s.standardLen():]
 	label := sums[len(sums)-s.labelLen():]
 	rows, ones := label[0], int64(0)
 	if s.LabelColumn().Kind == Boolean {
@@ -135,11 +166,16 @@ func NewStatistics(s *Schema, sums []int64) (_ *Statistics, err error) {
 		return nil, fmt.Errorf("statistics of schema %s: %d of %d labels are positive",
 			s.Name, ones, rows)
 	}
-	t.label = float64(ones) / float64(rows)
-	if s.LabelColumn().Kind == Numeric {
-		if t.target, err = s.LabelColumn().standard(label, rows); err != nil {
-			return nil, fmt.Errorf("statistics of label %s: %w", s.Label, err)
-		}
+	switch t.rows = rows; s.LabelColumn().Kind {
+	case Boolean:
+		err = t.setClasses([]int64{rows - ones, ones})
+	case Category:
+		err = t.setClasses(classes)
+	case Numeric:
+		t.target, err = s.LabelColumn().standard(label, rows)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("statistics of label %s: %w", s.Label, err)
 	}
 	at := 0
 	for i := range s.Columns {
@@ -193,7 +229,7 @@ func (c *Column) statistics(sums []int64, rows int64) (columnStats, error) {
 		if total > rows {
 			return columnStats{}, fmt.Errorf("%d categories over %d rows", total, rows)
 		}
-		cs := columnStats{shares: make([]float64, len(sums))}
+		cs := columnStats{shares: make([]float64, len(sums)), values: total}
 		for i, v := range sums {
 			cs.shares[i] = float64(v) / float64(max(total, 1))
 		}
@@ -202,7 +238,8 @@ func (c *Column) statistics(sums []int64, rows int64) (columnStats, error) {
 	if sums[1] > sums[0] {
 		return columnStats{}, fmt.Errorf("%d of %d values are true", sums[1], sums[0])
 	}
-	return columnStats{shares: []float64{float64(sums[1]) / float64(max(sums[0], 1))}}, nil
+	return columnStats{values: sums[0],
+		shares: []float64{float64(sums[1]) / float64(max(sums[0], 1))}}, nil
 }
 
 // checkNumeric checks the sums against each other: values at the minimum add nothing, others at
@@ -232,7 +269,8 @@ func numericStatistics(sums []int64) columnStats {
 	n := float64(max(sums[0], 1))
 	above := float64(max(sums[0]-sums[1], 1))
 	sum, squares := float64(sums[2])/StatGrid, float64(sums[3])/StatGrid
-	cs := columnStats{mean: sum / n, zeros: float64(sums[1]) / n, midMean: sum / above}
+	cs := columnStats{mean: sum / n, zeros: float64(sums[1]) / n, midMean: sum / above,
+		values: sums[0]}
 	cs.std = math.Sqrt(max(squares/n-float64(cs.mean*cs.mean), resolution))
 	cs.midStd = math.Sqrt(max(squares/above-float64(cs.midMean*cs.midMean), 0))
 	if constant := sums[0] == 0 || sums[2]%sums[0] == 0 && sums[3]%sums[0] == 0; constant &&
@@ -245,37 +283,64 @@ func numericStatistics(sums []int64) columnStats {
 // Schema returns the schema that the statistics belong to.
 func (t *Statistics) Schema() *Schema { return t.schema }
 
-// Encode returns the canonical encoding: the sums.
+// Encode returns the canonical encoding: the sums. For other inputs than the standard ones it has
+// version 2, names them, and has the edges of bins or ramps in place of the histograms.
 func (t *Statistics) Encode() []byte {
 	var w canon.Writer
-	w.Uint(1)
+	if t.schema.view == (view{}) {
+		w.Uint(1)
+	} else {
+		w.Uint(2)
+		w.String(t.schema.Inputs())
+	}
 	w.Uint(uint64(len(t.sums)))
 	for _, v := range t.sums {
 		w.Int(v)
 	}
+	t.writePieces(&w)
 	return w.Buf
 }
 
-// DecodeStatistics reads what Encode wrote for the same schema.
+// DecodeStatistics reads what Encode wrote for the same schema, with any inputs.
 func DecodeStatistics(s *Schema, b []byte) (*Statistics, error) {
-	r := canon.NewReader(b)
-	if v := r.Uint(); r.Err() == nil && v != 1 {
+	r, inputs := canon.NewReader(b), ""
+	switch v := r.Uint(); {
+	case v == 2:
+		inputs = r.String()
+		if inputs == "" || inputs == InputsStandard {
+			r.Fail("version 2 with standard inputs")
+		}
+	case v != 1 && r.Err() == nil:
 		return nil, fmt.Errorf("decode statistics: version %d is not known", v)
+	}
+	s, err := s.WithInputs(inputs)
+	if err != nil {
+		return nil, fmt.Errorf("decode statistics: %v", err) // it is not about a key of a file
 	}
 	var sums []int64
 	for n := r.Len(1); len(sums) < n && r.Err() == nil; {
 		sums = append(sums, r.Int())
 	}
-	if err := r.Close(); err != nil {
+	if r.Err() != nil {
+		return nil, fmt.Errorf("decode statistics: %w", r.Err())
+	}
+	if err := s.checkLen(sums, s.StatLen()-s.histogramsLen()); err != nil {
+		return nil, err
+	}
+	t, err := fromSums(s, sums)
+	if err != nil {
+		return nil, err
+	}
+	if err := cmp.Or(t.readPieces(r), r.Close()); err != nil {
 		return nil, fmt.Errorf("decode statistics: %w", err)
 	}
-	return NewStatistics(s, sums)
+	return t, nil
 }
 
 // Features writes the row's features to x, of length Schema.Features: numeric columns are
 // standardised over the federation, categories are one-hot, booleans are 0 or 1, and ids are whole
 // numbers for an embedding. A missing number becomes the mean; a missing category, boolean or id
-// becomes 0. Times are left out.
+// becomes 0. Times are left out. Schema.WithInputs chooses other features.
 func (t *Statistics) Features(row Row, x []float32) { t.RowFeatures([]Row{row}, x) }
 
 // RowFeatures writes the features of all rows to x, one row after the other. It works column by
@@ -291,8 +356,12 @@ func (t *Statistics) RowFeatures(rows []Row, x []float32) {
 		c := &t.schema.Columns[i]
 		n := c.values()
 		if c.Name != t.schema.Label && c.Feature() {
-			t.columns[i].features(c, rows, from, n, x[at:], width)
-			at += c.width()
+			if t.schema.changes(c) {
+				t.columns[i].viewFeatures(t.schema.view, rows, from, x[at:], width)
+			} else {
+				t.columns[i].features(c, rows, from, n, x[at:], width)
+			}
+			at += t.schema.width(c)
 		}
 		from += n
 	}
@@ -384,7 +453,8 @@ func (t *Statistics) Value(y float32) float64 {
 // each other. A number is at its minimum with the observed share, and otherwise normal with the
 // mean and deviation of the other values, within its range. Categories and booleans follow their
 // shares. Ids, for which there are no sums, are uniform, each place of a text or sequence
-// separately. Only the federated sums enter, and no private row.
+// separately. With other inputs than the standard ones, numbers follow their quantiles, and values
+// may be missing. Only the federated sums enter, and no private row.
 //
 // Cutting the normal distribution at the ends of the range changes the moments of a skewed column a
 // little: in the built-in data by a tenth of a deviation for the two rates, and by less for all
@@ -398,10 +468,15 @@ func (t *Statistics) Synthetic(n int, seed uint64) []float32 {
 		at := 0
 		for i := range t.schema.Columns {
 			c := &t.schema.Columns[i]
-			if c.Name != t.schema.Label && c.Feature() {
+			switch {
+			case c.Name == t.schema.Label || !c.Feature():
+				continue
+			case t.schema.changes(c):
+				t.columns[i].viewDraw(t, c, rng, row[at:])
+			default:
 				t.columns[i].draw(c, rng, row[at:at+c.width()])
-				at += c.width()
 			}
+			at += t.schema.width(c)
 		}
 	}
 	return x

@@ -28,6 +28,7 @@ func (g *Graph) features(s *data.Schema, t *data.Statistics) string {
 		g.names[s.Columns[i].Name] = true
 	}
 	var parts []string
+	binned := s.Bins() != nil
 	for i := range s.Columns {
 		c := &s.Columns[i]
 		if c.Name == s.Label || !c.Feature() {
@@ -36,11 +37,14 @@ func (g *Graph) features(s *data.Schema, t *data.Statistics) string {
 		kind, width, part := Float, 1, ""
 		switch c.Kind {
 		case data.Numeric:
-			part = g.numeric(c, t, i)
+			part = g.number(s, t, i)
 		case data.Category:
 			kind, part = String, g.category(c)
+			if binned {
+				part = g.place(part, len(c.Categories))
+			}
 		case data.Boolean:
-			kind, part = Bool, g.Float(c.Name)
+			kind, part = Bool, g.boolean(c, data.WidthOf(s, c), binned)
 		default: // ids
 			kind, width, part = Int64, max(c.Length, 1), g.Float(g.known(c))
 		}

@@ -60,7 +60,7 @@ func experimentToJob(x *simulate.Experiment) (File, error) {
 	j := Defaults()
 	j.Name, j.Schema = x.Name, x.Data.Schema
 	j.Settings = fedavg.Settings{Architecture: x.Architecture, Local: x.Local, Strategy: x.Strategy,
-		Robust: x.Robust, Compression: x.Compression, Privacy: x.Privacy, Head: x.Head}
+		Robust: x.Robust, Compression: x.Compression, Privacy: x.Privacy, Head: x.Head, Inputs: x.Inputs}
 	j.Rounds = uint64(max(experimentfile.Rounds(x), 0)) // 0 is an error later, as in a job's file
 	if len(x.Seeds) > 0 {
 		j.Seed = x.Seeds[0]

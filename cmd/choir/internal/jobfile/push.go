@@ -32,6 +32,7 @@ func (p *Pushed) Job() (req *choirv1.SubmitJobRequest, file []byte, err error) {
 	j, network := Defaults(), p.Model.Network.Spec()
 	j.Model, j.Rounds, j.Canary, j.Prune = p.Name, 0, p.Canary, p.Prune
 	j.Architecture = model.Architecture{Layers: network.Layers, Loss: network.Loss}
+	j.Inputs = omitDefault(p.Model.Schema.Inputs(), data.InputsStandard)
 	j.Unseen, j.Alert, j.Unsure = p.Model.Unseen, p.Model.Alert, p.Model.Unsure
 	req = &choirv1.SubmitJobRequest{FitDuration: true}
 	if p.Validation != "" {

@@ -145,7 +145,7 @@ func (o *Run) PointText(p simulate.Point) string {
 
 // classifies reports whether the label's task has an accuracy, which is what rounds measure.
 func (o *Run) classifies() bool {
-	set, err := o.Loader.Load(o.Experiment.Data, o.Experiment.Seeds[0]) // the run has loaded it
+	set, err := o.Loader.LoadRows(o.Experiment.Data, o.Experiment.Seeds[0]) // the run has read them
 	if err != nil || set.Schema == nil {
 		return true
 	}

@@ -1,0 +1,63 @@
+package jobspec
+
+import (
+	"cmp"
+	"fmt"
+
+	"choir.example/fedavg"
+	"choir.example/internal/leaf/setting"
+	"choir.example/internal/seam/family"
+	"choir.example/internal/seam/mechanism"
+	"choir.example/internal/seam/parts"
+	"choir.example/model/data"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// View returns the schema with the inputs that the settings name, or that their family reads.
+// Architectures follow from the view. It is nil if the schema is nil.
+func View(s *fedavg.Settings, schema *data.Schema) (*data.Schema, error) {
+	if schema == nil {
+		return nil, nil
+	}
+	f := family.Part(s.Family(s.Architecture))
+	view, err := schema.WithInputs(cmp.Or(s.Inputs, f.Inputs))
+	if err != nil {
+		return nil, err
+	}
+	needs := parts.Part{Key: "inputs", Name: "inputs: " + view.Inputs(),
+		Needs: parts.Histograms | parts.Native, Instead: "use inputs: standard"}
+	switch inputs := view.Inputs(); {
+	case inputs == f.Inputs:
+		needs = parts.Part{Key: f.Key, Name: f.Name, Needs: parts.Histograms, Instead: f.Instead}
+	case f.Inputs != "":
+		return nil, setting.Errorf("inputs", " is %s, but %s reads %s; leave inputs out", inputs,
+			f.Name, f.Inputs)
+	case inputs == data.InputsBins:
+		return nil, setting.Errorf("inputs", " is bins, which %s cannot read; want standard or piecewise",
+			f.Name)
+	case inputs == data.InputsStandard:
+		return view, nil
+	}
+	return view, Declared{Family: f, Protection: mechanism.Of(s.Privacy)}.Check(needs)
+}
+
+// viewOf is View for a job's specification.
+func viewOf(spec *choirv1.JobSpec, schema *data.Schema) (*data.Schema, error) {
+	s, err := Settings(spec)
+	if err != nil {
+		return nil, err
+	}
+	if schema == nil && s.Inputs != "" {
+		err = ErrInputsWithoutRows
+	} else {
+		schema, err = View(s, schema)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("job %s: %w", spec.Name, err)
+	}
+	return schema, nil
+}
+
+// ErrInputsWithoutRows refuses inputs for examples that no schema describes.
+var ErrInputsWithoutRows = setting.Errorf("inputs",
+	" is for rows with a schema, and these examples have none; leave inputs out")

@@ -1,0 +1,145 @@
+package data
+
+import (
+	"slices"
+
+	"choir.example/internal/leaf/setting"
+)
+
+// A job chooses how columns become a model's inputs. Nodes store their schema without that choice,
+// so jobs with different inputs share one set of rows. A job works with a view of the schema, which
+// has the same encoding and digest, but other features and statistics. A model's file names the
+// inputs in its statistics.
+
+// Kinds of inputs.
+const (
+	// a number is one standardised input, a boolean is 0 or 1, and a category is one-hot
+	InputsStandard = "standard"
+	// a number is ramps between its quantiles and an input for a missing value (Gorishniy et al.,
+	// 2022, On Embeddings for Numerical Features in Tabular Deep Learning); booleans and categories
+	// are one-hot
+	InputsPiecewise = "piecewise"
+	// a number, boolean or category is one input: the number of its bin, or 0 if it is missing
+	InputsBins = "bins"
+)
+
+const (
+	maxBins  = 255
+	maxRamps = 16
+	// rampsInAll is shared among the numbers of a wide table, to keep its model and updates small.
+	rampsInAll = 2048
+)
+
+// view says which inputs a schema's columns become. At most one field is set.
+type view struct {
+	ramps, bins int // the most that a numeric column has
+}
+
+// WithInputs returns a view of a valid schema with other inputs. An empty name means standard.
+func (s *Schema) WithInputs(name string) (*Schema, error) {
+	v := *s
+	v.view = view{}
+	switch name {
+	case "", InputsStandard:
+	case InputsPiecewise:
+		v.view.ramps = min(max(rampsInAll/max(s.numbers(), 1), 2), maxRamps)
+	case InputsBins:
+		v.view.bins = maxBins
+	default:
+		return nil, setting.Errorf("inputs", " is %.40q, want standard, piecewise or bins", name)
+	}
+	if v.view == s.view {
+		return s, nil
+	}
+	if v.view.bins > 0 && s.Image != nil {
+		return nil, setting.Errorf("inputs", ": the pixels of an image have no bins; want a network")
+	}
+	if n := v.Features(); n > MaxFeatures {
+		return nil, setting.Errorf("inputs",
+			": %s makes %d features, want at most %d; use inputs: standard, or ignore some columns",
+			name, n, MaxFeatures)
+	}
+	return &v, nil
+}
+
+// Inputs returns the name of the schema's inputs, as WithInputs takes it.
+func (s *Schema) Inputs() string {
+	switch {
+	case s.view.ramps > 0:
+		return InputsPiecewise
+	case s.view.bins > 0:
+		return InputsBins
+	}
+	return InputsStandard
+}
+
+// Bin describes an input that is the number of a bin.
+type Bin struct {
+	// The input is a whole number from 0, for a missing value, to Count. A number with few distinct
+	// values leaves the last bins empty. Count is 0 for the ids of an id, text or sequence column.
+	Count   int
+	Ordered bool // whether a higher bin holds higher values
+}
+
+// Bins describes each input if the inputs are bins, and is nil otherwise.
+func (s *Schema) Bins() (bins []Bin) {
+	if s.view.bins == 0 {
+		return nil
+	}
+	for c := range s.featureColumns {
+		b := Bin{Count: c.choices()}
+		if c.Kind == Numeric {
+			b = Bin{Count: s.view.bins, Ordered: true}
+		}
+		bins = append(bins, slices.Repeat([]Bin{b}, s.width(c))...)
+	}
+	return bins
+}
+
+// featureColumns yields the columns that models read.
+func (s *Schema) featureColumns(yield func(*Column) bool) {
+	for i := range s.Columns {
+		if c := &s.Columns[i]; c.Name != s.Label && c.Feature() && !yield(c) {
+			return
+		}
+	}
+}
+
+// numbers counts the numeric columns that models read, without pixels.
+func (s *Schema) numbers() (n int) {
+	for c := range s.featureColumns {
+		if c.Kind == Numeric && s.Image == nil {
+			n++
+		}
+	}
+	return n
+}
+
+// hasQuantiles reports whether a column's inputs follow from its quantiles.
+func (s *Schema) hasQuantiles(c *Column) bool {
+	return s.view != view{} && c.Kind == Numeric && s.Image == nil && c.Name != s.Label
+}
+
+// choices is the number of values of a boolean or category, and 0 for other kinds.
+func (c *Column) choices() int {
+	switch c.Kind {
+	case Boolean:
+		return 2
+	case Category:
+		return len(c.Categories)
+	}
+	return 0
+}
+
+// width is the number of a column's features in the view.
+func (s *Schema) width(c *Column) int {
+	switch {
+	case s.view.ramps > 0 && s.hasQuantiles(c):
+		return s.view.ramps + 1
+	case s.view.ramps > 0 && c.choices() > 0:
+		return c.choices()
+	case s.view.bins > 0 && c.choices() > 0:
+		return 1
+	}
+	return c.width()
+}

@@ -1,0 +1,57 @@
+package onnx
+
+import "choir.example/model/internal/data"
+
+// number returns the features of numeric column i.
+func (g *Graph) number(s *data.Schema, t *data.Statistics, i int) string {
+	c, p := &s.Columns[i], data.PiecesOf(t, i)
+	if p == nil {
+		return g.numeric(c, t, i)
+	}
+	x, missing := c.Name, g.Unary("IsNaN", c.Name)
+	if p.Origin != 0 {
+		x = g.Binary("Sub", x, g.Scalar(float32(p.Origin)))
+	}
+	if s.Inputs() != data.InputsPiecewise {
+		return g.Op("Where", []string{missing, g.Scalar(0), g.bin(x, p)})
+	}
+	// Ramps that the column does not use have the slope 0, and so has the input for a missing value.
+	width, ramps := data.WidthOf(s, c), len(p.Slopes)
+	padded := func(what string, v []float32) string {
+		return g.Floats(what, []int{width}, append(v[:len(v):len(v)], make([]float32, width-len(v))...))
+	}
+	x = g.Binary("Min", g.Binary("Max", x, padded("from", p.Edges[:ramps])), padded("to", p.Edges[1:]))
+	x = g.Binary("Mul", g.Binary("Sub", x, padded("centres", p.Centres)), padded("slopes", p.Slopes))
+	instead := padded("missing", append(make([]float32, width-1), p.Missing))
+	return g.Op("Where", []string{missing, instead, x})
+}
+
+// bin returns the number of a value's bin: that of all edges, less those above it. The first bin has
+// no lower end.
+func (g *Graph) bin(x string, p *data.Pieces) string {
+	n := len(p.Edges)
+	above := g.Float(g.Binary("Less", x, g.Floats("edges", []int{n}, p.Edges)))
+	count := g.Binary("ReduceSum", above, g.Ints(1))
+	return g.Binary("Max", g.Binary("Sub", g.Scalar(float32(n)), count), g.Scalar(1))
+}
+
+// place returns the place of the one among n values, from 1, or 0 if all are zeros.
+func (g *Graph) place(hot string, n int) string {
+	places := make([]float32, n)
+	for k := range places {
+		places[k] = float32(k + 1)
+	}
+	return g.Binary("MatMul", hot, g.Floats("places", []int{n, 1}, places))
+}
+
+// boolean returns the features of a boolean: 0 or 1, one-hot, or its bin.
+func (g *Graph) boolean(c *data.Column, width int, binned bool) string {
+	x := g.Float(c.Name)
+	switch {
+	case binned:
+		return g.Binary("Add", x, g.Scalar(1))
+	case width == 2:
+		return g.Op("Concat", []string{g.Binary("Sub", g.Scalar(1), x), x}, IntAttribute("axis", 1))
+	}
+	return x
+}

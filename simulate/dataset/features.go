@@ -1,0 +1,87 @@
+package dataset
+
+import (
+	"fmt"
+	"sync"
+
+	"choir.example/internal/leaf/setting"
+	"choir.example/model/data"
+)
+
+// features keeps a data set's rows as examples, so that experiments with the same inputs share
+// their memory.
+type features struct {
+	mu       sync.Mutex // guards byInputs
+	byInputs map[string]*Dataset
+}
+
+// labels returns the examples of the training and test rows without their features.
+func labels(s *data.Schema, parts data.Parts) (train, test data.Set, err error) {
+	if len(parts.Train) == 0 {
+		_, _, _, _, err = parts.Sets(s) // it words the error
+		return train, test, err
+	}
+	set := func(rows []data.Row) data.Set {
+		y := make([]float32, len(rows))
+		for i, row := range rows {
+			y[i] = row.Label(s)
+		}
+		return data.Set{Y: y, Input: s.Input(), Targets: 1, Classes: s.Classes()}
+	}
+	return set(parts.Train), set(parts.Held), nil
+}
+
+// WithInputs returns the data set with features of a kind that data.Schema.WithInputs takes. They
+// follow from the statistics of the training rows. The result is shared and read-only.
+func (d *Dataset) WithInputs(inputs string) (*Dataset, error) {
+	if d.Schema == nil {
+		return d, nil
+	}
+	view, err := d.Schema.WithInputs(inputs)
+	if err != nil {
+		return nil, err
+	}
+	f := d.features
+	if f == nil {
+		return d.again(view)
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if made := f.byInputs[view.Inputs()]; made != nil {
+		return made, nil
+	}
+	made, err := d.expand(view)
+	if err != nil {
+		return nil, err
+	}
+	if f.byInputs == nil {
+		f.byInputs = map[string]*Dataset{}
+	}
+	f.byInputs[view.Inputs()] = made
+	return made, nil
+}
+
+// again is WithInputs for a data set that has features.
+func (d *Dataset) again(view *data.Schema) (*Dataset, error) {
+	switch {
+	case view.Inputs() == d.Schema.Inputs():
+		return d, nil
+	case d.TrainRows != nil:
+		return d.expand(view)
+	}
+	if _, plain := view.IDColumn(); plain >= 0 {
+		return nil, setting.Errorf("inputs", " is %s, which needs the rows of the data set", view.Inputs())
+	}
+	return d, nil // ids are the same in all inputs
+}
+
+// expand returns a copy of the data set with the features of its rows.
+func (d *Dataset) expand(view *data.Schema) (_ *Dataset, err error) {
+	e := *d
+	e.Schema, e.features = view, nil
+	e.Train, _, e.Test, e.Statistics, err = data.Parts{Train: d.TrainRows, Held: d.TestRows}.Sets(view)
+	if err != nil {
+		return nil, setting.In("data", fmt.Errorf("%s: %w", view.Name, err))
+	}
+	return &e, nil
+}
