@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"choir.example/internal/seam/family"
 	"choir.example/model"
 	"choir.example/model/codec"
 	"choir.example/model/kernel"
@@ -62,6 +63,7 @@ type Work struct {
 	Round  uint64    // number of the training round, from 1
 	Epochs int       // in place of the algorithm's; 0 for the algorithm's
 	Pause  func()    // called before each step
+	Cache  *Cache    // of X and Y, which the client changes; may be nil
 
 	Private  *model.Private // of DP-SGD; nil for plain training
 	Examples int            // with Private, the noised count that stands in for the exact one
@@ -71,6 +73,10 @@ type Work struct {
 	// strategy without further vectors, scalars or memory must then not read it or Params after Train
 	Spend bool
 }
+
+// Cache saves work in later rounds: trees keep each example's score there. Keep one beside a node's
+// examples, and drop it when they change. The zero value is empty.
+type Cache = family.Cache
 
 // Update trains and encodes the result. The update belongs to the client and is valid until the
 // next call; its Evaluations are empty. The error is model.ErrDiverged if training, or what the
@@ -112,6 +118,7 @@ func (c *Client) Personal(ctx context.Context, w Work, epochs int) ([]float32, e
 		return nil, err
 	}
 	l := &c.local
+	copy(l.Params, w.Global)
 	if own, ok := c.a.Strategy.(Personal); ok {
 		if err := own.Personal(l); err != nil {
 			return nil, err
@@ -144,7 +151,6 @@ func (c *Client) begin(ctx context.Context, w *Work) error {
 			return fmt.Errorf("a vector of %d beside a model of %d parameters", len(v), len(l.Params))
 		}
 	}
-	copy(l.Params, w.Global)
 	for i, m := range l.Memory {
 		if w.Memory == nil {
 			clear(m)

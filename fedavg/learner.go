@@ -51,6 +51,7 @@ func (g gradients) shape() Shape                  { return g.Shape() }
 func (gradients) changed(c *Client) []model.Range { return c.changed }
 
 func (g gradients) contribute(c *Client, w *Work) (*Update, error) {
+	copy(c.local.Params, w.Global)
 	if err := g.Strategy.Local(&c.local); err != nil {
 		return nil, err
 	}
@@ -76,7 +77,7 @@ func (t tally) shape() Shape                  { return Shape{Vectors: []int{t.Le
 func (t tally) changed(*Client) []model.Range { return []model.Range{{To: t.Len()}} }
 
 func (t tally) contribute(c *Client, w *Work) (*Update, error) {
-	vector, err := t.Contribute(w.Global, w.X, w.Y)
+	vector, err := t.Contribute(w.Global, w.X, w.Y, w.Cache)
 	if err != nil {
 		return nil, fmt.Errorf("count: %w", err)
 	}

@@ -11,8 +11,8 @@ import (
 
 // written is what the settings said and the algorithm does not keep. Refusals need it.
 type written struct {
-	strategy, rule string // names
-	epochs, batch  bool   // whether they were set
+	strategy, rule       string // names
+	epochs, batch, local bool   // whether they were set
 }
 
 // checkParts refuses parts of the algorithm that do not go together.
@@ -22,6 +22,7 @@ func (a *Algorithm) checkParts() error {
 		family.Part(a.Network.Family()), mechanism.Of(a.Privacy).Part, a.strategyPart(), a.rulePart(),
 		parts.Setting("privacy.clip", a.Clip > 0, parts.Deltas),
 		parts.Setting("running", len(a.running) > 0, parts.Trainer|parts.Rounds),
+		parts.Setting("local", a.written.local, parts.LocalSteps),
 		parts.Setting("local.clip", l.Clip > 0, parts.Native),
 		parts.Setting("local.schedule", l.Schedule != model.Schedule{}, parts.Native),
 		parts.Setting("local.optimiser", l.Optimiser != model.Optimiser{}, parts.Native),

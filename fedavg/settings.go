@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"choir.example/internal/leaf/setting"
+	"choir.example/internal/seam/family"
 	"choir.example/model"
 	"choir.example/model/codec"
 )
@@ -127,7 +128,8 @@ func (s *Settings) Algorithm(input []int, outputs int, ids ...int) (*Algorithm, 
 	a := &Algorithm{
 		Batch: local.Batch, Stochastic: s.Compression.Rounding == "stochastic",
 		WeightCap: MaxWeight, Sparse: s.Compression.Sparse, running: s.Running,
-		written: written{s.Strategy.Name, s.Robust.Rule, s.Local.Epochs != 0, s.Local.Batch != 0},
+		written: written{s.Strategy.Name, s.Robust.Rule, s.Local.Epochs != 0, s.Local.Batch != 0,
+			s.Local != LocalSettings{}},
 		Local: model.TrainConfig{
 			Epochs: local.Epochs, Rate: local.LearningRate, Optimiser: local.Optimiser,
 			Schedule: local.Schedule, Clip: local.Clip, LogitAdjustment: local.LogitAdjustment,
@@ -137,6 +139,7 @@ func (s *Settings) Algorithm(input []int, outputs int, ids ...int) (*Algorithm, 
 	if a.Network, err = spec.Compile(); err != nil {
 		return nil, setting.In("architecture", err)
 	}
+	a.Sparse = a.Sparse || family.Part(a.Network.Family()).Sparse
 	if a.Grid, err = s.Compression.grid(); err != nil {
 		return nil, err
 	}

@@ -13,7 +13,8 @@ import (
 // Architecture names a well-known architecture or lists layers, as job and experiment files do.
 // Unlike a Spec it does not contain the shape of the examples, which follows from the data.
 type Architecture struct {
-	// one of Architectures; or external, for a model that a trainer trains (docs/trainer.md)
+	// one of Architectures; or trees (docs/trees.md); or external, for a model that a trainer trains
+	// (docs/trainer.md)
 	Name string `json:"name,omitempty" yaml:"name"`
 	// widths of the hidden layers of mlp; an empty list means none; default: [200, 200]
 	Hidden []int `json:"hidden,omitzero" yaml:"hidden"`
@@ -21,6 +22,15 @@ type Architecture struct {
 	Layers []LayerSpec `json:"layers,omitempty" yaml:"layers"`
 	// one of Losses; default: that of the named architecture
 	Loss string `json:"loss,omitempty" yaml:"loss"`
+
+	// for trees: their largest number, one a round; further rounds fit their leaves again; default 1000
+	Trees int `json:"trees,omitempty" yaml:"trees"`
+	// for trees: levels of a tree, 1 to 8; default 6
+	Depth int `json:"depth,omitempty" yaml:"depth"`
+	// for trees: thresholds of a number that a round compares, 2 to 255; default 32
+	Bins int `json:"bins,omitempty" yaml:"bins"`
+	// for trees: learning rate, at most 1; default 0.12
+	Rate float64 `json:"rate,omitempty" yaml:"rate"`
 
 	// for external: the safetensors file that training starts from
 	Model string `json:"model,omitempty" yaml:"model"`
@@ -58,7 +68,9 @@ func UsualFor(s *data.Schema) Architecture {
 }
 
 // For returns the architecture with the loss that suits a schema's label, unless it names one.
+// Trees get their layer.
 func (a Architecture) For(s *data.Schema) Architecture {
+	a = a.withTrees(s)
 	if a.Loss == "" && s != nil && s.LabelColumn().Kind == data.Numeric {
 		a.Loss = "squared"
 	}
@@ -80,6 +92,8 @@ func (a Architecture) Spec(input []int, outputs int, ids ...int) (Spec, error) {
 	case a.Name != "" && a.Layers != nil:
 		return spec, setting.At("architecture.name",
 			errors.New("architecture: both a name and layers, want one"))
+	case a.checkTrees() != nil:
+		return spec, a.checkTrees()
 	case a.Hidden != nil && a.Name != "mlp" && (a.Name == "" || slices.Contains(Architectures(), a.Name)):
 		return spec, setting.Errorf("architecture.hidden", " is for mlp, not for %q", a.Name)
 	case a.Name == "" && a.Layers == nil:

@@ -17,7 +17,7 @@ func (n *Network) Pairs() int {
 // next items y. Row a of the square table says what followed item a, and row 0 how often each item
 // came at all. The tables of several nodes add up exactly.
 func (n *Network) CountPairs(x, y []float32) ([]int32, error) {
-	return n.c.Tally(1, 0).Contribute(nil, x, y)
+	return n.c.Tally(1, 0).Contribute(nil, x, y, nil)
 }
 
 // SetCounts replaces the counted ones of a network's parameters by what follows from a table of

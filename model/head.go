@@ -50,7 +50,7 @@ func (h Head) CheckLabel(kind data.Kind) error {
 
 // Family returns the family of an architecture with this head. It checks and compiles nothing.
 func (h Head) Family(a Architecture) Family {
-	named := []LayerSpec{{Kind: a.Name}, {Kind: recommenders[h.Recommend]}}
+	named := []LayerSpec{a.named(), {Kind: recommenders[h.Recommend]}}
 	return family.Wrap(families.Part(slices.Concat(named[:1], a.Layers, named[1:])), nil)
 }
 

@@ -39,7 +39,8 @@ func (s Spec) Half() Spec { return Spec(nn.Spec(s).Half()) }
 // as in "dense (units, activation)".
 func Kinds() []string {
 	kinds := families.Kinds()
-	delete(kinds, ExternalName) // no list of layers has it
+	delete(kinds, ExternalName) // no list of layers has these
+	delete(kinds, TreesName)
 	names := slices.Sorted(maps.Keys(kinds))
 	for i, name := range names {
 		if fields := kinds[name]; fields != "" {

@@ -1,11 +1,15 @@
 package model
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"math/rand/v2"
+	"slices"
 
+	"choir.example/internal/leaf/raw"
 	"choir.example/internal/seam/family"
 	"choir.example/internal/seam/parts"
 	"choir.example/model/internal/families"
@@ -56,6 +60,9 @@ type Trainer struct {
 	network   *Network
 	tally     family.Tally // nil if everything learns by gradients
 	gradients *nn.Trainer  // nil if nothing does
+	cache     family.Cache // of the examples with this digest
+	digest    uint64
+	seed      maphash.Seed
 }
 
 // NewTrainer returns a trainer for batches of the given size.
@@ -63,7 +70,7 @@ func NewTrainer(network *Network, batch int) (*Trainer, error) {
 	if err := network.CheckBatch(batch); err != nil {
 		return nil, fmt.Errorf("trainer: %w", err)
 	}
-	t := &Trainer{network: network, tally: network.c.Tally(1, 0)}
+	t := &Trainer{network: network, tally: network.c.Tally(1, 0), seed: maphash.MakeSeed()}
 	var err error
 	if net := network.c.Net; net != nil {
 		t.gradients, err = nn.NewTrainer(net, batch)
@@ -78,7 +85,7 @@ func NewTrainer(network *Network, batch int) (*Trainer, error) {
 // params are unchanged. An error names the first example or target that the network cannot use. It
 // wraps ErrDiverged if the loss or a parameter becomes NaN or infinite. If ctx ends, Train stops
 // before the next step and returns ctx's error. Counts become those of these examples.
-// Private says what differs in private training.
+// Trees take a round in each epoch, and report no loss. Private says what differs in private training.
 func (t *Trainer) Train(
 	ctx context.Context, params, x, y []float32, cfg TrainConfig,
 ) (done Training, err error) {
@@ -91,7 +98,10 @@ func (t *Trainer) Train(
 	if cfg.Private != nil {
 		return done, fmt.Errorf("train: %w", t.network.CheckPrivate())
 	}
-	vector, err := t.tally.Contribute(params, x, y)
+	if t.gradients == nil && t.network.c.Part.Rounds != 1 {
+		return t.rounds(ctx, params, x, y, cfg)
+	}
+	vector, err := t.tally.Contribute(params, x, y, nil)
 	if err == nil && t.gradients != nil {
 		done, err = t.gradients.Train(ctx, params[:t.network.Trained().Size()], x, y, cfg)
 	}
@@ -101,11 +111,34 @@ func (t *Trainer) Train(
 	return done, err
 }
 
+// rounds takes a round of the tally for each epoch.
+func (t *Trainer) rounds(
+	ctx context.Context, params, x, y []float32, cfg TrainConfig,
+) (done Training, err error) {
+	digest := 31*maphash.Bytes(t.seed, raw.Bytes(x)) + maphash.Bytes(t.seed, raw.Bytes(y))
+	if digest != t.digest {
+		t.cache, t.digest = family.Cache{}, digest
+	}
+	before := slices.Clone(params)
+	for ; done.Steps < max(cfg.Epochs, 1); done.Steps++ {
+		if cfg.Pause != nil {
+			cfg.Pause()
+		}
+		vector, err := t.tally.Contribute(params, x, y, &t.cache)
+		if err := cmp.Or(ctx.Err(), err); err != nil {
+			copy(params, before)
+			return Training{}, err
+		}
+		families.Advance(t.tally, params, vector)
+	}
+	return done, nil
+}
+
 // Loss is the mean loss of params on examples, without dropout and without a step. It changes
 // neither, and returns the same errors as Train for invalid input.
 func (t *Trainer) Loss(params, x, y []float32) (float64, error) {
 	if t.tally != nil {
-		return 0, errors.New("loss: counts are not trained; use a trainer of Network.Trained")
+		return 0, errors.New("loss: counts and trees take no steps on batches; use a trainer of Network.Trained")
 	}
 	return t.gradients.Loss(params, x, y)
 }

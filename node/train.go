@@ -47,6 +47,7 @@ type trainer struct {
 	setsKey       string                  // schema and statistics of sets
 	setsRevision  uint64                  // revision of the store when sets were made
 	sets          map[store.Part]examples // cached features and labels
+	cache         fedavg.Cache            // of the training examples
 }
 
 // parsedJob is a parsed job.
@@ -70,7 +71,7 @@ func (w *trainer) parseJob(job *choirv1.JobSpec) (*parsedJob, error) {
 	if s.Job, err = jobspec.Parse(job, w.algorithm); err != nil {
 		return nil, err
 	}
-	w.lastJob = s
+	w.lastJob, w.cache = s, fedavg.Cache{}
 	return s, nil
 }
 
@@ -209,7 +210,8 @@ func (w *trainer) train(
 	begin func(*fedavg.Work) (model.Evaluation, error),
 ) (*fedavg.Update, error) {
 	w.epochTimes.begin()
-	work := fedavg.Work{Seed: nodeSeed(t, w.name), Round: t.Key.Round, Pause: w.pause}
+	work := fedavg.Work{Seed: nodeSeed(t, w.name), Round: t.Key.Round, Pause: w.pause,
+		Cache: &w.cache}
 	before, err := begin(&work)
 	if err != nil {
 		return nil, err
@@ -416,6 +418,7 @@ func (w *trainer) examples(part store.Part, t *data.Statistics) (examples, error
 	digest := t.Schema().Digest()
 	if key := string(digest[:]) + string(t.Encode()); key != w.setsKey || imports != w.setsRevision {
 		w.setsKey, w.setsRevision, w.sets = key, imports, map[store.Part]examples{}
+		w.cache = fedavg.Cache{}
 	}
 	if set, ok := w.sets[part]; ok {
 		return set, nil

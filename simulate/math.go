@@ -57,13 +57,15 @@ type engine struct {
 	trial    *trial
 	workers  []*worker
 	global   []float32
-	state    [][]float32 // server state
-	memories *memories   // of the nodes
+	state    [][]float32    // server state
+	memories *memories      // of the nodes
+	caches   []fedavg.Cache // by node
 }
 
 func newEngine(t *trial) (*engine, error) {
 	e := &engine{trial: t, global: t.firstParams(),
-		state: t.algorithm.FirstState(), memories: &memories{byNode: map[int][][]float32{}}}
+		state: t.algorithm.FirstState(), memories: &memories{byNode: map[int][][]float32{}},
+		caches: make([]fedavg.Cache, len(t.parts))}
 	for i := range t.cfg.Workers {
 		c, err := fedavg.NewClient(t.algorithm)
 		if err != nil {
@@ -83,7 +85,7 @@ func (e *engine) round(ctx context.Context, number int) (counted int, err error)
 	}
 	m := &mathRound{
 		number: number, seed: t.seed(number), global: e.global, shared: t.algorithm.Shared(e.state),
-		drawn: drawn, failed: make([]error, len(drawn)), memories: e.memories,
+		drawn: drawn, failed: make([]error, len(drawn)), memories: e.memories, caches: e.caches,
 	}
 	next, err := m.run(ctx, t, e.workers, e.state)
 	if err != nil {
@@ -101,6 +103,7 @@ type mathRound struct {
 	shared   [][]float32
 	drawn    []participant
 	memories *memories
+	caches   []fedavg.Cache
 	next     atomic.Int64 // next index in drawn
 	failed   []error      // by index in drawn
 	each     []fedavg.Named
@@ -205,7 +208,7 @@ func (w *worker) train(ctx context.Context, m *mathRound) *fedavg.Sum {
 		w.gather("train", p.node, w.trial.parts[p.node])
 		u, err := w.update(ctx, p.node, fedavg.Work{
 			Global: m.global, Shared: m.shared, Memory: m.memories.of(p.node), X: w.x, Y: w.y,
-			Epochs: p.epochs, Round: uint64(m.number),
+			Epochs: p.epochs, Round: uint64(m.number), Cache: &m.caches[p.node],
 			Seed: seeds.Derive("choir/node/v1", m.seed, p.name, uint64(m.number)),
 		})
 		if err == nil && w.trial.attack == nil { // otherwise the liars must see all updates first

@@ -41,7 +41,7 @@ func Reasons(p Predictor, s *data.Schema, outputs int, x []float32) Tensor {
 		kept = kept[:0]
 		for i := range rows {
 			kept = append(kept, part(i)...)
-			clear(part(i))
+			forget(s, part(i))
 		}
 		p.Predict(x, without)
 		for i := range rows {
@@ -61,6 +61,14 @@ func Reasons(p Predictor, s *data.Schema, outputs int, x []float32) Tensor {
 		}
 	}
 	return names
+}
+
+// forget takes a column's value out of its inputs. A missing value has a bin of its own, and can be
+// a reason. NaN has none, so a model of bins averages over all of them.
+func forget(s *data.Schema, inputs []float32) {
+	if clear(inputs); s.Inputs() == data.InputsBins {
+		inputs[0] = float32(math.NaN())
+	}
 }
 
 // evidence is how strongly a row of outputs speaks for an answer: the logit of yes, or the

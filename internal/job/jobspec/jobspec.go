@@ -33,14 +33,15 @@ func Encode(s *fedavg.Settings) ([]byte, error) {
 
 // Needs returns the oldest protocol version that has all keys of an algorithm's settings.
 func Needs(s *fedavg.Settings) uint32 {
+	least := max(protocol.V1, family.Part(s.Family(s.Architecture)).Protocol)
 	if len(s.Running) > 0 || s.Inputs != "" {
 		return protocol.V3
 	}
 	if s.Local.LogitAdjustment || s.Local.Negatives != 0 || s.Compression.Sparse ||
 		len(s.Quantiles) > 0 || s.Recommend != "" || s.Privacy.Protect != "" {
-		return protocol.V2
+		return max(least, protocol.V2)
 	}
-	return max(protocol.V1, family.Part(s.Family(s.Architecture)).Protocol)
+	return least
 }
 
 // Settings returns a job's algorithm settings. It refuses any encoding but Encode's.

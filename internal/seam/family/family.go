@@ -25,12 +25,24 @@ type Family interface {
 type Tally interface {
 	// Len is the length of the vectors.
 	Len() int
-	// Contribute turns examples x with targets y into a new vector of values within ±2^23.
-	Contribute(params, x, y []float32) ([]int32, error)
+	// Contribute turns examples x with targets y into a new vector of values within ±2^23. cache
+	// belongs to these examples, or is nil. It saves time, and never changes the vector.
+	Contribute(params, x, y []float32, cache *Cache) ([]int32, error)
 	// Advance changes params into the next model's, with the same bits on every processor. It
 	// must bear any sum, because nodes may lie.
 	Advance(params []float32, sum []int64)
 }
+
+// Cache is what a tally keeps about a node's examples from round to round. Whoever holds examples
+// holds a cache beside them, and drops it when they change. The zero value is empty. It is not for
+// concurrent use.
+type Cache struct{ kept any }
+
+// Keep replaces the content of a cache.
+func Keep(c *Cache, content any) { c.kept = content }
+
+// Kept returns the content of a cache, which another family may have left there.
+func Kept(c *Cache) any { return c.kept }
 
 // Predictor writes the outputs of each example of x to out. It is safe for concurrent use.
 type Predictor interface {

@@ -36,6 +36,7 @@ const (
 	Gradients Traits = 1 << iota
 	Deltas
 	Native
+	LocalSteps
 	Compression
 	ExampleGradients
 	Trainer
@@ -58,6 +59,7 @@ var traits = []struct {
 	{Gradients, Family, "parameters that learn by gradients"},
 	{Deltas, Family, "updates that are changes of parameters in every round"},
 	{Native, Family, "a model that choir runs and trains by itself"},
+	{LocalSteps, Family, "a network's steps of training on a node"},
 	{Compression, Family, "weights that choir can quantise, prune and distil"},
 	{ExampleGradients, Family, "the gradient of each single example"},
 	{Trainer, Family, "a trainer with examples and tensors of its own"},
@@ -88,6 +90,7 @@ type Part struct {
 	Patience    uint32
 	// of a family that reads only one kind of inputs: those of a job that names none
 	Inputs string
+	Sparse bool // of a family whose vectors are mostly zeros, and always travel without them
 }
 
 // Has reports whether the part offers the traits.

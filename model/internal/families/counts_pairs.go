@@ -30,7 +30,7 @@ func (p pairs) Len() int { return p.items * p.items }
 // Contribute counts how often each item followed each other one closely, in histories x with the
 // next items y. Row a of the square table says what followed item a, and row 0 how often each item
 // came at all. The tables of several nodes add up exactly.
-func (p pairs) Contribute(_, x, y []float32) ([]int32, error) {
+func (p pairs) Contribute(_, x, y []float32, _ *family.Cache) ([]int32, error) {
 	items, width := p.items, len(p.votes)
 	if len(y) == 0 {
 		return nil, flat.ErrEmpty

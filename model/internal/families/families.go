@@ -1,6 +1,6 @@
-// Package families has the model families: neural networks, co-occurrence counts, and external
-// models that another program trains. Package family says what a family does in a round. Here each
-// one also describes its tensors, and may add int8 predictions and an ONNX graph.
+// Package families has the model families: neural networks, boosted trees, co-occurrence counts,
+// and external models that another program trains. Package family says what a family does in a
+// round. Here each one also describes its tensors, and may add int8 predictions and an ONNX graph.
 //
 // A new family is a file with a compile function, and a row in table.
 package families
@@ -34,6 +34,7 @@ type row struct {
 var table = []row{
 	{CountsKind, "units dim recency", countsPart, compileCounts},
 	{MixedKind, "units dim recency", mixedPart, compileCounts},
+	{TreesKind, "units trees depth bins rate rows columns", treesPart, compileTrees},
 	{ExternalKind, "units dim", externalPart, compileExternal},
 }
 
@@ -51,7 +52,10 @@ func rowOf(layers []nn.LayerSpec) (r row, layer int) {
 
 // Part returns what the family of an architecture offers at most.
 func Part(layers []nn.LayerSpec) parts.Part {
-	r, _ := rowOf(layers)
+	r, layer := rowOf(layers)
+	if layer >= 0 && layers[layer].Trees > 0 { // a round makes a tree
+		r.part.UsualRounds = uint64(layers[layer].Trees)
+	}
 	return r.part
 }
 

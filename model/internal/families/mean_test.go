@@ -30,7 +30,7 @@ func (mean) Predictor(params []float32) family.Predictor { return constant(param
 func (mean) Len() int                                    { return 2 }
 
 // Contribute counts the labels no and yes.
-func (mean) Contribute(_, _, y []float32) ([]int32, error) {
+func (mean) Contribute(_, _, y []float32, _ *family.Cache) ([]int32, error) {
 	counts := make([]int32, 2)
 	for _, label := range y {
 		counts[int(label)]++

@@ -16,7 +16,7 @@ type network struct{ net *nn.Network }
 
 var networkPart = parts.Part{Role: parts.Family, Key: "architecture", Name: "a neural network",
 	Offers: parts.Gradients | parts.Deltas | parts.Native | parts.Compression |
-		parts.ExampleGradients, Instead: "use architecture external"}
+		parts.LocalSteps | parts.ExampleGradients, Instead: "use architecture external"}
 
 func compileNetwork(s nn.Spec) (*Compiled, error) {
 	net, err := s.Compile()

@@ -2,6 +2,7 @@ package flat
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
@@ -19,6 +20,9 @@ func (l Layout) FileTensors(params []float32, quantised []Int8Tensor) []safetens
 	var ts []safetensors.Tensor
 	for i, t := range l {
 		switch {
+		case t.Grows:
+			used := withoutEnd(params[t.Offset:][:t.Len()])
+			ts = append(ts, stored(t.Name, "F32", []int{len(used)}, raw.Bytes(used)))
 		case quantised == nil:
 			ts = append(ts, stored(t.Name, "F32", FileShape(t), raw.Bytes(ToFile(t, params))))
 		case t.scales() > 0:
@@ -28,6 +32,14 @@ func (l Layout) FileTensors(params []float32, quantised []Int8Tensor) []safetens
 		}
 	}
 	return ts
+}
+
+// withoutEnd cuts off the zeros at the end, but keeps a value: some readers refuse an empty tensor.
+func withoutEnd(x []float32) []float32 {
+	for len(x) > 1 && math.Float32bits(x[len(x)-1]) == 0 {
+		x = x[:len(x)-1]
+	}
+	return x
 }
 
 // inFile returns the tensors of a file that hold the int8 weights and scales of t.
@@ -62,7 +74,7 @@ func (l Layout) FromFile(
 		return nil, nil, fmt.Errorf("%d tensors, want %d", len(file), want)
 	}
 	// If all tensors are there, a mask is the least of it: the memory allocated for them is at most
-	// eight times as long as the file.
+	// eight times as long as the file, beside the room of tensors that grow.
 	for _, t := range l {
 		if err := t.checkFile(file, int8 && t.scales() > 0); err != nil {
 			return nil, nil, err
@@ -95,6 +107,10 @@ func (t Tensor) checkFile(file map[string]safetensors.Tensor, int8 bool) error {
 	dtype, shape := "F32", FileShape(t)
 	if int8 {
 		dtype = "I8"
+	}
+	if t.Grows {
+		body := raw.Floats(file[t.Name].Body)
+		shape = []int{len(withoutEnd(body[:min(len(body), t.Len())]))}
 	}
 	if int8 && t.isSparse(file) {
 		if _, err := safetensors.Take(file, t.besideName("mask"), "U8", maskLen(t.Len())); err != nil {
@@ -188,7 +204,7 @@ func transposed(x []float32, rows, columns int) []float32 {
 }
 
 func unpackFinite(dst []float32, body []byte) error {
-	if copy(raw.Bytes(dst), body); !Finite(dst) {
+	if n := copy(raw.Bytes(dst), body); !Finite(dst[:n/4]) {
 		return ErrNaN
 	}
 	return nil

@@ -20,6 +20,8 @@ type Tensor struct {
 	Weight bool
 	// Table marks a table with one row for each id. Int8 uses one scale for each row.
 	Table bool
+	// Grows marks a vector that fills up from its start. Files leave out the zeros at its end.
+	Grows bool
 }
 
 // Len is the number of values.

@@ -25,6 +25,12 @@ func windowOf(name string) (l windowed, ok bool) {
 	return l, err == nil && name == WindowLoss(l.quantiles[0], l.quantiles[1])
 }
 
+// Quantiles returns the two ends of a window's loss. ok is false for any other loss.
+func Quantiles(name string) (ends []float64, ok bool) {
+	l, ok := windowOf(name)
+	return l.quantiles[:], ok
+}
+
 // CheckQuantiles returns an error unless they are the two ends of a window.
 func CheckQuantiles(q []float64) error {
 	if len(q) != 2 || !(0 < q[0] && q[0] < q[1] && q[1] < 1) {

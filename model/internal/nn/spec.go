@@ -64,6 +64,8 @@ type LayerSpec struct {
 	Sequence bool `json:"sequence,omitempty" yaml:"sequence"`
 	// for counts and embedding bags: the n-th place from the end weighs 1/n^recency
 	Recency float64 `json:"recency,omitempty" yaml:"recency"`
+	Trees   int     `json:"trees,omitempty" yaml:"trees"` // for trees, as in the architecture trees
+	Bins    int     `json:"bins,omitempty" yaml:"bins"`   // the same
 }
 
 // Limits for architectures from untrusted sources, against excessive allocations.

@@ -1,0 +1,200 @@
+package families
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/leaf/setting"
+	"choir.example/internal/seam/family"
+	"choir.example/internal/seam/parts"
+	"choir.example/model/internal/data"
+	"choir.example/model/internal/flat"
+	"choir.example/model/internal/losses"
+	"choir.example/model/internal/nn"
+	"choir.example/model/internal/onnx"
+	"choir.example/model/internal/trees"
+)
+
+// TreesKind names gradient-boosted trees, as an architecture and as its only layer.
+const TreesKind = "trees"
+
+var treesPart = parts.Part{Role: parts.Family, Key: "architecture", Name: "architecture trees",
+	Offers: parts.Native, Protocol: protocol.V3, Inputs: data.InputsBins, Sparse: true,
+	UsualRounds: 400, Patience: 20, Instead: "use a neural network"}
+
+// Defaults and limits of trees. Room for trees costs memory, but nothing in files.
+const (
+	usualTrees  = 1000
+	usualDepth  = 6
+	usualBins   = 32
+	usualRate   = .12
+	maxTrees    = 10_000
+	usualLeaves = 1 << 22 // values in all leaves, which bounds the usual trees of many classes
+	maxLeaves   = 1 << 24
+)
+
+// TreesLayer completes the layer of trees for a schema whose inputs are bins, and returns its loss.
+func TreesLayer(l nn.LayerSpec, s *data.Schema) (_ nn.LayerSpec, loss string) {
+	l.Name, l.Kind, l.Units = TreesKind, TreesKind, s.Classes()
+	l.Depth, l.Bins = cmp.Or(l.Depth, usualDepth), cmp.Or(l.Bins, usualBins)
+	l.Trees = cmp.Or(l.Trees, min(usualTrees, usualLeaves>>l.Depth/l.Units))
+	l.Rate = cmp.Or(l.Rate, usualRate)
+	l.Rows, l.Columns = binsOf(s)
+	switch {
+	case s.LabelColumn().Kind == data.Numeric:
+		return l, "squared"
+	case l.Units > 1:
+		return l, "softmax"
+	}
+	return l, "logistic"
+}
+
+// binsOf returns the number of bins of each input, and the inputs that are categories.
+func binsOf(s *data.Schema) (counts, categories []int) {
+	for i, b := range s.Bins() {
+		if counts = append(counts, b.Count); b.Count > 0 && !b.Ordered {
+			categories = append(categories, i)
+		}
+	}
+	return counts, categories
+}
+
+// CheckTrees checks the settings that a job may name. 0 stands for the default.
+func CheckTrees(l nn.LayerSpec) error {
+	if !(l.Rate >= 0 && l.Rate <= 1) {
+		return setting.Errorf("rate", " %v, want above 0 and at most 1", l.Rate)
+	}
+	return cmp.Or(nn.CheckRange("trees", cmp.Or(l.Trees, usualTrees), 2, maxTrees),
+		nn.CheckRange("depth", cmp.Or(l.Depth, usualDepth), 1, trees.MaxDepth),
+		nn.CheckRange("bins", cmp.Or(l.Bins, usualBins), 2, trees.MaxBins))
+}
+
+// boosted is the family of gradient-boosted trees. Every round is a step of package trees.
+type boosted struct {
+	*trees.Ensemble
+	layer nn.LayerSpec
+}
+
+func compileTrees(s nn.Spec) (*Compiled, error) {
+	last := len(s.Layers) - 1
+	shape, err := treesShape(s, s.Layers[last])
+	if err != nil {
+		return nil, s.LayerError(last, err)
+	}
+	f := boosted{trees.New(shape), s.Layers[last]}
+	state, splits, leaves, sets := f.Sizes()
+	c, outputs := &Compiled{Family: f}, shape.Objective.Outputs()
+	c.addLast(s, []int{outputs}, int64(shape.Trees*(shape.Depth+outputs)),
+		flat.Tensor{Name: "state", Shape: []int{state}},
+		flat.Tensor{Name: "splits", Shape: []int{splits}, Grows: true},
+		flat.Tensor{Name: "leaves", Shape: []int{leaves}, Grows: true},
+		flat.Tensor{Name: "sets", Shape: []int{sets}, Grows: true})
+	return c, nil
+}
+
+func treesShape(s nn.Spec, l nn.LayerSpec) (shape trees.Shape, err error) {
+	shape = trees.Shape{Trees: l.Trees, Depth: l.Depth, Bins: l.Bins, Rate: l.Rate}
+	if err := cmp.Or(checkAlone(s), CheckTrees(l)); err != nil {
+		return shape, err
+	}
+	if l.Trees == 0 || l.Depth == 0 || l.Bins == 0 || l.Rate == 0 ||
+		!slices.Equal(s.Input, []int{len(l.Rows)}) {
+		return shape, errors.New("its keys follow from a schema; write architecture: {name: trees}")
+	}
+	if shape.Objective, err = treesObjective(s.Loss, l.Units); err != nil {
+		return shape, err
+	}
+	if most := maxLeaves >> l.Depth / shape.Objective.Outputs(); l.Trees > most {
+		return shape, fmt.Errorf("%d trees of depth %d for %d classes, want at most %d or less depth",
+			l.Trees, l.Depth, l.Units, most)
+	}
+	shape.Inputs, err = treesInputs(l)
+	return shape, err
+}
+
+func treesObjective(loss string, outputs int) (trees.Objective, error) {
+	q, window := losses.Quantiles(loss)
+	switch {
+	case outputs > trees.MaxClasses:
+		return nil, fmt.Errorf("%d classes, and trees tell at most %d apart; use a neural network",
+			outputs, trees.MaxClasses)
+	case loss == "softmax" && outputs > 1:
+		return trees.Softmax(outputs), nil
+	case loss == "logistic" && outputs == 1:
+		return trees.Logistic{}, nil
+	case loss == "squared" && outputs == 1:
+		return trees.Squared{}, nil
+	case window && outputs == 1:
+		return trees.Window(q[0], q[1]), losses.CheckQuantiles(q)
+	}
+	return nil, fmt.Errorf("loss %.40q with %d outputs; leave loss out, it follows from the label",
+		loss, outputs)
+}
+
+func treesInputs(l nn.LayerSpec) (inputs []trees.Input, err error) {
+	switch {
+	case len(l.Rows) > trees.MaxInputs:
+		return nil, fmt.Errorf("%d inputs, want at most %d; list texts in the schema's ignore",
+			len(l.Rows), trees.MaxInputs)
+	case slices.Max(l.Rows) < 1:
+		return nil, errors.New("trees read numbers, categories and booleans, and the schema has none; " +
+			"use a neural network")
+	}
+	for i, bins := range l.Rows {
+		in, most := trees.Input{Bins: bins, Ordered: true}, trees.MaxBins
+		if slices.Contains(l.Columns, i) {
+			in.Ordered, most = false, trees.MaxCategories
+		}
+		inputs, err = append(inputs, in), cmp.Or(err, nn.CheckRange("rows", bins, 0, most))
+	}
+	return inputs, err
+}
+
+func (b boosted) checkTables(s *data.Schema) error {
+	counts, categories := binsOf(s)
+	switch {
+	case s.LabelColumn().Kind == data.ID:
+		return fmt.Errorf("label %s is an id, and trees do not recommend; leave architecture out", s.Label)
+	case !slices.Equal(counts, b.layer.Rows) || !slices.Equal(categories, b.layer.Columns):
+		return errors.New("the trees are for other columns than the schema's")
+	}
+	return nil
+}
+
+func (b boosted) Tally(_, _ uint64) family.Tally { return b }
+
+func (b boosted) Contribute(params, x, y []float32, cache *family.Cache) (_ []int32, err error) {
+	if len(y) == 0 {
+		return nil, flat.ErrEmpty
+	}
+	cache = cmp.Or(cache, &family.Cache{})
+	rows, ok := family.Kept(cache).(*trees.Rows)
+	if !ok || !rows.Of(b.Ensemble) {
+		if rows, err = b.Prepare(x, y); err != nil {
+			return nil, err
+		}
+		family.Keep(cache, rows)
+	}
+	return b.Ensemble.Contribute(params, rows)
+}
+
+func (b boosted) Predictor(params []float32) family.Predictor { return voting{b.Ensemble, params} }
+
+type voting struct {
+	trees  *trees.Ensemble
+	params []float32
+}
+
+func (v voting) Predict(x, out []float32) { v.trees.Predict(v.params, x, out) }
+
+func (b boosted) onnx(g *onnx.Graph, weights []onnx.Weight, input onnx.Value) onnx.Value {
+	var params []float32
+	for _, w := range weights {
+		params = append(params, w.Floats...)
+	}
+	g.Layer = TreesKind
+	return b.ONNX(g, params, input)
+}

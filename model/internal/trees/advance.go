@@ -1,0 +1,74 @@
+package trees
+
+import "math"
+
+// maxLeaf keeps outputs finite, whatever liars send.
+const maxLeaf = 1 << 10
+
+// shrinkage is the weight that pulls the step of a node towards its parent's, given the weight of
+// all rows. It is small for small tables and rare labels, which could not overcome it otherwise.
+func shrinkage(all float64) float64 { return min(1+math.Sqrt(all), 100) }
+
+// Advance takes a step: it changes params by the sum of all vectors, which may be any numbers.
+func (e *Ensemble) Advance(params []float32, sum []int64) {
+	m, t := e.model(params), total(sum)
+	s := &search{model: m, plan: m.plan(), total: t}
+	weight := m.fitLeaves(t)
+	s.shrink = shrinkage(weight / float64(m.searched))
+	s.noise = max(t.at(0), 0) / unit / max(weight, 1)
+	for level := range m.Depth {
+		if tree, ok := m.growing(level); ok {
+			for place := range 1 << level {
+				m.splitsOf(tree)[1<<level-1+place] = m.store(s.best(level, place))
+			}
+		}
+	}
+	for input := range m.Inputs {
+		for part := word(m.state[atReach+input]); part < marks; part++ {
+			if t.at(1+input*marks+part) > 0 {
+				m.state[atReach+input] = float32(part + 1)
+			}
+		}
+	}
+	if next := m.steps() + 1; next < 1<<wordBits {
+		m.state[atSteps] = float32(next)
+	} else {
+		m.state[atSteps] = float32(m.Trees)
+	}
+}
+
+// fitLeaves adds a Newton step to the leaves of the finishing tree, and returns the sum of all
+// Hessians. A node's step differs from its parent's only as far as its own rows give reason to
+// (Agarwal et al. 2022, "Hierarchical Shrinkage"), so a leaf without rows takes its parent's.
+func (m *model) fitLeaves(t total) (weight float64) {
+	k, first := m.outputs, 1<<m.Depth
+	sums, steps := make([]moments, 2*first*k), make([]float64, 2*first*k) // by node, then by output
+	t.read(sums[first*k:], m.atLeaves(), unit, m.Objective.hessianUnit())
+	for i := first*k - 1; i >= k; i-- {
+		left := i + i/k*k
+		sums[i] = sums[left].plus(sums[left+k])
+	}
+	for _, s := range sums[k : 2*k] {
+		weight += s.h
+	}
+	shrink := shrinkage(weight / float64(k))
+	for i := k; i < len(sums); i++ {
+		parent := i/k/2*k + i%k // 0 for the root
+		if steps[i] = steps[parent]; sums[i] != sums[parent] {
+			steps[i] -= (sums[i].g + float64(steps[parent]*sums[i].h)) / (sums[i].h + shrink)
+		}
+	}
+	leaves := m.leavesOf(m.finishing())
+	for place := range first {
+		leaf := steps[(first+place)*k:][:k]
+		if m.steps() == 0 {
+			m.Objective.base(sums[k:2*k], leaf)
+		} else {
+			m.Objective.step(leaf, m.Rate)
+		}
+		for i, v := range leaf {
+			leaves[place*k+i] = float32(within(float64(leaves[place*k+i])+v, maxLeaf))
+		}
+	}
+	return weight
+}

@@ -1,0 +1,56 @@
+package trees
+
+import "choir.example/model/internal/onnx"
+
+// ONNX adds the finished trees to a graph. All trees descend at once, level by level: a node looks
+// up its input, and the bin looks up the child in the node's table. The operator TreeEnsembleRegressor
+// has no sets of categories.
+func (e *Ensemble) ONNX(g *onnx.Graph, params []float32, input onnx.Value) onnx.Value {
+	m := e.model(params)
+	count, nodes := max(m.finished(), 1), 1<<e.Depth
+	var roots, inputs, starts []int // the last two by tree and node, with an unused node 0
+	var tables []byte
+	known := map[string]int{}
+	for tree := range count {
+		roots, inputs, starts = append(roots, tree*nodes), append(inputs, 0), append(starts, 0)
+		for _, code := range m.splitsOf(tree) {
+			input, table := m.table(code)
+			if _, ok := known[string(table)]; !ok {
+				known[string(table)], tables = len(tables), append(tables, table...)
+			}
+			inputs, starts = append(inputs, input), append(starts, known[string(table)])
+		}
+	}
+	root, inputOf, startOf := g.Ints(roots...), g.Ints(inputs...), g.Ints(starts...)
+	table := g.Constant(g.Inner("right"), onnx.Int8, []int{len(tables)}, tables)
+	bins := g.IDs(input)
+	// node is [batch, trees], all 1
+	node := g.Binary("Add", g.Binary("Mul", g.Gather(bins, g.Ints(make([]int, count)...), 1),
+		g.Ints(0)), g.Ints(1))
+	for range e.Depth {
+		at := g.Binary("Add", node, root)
+		bin := g.Op("GatherElements", []string{bins, g.Gather(inputOf, at, 0)},
+			onnx.IntAttribute("axis", 1))
+		right := g.Gather(table, g.Binary("Add", g.Gather(startOf, at, 0), bin), 0)
+		node = g.Binary("Add", g.Binary("Add", node, node), g.IDs(onnx.Value{Name: right}))
+	}
+	leaves := g.Floats("leaves", []int{count * nodes, e.outputs}, m.leaves[:count*nodes*e.outputs])
+	each := g.Gather(leaves, g.Binary("Sub", g.Binary("Add", node, root), g.Ints(nodes)), 0)
+	sum := g.Op("ReduceSum", []string{each, g.Ints(1)}, onnx.IntAttribute("keepdims", 0))
+	return onnx.Value{Name: sum, Shape: []int{e.outputs}}
+}
+
+// table returns the input of a split, and for each of its values 1 if it goes right.
+func (m *model) table(code float32) (input int, right []byte) {
+	s := m.decode(code)
+	if s.none() {
+		s.input = m.read[0]
+	}
+	right = make([]byte, 1+m.Inputs[s.input].Bins)
+	for bin := range right {
+		if s.right(bin) {
+			right[bin] = 1
+		}
+	}
+	return s.input, right
+}

@@ -1,0 +1,177 @@
+package trees
+
+import (
+	"cmp"
+	"math"
+	"slices"
+)
+
+// Weights are sums of Hessians. A row of a numeric label weighs 1, one of a class at most 1/4.
+const (
+	// leastChild is the least weight of each side of a split.
+	leastChild = 1
+	// smoothing is added to the weight of a category before categories are sorted.
+	smoothing = 10
+	// byChance is what the best split of categories gains for each of them if the label does not
+	// depend on any: (E|z|)² for a normal z, in units of the gradients' variance.
+	byChance = 2 / math.Pi
+)
+
+// search finds the splits of a step.
+type search struct {
+	*model
+	plan
+	total
+	shrink float64 // see shrinkage
+	noise  float64 // the variance of a gradient for each unit of Hessian
+
+	// Of one node and input. Gradients are centred, so that those of all cells add up to 0.
+	sums  [maxSearched][]moments // by searched gradient, then by cell
+	all   sides
+	order []int
+	ratio []float64
+}
+
+// sides are the sums of each searched gradient over some cells.
+type sides [maxSearched]moments
+
+// best returns the split of a node that gains most, or none.
+func (s *search) best(level, place int) (best split) {
+	most := 1e-9 // more than errors of rounding
+	for _, h := range s.levels[level] {
+		in := s.Inputs[h.input]
+		if !s.hasRoom(in) {
+			continue
+		}
+		if !s.load(h, level, place) {
+			break
+		}
+		find := s.subset
+		if in.Ordered {
+			find = s.threshold
+		}
+		if found, gain := find(h, most); gain > most {
+			best, most = found, gain
+		}
+	}
+	return best
+}
+
+// load reads the cells of a node. It reports whether the node is heavy enough to split.
+func (s *search) load(h histogram, level, place int) bool {
+	for k := range s.searched {
+		at := s.atHistograms() + 2*(h.at+(k<<level+place)*h.cells)
+		cells := s.total.read(sized(s.sums[k], h.cells), at, unit>>coarser,
+			s.Objective.hessianUnit()/(1<<coarser))
+		var all moments
+		for _, c := range cells {
+			all = all.plus(c)
+		}
+		for i, c := range cells {
+			if c.h > 0 {
+				cells[i].g -= float64(all.g / all.h * c.h)
+			}
+		}
+		s.sums[k], s.all[k] = cells, moments{0, all.h}
+	}
+	return s.weight(&s.all) >= 2*leastChild
+}
+
+func (s *search) weight(side *sides) (h float64) {
+	for _, m := range side[:s.searched] {
+		h += m.h
+	}
+	return h
+}
+
+// move adds a cell to a side, and reports whether it has rows.
+func (s *search) move(side *sides, cell int) bool {
+	for k := range s.searched {
+		side[k] = side[k].plus(s.sums[k][cell])
+	}
+	return s.sums[0][cell].h > 0
+}
+
+// gain is twice the loss that a split with this left side saves.
+func (s *search) gain(left *sides) (gain float64) {
+	if w := s.weight(left); w < leastChild || s.weight(&s.all)-w < leastChild {
+		return 0
+	}
+	for k, l := range left[:s.searched] {
+		gain += float64(l.g * l.g * (1/(l.h+s.shrink) + 1/(max(s.all[k].h-l.h, 0)+s.shrink)))
+	}
+	return gain
+}
+
+// share returns the eighths of a node that are not on the left side.
+func (s *search) share(left *sides) int {
+	return min(max(int(shares*(1-s.weight(left)/s.weight(&s.all))), 0), shares-1)
+}
+
+// threshold finds the best split of an ordered input if it gains more than most. Missing values try
+// both sides. If the node has none, they go with the majority.
+func (s *search) threshold(h histogram, most float64) (best split, gain float64) {
+	var left, with sides
+	missing := s.move(&with, 0)
+	for cell := 1; cell < h.cells; cell++ {
+		if s.move(&with, cell); !s.move(&left, cell) {
+			continue
+		}
+		for _, side := range []*sides{&left, &with} {
+			if g := s.gain(side); g > most {
+				most, best = g, split{input: h.input, share: s.share(side),
+					threshold: s.grouping[h.input].threshold(cell), missingRight: side == &left}
+				best.missingRight = best.missingRight && (missing || best.share >= shares/2)
+			}
+			if !missing {
+				break
+			}
+		}
+	}
+	return best, most
+}
+
+// subset finds the best split of categories if it gains more than most. It sorts them by their step,
+// and tries each place in that order (Fisher 1958). Many categories gain much by chance, which is
+// taken off. Those without rows go with the majority.
+func (s *search) subset(h histogram, most float64) (best split, gain float64) {
+	s.ratio = sized(s.ratio, h.cells)
+	for _, cells := range s.sums[:s.searched] {
+		s.order = s.order[:0]
+		for cell, c := range cells {
+			if c.h > 0 {
+				s.order, s.ratio[cell] = append(s.order, cell), c.g/(c.h+smoothing)
+			}
+		}
+		slices.SortFunc(s.order,
+			func(a, b int) int { return cmp.Or(cmp.Compare(s.ratio[a], s.ratio[b]), a-b) })
+		var left sides
+		chance, cut := float64(byChance*float64(len(s.order)-2)*s.noise), 0
+		for i, cell := range s.order {
+			s.move(&left, cell)
+			if g := s.gain(&left) - chance; g > most {
+				most, cut, best = g, i+1, split{input: h.input, share: s.share(&left)}
+			}
+		}
+		if cut > 0 {
+			best.set = setOf(h.cells, s.order, cut, best.share >= shares/2)
+		}
+	}
+	return best, most
+}
+
+// setOf returns the words of the cells that go right: those in order from cut on, and perhaps all
+// that are not in it.
+func setOf(cells int, order []int, cut int, others bool) []float32 {
+	right := slices.Repeat([]bool{others}, cells)
+	for i, cell := range order {
+		right[cell] = i >= cut
+	}
+	set := make([]float32, setWords(cells-1))
+	for cell, r := range right {
+		if r {
+			set[cell/wordBits] += float32(int(1) << (cell % wordBits))
+		}
+	}
+	return set
+}
