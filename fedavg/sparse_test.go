@@ -29,6 +29,29 @@ func FuzzSparsePayload(f *testing.F) {
 
 // The size of an update tells how many rows of a table a node touched only if the job asks for
 // sparse ones. The numbers are the same.
+func FuzzSparseScalars(f *testing.F) {
+	shape := Shape{Scalars: 3000, WeightCap: 1, Sparse: true}
+	p := Payload{Update: Update{Scalars: make([]int64, 3000), Weight: 1, Sparse: true}}
+	p.Scalars[1], p.Scalars[2], p.Scalars[2000] = MaxQ, -1, 1
+	b := p.Encode()
+	if got, err := shape.Decode(b); err != nil || len(b) > 100 || !slices.Equal(got.Scalars, p.Scalars) {
+		f.Fatalf("%d bytes: %v", len(b), err)
+	}
+	if _, err := (Shape{Scalars: 2999}).Decode(b); err == nil {
+		f.Fatal("more scalars than the shape has")
+	}
+	for i := len(b) - 20; i < len(b); i++ {
+		for _, other := range []byte{b[i], 0, 1, 0x7f} {
+			f.Add(slices.Concat(b[:i], []byte{other}, b[i+1:]))
+		}
+	}
+	f.Fuzz(func(t *testing.T, b []byte) {
+		if p, err := shape.Decode(b); err == nil && !slices.Equal(p.Encode(), b) {
+			t.Fatal("two encodings of one payload")
+		}
+	})
+}
+
 func TestOnlySparseUpdatesVaryInSize(t *testing.T) {
 	update := func(sparse bool, x []float32) *Update {
 		s := Settings{Architecture: model.Architecture{Name: "next-item"},

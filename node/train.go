@@ -437,9 +437,20 @@ func (w *trainer) examples(part store.Part, t *data.Statistics) (examples, error
 			return examples{}, unreadable(err)
 		}
 	}
+	if err := checkMemory(t.Schema(), rows); err != nil {
+		return examples{}, err
+	}
 	x, y := t.Matrix(rows)
 	w.sets[part] = examples{x, y, owned.Before(rows)}
 	return w.sets[part], nil
+}
+
+// checkMemory refuses rows whose features would end the node for lack of memory.
+func checkMemory(schema *data.Schema, rows []data.Row) error {
+	if err := data.CheckMemory(schema, len(rows)); err != nil {
+		return &unfitError{err.Error(), "the job's features do not fit into its memory"}
+	}
+	return nil
 }
 
 // usedRows returns the rows of a part that a round uses: those that arrived last, to bound its

@@ -113,14 +113,8 @@ func (t *trial) load() (err error) {
 
 // makeFeatures turns rows into the inputs that the model reads.
 func (t *trial) makeFeatures() error {
-	if t.data.Schema == nil {
-		if t.x.Inputs != "" {
-			return jobspec.ErrInputsWithoutRows
-		}
-		return nil
-	}
 	view, err := jobspec.View(t.x.settings(), t.data.Schema)
-	if err == nil {
+	if err == nil && view != nil {
 		t.data, err = t.data.WithInputs(view.Inputs())
 	}
 	return err

@@ -29,6 +29,7 @@ type trainCommand struct {
 	rowsfile.Flags
 	rowsfile.BadRowsFlag
 	Model     string   `help:"Architecture: a name or a YAML file; see choir model describe." placeholder:"NAME|FILE" required:""`
+	Inputs    string   `help:"What a network reads of a number in a row: standard, one standardised input, or piecewise, ramps between its quantiles. Default: standard." enum:"standard,piecewise," default:"" placeholder:"KIND"`
 	Epochs    int      `help:"Passes over the examples." default:"10"`
 	Batch     int      `help:"Examples in a step." default:"32"`
 	Rate      *float64 `help:"Learning rate. Default: 0.1, and 0.01 for text." placeholder:"N"`
@@ -106,7 +107,7 @@ func (c *trainCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	source := central.Source{Data: c.Data, From: c.From, Test: c.Test, Schema: c.Schema,
 		Format: c.Format, Rows: c.Flags, BadRows: c.BadRows, Model: c.Model, Length: c.Length,
-		Seed: c.Seed}
+		Seed: c.Seed, Inputs: c.Inputs}
 	set, err := source.Load(t)
 	if err != nil {
 		return err

@@ -86,6 +86,9 @@ func (p Parts) Sets(s *Schema) (train, validation, test Set, stats *Statistics, 
 		return Set{}, Set{}, Set{}, nil,
 			fmt.Errorf("%d rows leave none to learn from, want 10 or more", all)
 	}
+	if err := CheckMemory(s, len(p.Train)+len(p.Validation)+len(p.Held)); err != nil {
+		return Set{}, Set{}, Set{}, nil, err
+	}
 	if stats, err = NewStatistics(s, Collect(s, p.Train)); err != nil {
 		return Set{}, Set{}, Set{}, nil, fmt.Errorf("%d rows to learn from: %w", len(p.Train), err)
 	}

@@ -17,6 +17,10 @@ import (
 // Architectures follow from the view. It is nil if the schema is nil.
 func View(s *fedavg.Settings, schema *data.Schema) (*data.Schema, error) {
 	if schema == nil {
+		if cmp.Or(s.Inputs, data.InputsStandard) != data.InputsStandard {
+			return nil, setting.Errorf("inputs",
+				" is for rows with a schema, and these examples have none; leave inputs out")
+		}
 		return nil, nil
 	}
 	f := family.Part(s.Family(s.Architecture))
@@ -47,17 +51,8 @@ func viewOf(spec *choirv1.JobSpec, schema *data.Schema) (*data.Schema, error) {
 	if err != nil {
 		return nil, err
 	}
-	if schema == nil && s.Inputs != "" {
-		err = ErrInputsWithoutRows
-	} else {
-		schema, err = View(s, schema)
-	}
-	if err != nil {
+	if schema, err = View(s, schema); err != nil {
 		return nil, fmt.Errorf("job %s: %w", spec.Name, err)
 	}
 	return schema, nil
 }
-
-// ErrInputsWithoutRows refuses inputs for examples that no schema describes.
-var ErrInputsWithoutRows = setting.Errorf("inputs",
-	" is for rows with a schema, and these examples have none; leave inputs out")

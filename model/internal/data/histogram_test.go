@@ -2,6 +2,8 @@ package data
 
 import (
 	"bytes"
+	"crypto/sha256"
+	"fmt"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -196,6 +198,19 @@ func TestInputsByHand(t *testing.T) {
 	// No row has trained the weights for a missing value, so it stands for an average one.
 	if x, _ = statisticsOf(t, s, rows[:4]).Matrix(rows[4:]); slices.Max(x) != 0 {
 		t.Errorf("a value that was never missing gives %v", x)
+	}
+}
+
+// Released models hold these bytes, and every processor must make them. Shifts keep the rows free of
+// functions that processors round differently.
+func TestStatisticsHaveTheSameBits(t *testing.T) {
+	rows := drawn(3000, func(r *rand.Rand) float64 { return float64(r.IntN(1e6)>>r.IntN(12)-99) / 100 })
+	digests := map[string]string{InputsPiecewise: "b41e196229b67df4", InputsBins: "22de003213c21613"}
+	for inputs, want := range digests {
+		s := viewOf(t, inputs, Column{Name: "x", Kind: Numeric, Min: -1, Max: 1e4})
+		if got := fmt.Sprintf("%.8x", sha256.Sum256(statisticsOf(t, s, rows).Encode())); got != want {
+			t.Errorf("%s: digest %s, want %s", inputs, got, want)
+		}
 	}
 }
 

@@ -25,6 +25,9 @@ const (
 func Alone(
 	ctx context.Context, job *jobspec.Job, seed uint64, train []data.Row, v Validation, pause func(),
 ) (*float64, error) {
+	if err := data.CheckMemory(job.Schema, len(train)+len(v.Rows)); err != nil {
+		return nil, err
+	}
 	own, err := data.NewStatistics(job.Schema, data.Collect(job.Schema, train))
 	if err != nil {
 		return nil, err

@@ -79,6 +79,10 @@ func (l *loader) read(path string, schema *data.Schema) (rows []data.Row, err er
 
 // divideRows divides the rows. Without test rows it takes a part of them for the test.
 func (l *loader) divideRows(schema *data.Schema, rows, test []data.Row) (*Set, error) {
+	schema, err := schema.WithInputs(l.Inputs)
+	if err != nil {
+		return nil, err
+	}
 	train, validation, tested, stats, err := data.SplitFor(schema, rows, test, l.Seed).Sets(schema)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", l.Data, err)

@@ -25,6 +25,7 @@ type Source struct {
 	Rows    rowsfile.Flags
 	BadRows string
 	Model   string // architecture: a name or a file
+	Inputs  string // of rows, as data.Schema.WithInputs takes them
 	Length  int    // length of an example of ids; 0 means the default
 	Seed    uint64
 }
@@ -70,6 +71,8 @@ func (l *loader) load() (*Set, error) {
 	case l.Length > 0 &&
 		!slices.Contains([]string{"banking77", "tinyshakespeare", "online-retail"}, l.Data):
 		return nil, cli.Usage(fmt.Sprintf("--length cannot be used with %s, whose examples have a fixed length", l.Data), "")
+	case public && l.Data != "shoppers" && l.Inputs != "":
+		return nil, cli.Usage("--inputs is for shoppers or a file of rows", "")
 	case public && l.Schema != "":
 		return nil, cli.Usage("--schema is for a file of rows", "")
 	case public && l.Test != "":

@@ -33,7 +33,8 @@ var (
 		{"private network", private},
 	}
 	settingsOfJobs = []string{
-		private, "privacy: {clip: 1}", "compression: {sparse: true}", "compression: {bits: 8}",
+		private, "inputs: piecewise",
+		"privacy: {clip: 1}", "compression: {sparse: true}", "compression: {bits: 8}",
 		"strategy: {name: fedprox, mu: 0.1}", "strategy: {name: fedadam}", "strategy: {name: scaffold}",
 		"strategy: {name: q-fedavg, q: 1}", "strategy: {name: fedper, personal_last: 1}",
 		"strategy: {name: feddf}",

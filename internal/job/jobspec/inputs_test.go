@@ -1,0 +1,46 @@
+package jobspec
+
+import (
+	"math/rand/v2"
+	"testing"
+
+	"choir.example/fedavg"
+	"choir.example/internal/job/encoding"
+	"choir.example/internal/leaf/protocol"
+	"choir.example/model"
+	"choir.example/model/data"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// A histogram has 2,048 counts. It travels without its zeros, and only in protocol 3.
+func TestHistogramsAreSmallOnTheWire(t *testing.T) {
+	schema := &data.Schema{Name: "s", Unit: "row", Label: "y", Columns: []data.Column{
+		{Name: "x", Kind: data.Numeric, Max: 1e6}, {Name: "y", Kind: data.Boolean}}}
+	s := &fedavg.Settings{Architecture: model.Architecture{Name: "mlp", Hidden: []int{2}},
+		Inputs: data.InputsPiecewise}
+	algorithm, err := Encode(s)
+	if err != nil || Needs(s) != protocol.V3 {
+		t.Fatalf("protocol %d: %v", Needs(s), err)
+	}
+	j, err := Parse(&choirv1.JobSpec{Name: "j", Schema: schema.Encode(), Algorithm: algorithm,
+		WeightCap: fedavg.MaxWeight}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	rng := rand.New(rand.NewPCG(1, 2))
+	for most, draw := range map[int]func() float64{
+		1600: func() float64 { return 100 * rng.ExpFloat64() },
+		150:  func() float64 { return float64(rng.IntN(20)) },
+	} {
+		var rows []data.Row
+		for range 5000 {
+			rows = append(rows, data.Row{draw(), 0})
+		}
+		e := encoding.Of(j.ShapeOf(choirv1.RoundKind_ROUND_KIND_STATISTICS, 0, 0))
+		b, err := e.Encode(fedavg.Header{},
+			&fedavg.Update{Scalars: data.Collect(j.Schema, rows), Weight: int64(len(rows))})
+		if err != nil || len(b) > most {
+			t.Errorf("%d bytes, want at most %d: %v", len(b), most, err)
+		}
+	}
+}

@@ -1,0 +1,37 @@
+package data
+
+import (
+	"fmt"
+
+	"choir.example/internal/leaf/memory"
+	core "choir.example/model/internal/data"
+)
+
+// CheckMemory returns an error if the features of so many rows cannot fit into the process's
+// memory. It names the widest column, and what makes rows narrower.
+func CheckMemory(s *Schema, rows int) error {
+	need := 4 * int64(rows) * int64(s.Features())
+	ok, most := memory.Fits(need)
+	if ok {
+		return nil
+	}
+	widest, width := s.LabelColumn(), 0
+	for i := range s.Columns {
+		if c := &s.Columns[i]; c.Name != s.Label && core.WidthOf(s, c) > width {
+			widest, width = c, core.WidthOf(s, c)
+		}
+	}
+	cure := "ignore some columns"
+	switch {
+	case width == 1:
+	case widest.Kind == Category:
+		cure = "give columns with many categories kind: id, which is one feature"
+	case widest.Kind == Numeric:
+		cure = "set inputs: standard, in which a number is one feature"
+	case widest.Length > 0:
+		cure = "lower its length"
+	}
+	return fmt.Errorf("%d rows of %d features need %.1f GB of memory, and %.1f GB are left; "+
+		"column %s has %d features: %s, or use fewer rows", rows, s.Features(), float64(need)/1e9,
+		float64(most)/1e9, widest.Name, width, cure)
+}

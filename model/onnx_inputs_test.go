@@ -1,0 +1,85 @@
+package model
+
+import (
+	"math"
+	"math/rand/v2"
+	"testing"
+
+	"choir.example/model/data"
+)
+
+// The graph makes the same ramps and bins as choir: at the edges, between them, outside the range
+// and for missing values.
+func TestONNXOfInputs(t *testing.T) {
+	plain := &data.Schema{Name: "s", Unit: "row", Label: "y", Columns: []data.Column{
+		{Name: "amount", Kind: data.Numeric, Min: -50, Max: 900},
+		{Name: "count", Kind: data.Numeric, Max: 9, LongTail: true},
+		{Name: "second", Kind: data.Numeric, Min: 1.7e9, Max: 1.7e9 + 86400},
+		{Name: "empty", Kind: data.Numeric, Max: 1},
+		{Name: "user", Kind: data.ID, Min: 1, Max: 9},
+		{Name: "day", Kind: data.Category, Categories: []string{"Mon", "Tue"}},
+		{Name: "new", Kind: data.Boolean}, {Name: "y", Kind: data.Boolean},
+	}}
+	const n = 600
+	rng, nan := rand.New(rand.NewPCG(1, 2)), math.NaN()
+	var rows []data.Row
+	var numbers [5][]float32
+	var days, fresh []any
+	for i := range n {
+		row := data.Row{math.Exp(3+2*rng.NormFloat64()) - 60, float64(rng.IntN(4)),
+			1.7e9 + 128*float64(rng.IntN(600)), nan, float64(1 + i%9), []float64{0, 1, nan}[i%3],
+			float64(i % 2), 1}
+		if i%5 < 3 && i%7 == 0 {
+			row[i%5] = nan
+		}
+		for k := range numbers {
+			numbers[k] = append(numbers[k], float32(row[k]))
+		}
+		row[0] = min(max(row[0], -50), 900)
+		days, fresh = append(days, []string{"Mon", "Tue", "?"}[i%3]), append(fresh, i%2)
+		rows = append(rows, row)
+	}
+	feeds := map[string]onnxFeed{"user": idFeed(numbers[4], n, 1),
+		"day": {"string", []int{n, 1}, days}, "new": {"bool", []int{n, 1}, fresh}}
+	for k := range 4 {
+		feeds[plain.Columns[k].Name] = floatFeed(numbers[k], n, 1)
+	}
+	var runs []onnxRun
+	var wants [][]float32
+	for _, inputs := range []string{data.InputsPiecewise, data.InputsBins} {
+		m := modelWithInputs(t, plain, inputs, rows[:n/2])
+		file, err := m.ONNX()
+		x, _ := m.Statistics.Matrix(rows)
+		logits := make([]float32, n)
+		m.Predictor().Predict(x, logits)
+		runs, wants = append(runs, newRun(t, file, err, feeds)), append(wants, logits)
+	}
+	for i, ran := range runONNX(t, runs) {
+		if off := distance(ran.Outputs["output"].Data, wants[i]); off > onnxFloatTolerance {
+			t.Errorf("run %d: %s, off by %v", i, ran.Error, off)
+		}
+	}
+}
+
+// modelWithInputs returns a linear model as it is read from its file.
+func modelWithInputs(t *testing.T, s *data.Schema, inputs string, rows []data.Row) *Model {
+	t.Helper()
+	s, err := s.WithInputs(inputs)
+	if err != nil {
+		t.Fatal(err)
+	}
+	statistics, err := data.NewStatistics(s, data.Collect(s, rows))
+	if err != nil {
+		t.Fatal(err)
+	}
+	n := compile(t, MLP(s.Features()))
+	file, err := EncodeTrained(n, n.Initial(2), s, statistics)
+	if err != nil {
+		t.Fatal(err)
+	}
+	m, err := Decode(file)
+	if err != nil || m.Schema.Inputs() != inputs {
+		t.Fatalf("the file does not keep %s: %v", inputs, err)
+	}
+	return m
+}
