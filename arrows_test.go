@@ -46,7 +46,7 @@ var arrows = map[string][]string{
 	"internal/job/protect":   {"fedavg", "model", "privacy/dp"},
 	"internal/job/trainer":   {"fedavg", "model"},
 	"internal/job/jobspec": {"internal/job/encoding", "internal/job/protect", "proto/choir/v1",
-		"fedavg", "model"},
+		"internal/job/stopping", "fedavg", "model"},
 
 	"model/kernel":               {},
 	"model/codec":                {"model/kernel"},

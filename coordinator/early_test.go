@@ -2,9 +2,11 @@ package coordinator
 
 import (
 	"context"
+	"strings"
 	"testing"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/leaf/protocol"
 )
 
 // busy has a node answer every task until it is told to stop.
@@ -41,4 +43,30 @@ func TestTrainingEndsEarly(t *testing.T) {
 	f.wait("c1", "one more round after the evaluation", func(s *state.State) bool {
 		return s.Jobs["job"].Release == 2 && s.Jobs["job"].Trained == 5
 	})
+}
+
+// With min_gain a job trains at least twice its patience, also when it is continued. It ends with a
+// release when budget_rounds runs out.
+func TestTrainingEndsWithoutGain(t *testing.T) {
+	t.Parallel()
+	f := startFederation(t, 1, nil, Observer{})
+	spec := testJob(t, 1000)
+	spec.Patience, spec.MinGainPpm, spec.BudgetRounds, spec.Protocol = 1, 1000, 7, protocol.V3
+	n := f.enrol("a")[0]
+	n.speaks = protocol.V3
+	defer n.busy()()
+	f.agreed()
+	f.submit(spec)
+	for i, want := range []string{"round 3, because its last 1 rounds brought no gain",
+		"round 7, because its last 1 rounds", "round 9, because too few nodes have budget_rounds left"} {
+		if i > 0 {
+			if err := f.control("job", state.ActionContinue, 100); err != nil {
+				t.Fatal(err)
+			}
+		}
+		f.wait("c1", "a release", func(s *state.State) bool { return len(s.Releases["toy"]) == i+1 })
+		if notes := f.jobStatus("job").Notes; len(notes) != 1 || !strings.Contains(notes[0], want) {
+			t.Fatalf("notes %q, want %q", notes, want)
+		}
+	}
 }

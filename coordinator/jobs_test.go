@@ -27,7 +27,7 @@ func (n *testNode) work(coordinator string, done func() bool) {
 	finished := map[string]*choirv1.RoundKey{}
 	client := n.at(coordinator)
 	for !done() {
-		req := &choirv1.PollRequest{Roster: 1, WaitMs: 100}
+		req := &choirv1.PollRequest{Roster: 1, WaitMs: 100, Protocol: n.speaks}
 		for _, k := range finished {
 			req.Finished = append(req.Finished, k)
 		}

@@ -187,7 +187,12 @@ func (c *Coordinator) statuses(
 ) (out []*choirv1.JobStatus) {
 	for _, j := range jobs {
 		status := jobStatus(s, j)
-		if spec := j.MustSpec(); rounds.HasWork(j) || len(jobs) == 1 {
+		spec := j.MustSpec()
+		if len(jobs) == 1 {
+			status.Algorithm, status.LastRound, status.Notes = spec.Algorithm, spec.Rounds, j.Notes()
+			status.Patience, status.MinGainPpm = spec.Patience, spec.MinGainPpm
+		}
+		if rounds.HasWork(j) || len(jobs) == 1 {
 			all := c.rounds.Sightings(ctx, s, j.Name, rounds.SeenWindow(spec))
 			status.LeftOut = rounds.LeftOut(s, spec, all)
 			status.Slow, status.SlowNodes = c.rounds.SlowNodes(ctx, s, j)

@@ -13,6 +13,7 @@ import (
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/leaf/protocol"
 	"choir.example/internal/seam/mechanism"
+	"choir.example/internal/wire/rpc"
 	"choir.example/internal/wire/uptake"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -172,6 +173,9 @@ func (c *Coordinator) submit(
 	}
 	err = c.proposer.Commit(ctx, &choirv1.Command{Body: &choirv1.Command_SubmitJob{SubmitJob: cmd}},
 		func(s *state.State) bool { return submitted(s, cmd.Spec) })
+	if errors.Is(err, state.ErrExists) && c.replica.State().Deleted[req.Spec.Name] {
+		return nil, rpc.WithReason(rpcError("submit job", err), rpc.NameDeleted)
+	}
 	if err != nil {
 		return nil, rpcError("submit job", err)
 	}
@@ -199,6 +203,11 @@ func (c operatorsService) GetRelease(
 	}
 	if s := c.replica.State(); err == nil && req.Fleet {
 		rel.Fleet = uptake.Groups(c.nodeStatuses(ctx, s, s.NodeNames(), []string{req.Model}), req.Model)
+	}
+	if err == nil && req.Algorithm && !rel.Deleted {
+		if rel.Algorithm, err = c.algorithmOf(ctx, rel); err != nil {
+			return nil, rpcError("get release", err)
+		}
 	}
 	return rel, err
 }
@@ -290,6 +299,9 @@ func (c operatorsService) GetStatus(
 			}
 		}
 		out.Replicas = append(out.Replicas, r)
+	}
+	if req.OlderNodes {
+		c.addOlder(ctx, out)
 	}
 	return out, nil
 }

@@ -1,7 +1,6 @@
 package simulate
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
@@ -183,7 +182,5 @@ func (x *Experiment) checkComparison() error {
 	if x.Release != "" && x.Release != defaults.ReleaseLast && x.Release != defaults.ReleaseBest {
 		return setting.Errorf("release", " is %.40q, want last or best", x.Release)
 	}
-	_, err := defaults.MinGain(x.StopEarly.MinGain)
-	return cmp.Or(err,
-		setting.Within("stop_early.patience", float64(x.StopEarly.Patience), 0, maxRounds))
+	return setting.Within("stop_early.patience", float64(x.StopEarly.Patience), 0, maxRounds)
 }

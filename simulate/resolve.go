@@ -7,6 +7,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/job/defaults"
 	"choir.example/internal/job/stopping"
+	"choir.example/internal/leaf/setting"
 	"choir.example/model"
 	"choir.example/model/data"
 )
@@ -49,6 +50,9 @@ func (t *trial) resolve() error {
 	}
 	p := defaults.Plan{Settings: *x.settings(), Rounds: uint64(x.Rounds), Release: x.Release,
 		Stop: stopping.Rule{Patience: uint32(x.StopEarly.Patience), MinGain: gain}}.Complete(schema)
+	if p.Stop.MinGain > 0 && p.Stop.Patience == 0 {
+		return setting.Errorf("stop_early.min_gain", " needs stop_early.patience")
+	}
 	if schema != nil {
 		x.setSettings(&p.Settings)
 	}

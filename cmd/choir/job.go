@@ -13,6 +13,7 @@ import (
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/protect"
 	"choir.example/internal/wire/jobwatch"
+	"choir.example/internal/wire/rpc"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/grpc/codes"
@@ -49,6 +50,11 @@ func (jobSubmit) Help() string {
 	return `deploy/local/job.yaml is an example, and docs/reference.md explains all keys.
 Paths in a job file are relative to the file.
 
+A job that names none of architecture, local and strategy gets settings that suit its schema.
+Without rounds it trains until it stops improving, and releases its best round. The command prints
+what it chose, and the job keeps that. If the federation has older nodes or coordinators, the job
+gets the earlier defaults.
+
 You can also submit an experiment's file, which choir simulate run tries out. The job takes its
 rounds, its first seed, cohort.nodes as goal, fleet.least as minimum_cohort, fleet.over_selection,
 and the sections from architecture to privacy. Nodes use their own data and evaluation; --schema
@@ -67,6 +73,9 @@ func (c *jobSubmit) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
+	if err := req.Fit(ctx, f.Operators(), t.Err); err != nil {
+		return client.Explain(err)
+	}
 	var reply *choirv1.SubmitJobReply
 	if req.Model == nil {
 		reply, err = f.Operators().SubmitJob(ctx, req.SubmitJobRequest)
@@ -81,12 +90,22 @@ func (c *jobSubmit) Run(ctx context.Context, t *cli.Terminal) error {
 			fmt.Fprintln(t.Err, "choir:", caveat)
 		}
 	}
+	spec := req.Spec
+	plan := newPlanView(&choirv1.JobStatus{Algorithm: spec.Algorithm, LastRound: spec.Rounds,
+		Patience: spec.Patience, MinGainPpm: spec.MinGainPpm, ReleasesBest: jobspec.ReleasesBest(spec)})
 	if c.JSON() {
-		return cli.PrintJSON(t.Out, map[string]any{"name": reply.Name})
+		return cli.PrintJSON(t.Out, map[string]any{"name": reply.Name, "plan": plan})
+	}
+	if req.Resolved {
+		fmt.Fprintln(t.Err, "choir: with defaults, the job's settings are", plan)
+	}
+	most := ""
+	if spec.MinGainPpm > 0 {
+		most = "at most "
 	}
 	_, err = fmt.Fprintf(t.Out,
-		"job %s is submitted with %d rounds; follow it with choir job watch %s\n",
-		reply.Name, req.Spec.Rounds, reply.Name)
+		"job %s is submitted with %s%d rounds; follow it with choir job watch %s\n",
+		reply.Name, most, spec.Rounds, reply.Name)
 	return err
 }
 
@@ -96,6 +115,10 @@ func jobError(name string, err error) error {
 	case codes.NotFound:
 		return cli.WithHint(client.Explain(err), "choir job list shows the jobs")
 	case codes.AlreadyExists:
+		if rpc.Reason(err) == rpc.NameDeleted {
+			return cli.WithHint(client.Explain(err),
+				"choose another name; the key model keeps the name of its releases")
+		}
 		return cli.WithHint(client.Explain(err),
 			"choose another name, or train more rounds of the job that has ended: choir job continue "+name+" --rounds N")
 	}
@@ -124,6 +147,9 @@ type jobView struct {
 	Purpose    string  `json:"purpose,omitempty"`
 	ApprovedBy string  `json:"approved_by,omitempty"`
 	Epsilon    float64 `json:"epsilon,omitempty"` // most that a node has spent in this job
+
+	Plan  *planView `json:"plan,omitempty"`  // older coordinators tell none
+	Notes []string  `json:"notes,omitempty"` // how the training ended, and what to do about it
 
 	// variants of its last release, published or not
 	Variants []variantView `json:"variants,omitempty"`
@@ -155,7 +181,8 @@ func newJobView(s *choirv1.JobStatus) jobView {
 	v := jobView{Name: s.Name, State: s.State, Reason: s.Reason, Round: s.Round, Release: s.Release,
 		Rounds: []roundView{}, EarlyRound: s.EarlyRound, BestRound: s.BestRound,
 		ReleasedRound: s.ReleasedRound, releasesBest: s.ReleasesBest,
-		Purpose: s.Purpose, ApprovedBy: s.ApprovedBy, Epsilon: s.Epsilon}
+		Purpose: s.Purpose, ApprovedBy: s.ApprovedBy, Epsilon: s.Epsilon, Plan: newPlanView(s),
+		Notes: s.Notes}
 	for _, r := range s.Rounds {
 		v.Rounds = append(v.Rounds, roundView{
 			Round: r.Round, Attempt: r.Attempt, Kind: roundKind(r.Kind), State: r.State, Reason: r.Reason,
@@ -261,10 +288,10 @@ func (c *jobShow) Run(ctx context.Context, t *cli.Terminal) error {
 	if v.Epsilon > 0 {
 		fmt.Fprintln(t.Out, v.spentText())
 	}
-	if v.EarlyRound > 0 {
-		fmt.Fprintln(t.Out, v.earlyText())
+	if v.Plan != nil {
+		fmt.Fprintln(t.Out, "settings:", v.Plan)
 	}
-	for _, line := range v.slowText() {
+	for _, line := range append(v.endText(), v.slowText()...) {
 		fmt.Fprintln(t.Out, line)
 	}
 	for _, n := range v.LeftOut {

@@ -14,6 +14,7 @@ import (
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/quality"
 	"choir.example/coordinator/state"
+	"choir.example/internal/job/stopping"
 	"choir.example/internal/wire/jobwatch"
 	choirv1 "choir.example/proto/choir/v1"
 	"google.golang.org/grpc/codes"
@@ -62,8 +63,8 @@ func (c *jobWatch) Run(ctx context.Context, t *cli.Terminal) error {
 	if !c.JSON() {
 		fmt.Fprintf(t.Out, "%s: %s after round %d%s%s\n", v.Name, v.State, v.Round, inBrackets(v.Reason),
 			v.releaseText())
-		if v.EarlyRound > 0 {
-			fmt.Fprintf(t.Out, "%s: %s\n", v.Name, v.earlyText())
+		for _, line := range v.endText() {
+			fmt.Fprintf(t.Out, "%s: %s\n", v.Name, line)
 		}
 		if v.Epsilon > 0 {
 			fmt.Fprintf(t.Out, "%s: %s\n", v.Name, v.spentText())
@@ -75,7 +76,7 @@ func (c *jobWatch) Run(ctx context.Context, t *cli.Terminal) error {
 	switch {
 	case v.State != "finished":
 		return cli.WithHint(fmt.Errorf("job %s: %s%s", v.Name, v.State, inBrackets(v.Reason)),
-			"choir job show "+v.Name+" tells its rounds")
+			v.failureHint())
 	case len(v.Variants) > 0 && !anyPublished(v.Variants):
 		return cli.WithHint(fmt.Errorf("job %s: %s", v.Name, v.Reason), withheldHint(v.Name, v.Variants))
 	}
@@ -133,7 +134,7 @@ func (w *jobNews) print(v jobView) error {
 	w.state = stands
 	lines := []string{stands}
 	if v.State == state.JobResting {
-		lines = append(lines, v.qualityText()...)
+		lines = slices.Concat(lines, v.Notes, v.qualityText())
 	}
 	for _, line := range lines {
 		if _, err := fmt.Fprintf(w.out, "%s: %s\n", v.Name, line); err != nil {
@@ -197,10 +198,26 @@ func withheldHint(job string, variants []variantView) string {
 	return "the nodes' validation rows have only one class; import rows of the other class: " + again
 }
 
-// earlyText explains why the training ended early.
-func (v *jobView) earlyText() string {
-	return fmt.Sprintf("training ended early, with round %d: no round since %d was better (stop_early)",
-		v.EarlyRound, v.BestRound)
+// endText explains how the training ended. With min_gain the coordinator's notes say why.
+func (v *jobView) endText() []string {
+	if v.EarlyRound == 0 || v.Plan != nil && v.Plan.StopEarly.MinGain > 0 {
+		return v.Notes
+	}
+	return append([]string{fmt.Sprintf(
+		"training ended early, with round %d: no round since %d was better (stop_early)",
+		v.EarlyRound, v.BestRound)}, v.Notes...)
+}
+
+// failureHint says what to do about a job that did not finish. Nodes report divergence in words.
+func (v *jobView) failureHint() string {
+	if !strings.Contains(v.Reason, "diverged") {
+		return "choir job show " + v.Name + " tells its rounds"
+	}
+	hint := "submit the job under another name; " + stopping.DivergenceCure
+	if v.BestRound > 0 {
+		hint += fmt.Sprintf("; choir job model %s --round %d fetches its best model", v.Name, v.BestRound)
+	}
+	return hint
 }
 
 // worseThanMean warns of a model of a number whose R² is negative.

@@ -40,7 +40,7 @@ process, and gives the same models.
 
 With --out, DIR gets these files: experiment.yaml, all settings of the run; rounds.jsonl and
 rounds.csv, a line for each round; report.html; result.json; and model.safetensors, the last
-round's model, which choir model export takes. --resume continues a run that was stopped: from its
+or best model, which choir model export takes. --resume continues a run that was stopped: from its
 last snapshot, or, with fidelity system, with its coordinators and nodes, which stay in DIR until
 the run has finished.
 

@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/stopping"
+	"choir.example/model/task"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -20,6 +22,39 @@ type Best struct {
 	Model      Digest
 	Evaluation Evaluation // without histograms
 	Worse      uint32     // number of later rounds in a row whose model was not better
+
+	// in jobs with min_gain: Evaluation's examples of the rarer answer, and the last round before
+	// the job was continued or trained again
+	Rarest int64  `json:",omitempty"`
+	Since  uint64 `json:",omitempty"`
+}
+
+// point returns the evaluation of a round's model as the rule of early stopping reads it.
+func (e *Evaluation) point(judge task.Task, round uint64) stopping.Point {
+	return stopping.PointOf(round, e.Nodes, new(e.counts()), e.Figures(judge))
+}
+
+// curve returns the evaluations of the models that the job has made since it last began to train.
+func (j *Job) curve(judge task.Task) (points []stopping.Point) {
+	made := uint64(0)
+	for _, r := range j.Rounds {
+		if r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN || r.Phase != PhaseClosed ||
+			r.Number <= j.Best.Since {
+			continue
+		}
+		if made > 0 {
+			points = append(points, r.Evaluation[0].point(judge, made))
+		}
+		made = r.Number
+	}
+	return points
+}
+
+// restartCurve gives the job's next rounds their full patience.
+func (j *Job) restartCurve(spec *choirv1.JobSpec) {
+	if spec.MinGainPpm > 0 {
+		j.Best.Since = j.Trained
+	}
 }
 
 // comparesRounds reports whether a job compares the models of its rounds.
@@ -37,20 +72,25 @@ func (j *Job) compareRound(spec *choirv1.JobSpec, r *Round) {
 	if r.Evaluation[0].Examples == 0 { // too few nodes evaluated it
 		return
 	}
-	if e := r.Evaluation[0]; e.Better(jobspec.Task(spec), j.Best.Evaluation) {
-		e.forgetCounts()
-		j.Best = Best{Round: j.Trained, Model: r.Model, Evaluation: e}
+	e, judge := r.Evaluation[0], jobspec.Task(spec)
+	latest, best := e.point(judge, j.Trained), j.Best.Evaluation.point(judge, j.Best.Round)
+	if best.Rarest = j.Best.Rarest; !jobspec.Stop(spec).Better(judge, latest, best) {
+		j.Best.Worse++
 		return
 	}
-	j.Best.Worse++
+	e.forgetCounts()
+	j.Best = Best{Round: j.Trained, Model: r.Model, Evaluation: e, Since: j.Best.Since}
+	if spec.MinGainPpm > 0 {
+		j.Best.Rarest = latest.Rarest
+	}
 }
 
-// endEarly makes a closing training round the job's last one if too many rounds in a row made no
-// better model. It shortens the specification, so everything that follows treats the job as one
+// endEarly makes a closing training round the job's last one if its models no longer
+// improve. It shortens the specification, so everything that follows treats the job as one
 // with fewer rounds.
 func (t *transition) endEarly(j *Job, spec *choirv1.JobSpec, r *Round) (err error) {
-	if r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN || spec.Patience == 0 ||
-		j.Best.Worse < spec.Patience || r.Number >= spec.Rounds {
+	if r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN || spec.Patience == 0 || r.Number >= spec.Rounds ||
+		!j.stalled(spec) && !t.outOfRounds(spec) {
 		return nil
 	}
 	spec.Rounds, j.Early = r.Number, r.Number
@@ -59,6 +99,27 @@ func (t *transition) endEarly(j *Job, spec *choirv1.JobSpec, r *Round) (err erro
 	}
 	t.record(&audit.JobControlled{Job: j.Name, Action: actionEarly, Spec: sha256.Sum256(j.Spec)})
 	return nil
+}
+
+// stalled reports whether the job's models no longer improve.
+func (j *Job) stalled(spec *choirv1.JobSpec) bool {
+	judge := jobspec.Task(spec)
+	return jobspec.Stop(spec).Ends(judge, j.curve(judge), j.Best.Worse)
+}
+
+// outOfRounds reports whether budget_rounds leaves too few nodes for another round of a job with
+// min_gain. Its rounds are only a bound, so it ends and does not fail.
+func (s *State) outOfRounds(spec *choirv1.JobSpec) bool {
+	if spec.MinGainPpm == 0 || spec.BudgetRounds == 0 {
+		return false
+	}
+	able := uint32(0)
+	for _, n := range s.Nodes {
+		if left, _ := n.Budget(spec, choirv1.RoundKind_ROUND_KIND_TRAIN); left && n.May(spec) {
+			able++
+		}
+	}
+	return able < spec.MinimumCohort
 }
 
 // actionEarly is the action in the audit record of a job whose training ended early.
@@ -86,10 +147,12 @@ func (j *Job) Winner(spec *choirv1.JobSpec) (w Contender, served Evaluation, ok 
 		ids, evaluations, served = ids[:last], evaluations[:last], evaluations[last]
 	}
 	at := slices.Index(ids, j.Best.Model) // its variants follow those of the last round's model
+	judge := jobspec.Task(spec)
 	switch {
 	case !jobspec.ReleasesBest(spec) || at <= 0:
 		return Contender{j.Trained, ids, evaluations}, served, true
-	case evaluations[at].Better(jobspec.Task(spec), evaluations[0]):
+	case jobspec.Stop(spec).Better(judge, evaluations[at].point(judge, j.Best.Round),
+		evaluations[0].point(judge, j.Trained)):
 		return Contender{j.Best.Round, ids[at:], evaluations[at:]}, served, true
 	}
 	return Contender{j.Trained, ids[:at], evaluations[:at]}, served, true

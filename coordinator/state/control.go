@@ -114,6 +114,7 @@ func (t *transition) continueJob(j *Job, rounds uint64) error {
 		// avoids overflow; 1<<32 is out of range, too
 		spec.Rounds = t.lastRound(j, spec) + min(rounds, 1<<32)
 		j.Early, j.Best.Worse, j.Wakes = 0, 0, 0
+		j.restartCurve(spec)
 		if spec.EveryMs > 0 {
 			j.Served = t.stillToBeat(j, spec)
 		}

@@ -145,6 +145,7 @@ func checkRunnable(s *choirv1.JobSpec, inside bool) error {
 		{"where.number of labels", float64(len(s.Where)), 0, 64},
 		{"minimum_examples", float64(s.MinimumExamples), 0, fedavg.MaxExamples},
 		{"stop_early.patience", float64(s.Patience), 0, 1e6},
+		{"stop_early.min_gain", float64(s.MinGainPpm) / 1e6, 0, 1},
 		{"over_selection_percent", float64(s.OverSelectionPercent), 0, 400},
 		{"present_percent", float64(s.PresentPercent), 0, 100},
 		{"seen_ms", float64(s.SeenMs), 0, 7 * 24 * 3600e3},
@@ -208,6 +209,8 @@ func checkResults(s *choirv1.JobSpec) error {
 	case s.Release != "" && !jobspec.ReleasesBest(s):
 		return fieldError(s, "release", " is %.40q, want %s, or nothing for the last round's model",
 			s.Release, jobspec.ReleaseBest)
+	case s.MinGainPpm > 0 && s.Patience == 0:
+		return fieldError(s, "stop_early.min_gain", " needs stop_early.patience")
 	case s.EveryMs > 0 && !jobspec.Publishes(s):
 		return fieldError(s, "every",
 			" is how long after a release the job trains again, and publish is %s",

@@ -60,6 +60,7 @@ func (t *transition) trainAgain(j *Job, c *choirv1.ControlJob) error {
 		j.Model, j.Strategy = j.Served, Digest{}
 	}
 	j.Wakes, j.Reason, j.Early, j.Best = 0, "", 0, Best{}
+	j.restartCurve(spec)
 	t.record(&audit.JobControlled{Job: j.Name, Action: actionAgain, Rounds: spec.EveryRounds,
 		Spec: sha256.Sum256(j.Spec)})
 	return t.follow(j, spec, c.Baseline)

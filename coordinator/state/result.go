@@ -1,8 +1,12 @@
 package state
 
 import (
+	"fmt"
 	"slices"
 	"strings"
+
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/stopping"
 )
 
 // Withheld says why no variant of the release was published, empty if one was. All variants are
@@ -14,6 +18,35 @@ func (r Release) Withheld() string {
 		}
 	}
 	return r.Variants[0].Reason
+}
+
+// Notes say how the training of a job has ended, and what to do if it ended too soon or went wrong.
+func (j *Job) Notes() (notes []string) {
+	spec := j.MustSpec()
+	stops := spec.MinGainPpm > 0
+	if j.State != JobFinished && (j.Wakes == 0 || !stops) {
+		return nil
+	}
+	judge := jobspec.Task(spec)
+	trend, evidence := stopping.TrendOf(judge, j.curve(judge))
+	longer := fmt.Sprintf("train on with choir job continue %s --rounds %d", j.Name,
+		max(j.Trained-j.Best.Since, 10))
+	early := stops && j.Early > 0 && trend != stopping.Unmeasured
+	switch {
+	case early && j.stalled(spec):
+		notes = append(notes, fmt.Sprintf(
+			"training stopped with round %d, because its last %d rounds brought no gain",
+			j.Early, spec.Patience))
+	case early:
+		notes = append(notes, fmt.Sprintf(
+			"training stopped with round %d, because too few nodes have budget_rounds left", j.Early))
+		longer = "submit a job with more budget_rounds and start: " + spec.Model
+	}
+	if trend == stopping.Improving && (j.Wakes > 0 || j.Early > 0 && j.stalled(spec)) ||
+		trend == stopping.Unmeasured && !stops || trend == stopping.Settled {
+		return notes
+	}
+	return append(notes, trend.Note(evidence, longer))
 }
 
 // Made returns the job's last release, published or not.

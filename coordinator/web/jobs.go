@@ -84,6 +84,7 @@ type jobBody struct {
 	Forgotten uint32 // incidents of old rounds, of which the state keeps only the number
 	Waits     string // what the job waits for
 	LeftOut   []leftOut
+	Notes     []string // how its training ended
 }
 
 // leftOut is a present node that the job does not invite.
@@ -127,7 +128,7 @@ func jobOf(s *state.State, j *state.Job, p pager) (jobBody, error) {
 	}
 	judge := jobspec.Task(spec)
 	b := jobBody{jobRow: row, Charts: curves(judge, j.Rounds), Facts: factsOf(spec), Pager: p,
-		Columns: figures(judge, state.Evaluation{})}
+		Columns: figures(judge, state.Evaluation{}), Notes: j.Notes()}
 	newest := slices.Clone(j.Rounds)
 	slices.Reverse(newest)
 	for _, r := range cut(p, newest) {

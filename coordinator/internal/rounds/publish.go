@@ -8,6 +8,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/stopping"
 	"choir.example/internal/leaf/seeds"
 	"choir.example/model"
 	"choir.example/model/data"
@@ -132,7 +133,7 @@ func (rs *Rounds) evaluatePublic(
 	n := len(jobspec.Variants(spec))
 	last, best := vs[:n], vs[n:len(vs)/n*n] // without the served model at the end
 	cmd.Validation, cmd.Round, cmd.Variants = spec.Validation, j.Trained, last
-	if len(best) > 0 && better(jobspec.Task(spec), best[0], last[0]) {
+	if len(best) > 0 && better(spec, best[0], last[0]) {
 		cmd.Round, cmd.Variants = j.Best.Round, best
 	}
 	return nil
@@ -171,14 +172,14 @@ func (rs *Rounds) measurer(
 }
 
 // better reports whether variant a did better than b on a public set.
-func better(judge task.Task, a, b *choirv1.Variant) bool {
-	values := func(v *choirv1.Variant) []int64 {
-		e := v.Evaluation
-		return task.Values(judge,
-			&model.Evaluation{Examples: e.Examples, Correct: e.Correct, Loss: e.Loss,
-				Positives: e.Positives, Negatives: e.Negatives, Sums: e.Sums})
+func better(spec *choirv1.JobSpec, a, b *choirv1.Variant) bool {
+	judge := jobspec.Task(spec)
+	point := func(e *choirv1.EvaluationSum) stopping.Point {
+		sum := &model.Evaluation{Examples: e.Examples, Correct: e.Correct, Loss: e.Loss,
+			Positives: e.Positives, Negatives: e.Negatives, Sums: e.Sums}
+		return stopping.PointOf(0, 0, sum, task.Values(judge, sum))
 	}
-	return task.Better(judge, values(a), values(b))
+	return jobspec.Stop(spec).Better(judge, point(a.Evaluation), point(b.Evaluation))
 }
 
 // LoadModel fetches and decodes a model, with or without a schema.

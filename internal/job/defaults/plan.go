@@ -32,6 +32,8 @@ type Plan struct {
 	Stop    stopping.Rule
 	Release string
 	Recurs  bool // the job trains again and again
+	// settings of the release that the job starts from; nil if it starts with a new model
+	Start *fedavg.Settings
 }
 
 // Apply reports whether the settings name none of architecture, local and strategy.
@@ -45,13 +47,43 @@ func (p Plan) Complete(schema *data.Schema) Plan {
 	if schema == nil || !Apply(&p.Settings) {
 		return p.CompleteAsBefore(schema)
 	}
-	j := For(schema, p.Settings)
-	p.Settings = j.Settings
+	if p.Start == nil {
+		j := For(schema, p.Settings)
+		p.Settings = j.Settings
+		return p.withLength(j.Rounds, j.Patience)
+	}
+	p.inherit()
+	named := p.Settings
+	named.Architecture = model.Architecture{}
+	j := For(schema, named)
+	if family.Part(p.Family(p.Architecture)).Has(parts.Gradients | parts.Native) {
+		p.Local, p.Strategy, p.Compression = j.Local, j.Strategy, j.Compression
+	}
 	return p.withLength(j.Rounds, j.Patience)
+}
+
+// inherit takes from the release that the job starts from all that shapes the model, unless the
+// plan names it.
+func (p *Plan) inherit() {
+	if p.Start == nil {
+		return
+	}
+	p.Inputs = cmp.Or(p.Inputs, p.Start.Inputs)
+	if !reflect.DeepEqual(p.Architecture, model.Architecture{}) {
+		return
+	}
+	p.Architecture, p.Running = p.Start.Architecture, p.Start.Running
+	own, theirs := reflect.ValueOf(&p.Head).Elem(), reflect.ValueOf(p.Start.Head)
+	for i := range own.NumField() {
+		if own.Field(i).IsZero() {
+			own.Field(i).Set(theirs.Field(i))
+		}
+	}
 }
 
 // CompleteAsBefore is Complete with the defaults of protocol 2, which older nodes can train.
 func (p Plan) CompleteAsBefore(schema *data.Schema) Plan {
+	p.inherit()
 	if schema != nil && reflect.DeepEqual(p.Architecture, model.Architecture{}) {
 		p.Architecture = model.UsualFor(schema)
 	}

@@ -15,6 +15,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/protect"
+	"choir.example/internal/job/stopping"
 	"choir.example/internal/leaf/protocol"
 	"choir.example/internal/leaf/setting"
 	"choir.example/internal/seam/family"
@@ -148,6 +149,11 @@ func Publishes(spec *choirv1.JobSpec) bool { return spec.Publish != PublishNone 
 // ReleasesBest reports whether the job releases the model of its best training round instead of the
 // last one's.
 func ReleasesBest(spec *choirv1.JobSpec) bool { return spec.Release == ReleaseBest }
+
+// Stop returns the rule by which the job compares its rounds and ends early.
+func Stop(spec *choirv1.JobSpec) stopping.Rule {
+	return stopping.Rule{Patience: spec.Patience, MinGain: spec.MinGainPpm}
+}
 
 // ReleaseBest is the value of JobSpec.release for a job that releases its best round's model.
 const ReleaseBest = "best"

@@ -18,14 +18,16 @@ const (
 	Unmeasured              // no round was evaluated
 )
 
+// DivergenceCure names the keys that keep a training stable.
+const DivergenceCure = "lower local.learning_rate or strategy.server_rate, or set local.clip: 1"
+
 // Note words a trend with its cure, or returns "" for Settled. longer says how to train on.
 func (t Trend) Note(evidence, longer string) string {
 	switch t {
 	case Improving:
 		return "training ended while the model was still improving: " + evidence + "; " + longer
 	case Diverging:
-		return "training diverged or overfitted: " + evidence +
-			"; lower local.learning_rate or strategy.server_rate, or set local.clip: 1"
+		return "training diverged or overfitted: " + evidence + "; " + DivergenceCure
 	case Unmeasured:
 		return "no round was evaluated, so none could be chosen as the best; " +
 			"give more nodes validation rows"

@@ -12,6 +12,7 @@ import (
 
 // Reasons; docs/wire.md lists all of them.
 const (
+	NameDeleted = "NAME_DELETED" // a new job has the name of a deleted one
 	// a finished job does not continue if the request names no number of rounds
 	NoRounds      = "NO_ROUNDS"
 	CanaryWorse   = "CANARY_WORSE"   // a canary does worse than the release before

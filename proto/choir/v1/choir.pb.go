@@ -2138,7 +2138,10 @@ type JobSpec struct {
 	LongestMs uint64 `protobuf:"varint,65,opt,name=longest_ms,json=longestMs,proto3" json:"longest_ms,omitempty"`
 	// filled in when the job is submitted, if it is too large for the log: blob id of the schema. The
 	// field schema then has only the label's name and kind.
-	SchemaBlob    []byte `protobuf:"bytes,66,opt,name=schema_blob,json=schemaBlob,proto3" json:"schema_blob,omitempty"`
+	SchemaBlob []byte `protobuf:"bytes,66,opt,name=schema_blob,json=schemaBlob,proto3" json:"schema_blob,omitempty"`
+	// with patience: the smallest gain that counts, in millionths of a figure. Rounds are then compared
+	// with an allowance for noise. 0: they are compared exactly.
+	MinGainPpm    uint32 `protobuf:"varint,67,opt,name=min_gain_ppm,json=minGainPpm,proto3" json:"min_gain_ppm,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2556,6 +2559,13 @@ func (x *JobSpec) GetSchemaBlob() []byte {
 		return x.SchemaBlob
 	}
 	return nil
+}
+
+func (x *JobSpec) GetMinGainPpm() uint32 {
+	if x != nil {
+		return x.MinGainPpm
+	}
+	return 0
 }
 
 // Examples describes training data that are tensors instead of rows of a schema.
@@ -3376,8 +3386,9 @@ func (*PutBlobReply) Descriptor() ([]byte, []int) {
 type ReleaseRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Model         string                 `protobuf:"bytes,1,opt,name=model,proto3" json:"model,omitempty"`
-	Version       uint64                 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"` // 0: the newest
-	Fleet         bool                   `protobuf:"varint,3,opt,name=fleet,proto3" json:"fleet,omitempty"`     // Operators.GetRelease: also return Release.fleet
+	Version       uint64                 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`     // 0: the newest
+	Fleet         bool                   `protobuf:"varint,3,opt,name=fleet,proto3" json:"fleet,omitempty"`         // Operators.GetRelease: also return Release.fleet
+	Algorithm     bool                   `protobuf:"varint,4,opt,name=algorithm,proto3" json:"algorithm,omitempty"` // Operators.GetRelease: also return Release.algorithm
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3433,6 +3444,13 @@ func (x *ReleaseRequest) GetFleet() bool {
 	return false
 }
 
+func (x *ReleaseRequest) GetAlgorithm() bool {
+	if x != nil {
+		return x.Algorithm
+	}
+	return false
+}
+
 type Release struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	Model      string                 `protobuf:"bytes,1,opt,name=model,proto3" json:"model,omitempty"`
@@ -3449,8 +3467,11 @@ type Release struct {
 	By      string  `protobuf:"bytes,21,opt,name=by,proto3" json:"by,omitempty"`           // operator who ordered it; empty: the job made it
 	Canary  *Canary `protobuf:"bytes,22,opt,name=canary,proto3" json:"canary,omitempty"`   // which nodes get it; absent if all do
 	// share of the weights that pruned-int8 drops; 0 without that variant, or if the job is deleted
-	PrunePercent  uint32         `protobuf:"varint,23,opt,name=prune_percent,json=prunePercent,proto3" json:"prune_percent,omitempty"`
-	Fleet         []*UptakeGroup `protobuf:"bytes,24,rep,name=fleet,proto3" json:"fleet,omitempty"` // which releases of this model the nodes have, newest first
+	PrunePercent uint32         `protobuf:"varint,23,opt,name=prune_percent,json=prunePercent,proto3" json:"prune_percent,omitempty"`
+	Fleet        []*UptakeGroup `protobuf:"bytes,24,rep,name=fleet,proto3" json:"fleet,omitempty"` // which releases of this model the nodes have, newest first
+	// settings as in JobSpec.algorithm that give the model's architecture and inputs; empty if its files
+	// are deleted
+	Algorithm     []byte `protobuf:"bytes,25,opt,name=algorithm,proto3" json:"algorithm,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3572,6 +3593,13 @@ func (x *Release) GetPrunePercent() uint32 {
 func (x *Release) GetFleet() []*UptakeGroup {
 	if x != nil {
 		return x.Fleet
+	}
+	return nil
+}
+
+func (x *Release) GetAlgorithm() []byte {
+	if x != nil {
+		return x.Algorithm
 	}
 	return nil
 }
@@ -6844,8 +6872,14 @@ type JobStatus struct {
 	ApprovedBy    string  `protobuf:"bytes,18,opt,name=approved_by,json=approvedBy,proto3" json:"approved_by,omitempty"` // officer whose approval holds
 	Epsilon       float64 `protobuf:"fixed64,19,opt,name=epsilon,proto3" json:"epsilon,omitempty"`                       // most that a node has spent in this job, at the job's delta
 	// nodes for which the open round has waited for some seconds, least advanced first, at most 16
-	Slow          []*SlowNode `protobuf:"bytes,20,rep,name=slow,proto3" json:"slow,omitempty"`
-	SlowNodes     uint32      `protobuf:"varint,21,opt,name=slow_nodes,json=slowNodes,proto3" json:"slow_nodes,omitempty"` // number of all such nodes
+	Slow      []*SlowNode `protobuf:"bytes,20,rep,name=slow,proto3" json:"slow,omitempty"`
+	SlowNodes uint32      `protobuf:"varint,21,opt,name=slow_nodes,json=slowNodes,proto3" json:"slow_nodes,omitempty"` // number of all such nodes
+	// the following fields are not set in a list of several jobs
+	Algorithm     []byte   `protobuf:"bytes,22,opt,name=algorithm,proto3" json:"algorithm,omitempty"`                        // as in JobSpec
+	LastRound     uint64   `protobuf:"varint,23,opt,name=last_round,json=lastRound,proto3" json:"last_round,omitempty"`      // last training round that is planned
+	Patience      uint32   `protobuf:"varint,24,opt,name=patience,proto3" json:"patience,omitempty"`                         // as in JobSpec
+	MinGainPpm    uint32   `protobuf:"varint,25,opt,name=min_gain_ppm,json=minGainPpm,proto3" json:"min_gain_ppm,omitempty"` // as in JobSpec
+	Notes         []string `protobuf:"bytes,26,rep,name=notes,proto3" json:"notes,omitempty"`                                // how the training ended, and what to do about it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7011,6 +7045,41 @@ func (x *JobStatus) GetSlowNodes() uint32 {
 		return x.SlowNodes
 	}
 	return 0
+}
+
+func (x *JobStatus) GetAlgorithm() []byte {
+	if x != nil {
+		return x.Algorithm
+	}
+	return nil
+}
+
+func (x *JobStatus) GetLastRound() uint64 {
+	if x != nil {
+		return x.LastRound
+	}
+	return 0
+}
+
+func (x *JobStatus) GetPatience() uint32 {
+	if x != nil {
+		return x.Patience
+	}
+	return 0
+}
+
+func (x *JobStatus) GetMinGainPpm() uint32 {
+	if x != nil {
+		return x.MinGainPpm
+	}
+	return 0
+}
+
+func (x *JobStatus) GetNotes() []string {
+	if x != nil {
+		return x.Notes
+	}
+	return nil
 }
 
 type SlowNode struct {
@@ -7233,7 +7302,8 @@ func (x *RoundStatus) GetCutPpm() uint32 {
 
 type StatusRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Unconfirmed   bool                   `protobuf:"varint,1,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"` // answer even if no leader confirms that the answer is up to date
+	Unconfirmed   bool                   `protobuf:"varint,1,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`                 // answer even if no leader confirms that the answer is up to date
+	OlderNodes    bool                   `protobuf:"varint,2,opt,name=older_nodes,json=olderNodes,proto3" json:"older_nodes,omitempty"` // also return StatusReply.older_nodes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7275,6 +7345,13 @@ func (x *StatusRequest) GetUnconfirmed() bool {
 	return false
 }
 
+func (x *StatusRequest) GetOlderNodes() bool {
+	if x != nil {
+		return x.OlderNodes
+	}
+	return false
+}
+
 type StatusReply struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Cluster  string                 `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"`
@@ -7290,7 +7367,10 @@ type StatusReply struct {
 	Root        []byte   `protobuf:"bytes,10,opt,name=root,proto3" json:"root,omitempty"`          // certificate of the present root
 	Protocol    uint32   `protobuf:"varint,11,opt,name=protocol,proto3" json:"protocol,omitempty"` // version that all coordinators have agreed on
 	// entries in this coordinator's log that count only once a majority of the coordinators runs
-	Unread        uint64 `protobuf:"varint,12,opt,name=unread,proto3" json:"unread,omitempty"`
+	Unread uint64 `protobuf:"varint,12,opt,name=unread,proto3" json:"unread,omitempty"`
+	// nodes, present or not, that are not known to speak the newest protocol: at most 3, and their number
+	OlderNodes    []string `protobuf:"bytes,13,rep,name=older_nodes,json=olderNodes,proto3" json:"older_nodes,omitempty"`
+	OlderCount    uint32   `protobuf:"varint,14,opt,name=older_count,json=olderCount,proto3" json:"older_count,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7405,6 +7485,20 @@ func (x *StatusReply) GetProtocol() uint32 {
 func (x *StatusReply) GetUnread() uint64 {
 	if x != nil {
 		return x.Unread
+	}
+	return 0
+}
+
+func (x *StatusReply) GetOlderNodes() []string {
+	if x != nil {
+		return x.OlderNodes
+	}
+	return nil
+}
+
+func (x *StatusReply) GetOlderCount() uint32 {
+	if x != nil {
+		return x.OlderCount
 	}
 	return 0
 }
@@ -11995,7 +12089,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"statistics\x18\f \x01(\fR\n" +
 	"statistics\x12%\n" +
 	"\x0estrategy_state\x18\r \x01(\fR\rstrategyState\x12\x1a\n" +
-	"\bprotocol\x18\x0e \x01(\rR\bprotocol\"\xed\r\n" +
+	"\bprotocol\x18\x0e \x01(\rR\bprotocol\"\x8f\x0e\n" +
 	"\aJobSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05model\x18\x02 \x01(\tR\x05model\x12\x16\n" +
@@ -12061,7 +12155,9 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
 	"longest_ms\x18A \x01(\x04R\tlongestMs\x12\x1f\n" +
 	"\vschema_blob\x18B \x01(\fR\n" +
-	"schemaBlob\"L\n" +
+	"schemaBlob\x12 \n" +
+	"\fmin_gain_ppm\x18C \x01(\rR\n" +
+	"minGainPpm\"L\n" +
 	"\bExamples\x12\x14\n" +
 	"\x05input\x18\x01 \x03(\rR\x05input\x12\x18\n" +
 	"\aoutputs\x18\x02 \x01(\rR\aoutputs\x12\x10\n" +
@@ -12114,11 +12210,12 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x05total\x18\x02 \x01(\x04R\x05total\x12\x0e\n" +
 	"\x02id\x18\x03 \x01(\fR\x02id\x12\x16\n" +
 	"\x06offset\x18\x04 \x01(\x04R\x06offset\"\x0e\n" +
-	"\fPutBlobReply\"V\n" +
+	"\fPutBlobReply\"t\n" +
 	"\x0eReleaseRequest\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x14\n" +
-	"\x05fleet\x18\x03 \x01(\bR\x05fleet\"\x95\x03\n" +
+	"\x05fleet\x18\x03 \x01(\bR\x05fleet\x12\x1c\n" +
+	"\talgorithm\x18\x04 \x01(\bR\talgorithm\"\xb3\x03\n" +
 	"\aRelease\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x10\n" +
@@ -12134,7 +12231,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x02by\x18\x15 \x01(\tR\x02by\x12(\n" +
 	"\x06canary\x18\x16 \x01(\v2\x10.choir.v1.CanaryR\x06canary\x12#\n" +
 	"\rprune_percent\x18\x17 \x01(\rR\fprunePercent\x12+\n" +
-	"\x05fleet\x18\x18 \x03(\v2\x15.choir.v1.UptakeGroupR\x05fleet\"\xac\x01\n" +
+	"\x05fleet\x18\x18 \x03(\v2\x15.choir.v1.UptakeGroupR\x05fleet\x12\x1c\n" +
+	"\talgorithm\x18\x19 \x01(\fR\talgorithm\"\xac\x01\n" +
 	"\x06Canary\x12\x18\n" +
 	"\apercent\x18\x01 \x01(\rR\apercent\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\x04R\x05after\x12&\n" +
@@ -12376,7 +12474,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\rR\x04last\x12\x16\n" +
 	"\x06before\x18\x03 \x01(\x04R\x06before\x12\x18\n" +
-	"\achanges\x18\x04 \x01(\bR\achanges\"\xe5\x04\n" +
+	"\achanges\x18\x04 \x01(\bR\achanges\"\xf6\x05\n" +
 	"\tJobStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x16\n" +
@@ -12401,7 +12499,14 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\aepsilon\x18\x13 \x01(\x01R\aepsilon\x12&\n" +
 	"\x04slow\x18\x14 \x03(\v2\x12.choir.v1.SlowNodeR\x04slow\x12\x1d\n" +
 	"\n" +
-	"slow_nodes\x18\x15 \x01(\rR\tslowNodes\"\x81\x01\n" +
+	"slow_nodes\x18\x15 \x01(\rR\tslowNodes\x12\x1c\n" +
+	"\talgorithm\x18\x16 \x01(\fR\talgorithm\x12\x1d\n" +
+	"\n" +
+	"last_round\x18\x17 \x01(\x04R\tlastRound\x12\x1a\n" +
+	"\bpatience\x18\x18 \x01(\rR\bpatience\x12 \n" +
+	"\fmin_gain_ppm\x18\x19 \x01(\rR\n" +
+	"minGainPpm\x12\x14\n" +
+	"\x05notes\x18\x1a \x03(\tR\x05notes\"\x81\x01\n" +
 	"\bSlowNode\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12.\n" +
 	"\bprogress\x18\x02 \x01(\v2\x12.choir.v1.ProgressR\bprogress\x12\x1d\n" +
@@ -12425,9 +12530,11 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x05model\x18\v \x01(\fR\x05model\x12\x10\n" +
 	"\x03sum\x18\f \x01(\fR\x03sum\x12\x18\n" +
 	"\adeleted\x18\x0e \x01(\bR\adeleted\x12\x17\n" +
-	"\acut_ppm\x18\r \x01(\rR\x06cutPpm\"1\n" +
+	"\acut_ppm\x18\r \x01(\rR\x06cutPpm\"R\n" +
 	"\rStatusRequest\x12 \n" +
-	"\vunconfirmed\x18\x01 \x01(\bR\vunconfirmed\"\xd8\x02\n" +
+	"\vunconfirmed\x18\x01 \x01(\bR\vunconfirmed\x12\x1f\n" +
+	"\volder_nodes\x18\x02 \x01(\bR\n" +
+	"olderNodes\"\x9a\x03\n" +
 	"\vStatusReply\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\tR\x06leader\x12\x12\n" +
@@ -12441,7 +12548,11 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04root\x18\n" +
 	" \x01(\fR\x04root\x12\x1a\n" +
 	"\bprotocol\x18\v \x01(\rR\bprotocol\x12\x16\n" +
-	"\x06unread\x18\f \x01(\x04R\x06unread\"\x8f\x02\n" +
+	"\x06unread\x18\f \x01(\x04R\x06unread\x12\x1f\n" +
+	"\volder_nodes\x18\r \x03(\tR\n" +
+	"olderNodes\x12\x1f\n" +
+	"\volder_count\x18\x0e \x01(\rR\n" +
+	"olderCount\"\x8f\x02\n" +
 	"\rReplicaStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x14\n" +

@@ -1,6 +1,7 @@
 package jobfile
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -61,7 +62,12 @@ func experimentToJob(x *simulate.Experiment) (File, error) {
 	j.Name, j.Schema = x.Name, x.Data.Schema
 	j.Settings = fedavg.Settings{Architecture: x.Architecture, Local: x.Local, Strategy: x.Strategy,
 		Robust: x.Robust, Compression: x.Compression, Privacy: x.Privacy, Head: x.Head, Inputs: x.Inputs}
-	j.Rounds = uint64(max(experimentfile.Rounds(x), 0)) // 0 is an error later, as in a job's file
+	if err := cmp.Or(setting.Within("rounds", float64(x.Rounds), 0, 1e6),
+		setting.Within("stop_early.patience", float64(x.StopEarly.Patience), 0, 1e6)); err != nil {
+		return j, err
+	}
+	j.Rounds, j.Release = uint64(x.Rounds), x.Release
+	j.StopEarly = stopEarly{uint32(x.StopEarly.Patience), x.StopEarly.MinGain}
 	if len(x.Seeds) > 0 {
 		j.Seed = x.Seeds[0]
 	}

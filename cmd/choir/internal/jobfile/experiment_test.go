@@ -76,7 +76,7 @@ func TestExperimentFileThatIsNoJob(t *testing.T) {
 		"data: {}\ncohort: {nodes: -1}\n":            "x.yaml:2: cohort: nodes is -1, out of range",
 		"data: {}\nfleet: {over_selection: 1e9}\n":   "x.yaml:2: fleet: over_selection is 1e+11, out of range",
 		"data: {}\nfleet: {over_selection: 0.004}\n": "x.yaml:2: fleet: over_selection is 0.004, but a job needs a whole percentage: want 0 or 0.01",
-		"data: {}\nrounds: -1\n":                     "x.yaml:2: rounds is 0, want 1 to 1000000",
+		"data: {}\nrounds: -1\n":                     "x.yaml:2: rounds is -1, want 0 to 1000000",
 		"data: {}\nfleets: {}\n":                     `x.yaml:2: unknown key "fleets"`,
 		"data: {}\ngoal: 3\n":                        `x.yaml:1: unknown key "data"`,
 		"data: {}\nlocal: {learning_rate: -1}\n":     "x.yaml:2: local: learning_rate is -1, want",

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"reflect"
 	"strconv"
 	"strings"
 	"time"
@@ -16,13 +15,12 @@ import (
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/job/defaults"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/protect"
-	"choir.example/internal/leaf/protocol"
 	"choir.example/internal/leaf/setting"
 	"choir.example/internal/seam/family"
 	"choir.example/internal/seam/parts"
-	"choir.example/model"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -41,7 +39,9 @@ type File struct {
 	// schema file; see docs/data.md#schema. Nodes need this schema, or one that has grown from it.
 	// Only an external model may have none
 	Schema string `yaml:"schema"`
-	Rounds uint64 `yaml:"rounds"` // number of training rounds
+	// number of training rounds. Default: 20, but a job with default settings, or with trees, trains
+	// until it stops improving; see docs/operations.md#how-long-a-job-trains
+	Rounds uint64 `yaml:"rounds"`
 
 	fedavg.Settings
 
@@ -70,13 +70,15 @@ type File struct {
 	// docs/operations.md#recurring-jobs
 	Every   time.Duration `yaml:"every"`
 	Publish string        `yaml:"publish"` // none ends the job after its last round, without a release
-	Release string        `yaml:"release"` // which round's model is released: last or best
+	// which round's model is released: last or best. Default: best if the job trains until it stops
+	// improving and has no robust rule, otherwise last
+	Release string `yaml:"release"`
 	// share of the nodes that get a release first, such as 10%; 0% gives it to all at once
 	Canary cli.Percent `yaml:"canary"`
 	// why the job runs, for the officer who approves it and for the audit report
 	Purpose string `yaml:"purpose"`
-	// release to continue from, with the same schema and architecture: purchase for the newest, or
-	// purchase@3. With 0 rounds it is released as it is
+	// release to continue from: purchase for the newest, or purchase@3. The job inherits its
+	// architecture and inputs. With 0 rounds it is released as it is
 	Start string `yaml:"start"`
 	// what predictions do with an unknown category or a number out of range: answer takes it as
 	// missing or as the nearest bound; refuse makes it an error
@@ -93,7 +95,9 @@ type File struct {
 	// how the files validation and public are written, where choir cannot detect it
 	Read data.Options `yaml:"read"`
 	variants
-	Protocol uint32 `yaml:"protocol"` // oldest protocol that a node must speak; 0 means any
+	// oldest protocol that a node must speak; 0 means any. 3 gives the newest defaults in spite of
+	// older nodes, and 1 or 2 the earlier ones
+	Protocol uint32 `yaml:"protocol"`
 	// without a goal: percentage of the active nodes that must be present for a round to open
 	PresentPercent uint32        `yaml:"present_percent"`
 	Seen           time.Duration `yaml:"seen"` // nodes seen within this time count as active
@@ -103,12 +107,12 @@ type File struct {
 
 // stopEarly ends the training when it no longer improves.
 type stopEarly struct {
-	// training ends after this many rounds in a row without a better model; 0 means never
+	// training ends after this many rounds without improvement; 0 means never
 	Patience uint32 `yaml:"patience"`
+	// smallest improvement that counts, as a share of the metric, such as 0.001. With it, rounds are
+	// compared with an allowance for noise; with 0, patience counts rounds since the best one
+	MinGain float64 `yaml:"min_gain"`
 }
-
-// defaultRelease is the default of release: publish the model of the last training round.
-const defaultRelease = "last"
 
 // defaultUnseen is the default of unseen: predict for rows with values that the schema does not
 // know.
@@ -117,12 +121,12 @@ const defaultUnseen = "answer"
 // usualDuration is how long a job without a duration waits for nodes that show no progress.
 const usualDuration = 30 * time.Second
 
-// Defaults is the job of an empty file. It trains with federated averaging.
+// Defaults is the job of an empty file, without the defaults that follow from the schema.
 func Defaults() File {
 	return File{
-		Rounds: 20, WeightCap: 1 << 20, MinimumCohort: 2,
+		WeightCap: 1 << 20, MinimumCohort: 2,
 		Wait: 20 * time.Second, MaxAttempts: 5,
-		Release: defaultRelease, Unseen: defaultUnseen,
+		Unseen:         defaultUnseen,
 		variants:       usualVariants(),
 		PresentPercent: 50, Seen: 24 * time.Hour, KeepModels: state.KeepRounds,
 	}
@@ -158,15 +162,29 @@ type Submission struct {
 	*choirv1.SubmitJobRequest
 	Model      []byte // file that an external model starts from; nil if there is none
 	SchemaFile string
+	Resolved   bool // defaults filled in the architecture or the rounds
+
+	source
+}
+
+// source is a job's file as it was written.
+type source struct {
+	file   File
+	path   string
+	lines  map[string]int // of the keys that it names
+	schema *data.Schema   // nil if the job has none
+	start  *fedavg.Settings
 }
 
 // Read reads a job's file or an experiment's, and the files that it names. Their paths are relative
-// to it, except for given, which replaces them. It prints notes to talk.
+// to it, except for given, which replaces them. It prints notes to talk. The job has the defaults
+// of an up-to-date federation, until Fit knows better.
 func Read(path string, given Overrides, talk io.Writer) (*Submission, error) {
 	j := Defaults()
-	err := yamlfile.Read(path, &j)
+	lines, err := yamlfile.ReadLines(path, &j)
 	key := experimentKey(err)
 	if key != "" {
+		lines = nil
 		j, err = readExperimentJob(path, key, err, talk)
 	}
 	if err != nil {
@@ -185,7 +203,7 @@ func Read(path string, given Overrides, talk io.Writer) (*Submission, error) {
 	if j.Model == "" {
 		j.Model = j.Name
 	}
-	s, err := j.submission(path, talk)
+	s, err := j.submission(path, lines, talk)
 	if key != "" {
 		err = withExperimentKeys(err)
 	}
@@ -193,50 +211,29 @@ func Read(path string, given Overrides, talk io.Writer) (*Submission, error) {
 }
 
 // submission reads the files that a job names, and checks the whole.
-func (j *File) submission(path string, talk io.Writer) (_ *Submission, err error) {
-	var schema *data.Schema
+func (j *File) submission(
+	path string, lines map[string]int, talk io.Writer,
+) (_ *Submission, err error) {
+	s := &Submission{SubmitJobRequest: &choirv1.SubmitJobRequest{FitDuration: j.Duration == nil},
+		SchemaFile: yamlfile.Beside(path, j.Schema), source: source{path: path, lines: lines}}
 	if j.Schema != "" {
-		if schema, err = rowsfile.ReadSchema(yamlfile.Beside(path, j.Schema)); err != nil {
+		if s.schema, err = rowsfile.ReadSchema(s.SchemaFile); err != nil {
 			return nil, fmt.Errorf("%s: schema: %w", yamlfile.Position(path, "schema"), err)
 		}
 	}
-	start, err := j.readExternal(path, schema)
-	if err != nil {
+	if s.Model, err = j.readExternal(path, s.schema); err != nil {
 		return nil, yamlfile.Locate(path, err)
 	}
-	if reflect.DeepEqual(j.Architecture, model.Architecture{}) {
-		j.Architecture = model.UsualFor(schema)
+	s.file = *j
+	if s.Spec, err = s.resolve(defaults.Plan.Complete); err != nil {
+		return nil, err
 	}
-	if f := j.family(); f.Rounds > 0 && j.Rounds > f.Rounds {
-		if j.Rounds != Defaults().Rounds {
-			fmt.Fprintf(talk, "%s: with %s the job has %d round and not %d\n", path, f.Name, f.Rounds,
-				j.Rounds)
-		}
-		j.Rounds = f.Rounds
+	if j.Rounds > s.Spec.Rounds {
+		fmt.Fprintf(talk, "%s: with %s the job has %d round and not %d\n", path,
+			jobspec.Declare(s.Spec).Family.Name, s.Spec.Rounds, j.Rounds)
 	}
-	spec, err := j.spec()
-	if err != nil {
-		return nil, yamlfile.Locate(path, err)
-	}
-	if schema == nil {
-		spec.Examples = ownData()
-	} else {
-		spec.Schema = schema.Encode()
-	}
-	if err := j.variants.into(spec, schema); err != nil {
-		return nil, yamlfile.Locate(path, err)
-	}
-	if n := state.SpecNeeds(spec); n > protocol.V1 { // older nodes cannot read it
-		spec.Protocol = max(spec.Protocol, n)
-	}
-	if err := state.CheckSpec(spec); err != nil {
-		if about := (*setting.Error)(nil); errors.As(err, &about) {
-			err = about // leave out the job's name
-		}
-		return nil, yamlfile.Locate(path, err)
-	}
-	req := &choirv1.SubmitJobRequest{Spec: spec, FitDuration: j.Duration == nil}
-	return &Submission{req, start, yamlfile.Beside(path, j.Schema)}, j.readSets(path, schema, req)
+	s.Resolved = defaults.Apply(&j.Settings) || j.Rounds == 0 && s.Spec.MinGainPpm > 0
+	return s, j.readSets(path, s.schema, s.SubmitJobRequest)
 }
 
 func (j *File) family() parts.Part { return family.Part(j.Family(j.Architecture)) }
@@ -285,8 +282,11 @@ func (j *File) spec() (*choirv1.JobSpec, error) {
 		Protocol: j.Protocol, PresentPercent: omitDefault(j.PresentPercent, 50),
 		SeenMs:     uint64(omitDefault(j.Seen, 24*time.Hour) / time.Millisecond),
 		KeepModels: omitDefault(j.KeepModels, state.KeepRounds), Patience: j.StopEarly.Patience,
-		Release: omitDefault(j.Release, defaultRelease), CanaryPercent: uint32(j.Canary),
+		Release: omitDefault(j.Release, defaults.ReleaseLast), CanaryPercent: uint32(j.Canary),
 		Purpose: j.Purpose,
+	}
+	if spec.MinGainPpm, err = defaults.MinGain(j.StopEarly.MinGain); err != nil {
+		return nil, err
 	}
 	spec.Unseen = omitDefault(j.Unseen, defaultUnseen)
 	spec.Alert, spec.Unsure = j.Alert, j.Unsure

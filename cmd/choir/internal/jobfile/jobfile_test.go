@@ -135,8 +135,8 @@ func TestJobNeedsNodesThatReadItsSchema(t *testing.T) {
 	for text, want := range map[string]uint32{schema: 0,
 		schema + "  - {name: hour, part: hour, of: at}\n": 2} {
 		dir := t.TempDir()
-		for name, text := range map[string]string{"job.yaml": "name: j\nschema: toy.yaml\n",
-			"toy.yaml": text} {
+		for name, text := range map[string]string{"toy.yaml": text,
+			"job.yaml": "name: j\nschema: toy.yaml\nlocal: {epochs: 2}\n"} {
 			if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 				t.Fatal(err)
 			}

@@ -216,10 +216,11 @@ func (w decoder) scalar(key string, n *yaml.Node, v reflect.Value) error {
 		}
 		v.SetString(n.Value)
 	case v.Kind() == reflect.Bool:
-		if n.Tag != "!!bool" || n.Value != "true" && n.Value != "false" {
+		word := strings.ToLower(n.Value) // YAML also has True and TRUE
+		if n.Tag != "!!bool" || word != "true" && word != "false" {
 			return bad
 		}
-		v.SetBool(n.Value == "true")
+		v.SetBool(word == "true")
 	case v.CanInt():
 		x, err := strconv.ParseInt(n.Value, 10, v.Type().Bits())
 		if err != nil || n.Tag != "!!int" {

@@ -1,0 +1,167 @@
+package jobfile
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/yamlfile"
+	"choir.example/coordinator/state"
+	"choir.example/internal/job/defaults"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/stopping"
+	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/leaf/setting"
+	"choir.example/model/data"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// completion fills in what a plan leaves out, by the defaults of one protocol version.
+type completion func(defaults.Plan, *data.Schema) defaults.Plan
+
+// resolve returns the checked specification of the file, with defaults.
+func (s *source) resolve(complete completion) (*choirv1.JobSpec, error) {
+	j, err := s.completed(complete)
+	if err != nil {
+		return nil, yamlfile.Locate(s.path, err)
+	}
+	spec, err := j.spec()
+	if err != nil {
+		return nil, yamlfile.Locate(s.path, err)
+	}
+	if s.schema == nil {
+		spec.Examples = ownData()
+	} else {
+		spec.Schema = s.schema.Encode()
+	}
+	if err := j.variants.into(spec, s.schema); err != nil {
+		return nil, yamlfile.Locate(s.path, err)
+	}
+	if n := state.SpecNeeds(spec); n > protocol.V1 { // older nodes cannot read it
+		spec.Protocol = max(spec.Protocol, n)
+	}
+	if err := state.CheckSpec(spec); err != nil {
+		if about := (*setting.Error)(nil); errors.As(err, &about) {
+			err = about // leave out the job's name
+		}
+		return nil, yamlfile.Locate(s.path, err)
+	}
+	return spec, nil
+}
+
+// completed returns the file with defaults. A key that the file sets to 0 stays so.
+func (s *source) completed(complete completion) (File, error) {
+	j := s.file
+	gain, err := defaults.MinGain(j.StopEarly.MinGain)
+	p := defaults.Plan{Settings: j.Settings, Rounds: j.Rounds, Release: j.Release, Start: s.start,
+		Stop: stopping.Rule{Patience: j.StopEarly.Patience, MinGain: gain}, Recurs: j.Every != 0}
+	p = complete(p, s.schema)
+	if j.Settings = p.Settings; s.lines["rounds"] == 0 {
+		j.Rounds = p.Rounds
+		if s.lines["stop_early.patience"] == 0 {
+			j.StopEarly.Patience = p.Stop.Patience
+		}
+		if s.lines["stop_early.min_gain"] == 0 && j.StopEarly.Patience > 0 {
+			j.StopEarly.MinGain = float64(p.Stop.MinGain) / 1e6
+		}
+		if j.Publish != jobspec.PublishNone {
+			j.Release = p.Release
+		}
+	}
+	if most := j.family().Rounds; most > 0 {
+		j.Rounds = min(j.Rounds, most)
+	}
+	return j, err
+}
+
+// Fit adapts the job's defaults to a federation. A job that starts from a release inherits its
+// architecture and inputs. Older nodes or coordinators get the earlier defaults, with a note to talk.
+func (s *Submission) Fit(ctx context.Context, to choirv1.OperatorsClient, talk io.Writer) error {
+	version, err := s.inherit(ctx, to)
+	if err != nil {
+		return err
+	}
+	if err := s.fitProtocol(ctx, to, talk); err != nil {
+		return err
+	}
+	if version > 0 { // not one that is published meanwhile
+		s.Spec.Start.Version = version
+	}
+	return nil
+}
+
+// inherit returns the version of the release whose settings the job took, or 0.
+func (s *Submission) inherit(ctx context.Context, from choirv1.OperatorsClient) (uint64, error) {
+	ref := s.Spec.Start
+	if ref == nil {
+		return 0, nil
+	}
+	rel, err := from.GetRelease(ctx,
+		&choirv1.ReleaseRequest{Model: ref.Model, Version: ref.Version, Algorithm: true})
+	if status.Code(err) == codes.NotFound || err == nil && len(rel.Algorithm) == 0 {
+		return 0, nil // the coordinator is older, or will say what is wrong with the release
+	}
+	if err != nil {
+		return 0, err
+	}
+	s.start, err = jobspec.Settings(&choirv1.JobSpec{Name: rel.Job, Algorithm: rel.Algorithm})
+	if err != nil {
+		return 0, cli.WithHint(fmt.Errorf("start: %w", err), "upgrade this program")
+	}
+	s.Spec, err = s.resolve(defaults.Plan.Complete)
+	return rel.Version, err
+}
+
+// fitProtocol falls back on the earlier defaults if the federation needs them and they suffice.
+func (s *Submission) fitProtocol(
+	ctx context.Context, to choirv1.OperatorsClient, talk io.Writer,
+) error {
+	if !defaults.Apply(&s.file.Settings) || s.Spec.Protocol < protocol.V3 {
+		return nil
+	}
+	why, err := s.whyOlder(ctx, to)
+	if why == "" || err != nil {
+		return err
+	}
+	older, err := s.resolve(defaults.Plan.CompleteAsBefore)
+	if err != nil || older.Protocol >= protocol.V3 {
+		if s.file.Protocol < protocol.V3 {
+			fmt.Fprintf(talk, "choir: the job needs protocol %d, but %s\n", protocol.V3, why)
+		}
+		return nil
+	}
+	s.Spec = older
+	fmt.Fprintf(talk, "choir: the job gets the earlier, weaker defaults, because %s\n", why)
+	return nil
+}
+
+// whyOlder says what keeps the job from protocol 3, with the cure, or returns "". Nodes outside
+// where count, too, because they serve the job's releases.
+func (s *Submission) whyOlder(ctx context.Context, to choirv1.OperatorsClient) (string, error) {
+	named := s.file.Protocol
+	if named > 0 && named < protocol.V3 {
+		return fmt.Sprintf("its file says protocol: %d; remove that key", named), nil
+	}
+	fleet, err := to.GetStatus(ctx, &choirv1.StatusRequest{OlderNodes: true})
+	switch {
+	case err != nil:
+		return "", err
+	case fleet.Protocol < protocol.V3:
+		return fmt.Sprintf("the coordinators have agreed on protocol %d; upgrade all of them",
+			protocol.Of(fleet.Protocol)), nil
+	case fleet.OlderCount == 0 || named > 0:
+		return "", nil
+	}
+	names := strings.Join(fleet.OlderNodes, ", ")
+	if more := int(fleet.OlderCount) - len(fleet.OlderNodes); more > 0 {
+		names += fmt.Sprintf(" and %d more", more)
+	}
+	return fmt.Sprintf("these nodes were last seen with an older program: %s; upgrade or revoke them, "+
+		"or set protocol: %d to train and release without them", names, protocol.V3), nil
+}

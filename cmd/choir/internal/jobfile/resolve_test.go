@@ -1,0 +1,158 @@
+package jobfile
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"testing"
+
+	"choir.example/fedavg"
+	"choir.example/internal/job/defaults"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/protocol"
+	"choir.example/model"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/grpc"
+)
+
+// federation answers what a client asks before it submits a job.
+type federation struct {
+	choirv1.OperatorsClient
+	protocol uint32
+	older    uint32
+	release  *fedavg.Settings // nil: as coordinators of protocol 2 answer
+}
+
+func (f federation) GetStatus(
+	context.Context, *choirv1.StatusRequest, ...grpc.CallOption,
+) (*choirv1.StatusReply, error) {
+	return &choirv1.StatusReply{Protocol: f.protocol, OlderCount: f.older,
+		OlderNodes: []string{"a", "b", "c"}[:min(f.older, 3)]}, nil
+}
+
+func (f federation) GetRelease(
+	context.Context, *choirv1.ReleaseRequest, ...grpc.CallOption,
+) (r *choirv1.Release, err error) {
+	if r = (&choirv1.Release{Version: 7}); f.release != nil {
+		r.Algorithm, err = jobspec.Encode(f.release)
+	}
+	return r, err
+}
+
+// submitted returns the job with some keys as a federation gets it, and the notes.
+func submitted(t *testing.T, keys string, to federation) (*Submission, *fedavg.Settings, string) {
+	t.Helper()
+	dir := t.TempDir()
+	for name, text := range map[string]string{"job.yaml": "name: j\nschema: toy.yaml\n" + keys,
+		"toy.yaml": "name: toy\nunit: row\nlabel: y\ncolumns:\n" +
+			"  - {name: x, kind: numeric, min: 0, max: 1}\n  - {name: y, kind: boolean}\n"} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var talk strings.Builder
+	s, err := Read(filepath.Join(dir, "job.yaml"), Overrides{}, &talk)
+	if err == nil {
+		err = s.Fit(t.Context(), to, &talk)
+	}
+	if err != nil {
+		t.Fatalf("%q: %v", keys, err)
+	}
+	settings, err := jobspec.Settings(s.Spec)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s, settings, talk.String()
+}
+
+// Defaults decide how long a job trains only as far as its file leaves that open.
+func TestLengthOfAJob(t *testing.T) {
+	type length struct {
+		rounds, every     uint64
+		patience, minGain uint32
+		release           string
+	}
+	current := federation{protocol: protocol.Current}
+	s, settings, _ := submitted(t, "", current)
+	d := defaults.For(s.schema, fedavg.Settings{})
+	if !reflect.DeepEqual(settings.Architecture, d.Architecture) || settings.Inputs != d.Inputs {
+		t.Errorf("the job records %+v, want %+v", settings, d.Settings)
+	}
+	const private = "privacy: {protect: example, epsilon: 3, sample_rate: 0.1}\n"
+	fixed := defaults.For(s.schema, fedavg.Settings{Privacy: fedavg.Privacy{Protect: "example"}})
+	for keys, want := range map[string]length{
+		"":                                         {d.Rounds, 0, d.Patience, 1000, "best"},
+		"goal: 5\ncanary: 10%\n":                   {d.Rounds, 0, d.Patience, 1000, "best"},
+		"every: 24h\n":                             {d.Rounds, d.Rounds, d.Patience, 1000, "best"},
+		"release: last\n":                          {d.Rounds, 0, d.Patience, 1000, ""},
+		"publish: none\n":                          {d.Rounds, 0, d.Patience, 1000, ""},
+		"robust: {rule: median}\n":                 {d.Rounds, 0, d.Patience, 1000, ""},
+		"stop_early: {patience: 3}\n":              {d.Rounds, 0, 3, 1000, "best"},
+		"stop_early: {patience: 0}\n":              {d.Rounds, 0, 0, 0, "best"},
+		"stop_early: {min_gain: 0}\n":              {d.Rounds, 0, d.Patience, 0, "best"},
+		"rounds: 2\ncompression: {sparse: TRUE}\n": {2, 0, 0, 0, ""},
+		"rounds: 7\n":                              {7, 0, 0, 0, ""},
+		"start: j\nrounds: 0\n":                    {},
+		private:                                    {fixed.Rounds, 0, 0, 0, ""},
+		"architecture: {name: mlp}\n":              {20, 0, 0, 0, ""},
+		"strategy: {name: fedavg}\n":               {20, 0, 0, 0, ""},
+		"local: {epochs: 2}\nstop_early: {patience: 2, min_gain: 0.01}\n": {
+			20, 0, 2, 10_000, ""},
+	} {
+		s, _, _ := submitted(t, keys, current)
+		p := s.Spec
+		if got := (length{p.Rounds, p.EveryRounds, p.Patience, p.MinGainPpm, p.Release}); got != want {
+			t.Errorf("%q: %+v, want %+v", keys, got, want)
+		}
+	}
+}
+
+// A federation with older members gets the very job that protocol 2 made of the file.
+func TestOlderFederationGetsTheOldDefaults(t *testing.T) {
+	before, _, _ := submitted(t, "architecture: {name: mlp, hidden: [32]}\n", federation{})
+	for _, c := range []struct {
+		keys string
+		to   federation
+		old  bool
+		note string
+	}{
+		{"", federation{protocol: 3}, false, ""},
+		{"", federation{protocol: 3, older: 5}, true, "a, b, c and 2 more; upgrade or revoke them"},
+		{"where: tier = gold\n", federation{protocol: 3, older: 1}, true, "or set protocol: 3"},
+		{"", federation{protocol: 2}, true, "agreed on protocol 2; upgrade all of them"},
+		{"protocol: 2\n", federation{protocol: 3}, true, "its file says protocol: 2"},
+		{"protocol: 3\n", federation{protocol: 3, older: 1}, false, ""},
+		{"inputs: piecewise\n", federation{protocol: 3, older: 1}, false, "needs protocol 3, but"},
+	} {
+		s, _, note := submitted(t, c.keys, c.to)
+		p := s.Spec
+		old := string(p.Algorithm) == string(before.Spec.Algorithm) && p.Rounds == 20 &&
+			p.Patience == 0 && p.Release == "" && p.Protocol < protocol.V3
+		if old != c.old || !old && p.Protocol != protocol.V3 || !strings.Contains(note, c.note) ||
+			(note == "") != (c.note == "") {
+			t.Errorf("%q to %+v: note %q, job %v", c.keys, c.to, note, p)
+		}
+	}
+}
+
+func TestStartInheritsArchitectureAndInputs(t *testing.T) {
+	narrow := model.Architecture{Name: "mlp", Hidden: []int{3}}
+	for _, inputs := range []string{"", "piecewise"} {
+		to := federation{protocol: 3, release: &fedavg.Settings{Architecture: narrow, Inputs: inputs}}
+		for _, keys := range []string{"", "local: {epochs: 3}\n", "rounds: 0\n",
+			"architecture: {name: mlp, hidden: [3]}\n"} {
+			s, got, _ := submitted(t, "start: toy\n"+keys, to)
+			if !reflect.DeepEqual(got.Architecture, narrow) || got.Inputs != inputs ||
+				s.Spec.Start.Version != 7 {
+				t.Errorf("%q from inputs %q: %+v, release %v", keys, inputs, got, s.Spec.Start)
+			}
+		}
+	}
+	_, got, _ := submitted(t, "start: toy\n", federation{protocol: 2})
+	if !reflect.DeepEqual(got.Architecture.Hidden, []int{32}) || got.Inputs != "" {
+		t.Errorf("with older coordinators: %+v", got)
+	}
+}

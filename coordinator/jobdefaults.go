@@ -1,0 +1,68 @@
+package coordinator
+
+import (
+	"context"
+	"slices"
+
+	"choir.example/coordinator/state"
+	"choir.example/fedavg"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/protocol"
+	"choir.example/model/data"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// Clients choose a job's defaults before they submit it. This file tells them what the choice
+// depends on besides the schema.
+
+// olderNamed is how many older nodes a status names.
+const olderNamed = 3
+
+// addOlder adds to a status the nodes that need the defaults of an earlier protocol. If all
+// coordinators speak the newest protocol, it waits until they have agreed on it.
+func (c *Coordinator) addOlder(ctx context.Context, out *choirv1.StatusReply) {
+	if !slices.ContainsFunc(out.Replicas,
+		func(r *choirv1.ReplicaStatus) bool { return r.Protocol < protocol.Current }) {
+		within, cancel := context.WithTimeout(ctx, 2*lastAgreement)
+		defer cancel()
+		// without an agreement the status has the older protocol
+		_, _ = c.replica.Wait(within, func(s *state.State) bool { return s.Speaks() >= protocol.Current })
+	}
+	s := c.replica.State()
+	all := c.rounds.Fleet(ctx, s)
+	out.Protocol = s.Speaks()
+	for _, name := range s.NodeNames() {
+		n, one := s.Nodes[name], all[name]
+		older := one.Protocol < protocol.Current
+		if one.Expires == 0 { // no poll is known: the node is new, or has been off since an upgrade
+			older = n.Spent > 0 || one.Recalled
+		}
+		if !older || n.Revoked {
+			continue
+		}
+		if out.OlderCount++; out.OlderCount <= olderNamed {
+			out.OlderNodes = append(out.OlderNodes, name)
+		}
+	}
+}
+
+// algorithmOf returns settings with the architecture and inputs of a release: those of its job, or,
+// if that is deleted, those of its model.
+func (c *Coordinator) algorithmOf(ctx context.Context, rel *choirv1.Release) ([]byte, error) {
+	if j := c.replica.State().Jobs[rel.Job]; j != nil {
+		s, err := jobspec.Settings(j.MustSpec())
+		if err != nil {
+			return nil, err
+		}
+		return jobspec.Encode(s)
+	}
+	m, err := c.rounds.LoadModel(ctx, state.Digest(rel.Variants[0].Blob))
+	if err != nil {
+		return nil, err
+	}
+	s := &fedavg.Settings{Architecture: m.Network.Architecture()}
+	if m.Schema != nil && m.Schema.Inputs() != data.InputsStandard {
+		s.Inputs = m.Schema.Inputs()
+	}
+	return jobspec.Encode(s)
+}

@@ -1,0 +1,135 @@
+package stopping
+
+import (
+	"math"
+	"math/rand/v2"
+	"strings"
+	"testing"
+
+	"choir.example/model/task"
+)
+
+var (
+	judge = task.ForClasses(1)
+	usual = Rule{Patience: 10, MinGain: 1000}
+	exact = Rule{Patience: 10}
+)
+
+func point(round int, examples int64, auc, loss float64) Point {
+	return Point{Round: uint64(round), Nodes: 5, Examples: examples, Loss: int64(loss * 1e6),
+		Values: []int64{int64(auc * 1e6), 0, 0, int64(loss * 1e6)}}
+}
+
+// learning is a curve that covers 63 % of its way in a number of rounds.
+func learning(round int, rounds float64) Point {
+	left := math.Exp(-float64(round) / rounds)
+	return point(round, 1000, .9-.3*left, .3+.3*left)
+}
+
+// train returns the curve up to the round that ends the training, at most 200.
+func train(r Rule, measure func(round int) Point) (curve []Point) {
+	best, worse := Point{}, uint32(0)
+	for round := 1; round <= 200 && !r.Ends(judge, curve, worse); round++ {
+		p := measure(round)
+		if curve, worse = append(curve, p), worse+1; r.Better(judge, p, best) {
+			best, worse = p, 0
+		}
+	}
+	return curve
+}
+
+func TestWhenTrainingEnds(t *testing.T) {
+	for _, c := range []struct {
+		name      string
+		measure   func(round int) Point
+		low, high int
+		trend     Trend
+	}{
+		{"flat", func(r int) Point { return point(r, 1000, .8, .4) }, 20, 20, Settled},
+		{"converges", func(r int) Point { return learning(r, 5) }, 35, 50, Settled},
+		{"learns slowly", func(r int) Point { return learning(r, 100) }, 200, 200, Improving},
+		{"tiny gains for ever", func(r int) Point {
+			return point(r, 1000, .8+1e-5*float64(r), .4-1e-5*float64(r))
+		}, 20, 20, Settled},
+		{"a loss that halves for ever", func(r int) Point {
+			return point(r, 1000, 1, .5*math.Pow(.8, float64(r)))
+		}, 40, 55, Settled},
+		{"first rounds change nothing", func(r int) Point { return learning(max(r-12, 0), 5) },
+			47, 62, Settled},
+		{"an AUC stuck on few rows", func(r int) Point {
+			return point(r, 8, 1, float64(learning(r, 10).Loss)/1e6)
+		}, 60, 90, Settled},
+		{"a node with hard rows joins", func(r int) Point {
+			p := learning(r, 30)
+			if r > 15 {
+				return point(r, 1100, float64(p.Values[0])/1e6-.2, float64(p.Loss)/1e6+.2)
+			}
+			return p
+		}, 150, 200, Settled},
+		{"nobody evaluates", func(r int) Point { return Point{} }, 20, 20, Unmeasured},
+		{"diverges", func(r int) Point {
+			return point(r, 1000, .9-.015*float64(r), .3*math.Pow(1.2, float64(r)))
+		}, 20, 20, Diverging},
+	} {
+		curve := train(usual, c.measure)
+		trend, evidence := TrendOf(judge, curve)
+		if n := len(curve); n < c.low || n > c.high || trend != c.trend {
+			t.Errorf("%s: %d rounds and trend %d (%s), want %d to %d and %d", c.name, n, trend, evidence,
+				c.low, c.high, c.trend)
+		}
+	}
+}
+
+// With other nodes in each round, a lucky round ends the exact rule long before the model is good.
+func TestNoiseDoesNotEndTraining(t *testing.T) {
+	tooSoon := func(r Rule) (n int) {
+		for seed := range uint64(200) {
+			rng := rand.New(rand.NewPCG(seed, 0))
+			curve := train(r, func(round int) Point {
+				p, luck := learning(round, 30), int64(rng.NormFloat64()*30_000)
+				p.Examples, p.Values[0], p.Loss = 900+rng.Int64N(200), p.Values[0]+luck, p.Loss-luck
+				return p
+			})
+			if len(curve) < 45 { // a fifth of the way is left
+				n++
+			}
+		}
+		return n
+	}
+	if with, without := tooSoon(usual), tooSoon(exact); with > 10 || without < 3*max(with, 10) {
+		t.Errorf("of 200 trainings %d end too soon, and %d without min_gain", with, without)
+	}
+}
+
+func TestBetter(t *testing.T) {
+	rare := func(p Point) Point { p.Rarest = 9; return p }
+	unknown := point(0, 1000, 0, .3)
+	unknown.Values[0] = task.Unknown
+	for _, c := range []struct {
+		name          string
+		better, worse Point
+	}{
+		{"by AUC", point(0, 1000, .85, .5), point(0, 1000, .84, .4)},
+		{"by loss, within one row", point(0, 50, .84, .4), point(0, 50, .85, .5)},
+		{"by loss, within one rare row", rare(point(0, 3000, .78, .018)), rare(point(0, 3000, .85, .02))},
+		{"by loss, without an AUC", unknown, point(0, 1000, .9, .4)},
+		{"most nodes against few", point(0, 1000, .8, .5), point(0, 300, .9, .4)},
+		{"than nothing", point(0, 1, .5, 9), Point{}},
+	} {
+		if !usual.Better(judge, c.better, c.worse) || usual.Better(judge, c.worse, c.better) {
+			t.Error(c.name)
+		}
+	}
+}
+
+func TestNoteNamesFiguresAndCure(t *testing.T) {
+	var curve []Point
+	for r := 1; r <= 8; r++ {
+		curve = append(curve, point(r, 100, .5+float64(r)/32, 1-float64(r)/32))
+	}
+	trend, evidence := TrendOf(judge, curve)
+	const want = "still improving: AUC went from 0.6875 in round 6 to 0.7500 in round 8; go on"
+	if note := trend.Note(evidence, "go on"); !strings.HasSuffix(note, want) {
+		t.Errorf("%q, want %q", note, want)
+	}
+}
