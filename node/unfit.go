@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"choir.example/fedavg"
+	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/node/store"
 	choirv1 "choir.example/proto/choir/v1"
@@ -127,6 +128,8 @@ func (n *Node) declineBecause(ctx context.Context, t *choirv1.Task, why error) {
 		n.rememberUnfit(t)
 	} else if store.IsDiskFull(why) {
 		reason = "its disk is full"
+	} else if errors.Is(why, model.ErrDiverged) && guardOf(t.Job) == (plain{}) {
+		reason = "its training diverged"
 	}
 	n.decline(t, reason)
 }
