@@ -148,18 +148,24 @@ func algorithmNeeds(settings []byte) uint32 {
 }
 
 // SchemaNeeds returns the oldest protocol version that supports a job's schema. V1 has no columns
-// of ids or texts in jobs, no parts of a time, and no images.
+// of ids or texts in jobs, no parts of a time, and no images. V2 has no open categories.
 func SchemaNeeds(schema []byte) uint32 {
 	var s struct {
 		Image   json.RawMessage
 		Columns []struct {
 			Kind         data.Kind
 			Hashed, Part json.RawMessage
+			Open         json.RawMessage
 		}
 	}
 	if len(schema) == 0 || json.Unmarshal(schema, &s) != nil {
 		// a malformed schema is refused elsewhere
 		return protocol.V1
+	}
+	for _, c := range s.Columns {
+		if c.Open != nil {
+			return protocol.V3
+		}
 	}
 	if s.Image != nil {
 		return protocol.V2

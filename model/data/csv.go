@@ -30,8 +30,8 @@ type CSV struct {
 
 	// how 1249.5 is written, such as "1.249,5"; empty for a decimal point, or any unambiguous form
 	Numbers string `json:",omitempty"`
-	// the order in dates such as 03/04/2026: "day-first" or "month-first"; if empty, such dates are
-	// errors
+	// the order in dates such as 03/04/2026: "day-first" or "month-first"; if empty, a date such as
+	// 21/04/2026 must show it, earlier in the file or in its first 64 KiB
 	Dates string `json:",omitempty"`
 	// the time zone of dates that name none, such as "Asia/Shanghai" or "+08:00"; empty for UTC
 	Zone string `json:",omitempty"`
@@ -39,7 +39,8 @@ type CSV struct {
 	Missing string `json:",omitempty"`
 	// the word for true in a boolean label that uses other words than those choir knows
 	Positive string `json:",omitempty"`
-	Encoding string `json:",omitempty"` // "utf-8", "utf-16" or "windows-1252"; empty to detect it
+	// "utf-8", "utf-16", "windows-1252" or "gbk"; empty to detect it
+	Encoding string `json:",omitempty"`
 
 	// Bad receives every bad row, with all that is wrong in it. The file is then read to the end
 	// before it is rejected for its bad rows. May be nil.
@@ -57,7 +58,7 @@ func (c CSV) Check() error {
 		{"numbers", c.Numbers,
 			[]string{NumbersPoint, NumbersComma, NumbersGroupedByComma, NumbersGroupedByPoint}},
 		{"dates", c.Dates, []string{DatesDayFirst, DatesMonthFirst}},
-		{"encoding", c.Encoding, []string{EncodingUTF8, EncodingUTF16, EncodingWindows}},
+		{"encoding", c.Encoding, []string{EncodingUTF8, EncodingUTF16, EncodingWindows, EncodingGBK}},
 	} {
 		if f.value != "" && !slices.Contains(f.words, f.value) {
 			return setting.Errorf(f.key, " is %s, want %s", core.Quoted(f.value),
@@ -84,7 +85,7 @@ func ReadCSV(r io.Reader, name string, s *Schema, each func(line int, row Row) e
 }
 
 // Read calls each for every row of a CSV file, with the line on which it starts. The header names
-// the columns, in any order; lines above it, such as a title, are skipped. Each column of the
+// the columns, in any order and case; lines above it, such as a title, are skipped. Each column of the
 // schema must exist. A column that is neither in the schema nor in its Ignore is an error unless it
 // is empty. Read understands gzip, UTF-16, all line endings, a byte-order mark and quotes. An empty
 // field is a missing value. Errors begin with "name:line:". Each row belongs to each.
@@ -116,8 +117,14 @@ func (c CSV) open(r io.Reader, name string, s *Schema) (*csvFile, error) {
 	f := &csvFile{reading: newReading(name, s, c), table: t}
 	// spreadsheets use ; if numbers have a decimal comma, and may then put points between thousands
 	f.fields.doubting = t.comma == ';'
+	respell(t.header, s)
 	if f.columns, err = matchHeader(s, t.header); err != nil {
 		return nil, fmt.Errorf("%s:%d: %w", name, t.last, err)
+	}
+	for i, k := range f.columns {
+		if k >= 0 && s.Columns[k].Kind == Time {
+			t.lookAhead(func(row []string) { f.fields.times.learn(strings.TrimSpace(row[i])) })
+		}
 	}
 	return f, nil
 }
@@ -138,6 +145,33 @@ func (f *csvFile) next() (line int, row Row, err error) {
 		}
 	}
 	return line, row, f.bad(line, err)
+}
+
+// respell corrects the names in a header that differ from the schema's only in case.
+func respell(header []string, s *Schema) {
+	for i, name := range header {
+		if core.FieldIndex(s, name) >= 0 || slices.Contains(s.Ignore, name) {
+			continue
+		}
+		if own := spelt(name, s); own != "" && !slices.Contains(header, own) {
+			header[i] = own
+		}
+	}
+}
+
+// spelt returns the name that the schema has in another case; empty if there is none.
+func spelt(name string, s *Schema) string {
+	for i := range s.Columns {
+		if strings.EqualFold(s.Columns[i].Name, name) {
+			return s.Columns[i].Name
+		}
+	}
+	for _, ignored := range s.Ignore {
+		if strings.EqualFold(ignored, name) {
+			return ignored
+		}
+	}
+	return ""
 }
 
 // matchHeader maps the fields of a header to columns: -1 for ignored ones, and for fields without

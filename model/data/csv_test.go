@@ -67,7 +67,7 @@ func TestReadCSVRefuses(t *testing.T) {
 		{"column twice", "age," + visitsHeader, `v.csv:1: column "age" appears twice`},
 		{"short row", row("31,12.5,Tue"), "v.csv:3: wrong number of fields"},
 		{"long row", row("31,12.5,Tue,TRUE,a,FALSE,9"), "v.csv:3: wrong number of fields"},
-		{"bare quote", row(`31,12.5,T"ue,TRUE,a,FALSE`), `v.csv:3: bare " in non-quoted`},
+		{"bare quote", row(`31,12.5,T"ue,TRUE,a,FALSE`), `v.csv:3: column day: "T\"ue" is not one`},
 		{"open quote", row(`"31,12.5,Tue,TRUE,a,FALSE`), `v.csv:`},
 		{"not a number", row("old,12.5,Tue,TRUE,a,FALSE"), `v.csv:3: column age: "old" is not a number`},
 		{"infinite", row("31,+Inf,Tue,TRUE,a,FALSE"), "v.csv:3: column spent: +Inf is outside [0, 1000]"},

@@ -88,8 +88,8 @@ func TestCSVFormsRefused(t *testing.T) {
 		{"gzip damaged", string(flipped), CSV{}, "read v.csv: gzip: invalid checksum"},
 		{"not gzip after all", "\x1f\x8bage", CSV{}, "read v.csv: "},
 		{"field count", visitsHeader + "31,12.5\n", CSV{}, "v.csv:2: wrong number of fields: 2, want 6"},
-		{"bare quote names the byte", visitsHeader + `31,1"2.5,Tue,TRUE,a,FALSE`, CSV{},
-			`v.csv:2: bare " in non-quoted`},
+		{"text after a quote", visitsHeader + `31,"1"2.5,Tue,TRUE,a,FALSE`, CSV{},
+			`v.csv:2: extraneous or missing " in quoted-field, at byte 6`},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			_, err := c.csv.Read(strings.NewReader(c.text), "v.csv", s, func(int, Row) error { return nil })
@@ -104,7 +104,7 @@ func TestCSVFormsRefused(t *testing.T) {
 // ends the reading.
 func TestSkipBad(t *testing.T) {
 	s, good := visits(t), "31,12.5,Tue,TRUE,a,FALSE\n"
-	bad := []string{"old,1,Tue,1,a,0\n", "1,1,Tue\n", "1,1,Sun,1,a,0\n", "1,1,T\"ue,1,a,0\n",
+	bad := []string{"old,1,Tue,1,a,0\n", "1,1,Tue\n", "1,1,Sun,1,a,0\n", "1,1,\"T\"ue,1,a,0\n",
 		"1,1,Tue,1,a,\n", "1,1,Tue,1,,0\n", "99,1,Tue,1,a,0\n"}
 	text := visitsHeader
 	for _, row := range bad {
@@ -121,7 +121,7 @@ func TestSkipBad(t *testing.T) {
 		t.Fatalf("%d rows, %+v, %v", n, skipped, err)
 	}
 	for i, want := range []string{"v.csv:2: column age", "v.csv:4: wrong number of fields: 3, want 6",
-		"v.csv:6: column day", `v.csv:8: bare "`, "v.csv:10: column bought: the label is missing"} {
+		"v.csv:6: column day", `v.csv:8: extraneous`, "v.csv:10: column bought: the label is missing"} {
 		if !strings.HasPrefix(skipped.First[i], want) {
 			t.Errorf("bad row %d: %s, want %s", i+1, skipped.First[i], want)
 		}

@@ -3,9 +3,7 @@ package data
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,10 +12,10 @@ import (
 )
 
 const (
-	fewRows      = 5    // with fewer rows, distinct values mean nothing
-	fewIDs       = 50   // up to this many words with digits are classes, more are ids
-	fewNumbers   = 10   // up to this many distinct numbers may be classes
-	maxListed    = 1024 // more ids than this are hashed
+	fewRows      = 5  // with fewer rows, distinct values mean nothing
+	fewIDs       = 50 // up to this many words with digits are classes, more are ids
+	fewNumbers   = 10 // up to this many distinct numbers may be classes
+	leastListed  = .7 // share of the values that the categories of a column cover
 	mostIDs      = 1_000_000
 	idsForOne    = 4 // numbers for each hashed id, so that few ids share one
 	hashedLeast  = 1000
@@ -41,62 +39,126 @@ func (o *observed) decide(rows int) {
 		o.ignored = "it holds lists among other values"
 	case o.lists:
 		o.sequences()
-	case o.fits(Boolean):
+	case o.fits(Boolean) && !(o.fits(Numeric) && o.low == o.high):
 		o.column.Kind = Boolean
 	case o.booleans:
 		o.ignored = "it holds true and false among other values"
-	case o.serial(rows):
-		o.ignored = "differs in every row"
-	case o.fits(Numeric):
-		o.measure()
-	case o.fits(Time):
+	case o.fits(Time) && o.header.Contact:
+		o.withhold("dates of birth")
+	case o.fits(Time), o.stamps():
 		o.column.Kind = Time
-	case o.fits(Sequence) && !o.numbers && o.length > 1:
-		o.sequences()
-	case o.strays > 0 && o.strays*fewStrays <= min(o.values, mostStrays) &&
-		(o.words == nil || len(o.words) > fewNumbers):
-		o.ignored = fmt.Sprintf("holds numbers and %d else, such as %.40q; if that is a missing value, draft again with --missing", o.strays, o.stray)
-	case o.text():
-		o.column.Kind, o.column.Length, o.column.Buckets, o.column.Words, o.column.Characters = Text, 64,
-			20_000, 2, 4
-		if o.numbers {
-			o.ignored = "it holds numbers among texts"
-		}
-	case o.words != nil && len(o.words) <= core.MaxCategories &&
-		(o.blanks > 0 || o.digits < o.values || len(o.words) <= fewIDs):
-		o.classify()
+	case o.fits(Numeric):
+		o.decideNumbers(rows)
 	default:
-		o.identify()
+		o.decideWords(rows)
+	}
+	switch {
+	case o.rounded && (o.column.Kind == ID || o.column.Kind == Category):
+		o.ignored, o.spare = "its numbers are too large for ids; write them as texts", false
+	case o.ignored == "" && len(o.words) == 1 && o.values == rows && rows >= fewRows:
+		o.leave("the same in every row")
 	}
 }
 
-// serial reports whether the column only distinguishes rows, like a serial number.
-func (o *observed) serial(rows int) bool {
-	if o.values < rows || rows < fewRows || o.fits(Time) {
+// leave ignores a column that a model could read.
+func (o *observed) leave(why string) { o.ignored, o.spare = why, true }
+
+// withhold ignores a column of personal values.
+func (o *observed) withhold(what string) { o.personal, o.ignored = what, "personal: "+what }
+
+// stamps reports whether the numbers are times of this century, such as 1767225600 or 20260101.
+func (o *observed) stamps() bool {
+	h := o.header
+	if !o.fits(Numeric) || !o.bare || !h.Time && (h.Thing() || h.Person || h.Contact || h.ID) {
 		return false
 	}
-	if o.fits(Numeric) {
-		return o.whole && o.rising
-	}
-	return o.unique && o.blanks == 0 && !o.long
+	_, unit := core.TimeOf(o.low)
+	return !slices.ContainsFunc(append(sortedNumbers(o.sampled(Numeric)), o.low, o.high),
+		func(x float64) bool {
+			t, u := core.TimeOf(x)
+			return u != unit || t.Year() < 1995 || t.Year() > 2040
+		})
 }
 
-// text reports whether the values are sentences.
-func (o *observed) text() bool {
-	different := o.words == nil || len(o.words)*shareOfWords > o.values
-	return o.long || different && o.blanks >= (sentence-1)*o.values
-}
-
-var idName = regexp.MustCompile(`(^|[^a-z])([iI][dD]|[nN][rRoO]|[nN]umber)$|[a-z]I[dD]$`)
-
-// measure makes the column numeric, or an id if its name suggests one.
-func (o *observed) measure() {
-	if o.whole && o.low >= 1 && o.high <= core.MaxID && idName.MatchString(o.name) {
-		o.column.Kind, o.column.Min, o.column.Max = ID, 1, min(max(roundUp(o.high), 2), core.MaxID)
-		return
+// decideNumbers tells measured numbers from those that identify something. For codes see codes.
+func (o *observed) decideNumbers(rows int) {
+	h, many := o.header, o.words == nil || len(o.words) > fewIDs
+	if o.whole && !o.units() && !h.Measure {
+		switch what := o.personalValues(); {
+		case what != "":
+			o.withhold(what)
+			return
+		case h.Contact && o.high >= 1000:
+			o.withhold("contact details")
+			return
+		case h.Person && (h.ID || o.high > fewNumbers):
+			o.personal = "ids of people"
+			fallthrough
+		case h.Reference && (h.ID || many), o.longNumbers(), h.ID && !h.Code && o.words == nil,
+			o.serial(rows):
+			o.identify(rows)
+			return
+		}
 	}
-	o.column.Kind = Numeric
+	o.column.Kind, o.column.LongTail = Numeric, o.longTail()
 	o.column.Min, o.column.Max = roomyRange(o.low, o.high)
+}
+
+// serial reports whether whole numbers only count the rows, perhaps in another order.
+func (o *observed) serial(rows int) bool {
+	return o.values == rows && rows >= fewRows && (o.rising ||
+		o.unique && (o.header.ID || rows >= fewIDs && o.high-o.low < 2*float64(rows)))
+}
+
+// decideWords tells categories, ids and texts apart.
+func (o *observed) decideWords(rows int) {
+	switch what := o.personalValues(); {
+	case what != "":
+		o.withhold(what)
+	case o.header.Contact && (o.words == nil || len(o.words) > fewRows):
+		o.withhold("contact details")
+	case o.header.Person && o.header.Name && o.digits == 0:
+		o.withhold("names")
+	case o.saysWho():
+		o.personal = "names or ids of people"
+		o.identify(rows)
+	case o.fits(Sequence) && !o.numbers && o.length > 1:
+		o.sequences()
+	case o.strays > 0 && o.strays*fewStrays <= min(o.values, mostStrays) && !o.header.Item &&
+		(o.words == nil || len(o.words) > fewNumbers):
+		o.ignored = fmt.Sprintf("holds numbers and %d else", o.strays)
+		if harmless(o.stray) {
+			o.ignored += fmt.Sprintf(", such as %q", o.stray)
+		}
+		o.ignored += "; if that is a missing value, draft again with --missing"
+	case o.text() && o.numbers:
+		o.ignored = "it holds numbers among texts"
+	case o.text():
+		o.texts()
+	case o.header.Reference && 2*o.digits > o.values, o.suspect(), !o.list(rows):
+		o.identify(rows)
+	}
+}
+
+// text reports whether the values are sentences. Two letters of a script without blanks count as a
+// word. Short phrases that repeat are classes, and so are a few long ones.
+func (o *observed) text() bool {
+	words := float64(o.values+o.blanks+o.unspaced/2) / float64(o.values)
+	different := o.words == nil || len(o.words) > core.MaxCategories ||
+		len(o.words)*shareOfWords > o.values
+	return o.long || different && words >= sentence ||
+		len(o.words) > fewWords && words >= 2*sentence && !o.header.Thing()
+}
+
+// texts makes the column a text with room for the n-grams of most values.
+func (o *observed) texts() {
+	const (
+		perLetter = 3 // a text has about 1.5 n-grams for each letter, and long ones twice the mean
+		step      = 32
+	)
+	length := (perLetter*o.runes/o.values + step - 1) / step * step
+	o.column = Column{Name: o.name, Kind: Text, Length: min(max(length, 64), 512), Buckets: 20_000,
+		Words: 2, Characters: 4}
 }
 
 func (o *observed) sequences() {
@@ -105,96 +167,85 @@ func (o *observed) sequences() {
 		min(roundUp(o.topID), core.MaxID)
 }
 
-func (o *observed) classify() {
-	o.column.Kind, o.column.Categories = Category, o.sorted()
-	for _, word := range o.column.Categories {
-		if isMissingWord(word) {
-			o.note = fmt.Sprintf("is %s a missing value? Then draft again with --missing %s", word, word)
+// counts returns how often each word occurred. Among numbers, 77.0 is 77 and NA is no word.
+func (o *observed) counts() map[string]int {
+	if !o.fits(Numeric) {
+		return o.words
+	}
+	counts := map[string]int{}
+	for word, n := range o.words {
+		if !isMissingWord(word) {
+			counts[core.WithoutPoint(word)] += n
 		}
 	}
+	return counts
 }
 
-// identify makes words ids: a list if they are few, or else hashed.
-func (o *observed) identify() {
-	if o.words == nil || len(o.words) > maxListed || len(o.words) < 2 {
-		o.hash()
-		return
+// list makes the column a category of its frequent and harmless words. It reports false if these
+// are too many, or too many rows have others.
+func (o *observed) list(rows int) bool {
+	var words []string
+	covered, withheld, counts := 0, 0, o.counts()
+	for word, n := range counts {
+		switch {
+		case n < rare(rows), o.private[word]:
+		case !o.listable(word):
+			withheld++
+		default:
+			words, covered = append(words, word), covered+n
+		}
 	}
-	o.column.Kind, o.column.Min, o.column.Max, o.column.Categories = ID, 1, float64(len(o.words)),
-		o.sorted()
+	// Where every fourth value is personal, the others may be too.
+	if len(words) == 0 || len(words) > core.MaxCategories || 3*withheld > len(words) ||
+		float64(covered) < leastListed*float64(o.values-o.nothing) {
+		return false
+	}
+	slices.SortFunc(words, byNumber)
+	o.column = Column{Name: o.name, Kind: Category, Categories: words, Open: covered < o.values}
+	o.withheld, o.note = withheld > 0, ""
+	if left := len(counts) - len(words); left > 0 {
+		o.note = fmt.Sprintf("%d rare or personal values are not listed, and count as missing", left)
+	}
+	o.noteMissingWords()
+	return true
 }
 
-// shorten replaces listed ids by hashed ones.
-func (o *observed) shorten() {
-	if o.column.Kind == ID && len(o.column.Categories) > 0 {
-		o.hash()
+func (o *observed) noteMissingWords() {
+	if i := slices.IndexFunc(o.column.Categories, isMissingWord); i >= 0 {
+		o.note = join(o.note, fmt.Sprintf("is %s a missing value? Then draft again with --missing %[1]s",
+			o.column.Categories[i]))
 	}
 }
 
-func (o *observed) hash() {
+// join joins two notes, of which either may be empty.
+func join(a, b string) string {
+	if a == "" || b == "" {
+		return a + b
+	}
+	return a + "; " + b
+}
+
+// identify makes the values hashed ids, of which a schema shows nothing.
+func (o *observed) identify(rows int) {
 	different := o.values
 	if o.words != nil {
 		different = len(o.words)
 	}
 	most := min(max(roundUp(float64(idsForOne*different)), hashedLeast), mostIDs)
 	o.column = Column{Name: o.name, Kind: ID, Hashed: true, Min: 1, Max: most}
+	switch {
+	case o.unique && rows >= fewRows && o.values == rows:
+		o.ignored = "differs in every row"
+	case o.unique && rows >= fewRows:
+		o.ignored = "no value repeats"
+	case o.header.Reference:
+		o.ignored = "it identifies an order, a payment or a visit"
+	}
 }
-
-// sorted returns the words, sorted so that numbers in them are in numeric order.
-func (o *observed) sorted() []string { return slices.SortedFunc(maps.Keys(o.words), byNumber) }
 
 // plain reports whether a classifier without embeddings can learn from the column.
 func (o *observed) plain() bool {
 	return o.ignored == "" && slices.Contains([]Kind{Numeric, Boolean, Category}, o.column.Kind)
-}
-
-// missing is the number of rows without a value of the column's kind.
-func (o *observed) missing(rows int) int {
-	if o.column.Kind == Category || o.column.Hashed || len(o.column.Categories) > 0 {
-		return rows - o.values
-	}
-	return rows - o.values + o.nothing
-}
-
-// couldBePredicted reports whether the column has classes or ids, with more than one distinct value
-// and none missing.
-func (o *observed) couldBePredicted(rows int) bool {
-	return o.ignored == "" && slices.Contains([]Kind{Boolean, Category, ID}, o.column.Kind) &&
-		o.missing(rows) == 0 && len(o.words) > 1
-}
-
-// classes reports whether there are so few distinct numbers that they may be classes.
-func (o *observed) classes() bool {
-	return o.column.Kind == Numeric && o.whole && len(o.words) > 1 && len(o.words) <= fewNumbers
-}
-
-// answers reports whether the column has at most two words, of which this is one.
-func (o *observed) answers(word string) bool {
-	_, has := o.words[word]
-	return has && len(o.words) <= 2 && !o.numbers && !o.booleans && o.mixed == ""
-}
-
-// predicted turns the column into one that can be the label.
-func (o *observed) predicted(rows int, d *Draft) {
-	positive := o.fields.how.Positive != "" && o.answers(core.Composed(o.fields.how.Positive))
-	switch {
-	case positive:
-		o.column, o.ignored, o.note = Column{Name: o.name, Kind: Boolean}, "", ""
-	case o.classes():
-		o.column = Column{Name: o.name}
-		o.classify()
-		o.note = "numbers are taken for classes"
-	case o.column.Hashed: // predictions must name the original ids
-		o.column = Column{Name: o.name, Kind: ID, Min: 1, Max: float64(len(o.words)),
-			Categories: o.sorted()}
-	}
-	if words := o.column.Categories; o.column.Kind == Category && len(words) == 2 {
-		o.note = fmt.Sprintf("with --positive %.40q here and at the import it is true or false, which a release wants", words[0])
-	}
-	if n := o.missing(rows); n > 0 {
-		o.note = fmt.Sprintf("%d rows have none; choir data import --skip-bad %d leaves them out", n, n)
-	}
-	o.column.Required = true
 }
 
 // roomyRange returns a range of round numbers that includes the values with some margin.

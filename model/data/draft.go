@@ -18,7 +18,7 @@ type Draft struct {
 	Labels  []string          // other columns that could be predicted
 	Notes   map[string]string // what a person should check, by column
 	Ignored []Ignored         // the columns in the schema's Ignore, with reasons
-	Parts   []Column          // columns that could be derived from the time column
+	Parts   []Column          // more columns that could be derived from the time column
 
 	How      CSV      // how the file must be read: the caller's settings, and those that were found
 	Warnings []string // what a person must know before using the schema
@@ -42,45 +42,43 @@ type Ignored struct {
 
 // Draft reads a whole file and drafts a schema for it. The file can then be read with this schema
 // and the same how. A value with two possible readings is an error here as well. Memory is bounded
-// for files of any length.
+// for files of any length. The schema lists no values that look personal, and rare ones only of
+// the label.
 func (f Format) Draft(r io.Reader, name string, how CSV) (*Draft, error) {
-	return f.draft(r, name, how, DraftOptions{})
-}
-
-// DraftFor is Draft with options. The file must be read with the draft's How.
-func (f Format) DraftFor(r io.ReadSeeker, name string, how CSV, want DraftOptions) (*Draft, error) {
-	return f.draft(r, name, how, want)
-}
-
-func (f Format) draft(r io.Reader, name string, how CSV, want DraftOptions) (*Draft, error) {
-	f, r = f.detected(r)
-	d := &drafting{name: name, how: how, want: want, byName: map[string]int{}}
-	var err error
-	switch f {
-	case FormatCSV:
-		err = d.readTable(r)
-	case FormatJSONL:
-		err = d.readObjects(r)
-	default:
-		err = fmt.Errorf("draft a schema of %s: format %q has no names of columns, want csv or jsonl",
-			name, f)
-	}
-	if err != nil {
+	d := &drafting{name: name, how: how, byName: map[string]int{}}
+	if err := d.read(f, r); err != nil {
 		return nil, err
 	}
-	if d.rows == 0 {
-		return nil, fmt.Errorf("%s has no rows", name)
+	return d.draft()
+}
+
+// DraftFor is Draft with options. Where the whole file shows its encoding, or how it writes numbers
+// and dates, DraftFor reads it again with that setting, if r can seek. The file must be read with
+// the draft's How.
+func (f Format) DraftFor(r io.ReadSeeker, name string, how CSV, want DraftOptions) (*Draft, error) {
+	start, stuck := r.Seek(0, io.SeekCurrent)
+	rewind := func() bool {
+		if stuck == nil {
+			_, stuck = r.Seek(start, io.SeekStart)
+		}
+		return stuck == nil
 	}
-	var doubts []error
-	for _, o := range d.columns {
-		if err := o.settled(); err != nil {
-			doubts = append(doubts, fmt.Errorf("%s: column %s: %w", name, o.name, err))
+	for { // each turn fills a setting that was empty
+		d := &drafting{name: name, how: how, want: want, byName: map[string]int{}}
+		err := d.read(f, r)
+		if errors.Is(err, ErrEncoding) && how.Encoding == "" && rewind() {
+			if how.Encoding = guessEncoding(r); how.Encoding != "" && rewind() {
+				continue
+			}
+		}
+		if err != nil {
+			return nil, err
+		}
+		var changed bool
+		if how, changed = d.settings(); !changed || !rewind() {
+			return d.draft()
 		}
 	}
-	if len(doubts) > 0 {
-		return nil, errors.Join(doubts...)
-	}
-	return d.draft()
 }
 
 // drafting holds what is known about a file.
@@ -88,64 +86,57 @@ type drafting struct {
 	name    string
 	how     CSV
 	want    DraftOptions
+	comma   rune // 0 for JSON
 	columns []*observed
 	byName  map[string]int
 	rows    int
+	sampler sampler
 	skipped Skipped
+}
+
+// read observes all rows.
+func (d *drafting) read(f Format, r io.Reader) (err error) {
+	switch f, r = f.detected(r); f {
+	case FormatCSV:
+		err = d.readTable(r)
+	case FormatJSONL:
+		err = d.readObjects(r)
+	default:
+		err = fmt.Errorf("draft a schema of %s: format %q has no names of columns, want csv or jsonl",
+			d.name, f)
+	}
+	if err == nil && d.rows == 0 {
+		return fmt.Errorf("%s has no rows", d.name)
+	}
+	for _, o := range d.columns {
+		o.resize(min(d.rows, d.sampleRoom()))
+	}
+	return err
 }
 
 // draft turns this into a schema.
 func (d *drafting) draft() (*Draft, error) {
-	for _, o := range d.columns {
-		o.decide(d.rows)
+	if err := d.decide(); err != nil {
+		return nil, err
 	}
-	nodes, err := d.named(d.want.NodesBy)
+	label, err := d.label()
 	if err != nil {
 		return nil, err
 	}
-	if nodes != nil {
-		nodes.ignored = "it says which node holds the row"
-	}
-	label, err := d.named(d.want.Label)
-	if label == nil {
-		label = d.label()
-	}
-	switch {
-	case err != nil:
-		return nil, err
-	case label == nil && d.how.Positive != "":
-		return nil, fmt.Errorf("%s: no column has two words, one of them %s, which is to count as true",
-			d.name, core.Quoted(d.how.Positive))
-	case label == nil:
-		return nil, fmt.Errorf("%s: no column can be the label: want one with a value in each row, and two or more values that repeat", d.name)
-	}
 	out := &Draft{Schema: &Schema{Name: d.title(), Unit: "row", Label: label.name}, Rows: d.rows,
 		Skipped: d.skipped, How: d.how, Notes: map[string]string{}}
-	label.predicted(d.rows, out)
-	plain := label.column.Kind != ID &&
-		slices.ContainsFunc(d.columns, func(o *observed) bool { return o != label && o.plain() })
 	for _, o := range d.columns {
-		switch {
-		case o == label:
-		case o.ignored != "":
-			out.ignore(Ignored{o.name, o.ignored, nil})
-			continue
-		case plain && !o.plain() && o.column.Kind != Time:
-			o.shorten()
-			out.ignore(Ignored{o.name, "a model with an embedding can learn from it", &o.column})
-			continue
-		case o.column.Kind == Time && timed(out.Schema):
-			out.ignore(Ignored{o.name, "a schema has one time column", &o.column})
-			continue
-		}
-		out.take(o)
-		if o != label && o.couldBePredicted(d.rows) {
+		if o != label && d.want.Label == "" && o.couldBePredicted(d.rows) {
 			out.Labels = append(out.Labels, o.name)
 		}
 	}
-	if out.Schema.Features() == 0 { // nothing but a time
-		out.Schema.Columns, out.Parts = append(out.Schema.Columns, out.Parts...), nil
-		out.Schema.Complete()
+	if !d.recommender(label, out) {
+		d.features(label, out)
+	}
+	out.Schema.Complete()
+	if out.Schema.Features() == 0 {
+		return nil, fmt.Errorf("%s: no column is left to predict %s from%s", d.name, label.name,
+			out.reasons())
 	}
 	if err := out.Schema.Validate(); err != nil {
 		return nil, fmt.Errorf("%s: cannot draft a schema: %w", d.name, err)
@@ -153,17 +144,64 @@ func (d *drafting) draft() (*Draft, error) {
 	return out, nil
 }
 
+// decide chooses the kind of each column by its own values.
+func (d *drafting) decide() error {
+	nodes, err := d.named(d.want.NodesBy)
+	if err != nil {
+		return err
+	}
+	var doubts []error
+	for _, o := range d.columns {
+		if o == nodes {
+			o.nodes, o.ignored = true, "it says which node holds the row"
+			continue
+		}
+		if err := o.settled(); err != nil {
+			doubts = append(doubts, fmt.Errorf("%s: column %s: %w", d.name, o.name, err))
+		}
+		if o.decide(d.rows); o.headless() {
+			return fmt.Errorf("%s begins with a row of data, which holds %s; "+
+				"put a line with the columns' names above it", d.name, o.personal)
+		}
+	}
+	d.protectPeople()
+	return errors.Join(doubts...)
+}
+
+// reasons says why the first columns are ignored.
+func (d *Draft) reasons() (text string) {
+	for _, c := range d.Ignored[:min(len(d.Ignored), firstBad)] {
+		text += fmt.Sprintf("; %s: %s", c.Name, c.Why)
+	}
+	return text
+}
+
 // named returns the column that an option names; nil for an empty name.
 func (d *drafting) named(name string) (*observed, error) {
 	if name == "" {
 		return nil, nil
 	}
+	var names []string
 	for _, o := range d.columns {
-		if o.name == core.Composed(name) {
-			return o, nil
-		}
+		names = append(names, o.name)
 	}
-	return nil, fmt.Errorf("%s has no column %s", d.name, core.Quoted(name))
+	at := slices.Index(names, core.Composed(name))
+	if at < 0 {
+		at = slices.IndexFunc(names, func(own string) bool { return strings.EqualFold(own, name) })
+	}
+	if at < 0 {
+		return nil, fmt.Errorf("%s has no column %s among %.500s", d.name, core.Quoted(name),
+			strings.Join(names, ", "))
+	}
+	return d.columns[at], nil
+}
+
+// unused returns a name like this one that no column of the file has.
+func (d *drafting) unused(name string) string {
+	for slices.ContainsFunc(d.columns, func(o *observed) bool { return o.name == name }) {
+		name += "_"
+	}
+	return name
 }
 
 // title returns the file's name without its extension, as a name for the schema.
@@ -185,56 +223,12 @@ func (d *Draft) take(o *observed) {
 	if o.note != "" {
 		d.Notes[o.name] = o.note
 	}
-	if o.column.Kind != Time {
-		return
-	}
-	parts := []string{PartWeekday, PartMonth}
-	if o.hours {
-		parts = []string{PartHour, PartWeekday, PartMonth}
-	}
-	for _, part := range parts {
-		d.Parts = append(d.Parts, Column{Name: o.name + "_" + part, Part: part, Of: o.name})
-	}
-}
-
-// timed reports whether the schema has a time column.
-func timed(s *Schema) bool {
-	return slices.ContainsFunc(s.Columns, func(c Column) bool { return c.Kind == Time })
-}
-
-// label returns the most likely label: the last boolean column, or else the last with classes, or
-// else the last with ids. Columns without missing values come first, and so do those with more than
-// one distinct value.
-func (d *drafting) label() *observed {
-	if d.how.Positive != "" {
-		for _, o := range slices.Backward(d.columns) {
-			if o.answers(core.Composed(d.how.Positive)) {
-				return o
-			}
-		}
-		return nil
-	}
-	for _, fits := range []func(o *observed) bool{
-		func(o *observed) bool { return o.column.Kind == Boolean && o.couldBePredicted(d.rows) },
-		func(o *observed) bool { return o.column.Kind == Boolean && o.missing(d.rows) == 0 },
-		func(o *observed) bool { return o.column.Kind == Category && o.couldBePredicted(d.rows) },
-		func(o *observed) bool { return o.classes() && o.missing(d.rows) == 0 },
-		func(o *observed) bool { return o.column.Kind == ID && o.couldBePredicted(d.rows) },
-		func(o *observed) bool { return o.column.Kind == Boolean },
-	} {
-		for _, o := range slices.Backward(d.columns) {
-			if o.ignored == "" && fits(o) {
-				return o
-			}
-		}
-	}
-	return nil
 }
 
 // add adds a new column.
 func (d *drafting) add(name string, among int) *observed {
 	d.byName[name] = len(d.columns)
-	o := newObserved(name, d.how, among)
+	o := newObserved(name, d.how, among, &d.sampler)
 	d.columns = append(d.columns, o)
 	return o
 }
@@ -255,6 +249,12 @@ func (d *drafting) readTable(r io.Reader) error {
 		d.add(name, len(t.header)).fields.doubting = t.comma == ';'
 	}
 	columns := d.columns
+	d.comma = t.comma
+	t.lookAhead(func(row []string) {
+		for i, o := range columns {
+			o.fields.times.learn(strings.TrimSpace(row[i]))
+		}
+	})
 	// columns without a name are not read
 	d.columns = slices.DeleteFunc(slices.Clone(columns),
 		func(o *observed) bool { return o.name == "" })
@@ -264,6 +264,9 @@ func (d *drafting) readTable(r io.Reader) error {
 			return line, nil, err
 		}
 		for i, text := range fields {
+			if columns[i].name == "" {
+				continue
+			}
 			if err := columns[i].see(text); err != nil {
 				return line, nil, fmt.Errorf("%s:%d: column %s: %w", d.name, line, columns[i].name, err)
 			}
@@ -276,6 +279,7 @@ func (d *drafting) readTable(r io.Reader) error {
 func (d *drafting) each(next func() (int, Row, error)) error {
 	f := reading{name: d.name, schema: &Schema{}, most: d.how.SkipBad}
 	for {
+		d.draw()
 		_, _, err := next()
 		if errors.Is(err, io.EOF) {
 			d.skipped = f.skipped

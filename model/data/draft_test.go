@@ -55,6 +55,9 @@ func TestDraft(t *testing.T) {
 		"zip":    {Kind: Category, Categories: []string{"01000", "01001", "01002", "01003"}},
 		"member": {Kind: Boolean},
 		"bought": {Kind: Boolean, Required: true},
+
+		"day_weekday": {Kind: Category, Categories: PartCategories(PartWeekday), Of: "day",
+			Part: PartWeekday},
 	}
 	for _, c := range s.Columns {
 		w := want[c.Name]
@@ -62,8 +65,8 @@ func TestDraft(t *testing.T) {
 			t.Errorf("%+v, want %+v", c, w)
 		}
 	}
-	if len(s.Columns) != len(want) || !slices.Equal(d.Labels, []string{"store", "zip", "member"}) ||
-		len(d.Parts) != 3 {
+	if len(s.Columns) != len(want) || len(d.Parts) != 1 ||
+		!slices.Equal(d.Labels, []string{"store", "price", "items", "zip", "member"}) {
 		t.Errorf("%d columns, labels %v, parts %v", len(s.Columns), d.Labels, d.Parts)
 	}
 	if as := d.Ignored[1].As; as == nil || as.Kind != ID || !as.Hashed || as.Max != 1000 {
@@ -88,8 +91,8 @@ func TestDraftKinds(t *testing.T) {
 	}{
 		"many ids are hashed": {func(i int) string { return fmt.Sprint("u", i%2000) }, CSV{},
 			`{"name":"x","kind":"id","min":1,"max":10000,"hashed":true}`},
-		"few ids are listed": {func(i int) string { return fmt.Sprint("u", i%60) }, CSV{},
-			`"categories":["u0","u1","u2","u3","u4","u5","u6","u7","u8","u9","u10",`},
+		"few codes are listed": {func(i int) string { return fmt.Sprint("b", i%40) }, CSV{},
+			`"categories":["b0","b1","b2","b3","b4","b5","b6","b7","b8","b9","b10",`},
 		"sentences": {func(i int) string { return fmt.Sprint("where is my order ", i) },
 			CSV{}, `{"name":"x","kind":"text","length":64,"buckets":20000,"words":2,"characters":4}`},
 		"histories": {func(i int) string { return fmt.Sprintf("3 %d 17", 1+i%40) }, CSV{},
@@ -193,12 +196,12 @@ func TestDraftOfShop(t *testing.T) {
 	}
 	s := draftOf(t, sessions.String(), CSV{}).Schema
 	if s.Label != "purchase" || s.CheckBinary() != nil ||
-		!slices.Equal(s.Ignore, []string{"session", "user", "item"}) {
+		!slices.Equal(s.Ignore, []string{"session", "user"}) {
 		t.Errorf("%s: %v", s.Encode(), s.CheckBinary())
 	}
 	s = draftOf(t, purchases.String(), CSV{}).Schema
 	if item := s.Columns[core.LabelIndex(s)]; s.Label != "item" || item.Kind != ID ||
-		len(item.Categories) < 200 || !slices.Equal(s.Ignore, []string{"session"}) {
+		len(item.Categories) < 200 || !slices.Equal(s.Ignore, []string{"session", "paid"}) || !s.Gathers() {
 		t.Errorf("%s", s.Encode())
 	}
 }

@@ -96,7 +96,7 @@ func (d *drafting) member(name string, v any) error {
 		o.numbers = true
 		return o.see(string(x))
 	case float64:
-		o.numbers = true
+		o.numbers, o.rounded = true, o.rounded || exact.Large(x)
 		return o.see(strconv.FormatFloat(x, 'f', -1, 64))
 	case bool:
 		o.booleans = true

@@ -33,6 +33,7 @@ func newFields(how CSV, s *Schema) fields {
 	f := fields{how: how, yes: core.Composed(how.Positive), numbers: make([]numbers, len(s.Columns)),
 		ids: make([]map[string]float64, len(s.Columns)), floatIDs: make([]string, len(s.Columns))}
 	f.times.zone, _ = parseZone(how.Zone) // Check reports the error
+	f.times.order, f.times.given = how.Dates, how.Dates != ""
 	for i := range f.numbers {
 		f.numbers[i].form = form
 	}
@@ -65,12 +66,14 @@ func (f *fields) read(s *Schema, k int, text string, into []float64) error {
 	case text == "", c.Kind != Text && c.Kind != Category && !core.Named(c) && !digit(text[0]) &&
 		isMissingWord(text):
 		text = ""
+	case c.Kind == Numeric && !plainNumber(text):
+		text, err = f.numbers[k].amount(text)
 	case c.Kind == Numeric, c.Kind == ID && !core.Named(c):
 		if f.doubting || f.numbers[k].form != "" || !plainNumber(text) {
 			text, err = f.numbers[k].plain(text)
 		}
 	case c.Kind == Time:
-		text = f.times.inZone(core.YearFirst(text, f.how.Dates))
+		text = f.times.inZone(f.times.yearFirst(text))
 	case c.Kind == Boolean && f.yes != "" && c.Name == s.Label:
 		text, err = f.positive(core.Composed(text))
 	case c.Kind != Category && !utf8.ValidString(text):

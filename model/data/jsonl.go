@@ -82,7 +82,7 @@ func (c CSV) openLines(r io.Reader, name string, s *Schema) (*lineFile, error) {
 	return &lineFile{reading: newReading(name, s, c), r: text, array: openArray(text)}, nil
 }
 
-var errNotUTF8 = errors.New("the line is not UTF-8")
+var errNotUTF8 = kind.Of(errors.New("the line is not UTF-8"), ErrEncoding)
 
 // next parses the next line. After a BadRow the file can be read further; any other error is final.
 func (f *lineFile) next(parse func(line []byte, row Row) error) (int, Row, error) {
@@ -160,8 +160,7 @@ func (f *lineFile) object(line []byte, row Row) error {
 		if given[k] || f.schema.Columns[k].Of != "" {
 			continue
 		}
-		if err := f.set(row, k,
-			func(c *Column, into []float64) error { return core.FromJSON(c, nil, into) }); err != nil {
+		if err := f.setText(row, k, ""); err != nil {
 			return err
 		}
 	}
@@ -200,7 +199,7 @@ func (f *lineFile) member(d *json.Decoder, line []byte, row Row, given []bool) e
 	if n, ok := v.(json.Number); ok && f.schema.Columns[k].Kind != Text {
 		v = string(n)
 	}
-	if text, ok := v.(string); ok {
+	if text, ok := v.(string); ok || v == nil {
 		return f.setText(row, k, text)
 	}
 	return f.set(row, k, func(c *Column, into []float64) error { return core.FromJSON(c, v, into) })

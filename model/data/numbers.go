@@ -1,6 +1,7 @@
 package data
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -30,6 +31,7 @@ type numbers struct {
 	seen int    // numbers with a decimal sign
 	like int    // those with three digits after it, like a thousands separator
 	as   string // the first of those
+	unit string // currency or per cent sign of the first amount
 }
 
 // tens lists the powers of ten that a float64 represents exactly.
@@ -75,6 +77,24 @@ func plainNumber(text string) bool {
 		}
 	}
 	return points <= 1
+}
+
+// amount is plain for a number that may have a currency or a per cent sign, which it drops. Amounts
+// with different units cannot be compared, so they are an error.
+func (n *numbers) amount(text string) (string, error) {
+	number, unit := core.CutUnit(text)
+	if unit == "" {
+		return n.plain(text)
+	}
+	if n.unit = cmp.Or(n.unit, unit); unit != n.unit {
+		return "", fmt.Errorf("%s is in %s, and earlier values are in %s; convert them to one unit",
+			core.Quoted(text), unit, n.unit)
+	}
+	// these currencies have no three decimals, and their countries no decimal comma
+	if n.form == "" && strings.Contains("$£¥₹元円", unit) && inGroups(number, ',') {
+		return n.grouped(number)
+	}
+	return n.plain(number)
 }
 
 // plain rewrites a number in Go's form. A number with two possible readings is an error.

@@ -10,46 +10,59 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"choir.example/model/data/internal/meaning"
 	core "choir.example/model/internal/data"
 )
 
 // observed holds what is known about a column whose kind is not yet decided.
 type observed struct {
-	name   string
-	fields fields
-	trials []trial // kinds that all values so far may have
+	name     string
+	header   meaning.Header
+	fields   fields
+	sampler  *sampler
+	sample   []string // its values in the sample's rows; empty if missing
+	spelling spelling
+	trials   []trial // kinds that all values so far may have
 
 	values int // number of values that are not missing
 	// number of those that are words such as NA, which count as missing unless the column is a
 	// category
-	nothing int
-	words   map[string]struct{} // all distinct ones; nil once there is no more room
-	room    int                 // bytes left for words
-	unique  bool                // whether no word occurred twice, as far as words are known
-	blanks  int                 // number of blanks in all values
-	digits  int                 // number of values with a digit
-	long    bool                // whether a value is longer than categories may be
-	hours   bool                // whether a time is not at midnight
-	last    float64             // last number
-	low     float64             // least number
-	high    float64             // largest number
-	whole   bool                // whether all numbers are whole
-	rising  bool                // whether each number is larger than the last
-	strays  int                 // number of values that are not numbers, up to mostStrays
-	stray   string              // the first of them
-	length  int                 // largest number of ids in a sequence
-	topID   float64             // largest id in any sequence
+	nothing  int
+	words    map[string]int // how often each occurred; nil once there is no more room
+	room     int            // bytes left for words
+	unique   bool           // whether no word occurred twice, as far as words are known
+	runes    int            // number of characters in all values
+	blanks   int            // number of blanks in all values
+	unspaced int            // number of their letters in scripts without blanks
+	digits   int            // number of values with a digit
+	runs     int            // number of values that equal the one before
+	before   string         // that one
+	long     bool           // whether a value is longer than categories may be
+	clock    bool           // whether a time has no date
+	bare     bool           // whether all numbers are only digits and a point
+	last     float64        // last number
+	low      float64        // least number
+	high     float64        // largest number
+	whole    bool           // whether all numbers are whole
+	rising   bool           // whether each number is larger than the last
+	strays   int            // number of values that are not numbers, up to mostStrays
+	stray    string         // the first of them
+	length   int            // largest number of ids in a sequence
+	topID    float64        // largest id in any sequence
 
 	numbers, booleans, lists bool   // whether JSON values of these types occurred
+	rounded                  bool   // whether a JSON number may have lost digits
 	mixed                    string // why it cannot be a column, if so
 
-	column  Column // the decision
-	note    string // what a person should look at
-	ignored string // why the column is ignored, if so
+	column   Column          // the decision
+	note     string          // what a person should look at
+	ignored  string          // why the column is ignored, if so
+	spare    bool            // whether it could be included all the same
+	personal string          // what personal values it holds, if any
+	private  map[string]bool // words that only one person has
+	withheld bool            // whether some of its values are personal
+	nodes    bool            // whether it says which node holds the row
 }
-
-// numericTrial is the index of the numeric trial.
-const numericTrial = 1
 
 // trial is a kind that a column may have.
 type trial struct {
@@ -61,16 +74,16 @@ type trial struct {
 const (
 	roomOfAll = 32 << 20 // bytes for the words of all columns
 	// bytes for the words of one column: a schema with this many can still be read
-	roomOfOne   = 512 << 10
+	roomOfOne   = 2 << 20
 	wordCosts   = 16    // bytes for a word beside its text
 	longestWord = 200   // bytes in a category
 	most        = 1e100 // larger numbers count as words
 	mostStrays  = 1000  // largest count of strays
 )
 
-func newObserved(name string, how CSV, among int) *observed {
-	o := &observed{name: name, words: map[string]struct{}{}, room: min(roomOfOne, roomOfAll/among),
-		unique: true, whole: true, rising: true,
+func newObserved(name string, how CSV, among int, s *sampler) *observed {
+	o := &observed{name: name, header: meaning.Of(name), sampler: s, words: map[string]int{},
+		room: min(roomOfOne, roomOfAll/among), unique: true, whole: true, rising: true, bare: true,
 		low: math.Inf(1), high: math.Inf(-1), last: math.Inf(-1)}
 	for _, c := range []Column{
 		{Kind: Boolean}, {Kind: Numeric, Min: -most, Max: most}, {Kind: Time},
@@ -104,7 +117,9 @@ func (o *observed) see(text string) error {
 	if isMissingWord(text) {
 		o.nothing++
 	}
+	o.count(text)
 	o.remember(text)
+	o.keep(text)
 	for i := range o.trials {
 		if t := &o.trials[i]; !t.out {
 			o.try(t, text)
@@ -120,30 +135,45 @@ func (o *observed) see(text string) error {
 func (o *observed) straying(text string) {
 	if code(text) {
 		o.strays = mostStrays
-	} else if o.fields.read(o.trials[numericTrial].schema, 0, text, make([]float64, 1)) != nil {
+	} else if o.fields.read(o.trial(Numeric).schema, 0, text, make([]float64, 1)) != nil {
 		o.strays, o.stray = o.strays+1, cmp.Or(o.stray, text)
 	}
 }
 
-// remember stores a word as long as there is room.
-func (o *observed) remember(text string) {
+// count notes what a value is made of.
+func (o *observed) count(text string) {
 	o.blanks += strings.Count(text, " ")
 	o.long = o.long || len(text) > longestWord
 	if strings.ContainsFunc(text, unicode.IsDigit) {
 		o.digits++
 	}
+	for _, r := range text {
+		o.runes++
+		if meaning.Unspaced(r) {
+			o.unspaced++
+		}
+	}
+	if text == o.before {
+		o.runs++
+	}
+	o.before = text
+}
+
+// remember stores a word as long as there is room.
+func (o *observed) remember(text string) {
 	if o.words == nil {
 		return
 	}
-	if _, known := o.words[text]; known {
-		o.unique = false
+	if n := o.words[text]; n > 0 {
+		// an assignment replaces the key, which must not hold on to its whole row
+		o.words[strings.Clone(text)], o.unique = n+1, false
 		return
 	}
 	if o.room -= len(text) + wordCosts; o.room < 0 || o.long || len(o.words) == core.MaxNames {
 		o.words = nil
 		return
 	}
-	o.words[strings.Clone(text)] = struct{}{}
+	o.words[strings.Clone(text)] = 1
 }
 
 // try reads a value as one kind, in the same way as an import.
@@ -151,19 +181,25 @@ func (o *observed) try(t *trial, text string) {
 	c := &t.schema.Columns[0]
 	into := make([]float64, core.Length(c))
 	err := o.fields.read(t.schema, 0, text, into)
+	if c.Kind == Numeric {
+		o.spelling.seeNumber(text)
+	} else if c.Kind == Time && (err != nil || o.fields.times.order != "") {
+		o.spelling.seeDate(text)
+	}
 	switch {
-	case err != nil && doubtful(text, err):
+	case err != nil && o.doubtful(text, err):
 		t.doubt = cmp.Or(t.doubt, err)
 	case err != nil:
 		t.out = true
 	case math.IsNaN(into[0]): // a word for a missing value
 	case c.Kind == Numeric:
 		t.out = code(text)
+		o.bare = o.bare && plainNumber(text)
 		o.number(into[0])
 	case c.Kind == Time:
 		var x float64
 		t.out = core.ParseNumber(text, &x) == nil
-		o.hours = o.hours || math.Mod(into[0], 24*60*60) != 0
+		o.clock = o.clock || core.ClockOnly(text)
 	case c.Kind == Sequence:
 		o.sequence(text)
 	}
@@ -174,8 +210,9 @@ func code(text string) bool { return len(text) > 1 && text[0] == '0' && digit(te
 
 // doubtful reports whether an error is about a value with two possible readings, or with one that
 // must be confirmed.
-func doubtful(text string, err error) bool {
-	number := strings.Trim(text, "0123456789.,+-") == ""
+func (o *observed) doubtful(text string, err error) bool {
+	text, _ = core.CutUnit(text)
+	number := strings.Trim(joinGroups(text), "0123456789.,+-") == "" && o.fields.how.Numbers == ""
 	return errors.Is(err, ErrDates) || number &&
 		(errors.Is(err, ErrThousands) || errors.Is(err, ErrDecimalComma))
 }
@@ -198,11 +235,20 @@ func (o *observed) sequence(text string) {
 	}
 }
 
+// trial returns the trial of a kind that has one.
+func (o *observed) trial(kind Kind) *trial {
+	return &o.trials[slices.IndexFunc(o.trials,
+		func(t trial) bool { return t.schema.Columns[0].Kind == kind })]
+}
+
 // fits reports whether all values have a kind.
 func (o *observed) fits(kind Kind) bool {
-	return slices.ContainsFunc(o.trials,
-		func(t trial) bool { return t.schema.Columns[0].Kind == kind && !t.out && t.doubt == nil })
+	t := o.trial(kind)
+	return !t.out && t.doubt == nil
 }
+
+// units reports whether numbers have a currency or a per cent sign.
+func (o *observed) units() bool { return o.fields.numbers[0].unit != "" }
 
 // settled returns an error if the column has no kind until a person says how its values are
 // written.

@@ -16,13 +16,13 @@ type Options struct {
 	// how 1249.5 is written: "1249.5", "1249,5", "1,249.5" or "1.249,5"; default: only unambiguous
 	// numbers
 	Numbers string `json:"numbers,omitempty" yaml:"numbers"`
-	// whether 03/04/2026 is day-first or month-first; default: only dates that begin with the year
+	// whether 03/04/2026 is day-first or month-first; default: as a date near the start shows
 	Dates string `json:"dates,omitempty" yaml:"dates"`
 	// words for a missing value, separated by commas; default: NA, NULL and the like
 	Missing string `json:"missing,omitempty" yaml:"missing"`
 	// the word for true in a boolean label; default: true, yes, 1 and the like
 	Positive string `json:"positive,omitempty" yaml:"positive"`
-	// utf-8, utf-16 or windows-1252; default: UTF-8, or UTF-16 if detected
+	// utf-8, utf-16, windows-1252 or gbk; default: UTF-8, or UTF-16 or GBK if detected
 	Encoding string `json:"encoding,omitempty" yaml:"encoding"`
 	SkipBad  int    `json:"skip_bad,omitempty" yaml:"skip_bad"` // most bad rows to skip
 	// time zone, or offset such as +08:00, of dates that name none; default: UTC

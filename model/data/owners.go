@@ -47,6 +47,9 @@ func csvColumn(
 	}
 	at := slices.Index(f.table.header, core.Composed(column))
 	if at < 0 {
+		at = slices.IndexFunc(f.table.header, func(h string) bool { return strings.EqualFold(h, column) })
+	}
+	if at < 0 {
 		return fmt.Errorf("%s:%d: there is no column %s among %s", name, f.table.last,
 			core.Quoted(column), strings.Join(f.table.header, ", "))
 	}

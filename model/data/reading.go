@@ -179,8 +179,10 @@ func (f *reading) setText(row Row, k int, text string) error {
 		return err
 	}
 	f.fields.times.see(row[f.places[k]])
-	return core.SetParts(f.schema, row, f.places,
-		core.YearFirst(strings.TrimSpace(text), f.fields.how.Dates))
+	if math.IsNaN(row[f.places[k]]) {
+		text = ""
+	}
+	return core.SetParts(f.schema, row, f.places, f.fields.times.yearFirst(strings.TrimSpace(text)))
 }
 
 // doubt checks the whole file after the last row. It returns an error if a column's numbers may all

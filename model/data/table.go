@@ -7,6 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
+	"math"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -21,7 +24,9 @@ type table struct {
 	before int // lines above the header
 	last   int // line on which the last row begins
 	limit  *limitedReader
+	quotes *bareQuotes
 	csv    *csv.Reader
+	head   []byte // the first whole lines, from the header on
 	// for columns without a name, the row number expected next; 0 before the first row
 	numbers []int
 }
@@ -30,7 +35,7 @@ type table struct {
 const maxAbove = 20
 
 // openTable reads up to the header: the line that names most columns of the schema or, without a
-// schema, has most fields.
+// schema, has most fields. Without a schema, the separator is the one that most lines agree with.
 func (c CSV) openTable(r io.Reader, name string, s *Schema) (*table, error) {
 	text, err := c.plain(r, name)
 	if err != nil {
@@ -44,9 +49,13 @@ func (c CSV) openTable(r io.Reader, name string, s *Schema) (*table, error) {
 		skipLine(text)
 	}
 	t.before += above
+	if head, _ = text.Peek(readAhead); len(head) == readAhead {
+		head = head[:bytes.LastIndexByte(head, '\n')+1]
+	}
+	t.head = bytes.Clone(head)
 	t.limit = newLimit(text)
-	t.csv = csv.NewReader(bufio.NewReaderSize(t.limit, readAhead))
-	t.csv.Comma, t.csv.ReuseRecord, t.csv.FieldsPerRecord = t.comma, true, -1
+	t.quotes = newBareQuotes(t.limit, t.comma)
+	t.csv = newRecords(t.quotes, t.comma)
 	header, err := t.csv.Read()
 	if errors.Is(err, io.EOF) {
 		return nil, fmt.Errorf("%s:1: the file is empty", name)
@@ -55,11 +64,40 @@ func (c CSV) openTable(r io.Reader, name string, s *Schema) (*table, error) {
 		return nil, t.wrong(err)
 	}
 	t.last = t.line()
+	t.quotes.restore(header)
 	for _, field := range header {
 		t.header = append(t.header, core.Composed(strings.TrimSpace(field)))
 	}
 	t.numbers = make([]int, len(t.header))
 	return t, nil
+}
+
+func newRecords(r io.Reader, comma rune) *csv.Reader {
+	records := csv.NewReader(bufio.NewReaderSize(r, readAhead))
+	records.Comma, records.ReuseRecord, records.FieldsPerRecord = comma, true, -1
+	return records
+}
+
+// records returns the well-formed records of a text.
+func records(text []byte, comma rune) iter.Seq[[]string] {
+	return func(yield func([]string) bool) {
+		r := newRecords(newBareQuotes(bytes.NewReader(text), comma), comma)
+		for {
+			fields, err := r.Read()
+			if err == nil && !yield(fields) || err != nil && !errors.As(err, new(*csv.ParseError)) {
+				return
+			}
+		}
+	}
+}
+
+// lookAhead calls see for the header and the first rows, without using them up.
+func (t *table) lookAhead(see func(row []string)) {
+	for row := range records(t.head, t.comma) {
+		if len(row) >= len(t.header) {
+			see(row)
+		}
+	}
 }
 
 // separatorLine skips the first line sep=; with which Excel declares the separator.
@@ -89,14 +127,18 @@ func (t *table) findHeader(head []byte, s *Schema) (above int) {
 	if t.comma != 0 {
 		try = []rune{t.comma}
 	}
+	width := math.MaxInt
+	if s == nil {
+		try, width = agreed(head, try)
+	}
 	t.comma = try[0]
 	most := 0
-	for line := range maxAbove {
+	for line := range maxAbove + 1 {
 		for _, comma := range try {
-			r := csv.NewReader(bytes.NewReader(head))
+			r := csv.NewReader(newBareQuotes(bytes.NewReader(head), comma))
 			r.Comma = comma
 			fields, _ := r.Read()
-			if n := likeHeader(fields, s); n > most {
+			if n := min(likeHeader(fields, s), width); n > most {
 				most, above, t.comma = n, line, comma
 			}
 		}
@@ -109,12 +151,38 @@ func (t *table) findHeader(head []byte, s *Schema) (above int) {
 	return above
 }
 
-// likeHeader is the number of fields in a line that name columns or, without a schema, are not
-// empty.
+// agreed returns the separator that gives most of the first lines the same number of fields, and
+// that number. If none divides a line, it returns them all.
+func agreed(head []byte, try []rune) (best []rune, width int) {
+	const looked = 5 * maxAbove
+	best, width = try, math.MaxInt
+	most := 0
+	for _, comma := range try {
+		lines, seen := map[int]int{}, 0
+		for fields := range records(head, comma) {
+			n := len(fields)
+			if lines[n]++; n > 1 && (lines[n] > most || lines[n] == most && n > width) {
+				best, width, most = []rune{comma}, n, lines[n]
+			}
+			if seen++; seen == looked {
+				break
+			}
+		}
+	}
+	return best, width
+}
+
+// likeHeader scores a line by its fields that name columns, most in the schema's own case. Without
+// a schema it counts those that are not empty; pandas and R leave the first name out.
 func likeHeader(fields []string, s *Schema) (n int) {
-	for _, name := range fields {
-		name = strings.TrimSpace(name)
-		if s == nil && name != "" || s != nil && core.FieldIndex(s, name) >= 0 {
+	for i, name := range fields {
+		switch name = strings.TrimSpace(name); {
+		case s == nil && (name != "" || i == 0 && !blank(fields)):
+			n++
+		case s == nil:
+		case core.FieldIndex(s, name) >= 0:
+			n += 2
+		case spelt(name, s) != "" && !slices.Contains(s.Ignore, name):
 			n++
 		}
 	}
@@ -144,6 +212,7 @@ func (t *table) next() (line int, fields []string, err error) {
 			t.bad(fmt.Errorf("wrong number of fields: %d, want %d", len(fields), len(t.header)))
 	}
 	fields = fields[:len(t.header)]
+	t.quotes.restore(fields)
 	for i, name := range t.header {
 		if name != "" {
 			continue
@@ -156,13 +225,13 @@ func (t *table) next() (line int, fields []string, err error) {
 }
 
 // nameless checks a value in a column without a name, which must be empty or, as pandas and R write
-// it, the row's number.
+// it, the row's number. In the first column the numbers may have gaps, as after a filter.
 func (t *table) nameless(i int, text string) error {
 	if text == "" {
 		return nil
 	}
 	n, err := strconv.Atoi(text)
-	if err != nil || t.numbers[i] > 0 && n != t.numbers[i] {
+	if err != nil || i > 0 && t.numbers[i] > 0 && n != t.numbers[i] {
 		return fmt.Errorf("column %d has the value %s, and no name in the header", i+1, core.Quoted(text))
 	}
 	t.numbers[i] = n + 1

@@ -6,11 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"unicode/utf8"
 
 	"choir.example/internal/leaf/kind"
 
 	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/charmap"
+	"golang.org/x/text/encoding/simplifiedchinese"
 	"golang.org/x/text/encoding/unicode"
 )
 
@@ -19,6 +21,7 @@ const (
 	EncodingUTF8    = "utf-8"
 	EncodingUTF16   = "utf-16"
 	EncodingWindows = "windows-1252" // Western European; what Excel's plain "CSV" uses there
+	EncodingGBK     = "gbk"          // what Chinese Excel saves; also GB 2312 and GB 18030
 )
 
 // ErrEncoding is wrapped by errors about text that is not UTF-8 and whose encoding cannot be
@@ -109,8 +112,74 @@ func (c CSV) decoder(head []byte) *encoding.Decoder {
 		return unicode.UTF16(byteOrder(head), unicode.UseBOM).NewDecoder()
 	case c.Encoding == EncodingWindows:
 		return charmap.Windows1252.NewDecoder()
+	case c.Encoding == EncodingGBK, c.Encoding == "" && looksLikeGBK(head):
+		return simplifiedchinese.GB18030.NewDecoder()
 	}
 	return nil
+}
+
+// looksLikeGBK reports whether a text is not UTF-8, and nearly all of its bytes outside ASCII pair
+// up to common Chinese characters that stand in words. Those of European code pages do not pair up,
+// Big5 and Shift JIS use other ranges, and Korean has no first byte above 0xC8.
+func looksLikeGBK(text []byte) bool {
+	text = text[:bytes.LastIndexAny(text, "\r\n")+1] // the last character may be cut
+	var all, common, late, neighbours int
+	for i, end := 0, -1; i < len(text); i++ {
+		first := text[i]
+		if first < utf8.RuneSelf {
+			continue
+		}
+		if i++; text[i] < '0' { // the text ends in a line's end, so there is a next byte
+			return false
+		}
+		if all++; first >= 0xa1 && first <= 0xf7 && text[i] >= 0xa1 {
+			common++
+		}
+		if first > 0xc8 && first <= 0xd7 {
+			late++
+		}
+		if end == i-1 {
+			neighbours++
+		}
+		end = i + 1
+	}
+	return all >= 4 && 10*common >= 9*all && 20*late >= all && 5*neighbours >= all && !utf8.Valid(text)
+}
+
+// guessEncoding reads on to a file's first lines outside ASCII, and returns the encoding that they
+// suggest. It returns an empty one if they are in none that choir knows, or partly in UTF-8.
+func guessEncoding(r io.Reader) string {
+	text, err := CSV{Encoding: EncodingUTF8}.plain(r, "")
+	if err != nil {
+		return ""
+	}
+	var found []byte
+	lines := bufio.NewScanner(text)
+	for lines.Buffer(nil, maxRow); len(found) < readAhead && lines.Scan(); {
+		switch line := lines.Bytes(); {
+		case utf8.RuneCount(line) == len(line) && utf8.Valid(line):
+		case utf8.Valid(line) && len(found) == 0:
+			return ""
+		default:
+			found = append(append(found, line...), '\n')
+		}
+	}
+	if looksLikeGBK(found) {
+		return EncodingGBK
+	}
+	// In Western European words, few letters with accents follow each other.
+	high, runs := 0, 0
+	for i, b := range found {
+		if b >= utf8.RuneSelf {
+			if high++; found[i+1] < utf8.RuneSelf {
+				runs++
+			}
+		}
+	}
+	if high > 0 && 3*runs >= 2*high {
+		return EncodingWindows
+	}
+	return ""
 }
 
 // byteOrder detects the order of UTF-16 by the zero bytes of digits, separators and line ends.

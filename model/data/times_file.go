@@ -13,6 +13,30 @@ type fileTimes struct {
 	latest time.Time
 	unit   core.TimeUnit // of the last time
 	mixed  bool          // whether the unit has changed
+	order  string        // of day and month; empty while it is unknown
+	given  bool          // whether a setting names the order
+}
+
+// learn takes the order of day and month from the first date that shows it.
+func (f *fileTimes) learn(text string) {
+	if order, certain := core.DateOrder(text); certain && f.order == "" {
+		f.order = order
+	}
+}
+
+// yearFirst rewrites a date with the year last, if the order is known. A date that contradicts the
+// file's earlier ones stays as it is, so that its error asks for the setting.
+func (f *fileTimes) yearFirst(text string) string {
+	if len(text) < 3 || digit(text[1]) && digit(text[2]) { // most begin with the year
+		return text
+	}
+	if !f.given {
+		f.learn(text)
+		if order, _ := core.DateOrder(text); order != "" && order != f.order {
+			return text
+		}
+	}
+	return core.YearFirst(text, f.order)
 }
 
 // parseZone reads an offset or the name of a zone. It returns nil for an empty one.

@@ -49,3 +49,11 @@ func withoutPoint(text string) (string, bool) {
 	whole, rest, _ := strings.Cut(text, ".")
 	return whole, WrittenAsFloat(text) && strings.Trim(rest, "0") == ""
 }
+
+// WithoutPoint returns 77 for 77.0, and any other text as it is.
+func WithoutPoint(text string) string {
+	if whole, ok := withoutPoint(text); ok {
+		return whole
+	}
+	return text
+}

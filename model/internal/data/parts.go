@@ -70,6 +70,9 @@ func (s *Schema) setParts(row Row, places []int, text string) error {
 			}
 			t = wallTime(text)
 		}
+		if c.Part != PartHour && ClockOnly(text) {
+			return fmt.Errorf("column %s: %s has no date, and so no %s", c.Of, Quoted(text), c.Part)
+		}
 		if !t.IsZero() {
 			row[places[i]] = c.partOf(t)
 		} else if _, err := c.missing(); err != nil {

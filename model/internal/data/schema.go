@@ -89,6 +89,8 @@ type Column struct {
 	Part string `json:"part,omitempty"`
 	// id: whether it says whose row it is; it groups rows and is not a feature
 	Owner bool `json:"owner,omitempty"`
+	// category: whether values that Categories does not list count as missing, not as errors
+	Open bool `json:"open,omitempty"`
 }
 
 // Schema describes the rows of one data set.
@@ -208,6 +210,9 @@ func (c *Column) validate() error {
 		if c.Part != "" && PartCategories(c.Part) == nil {
 			return fmt.Errorf("part is %q, want %s, %s or %s", c.Part, PartHour, PartWeekday, PartMonth)
 		}
+		if c.Open && c.Required {
+			return errors.New("it cannot be both open and required: an unlisted value counts as missing")
+		}
 		if len(c.Categories) < 1 || len(c.Categories) > MaxCategories {
 			return fmt.Errorf("%d categories, want 1 to %d", len(c.Categories), MaxCategories)
 		}
@@ -258,6 +263,7 @@ func (c *Column) checkFields() error {
 		{c.Length != 0, "length", []Kind{Text, Sequence}},
 		{c.Buckets != 0 || c.Words != 0 || c.Characters != 0 || c.Seed != 0,
 			"buckets, words, characters and seed", []Kind{Text}},
+		{c.Open, "open", []Kind{Category}},
 		{c.Part != "", "part", []Kind{Category}},
 		{c.Part == "" && (c.Of != "" || c.By != ""), "of and by", []Kind{Sequence}},
 	} {
@@ -500,6 +506,10 @@ func (c *Column) parse(text string) (float64, error) {
 		}
 		var x float64
 		err := ParseNumber(text, &x)
+		if err != nil && c.Kind == Numeric {
+			number, _ := CutUnit(text)
+			err = ParseNumber(number, &x)
+		}
 		switch {
 		case err != nil && c.Kind == ID:
 			return 0, fmt.Errorf("%s is not a number; ids that are texts need hashed: true "+
@@ -524,9 +534,11 @@ var ErrNotBoolean = errors.New("neither true nor false")
 // parseBoolean reads the words that programs and spreadsheets write in several languages.
 func parseBoolean(text string) (float64, error) {
 	switch strings.ToLower(text) {
-	case "true", "t", "1", "1.0", "yes", "y", "wahr", "vrai", "verdadero", "vero":
+	case "true", "t", "1", "1.0", "yes", "y", "wahr", "vrai", "verdadero", "vero",
+		"oui", "sí", "sì", "si", "sim", "да", "是", "真", "有", "はい", "예":
 		return 1, nil
-	case "false", "f", "0", "0.0", "no", "n", "falsch", "faux", "falso":
+	case "false", "f", "0", "0.0", "no", "n", "falsch", "faux", "falso",
+		"non", "não", "nao", "нет", "否", "假", "无", "いいえ", "아니오":
 		return 0, nil
 	}
 	return 0, kind.Of(fmt.Errorf("%s is not true or false", Quoted(text)), ErrNotBoolean)
@@ -554,6 +566,9 @@ func (c *Column) number(x float64) (float64, error) {
 
 func (c *Column) category(text string) (float64, error) {
 	i := c.listed(text)
+	if i < 0 && c.Open && utf8.ValidString(text) {
+		return math.NaN(), nil
+	}
 	if i < 0 {
 		return 0, &unseenError{fmt.Sprintf("%s is not one of its %d categories", Quoted(text),
 			len(c.Categories)), []float64{math.NaN()}}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"regexp"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -43,18 +44,20 @@ func ReadTime(text string, zone *time.Location) (time.Time, error) {
 	if bare := strings.TrimSuffix(strings.TrimSuffix(plain, " UTC"), " GMT"); bare != plain {
 		plain, zone = bare, time.UTC
 	}
+	loose := plain
 	if date, rest, found := strings.Cut(plain, " "); found {
 		plain = date + "T" + strings.ReplaceAll(rest, " ", "") // there may be a blank before the zone
 	}
 	if len(plain) >= 10 && plain[4] == '/' && plain[7] == '/' {
 		plain = strings.ReplaceAll(plain[:10], "/", "-") + plain[10:]
 	}
-	for _, form := range timeForms {
-		if t, err := time.ParseInLocation(form, plain, zone); err == nil {
-			return t, nil
-		}
+	if t, ok := inForms(plain, zone); ok {
+		return t, nil
 	}
-	if otherDate.MatchString(text) {
+	if t, ok := inForms(strictTime(loose), zone); ok {
+		return t, nil
+	}
+	if yearLast(text) != nil {
 		return time.Time{}, fmt.Errorf("%s is a date in which %w", Quoted(text), ErrDates)
 	}
 	return time.Time{},
@@ -62,19 +65,72 @@ func ReadTime(text string, zone *time.Location) (time.Time, error) {
 			Quoted(text))
 }
 
+func inForms(text string, zone *time.Location) (time.Time, bool) {
+	if len(text) < len(time.DateOnly) || text[4] != '-' || text[7] != '-' {
+		return time.Time{}, false
+	}
+	for _, form := range timeForms {
+		if t, err := time.ParseInLocation(form, text, zone); err == nil {
+			return t, true
+		}
+	}
+	return time.Time{}, false
+}
+
 // otherDate matches a date with the year last, optionally with a time after it.
-var otherDate = regexp.MustCompile(`^(\d{1,2})([./-])(\d{1,2})[./-](\d{4})(?:,? (.+))?$`)
+var otherDate = regexp.MustCompile(`^(\d{1,2})([./-])(\d{1,2})[./-](\d{4}|\d\d)(?:,? (.+))?$`)
+
+// yearLast returns the groups of otherDate, or nil. 1.2.10 is a version, not a date.
+func yearLast(text string) []string {
+	m := otherDate.FindStringSubmatch(text)
+	if m == nil || len(m[4]) == 4 {
+		return m
+	}
+	a, b := digitsValue(m[1]), digitsValue(m[3])
+	if min(a, b) < 1 || min(a, b) > 12 || max(a, b) > 31 || m[2] != "/" && len(m[1]+m[3]) < 4 {
+		return nil
+	}
+	return m
+}
+
+func digitsValue(digits string) int {
+	n, _ := strconv.Atoi(digits) // a pattern has matched them
+	return n
+}
+
+// DateOrder returns the order of day and month in a date with the year last, if one is above 12.
+// It is not certain for 21/03/15, which may begin with the year.
+func DateOrder(text string) (order string, certain bool) {
+	switch m := yearLast(text); {
+	case m == nil:
+	case digitsValue(m[1]) > 12 && digitsValue(m[3]) <= 12:
+		return DatesDayFirst, len(m[4]) == 4
+	case digitsValue(m[3]) > 12 && digitsValue(m[1]) <= 12:
+		return DatesMonthFirst, true
+	}
+	return "", false
+}
 
 // YearFirst rewrites a date with the year last to have the year first, if the order of day and
-// month is given.
+// month is given. Years of two digits are from 1969 to 2068, as in POSIX.
 func YearFirst(text, order string) string {
-	m := otherDate.FindStringSubmatch(text)
-	if m == nil || order == "" {
+	if order == "" {
 		return text
 	}
-	day, month := m[1], m[3]
+	m := yearLast(text)
+	if m == nil {
+		return text
+	}
+	day, month, year := m[1], m[3], m[4]
 	if order == DatesMonthFirst {
 		day, month = month, day
 	}
-	return strings.TrimSpace(fmt.Sprintf("%s-%02s-%02s %s", m[4], month, day, m[5]))
+	switch {
+	case len(year) == 4:
+	case year >= "69":
+		year = "19" + year
+	default:
+		year = "20" + year
+	}
+	return strings.TrimSpace(fmt.Sprintf("%s-%02s-%02s %s", year, month, day, m[5]))
 }

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/yamlfile"
@@ -49,8 +50,31 @@ func Draft(
 	if d.How.DecimalComma {
 		read.Numbers = data.NumbersComma
 	}
+	if needed := readFlags(d.How); needed != readFlags(how) {
+		fmt.Fprintf(t.Err, "note: import the file with%s\n", needed)
+	}
 	text, err := draftText(d, filepath.Base(path))
 	return &Drafted{d, text, read}, err
+}
+
+// readFlags returns the flags that a draft may find, each after a blank.
+func readFlags(how data.CSV) (text string) {
+	for _, f := range [][2]string{
+		{"encoding", how.Encoding}, {"numbers", how.Numbers}, {"dates", how.Dates},
+		{"missing", how.Missing}, {"positive", how.Positive},
+	} {
+		if strings.ContainsFunc(f[1], func(r rune) bool {
+			return !unicode.In(r, unicode.L, unicode.N) && !strings.ContainsRune(".,-", r)
+		}) || strings.HasPrefix(f[1], "-") {
+			text += fmt.Sprintf(" --%s=%q", f[0], f[1])
+		} else if f[1] != "" {
+			text += fmt.Sprintf(" --%s %s", f[0], f[1])
+		}
+	}
+	if how.SkipBad > 0 {
+		text += fmt.Sprint(" --skip-bad ", how.SkipBad)
+	}
+	return text
 }
 
 // draftText writes a draft as a schema file with a line for each column. Comments mark what a
@@ -60,6 +84,10 @@ func draftText(d *data.Draft, file string) ([]byte, error) {
 	s := d.Schema
 	w.line("", nil, fmt.Sprintf("drafted from %.80q, %d rows; comments mark what only you can decide",
 		file, d.Rows))
+	w.line("", nil, "every value listed here reaches all nodes and coordinators; check that none is personal")
+	if flags := readFlags(d.How); flags != "" {
+		w.line("", nil, "import the file with"+flags)
+	}
 	w.line("name: ", s.Name, "")
 	w.line("unit: ", s.Unit, "what a row is about, such as a visit")
 	w.line("label: ", s.Label, otherLabels(d.Labels))
@@ -69,7 +97,7 @@ func draftText(d *data.Draft, file string) ([]byte, error) {
 	for _, c := range d.Ignored {
 		why := c.Why
 		if c.As != nil {
-			why += " as " + w.flow(withoutDerived(*c.As))
+			why += "; a model could read it as " + w.flow(withoutDerived(*c.As))
 		}
 		w.line("  - ", c.Name, why)
 	}
@@ -95,7 +123,7 @@ func otherLabels(names []string) string {
 	if len(names) > most {
 		quoted = append(quoted, "…")
 	}
-	return "what to predict; it could also be " + strings.Join(quoted, ", ")
+	return "a guess; --label could also name " + strings.Join(quoted, ", ")
 }
 
 // draftWriter writes lines of YAML with comments.

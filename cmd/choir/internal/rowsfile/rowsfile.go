@@ -17,11 +17,11 @@ type Flags struct {
 	Separator    string `help:"csv: the character between fields, or tab. Default: detected from the header." placeholder:"CHAR"`
 	Numbers      string `help:"How the file writes 1249.5: 1249.5, 1249,5, 1,249.5 or 1.249,5. Needed if the file is ambiguous." placeholder:"EXAMPLE"`
 	DecimalComma bool   `help:"The same as --numbers 1249,5."`
-	Dates        string `help:"Order in dates such as 03/04/2026: day-first or month-first. Needed for such dates." placeholder:"ORDER"`
+	Dates        string `help:"Order in dates such as 03/04/2026: day-first or month-first. Needed unless a date near the start shows it." placeholder:"ORDER"`
 	Zone         string `help:"Time zone of dates that name none, such as Asia/Shanghai or +08:00. Default: UTC." placeholder:"ZONE"`
 	Missing      string `help:"Words that mean a missing value, such as NA,NULL,-. An empty field always does." placeholder:"WORDS"`
 	Positive     string `help:"The word that means true in a boolean label, such as ja for ja and nein, or 2 for 1 and 2." placeholder:"WORD"`
-	Encoding     string `help:"Text encoding: utf-8, utf-16 or windows-1252. Default: detected." placeholder:"NAME"`
+	Encoding     string `help:"Text encoding: utf-8, utf-16, windows-1252 or gbk. Default: detected." placeholder:"NAME"`
 	SkipBad      int    `help:"Leave out up to N bad rows. More are an error." placeholder:"N"`
 }
 
@@ -74,7 +74,9 @@ var hints = []struct {
 		"--missing says which words mean a missing value, such as --missing NA,NULL"},
 	{data.ErrLabelWords,
 		"--positive says which of the label's words means true, such as --positive ja"},
-	{data.ErrEncoding, "save it as UTF-8, or use --encoding windows-1252 for a Western European file from Windows"},
+	{data.ErrEncoding, "save it as UTF-8, or use --encoding windows-1252 for a Western European file from Windows, " +
+		"or --encoding gbk for a Chinese one"},
+	{data.ErrLabel, "--label COLUMN says what to predict"},
 	{data.ErrOtherFile, "choir reads CSV, JSON lines and labelled texts, with or without gzip"},
 	{data.ErrUnknownColumn, "correct the name, or list it under ignore in the schema"},
 }

@@ -16,6 +16,8 @@ func withoutDerived(c data.Column) data.Column {
 		c.Kind, c.Categories = "", nil
 	case c.Kind == data.ID && len(c.Categories) > 0:
 		c.Min, c.Max = 0, 0
+	case c.Hashed && c.Owner:
+		c.Min, c.Max = 0, 0
 	case c.Hashed && c.Min == 1:
 		c.Min = 0
 	}

@@ -1,0 +1,138 @@
+package data
+
+import (
+	"cmp"
+	"slices"
+
+	"choir.example/model/data/internal/meaning"
+)
+
+// A log has a row for each item that a customer chose at some time. Its draft is that of a
+// recommender: the item is the label, and the customer's history is the only feature.
+
+const (
+	historyLength = 20
+	leastItems    = 10 // fewer are classes
+	narrowLog     = 5  // a file with more columns is a log only if their names say so
+)
+
+// repeats reports whether the column could hold customers or items: many words or whole numbers,
+// which recur.
+func (o *observed) repeats() bool {
+	if o.nodes || o.column.Kind == "" && o.personal == "" || o.lists || o.booleans || o.rounded || o.column.Kind == Time ||
+		o.header.Measure || o.header.Reference || o.header.Time || o.fits(Numeric) && !o.whole {
+		return false
+	}
+	if o.words == nil {
+		return !o.unique && !o.long
+	}
+	return len(o.words) >= leastItems && 5*len(o.words) <= 4*o.values
+}
+
+// saysItem reports whether the column's name, or the prefix of its ids, says that it holds items.
+func (o *observed) saysItem() bool {
+	return o.header.Item ||
+		shareOf(o.distinct(fewIDs), func(id string) bool { return meaning.Prefix(id).Item }) > .5
+}
+
+// item returns the items of a log, or nil if the file is none. It does not guess between two
+// columns that nothing tells apart, because the schema would list the customers if it erred.
+func (d *drafting) item() *observed {
+	var named, others []*observed
+	for _, o := range d.columns {
+		switch {
+		case !o.repeats() || o.words == nil || o.personal != "":
+		case o.saysItem():
+			named = append(named, o)
+		case !o.header.Thing():
+			others = append(others, o)
+		}
+	}
+	if ids := slices.DeleteFunc(slices.Clone(named),
+		func(o *observed) bool { return !o.header.ID }); len(ids) > 0 {
+		named = ids // rather than the items' names
+	}
+	slices.SortStableFunc(named, func(a, b *observed) int { return len(b.words) - len(a.words) })
+	if len(named) == 0 && len(d.columns) <= narrowLog {
+		switch {
+		case len(others) == 1:
+			named = others
+		case len(others) == 2 && others[0].runs > 2*others[1].runs+d.rows/10: // a basket's rows
+			named = others[1:]
+		case len(others) == 2 && others[1].runs > 2*others[0].runs+d.rows/10:
+			named = others[:1]
+		}
+	}
+	if len(named) == 0 || !d.logs(named[0]) {
+		return nil
+	}
+	return named[0]
+}
+
+// logs reports whether the file says who chose an item, and when. The order of the rows is enough
+// for that if the file has little else, and its names are clear.
+func (d *drafting) logs(item *observed) bool {
+	customer := d.customer(item)
+	return customer != nil && (d.when() != nil ||
+		len(d.columns) <= narrowLog && item.saysItem() && customer.personal != "")
+}
+
+// customer returns the column that says who chose an item, or nil.
+func (d *drafting) customer(item *observed) *observed {
+	var found, others []*observed
+	for _, o := range d.columns {
+		switch {
+		case o == item || !o.repeats() || o.header.Staff:
+		case o.personal != "":
+			found = append(found, o)
+		case !o.header.Thing():
+			others = append(others, o)
+		}
+	}
+	if i := slices.IndexFunc(found, func(o *observed) bool { return o.header.ID }); i >= 0 {
+		return found[i]
+	}
+	if len(found) == 0 && len(others) == 1 && len(d.columns) <= narrowLog {
+		found = others
+	}
+	if len(found) == 0 {
+		return nil
+	}
+	return found[0]
+}
+
+// when returns the column that orders a log: a date, or else a number that is named like a time.
+func (d *drafting) when() *observed {
+	if o := d.time(); o != nil && !o.clock {
+		return o
+	}
+	return d.last(func(o *observed) bool {
+		return o.header.Time && o.fits(Numeric) && !o.nodes && o.bare
+	})
+}
+
+// recommender drafts the schema of a log. It reports false if the file is none, or the label is
+// not its item.
+func (d *drafting) recommender(item *observed, out *Draft) bool {
+	if len(item.column.Categories) < 2 || !item.repeats() ||
+		!item.saysItem() && (item.header.Thing() || len(d.columns) > narrowLog) || !d.logs(item) {
+		return false
+	}
+	customer, when := d.customer(item), d.when()
+	item.asItem()
+	item.note = join("the catalogue; add the items of other nodes", item.note)
+	customer.column = Column{Name: customer.name, Kind: ID, Hashed: true, Owner: true}
+	if customer.note = "without a time, histories follow the order of the rows"; when != nil {
+		when.column, when.note, customer.note = Column{Name: when.name, Kind: Time}, "", ""
+	}
+	for _, o := range d.columns {
+		if o == item || o == customer || o == when {
+			out.take(o)
+		} else {
+			out.ignore(Ignored{o.name, cmp.Or(o.ignored, "a recommender reads only the history"), nil})
+		}
+	}
+	out.Schema.Columns = append(out.Schema.Columns, Column{Name: d.unused("history"), Kind: Sequence,
+		Length: historyLength, Max: item.column.Max, Of: item.name, By: customer.name})
+	return true
+}
