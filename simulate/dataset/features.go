@@ -70,7 +70,8 @@ func (d *Dataset) again(view *data.Schema) (*Dataset, error) {
 		return d.expand(view)
 	}
 	if _, plain := view.IDColumn(); plain >= 0 {
-		return nil, setting.Errorf("inputs", " is %s, which needs the rows of the data set", view.Inputs())
+		return nil, setting.Errorf("inputs", " is %s, which needs the rows of the data set",
+			view.Inputs())
 	}
 	return d, nil // ids are the same in all inputs
 }

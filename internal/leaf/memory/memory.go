@@ -1,5 +1,5 @@
 // Package memory says whether a large allocation can succeed. Go ends a program that runs out of
-// memory with a stack trace, and Linux may kill it without a word. It knows the limits on Linux only.
+// memory with a stack trace, and Linux may kill it without a word. It knows only Linux's limits.
 package memory
 
 import (

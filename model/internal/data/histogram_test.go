@@ -134,8 +134,8 @@ func TestFewValuesHaveBinsOfTheirOwn(t *testing.T) {
 	}
 }
 
-// Each ramp rises over about a sixteenth of the rows. Ramps are centred on average: a frequent value
-// that shares its counts with other cells makes the estimate worse for some.
+// Each ramp rises over about a sixteenth of the rows. Ramps are centred on average: a frequent
+// value that shares its counts with other cells makes the estimate worse for some.
 func TestRampsLieBetweenQuantiles(t *testing.T) {
 	for _, c := range shapes {
 		rows := drawn(5000, c.draw)
@@ -176,11 +176,12 @@ func TestInputsByHand(t *testing.T) {
 	s, rows := mixed(t, InputsBins)
 	stats := statisticsOf(t, s, rows)
 	x, _ := stats.Matrix(rows)
-	if want := []float32{1, 7, 1, 2, 2, 8, 2, 1, 2, 8, 2, 1, 3, 9, 2, 2, 0, 0, 0, 0}; !slices.Equal(x, want) {
+	want := []float32{1, 7, 1, 2, 2, 8, 2, 1, 2, 8, 2, 1, 3, 9, 2, 2, 0, 0, 0, 0}
+	if !slices.Equal(x, want) {
 		t.Errorf("bins %v, want %v", x, want)
 	}
-	if got, want := s.Bins(), []Bin{{255, true}, {}, {2, false}, {2, false}}; !slices.Equal(got, want) {
-		t.Errorf("Bins is %v, want %v", got, want)
+	if got := s.Bins(); !slices.Equal(got, []Bin{{255, true}, {}, {2, false}, {2, false}}) {
+		t.Errorf("Bins is %v", got)
 	}
 	if got := stats.LabelShares(); !slices.Equal(got, []float64{.4, 0, .6}) || stats.Rows() != 5 {
 		t.Errorf("shares %v of %d rows", got, stats.Rows())
@@ -190,7 +191,7 @@ func TestInputsByHand(t *testing.T) {
 	s, rows = mixed(t, InputsPiecewise)
 	x, _ = statisticsOf(t, s, rows).Matrix([]Row{{20, 7, 0, 1, 0}, rows[4]})
 	unused := make([]float32, maxRamps-2)
-	want := slices.Concat([]float32{.25, .25}, unused, []float32{0, 7, 1, 0, 0, 1},
+	want = slices.Concat([]float32{.25, .25}, unused, []float32{0, 7, 1, 0, 0, 1},
 		[]float32{0, 0}, unused, []float32{1, 0, 0, 0, 0, 0})
 	if !slices.Equal(x, want) || len(s.FeatureColumns()) != len(want)/2 {
 		t.Errorf("ramps %v, want %v", x, want)
@@ -201,10 +202,12 @@ func TestInputsByHand(t *testing.T) {
 	}
 }
 
-// Released models hold these bytes, and every processor must make them. Shifts keep the rows free of
-// functions that processors round differently.
+// Released models hold these bytes, and every processor must make them. Shifts keep the rows free
+// of functions that processors round differently.
 func TestStatisticsHaveTheSameBits(t *testing.T) {
-	rows := drawn(3000, func(r *rand.Rand) float64 { return float64(r.IntN(1e6)>>r.IntN(12)-99) / 100 })
+	rows := drawn(3000, func(r *rand.Rand) float64 {
+		return float64(r.IntN(1e6)>>r.IntN(12)-99) / 100
+	})
 	digests := map[string]string{InputsPiecewise: "b41e196229b67df4", InputsBins: "22de003213c21613"}
 	for inputs, want := range digests {
 		s := viewOf(t, inputs, Column{Name: "x", Kind: Numeric, Min: -1, Max: 1e4})
@@ -262,7 +265,8 @@ func FuzzHistograms(f *testing.F) {
 	f.Add([]byte("some bytes that are numbers, more or less"), 0.0, 1e300, uint8(3))
 	f.Add([]byte{0, 0, 0, 0x80, 1, 0, 0, 0, 2, 0, 0, 0x80, 0xff, 0xff, 0xff, 0x7f, 0, 0, 0x80, 0xff},
 		-1e39, 1e39, uint8(2))
-	f.Add([]byte{1, 0, 0, 0x4e, 9, 0, 0, 0x4e, 0xff, 0xff, 0xff, 0xff}, 536870900.0, 536880000.0, uint8(1))
+	f.Add([]byte{1, 0, 0, 0x4e, 9, 0, 0, 0x4e, 0xff, 0xff, 0xff, 0xff},
+		536870900.0, 536880000.0, uint8(1))
 	f.Fuzz(func(t *testing.T, b []byte, low, high float64, cut uint8) {
 		c := Column{Name: "x", Kind: Numeric, Min: low, Max: high}
 		if c.validate() != nil || len(b) < 4 {

@@ -26,8 +26,8 @@ func (g *Graph) number(s *data.Schema, t *data.Statistics, i int) string {
 	return g.Op("Where", []string{missing, instead, x})
 }
 
-// bin returns the number of a value's bin: that of all edges, less those above it. The first bin has
-// no lower end.
+// bin returns the number of a value's bin: that of all edges, less those above it. The first bin
+// has no lower end.
 func (g *Graph) bin(x string, p *data.Pieces) string {
 	n := len(p.Edges)
 	above := g.Float(g.Binary("Less", x, g.Floats("edges", []int{n}, p.Edges)))
