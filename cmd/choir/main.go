@@ -38,6 +38,7 @@ func durationFlag(ctx *kong.DecodeContext, target reflect.Value) error {
 // commandLine lists the commands. Each is in a file of its own.
 type commandLine struct {
 	Demo        demoCommand        `cmd:"" help:"Run a whole federation on this machine."`
+	Try         tryCommand         `cmd:"" help:"Find out whether a federation pays for a file of rows."`
 	Coordinator coordinatorCommand `cmd:"" help:"Run a coordinator."`
 	Node        nodeCommand        `cmd:"" help:"Run an edge node, or show its status."`
 	Token       tokenCommand       `cmd:"" help:"Manage tokens that admit nodes and coordinators."`

@@ -166,8 +166,8 @@ func (r *Report) WritePage(w io.Writer) error {
 	for _, s := range r.Setups {
 		runs += len(s.Runs)
 	}
-	err := page.Execute(w, map[string]any{"R": r, "Style": template.CSS(plot.Style),
-		"Figures": figures, "Partitions": partitions, "Runs": runs})
+	err := page.Execute(w, map[string]any{"R": r, "Figures": figures, "Runs": runs,
+		"Style": template.CSS(plot.PageStyle + plot.Style), "Partitions": partitions})
 	if err != nil {
 		return fmt.Errorf("write report: %w", err)
 	}

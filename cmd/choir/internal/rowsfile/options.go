@@ -1,0 +1,33 @@
+package rowsfile
+
+import (
+	"fmt"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/model/data"
+)
+
+// Options returns the flags as the key read of jobs and experiments has them.
+func (f *Flags) Options(format string) (data.Options, error) {
+	_, _, err := f.How(format)
+	read := f.options(format)
+	if f.DecimalComma {
+		read.Numbers = data.NumbersComma
+	}
+	return read, err
+}
+
+// FlagsOf is the reverse of Options. Each flag has a blank before it.
+func FlagsOf(read data.Options) (flags string) {
+	for _, f := range [][2]string{{"format", read.Format}, {"separator", read.Separator},
+		{"numbers", read.Numbers}, {"dates", read.Dates}, {"zone", read.Zone},
+		{"missing", read.Missing}, {"positive", read.Positive}, {"encoding", read.Encoding}} {
+		if f[1] != "" {
+			flags += fmt.Sprintf(" --%s=%s", f[0], cli.ShellWord(f[1]))
+		}
+	}
+	if read.SkipBad > 0 {
+		flags += fmt.Sprintf(" --skip-bad=%d", read.SkipBad)
+	}
+	return flags
+}

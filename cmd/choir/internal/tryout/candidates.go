@@ -1,0 +1,63 @@
+package tryout
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"choir.example/fedavg"
+	"choir.example/model"
+	"choir.example/model/data"
+	"choir.example/simulate/dataset"
+)
+
+// candidate is a model to try.
+type candidate struct {
+	name     string
+	settings fedavg.Settings // all others are the defaults
+	keys     string          // the same settings, as lines of a job file
+}
+
+// candidates returns the models that suit a data set, the default one first.
+func candidates(d *dataset.Dataset) []candidate {
+	if d.LabelKind() == data.ID {
+		return recommenders(d)
+	}
+	all := []candidate{{name: "network"}}
+	if d.Schema.Image == nil && slices.ContainsFunc(d.Schema.FeatureColumns(), splittable) {
+		all = append(all, candidate{"trees",
+			fedavg.Settings{Architecture: model.Architecture{Name: "trees"}},
+			"architecture: {name: trees}\n"})
+	}
+	return all
+}
+
+// splittable reports whether trees can read a column.
+func splittable(c data.Column) bool {
+	return c.Kind == data.Numeric || c.Kind == data.Category || c.Kind == data.Boolean
+}
+
+// recommenders returns the kinds of recommenders. They offer items again if customers buy so.
+func recommenders(d *dataset.Dataset) (all []candidate) {
+	for _, kind := range []string{model.RecommendNeural, model.RecommendCounts} {
+		c := candidate{name: kind, keys: "recommend: " + kind + "\n"}
+		c.settings.Recommend = kind
+		all = append(all, c)
+	}
+	return all
+}
+
+var notInNames = regexp.MustCompile(`[^a-z0-9_]+`)
+
+// JobFile returns the job that trains the best model on real nodes. schema is the path of the
+// schema, as seen from the job file.
+func (r *Result) JobFile(schema string) []byte {
+	const longest = 40
+	name := strings.Trim(notInNames.ReplaceAllString(strings.ToLower(r.Label), "-"), "-_")
+	if name = name[:min(len(name), longest)]; name == "" {
+		name = "model"
+	}
+	return fmt.Appendf(nil, "# The best model of choir try: %s. All other keys keep their defaults.\n"+
+		"name: %q\nschema: %s\n%s", r.Best, name, schema, r.best.candidate.keys)
+}

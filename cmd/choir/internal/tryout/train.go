@@ -1,0 +1,149 @@
+package tryout
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime"
+	"sync"
+
+	"choir.example/internal/job/defaults"
+	"choir.example/internal/job/jobspec"
+	"choir.example/model"
+	"choir.example/model/task"
+	"choir.example/simulate"
+	"choir.example/simulate/dataset"
+	"choir.example/simulate/partition"
+
+	"golang.org/x/sync/errgroup"
+)
+
+// trial trains one candidate in all ways.
+type trial struct {
+	Config
+	name       string
+	experiment simulate.Experiment // without data and partition
+	data       *dataset.Dataset    // with the candidate's features
+	nodes      []node              // those that have test rows
+
+	federated, pooled trained
+	alone             []model.Evaluation // by node; empty if the node learnt nothing
+
+	mu          sync.Mutex // guards the fields below, and calls of Progress
+	done, round int        // finished runs; the federation's last round
+}
+
+// trained is the outcome of a run.
+type trained struct {
+	*simulate.Result
+	model *model.Model
+}
+
+// try trains a candidate and measures its models.
+func (r *Result) try(ctx context.Context, c Config, f *fleet, one candidate) (*Model, error) {
+	t, err := newTrial(c, f, one)
+	if err != nil {
+		return nil, err
+	}
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(runtime.GOMAXPROCS(0))
+	all := together(t.data, f.nodes)
+	g.Go(func() (err error) {
+		t.federated, err = t.run(ctx, all, partition.Settings{Kind: "natural"}, 0)
+		return err
+	})
+	g.Go(func() (err error) {
+		t.pooled, err = t.run(ctx, all, oneNode, 1)
+		return err
+	})
+	for i := range t.nodes {
+		g.Go(func() error { return t.runAlone(ctx, i) })
+	}
+	if err := g.Wait(); err != nil {
+		return nil, err
+	}
+	if r.task, err = task.OfModel(t.federated.model); err != nil {
+		return nil, err
+	}
+	m := t.measure(r)
+	m.candidate = one
+	return m, nil
+}
+
+var oneNode = partition.Settings{Nodes: 1}
+
+// newTrial gives the candidate the defaults of a job, and makes its features.
+func newTrial(c Config, f *fleet, one candidate) (*trial, error) {
+	p := defaults.Plan{Settings: one.settings}.Complete(f.data.Schema)
+	view, err := jobspec.View(&p.Settings, f.data.Schema)
+	if err != nil {
+		return nil, err
+	}
+	t := &trial{Config: c, name: one.name, experiment: simulate.Experiment{Name: "try",
+		Architecture: p.Architecture, Inputs: p.Inputs, Local: p.Local, Strategy: p.Strategy,
+		Compression: p.Compression, Head: p.Head, Rounds: int(p.Rounds), Release: p.Release,
+		StopEarly: simulate.StopEarly{Patience: int(p.Stop.Patience),
+			MinGain: float64(p.Stop.MinGain) / 1e6},
+		Evaluation: simulate.EvaluationSettings{Every: int(p.Rounds)}}}
+	for _, n := range f.nodes {
+		if len(n.test) > 0 {
+			t.nodes = append(t.nodes, n)
+		}
+	}
+	t.alone = make([]model.Evaluation, len(t.nodes))
+	t.data, err = f.data.WithInputs(view.Inputs())
+	return t, err
+}
+
+// run trains on a data set with a number of workers; 0 means one for each core.
+func (t *trial) run(
+	ctx context.Context, d *dataset.Dataset, nodes partition.Settings, workers int,
+) (out trained, err error) {
+	x := t.experiment
+	x.Own.Data, x.Partition = d, nodes
+	defer t.report(func() { t.done++ })
+	out.Result, err = simulate.Run(ctx, x, simulate.RunConfig{Seed: t.Seed, Workers: workers,
+		Progress: func(p simulate.Point) {
+			t.report(func() {
+				if nodes != oneNode {
+					t.round = p.Round
+				}
+			})
+		},
+		Model: func(file []byte) (err error) {
+			out.model, err = model.Decode(file)
+			return err
+		}})
+	return out, err
+}
+
+// runAlone trains on the rows of one node, and evaluates the model on its test rows. A node whose
+// training diverges has no model.
+func (t *trial) runAlone(ctx context.Context, i int) error {
+	n := &t.nodes[i]
+	if len(n.train) == 0 {
+		t.report(func() { t.done++ })
+		return nil
+	}
+	own := n.own(t.data)
+	got, err := t.run(ctx, own, oneNode, 1)
+	if errors.Is(err, model.ErrDiverged) {
+		return nil
+	} else if err != nil {
+		return fmt.Errorf("%s alone: %w", n.name, err)
+	}
+	asked, err := task.OfModel(got.model)
+	if err == nil {
+		t.alone[i] = onTest(asked, got.model.Predictor(), got.model.Network.Outputs(), own)
+	}
+	return err
+}
+
+// report changes the progress and passes it on.
+func (t *trial) report(change func()) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if change(); t.Progress != nil {
+		t.Progress(t.name, t.done, len(t.nodes)+2, t.round)
+	}
+}

@@ -1,0 +1,117 @@
+// Package tryout answers whether joining a federation pays for a file of rows. It deals the rows to
+// nodes, and trains each model that suits the schema three times: in a federation, on every node
+// alone, and on all rows pooled. All of them are measured on the same test rows.
+//
+// The training is that of package simulate, with the defaults of a job. The best model is chosen on
+// the validation rows, so the test rows decide nothing.
+package tryout
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"choir.example/model/task"
+	"choir.example/simulate"
+	"choir.example/simulate/dataset"
+)
+
+// Config says what to try.
+type Config struct {
+	Data   dataset.DataSettings // By names the column that says which node holds a row; may be empty
+	Loader *dataset.Loader
+	Seed   uint64
+	// called whenever a round ends, by one goroutine at a time; may be nil
+	Progress func(model string, done, runs, round int)
+}
+
+// Result is the outcome. Scripts rely on its JSON form.
+type Result struct {
+	Label string `json:"label"`
+	Rows  struct {
+		Train      int `json:"train"`
+		Validation int `json:"validation"`
+		Test       int `json:"test"`
+	} `json:"rows"`
+	Nodes   int    `json:"nodes"`
+	NodesBy string `json:"nodes_by,omitempty"`
+	Seed    uint64 `json:"seed"`
+	// key of the figure by which models are compared, such as auc
+	Metric  string   `json:"metric"`
+	Trivial Figures  `json:"trivial"` // of the same answer for every row
+	Models  []*Model `json:"models"`
+	Best    string   `json:"best"` // name of the best model on the validation rows
+	// models that could not be trained, each with the reason
+	Failed []string `json:"failed,omitempty"`
+
+	task task.Task
+	best *Model
+}
+
+// Model is the outcome for one model. Its figures are those on the test rows.
+type Model struct {
+	Name      string  `json:"name"`
+	Federated Figures `json:"federated"`
+	// each test row is answered by the model of its own node
+	Alone      Figures  `json:"alone"`
+	Pooled     Figures  `json:"pooled"`
+	Validation Figures  `json:"validation"` // of the federated model, on the validation rows
+	Rounds     int      `json:"rounds"`     // that the federation trained
+	Released   int      `json:"released_round"`
+	Nodes      []Node   `json:"nodes"`
+	Notes      []string `json:"notes,omitempty"`
+
+	candidate candidate
+	// the metric on the validation rows, by round
+	federatedCurve, pooledCurve []simulate.Validation
+}
+
+// Node compares the two models that a node can have, on its own test rows.
+type Node struct {
+	Name      string  `json:"name"`
+	Rows      int     `json:"rows"` // for training
+	Federated Figures `json:"federated"`
+	Alone     Figures `json:"alone"`
+	Gains     bool    `json:"gains"` // whether the federated model is better
+}
+
+// Run tries all models that suit the rows. It fails if none of them can be trained.
+func Run(ctx context.Context, c Config) (*Result, error) {
+	f, err := deal(c)
+	if err != nil {
+		return nil, err
+	}
+	r := &Result{Label: f.data.Schema.Label, Nodes: len(f.nodes), NodesBy: c.Data.By, Seed: c.Seed}
+	r.Rows.Train, r.Rows.Test = len(f.data.TrainRows), len(f.data.TestRows)
+	r.Rows.Validation = len(f.data.ValidationRows)
+	var failures []error
+	for _, one := range candidates(f.data) {
+		m, err := r.try(ctx, c, f, one)
+		switch {
+		case ctx.Err() != nil:
+			return nil, ctx.Err()
+		case err != nil:
+			err = fmt.Errorf("%s: %w", one.name, err)
+			failures, r.Failed = append(failures, err), append(r.Failed, err.Error())
+			continue
+		case r.best == nil || task.Better(r.task, m.Validation.values, r.best.Validation.values):
+			r.best, r.Best = m, m.Name
+		}
+		r.Models = append(r.Models, m)
+	}
+	if r.best == nil {
+		return nil, errors.Join(failures...)
+	}
+	return r, nil
+}
+
+// Gainers says how many of the nodes that have test rows gain by the federated model.
+func (m *Model) Gainers() string {
+	gain := 0
+	for _, n := range m.Nodes {
+		if n.Gains {
+			gain++
+		}
+	}
+	return fmt.Sprintf("%d of %d", gain, len(m.Nodes))
+}
