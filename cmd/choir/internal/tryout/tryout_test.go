@@ -1,0 +1,149 @@
+package tryout
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"math"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/simulate/dataset"
+)
+
+// config writes a file of rows and its schema.
+func config(t *testing.T, schema, header string, rows int, row func(i int) string) Config {
+	t.Helper()
+	dir, text := t.TempDir(), []byte(header+"\n")
+	for i := range rows {
+		text = fmt.Appendln(text, row(i))
+	}
+	s := dataset.DataSettings{Path: filepath.Join(dir, "rows.csv"),
+		Schema: filepath.Join(dir, "schema.yaml")}
+	for path, body := range map[string][]byte{s.Path: text, s.Schema: []byte(schema)} {
+		if err := os.WriteFile(path, body, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return Config{Data: s, Loader: &dataset.Loader{Schema: rowsfile.ReadSchema}}
+}
+
+// parcels returns rows of three shops, whose postage follows from the weight and the shop.
+func parcels(t *testing.T, rows int, postage func(kg float64, shop int) float64) Config {
+	rng := rand.New(rand.NewPCG(1, 2))
+	c := config(t, `{name: parcels, unit: parcel, label: postage, ignore: [shop], columns: [
+		{name: kg, kind: numeric, max: 10}, {name: postage, kind: numeric, min: -99, max: 99}]}`,
+		"shop,kg,postage", rows, func(i int) string {
+			kg := 10 * rng.Float64()
+			return fmt.Sprintf("<s%d>,%.2f,%.2f", i%3, kg, postage(kg, i%3))
+		})
+	c.Data.By = "shop"
+	return c
+}
+
+func run(t *testing.T, c Config) *Result {
+	t.Helper()
+	r, err := Run(t.Context(), c)
+	if err != nil || len(r.Failed) > 0 {
+		t.Fatal(err, r)
+	}
+	return r
+}
+
+// The shops' tariffs are 5 apart, and no column tells them apart. So a shared model is off by
+// √(50/3) = 4.1, and a shop alone by nearly nothing. The mean misses the weight, too: √(150/6) = 5.
+func TestShopsThatDifferDoBetterAlone(t *testing.T) {
+	t.Parallel()
+	r := run(t, parcels(t, 1200, func(kg float64, shop int) float64 { return kg + 5*float64(shop) }))
+	near := func(f Figures, want float64) bool { return math.Abs(f.first()-want) < .5 }
+	if len(r.Models) != 2 || r.Nodes != 3 || r.Metric != "rmse" || !near(r.Trivial, 5) {
+		t.Fatalf("%+v", r)
+	}
+	for _, m := range r.Models {
+		if !near(m.Federated, 4.1) || !near(m.Pooled, 4.1) || !near(m.Alone, .2) ||
+			m.Gainers() != "0 of 3" {
+			t.Errorf("%s: federated %v, pooled %v, alone %v, %s gain", m.Name, m.Federated, m.Pooled,
+				m.Alone, m.Gainers())
+		}
+		if m.Validation.first() < r.best.Validation.first() {
+			t.Errorf("%s is chosen, but %s is better on the validation rows", r.Best, m.Name)
+		}
+	}
+	if v := r.Verdict(); !strings.HasPrefix(v, "Joining does not pay") {
+		t.Error(v)
+	}
+	var page bytes.Buffer
+	if err := r.WritePage(&page); err != nil || strings.Count(page.String(), "<svg") != 2 ||
+		!strings.Contains(page.String(), "<td>&lt;s2&gt;</td>") {
+		t.Errorf("%v\n%s", err, &page)
+	}
+}
+
+// Each customer walks through the items in order. A node sees few of the steps, all nodes see all.
+func TestCustomersStayOnOneNodeAndJoiningPays(t *testing.T) {
+	t.Parallel()
+	const items, customers, bought = 120, 100, 8
+	c := config(t, fmt.Sprintf(`{name: log, unit: purchase, label: item, columns: [
+		{name: who, kind: id, min: 1, max: 999, owner: true, required: true},
+		{name: at, kind: time, required: true}, {name: item, kind: id, min: 1, max: %d},
+		{name: history, kind: sequence, of: item, by: who, length: 3, max: %[1]d}]}`, items),
+		"who,at,item", customers*bought, func(i int) string {
+			who, step := i/bought, i%bought
+			return fmt.Sprintf("%d,%d,%d", 1+who, 1767225600+step, 1+(who*37+step)%items)
+		})
+	f, err := deal(c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	holder := map[float64]string{}
+	for _, n := range f.nodes {
+		for _, row := range append(pick(f.data.TrainRows, n.train), pick(f.data.TestRows, n.test)...) {
+			if other, known := holder[row[0]]; known && other != n.name {
+				t.Fatalf("customer %v is on %s and %s", row[0], other, n.name)
+			}
+			holder[row[0]] = n.name
+		}
+	}
+	r := run(t, c)
+	job := string(r.JobFile("schema.yaml"))
+	if !strings.HasPrefix(r.Verdict(), "Joining pays") || r.Nodes != usualNodes ||
+		!strings.Contains(job, "recommend: "+r.Best) || strings.Contains(job, "repeats") {
+		t.Errorf("%s\n%s", r.Verdict(), job)
+	}
+}
+
+func TestALabelWithoutCauseBeatsNothing(t *testing.T) {
+	t.Parallel()
+	r := run(t, parcels(t, 60, func(float64, int) float64 { return 3 }))
+	if err := r.Print(io.Discard); err != nil || !strings.HasPrefix(r.Verdict(), "No model beats") {
+		t.Error(r.Verdict(), err)
+	}
+}
+
+func TestRunRefuses(t *testing.T) {
+	t.Parallel()
+	linear := func(kg float64, _ int) float64 { return kg }
+	one := parcels(t, 60, linear)
+	text, _ := os.ReadFile(one.Data.Path)
+	text = []byte(strings.NewReplacer("<s1>", "<s0>", "<s2>", "<s0>").Replace(string(text)))
+	if err := os.WriteFile(one.Data.Path, text, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for want, c := range map[string]Config{"20 rows are too few": parcels(t, 20, linear),
+		"column shop has one value": one} {
+		if _, err := Run(t.Context(), c); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%v, want %s", err, want)
+		}
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	c := parcels(t, 60, linear)
+	c.Progress = func(string, int, int, int) { cancel() }
+	if _, err := Run(ctx, c); err != context.Canceled {
+		t.Errorf("interrupted: %v", err)
+	}
+}
