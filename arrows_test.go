@@ -127,6 +127,8 @@ var arrows = map[string][]string{
 	"cmd/choir/internal/yamlfile": {"internal", "cmd/choir/internal/cli"},
 	"cmd/choir/internal/rowsfile": {"internal", "model/data", "simulate/report",
 		"cmd/choir/internal/cli", "cmd/choir/internal/yamlfile"},
+	"cmd/choir/internal/tryout": {"internal", "fedavg", "model", "simulate",
+		"cmd/choir/internal/cli"},
 	"cmd/choir/internal/modelfile": {"model", "model/compress", "cmd/choir/internal/cli",
 		"cmd/choir/internal/yamlfile"},
 	"cmd/choir/internal/experimentfile": {"internal", "model/data", "simulate",
