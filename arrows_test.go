@@ -128,7 +128,7 @@ var arrows = map[string][]string{
 	"cmd/choir/internal/rowsfile": {"internal", "model/data", "simulate/report",
 		"cmd/choir/internal/cli", "cmd/choir/internal/yamlfile"},
 	"cmd/choir/internal/tryout": {"internal", "fedavg", "model", "simulate",
-		"cmd/choir/internal/cli"},
+		"simulate/dataset", "simulate/partition", "cmd/choir/internal/cli"},
 	"cmd/choir/internal/modelfile": {"model", "model/compress", "cmd/choir/internal/cli",
 		"cmd/choir/internal/yamlfile"},
 	"cmd/choir/internal/experimentfile": {"internal", "model/data", "simulate",
