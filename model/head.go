@@ -21,6 +21,9 @@ type Head struct {
 	Recommend string `json:"recommend,omitempty" yaml:"recommend"`
 	// for co-occurrence counts: the n-th newest item of a history weighs 1/n^recency; usually 1.5
 	Recency float64 `json:"recency,omitempty" yaml:"recency" usual:"1.5"`
+	// for a label of kind id: also offer items that a customer has, such as milk, and measure
+	// repeated purchases
+	Repeats bool `json:"repeats,omitempty" yaml:"repeats"`
 }
 
 // Values of Head.Recommend.
@@ -44,6 +47,8 @@ func (h Head) CheckLabel(kind data.Kind) error {
 		return setting.Errorf("quantiles", " are for a numeric label")
 	case h.Recommend != "" && kind != data.ID:
 		return setting.Errorf("recommend", " is for a label of kind id with a history")
+	case h.Repeats && kind != data.ID:
+		return setting.Errorf("repeats", " is for a label of kind id with a history")
 	}
 	return nil
 }
@@ -67,13 +72,17 @@ func (h Head) Spec(a Architecture, input []int, outputs int, ids ...int) (Spec, 
 	case err != nil:
 		return spec, err
 	case recommenders[h.Recommend] != "":
-		return h.withCounts(spec, outputs)
+		spec, err = h.withCounts(spec, outputs)
 	case h.Recommend != "" && h.Recommend != RecommendNeural:
 		return spec, setting.Errorf("recommend", " is %.40q, want neural, counts or both", h.Recommend)
 	case h.Recency != 0:
 		return spec, setting.Errorf("recency", " is for recommend: counts or both")
 	}
-	return spec, nil
+	if err == nil && h.Repeats {
+		spec.Layers = slices.Clone(spec.Layers)
+		spec.Layers[len(spec.Layers)-1].Repeats = true
+	}
+	return spec, err
 }
 
 // withCounts puts counts behind the layers, or in their place.
@@ -82,12 +91,13 @@ func (h Head) withCounts(spec Spec, items int) (Spec, error) {
 		return spec, err
 	}
 	last := LayerSpec{Name: "counts", Kind: recommenders[h.Recommend], Units: items,
-		Dim: min(keptNeighbours, items), Recency: cmp.Or(h.Recency, nn.UsualRecency)}
+		Dim: min(keptNeighbours, items), Recency: cmp.Or(h.Recency, nn.UsualRecency),
+		Repeats: nn.Spec(spec).Repeats()}
 	var layers []LayerSpec
 	if last.Kind == families.MixedKind {
 		layers = slices.Clone(spec.Layers)
 		scores := &layers[len(layers)-1]
-		scores.Name = cmp.Or(scores.Name, "scores")
+		scores.Name, scores.Repeats = cmp.Or(scores.Name, "scores"), false
 		last.From = []string{"input", scores.Name}
 	}
 	spec.Layers = append(layers, last)

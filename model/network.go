@@ -72,6 +72,9 @@ func (n *Network) Targets() int { return n.c.Loss.Targets() }
 // HasWindow reports whether the outputs are a number and the two ends of its window.
 func (n *Network) HasWindow() bool { return losses.IsWindow(n.c.Spec.Loss) }
 
+// Repeats reports whether the network is a recommender that also offers what a customer has.
+func (n *Network) Repeats() bool { return n.c.Spec.Repeats() }
+
 // Tensors lists the tensors in the order of the flat parameters.
 func (n *Network) Tensors() []Tensor { return slices.Clone(n.c.Tensors) }
 

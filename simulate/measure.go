@@ -91,7 +91,7 @@ func (t *trial) figures(ctx context.Context) (map[string]float64, error) {
 	out := make([]float32, set.Len()*network.Outputs())
 	p := t.predictor(ctx, t.lastModel, nobody)
 	task.Outputs(asked, p).Predict(set.X, out)
-	task.LeaveOut(out, t.data.TestHas)
+	task.LeaveOut(out, task.RuledOut(asked, t.data.TestHas))
 	values, err := asked.Score(out, set.Y)
 	if err != nil || p.Err() != nil {
 		return nil, p.Err() // or the outputs are not finite, which the rounds before have reported
@@ -129,7 +129,8 @@ func meanOverOwners(asked task.Task, out, y []float32, owners []int32) (mean flo
 func (t *trial) guesses(figures map[string]float64) bool {
 	if hits, recommends := figures["hr@10"]; recommends {
 		const rounding = 1e-6 // of figures
-		popular := popularHitRate(t.data.Train.Y, t.data.Test.Y, t.data.TestHas)
+		popular := popularHitRate(t.data.Train.Y, t.data.Test.Y,
+			task.RuledOut(t.task(), t.data.TestHas))
 		return popular < 1 && hits <= popular+rounding
 	}
 	set, network, m := &t.data.Test, t.algorithm.Network, t.result.Final

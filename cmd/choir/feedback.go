@@ -15,16 +15,20 @@ type feedbackCommand struct {
 	serverFlag
 	cli.OutputFlag
 	ID      string   `arg:"" help:"The prediction's id."`
-	Outcome string   `arg:"" help:"What really happened: yes or no, the label, or the number."`
+	Outcome string   `arg:"" help:"What really happened: yes or no, the label, the number, or the item."`
 	Values  []string `arg:"" optional:"" help:"KEY=VALUE for each input, if the node no longer remembers the prediction." placeholder:"KEY=VALUE"`
 	Model   string   `help:"The model that made the prediction. Default: the node's only model." placeholder:"NAME"`
+	And     []string `help:"Further items of the same basket." placeholder:"ITEM"`
+	Row     int      `help:"The row of a prediction for several rows, from 1." placeholder:"N"`
+	Replace bool     `help:"Correct earlier feedback: this outcome or basket takes its place."`
 }
 
 // Help is the text of --help.
 func (feedbackCommand) Help() string {
 	return `The outcome and the inputs become a labelled example on this node and take part in the next round.
-Each prediction gives one example. The node remembers the last 100,000 predictions for 24 hours,
-and forgets them when it restarts. For a forgotten prediction, give the inputs again.
+Each predicted row gives one example, or one for each item of a basket. The node remembers the
+last 100,000 predictions for 24 hours, and forgets them when it restarts. For a forgotten
+prediction, give the inputs again.
 
 Example: choir feedback 2c09d30a2378d684816958b10c68cc7a yes`
 }
@@ -40,7 +44,7 @@ func (c *feedbackCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	path := "/v2/models/" + url.PathEscape(name)
-	body := map[string]any{"prediction_id": c.ID, "outcome": c.Outcome}
+	body := c.body()
 	if len(c.Values) > 0 {
 		inputs, err := s.inputs(ctx, path, c.Values)
 		if err != nil {
@@ -49,9 +53,10 @@ func (c *feedbackCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		body["inputs"] = inputs.columns
 	}
 	var taken struct {
-		ID       string `json:"prediction_id"`
-		Model    string `json:"model"`
-		Examples int    `json:"examples"`
+		ID        string `json:"prediction_id"`
+		Model     string `json:"model"`
+		Examples  int    `json:"examples"`
+		Corrected int    `json:"corrected,omitempty"`
 	}
 	if err := s.call(ctx, http.MethodPost, path+"/feedback", body, &taken); err != nil {
 		return err
@@ -59,9 +64,31 @@ func (c *feedbackCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, taken)
 	}
-	_, err = fmt.Fprintf(t.Out, "prediction %s of model %s: %d example kept\n", taken.ID, taken.Model,
-		taken.Examples)
+	did := fmt.Sprintf("%d examples kept", taken.Examples)
+	if taken.Examples == 1 {
+		did = "1 example kept"
+	}
+	if c.Replace {
+		did += fmt.Sprintf(", %d corrected", taken.Corrected)
+	}
+	_, err = fmt.Fprintf(t.Out, "prediction %s of model %s: %s\n", taken.ID, taken.Model, did)
 	return err
+}
+
+// body returns the feedback without inputs. It has only the keys in use, because an older node
+// refuses the others.
+func (c *feedbackCommand) body() map[string]any {
+	body := map[string]any{"prediction_id": c.ID, "outcome": c.Outcome}
+	if len(c.And) > 0 {
+		body["outcome"] = [][]string{append([]string{c.Outcome}, c.And...)}
+	}
+	if c.Row != 0 {
+		body["row"] = c.Row
+	}
+	if c.Replace {
+		body["replace"] = true
+	}
+	return body
 }
 
 // model returns --model, or the node's only model.

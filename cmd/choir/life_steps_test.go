@@ -40,6 +40,8 @@ var lifeOperations = []lifeOperation{
 		return l.decide("halt", cmp.Or(pick(l, "", pick(l, l.releases...).Job), l.someJob()))
 	}},
 	{"give feedback", 2, (*life).feedback},
+	{"give feedback in parts", 2, (*life).feedbackInParts},
+	{"narrow an offer", 2, (*life).narrow},
 	{"switch a node", 3, (*life).switchNode},
 	{"slow and cut a line", 1, (*life).slowLine},
 	{"replace the coordinator", 1, (*life).replaceCoordinator},
@@ -252,8 +254,8 @@ func (l *life) decide(decision, job string) bool {
 
 // feedback tells the outcome of a prediction, which becomes a training row.
 func (l *life) feedback() bool {
-	s := pick(l, l.running()...)
-	if s == nil || l.serving(s).Version == 0 {
+	s := l.servingShop()
+	if s == nil {
 		return false
 	}
 	row := *pick(l, s.train...)

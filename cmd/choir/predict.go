@@ -22,8 +22,10 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/modelfile"
+	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/leaf/pause"
 	"choir.example/model"
+	"choir.example/model/data"
 	"choir.example/model/predict"
 	"choir.example/model/task"
 	"choir.example/node"
@@ -33,10 +35,12 @@ import (
 type predictCommand struct {
 	serverFlag
 	cli.OutputFlag
-	Name    string   `arg:"" help:"The model's name, or a model file." placeholder:"NAME|FILE"`
-	Reasons bool     `help:"Also name the inputs that spoke most for the answer."`
-	Items   int      `short:"k" default:"10" help:"Number of items that a recommender offers."`
-	Values  []string `arg:"" optional:"" help:"KEY=VALUE for each input. Inputs that you leave out are missing values." placeholder:"KEY=VALUE"`
+	Name       string   `arg:"" help:"The model's name, or a model file." placeholder:"NAME|FILE"`
+	Reasons    bool     `help:"Also name the inputs that spoke most for the answer."`
+	Items      int      `short:"k" default:"10" help:"Number of items that a recommender offers."`
+	Exclude    []string `help:"Items that a recommender must not offer, such as those sold out." placeholder:"ITEM"`
+	Candidates []string `help:"The only items that a recommender may offer." placeholder:"ITEM"`
+	Values     []string `arg:"" optional:"" help:"KEY=VALUE for each input. Inputs that you leave out are missing values." placeholder:"KEY=VALUE"`
 }
 
 // Help is the text of --help.
@@ -161,6 +165,9 @@ func serverError(code int, body []byte) error {
 		said.Error = http.StatusText(code)
 	}
 	err := fmt.Errorf("the node answered: %w", said.Err())
+	if errors.Is(err, data.ErrNewID) {
+		return cli.WithHint(err, rowsfile.Growth)
+	}
 	switch code {
 	case http.StatusUnauthorized, http.StatusForbidden:
 		return cli.WithHint(err,
@@ -205,7 +212,8 @@ func (c *predictCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	request := map[string]any{"inputs": inputs.columns, "parameters": map[string]int{"k": c.Items}}
+	request := map[string]any{"inputs": inputs.columns, "parameters": map[string]any{
+		"k": c.Items, "exclude": c.Exclude, "candidates": c.Candidates}}
 	if c.Reasons {
 		request["outputs"] = append(inputs.outputs, tensorName{"reasons"})
 	}
@@ -234,9 +242,8 @@ const labelsShown = 3
 // labels that they belong to.
 func (p *prediction) print(w io.Writer, labels []string) {
 	for _, o := range p.Outputs {
-		if len(labels) == 0 || len(o.Data) != len(labels) || o.Datatype != "FP64" {
-			text := strings.TrimSpace(strings.Trim(fmt.Sprint(o.Data), "[]"))
-			fmt.Fprintf(w, "%s %s\n", o.Name, cmp.Or(text, "(none)"))
+		if len(labels) == 0 || len(o.Data) != len(labels) || o.Name != "probabilities" {
+			fmt.Fprintf(w, "%s %s\n", o.Name, cmp.Or(o.text(), "(none)"))
 			continue
 		}
 		order := make([]int, len(labels))
@@ -249,6 +256,17 @@ func (p *prediction) print(w io.Writer, labels []string) {
 			fmt.Fprintf(w, "%.4f %s\n", number(i), labels[i])
 		}
 	}
+}
+
+// text returns the values with blanks between them. Items that have blanks get quotes.
+func (t *tensorView) text() string {
+	words := make([]string, len(t.Data))
+	for i, v := range t.Data {
+		if words[i] = fmt.Sprint(v); t.Name == "items" && strings.Contains(words[i], " ") {
+			words[i] = strconv.Quote(words[i])
+		}
+	}
+	return strings.TrimSpace(strings.Join(words, " "))
 }
 
 // notFoundError says that the node does not have what was asked for.
@@ -394,7 +412,8 @@ func (c *predictCommand) fromFile(t *cli.Terminal) error {
 	for _, in := range inputs {
 		values[in.Name] = in.Data[0]
 	}
-	got, err := release.Predict(values, predict.Options{Items: c.Items, Reasons: c.Reasons})
+	got, err := release.Predict(values, predict.Options{Items: c.Items, Reasons: c.Reasons,
+		Filter: &predict.Filter{Exclude: c.Exclude, Candidates: c.Candidates}})
 	if err != nil {
 		return err
 	}

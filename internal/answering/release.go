@@ -5,6 +5,7 @@
 package answering
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -20,6 +21,7 @@ type Release struct {
 	task      task.Task
 	predictor task.Predictor
 	runner    runner
+	catalogue *task.Catalogue // nil unless it is a recommender
 }
 
 // New prepares a model that has a schema. It keeps m and only reads it.
@@ -28,7 +30,7 @@ func New(m *model.Model) (*Release, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &Release{model: m, task: t, predictor: m.Predictor()}
+	r := &Release{model: m, task: t, predictor: m.Predictor(), catalogue: task.CatalogueOf(t)}
 	r.runner = runnerOf(r)
 	return r, nil
 }
@@ -60,6 +62,9 @@ type Question struct {
 	Owned    [][]int32 // for a recommender, the items of each row's owner; may be nil
 	Items    any       // number of items that a recommender offers; nil for the default
 	Reasons  bool      // whether to add that output
+	// items that a recommender must not offer, and the only ones that it may, as JSON values; nil
+	// for no such list
+	Exclude, Candidates any
 }
 
 // ErrQuestion is wrapped by errors about a question that asks for too much. All other errors of
@@ -67,21 +72,23 @@ type Question struct {
 var ErrQuestion = errors.New("the question cannot be answered")
 
 // Answer returns the outputs for a question. It reuses and may grow *logits, to which the result
-// does not refer.
-func (r *Release) Answer(q Question, logits *[]float32) ([]task.Tensor, error) {
+// does not refer. It adds warnings to w.
+func (r *Release) Answer(q Question, w *Warnings, logits *[]float32) ([]task.Tensor, error) {
 	m := r.model
 	rows, width := len(q.Features)/m.Network.Inputs(), m.Network.Outputs()
 	asked, err := task.WithItems(r.task, q.Items)
 	if err == nil && q.Reasons && rows > maxReasons {
 		err = fmt.Errorf("output %s: %d rows, want at most %d", Reasons, rows, maxReasons)
 	}
-	if err != nil {
+	filter, unreadable := r.filter(q, w)
+	if err = cmp.Or(err, unreadable); err != nil {
 		return nil, kind.Of(err, ErrQuestion)
 	}
 	*logits = slices.Grow((*logits)[:0], rows*width)[:rows*width]
 	p, failure := r.runner.begin(r)
 	p.Predict(q.Features, *logits)
-	task.LeaveOut(*logits, q.Owned)
+	task.LeaveOut(*logits, task.RuledOut(r.task, q.Owned))
+	filter.Apply(*logits, width)
 	answer := asked.Answer(m.Thresholds, *logits)
 	if q.Reasons {
 		answer = append(answer, task.Reasons(p, m.Schema, width, q.Features))

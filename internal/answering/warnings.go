@@ -6,9 +6,10 @@ import (
 )
 
 // Warnings collects values that the model's schema does not know. For each column it keeps the
-// first one and their number.
+// first one and their number. It also takes notes about a request as a whole.
 type Warnings struct {
 	columns []columnWarning
+	notes   []string
 }
 
 type columnWarning struct {
@@ -26,16 +27,19 @@ func (u *Warnings) Add(column string, row int, why, taken string) {
 		columnWarning{column, fmt.Sprintf("row %d: input %s: %s; %s", row+1, column, why, taken), 1})
 }
 
+// Note adds a warning that is about no column.
+func (u *Warnings) Note(line string) { u.notes = append(u.notes, line) }
+
 // maxWarnings is the maximum number of columns in a reply's warnings.
 const maxWarnings = 16
 
-// Empty reports whether there are no warnings.
+// Empty reports whether there are no warnings about columns.
 func (u *Warnings) Empty() bool { return len(u.columns) == 0 }
 
 // String returns the warnings as lines, empty if there are none.
 func (u *Warnings) String() string { return strings.Join(u.Lines(), "\n") }
 
-// Lines returns a warning for each column.
+// Lines returns a warning for each column, and then the notes.
 func (u *Warnings) Lines() []string {
 	var lines []string
 	for i, c := range u.columns {
@@ -48,5 +52,5 @@ func (u *Warnings) Lines() []string {
 		}
 		lines = append(lines, c.first)
 	}
-	return lines
+	return append(lines, u.notes...)
 }

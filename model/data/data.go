@@ -88,6 +88,9 @@ const StatGrid = core.StatGrid
 // ErrDates is wrapped by errors about dates in which day and month could be swapped.
 var ErrDates = core.ErrDates
 
+// ErrNewID is wrapped by errors about an id, such as an item, that the schema does not have yet.
+var ErrNewID = core.ErrNewID
+
 // ParseSchema reads a schema from JSON. Unknown keys, keys in the wrong case, duplicate keys, text
 // after the end, and everything that Validate rejects are errors.
 func ParseSchema(b []byte) (*Schema, error) { return core.ParseSchema(b) }

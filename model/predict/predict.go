@@ -62,6 +62,14 @@ func Load(file []byte) (*Release, error) {
 type Options struct {
 	Items   int  // number of items that a recommender offers, 1 to 100; 0 means 10
 	Reasons bool // add the output "reasons": up to three inputs that contributed most
+	// Filter narrows the items that a recommender offers; nil for all.
+	Filter *Filter
+}
+
+// Filter names items as files do. One that the release does not know gives a warning.
+type Filter struct {
+	Exclude    []string // are not offered
+	Candidates []string // no others are offered; nil means all, and an empty list none
 }
 
 // Answer is a release's answer for one row.
@@ -95,7 +103,10 @@ func (r *Release) Predict(values map[string]any, o Options) (Answer, error) {
 	if o.Items != 0 {
 		q.Items = o.Items
 	}
-	outputs, err := r.answers.Answer(q, new([]float32))
+	if f := o.Filter; f != nil {
+		q.Exclude, q.Candidates = asList(f.Exclude), asList(f.Candidates)
+	}
+	outputs, err := r.answers.Answer(q, &warnings, new([]float32))
 	if err != nil {
 		return Answer{}, err
 	}

@@ -14,12 +14,13 @@ import (
 )
 
 // item is the task of a label of kind id: which item comes next for somebody with a history. A
-// model has a score for each id up to the largest. Ranks and answers leave out the items of the
-// history.
+// model has a score for each id up to the largest. Ranks and answers leave out the items that the
+// owner has, unless the model offers repeats.
 type item struct {
 	label    *data.Column // nil if only sums are judged
 	from, to int          // where the history lies among the features
 	k        int          // items in an answer
+	repeats  bool         // whether items that the owner has are offered again
 }
 
 // most is how many items an answer usually has, and the lowest rank that counts.
@@ -50,7 +51,7 @@ func itemOf(s *data.Schema, _ *data.Statistics) (Task, error) {
 				features[from].Name, c.Name)
 		}
 	}
-	return item{label, from, from + features[from].Length, most}, nil
+	return item{label: label, from: from, to: from + features[from].Length, k: most}, nil
 }
 
 // WithItems returns a recommender's task whose answers have k items, and any other task as it is.
@@ -67,8 +68,8 @@ func WithItems(t Task, k any) (Task, error) {
 	return recommender, nil
 }
 
-// Measure counts the examples on each rank of the item that came next. Examples whose item is in
-// the history already do not count.
+// Measure counts the examples on each rank of the item that came next. Examples whose item is
+// left out do not count.
 func (item) Measure(outputs, y []float32) (e model.Evaluation) {
 	if len(y) == 0 {
 		return e
@@ -158,7 +159,7 @@ func (item) Within(reference, variant *model.Evaluation, ppm int64) bool {
 	return left.Cmp(right.Mul(right, big.NewInt(ppm))) <= 0
 }
 
-// Answer returns the best items that the history does not have, the best first, and their
+// Answer returns the best items that are not left out, the best first, and their
 // probabilities. If there are fewer, the last ones are empty.
 func (t item) Answer(_ model.Thresholds, outputs []float32) []Tensor {
 	ids := int(t.label.Max) + 1
@@ -219,7 +220,16 @@ func LeaveOut(outputs []float32, has [][]int32) {
 	}
 }
 
-// leaving is a predictor that leaves out the items of each row's history.
+// RuledOut returns the items that a task leaves out, given those that each row's owner has.
+func RuledOut(t Task, has [][]int32) [][]int32 {
+	if recommender, ok := t.(item); ok && recommender.repeats {
+		return nil
+	}
+	return has
+}
+
+// leaving is a predictor that leaves out ids that are no items, and without repeats the items of
+// each row's history.
 type leaving struct {
 	Predictor
 	item
@@ -240,7 +250,7 @@ func (p leaving) Predict(x, outputs []float32) {
 			scores[id] = leftOut
 		}
 		for _, id := range x[i*width:][p.from:p.to] {
-			if int(id) < ids {
+			if int(id) < ids && !p.repeats {
 				scores[int(id)] = leftOut
 			}
 		}

@@ -71,9 +71,13 @@ func For(s *data.Schema, stats *data.Statistics) (Task, error) {
 // does not read the parameters.
 func OfModel(m *model.Model) (Task, error) {
 	t, err := For(m.Schema, m.Statistics)
-	if n, ok := t.(number); ok {
-		n.window = m.Network.HasWindow()
-		return n, nil
+	switch t := t.(type) {
+	case number:
+		t.window = m.Network.HasWindow()
+		return t, nil
+	case item:
+		t.repeats = m.Network.Repeats()
+		return t, nil
 	}
 	return t, err
 }
@@ -170,7 +174,7 @@ func Evaluate(
 	if len(y) == 0 {
 		return sum
 	}
-	p = Outputs(t, p)
+	p, has = Outputs(t, p), RuledOut(t, has)
 	width, rows := len(x)/len(y), min(len(y), max(1, evaluated/outputs))
 	out := make([]float32, rows*outputs)
 	for len(y) > 0 {

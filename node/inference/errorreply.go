@@ -32,6 +32,7 @@ var reasons = []struct {
 	{"ENCODING", data.ErrEncoding},
 	{"OTHER_FILE", data.ErrOtherFile},
 	{"UNKNOWN_COLUMN", data.ErrUnknownColumn},
+	{"NEW_ID", data.ErrNewID},
 	{"STORE_TOO_LARGE", store.ErrTooLarge},
 	{"NOT_STORED", store.ErrNotStored},
 	{"NOT_IMPORTED", store.ErrNotImported},

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"time"
 
 	"choir.example/internal/answering"
@@ -16,11 +17,17 @@ import (
 // Feedback is the true outcome of a prediction. It becomes a training row.
 type Feedback struct {
 	PredictionID string `json:"prediction_id"` // from the reply to the prediction
-	// value of the label: a boolean, 0 or 1, or text such as "yes"; an array for several rows
+	// value of the label: a boolean, 0 or 1, or text such as "yes". Several rows have an array,
+	// with null where the outcome is not known yet. A recommender's row may have an array of items.
 	Outcome any `json:"outcome"`
 	// the prediction's inputs, by column; needed if the server no longer remembers them
 	Inputs []Tensor `json:"inputs,omitempty"`
 	Model  string   `json:"model,omitempty"` // name of the model; needed with inputs only
+	// the one row of the prediction that Outcome is for, from 1; 0 for all. Inputs may then be those
+	// of this row alone
+	Row int `json:"row,omitempty"`
+	// whether Outcome corrects earlier feedback, and takes its place
+	Replace bool `json:"replace,omitempty"`
 }
 
 // FeedbackTaken is the answer to feedback.
@@ -28,6 +35,8 @@ type FeedbackTaken struct {
 	PredictionID string `json:"prediction_id"` // from the feedback
 	Model        string `json:"model"`         // name of the model that predicted
 	Examples     int    `json:"examples"`      // new training rows
+	// earlier rows that got another label, or were removed from a basket
+	Corrected int `json:"corrected,omitempty"`
 }
 
 // ErrUnknownPrediction says that the server does not remember a prediction.
@@ -46,61 +55,68 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 	if err != nil {
 		return nil, err
 	}
-	m, rows, own := p.model, p.rows, s.deps.Store.Schema()
+	m, own := p.model, s.deps.Store.Schema()
 	examples := s.rowsForStore(p, own)
 	if examples == nil {
 		return nil, fmt.Errorf("model %s is for schema %s, which does not match this node's data", m.Name,
 			m.Schema.Name)
 	}
-	outcomes, several := f.Outcome.([]any)
-	if !several {
-		outcomes = []any{f.Outcome}
+	outcomes, err := f.outcomes(own, examples, p.resent)
+	if err != nil {
+		return nil, err
 	}
-	if len(outcomes) != len(rows) {
-		return nil, fmt.Errorf("outcome: %d given for a prediction of %d rows", len(outcomes), len(rows))
+	taken, err := s.addOutcomes(own, outcomes, f.Replace, now)
+	if errors.Is(err, store.ErrAnswered) {
+		err = fmt.Errorf("%w; to correct it, send it with replace", err)
 	}
-	var judged []data.Row      // in the model's terms, without outcomes that are newer than the model
-	for i, row := range rows { // check all before storing one
-		if examples[i], err = own.WithLabel(examples[i], outcomes[i]); err != nil {
-			return nil, fmt.Errorf("outcome: %w", err)
-		}
-		if known, err := m.Schema.WithLabel(row, outcomes[i]); err == nil {
-			judged = append(judged, known)
-		}
+	if err != nil {
+		return nil, err
 	}
-	for i, row := range examples {
-		key := f.PredictionID
-		if i > 0 {
-			key = fmt.Sprintf("%s/%d", f.PredictionID, i+1)
-		}
-		if err := s.addExample(key, own, row, now); err != nil {
-			return nil, err
-		}
-	}
-	if current := s.models()[m.Name]; current != nil && current.model == m && len(judged) > 0 {
-		s.servings.judged(current, judged)
-	}
-	return &FeedbackTaken{PredictionID: f.PredictionID, Model: m.Name, Examples: len(rows)}, nil
+	s.judge(p, own, outcomes, taken)
+	added := len(slices.Concat(taken.Added...))
+	return &FeedbackTaken{f.PredictionID, m.Name, added, taken.Corrected}, nil
 }
 
-// addExample stores a row of the store's schema, and adds it to the histories of all models.
-func (s *Server) addExample(key string, own *data.Schema, row data.Row, now time.Time) error {
+// addOutcomes stores rows of the store's schema, and changes the histories of all models likewise.
+func (s *Server) addOutcomes(
+	own *data.Schema, outcomes []outcome, replace bool, now time.Time,
+) (store.Taken, error) {
 	s.feeding.Lock()
 	defer s.feeding.Unlock()
-	rows := map[*histories]data.Row{}
-	for _, m := range s.models() {
-		if h := m.histories; h != nil {
-			rows[h] = h.inTerms(own, row)
+	var all []store.Outcome
+	for _, o := range outcomes {
+		all = append(all, o.Outcome)
+	}
+	models, before := s.models(), s.deps.Store.Revision()
+	taken, err := s.deps.Store.AddOutcomes(all, replace, now)
+	if len(taken.After) > 0 {
+		for _, m := range models {
+			m.histories.stored(own, taken, before)
 		}
 	}
-	before := s.deps.Store.Revision()
-	if err := s.deps.Store.AddExample(key, row, now); err != nil {
-		return err
+	return taken, err
+}
+
+// judge counts how right a prediction was about new outcomes, if its release is still in use. It
+// skips corrections, which would count twice, and outcomes that are newer than the release.
+func (s *Server) judge(p *prediction, own *data.Schema, outcomes []outcome, taken store.Taken) {
+	current := s.models()[p.model.Name]
+	if current == nil || current.model != p.model {
+		return
 	}
-	for h, row := range rows {
-		h.stored(row, before)
+	var judged []data.Row
+	at := own.LabelPlace()
+	for i, o := range outcomes {
+		for _, added := range taken.Added[i] {
+			k := slices.IndexFunc(o.Rows, func(r data.Row) bool { return r[at] == added[at] })
+			if row, err := p.model.Schema.WithLabel(p.rows[o.row], o.labels[k]); err == nil {
+				judged = append(judged, row)
+			}
+		}
 	}
-	return nil
+	if len(judged) > 0 {
+		s.servings.judged(current, judged)
+	}
 }
 
 // predicted returns a prediction with its rows: the remembered ones, or those in the feedback.
@@ -124,7 +140,7 @@ func (s *Server) predicted(f Feedback, id [16]byte, now time.Time) (*prediction,
 	if err != nil {
 		return nil, err
 	}
-	p = &prediction{model: m.model, rows: rows}
+	p = &prediction{model: m.model, rows: rows, resent: true}
 	s.readWider(p, m, in, odd)
 	_, err = m.histories.complete(rows, now, odd)
 	return p, err

@@ -83,23 +83,25 @@ func (h *histories) complete(
 	return has, nil
 }
 
-// inTerms returns a row of the store as the model reads it; nil if the model cannot.
-func (h *histories) inTerms(own *data.Schema, row data.Row) data.Row {
-	if terms := h.fromStore.between(own, h.schema); terms != nil {
-		return terms.Convert(row)
+// stored follows feedback that the store has just taken, which saves reading all rows again. own is
+// the store's schema, and before its revision without the feedback.
+func (h *histories) stored(own *data.Schema, taken store.Taken, before uint64) {
+	if h == nil {
+		return
 	}
-	return nil
-}
-
-// stored adds a row that the store has just taken, which saves reading all rows again. before is
-// the store's revision without it.
-func (h *histories) stored(row data.Row, before uint64) {
+	terms := h.fromStore.between(own, h.schema)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.holdings != nil && h.revision == before && h.store.Revision() == before+1 {
-		if row != nil {
-			h.holdings.Add(row)
-		}
-		h.revision++
+	if h.holdings == nil || h.revision != before || h.store.Revision() != before+1 {
+		return
+	}
+	if h.revision++; terms == nil {
+		return
+	}
+	for _, row := range taken.Before {
+		h.holdings.Remove(terms.Convert(row))
+	}
+	for _, row := range taken.After {
+		h.holdings.Add(terms.Convert(row))
 	}
 }

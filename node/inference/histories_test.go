@@ -17,26 +17,34 @@ import (
 
 // shopServer serves counts of customers who buy the items a to e in this order. Histories hold one
 // item.
-func shopServer(t *testing.T) *Server {
+func shopServer(t testing.TB) *Server { return shopOf(t, 1, "a", "b", "c", "d", "e") }
+
+// shopOf is shopServer for histories of a length, and any items.
+func shopOf(t testing.TB, length int, items ...string) *Server {
 	t.Helper()
 	check := func(err error) {
 		if t.Helper(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	schema := (&data.Purchases{Items: make([]string, 5)}).Schema(1)
-	schema.LabelColumn().Categories = []string{"a", "b", "c", "d", "e"}
+	schema := (&data.Purchases{Items: items}).Schema(length)
+	schema.LabelColumn().Categories = items
 	s := bareServer(t)
 	s.deps.Store = storetest.Open(t, t.TempDir())
 	check(s.deps.Store.SetSchema(schema))
-	spec, err := model.Head{Recommend: "counts"}.Spec(model.UsualFor(schema), []int{1}, 6, 6)
+	spec, err := model.Head{Recommend: "counts"}.Spec(model.UsualFor(schema), []int{length},
+		len(items)+1, len(items)+1)
 	check(err)
 	m := &model.Model{Name: "toy", Variant: "float32", Schema: schema}
 	m.Network, err = spec.Compile()
 	check(err)
 	m.Statistics, err = data.NewStatistics(schema, []int64{5})
 	check(err)
-	table, err := m.Network.CountPairs([]float32{0, 1, 2, 3, 4}, []float32{1, 2, 3, 4, 5})
+	var x, y []float32
+	for i := range items {
+		x, y = append(append(x, make([]float32, length-1)...), float32(i)), append(y, float32(i+1))
+	}
+	table, err := m.Network.CountPairs(x, y)
 	check(err)
 	m.Params = m.Network.Initial(0)
 	model.SetCounts(m.Network, m.Params, table)

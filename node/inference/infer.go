@@ -15,7 +15,7 @@ import (
 	"choir.example/model/data"
 )
 
-// inferRequest is a prediction request over HTTP or gRPC. Other parameters have no effect.
+// inferRequest is a prediction request over HTTP or gRPC.
 type inferRequest struct {
 	ID string `json:"id,omitempty"`
 	// some clients repeat the name from the path
@@ -23,7 +23,8 @@ type inferRequest struct {
 	ModelVersion string         `json:"model_version,omitempty"`
 	Inputs       []Tensor       `json:"inputs"`
 	Outputs      []wantedOutput `json:"outputs,omitempty"` // none: all
-	// binary_data_output: send outputs as binary data; k: number of a recommender's items
+	// binary_data_output: send outputs as binary data; k, exclude and candidates: how many items a
+	// recommender offers, and which
 	Parameters any `json:"parameters,omitempty"`
 
 	packed []data.Values // binary data of the inputs; nil if there is none
@@ -162,16 +163,19 @@ func (s *Server) answer(m *release, req *inferRequest) (*inferReply, error) {
 	if err != nil {
 		return nil, failed(failedInputs, err)
 	}
-	p.rows, p.count, answer.warnings = rows, n, odd.String()
+	p.rows, p.count = rows, n
 	s.readWider(&p, m, in, &odd)
 	if _, err := io.ReadFull(s.deps.Rand, p.id[:]); err != nil {
 		return nil, err
 	}
 	answer.prediction, answer.rows = p.id, n
-	q := answering.Question{Features: x, Owned: space.has, Items: parameter(req.Parameters, "k")}
-	if answer.outputs, err = m.outputs(q, chosen, space); err != nil {
+	q := req.question()
+	q.Features, q.Owned = x, space.has
+	if answer.outputs, err = m.outputs(q, chosen, &odd, space); err != nil {
 		return nil, err
 	}
+	req.warnOfParameters(&odd)
+	answer.warnings = odd.String()
 	s.recent.remember(&p)
 	return answer, nil
 }

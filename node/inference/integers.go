@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"choir.example/internal/answering"
 	"choir.example/internal/leaf/exact"
 	"choir.example/model/data"
 )
@@ -16,13 +17,15 @@ func keepDigits(body []byte, decoded any) (err error) {
 	outcome := new(any)
 	switch v := decoded.(type) {
 	case *inferRequest:
-		inputs = v.Inputs
+		if inputs = v.Inputs; v.Parameters != nil {
+			err = keepDigitsOfItems(body, v.Parameters)
+		}
 	case *Feedback:
 		inputs, outcome = v.Inputs, &v.Outcome
 	}
 	rounded := func(t Tensor) bool { return slices.ContainsFunc(t.Data, exact.Rounded) }
-	if !exact.Rounded(*outcome) && !slices.ContainsFunc(inputs, rounded) {
-		return nil
+	if !exact.Rounded(*outcome) && !slices.ContainsFunc(inputs, rounded) || err != nil {
+		return err
 	}
 	var raw struct {
 		Inputs  []struct{ Data json.RawMessage }
@@ -44,6 +47,23 @@ func keepDigits(body []byte, decoded any) (err error) {
 		*outcome, err = exact.Value(raw.Outcome)
 	}
 	return err
+}
+
+// keepDigitsOfItems is keepDigits for the lists of items among a request's parameters.
+func keepDigitsOfItems(body []byte, parameters any) (err error) {
+	for _, name := range []string{answering.Exclude, answering.Candidates} {
+		if !exact.Rounded(parameter(parameters, name)) {
+			continue
+		}
+		var raw struct{ Parameters map[string]json.RawMessage }
+		if err := json.Unmarshal(body, &raw); err != nil {
+			return err
+		}
+		if parameters.(map[string]any)[name], err = exact.Value(raw.Parameters[name]); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // integers returns len(x) integers as numbers in x, or as JSON values if one is too large for that.

@@ -75,10 +75,12 @@ func named(known []task.Tensor) string {
 }
 
 // outputs answers a question with the chosen outputs. Only requests that name reasons get them.
-func (m *release) outputs(q answering.Question, chosen []choice, space *scratch) ([]output, error) {
+func (m *release) outputs(
+	q answering.Question, chosen []choice, odd *answering.Warnings, space *scratch,
+) ([]output, error) {
 	q.Reasons = slices.ContainsFunc(chosen,
 		func(c choice) bool { return c.name == answering.Reasons })
-	answer, err := m.answers.Answer(q, &space.logits)
+	answer, err := m.answers.Answer(q, odd, &space.logits)
 	if errors.Is(err, answering.ErrQuestion) {
 		return nil, failed(failedOutputs, err)
 	} else if err != nil {

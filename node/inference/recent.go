@@ -17,11 +17,12 @@ const (
 
 // prediction is one remembered request.
 type prediction struct {
-	id    [16]byte
-	model *model.Model
-	rows  []data.Row // nil if the request had a tensor "features", which has no columns
-	count int        // number of rows
-	at    time.Time
+	id     [16]byte
+	model  *model.Model
+	rows   []data.Row // nil if the request had a tensor "features", which has no columns
+	count  int        // number of rows
+	at     time.Time
+	resent bool // it was forgotten, and its rows came with feedback
 
 	wider     *data.Schema // nil unless readWider read the inputs again
 	widerRows []data.Row

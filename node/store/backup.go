@@ -100,6 +100,13 @@ func (s *Store) backup(
 func (s *Store) readPiece(
 	h *storedImport, from int,
 ) (rows [][]byte, answers map[int][]byte, err error) {
+	if h.Feedback {
+		s.mu.RLock()
+		defer s.mu.RUnlock()
+		if now := s.stored[h.ID]; now != nil && now.moves != h.moves {
+			return nil, nil, errors.New("a basket was corrected in the meantime; start the backup again")
+		}
+	}
 	answers = map[int][]byte{}
 	last := min(h.Rows, from+backupPieces-1)
 	err = s.view(func(tx *bbolt.Tx) error {
@@ -351,9 +358,17 @@ func (re *restorer) commit() error {
 		return err
 	}
 	for _, f := range re.imports {
-		s.stored[f.record.ID] = &storedImport{f.record, f.box}
+		s.stored[f.record.ID] = &storedImport{record: f.record, box: f.box}
 	}
 	s.schema.Store(re.schema)
 	s.noteChange()
+	return nil
+}
+
+// onlyIf returns err if yes, else nil.
+func onlyIf(yes bool, err error) error {
+	if yes {
+		return err
+	}
 	return nil
 }

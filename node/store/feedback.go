@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"errors"
-	"fmt"
 	"time"
 
 	"choir.example/model/data"
@@ -23,61 +22,8 @@ var ErrAnswered = errors.New("the outcome of this prediction is already known")
 // the import FeedbackID. Each prediction id counts once; a second outcome gives ErrAnswered, even
 // if it differs.
 func (s *Store) AddExample(id string, row data.Row, at time.Time) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if err := s.addExample(id, row, at); err != nil {
-		return fmt.Errorf("add feedback to %s: %w", s.path, err)
-	}
-	return nil
-}
-
-func (s *Store) addExample(id string, row data.Row, at time.Time) error {
-	if id == "" {
-		return errors.New("the prediction has no id")
-	}
-	schema := s.Schema()
-	if schema == nil {
-		return fmt.Errorf("%w; set one first", ErrNoSchema)
-	}
-	plain, err := schema.EncodeRow(row)
-	if err != nil {
-		return err
-	}
-	key := answerKey(id)
-	if known, err := s.answered(key); err != nil || known {
-		return errors.Join(err, onlyIf(known, ErrAnswered))
-	}
-	next, err := s.nextFeedback(schema)
-	if err != nil {
-		return err
-	}
-	next.Rows, next.Train, next.Time = next.Rows+1, next.Train+1, at.UTC()
-	err = s.update(func(tx *bbolt.Tx) error {
-		if err := s.checkGrowth(tx, len(plain)); err != nil {
-			return err
-		}
-		b, err := tx.Bucket(bucketRows).CreateBucketIfNotExists([]byte(next.ID))
-		if err != nil {
-			return err
-		}
-		n := rowKey(next.Rows)
-		return errors.Join(b.Put(n, next.box.Seal(rowPlace(next.ID, next.Rows), plain)),
-			tx.Bucket(bucketAnswers).Put(key, n), next.put(tx, next.box), s.putIndex(tx))
-	})
-	if err != nil {
-		return err
-	}
-	s.stored[next.ID] = next
-	s.noteChange()
-	return nil
-}
-
-// onlyIf returns err if yes, else nil.
-func onlyIf(yes bool, err error) error {
-	if yes {
-		return err
-	}
-	return nil
+	_, err := s.AddOutcomes([]Outcome{{ID: id, Rows: []data.Row{row}}}, false, at)
+	return err
 }
 
 const answerBytes = 16
@@ -86,14 +32,6 @@ const answerBytes = 16
 func answerKey(id string) []byte {
 	h := sha256.Sum256([]byte("choir/feedback/v1|" + id))
 	return h[:answerBytes]
-}
-
-func (s *Store) answered(key []byte) (known bool, err error) {
-	err = s.view(func(tx *bbolt.Tx) error {
-		known = tx.Bucket(bucketAnswers).Get(key) != nil
-		return nil
-	})
-	return known, err
 }
 
 // nextFeedback returns a copy of the feedback's import, or a new one.

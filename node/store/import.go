@@ -293,7 +293,7 @@ func (f *importWriter) commit(digest string, skipped data.Skipped) (Imported, er
 	if err != nil {
 		return Imported{}, fmt.Errorf("%s: %w", f.record.File, err)
 	}
-	s.stored[f.record.ID] = &storedImport{f.record, f.box}
+	s.stored[f.record.ID] = &storedImport{record: f.record, box: f.box}
 	s.noteChange()
 	return Imported{Import: f.record.Import, Added: f.record.Rows, Skipped: skipped}, nil
 }

@@ -79,7 +79,8 @@ func (r *record) put(tx *bbolt.Tx, box *seal.Box) error {
 // storedImport is an import whose rows are in the store.
 type storedImport struct {
 	record
-	box *seal.Box
+	box   *seal.Box
+	moves int // how often corrections have renumbered its rows since the store was opened
 }
 
 // loadImports reads the records and checks that no row is missing.

@@ -112,7 +112,11 @@ func (s *Store) scrubRows(h *storedImport, from int, bad *damagedRows) (bytes in
 		if b == nil || tx.Bucket(bucketImports).Get([]byte(h.ID)) == nil {
 			return nil // deleted in the meantime
 		}
-		for n := from; n <= min(h.Rows, from+scrubPieces-1); n++ {
+		rows := h.Rows
+		if h.Feedback { // a correction may have removed some
+			rows = min(rows, int(rowsIn(b)))
+		}
+		for n := from; n <= min(rows, from+scrubPieces-1); n++ {
 			sealed := b.Get(rowKey(n))
 			bytes += len(sealed)
 			if _, err := h.box.Open(rowPlace(h.ID, n), sealed); err != nil {

@@ -51,7 +51,7 @@ func Parts() []Part { return []Part{Train, Validation, Held} }
 //	buckets  meta     "layout"; "schema" and "index", sealed under the data key
 //	         imports  id → record, sealed under the import's key
 //	         rows     id → bucket of row number → row, sealed under the import's key
-//	         answers  digest of a prediction's id → number of its row in the feedback
+//	         answers  digest of a prediction's id, row and place in a basket → number of its row
 //	         erased   ids whose keys must not exist any more
 type Store struct {
 	path     string

@@ -46,7 +46,7 @@ func (d *Description) judge(models []*model.Model, parts []data.Parts) (t Traini
 		p := parts[i]
 		owned := data.NewHoldings(m.Schema, slices.Concat(p.Train, p.Validation, p.Held))
 		out, labels := predict(m, p.Held)
-		task.LeaveOut(out, owned.Before(p.Held))
+		task.LeaveOut(out, task.RuledOut(asked, owned.Before(p.Held)))
 		outputs, y = append(outputs, out...), append(y, labels...)
 		e, err := task.EvaluateRows(m, p.Validation, owned)
 		if err != nil {

@@ -48,7 +48,13 @@ func (rs *Rounds) baseline(ctx context.Context, p *ParsedJob) (*choirv1.Baseline
 	// a trainer runs only its own architecture
 	b.Comparable = sameSchema && (sameNetwork || parts.Check(parts.Part{Needs: parts.Native},
 		family.Part(p.Network.Family()), family.Part(m.Network.Family())) == nil)
-	if !sameSchema || !sameNetwork || p.Schema != nil && p.Schema.Inputs() != m.Schema.Inputs() {
+	if p.Network.Repeats() != m.Network.Repeats() { // they are measured on different purchases
+		b.Comparable = false
+	}
+	if grown, err := m.CarryOver(p.Schema, p.Network); err == nil && grown != m {
+		m = grown
+	} else if !sameSchema || !sameNetwork ||
+		p.Schema != nil && p.Schema.Inputs() != m.Schema.Inputs() {
 		return b, nil
 	}
 	if m.External != nil {

@@ -19,7 +19,7 @@ import (
 
 // StartFromRelease prepares a new job that trains on from a release: it stores the job's first
 // model and the release's statistics, and writes their ids into the specification. It refuses a
-// release of another schema or architecture.
+// release of another schema or architecture, except for a recommender whose catalogue has grown.
 func (rs *Rounds) StartFromRelease(ctx context.Context, spec *choirv1.JobSpec) error {
 	if len(spec.GetStartModel())+len(spec.GetStartStatistics()) > 0 {
 		return errors.New("start_model and start_statistics are filled in by the coordinator; name a release in start")
@@ -99,6 +99,9 @@ func (rs *Rounds) startFrom(
 	p, err := ParseJob(spec, &rs.Config)
 	if err != nil {
 		return err
+	}
+	if m, err = m.CarryOver(p.Schema, p.Network); err != nil {
+		return fmt.Errorf("%s has another architecture than the job: %w%s", named, err, architecture)
 	}
 	if why := otherSchema(p.Schema, m.Schema); why != "" {
 		return fmt.Errorf("%s is of another schema than the job: %s", named, why)

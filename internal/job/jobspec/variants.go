@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"slices"
 	"strings"
 
 	"choir.example/internal/leaf/setting"
@@ -39,8 +40,17 @@ func MakesUpRows(spec *choirv1.JobSpec) bool {
 
 // Student returns the architecture of a job's student, or nil for the usual one, a perceptron with
 // one hidden layer. A model that reads ids, texts or images usually has a student like itself, half
-// as wide.
+// as wide. A student offers repeats if its model does, so that a gate compares the same examples.
 func (j Job) Student(spec *choirv1.JobSpec) (*model.Spec, error) {
+	s, err := j.student(spec)
+	if s != nil && err == nil && len(s.Layers) > 0 {
+		s.Layers = slices.Clone(s.Layers)
+		s.Layers[len(s.Layers)-1].Repeats = j.Network.Repeats()
+	}
+	return s, err
+}
+
+func (j Job) student(spec *choirv1.JobSpec) (*model.Spec, error) {
 	if len(spec.Student) > 0 {
 		s, err := j.namedStudent(spec)
 		return &s, asStudent(err)

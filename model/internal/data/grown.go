@@ -84,3 +84,33 @@ func (s *Schema) After(older *Schema) *Schema {
 	}
 	return &grown
 }
+
+// Renumbering returns the id in a recommender's schema for each id of an older one, from 0. It is
+// nil unless the schemas differ at most in their catalogue, which has lost no item, and the history
+// of the label is the only feature with ids.
+func Renumbering(s, older *Schema) []int {
+	if s.LabelColumn().Kind != ID || len(s.Tables()) != 1 || !s.Covers(older) ||
+		s.Inputs() != older.Inputs() {
+		return nil
+	}
+	histories := 0
+	for i := range s.Columns {
+		switch c := &s.Columns[i]; {
+		case c.gathered() && c.Of == s.Label:
+			histories++
+		case c.Name != s.Label && c.Feature() && !reflect.DeepEqual(c, &older.Columns[i]):
+			return nil
+		}
+	}
+	if histories == 0 {
+		return nil
+	}
+	ids := make([]int, older.Classes())
+	for id := range ids {
+		ids[id] = id
+	}
+	for i, id := range s.LabelColumn().valuesOf(older.LabelColumn().Categories) {
+		ids[i+1] = int(id)
+	}
+	return ids
+}

@@ -61,6 +61,18 @@ func (h *Holdings) Add(row Row) {
 		slices.Insert(of.times, at, row[h.time])}
 }
 
+// Remove takes back a row that was added.
+func (h *Holdings) Remove(row Row) {
+	of := h.byOwner[row[h.owner]]
+	for at, item := range of.items {
+		if float64(item) == row[h.item] && of.times[at] == row[h.time] {
+			h.byOwner[row[h.owner]] = holding{slices.Concat(of.items[:at], of.items[at+1:]), // see Add
+				slices.Delete(of.times, at, at+1)}
+			return
+		}
+	}
+}
+
 // after returns the place of the first item that came after a time.
 func (of holding) after(time float64) int {
 	return sort.Search(len(of.times), func(i int) bool { return cmp.Less(time, of.times[i]) })

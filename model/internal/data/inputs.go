@@ -1,6 +1,7 @@
 package data
 
 import (
+	"errors"
 	"fmt"
 	"iter"
 	"math"
@@ -193,13 +194,19 @@ type unseenError struct {
 	why string
 	// replacement at the end of the column's values; nil if there is none
 	instead []float64
+	newID   bool // an id that a grown schema would have
 }
 
-func (e *unseenError) Error() string { return e.why }
+// ErrNewID is wrapped by errors about an id that the schema does not have yet.
+var ErrNewID = errors.New("the schema does not have the id")
+
+func (e *unseenError) Error() string        { return e.why }
+func (e *unseenError) Is(target error) bool { return e.newID && target == ErrNewID }
 
 // outside returns the error for a number that is not in the column's range.
 func (c *Column) outside(x float64) error {
-	e := &unseenError{why: fmt.Sprintf("%v is outside [%v, %v]", x, c.Min, c.Max)}
+	e := &unseenError{why: fmt.Sprintf("%v is outside [%v, %v]", x, c.Min, c.Max),
+		newID: c.Kind == ID && x > c.Max && IsID(x, 0)}
 	switch {
 	case c.Kind == Numeric:
 		e.instead = []float64{min(max(x, c.Min), c.Max)}

@@ -33,8 +33,8 @@ func (c *Column) idOf(text string) (float64, error) {
 	if !c.Hashed {
 		i := c.listed(text)
 		if i < 0 {
-			return 0, &unseenError{fmt.Sprintf("%s is not one of its %d ids", Quoted(text),
-				len(c.Categories)), []float64{math.NaN()}}
+			return 0, &unseenError{why: fmt.Sprintf("%s is not one of its %d ids", Quoted(text),
+				len(c.Categories)), instead: []float64{math.NaN()}, newID: true}
 		}
 		return float64(i + 1), nil
 	}
@@ -97,9 +97,13 @@ func (s *Schema) numbered(c *Column, v *Values, unseen Unseen) (*Values, error) 
 		if v.Mixed != nil && exact.Rounded(v.Mixed[k]) || v.Numbers != nil && exact.Large(v.Numbers[k]) {
 			return nil, fmt.Errorf("row %d: input %s: an id %w", k+1, c.Name, errRounded)
 		}
+		names, err := v.names(k, of)
+		if err != nil {
+			return nil, fmt.Errorf("row %d: input %s: %w", k+1, c.Name, err)
+		}
 		var ids []any
-		for _, name := range v.names(k) {
-			id, err := of.idOf(Composed(name))
+		for _, name := range names {
+			id, err := of.idOf(name)
 			switch {
 			case err == nil:
 				ids = append(ids, id)
@@ -114,15 +118,13 @@ func (s *Schema) numbered(c *Column, v *Values, unseen Unseen) (*Values, error) 
 	return out, nil
 }
 
-// names returns the names in value k: a list, or a text with blanks between them.
-func (v *Values) names(k int) (names []string) {
-	if v.Mixed != nil {
-		if list, ok := v.Mixed[k].([]any); ok {
-			for i := range list {
-				names = append(names, (&Values{Mixed: list}).text(i))
-			}
-			return names
-		}
+// names returns the names of a column's ids in value k; see namesIn.
+func (v *Values) names(k int, of *Column) ([]string, error) {
+	var value any = v.text(k)
+	if v.Mixed != nil && v.Mixed[k] != nil {
+		value = v.Mixed[k]
 	}
-	return strings.Fields(v.text(k))
+	return namesIn(value, func(text string) phrases {
+		return of.phrases(func(name string) bool { return strings.Contains(text, name) })
+	})
 }

@@ -25,6 +25,9 @@ func ParseNumber(text string, x *float64) (err error) {
 // Label is the row's label: 0 or 1, the index of a category, or an id.
 func (r Row) Label(s *Schema) float32 { return float32(r[s.labelPlace()]) }
 
+// LabelPlace is the index of the label in a row.
+func (s *Schema) LabelPlace() int { return s.labelPlace() }
+
 // labelPlace is the index of the label in a row.
 func (s *Schema) labelPlace() int {
 	at := 0

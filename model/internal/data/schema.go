@@ -570,8 +570,8 @@ func (c *Column) category(text string) (float64, error) {
 		return math.NaN(), nil
 	}
 	if i < 0 {
-		return 0, &unseenError{fmt.Sprintf("%s is not one of its %d categories", Quoted(text),
-			len(c.Categories)), []float64{math.NaN()}}
+		return 0, &unseenError{why: fmt.Sprintf("%s is not one of its %d categories", Quoted(text),
+			len(c.Categories)), instead: []float64{math.NaN()}}
 	}
 	return float64(i), nil
 }

@@ -35,6 +35,7 @@ type counts struct {
 	name        string
 	items, kept int
 	votes       []float32   // weight of each place of the history
+	repeats     bool        // whether an item may be its own neighbour
 	base        *nn.Network // nil: popularity
 	at          int         // index of the first counted parameter
 	tensors     flat.Layout // of the counted parameters
@@ -105,7 +106,8 @@ func newCounts(s nn.Spec) (*counts, error) {
 			"and both need the loss softmax")
 	}
 	votes, err := nn.RecencyVotes(s.Input[0], l.Recency)
-	return &counts{name: s.LayerName(last), items: l.Units, kept: l.Dim, votes: votes},
+	return &counts{name: s.LayerName(last), items: l.Units, kept: l.Dim, votes: votes,
+			repeats: l.Repeats},
 		cmp.Or(nn.CheckRange("units", l.Units, 2, nn.MaxWidth),
 			nn.CheckRange("dim", l.Dim, 1, l.Units), err)
 }

@@ -92,7 +92,7 @@ func setCounts[T int32 | int64](p pairs, params []float32, table []T) {
 		sum := int64(doubt)
 		for b := 1; b < p.items; b++ {
 			// what came before an item counts half as much as what followed it
-			if both := 2*count(a, b) + count(b, a); both > 0 && a != b {
+			if both := 2*count(a, b) + count(b, a); both > 0 && (a != b || p.repeats) {
 				row, sum = append(row, neighbour{b, both}), sum+both
 			}
 		}

@@ -169,6 +169,9 @@ type (
 
 // CheckTables returns an error if the model has no place for an id that the schema allows.
 func (c *Compiled) CheckTables(s *data.Schema) error {
+	if c.Spec.Repeats() && s.LabelColumn().Kind != data.ID {
+		return fmt.Errorf("the last layer has repeats, and label %s is no id", s.Label)
+	}
 	if f, ok := c.Family.(columnReader); ok {
 		return f.checkTables(s)
 	}

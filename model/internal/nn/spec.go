@@ -66,6 +66,8 @@ type LayerSpec struct {
 	Recency float64 `json:"recency,omitempty" yaml:"recency"`
 	Trees   int     `json:"trees,omitempty" yaml:"trees"` // for trees, as in the architecture trees
 	Bins    int     `json:"bins,omitempty" yaml:"bins"`   // the same
+	// for the last layer of a recommender, of any kind: it also offers items that a customer has
+	Repeats bool `json:"repeats,omitempty" yaml:"repeats"`
 }
 
 // Limits for architectures from untrusted sources, against excessive allocations.
@@ -136,6 +138,9 @@ func (s Spec) CheckLayer(i int, fields string) error {
 		return errors.New("the name is taken, or is not 1 to 40 of a-z, 0-9, dot, dash and underscore")
 	}
 	allowed := append(strings.Fields(fields), "name", "kind", "from")
+	if i == len(s.Layers)-1 {
+		allowed = append(allowed, "repeats")
+	}
 	v := reflect.ValueOf(l)
 	for i := range v.NumField() {
 		if name := v.Type().Field(i).Tag.Get("yaml"); !v.Field(i).IsZero() &&
@@ -146,6 +151,9 @@ func (s Spec) CheckLayer(i int, fields string) error {
 	}
 	return nil
 }
+
+// Repeats reports whether the last layer has that setting.
+func (s Spec) Repeats() bool { return len(s.Layers) > 0 && s.Layers[len(s.Layers)-1].Repeats }
 
 // CheckOutline checks what all families have: the input's shape and the number of layers.
 func (s Spec) CheckOutline() error {

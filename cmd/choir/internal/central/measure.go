@@ -64,7 +64,8 @@ func (s *Set) measure(p *model.Predictor, of *recommend.Queries) (out Metrics, e
 		return s.ranking(p, of)
 	}
 	if s.Schema != nil && s.Schema.LabelColumn().Kind == data.ID {
-		if asked, err := task.For(s.Schema, s.Statistics); err == nil { // otherwise there is no history
+		m := &model.Model{Network: s.network, Schema: s.Schema, Statistics: s.Statistics}
+		if asked, err := task.OfModel(m); err == nil { // otherwise there is no history
 			e := task.Evaluate(asked, p, of.Classes, of.X, of.Y)
 			for _, v := range task.Known(asked, &e) {
 				out = append(out, Metric{v.Key, v.Value})

@@ -20,12 +20,13 @@ type Set struct {
 	Schema           *data.Schema      // of rows; nil for all else
 	Statistics       *data.Statistics  // of rows: they standardise features
 
-	ids    bool     // inputs are ids, which need an embedding
-	names  []string // architectures that fit these ids
-	tables []int    // number of ids of each kind
-	loss   string   // the network's loss, which says what its outputs mean
-	scorer *recommend.Scorer
-	redraw func(epoch int) // draws new negatives; nil if there are none
+	ids     bool     // inputs are ids, which need an embedding
+	names   []string // architectures that fit these ids
+	tables  []int    // number of ids of each kind
+	loss    string   // the network's loss, which says what its outputs mean
+	network *model.Network
+	scorer  *recommend.Scorer
+	redraw  func(epoch int) // draws new negatives; nil if there are none
 }
 
 // Network compiles the architecture and checks that it fits the data.
@@ -49,7 +50,7 @@ func (s Source) Network(set *Set) (*model.Network, error) {
 			s.Model, network.Outputs(), network.Targets(), s.Data, train.Targets, train.Classes),
 			fmt.Sprintf("the last layer needs %d outputs", want))
 	}
-	set.loss = spec.Loss
+	set.loss, set.network = spec.Loss, network
 	if set.scorer == nil {
 		return network, nil
 	}

@@ -81,6 +81,11 @@ var hints = []struct {
 	{data.ErrUnknownColumn, "correct the name, or list it under ignore in the schema"},
 }
 
+// Growth is the hint for an id that the schema does not have.
+const Growth = "if the id is new, let the schema grow: add it to the column's categories or " +
+	"raise its max, raise the max of a history of it, and give a node that schema with " +
+	"choir data schema FILE; its rows stay"
+
 // Hint returns the hint for an error about a file of rows. It is empty if only another file helps.
 func Hint(err error) string {
 	var cures []string
@@ -91,6 +96,9 @@ func Hint(err error) string {
 	}
 	if len(cures) > 0 {
 		return strings.Join(cures, "; ")
+	}
+	if errors.Is(err, data.ErrNewID) { // NA or another encoding, above, are likelier causes
+		return Growth
 	}
 	if errors.As(err, new(*data.BadRow)) {
 		return "correct the file, or leave bad rows out with --skip-bad N"

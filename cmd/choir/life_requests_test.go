@@ -1,0 +1,80 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// servingShop returns a running shop that serves a release, or nil.
+func (l *life) servingShop() *lifeShop {
+	if s := pick(l, l.running()...); s != nil && l.serving(s).Version > 0 {
+		return s
+	}
+	return nil
+}
+
+// narrow asks a recommender with exclude and candidates. The other items must keep their order.
+func (l *life) narrow() bool {
+	s := l.servingShop()
+	if s == nil || l.kind.label != nil {
+		return false
+	}
+	ask := func(parameters map[string]any) (reply servedReply, items []any) {
+		parameters["k"] = 100
+		if refusal := l.post(s, "infer", map[string]any{"parameters": parameters, "inputs": []any{
+			map[string]any{"name": "history", "datatype": "BYTES", "shape": []int{1},
+				"data": []string{"v3"}},
+		}}, &reply); refusal != "" {
+			l.failf(ruleServes, "%s answers %s", s.name, refusal)
+		}
+		return reply, slices.DeleteFunc(reply.Outputs[0].Data, func(item any) bool { return item == "" })
+	}
+	all := l.values[l.growth()] // the release may lack some
+	exclude, candidates := []string{pick(l, all...), pick(l, all...)}, all[l.rng.IntN(len(all)):]
+	before, want := ask(map[string]any{})
+	want = slices.DeleteFunc(want, func(item any) bool {
+		return slices.Contains(exclude, item.(string)) || !slices.Contains(candidates, item.(string))
+	})
+	after, got := ask(map[string]any{"exclude": exclude, "candidates": strings.Join(candidates, " ")})
+	if after.Version == before.Version && !slices.Equal(got, want) {
+		l.failf(ruleServes, "%s offers %v of %v without %v, want %v", s.name, got, candidates,
+			exclude, want)
+	}
+	return true
+}
+
+// feedbackInParts tells outcomes one by one, repeats one, and corrects it: the items of a new
+// customer's basket, or the rows of a batch.
+func (l *life) feedbackInParts() bool {
+	s := l.servingShop()
+	if s == nil {
+		return false
+	}
+	first, second := *pick(l, s.train...), *pick(l, s.train...)
+	asked, wrong := []*rawRow{&first, &second}, any(pick(l, s.train...).label)
+	if l.kind.label == nil {
+		l.customers++
+		first = rawRow{customer: l.customers, label: "v1"}
+		second = rawRow{customer: l.customers, label: "v2"}
+		asked, wrong = asked[:1], []string{"v7", "v8", "v9"}
+	}
+	reply, _ := l.ask(s, asked, true)
+	tell := func(row int, outcome any, replace bool) string {
+		return l.post(s, "feedback", map[string]any{"prediction_id": reply.Parameters.Prediction,
+			"row": min(row, len(asked)), "outcome": outcome, "replace": replace}, new(any))
+	}
+	if refusal := tell(2, wrong, false); refusal != "" {
+		l.tell("   at %s: %s", s.name, refusal)
+		return false
+	}
+	if tell(2, wrong, false) == "" {
+		l.failf(rulePrinted, "%s takes the same outcome twice", s.name)
+	}
+	if refusal := tell(2, second.label, true) + tell(1, first.label, false); refusal != "" {
+		l.failf(ruleWorks, "%s refuses %s", s.name, refusal)
+	}
+	l.tell("   %s at %s", fmt.Sprint(second, first), s.name)
+	s.train = append(s.train, &second, &first)
+	return true
+}

@@ -1,0 +1,37 @@
+package model
+
+import (
+	"reflect"
+
+	"choir.example/model/internal/data"
+)
+
+// CarryOver returns a recommender for a schema whose catalogue has grown, with what m has learnt
+// about its items. New items may stand anywhere in the list. The network must be that of m, but for
+// the number of items and for repeats. m must have float32 parameters.
+//
+// It returns m itself if there is nothing to change, and if m is no recommender that choir trains
+// or the schemas differ in anything else.
+func (m *Model) CarryOver(schema *data.Schema, network *Network) (*Model, error) {
+	if schema == nil || m.Schema == nil || m.External != nil || m.Params == nil {
+		return m, nil
+	}
+	ids := data.Renumbering(schema, m.Schema)
+	if ids == nil ||
+		schema.Digest() == m.Schema.Digest() && reflect.DeepEqual(network.Spec(), m.Network.Spec()) {
+		return m, nil
+	}
+	grown := *m
+	grown.Schema, grown.Network = schema, network
+	err := grown.checkShape()
+	if err == nil {
+		grown.Params, err = network.c.Inherit(m.Network.c, m.Params, ids)
+	}
+	if err == nil { // ids have no statistics
+		grown.Statistics, err = data.DecodeStatistics(schema, m.Statistics.Encode())
+	}
+	if err != nil {
+		return nil, err
+	}
+	return &grown, nil
+}
