@@ -140,8 +140,14 @@ func (t *trial) buildAlgorithm() (err error) {
 	if err := t.x.CheckLabel(t.data.LabelKind()); err != nil {
 		return err
 	}
-	if t.algorithm, err = t.settings().Algorithm(t.data.Train.Input, t.data.Train.Classes,
-		t.data.Tables...); err != nil {
+	s := t.settings()
+	if t.data.TrainRows != nil {
+		if err := s.Architecture.CheckColumns(t.data.Schema); err != nil {
+			return err
+		}
+	}
+	t.algorithm, err = s.Algorithm(t.data.Train.Input, t.data.Train.Classes, t.data.Tables...)
+	if err != nil {
 		return err
 	}
 	if t.x.Own.Strategy != nil {

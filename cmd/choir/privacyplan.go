@@ -15,6 +15,7 @@ import (
 	"choir.example/cmd/choir/internal/experimentfile"
 	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/fedavg"
+	"choir.example/internal/job/defaults"
 	"choir.example/internal/job/jobspec"
 	"choir.example/model"
 	"choir.example/simulate"
@@ -89,7 +90,11 @@ func (c *privacyPlan) experimentOfJob(cfg simulate.RunConfig) (x simulate.Experi
 	if err != nil {
 		return x, err
 	}
-	x = simulate.Experiment{Name: job.Spec.Name, Rounds: int(job.Spec.Rounds), Head: s.Head,
+	rounds := job.Spec.Rounds
+	if named, n := job.Named(); defaults.Apply(&named) && named.Recommend == "" {
+		s, rounds = &named, n // defaults differ with and without privacy
+	}
+	x = simulate.Experiment{Name: job.Spec.Name, Rounds: int(rounds), Head: s.Head, Inputs: s.Inputs,
 		Architecture: s.Architecture, Local: s.Local, Strategy: s.Strategy, Robust: s.Robust,
 		Compression: s.Compression, Privacy: s.Privacy}
 	if x.Cohort.Nodes = int(job.Spec.Goal); c.Data != "" {

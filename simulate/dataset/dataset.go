@@ -80,6 +80,12 @@ func (s DataSettings) At(path string) DataSettings {
 	return s
 }
 
+// AreRows reports whether the settings name rows with a schema, other than the usual shoppers.
+func (s DataSettings) AreRows() bool {
+	return s.Schema != "" ||
+		slices.Contains([]string{"questions", "loans", "trips", "purchases", "shop"}, s.Name)
+}
+
 // Dataset is the data from which a simulated fleet learns, and the test set. It is read-only.
 type Dataset struct {
 	Train, Test data.Set

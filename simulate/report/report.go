@@ -306,13 +306,16 @@ func (r *Report) AUCs() bool {
 	return slices.ContainsFunc(r.Setups, func(s *Setup) bool { return !math.IsNaN(s.AUC().Mean) })
 }
 
-// last returns the mean of a metric over the run's last rounds, evaluation.average of them. ok is
-// false if nothing was measured, or if the run diverged: what it reached before is only in its
-// curve.
+// last returns the mean of a metric over the run's last rounds, evaluation.average of them, or else
+// that of its released round. ok is false if nothing was measured, or if the run diverged: what it
+// reached before is only in its curve.
 func (r *Run) last(of func(simulate.Measured) float64) (mean float64, ok bool) {
 	series := r.Result.Series
 	if len(series) == 0 || r.Result.Diverged != "" {
 		return 0, false
+	}
+	if r.Result.ReleasedRound > 0 && r.Experiment.Evaluation.Average <= 1 {
+		return of(r.Result.Final), true
 	}
 	from := series[len(series)-1].Round - max(r.Experiment.Evaluation.Average, 1)
 	n := 0

@@ -78,7 +78,7 @@ func (e *Source) has(key string) bool {
 func (e *Source) Read() (x simulate.Experiment, err error) {
 	if b, ok := simulate.BuiltinNamed(e.name); ok {
 		x = b.Experiment
-		if b.FollowsData && (e.has("data") || e.has("data.path") || e.has("data.schema")) {
+		if b.FollowsData && e.namesRows() {
 			x = e.withoutSettings(x)
 		}
 		if e.has("data.path") {
@@ -106,9 +106,18 @@ func (e *Source) Read() (x simulate.Experiment, err error) {
 	return x, MakeAbsolute(&x)
 }
 
-// withoutSettings leaves the settings of a built-in experiment to the user's rows.
+// namesRows reports whether the changes name rows with a schema.
+func (e *Source) namesRows() bool {
+	var x simulate.Experiment
+	for _, c := range e.Changes {
+		_ = yamlfile.Set(c.Flag, c.Text, &x) // Read reports errors
+	}
+	return x.Data.AreRows()
+}
+
+// withoutSettings leaves the settings of a built-in experiment to other rows.
 func (e *Source) withoutSettings(x simulate.Experiment) simulate.Experiment {
-	x = simulate.Experiment{Name: x.Name, Source: "your rows, with the default settings of a job"}
+	x = simulate.Experiment{Name: x.Name, Source: "the default settings of a job"}
 	if !slices.ContainsFunc(e.Changes, func(c Change) bool {
 		return strings.HasPrefix(c.key(), "partition") && c.key() != "partition.nodes"
 	}) {

@@ -10,6 +10,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/coordinator/state"
+	"choir.example/fedavg"
 	"choir.example/internal/job/defaults"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/stopping"
@@ -79,6 +80,9 @@ func (s *source) completed(complete completion) (File, error) {
 	}
 	return j, err
 }
+
+// Named returns the job's settings and rounds as far as its file names them.
+func (s *source) Named() (fedavg.Settings, uint64) { return s.file.Settings, s.file.Rounds }
 
 // Fit adapts the job's defaults to a federation. A job that starts from a release inherits its
 // architecture and inputs. Older nodes or coordinators get the earlier defaults, with a note to talk.

@@ -88,8 +88,11 @@ func (s *Sweep) Check(ctx context.Context, cells []Cell, early *cli.Stages) (lef
 		s.Failed = append(s.Failed, newFailedCell(&c, err))
 		s.finishedCells++
 	}
-	for _, c := range left {
-		s.rounds += experimentfile.Rounds(&c.Experiment)
+	for i := range left {
+		x := &left[i].Experiment
+		// after an error x stays as it is, and its run reports the error
+		*x, _ = simulate.Resolve(*x, simulate.RunConfig{Seed: x.Seeds[0], Loader: s.Loader})
+		s.rounds += experimentfile.Rounds(x)
 	}
 	return left
 }
