@@ -51,6 +51,9 @@ func viewOf(spec *choirv1.JobSpec, schema *data.Schema) (*data.Schema, error) {
 	if err != nil {
 		return nil, err
 	}
+	if spec.Start != nil { // the release has the statistics, so no node sends histograms
+		s.Privacy = fedavg.Privacy{}
+	}
 	if schema, err = View(s, schema); err != nil {
 		return nil, fmt.Errorf("job %s: %w", spec.Name, err)
 	}

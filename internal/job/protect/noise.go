@@ -65,6 +65,8 @@ func Enter(p fedavg.Privacy, units int, sums *data.Bounded, chance Chance) Entry
 
 // EnterRows is Enter for rows of a schema.
 func EnterRows(p fedavg.Privacy, s *data.Schema, rows []data.Row, chance Chance) Entry {
+	// Never histograms: the noise is not made for them. Standard inputs suit every schema.
+	s, _ = s.WithInputs(data.InputsStandard)
 	users := s.Users(rows, p.User)
 	return Enter(p, cmp.Or(len(users), len(rows)), data.CollectBounded(s, rows, users), chance)
 }
