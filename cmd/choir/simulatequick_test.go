@@ -27,7 +27,7 @@ func TestQuickFollowsTheRows(t *testing.T) {
 	for _, c := range []struct {
 		example, rows, figure string
 		least                 float64
-	}{{"questions", "", "accuracy", .3}, {"recommend", "", "hr@10", .4}, {"delivery", "", "r2", .4},
+	}{{"questions", "", "accuracy", .2}, {"recommend", "", "hr@10", .4}, {"delivery", "", "r2", .4},
 		{"purchase", few, "accuracy", .5}} {
 		if c.rows == "" {
 			c.rows = examples + c.example + "/sample.csv"

@@ -79,12 +79,14 @@ func (c *simulateRun) Run(ctx context.Context, t *cli.Terminal) error {
 	x.Seeds = []uint64{c.seed(t.Err, &x)}
 	one := sweep.Run{Experiment: x, Fidelity: simulate.Fidelity(c.Fidelity), Dir: c.Out,
 		Resume: c.Resume, Model: c.Out != "", Loader: experimentfile.NewLoader(t)}
-	x, err = simulate.Resolve(x, simulate.RunConfig{Seed: x.Seeds[0], Loader: one.Loader})
+	early, m := cli.NewStages(t.Err, x.Name), cli.NewMeter(t.Err, x.Name)
+	x, err = simulate.Resolve(x,
+		simulate.RunConfig{Seed: x.Seeds[0], Loader: one.Loader, Stage: early.Begin})
 	if err != nil {
+		early.End()
 		return c.Explain(err)
 	}
 	one.Experiment = x
-	early, m := cli.NewStages(t.Err, x.Name), cli.NewMeter(t.Err, x.Name)
 	one.Stage = func(what string) {
 		early.Begin(what)
 		m = cli.NewMeter(t.Err, x.Name) // measure the time of rounds alone
