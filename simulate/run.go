@@ -247,6 +247,9 @@ func (t *trial) keepModel() error {
 // snapshot.
 func (t *trial) timedResult() *Result {
 	r := t.result
+	if r.ModelDigest == "" && t.lastModel != nil {
+		r.ModelDigest = digestOf(t.lastModel)
+	}
 	r.Seconds = time.Since(t.start).Seconds()
 	if t.cfg.Start != nil {
 		r.Seconds += t.cfg.Start.Result.Seconds
@@ -260,7 +263,7 @@ func (t *trial) timedResult() *Result {
 func (t *trial) finishRound(
 	ctx context.Context, round, counted int, params []float32,
 ) (reached bool, err error) {
-	p := t.point(round, counted, params)
+	p := t.point(round, counted)
 	stalled, err := t.compareRound(ctx, round, params)
 	if err != nil {
 		return false, err
@@ -273,7 +276,10 @@ func (t *trial) finishRound(
 			return false, &roundError{round, err}
 		}
 	}
-	t.lastModel = params
+	// The digest of a large model can cost more than its round, so it waits until somebody sees it.
+	if t.lastModel = params; measured || t.cfg.Progress != nil || t.cfg.Keep != nil {
+		p.Digest = digestOf(params)
+	}
 	r := t.result
 	r.VirtualSeconds, r.BytesUp, r.BytesDown = p.Seconds, r.BytesUp+p.Sent, r.BytesDown+p.Received
 	r.Rounds, r.ModelDigest, r.Saturated = round, p.Digest, r.Saturated+t.saturated.Swap(0)
@@ -291,10 +297,10 @@ func (t *trial) finishRound(
 }
 
 // point returns the state after a round, before its model is measured.
-func (t *trial) point(round, counted int, params []float32) Point {
+func (t *trial) point(round, counted int) Point {
 	a := t.summary(round)
 	return Point{
-		Round: round, Accuracy: math.NaN(), Loss: math.NaN(), Digest: digestOf(params), Counted: counted,
+		Round: round, Accuracy: math.NaN(), Loss: math.NaN(), Counted: counted,
 		Dropped: a.dropped, Late: a.late, Skipped: a.skipped, Seconds: a.seconds,
 		Sent: t.sent.Swap(0) + a.tooLate, Received: a.received,
 	}

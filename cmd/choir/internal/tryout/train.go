@@ -49,11 +49,12 @@ func (r *Result) try(ctx context.Context, c Config, f *fleet, one candidate) (*M
 	g.SetLimit(runtime.GOMAXPROCS(0))
 	all := together(t.data, f.nodes)
 	g.Go(func() (err error) {
-		t.federated, err = t.run(ctx, all, partition.Settings{Kind: "natural"}, 0)
+		t.federated, err = t.run(ctx, all, partition.Settings{Kind: "natural"}, simulate.RunConfig{
+			Progress: func(p simulate.Point) { t.report(func() { t.round = p.Round }) }})
 		return err
 	})
 	g.Go(func() (err error) {
-		t.pooled, err = t.run(ctx, all, oneNode, 1)
+		t.pooled, err = t.run(ctx, all, oneNode, simulate.RunConfig{Workers: 1})
 		return err
 	})
 	for i := range t.nodes {
@@ -95,25 +96,18 @@ func newTrial(c Config, f *fleet, one candidate) (*trial, error) {
 	return t, err
 }
 
-// run trains on a data set with a number of workers; 0 means one for each core.
+// run trains on a data set.
 func (t *trial) run(
-	ctx context.Context, d *dataset.Dataset, nodes partition.Settings, workers int,
+	ctx context.Context, d *dataset.Dataset, nodes partition.Settings, cfg simulate.RunConfig,
 ) (out trained, err error) {
 	x := t.experiment
-	x.Own.Data, x.Partition = d, nodes
+	x.Own.Data, x.Partition, cfg.Seed = d, nodes, t.Seed
+	cfg.Model = func(file []byte) (err error) {
+		out.model, err = model.Decode(file)
+		return err
+	}
 	defer t.report(func() { t.done++ })
-	out.Result, err = simulate.Run(ctx, x, simulate.RunConfig{Seed: t.Seed, Workers: workers,
-		Progress: func(p simulate.Point) {
-			t.report(func() {
-				if nodes != oneNode {
-					t.round = p.Round
-				}
-			})
-		},
-		Model: func(file []byte) (err error) {
-			out.model, err = model.Decode(file)
-			return err
-		}})
+	out.Result, err = simulate.Run(ctx, x, cfg)
 	return out, err
 }
 
@@ -126,7 +120,7 @@ func (t *trial) runAlone(ctx context.Context, i int) error {
 		return nil
 	}
 	own := n.own(t.data)
-	got, err := t.run(ctx, own, oneNode, 1)
+	got, err := t.run(ctx, own, oneNode, simulate.RunConfig{Workers: 1})
 	if errors.Is(err, model.ErrDiverged) {
 		return nil
 	} else if err != nil {

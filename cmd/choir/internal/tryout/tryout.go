@@ -21,7 +21,7 @@ type Config struct {
 	Data   dataset.DataSettings // By names the column that says which node holds a row; may be empty
 	Loader *dataset.Loader
 	Seed   uint64
-	// called whenever a round ends, by one goroutine at a time; may be nil
+	// called when a training or a round of the federation ends, never concurrently; may be nil
 	Progress func(model string, done, runs, round int)
 }
 
