@@ -40,9 +40,18 @@ func splittable(c data.Column) bool {
 
 // recommenders returns the kinds of recommenders. They offer items again if customers buy so.
 func recommenders(d *dataset.Dataset) (all []candidate) {
+	again := 0
+	for i, has := range d.ValidationHas {
+		if slices.Contains(has, int32(d.ValidationRows[i].Label(d.Schema))) {
+			again++
+		}
+	}
 	for _, kind := range []string{model.RecommendNeural, model.RecommendCounts} {
 		c := candidate{name: kind, keys: "recommend: " + kind + "\n"}
 		c.settings.Recommend = kind
+		if c.settings.Repeats = again > 0 && 10*again >= len(d.ValidationHas); c.settings.Repeats {
+			c.keys += "repeats: true\n"
+		}
 		all = append(all, c)
 	}
 	return all

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/internal/leaf/slow"
 	"choir.example/simulate/dataset"
 )
 
@@ -58,6 +59,7 @@ func run(t *testing.T, c Config) *Result {
 // The shops' tariffs are 5 apart, and no column tells them apart. So a shared model is off by
 // √(50/3) = 4.1, and a shop alone by nearly nothing. The mean misses the weight, too: √(150/6) = 5.
 func TestShopsThatDifferDoBetterAlone(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	r := run(t, parcels(t, 1200, func(kg float64, shop int) float64 { return kg + 5*float64(shop) }))
 	near := func(f Figures, want float64) bool { return math.Abs(f.first()-want) < .5 }
@@ -84,18 +86,37 @@ func TestShopsThatDifferDoBetterAlone(t *testing.T) {
 	}
 }
 
-// Each customer walks through the items in order. A node sees few of the steps, all nodes see all.
-func TestCustomersStayOnOneNodeAndJoiningPays(t *testing.T) {
-	t.Parallel()
+// purchases returns a log in which each customer walks through the items in order, and begins again
+// after some.
+func purchases(t *testing.T, distinct int) Config {
 	const items, customers, bought = 120, 100, 8
-	c := config(t, fmt.Sprintf(`{name: log, unit: purchase, label: item, columns: [
+	return config(t, fmt.Sprintf(`{name: log, unit: purchase, label: item, columns: [
 		{name: who, kind: id, min: 1, max: 999, owner: true, required: true},
 		{name: at, kind: time, required: true}, {name: item, kind: id, min: 1, max: %d},
 		{name: history, kind: sequence, of: item, by: who, length: 3, max: %[1]d}]}`, items),
 		"who,at,item", customers*bought, func(i int) string {
 			who, step := i/bought, i%bought
-			return fmt.Sprintf("%d,%d,%d", 1+who, 1767225600+step, 1+(who*37+step)%items)
+			return fmt.Sprintf("%d,%d,%d", 1+who, 1767225600+step, 1+(who*37+step%distinct)%items)
 		})
+}
+
+func TestRepeatsAreOfferedIfCustomersBuyAgain(t *testing.T) {
+	t.Parallel()
+	f, err := deal(purchases(t, 4))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range candidates(f.data) {
+		if !c.settings.Repeats || !strings.Contains(c.keys, "repeats: true") {
+			t.Errorf("%+v", c)
+		}
+	}
+}
+
+// A node sees few of the steps from item to item, and all nodes together see all.
+func TestCustomersStayOnOneNodeAndJoiningPays(t *testing.T) {
+	t.Parallel()
+	c := purchases(t, 8)
 	f, err := deal(c)
 	if err != nil {
 		t.Fatal(err)
