@@ -113,6 +113,31 @@ func (p *Pieces) bin(x float32) int {
 	return k
 }
 
+// writeBins is write for bins and a column of at most chunkRows rows. It searches for all of them
+// at once and without a branch, which is several times as fast.
+func (p *Pieces) writeBins(rows []Row, from int, x []float32, width int) {
+	var at [chunkRows]float32
+	var found [chunkRows]uint8
+	for i, row := range rows {
+		at[i] = position(row[from], p.Origin)
+	}
+	for n := len(p.Edges); n > 1; n -= n / 2 {
+		half, edges := uint8(n/2), p.Edges[n/2:]
+		for i, v := range at[:len(rows)] {
+			var step uint8
+			if edges[found[i]] <= v {
+				step = 1
+			}
+			found[i] += half & -step
+		}
+	}
+	for i, v := range at[:len(rows)] {
+		if v == v { // not missing
+			x[i*width] = float32(found[i] + 1)
+		}
+	}
+}
+
 // write writes the inputs for a position into zeros.
 func (p *Pieces) write(v view, at float32, x []float32) {
 	if v.bins > 0 {

@@ -347,10 +347,16 @@ func (t *Statistics) Features(row Row, x []float32) { t.RowFeatures([]Row{row}, 
 // column, which is several times as fast for many rows.
 func (t *Statistics) RowFeatures(rows []Row, x []float32) {
 	clear(x)
-	if len(rows) == 0 {
-		return
-	}
 	width := t.schema.Features()
+	for from := 0; from < len(rows); from += chunkRows {
+		t.chunkFeatures(rows[from:min(from+chunkRows, len(rows))], x[from*width:], width)
+	}
+}
+
+// chunkRows is how many rows stay in the processor's cache while their columns are read.
+const chunkRows = 128
+
+func (t *Statistics) chunkFeatures(rows []Row, x []float32, width int) {
 	at, from := 0, 0
 	for i := range t.schema.Columns {
 		c := &t.schema.Columns[i]

@@ -162,6 +162,10 @@ func (s *Schema) changes(c *Column) bool {
 
 // viewFeatures is features for a column that the view changes.
 func (cs *columnStats) viewFeatures(v view, rows []Row, from int, x []float32, width int) {
+	if v.bins > 0 && cs.pieces != nil {
+		cs.pieces.writeBins(rows, from, x, width)
+		return
+	}
 	for k, row := range rows {
 		switch value, p := row[from], cs.pieces; {
 		case math.IsNaN(value):

@@ -10,11 +10,9 @@ const (
 	packedBlocks = 1 << 15 / blockRows
 )
 
-// workspace has the buffers of one caller.
+// workspace has the buffers of one call of Contribute.
 type workspace struct {
-	block       block // of Predict
-	routers     []*router
-	places      [blockRows]uint8
+	router      router
 	derivatives []derivative
 	pairs       []int64  // packed gradient and Hessian: for each searched gradient, of each row
 	cells       block    // like the bins of a block
@@ -23,36 +21,37 @@ type workspace struct {
 	leaves      []int64
 }
 
-func (w *workspace) router(i int) *router {
-	for len(w.routers) <= i {
-		w.routers = append(w.routers, new(router))
-	}
-	return w.routers[i]
-}
-
 // Contribute returns the vector of some rows for the next step of a model.
 func (e *Ensemble) Contribute(params []float32, rows *Rows) ([]int32, error) {
 	m := e.model(params)
 	w := e.spaces.Get().(*workspace)
 	defer e.spaces.Put(w)
-	rows.follow(m, w)
 	p := m.plan()
 	w.begin(m, p)
+	rows.follow(m, &w.router)
+	var places [MaxDepth][]uint8
+	for level := range e.Depth {
+		if tree, ok := m.growing(level); ok {
+			places[level] = rows.places(m, &w.router, tree, level)
+		}
+	}
+	leafOf := rows.places(m, &w.router, m.finishing(), e.Depth)
 	vector := make([]int32, e.Len())
 	d := digits{low: vector[:len(vector)/2], high: vector[len(vector)/2:]}
 	for i, b := range rows.blocks {
+		from, to := i*blockRows, i*blockRows+b.rows
 		w.derivatives = sized(w.derivatives, b.rows*e.outputs)
-		e.Objective.derive(rows.outputsOf(i), rows.y[i*blockRows:][:b.rows], w.derivatives)
-		w.addLeaves(e, b)
+		e.Objective.derive(rows.outputs[from*e.outputs:to*e.outputs], rows.y[from:to], w.derivatives)
+		w.addLeaves(e.outputs, leafOf[from:to])
 		d.add(0, w.pack(e, p, b.rows))
 		w.group(e, b)
 		for level, histograms := range p.levels {
 			if len(histograms) > 0 {
-				w.addLevel(e, level, histograms, w.router(level).route(b, w.places[:]))
+				w.addLevel(e, level, histograms, places[level][from:to])
 			}
 		}
 		if (i+1)%packedBlocks == 0 || i+1 == len(rows.blocks) {
-			w.unpack(&d, e.atHistograms())
+			w.unpack(&d, e.atHistograms(), p.cells)
 		}
 	}
 	for i, n := range rows.parts {
@@ -67,16 +66,9 @@ func (e *Ensemble) Contribute(params []float32, rows *Rows) ([]int32, error) {
 	return vector, nil
 }
 
-// begin prepares a step. Router i has the tree that grows at level i, and the last one the tree that
-// gets its leaves.
+// begin prepares the buffers for a step.
 func (w *workspace) begin(m *model, p plan) {
-	for level := range m.Depth {
-		if tree, ok := m.growing(level); ok {
-			w.router(level).load(m, tree, level)
-		}
-	}
-	w.router(m.Depth).load(m, m.finishing(), m.Depth)
-	w.histograms = sized(w.histograms, m.allCells()) // unpack leaves zeros
+	w.histograms = sized(w.histograms, m.allCells()+1<<16) // unpack leaves zeros
 	w.leaves = sized(w.leaves, 2*m.outputs<<m.Depth)
 	clear(w.leaves)
 	w.cellOf = sized(w.cellOf, len(m.Inputs)*(MaxBins+1))
@@ -89,12 +81,13 @@ func (w *workspace) begin(m *model, p plan) {
 	}
 }
 
-func (w *workspace) addLeaves(e *Ensemble, b block) {
-	for i, leaf := range w.router(e.Depth).route(b, w.places[:]) {
-		sums := w.leaves[2*int(leaf)*e.outputs:]
-		for k, d := range w.derivatives[i*e.outputs:][:e.outputs] {
-			sums[2*k] += int64(d.g)
-			sums[2*k+1] += int64(d.h)
+func (w *workspace) addLeaves(outputs int, leafOf []uint8) {
+	sums, all := w.leaves, w.derivatives
+	for k := range outputs {
+		for i, leaf := range leafOf {
+			at, d := 2*(int(leaf)*outputs+k), all[i*outputs+k]
+			sums[at] += int64(d.g)
+			sums[at+1] += int64(d.h)
 		}
 	}
 }
@@ -124,7 +117,7 @@ func (w *workspace) pack(e *Ensemble, p plan, rows int) (squares int64) {
 
 // group turns the bins of a block into cells.
 func (w *workspace) group(e *Ensemble, b block) {
-	w.cells = block{b.rows, sized(w.cells.bins, len(b.bins))}
+	w.cells = block{b.rows, sized(w.cells.bins, len(b.bins)+blockRows)}
 	for _, input := range e.read {
 		cells := w.cells.column(input)
 		if e.cells(input) > e.Inputs[input].Bins {
@@ -142,13 +135,25 @@ func (w *workspace) group(e *Ensemble, b block) {
 func (w *workspace) addLevel(e *Ensemble, level int, histograms []histogram, places []uint8) {
 	for k := range e.searched {
 		pairs := w.pairs[k*len(places):][:len(places)]
-		for _, h := range histograms {
-			add(w.histograms[h.at+k*h.cells<<level:], h.cells, places, w.cells.column(h.input), pairs)
+		for rest := histograms; len(rest) > 0; {
+			h := rest[0]
+			sums := w.histograms[h.at+k*h.cells<<level:]
+			if len(rest) < 4 || rest[3].cells != h.cells || h.cells > 2+MaxBins {
+				add(sums, h.cells, places, w.cells.column(h.input), pairs)
+				rest = rest[1:]
+				continue
+			}
+			var four four
+			for i, other := range rest[:4] {
+				four.sums[i] = (*[1 << 16]int64)(sums[other.at-h.at:])
+				four.cells[i] = (*[blockRows]uint16)(w.cells.bins[other.input*len(places):][:blockRows])
+			}
+			four.add(uint16(h.cells), places, pairs)
+			rest = rest[4:]
 		}
 	}
 }
 
-// add is the inner loop of training.
 func add(sums []int64, width int, places []uint8, cells []uint16, pairs []int64) {
 	places, cells = places[:len(pairs)], cells[:len(pairs)]
 	for i, pair := range pairs {
@@ -156,9 +161,31 @@ func add(sums []int64, width int, places []uint8, cells []uint16, pairs []int64)
 	}
 }
 
-// unpack moves the histograms into a vector, from a place on.
-func (w *workspace) unpack(d *digits, at int) {
-	for i, pair := range w.histograms {
+// four are histograms of one width. The arrays reach beyond them, which spares checks of indices.
+type four struct {
+	sums  [4]*[1 << 16]int64
+	cells [4]*[blockRows]uint16
+}
+
+// add is the inner loop of training.
+//
+//go:noinline
+func (f *four) add(width uint16, places []uint8, pairs []int64) {
+	s0, s1, s2, s3 := f.sums[0][:], f.sums[1][:], f.sums[2][:], f.sums[3][:]
+	n := min(len(pairs), len(places), blockRows)
+	c0, c1, c2, c3 := f.cells[0][:n], f.cells[1][:n], f.cells[2][:n], f.cells[3][:n]
+	for i := range n {
+		first, pair := uint16(places[i])*width, pairs[i]
+		s0[first+c0[i]] += pair
+		s1[first+c1[i]] += pair
+		s2[first+c2[i]] += pair
+		s3[first+c3[i]] += pair
+	}
+}
+
+// unpack moves the first cells of the histograms into a vector, from a place on.
+func (w *workspace) unpack(d *digits, at, cells int) {
+	for i, pair := range w.histograms[:cells] {
 		if pair != 0 {
 			d.add(at+2*i, pair>>hessianBits)
 			d.add(at+2*i+1, pair&(1<<hessianBits-1))

@@ -43,9 +43,6 @@ func (e *Ensemble) ONNX(g *onnx.Graph, params []float32, input onnx.Value) onnx.
 // table returns the input of a split, and for each of its values 1 if it goes right.
 func (m *model) table(code float32) (input int, right []byte) {
 	s := m.decode(code)
-	if s.none() {
-		s.input = m.read[0]
-	}
 	right = make([]byte, 1+m.Inputs[s.input].Bins)
 	for bin := range right {
 		if s.right(bin) {

@@ -9,8 +9,9 @@ const (
 	// drawnTenths is the share of the inputs that a level compares. Without it, the trees in the
 	// pipeline would all choose the same splits.
 	drawnTenths = 7
-	// levelCells bounds the histograms of a level, and thus an update, for any number of inputs.
-	levelCells = 1 << 14
+	// levelHistograms bounds an update for any number of inputs: the nodes of a level have together as
+	// many cells as this number of ordered inputs.
+	levelHistograms = 1 << 10
 	// maxSearched bounds the gradients that splits are chosen by. More classes are drawn into so many
 	// groups, a sketch as in Iosipoi and Vakhrushev 2022, "SketchBoost". Leaves have all classes.
 	maxSearched = 4
@@ -41,7 +42,7 @@ func (e *Ensemble) rooms() (room []int) {
 		most += n
 	}
 	for level := range e.Depth {
-		room = append(room, min(most, max(levelCells>>level, cells[len(cells)-1])))
+		room = append(room, min(most, max(levelHistograms*(2+e.Bins)>>level, cells[len(cells)-1])))
 	}
 	return room
 }
@@ -62,8 +63,9 @@ func (e *Ensemble) allCells() (n int) {
 
 // plan is what a step draws. It follows from the parameters, so nodes and the server have the same.
 type plan struct {
-	levels   [][]histogram // empty for a level at which no tree grows
+	levels   [][]histogram // the widest first; empty for a level at which no tree grows
 	grouping []grouping    // by input
+	cells    int           // of all histograms
 	groups   []int         // for each output, the searched gradient that it adds to
 }
 
@@ -103,7 +105,7 @@ func (m *model) plan() plan {
 			p.groups[k], p.groups[other] = p.groups[other], p.groups[k]
 		}
 	}
-	order, at := slices.Clone(m.read), 0
+	order := slices.Clone(m.read)
 	for level, room := range m.room {
 		if _, ok := m.growing(level); !ok {
 			continue
@@ -112,9 +114,14 @@ func (m *model) plan() plan {
 			other := i + below(len(order)-i)
 			order[i], order[other] = order[other], order[i]
 			if cells := m.cells(order[i]); cells <= room {
-				p.levels[level] = append(p.levels[level], histogram{order[i], cells, at})
-				room, at = room-cells, at+cells*m.searched<<level
+				p.levels[level] = append(p.levels[level], histogram{input: order[i], cells: cells})
+				room -= cells
 			}
+		}
+		slices.SortStableFunc(p.levels[level], func(a, b histogram) int { return b.cells - a.cells })
+		for i := range p.levels[level] {
+			h := &p.levels[level][i]
+			h.at, p.cells = p.cells, p.cells+h.cells*m.searched<<level
 		}
 	}
 	return p

@@ -1,33 +1,39 @@
 package trees
 
-// fewRows is the number of rows from which it pays to load each tree into a router.
-const fewRows = 16
+import (
+	"encoding/binary"
+	"math/bits"
+)
+
+// fewRows is the number of rows from which a batch is faster than one row after the other.
+const fewRows = 4
 
 // Predict writes the outputs of each row of x to out, the same bits in a batch of any size. A value
 // that is no bin, such as NaN, is unknown: both children of its splits count, each by its share of
 // the training rows.
 func (e *Ensemble) Predict(params, x, out []float32) {
 	m, width := e.model(params), len(e.Inputs)
-	w := e.spaces.Get().(*workspace)
-	defer e.spaces.Put(w)
+	var b *batch
 	clear(out)
 	for len(out) >= e.outputs {
-		rows := min(len(out)/e.outputs, blockRows)
+		rows := min(len(out)/e.outputs, batchRows)
 		part, sums := x[:rows*width], out[:rows*e.outputs]
 		x, out = x[len(part):], out[len(sums):]
-		if rows < fewRows || w.block.fill(e, part) >= 0 {
-			for i := range rows {
-				for tree := range m.finished() {
-					m.walk(tree, 1, 1, part[i*width:][:width], sums[i*e.outputs:][:e.outputs])
-				}
-			}
+		if b == nil && rows >= fewRows {
+			b = e.batches.Get().(*batch)
+		}
+		if b != nil && b.fill(e, part) < 0 {
+			b.predict(m, sums)
 			continue
 		}
-		r := w.router(0)
-		for tree := range m.finished() {
-			r.load(m, tree, e.Depth)
-			r.addTree(w.block, w.places[:], m.leavesOf(tree), sums)
+		for i := range rows {
+			for tree := range m.finished() {
+				m.walk(tree, 1, 1, part[i*width:][:width], sums[i*e.outputs:][:e.outputs])
+			}
 		}
+	}
+	if b != nil {
+		e.batches.Put(b)
 	}
 }
 
@@ -53,3 +59,114 @@ func (m *model) walk(tree, node int, weight float32, row, out []float32) {
 		out[k] += float32(weight * v)
 	}
 }
+
+// batch predicts up to 64 rows at once, each in one bit of a word. A node takes the rows that reach
+// it and splits them by one AND, which costs less than following each row.
+type batch struct {
+	block
+	// For each ordered input, the rows in which it is missing, and then for each threshold those above
+	// it.
+	masks  []uint64
+	reach  [2 << MaxDepth]uint64 // the rows at each node of one tree
+	leafOf [batchRows]uint8
+}
+
+const batchRows = 64
+
+func (b *batch) predict(m *model, out []float32) {
+	b.mark(m.Ensemble)
+	for tree := range m.finished() {
+		leafOf, leaves := &b.leafOf, m.leavesOf(tree)
+		b.route(m, m.splitsOf(tree))
+		if m.outputs == 1 {
+			for i := range min(len(out), batchRows) {
+				out[i] += leaves[leafOf[i]]
+			}
+			continue
+		}
+		for i, leaf := range leafOf[:b.rows] {
+			row := out[i*m.outputs:][:m.outputs]
+			for k, v := range leaves[int(leaf)*len(row):][:len(row)] {
+				row[k] += v
+			}
+		}
+	}
+}
+
+// mark fills the masks.
+func (b *batch) mark(e *Ensemble) {
+	b.masks = sized(b.masks, len(e.Inputs)*(MaxBins+1))
+	for _, input := range e.read {
+		if !e.Inputs[input].Ordered {
+			continue
+		}
+		masks := (*[MaxBins + 1]uint64)(b.masks[input*(MaxBins+1):])
+		clear(masks[:])
+		for i, bin := range b.column(input) {
+			masks[uint8(bin)] |= 1 << (i % batchRows)
+		}
+		var above uint64
+		for bin := MaxBins; bin > 0; bin-- {
+			masks[bin], above = above, above|masks[bin]
+		}
+	}
+}
+
+// route finds the leaf of each row in a tree.
+func (b *batch) route(m *model, codes []float32) {
+	var leaves [8]uint64 // a byte for each row
+	b.reach[1] = 1<<b.rows - 1
+	for first := 1; first < 1<<m.Depth; first *= 2 {
+		right := b.level(m, codes[first-1:][:first])
+		for k := range leaves {
+			leaves[k] = 2*leaves[k] + spread[uint8(right>>(8*k))]
+		}
+	}
+	for k, eight := range leaves {
+		binary.LittleEndian.PutUint64(b.leafOf[8*k:], eight)
+	}
+}
+
+// level passes on the rows that reach the nodes of a level, and returns all that go right. It reads
+// the code of a threshold as decode does.
+func (b *batch) level(m *model, codes []float32) (all uint64) {
+	masks, reach := b.masks, &b.reach
+	for place, code := range codes {
+		at := uint8(len(codes) + place)
+		rows, w := reach[at], uint(int32(code))
+		var right uint64
+		if code < 0 {
+			right = b.within(m, code, rows)
+		} else if first := w >> inputShift * (MaxBins + 1); first < uint(len(masks)) && uint8(w) > 0 {
+			right = rows & (masks[first+w%missingBit] | masks[first]&-uint64(w/missingBit%2))
+		}
+		reach[2*int(at)], reach[2*int(at)+1], all = rows^right, right, all|right
+	}
+	return all
+}
+
+// within returns those of the rows that are in the set of a split.
+func (b *batch) within(m *model, code float32, rows uint64) (right uint64) {
+	if rows == 0 {
+		return 0
+	}
+	s := m.decode(code)
+	if s.set == nil {
+		return 0
+	}
+	for column := b.column(s.input); rows != 0; rows &= rows - 1 {
+		i := bits.TrailingZeros64(rows)
+		right |= uint64(s.has(uint(column[i]))) << (i % batchRows)
+	}
+	return right
+}
+
+// spread has for each byte a word whose bytes are its bits.
+var spread = func() (table [256]uint64) {
+	for b := range table {
+		for bit := range 8 {
+			table[b] |= uint64(b>>bit&1) << (8 * bit)
+		}
+	}
+	return table
+}()

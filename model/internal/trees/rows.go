@@ -3,6 +3,7 @@ package trees
 import (
 	"fmt"
 	"hash/maphash"
+	"slices"
 
 	"choir.example/internal/leaf/raw"
 )
@@ -10,17 +11,22 @@ import (
 // Rows are examples that are ready for steps. They remember their outputs, so a step evaluates only
 // the trees that are new. They are not for concurrent use.
 type Rows struct {
-	of      *Ensemble
-	blocks  []block
-	y       []float32
-	parts   []int64 // for each input and part of its bins, the number of rows
-	outputs []float32
+	of       *Ensemble
+	blocks   []block
+	y        []float32
+	parts    []int64 // for each input and part of its bins, the number of rows
+	outputs  []float32
+	descents []descent // one for each tree in the pipeline
 	// The outputs are those of the first trees of a model. The digest tells whether a later model
 	// still has these trees: a job may go back, and leaves may be fitted again.
 	trees, setWords int
 	seed            maphash.Seed
 	digest          uint64
 }
+
+// blockRows is the most rows in a block. Its bins and gradients stay in the processor's cache while
+// all trees of a step read them.
+const blockRows = 2048
 
 // Prepare checks and copies examples x with targets y.
 func (e *Ensemble) Prepare(x, y []float32) (*Rows, error) {
@@ -34,7 +40,8 @@ func (e *Ensemble) Prepare(x, y []float32) (*Rows, error) {
 		}
 	}
 	r := &Rows{of: e, y: append([]float32(nil), y...), parts: make([]int64, marks*width),
-		outputs: make([]float32, len(y)*e.outputs), seed: maphash.MakeSeed()}
+		outputs: make([]float32, len(y)*e.outputs), descents: make([]descent, e.Depth+1),
+		seed: maphash.MakeSeed()}
 	for from := 0; from < len(x); from += blockRows * width {
 		var b block
 		if at := b.fill(e, x[from:min(from+blockRows*width, len(x))]); at >= 0 {
@@ -67,23 +74,53 @@ func (r *Rows) countParts(b block) {
 }
 
 // follow brings the outputs up to date with a model.
-func (r *Rows) follow(m *model, w *workspace) {
+func (r *Rows) follow(m *model, router *router) {
 	if r.trees > m.finished() || r.digestOf(m) != r.digest {
 		r.trees = 0
 		clear(r.outputs)
+		clear(r.descents)
 	}
-	for router := w.router(0); r.trees < m.finished(); r.trees++ {
-		router.load(m, r.trees, m.Depth)
-		for i, b := range r.blocks {
-			router.addTree(b, w.places[:], m.leavesOf(r.trees), r.outputsOf(i))
+	for ; r.trees < m.finished(); r.trees++ {
+		places, leaves := r.places(m, router, r.trees, m.Depth), m.leavesOf(r.trees)
+		if m.outputs == 1 {
+			for i, leaf := range places {
+				r.outputs[i] += leaves[leaf]
+			}
+			continue
+		}
+		for i, leaf := range places {
+			row := r.outputs[i*m.outputs:][:m.outputs]
+			for k, v := range leaves[int(leaf)*len(row):][:len(row)] {
+				row[k] += v
+			}
 		}
 	}
 	r.setWords = min(word(m.state[atSetWords]), len(m.sets))
 	r.digest = r.digestOf(m)
 }
 
-func (r *Rows) outputsOf(block int) []float32 {
-	return r.outputs[block*blockRows*r.of.outputs:][:r.blocks[block].rows*r.of.outputs]
+// descent is how far the rows have gone down a tree.
+type descent struct {
+	codes  []float32 // of the levels that they have passed
+	places []uint8
+}
+
+// places returns the place of each row in a level of a tree. Those in the trees of one step stay
+// valid until the next, in which the rows only go one level further.
+func (r *Rows) places(m *model, router *router, tree, level int) []uint8 {
+	d, codes := &r.descents[tree%len(r.descents)], m.splitsOf(tree)[:1<<level-1]
+	if len(d.codes) == 0 || len(d.codes) > len(codes) || !slices.Equal(d.codes, codes[:len(d.codes)]) {
+		d.codes, d.places = d.codes[:0], sized(d.places, len(r.y))
+		clear(d.places)
+	}
+	for n := len(d.codes); n < len(codes); n = len(d.codes) {
+		d.codes = append(d.codes, codes[n:2*n+1]...)
+		router.load(m, d.codes[n:])
+		for i, b := range r.blocks {
+			router.descend(b.bins, d.places[i*blockRows:][:b.rows])
+		}
+	}
+	return d.places
 }
 
 // digestOf identifies the part of a model that the outputs follow from.

@@ -22,20 +22,23 @@ const (
 	shares     = 8
 )
 
-func (s split) none() bool { return s.threshold == 0 && s.set == nil }
+func (s *split) none() bool { return s.threshold == 0 && s.set == nil }
 
 // right reports whether a bin of the split's input goes right.
-func (s split) right(bin int) bool {
+func (s *split) right(bin int) bool {
 	switch {
 	case s.set != nil:
-		return word(s.set[bin/wordBits])>>(bin%wordBits)&1 == 1
+		return s.has(uint(bin)) == 1
 	case bin == 0:
 		return s.missingRight
 	}
 	return s.threshold > 0 && bin > s.threshold
 }
 
-// decode returns no split for a code that store cannot have written.
+// has is 1 if a bin is in the set, and otherwise 0.
+func (s *split) has(bin uint) int { return word(s.set[bin/wordBits]) >> (bin % wordBits) & 1 }
+
+// decode returns no split for a code that store cannot have written. Its input always has bins.
 func (m *model) decode(code float32) split {
 	var rest []float32
 	if at := word(-code); at > 0 && at <= len(m.sets) {
@@ -44,15 +47,15 @@ func (m *model) decode(code float32) split {
 	w := word(code)
 	s := split{input: w >> inputShift, share: w >> shareShift % shares}
 	if s.input >= len(m.Inputs) {
-		return split{}
+		return split{input: m.read[0]}
 	}
 	switch in := m.Inputs[s.input]; {
-	case in.Ordered && in.Bins > 0 && w%missingBit > 0:
+	case in.Ordered && in.Bins > 0 && w%missingBit > 0 && rest == nil:
 		s.threshold, s.missingRight = w%missingBit, w&missingBit != 0
 	case !in.Ordered && in.Bins > 0 && len(rest) >= setWords(in.Bins):
 		s.set = rest[:setWords(in.Bins)]
 	default:
-		return split{}
+		return split{input: m.read[0]}
 	}
 	return s
 }

@@ -57,6 +57,7 @@ type Ensemble struct {
 	room     []int     // for each level, the most cells of a node's histograms
 	ends     [4]int    // of the parts of the parameters
 	spaces   sync.Pool // of *workspace
+	batches  sync.Pool // of *batch
 }
 
 // New prepares a shape that is within the limits and has an input with bins.
@@ -72,6 +73,7 @@ func New(s Shape) *Ensemble {
 	e.ends = [4]int{state, state + splits, state + splits + leaves, state + splits + leaves + sets}
 	e.room = e.rooms()
 	e.spaces.New = func() any { return new(workspace) }
+	e.batches.New = func() any { return new(batch) }
 	return e
 }
 
