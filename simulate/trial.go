@@ -117,6 +117,9 @@ func (t *trial) makeFeatures() error {
 	if err == nil && view != nil {
 		t.data, err = t.data.WithInputs(view.Inputs())
 	}
+	if note := jobspec.Unread(view); note != "" {
+		t.result.Notes = append(t.result.Notes, note)
+	}
 	return err
 }
 

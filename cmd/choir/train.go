@@ -14,6 +14,7 @@ import (
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/fedavg"
 	"choir.example/model"
+	"choir.example/model/data"
 )
 
 const maxEpochs = 1_000_000
@@ -28,13 +29,14 @@ type trainCommand struct {
 	Format string `help:"Format of a file of rows: csv, jsonl or text. Default: detected." enum:"csv,jsonl,text," default:""`
 	rowsfile.Flags
 	rowsfile.BadRowsFlag
-	Model     string   `help:"Architecture: a name or a YAML file; see choir model describe." placeholder:"NAME|FILE" required:""`
+	Model     string   `help:"Architecture: trees, or a network's name or YAML file; see choir model describe." placeholder:"NAME|FILE" required:""`
 	Inputs    string   `help:"What a network reads of a number in a row: standard, one standardised input, or piecewise, ramps between its quantiles. Default: standard." enum:"standard,piecewise," default:"" placeholder:"KIND"`
 	Epochs    int      `help:"Passes over the examples." default:"10"`
 	Batch     int      `help:"Examples in a step." default:"32"`
-	Rate      *float64 `help:"Learning rate. Default: 0.1, and 0.01 for text." placeholder:"N"`
+	Rate      *float64 `help:"Learning rate. Default: 0.1; 0.01 for text, 0.12 for trees." placeholder:"N"`
 	Optimiser string   `help:"Optimiser: gd, sgd, momentum, nesterov, rmsprop, adam, adamw or adagrad. Default: sgd, and adam for text." enum:"gd,sgd,momentum,nesterov,rmsprop,adam,adamw,adagrad," default:"" placeholder:"NAME"`
 	scheduleFlags
+	treesFlags
 	Decay  float64 `help:"Weight decay." default:"0"`
 	Clip   float64 `help:"Largest norm of a step's gradient; larger ones are scaled down. 0: no limit." default:"0"`
 	Seed   uint64  `help:"Random seed, for the division and order of the examples and the initial parameters." default:"1"`
@@ -88,6 +90,7 @@ type trained struct {
 	Rate       float64         `json:"rate"`
 	Batch      int             `json:"batch"`
 	Epochs     int             `json:"epochs"`
+	Trees      int             `json:"trees,omitempty"`
 	Steps      int             `json:"steps"`
 	Loss       float64         `json:"loss"` // mean over the last epoch
 	Seconds    float64         `json:"seconds"`
@@ -108,39 +111,26 @@ func (c *trainCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	source := central.Source{Data: c.Data, From: c.From, Test: c.Test, Schema: c.Schema,
 		Format: c.Format, Rows: c.Flags, BadRows: c.BadRows, Model: c.Model, Length: c.Length,
 		Seed: c.Seed, Inputs: c.Inputs}
+	learn := c.descend
+	if c.Model == model.TreesName {
+		source.Inputs, learn = data.InputsBins, c.boost
+	}
 	set, err := source.Load(t)
 	if err != nil {
 		return err
 	}
-	network, err := source.Network(set)
+	m, done, r, err := learn(ctx, t, source, set)
 	if err != nil {
 		return err
-	}
-	how := c.training()
-	if err := c.checkSteps(how.Steps(set)); err != nil {
-		return err
-	}
-	params := network.Initial(c.Seed)
-	done, err := how.Train(ctx, t.Err, network, params, set)
-	if err != nil {
-		return err
-	}
-	if set.ByChance(done) {
-		fmt.Fprintln(t.Err,
-			"the model is no better than guessing: try another --rate, an --optimiser such as adam, or more --epochs")
 	}
 	if done.WorseThanMean() {
 		fmt.Fprintln(t.Err, worseThanMean)
 	}
-	r := &trained{
-		Data: c.Data, Model: c.Model, Examples: set.Train.Len(), Parameters: network.Size(),
-		Optimiser: how.Optimiser.Kind, Rate: how.Rate, Batch: c.Batch, Epochs: c.Epochs,
-		Steps: done.Steps, Loss: done.Loss, Seconds: done.Seconds, Seed: c.Seed,
-		Schedule: how.Schedule, Decay: c.Decay, Clip: c.Clip,
-		Validation: done.Validation, Test: done.Test,
-	}
+	r.Data, r.Model, r.Examples, r.Parameters = c.Data, c.Model, set.Train.Len(), m.Network.Size()
+	r.Steps, r.Loss, r.Seconds, r.Seed = done.Steps, done.Loss, done.Seconds, c.Seed
+	r.Validation, r.Test, r.File = done.Validation, done.Test, c.Out
 	if c.Out != "" {
-		body, err := model.EncodeTrained(network, params, set.Schema, set.Statistics)
+		body, err := model.EncodeTrained(m.Network, m.Params, set.Schema, set.Statistics)
 		if err == nil {
 			warnNotONNX(t, c.Out)
 			err = cli.WriteNew(c.Out, body, c.Force)
@@ -148,9 +138,27 @@ func (c *trainCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		if err != nil {
 			return err
 		}
-		r.File = c.Out
 	}
-	return c.report(t.Out, r)
+	return c.report(t.Out, &r)
+}
+
+// descend trains a network. It also returns the settings for the report.
+func (c *trainCommand) descend(
+	ctx context.Context, t *cli.Terminal, source central.Source, set *central.Set,
+) (*model.Model, *central.Result, trained, error) {
+	network, err := source.Network(set)
+	how := c.training()
+	if err := cmp.Or(err, c.checkSteps(how.Steps(set))); err != nil {
+		return nil, nil, trained{}, err
+	}
+	m := &model.Model{Network: network, Params: network.Initial(c.Seed)}
+	done, err := how.Train(ctx, t.Err, network, m.Params, set)
+	if err == nil && set.ByChance(done) {
+		fmt.Fprintln(t.Err,
+			"the model is no better than guessing: try another --rate, an --optimiser such as adam, or more --epochs")
+	}
+	return m, done, trained{Optimiser: how.Optimiser.Kind, Rate: how.Rate, Batch: c.Batch,
+		Epochs: c.Epochs, Schedule: how.Schedule, Decay: c.Decay, Clip: c.Clip}, err
 }
 
 // training returns the settings in the flags, with the default optimiser and rate of the model.
@@ -184,7 +192,7 @@ func (c *trainCommand) check() error {
 	case c.Length < 0 || c.Length > 4096:
 		return cli.Usage(fmt.Sprintf("--length is %d, want 1 to 4096", c.Length), "")
 	}
-	if err := c.scheduleFlags.check(); err != nil || c.Out == "" {
+	if err := cmp.Or(c.scheduleFlags.check(), c.checkTrees()); err != nil || c.Out == "" {
 		return err
 	}
 	if err := cli.CheckNew(c.Out, c.Force); err != nil {
@@ -202,9 +210,12 @@ func (c *trainCommand) report(out io.Writer, done *trained) error {
 	if c.JSON() {
 		return cli.PrintJSON(out, done)
 	}
-	fmt.Fprintf(out, "%s on %s: %d examples, %d parameters, %d epochs in %.1f s, seed %d, loss %.4f\n",
-		done.Model, done.Data, done.Examples, done.Parameters, done.Epochs, done.Seconds, done.Seed,
-		done.Loss)
+	work := fmt.Sprintf("%d parameters, %d epochs", done.Parameters, done.Epochs)
+	if done.Trees > 0 {
+		work = fmt.Sprintf("%d trees", done.Trees)
+	}
+	fmt.Fprintf(out, "%s on %s: %d examples, %s in %.1f s, seed %d, loss %.4f\n", done.Model,
+		done.Data, done.Examples, work, done.Seconds, done.Seed, done.Loss)
 	tab := cli.NewTable("METRIC", "VALIDATION", "TEST")
 	for _, m := range done.Validation {
 		test := ""

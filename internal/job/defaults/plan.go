@@ -96,7 +96,7 @@ func (p Plan) withLength(bound uint64, patience uint32) Plan {
 		return p
 	}
 	f := family.Part(p.Family(p.Architecture))
-	if f.UsualRounds > 0 {
+	if f.UsualRounds > 0 && !p.Privacy.Protects() { // or a refusal would name stop_early
 		bound, patience = f.UsualRounds, f.Patience
 	}
 	switch {

@@ -3,6 +3,8 @@ package jobspec
 import (
 	"cmp"
 	"fmt"
+	"slices"
+	"strings"
 
 	"choir.example/fedavg"
 	"choir.example/internal/leaf/setting"
@@ -43,6 +45,26 @@ func View(s *fedavg.Settings, schema *data.Schema) (*data.Schema, error) {
 		return view, nil
 	}
 	return view, Declared{Family: f, Protection: mechanism.Of(s.Privacy)}.Check(needs)
+}
+
+// Unread returns a note that names the columns without bins if the inputs of a view are bins, and
+// otherwise "". The view may be nil.
+func Unread(view *data.Schema) string {
+	if view == nil {
+		return ""
+	}
+	var names []string
+	columns := view.FeatureColumns()
+	for i, b := range view.Bins() {
+		if b.Count == 0 {
+			names = append(names, columns[i].Name)
+		}
+	}
+	if names == nil {
+		return ""
+	}
+	return fmt.Sprintf("trees read no texts, ids or sequences, and leave out %s; a network reads them",
+		strings.Join(slices.Compact(names), ", "))
 }
 
 // viewOf is View for a job's specification.

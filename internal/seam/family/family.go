@@ -21,6 +21,12 @@ type Family interface {
 	Predictor(params []float32) Predictor
 }
 
+// Growing is a family whose models and vectors are mostly room that is not sent.
+type Growing interface {
+	// UsualBytes estimates the size of a model's file during training, and of an update.
+	UsualBytes() (model, update int64)
+}
+
 // Tally is a round that learns from the plain sum of the nodes' vectors.
 type Tally interface {
 	// Len is the length of the vectors.

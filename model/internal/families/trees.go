@@ -164,6 +164,12 @@ func (b boosted) checkTables(s *data.Schema) error {
 	return nil
 }
 
+// UsualBytes counts a hundred trees, and two bytes for each sum.
+func (b boosted) UsualBytes() (model, update int64) {
+	_, splits, leaves, _ := b.Sizes()
+	return 4 * int64((splits+leaves)/b.Trees*min(b.Trees, 100)), int64(b.Len())
+}
+
 func (b boosted) Tally(_, _ uint64) family.Tally { return b }
 
 func (b boosted) Contribute(params, x, y []float32, cache *family.Cache) (_ []int32, err error) {
@@ -181,14 +187,15 @@ func (b boosted) Contribute(params, x, y []float32, cache *family.Cache) (_ []in
 	return b.Ensemble.Contribute(params, rows)
 }
 
-func (b boosted) Predictor(params []float32) family.Predictor { return voting{b.Ensemble, params} }
+func (b boosted) Predictor(params []float32) family.Predictor { return summing{b.Ensemble, params} }
 
-type voting struct {
+// summing is the predictor of trees.
+type summing struct {
 	trees  *trees.Ensemble
 	params []float32
 }
 
-func (v voting) Predict(x, out []float32) { v.trees.Predict(v.params, x, out) }
+func (s summing) Predict(x, out []float32) { s.trees.Predict(s.params, x, out) }
 
 func (b boosted) onnx(g *onnx.Graph, weights []onnx.Weight, input onnx.Value) onnx.Value {
 	var params []float32

@@ -15,7 +15,7 @@ func (e *Ensemble) Advance(params []float32, sum []int64) {
 	s := &search{model: m, plan: m.plan(), total: t}
 	weight := m.fitLeaves(t)
 	s.shrink = shrinkage(weight / float64(m.searched))
-	s.noise = max(t.at(0), 0) / unit / max(weight, 1)
+	s.noise = max(t.at(0)/unit+t.at(1), 0) / max(weight, 1)
 	for level := range m.Depth {
 		if tree, ok := m.growing(level); ok {
 			for place := range 1 << level {
@@ -25,7 +25,7 @@ func (e *Ensemble) Advance(params []float32, sum []int64) {
 	}
 	for input := range m.Inputs {
 		for part := word(m.state[atReach+input]); part < marks; part++ {
-			if t.at(1+input*marks+part) > 0 {
+			if t.at(atParts+input*marks+part) > 0 {
 				m.state[atReach+input] = float32(part + 1)
 			}
 		}
@@ -58,9 +58,13 @@ func (m *model) fitLeaves(t total) (weight float64) {
 			steps[i] -= (sums[i].g + float64(steps[parent]*sums[i].h)) / (sums[i].h + shrink)
 		}
 	}
+	held := t.read(make([]moments, k), m.atHistograms()-2*k, unit, m.Objective.hessianUnit())
 	leaves := m.leavesOf(m.finishing())
 	for place := range first {
 		leaf := steps[(first+place)*k:][:k]
+		if c, ok := m.Objective.(calibrating); ok {
+			c.calibrate(leaf, steps[k:2*k], held, m.Rate)
+		}
 		if m.steps() == 0 {
 			m.Objective.base(sums[k:2*k], leaf)
 		} else {

@@ -42,8 +42,13 @@ func (e *Ensemble) Contribute(params []float32, rows *Rows) ([]int32, error) {
 		from, to := i*blockRows, i*blockRows+b.rows
 		w.derivatives = sized(w.derivatives, b.rows*e.outputs)
 		e.Objective.derive(rows.outputs[from*e.outputs:to*e.outputs], rows.y[from:to], w.derivatives)
+		if rows.held != nil {
+			w.holdOut(e.outputs, rows.held[from:to])
+		}
 		w.addLeaves(e.outputs, leafOf[from:to])
-		d.add(0, w.pack(e, p, b.rows))
+		fractions, wholes := w.pack(e, p, b.rows)
+		d.add(0, fractions)
+		d.add(1, wholes)
 		w.group(e, b)
 		for level, histograms := range p.levels {
 			if len(histograms) > 0 {
@@ -55,7 +60,7 @@ func (e *Ensemble) Contribute(params []float32, rows *Rows) ([]int32, error) {
 		}
 	}
 	for i, n := range rows.parts {
-		d.add(1+i, n)
+		d.add(atParts+i, n)
 	}
 	for i, sum := range w.leaves {
 		d.add(e.atLeaves()+i, sum)
@@ -69,7 +74,7 @@ func (e *Ensemble) Contribute(params []float32, rows *Rows) ([]int32, error) {
 // begin prepares the buffers for a step.
 func (w *workspace) begin(m *model, p plan) {
 	w.histograms = sized(w.histograms, m.allCells()+1<<16) // unpack leaves zeros
-	w.leaves = sized(w.leaves, 2*m.outputs<<m.Depth)
+	w.leaves = sized(w.leaves, m.atHistograms()-m.atLeaves())
 	clear(w.leaves)
 	w.cellOf = sized(w.cellOf, len(m.Inputs)*(MaxBins+1))
 	for input, g := range p.grouping {
@@ -77,6 +82,17 @@ func (w *workspace) begin(m *model, p plan) {
 			for bin := range MaxBins + 1 {
 				w.cellOf[input*(MaxBins+1)+bin] = uint16(g.cell(bin))
 			}
+		}
+	}
+}
+
+// holdOut moves the derivatives of calibration rows to their own sums, behind those of the leaves.
+func (w *workspace) holdOut(outputs int, held []bool) {
+	sums := w.leaves[len(w.leaves)-2*outputs:]
+	for i, d := range w.derivatives {
+		if k := i % outputs; held[i/outputs] {
+			sums[2*k], sums[2*k+1] = sums[2*k]+int64(d.g), sums[2*k+1]+int64(d.h)
+			w.derivatives[i] = derivative{}
 		}
 	}
 }
@@ -92,8 +108,8 @@ func (w *workspace) addLeaves(outputs int, leafOf []uint8) {
 	}
 }
 
-// pack fills the pairs. It returns the sum of their squared gradients, in units of 1/unit.
-func (w *workspace) pack(e *Ensemble, p plan, rows int) (squares int64) {
+// pack fills the pairs. It returns the sum of their squared gradients in two parts.
+func (w *workspace) pack(e *Ensemble, p plan, rows int) (fractions, wholes int64) {
 	w.pairs = sized(w.pairs, e.searched*rows)
 	all := w.derivatives
 	for i := range rows {
@@ -109,10 +125,11 @@ func (w *workspace) pack(e *Ensemble, p plan, rows int) (squares int64) {
 		for k, d := range row {
 			g, h := int64(d.g+1<<coarser/2)>>coarser, int64(d.h+1<<coarser-1)>>coarser
 			w.pairs[k*rows+i] = g<<hessianBits + h
-			squares += int64(d.g) * int64(d.g) / unit
+			square := uint64(int64(d.g)*int64(d.g)) / unit
+			fractions, wholes = fractions+int64(square%unit), wholes+int64(square/unit)
 		}
 	}
-	return squares
+	return fractions, wholes
 }
 
 // group turns the bins of a block into cells.

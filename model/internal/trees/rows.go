@@ -14,6 +14,7 @@ type Rows struct {
 	of       *Ensemble
 	blocks   []block
 	y        []float32
+	held     []bool  // see calibrationRows
 	parts    []int64 // for each input and part of its bins, the number of rows
 	outputs  []float32
 	descents []descent // one for each tree in the pipeline
@@ -51,6 +52,7 @@ func (e *Ensemble) Prepare(x, y []float32) (*Rows, error) {
 		r.blocks = append(r.blocks, b)
 		r.countParts(b)
 	}
+	r.held = e.calibrationRows(x, y)
 	return r, nil
 }
 

@@ -123,8 +123,13 @@ func (e *Ensemble) model(params []float32) *model {
 // Init writes a model without trees. The seed decides what each step draws.
 func (e *Ensemble) Init(params []float32, seed uint64) {
 	clear(params)
-	high, low := bits.Mul64(seed+1, 0x9e3779b97f4a7c15)
-	params[atSeed] = float32((high ^ low) >> (64 - wordBits))
+	params[atSeed] = float32(mix(seed) >> (64 - wordBits))
+}
+
+// mix is a hash of a number.
+func mix(x uint64) uint64 {
+	high, low := bits.Mul64(x+1, 0x9e3779b97f4a7c15)
+	return high ^ low
 }
 
 // word reads a whole number. Anything else is 0.

@@ -72,7 +72,7 @@ func (l *loader) load() (*Set, error) {
 		!slices.Contains([]string{"banking77", "tinyshakespeare", "online-retail"}, l.Data):
 		return nil, cli.Usage(fmt.Sprintf("--length cannot be used with %s, whose examples have a fixed length", l.Data), "")
 	case public && l.Data != "shoppers" && l.Inputs != "":
-		return nil, cli.Usage("--inputs is for shoppers or a file of rows", "")
+		return nil, cli.Usage("--inputs is for shoppers or a file of rows, and so is --model trees", "")
 	case public && l.Schema != "":
 		return nil, cli.Usage("--schema is for a file of rows", "")
 	case public && l.Test != "":

@@ -55,24 +55,35 @@ func (t Training) Train(
 		Pause: f.step, Redraw: set.redraw, Clip: t.Clip, Optimiser: t.Optimiser, Schedule: t.Schedule,
 	})
 	f.finish()
-	switch {
-	case errors.Is(err, context.Canceled):
-		return nil, errors.New("interrupted; nothing was written")
-	case errors.Is(err, model.ErrDiverged):
-		return nil, cli.WithHint(err, "nothing was written; try a lower --rate")
-	case err != nil:
-		return nil, err
+	if err != nil {
+		return nil, explained(err)
 	}
 	done := &Result{Steps: learnt.Steps, Loss: learnt.Loss, Seconds: time.Since(start).Seconds()}
-	if done.Validation, err = set.measure(predictor, &set.Validation); err != nil {
-		return nil, fmt.Errorf("measure the validation part: %w", err)
+	return done, set.measureParts(predictor, done)
+}
+
+// explained words the error of a training for the command line.
+func explained(err error) error {
+	switch {
+	case errors.Is(err, context.Canceled):
+		return errors.New("interrupted; nothing was written")
+	case errors.Is(err, model.ErrDiverged):
+		return cli.WithHint(err, "nothing was written; try a lower --rate")
 	}
-	if set.Test.Len() > 0 {
-		if done.Test, err = set.measure(predictor, &set.Test); err != nil {
-			return nil, fmt.Errorf("measure the test part: %w", err)
+	return err
+}
+
+// measureParts adds the figures of the validation and the test part to a result.
+func (s *Set) measureParts(p *model.Predictor, done *Result) (err error) {
+	if done.Validation, err = s.measure(p, &s.Validation); err != nil {
+		return fmt.Errorf("measure the validation part: %w", err)
+	}
+	if s.Test.Len() > 0 {
+		if done.Test, err = s.measure(p, &s.Test); err != nil {
+			return fmt.Errorf("measure the test part: %w", err)
 		}
 	}
-	return done, nil
+	return nil
 }
 
 // predictor computes the outputs to measure.

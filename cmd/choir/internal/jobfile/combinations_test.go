@@ -21,12 +21,16 @@ var rewriteTable = flag.Bool("rewrite", false, "write docs/combinations.md")
 
 const private = "privacy: {protect: example, epsilon: 3, user: customer}"
 
+// trees need a table, and not the purchases of the other columns.
+const trees = "architecture: {name: trees}"
+
 // The table's columns and rows are lines of a job's file.
 var (
 	kindsOfJobs = [][2]string{
 		{"network", ""},
 		{"recurrent network", "architecture: {loss: softmax, layers: [{kind: embedding, rows: [4], " +
 			"dim: 2}, {kind: lstm, units: 2}, {kind: dense, units: 4}]}"},
+		{"trees", trees},
 		{"counts", "recommend: counts"},
 		{"counts and network", "recommend: both"},
 		{"external", "architecture: {name: external, model: start.safetensors}"},
@@ -109,7 +113,12 @@ func TestCombinations(t *testing.T) {
 // refusal reads a job as choir job submit does. Any other error than a refusal fails the test.
 func refusal(t *testing.T, dir, lines string) (r *parts.Refusal) {
 	path := filepath.Join(dir, "job.yaml")
-	write(t, path, "name: job\nschema: schema.yaml\nrounds: 1\n"+lines+"\n")
+	schema := "schema.yaml"
+	if strings.Contains(lines, trees) {
+		schema = "table.yaml"
+		lines = strings.NewReplacer("next-item", "mlp", "rows.csv", "table.csv").Replace(lines)
+	}
+	write(t, path, "name: job\nschema: "+schema+"\nrounds: 1\n"+lines+"\n")
 	s, err := Read(path, Overrides{}, io.Discard)
 	if err == nil && len(s.Validation) > 0 { // a coordinator stores the rows, and checks again
 		s.Spec.Validation = slices.Repeat([]byte{1}, len(state.Digest{}))
@@ -134,6 +143,15 @@ columns:
   - {name: at, kind: time, required: true}
   - {name: history, kind: sequence, length: 2, max: 3, of: item, by: customer}
   - {name: item, kind: id, required: true, categories: [a, b, c]}
+`)
+	write(t, filepath.Join(dir, "table.csv"), "customer,price,item\nann,1,a\nann,2,b\n")
+	write(t, filepath.Join(dir, "table.yaml"), `name: purchases
+unit: purchase
+label: item
+columns:
+  - {name: customer, kind: id, hashed: true, owner: true, required: true}
+  - {name: price, kind: numeric, max: 9}
+  - {name: item, kind: category, required: true, categories: [a, b, c]}
 `)
 	return dir
 }

@@ -232,6 +232,10 @@ func (j *File) submission(
 		fmt.Fprintf(talk, "%s: with %s the job has %d round and not %d\n", path,
 			jobspec.Declare(s.Spec).Family.Name, s.Spec.Rounds, j.Rounds)
 	}
+	view, _ := jobspec.View(&j.Settings, s.schema) // resolve has reported its error
+	if note := jobspec.Unread(view); note != "" {
+		fmt.Fprintf(talk, "%s: %s\n", path, note)
+	}
 	s.Resolved = defaults.Apply(&j.Settings) || j.Rounds == 0 && s.Spec.MinGainPpm > 0
 	return s, j.readSets(path, s.schema, s.SubmitJobRequest)
 }
