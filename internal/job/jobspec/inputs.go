@@ -36,8 +36,8 @@ func View(s *fedavg.Settings, schema *data.Schema) (*data.Schema, error) {
 	case inputs == f.Inputs:
 		needs = parts.Part{Key: f.Key, Name: f.Name, Needs: parts.Histograms, Instead: f.Instead}
 	case f.Inputs != "":
-		return nil, setting.Errorf("inputs", " is %s, but %s reads %s; leave inputs out", inputs,
-			f.Name, f.Inputs)
+		return nil, setting.At("inputs", &parts.Refusal{Part: needs.Or(""), Other: f,
+			Missing: "a model that reads other inputs than " + f.Inputs})
 	case inputs == data.InputsBins:
 		return nil, setting.Errorf("inputs", " is bins, which %s cannot read; want standard or piecewise",
 			f.Name)
