@@ -94,8 +94,13 @@ func (o *observed) decideNumbers(rows int) {
 		case h.Person && (h.ID || o.high > fewNumbers):
 			o.personal = "ids of people"
 			fallthrough
-		case h.Reference && (h.ID || many), o.longNumbers(), h.ID && !h.Code && o.words == nil,
-			o.serial(rows):
+		case h.Reference && (h.ID || many), h.ID && !h.Code && o.words == nil, o.serial(rows):
+			o.identify(rows)
+			return
+		case o.longNumbers():
+			if !h.Thing() && !h.ID {
+				o.personal = "numbers as long as those of phones and accounts"
+			}
 			o.identify(rows)
 			return
 		}

@@ -130,6 +130,11 @@ func (d *drafting) draft() (*Draft, error) {
 			out.Labels = append(out.Labels, o.name)
 		}
 	}
+	if len(label.column.Categories) > 0 && !label.saysItem() && (label.withheld || label.suspect()) {
+		const doubt = "a label lists all its values; make sure that none is a person's name or id"
+		label.note = join("warning: "+doubt, label.note)
+		out.Warnings = append(out.Warnings, fmt.Sprintf("column %s: %s", label.name, doubt))
+	}
 	if !d.recommender(label, out) {
 		d.features(label, out)
 	}

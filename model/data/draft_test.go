@@ -2,9 +2,11 @@ package data
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -222,7 +224,7 @@ func TestDraftIsBounded(t *testing.T) {
 		for word := range o.words {
 			bytes += len(word) + wordCosts
 		}
-		if bytes > roomOfOne {
+		if bytes > roomOfOne || len(o.sample) > sampleRows {
 			t.Errorf("column %s holds %d bytes", o.name, bytes)
 		}
 	}
@@ -254,22 +256,68 @@ func FuzzDraft(f *testing.F) {
 	} {
 		f.Add(seed, "")
 	}
-	f.Fuzz(func(t *testing.T, text, positive string) {
-		how := CSV{Positive: positive}
-		d, err := Format("").Draft(strings.NewReader(text), "f.csv", how)
-		if err != nil {
-			return
+	f.Add("user,at,item\n"+strings.Repeat("u1,1,a\nu2,2,b\n", 3), "item")
+	f.Add("a;t;b\n$1,5;21/3/2020 4:30 PM;x\n2%;3/4/20;y\n3.0;16:30;\n", "b")
+	f.Add("zone,id,y\n"+strings.Repeat("1.0,7,2\n2,NA,3\n3,9,\n", 5), "y")
+	// the word is tried as the one for true, and as the label's name
+	f.Fuzz(func(t *testing.T, text, word string) {
+		for positive, want := range map[string]DraftOptions{word: {}, "": {Label: word, Assume: true}} {
+			fitsItsDraft(t, text, CSV{Positive: positive}, want)
 		}
-		rows, most := 0, d.Rows
-		for _, n := range d.Notes {
-			if strings.Contains(n, "--skip-bad") {
-				how.SkipBad = most
+		fitsItsDraft(t, text, CSV{}, DraftOptions{})
+	})
+}
+
+func fitsItsDraft(t *testing.T, text string, how CSV, want DraftOptions) {
+	t.Helper()
+	d, err := Format("").DraftFor(strings.NewReader(text), "f.csv", how, want)
+	if err != nil {
+		return
+	}
+	rows := 0
+	_, err = Format("").Read(strings.NewReader(text), "f.csv", d.Schema, d.How,
+		func(int, Row) error { rows++; return nil })
+	if err != nil || rows+d.How.SkipBad != d.Rows {
+		t.Errorf("%d rows of %d fit %s with %+v: %v\n%q", rows, d.Rows, d.Schema.Encode(), d.How, err, text)
+	}
+}
+
+// The same holds for tables that are put together from awkward values, which mutations of bytes
+// rarely reach.
+func FuzzDraftOfTables(f *testing.F) {
+	names := strings.Fields(`y label customer_id item date zone price email order_id hour x history
+		date_hour Y`)
+	values := strings.Split(`|NA|?|0|1|2|7|77.0|-3|007|1.5|1e3|1e17|$5|5%|1,5|1,500|1.500|1 234|yes|no|`+
+		`是|a|b|u1|i1|C10482|Anna Haas|a@b.c|where is my parcel|3 4|2026-03-04|21/3/2026|3/4/2026|`+
+		`16:30|1767225600|20260304|46082|13812345678|12" x|!`, "|")
+	f.Add(uint64(1))
+	f.Fuzz(func(t *testing.T, seed uint64) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		header, pools := make([]string, 2+r.IntN(3)), [4][]string{}
+		for i, k := range r.Perm(len(names))[:len(header)] {
+			header[i] = names[k]
+			for range 1 + r.IntN(3) {
+				pools[i] = append(pools[i], values[r.IntN(len(values))])
+			}
+			for n := range r.IntN(2) * 15 {
+				pools[i] = append(pools[i], fmt.Sprint([]string{"", "i", "u", "170000000"}[seed>>(2*i)%4], n))
 			}
 		}
-		skipped, err := Format("").Read(strings.NewReader(text), "f.csv", d.Schema, how,
-			func(int, Row) error { rows++; return nil })
-		if err != nil || rows+skipped.Rows != most {
-			t.Errorf("%d rows of %d fit %s: %v\n%q", rows, most, d.Schema.Encode(), err, text)
+		var objects strings.Builder
+		table := madeTable(strings.Join(header, ","), 1+r.IntN(90), func(int, *rand.Rand) (row []any) {
+			object := map[string]any{}
+			for i, name := range header {
+				value := pools[i][r.IntN(len(pools[i]))]
+				if row, object[name] = append(row, value), value; json.Valid([]byte(value)) {
+					object[name] = json.RawMessage(value)
+				}
+			}
+			_ = json.NewEncoder(&objects).Encode(object) // into memory
+			return row
+		})
+		for _, text := range []string{table, objects.String()} {
+			fitsItsDraft(t, text, CSV{}, DraftOptions{})
+			fitsItsDraft(t, text, CSV{}, DraftOptions{Label: header[0], Assume: r.IntN(2) == 0})
 		}
 	})
 }

@@ -3,7 +3,9 @@ package data
 import (
 	"cmp"
 	"math"
+	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"choir.example/model/data/internal/meaning"
 )
@@ -80,8 +82,14 @@ func (o *observed) suspect() bool {
 
 // listable reports whether a schema may show a word of a column that is not personal as a whole.
 func (o *observed) listable(word string) bool {
-	return o.personalValue(word) == "" && (o.header.Thing() || !meaning.Opaque(word) &&
-		!(meaning.Named(word) && (o.unspaced == 0 || len(word) == len("王小明"))))
+	switch {
+	case o.personalValue(word) != "", !o.header.Item && meaning.FullName(word):
+		return false
+	case o.header.Thing():
+		return true
+	}
+	// Most Chinese words of two characters that begin like a name are none.
+	return !meaning.Opaque(word) && !(meaning.Named(word) && utf8.RuneCountInString(word) > 2)
 }
 
 // rare returns the number of rows below which a value may point to somebody.
@@ -135,12 +143,14 @@ func (o *observed) longNumbers() bool {
 	if !o.whole || o.header.Measure {
 		return false
 	}
-	least := 1e7
-	if o.low >= 1e6 && o.high < least {
-		least = 1e6
+	const phone, longest = 7, 10 // digits; longer numbers count as equally long
+	numbers, lengths := sortedNumbers(o.sampled(Numeric)), [longest + 1]int{}
+	for _, x := range numbers {
+		if x > 0 && math.Mod(x, 100) != 0 {
+			lengths[min(int(math.Log10(x))+1, longest)]++
+		}
 	}
-	return shareOf(sortedNumbers(o.sampled(Numeric)),
-		func(x float64) bool { return x >= least && math.Mod(x, 100) != 0 }) > .7
+	return 5*slices.Max(lengths[phone:]) > 4*len(numbers)
 }
 
 // harmless reports whether a comment may quote a word that stands among numbers.

@@ -54,8 +54,15 @@ func Personal(text string) string {
 	return ""
 }
 
+// band matches a range of small or round numbers, such as 18-25 or $10,000 to $19,999.
+var band = regexp.MustCompile(`^\D{0,2}(\d{1,3}|[\d,.]+00[01])\D? ?([-–~]|to) ?` +
+	`\D?(\d{1,3}|[\d,.]+(00|99))\D{0,8}$`)
+
 // Opaque reports whether a text looks like a key that a program made, such as C10482 or ch_3NxT9b.
 func Opaque(text string) bool {
+	if band.MatchString(text) {
+		return false
+	}
 	digits, turns, before := 0, 0, false
 	for _, r := range text {
 		is := unicode.IsDigit(r)
@@ -106,7 +113,14 @@ func Named(text string) bool {
 }
 
 // nameForm matches two to four capitalised words or initials, and particles between them.
-var nameForm = regexp.MustCompile(`^\p{Lu}[\pL\pM'’.-]*,?( (\p{Ll}{1,3} ){0,2}\p{Lu}[\pL\pM'’.-]*){1,3}$`)
+var nameForm = regexp.MustCompile(`^\p{Lu}[\pL\pM'’.-]*,?` +
+	`( (\p{Ll}{1,3} ){0,2}\p{Lu}[\pL\pM'’.-]*){1,3}$`)
 
 // LikeName reports whether a text has the form of a full name. So have many places and products.
 func LikeName(text string) bool { return nameForm.MatchString(text) }
+
+// FullName reports whether a text has that form and begins with a common given name.
+func FullName(text string) bool {
+	first, _, _ := strings.Cut(text, " ")
+	return in(givenNames, strings.ToLower(first)) && LikeName(text)
+}
