@@ -93,6 +93,7 @@ func TestNewKeysOfASchemaNeedAProtocol(t *testing.T) {
 		`"kind":"id","min":1,"max":9`:                          protocol.V2,
 		`"kind":"id","min":1,"max":2,"categories":["u1","u2"]`: protocol.V2,
 		`"kind":"id","min":1,"max":9,"hashed":true`:            protocol.V2,
+		`"kind":"category","categories":["a"],"open":true`:     protocol.V3,
 		`"kind":"id","min":1,"max":9,"hashed":false`:           protocol.V2,
 		`"kind":"category","categories":["1","2","3","4","5","6","7","8","9","10","11","12"],"part":"month","of":"at"`: protocol.V2,
 	} {

@@ -258,6 +258,9 @@ func FuzzDraft(f *testing.F) {
 	}
 	f.Add("user,at,item\n"+strings.Repeat("u1,1,a\nu2,2,b\n", 3), "item")
 	f.Add("a;t;b\n$1,5;21/3/2020 4:30 PM;x\n2%;3/4/20;y\n3.0;16:30;\n", "b")
+	f.Add("a,b,c\na,a,a\nx,1,\n", "")
+	f.Add("a\"1;b\"2\n1;0\n2;1\n", "")
+	f.Add("a,y\n"+strings.Repeat("web,1\napp,0\n", 5)+"once,1\n", "")
 	f.Add("zone,id,y\n"+strings.Repeat("1.0,7,2\n2,NA,3\n3,9,\n", 5), "y")
 	// the word is tried as the one for true, and as the label's name
 	f.Fuzz(func(t *testing.T, text, word string) {
@@ -273,6 +276,9 @@ func fitsItsDraft(t *testing.T, text string, how CSV, want DraftOptions) {
 	d, err := Format("").DraftFor(strings.NewReader(text), "f.csv", how, want)
 	if err != nil {
 		return
+	}
+	if s, err := ParseSchema(d.Schema.Encode()); err != nil || s.Digest() != d.Schema.Digest() {
+		t.Errorf("%s cannot be sent: %v", d.Schema.Encode(), err)
 	}
 	rows := 0
 	_, err = Format("").Read(strings.NewReader(text), "f.csv", d.Schema, d.How,
@@ -290,7 +296,9 @@ func FuzzDraftOfTables(f *testing.F) {
 	values := strings.Split(`|NA|?|0|1|2|7|77.0|-3|007|1.5|1e3|1e17|$5|5%|1,5|1,500|1.500|1 234|yes|no|`+
 		`是|a|b|u1|i1|C10482|Anna Haas|a@b.c|where is my parcel|3 4|2026-03-04|21/3/2026|3/4/2026|`+
 		`16:30|1767225600|20260304|46082|13812345678|12" x|!`, "|")
-	f.Add(uint64(1))
+	for _, seed := range []uint64{1, 2, 3, 2679, 2801, 5810} {
+		f.Add(seed)
+	}
 	f.Fuzz(func(t *testing.T, seed uint64) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		header, pools := make([]string, 2+r.IntN(3)), [4][]string{}

@@ -107,7 +107,8 @@ func (d *drafting) when() *observed {
 		return o
 	}
 	return d.last(func(o *observed) bool {
-		return o.header.Time && o.fits(Numeric) && !o.nodes && o.bare
+		return o.header.Time && o.fits(Numeric) && o.bare &&
+			(o.column.Kind == Numeric || o.column.Kind == ID)
 	})
 }
 

@@ -135,9 +135,11 @@ func (t *table) findHeader(head []byte, s *Schema) (above int) {
 	most := 0
 	for line := range maxAbove + 1 {
 		for _, comma := range try {
-			r := csv.NewReader(newBareQuotes(bytes.NewReader(head), comma))
+			quotes := newBareQuotes(bytes.NewReader(head), comma)
+			r := csv.NewReader(quotes)
 			r.Comma = comma
 			fields, _ := r.Read()
+			quotes.restore(fields)
 			if n := min(likeHeader(fields, s), width); n > most {
 				most, above, t.comma = n, line, comma
 			}
@@ -172,19 +174,22 @@ func agreed(head []byte, try []rune) (best []rune, width int) {
 	return best, width
 }
 
-// likeHeader scores a line by its fields that name columns, most in the schema's own case. Without
-// a schema it counts those that are not empty; pandas and R leave the first name out.
+// likeHeader scores a line by the different names of the schema in it, most in the schema's own
+// case. Without a schema it counts the fields that are not empty; pandas and R leave the first out.
 func likeHeader(fields []string, s *Schema) (n int) {
+	seen := map[string]bool{}
 	for i, name := range fields {
-		switch name = strings.TrimSpace(name); {
+		name = core.Composed(strings.TrimSpace(name))
+		switch {
 		case s == nil && (name != "" || i == 0 && !blank(fields)):
 			n++
-		case s == nil:
-		case core.FieldIndex(s, name) >= 0:
+		case s == nil, seen[name]:
+		case core.FieldIndex(s, name) >= 0, slices.Contains(s.Ignore, name):
 			n += 2
-		case spelt(name, s) != "" && !slices.Contains(s.Ignore, name):
+		case spelt(name, s) != "":
 			n++
 		}
+		seen[name] = true
 	}
 	return n
 }
