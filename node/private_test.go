@@ -9,6 +9,7 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"time"
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
@@ -138,6 +139,25 @@ func TestOneRowMore(t *testing.T) {
 		if got := norm / math.Sqrt(n); got < 1-3/math.Sqrt(2*n) { // three standard errors
 			t.Errorf("%s has %.2f of the noise that is paid for", name, got)
 		}
+	}
+}
+
+// Two noised updates of rows that differ by a correction would cost twice, so there is only one.
+func TestCorrectionBetweenAttemptsIsFree(t *testing.T) {
+	b := newPrivateTrainer(t, 300, .5)
+	rows, err := b.store.Rows(store.Train)
+	b.ok(err)
+	b.ok(b.store.AddExample("p", rows[0], time.Time{}))
+	b.do(b.round(0, 0))
+	first, paid := b.do(b.round(1, 0)), b.ledger.read().Spent
+	at := b.store.Schema().LabelPlace()
+	rows[0][at] = 1 - rows[0][at]
+	taken, err := b.store.AddOutcomes([]store.Outcome{{ID: "p", Rows: rows[:1]}}, true, time.Time{})
+	b.ok(err)
+	b.restart()
+	if taken.Corrected != 1 || bytesOf(b.do(b.round(1, 1))) != bytesOf(first) ||
+		b.ledger.read().Spent != paid {
+		t.Errorf("after %d corrections the update or the ledger differs", taken.Corrected)
 	}
 }
 

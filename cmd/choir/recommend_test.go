@@ -78,7 +78,7 @@ func TestRecommendersTrainOnWhenTheCatalogueGrows(t *testing.T) {
 			l.train(keys + "rounds: 3")
 			l.wantOrder()
 			item := l.addItem([]int{0, 5, 18}[i])
-			l.train(keys + "start: m\nrounds: 0")
+			l.train("start: m\nrounds: 0")
 			l.wantOrder()
 			for _, s := range l.shops {
 				l.importRows(s, store.Train, 160, false)

@@ -8,6 +8,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/model"
+	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -115,5 +116,31 @@ func TestStudentRefused(t *testing.T) {
 		if _, err := j.Student(spec); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", b, err)
 		}
+	}
+}
+
+// A gate compares a student with its model on the same purchases. Older nodes do not know the key.
+func TestRepeats(t *testing.T) {
+	for _, how := range []string{"counts", "neural", "both"} {
+		s := fedavg.Settings{Architecture: model.Architecture{Name: "next-item"},
+			Head: model.Head{Recommend: how, Repeats: true}}
+		spec := tensors(t, s)
+		spec.Schema, spec.Examples = (&data.Purchases{Items: make([]string, 5)}).Schema(2).Encode(), nil
+		j, err := Parse(spec, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		student, err := j.Student(spec)
+		if err != nil || !j.Network.Repeats() || !student.Layers[len(student.Layers)-1].Repeats {
+			t.Errorf("%s: student %+v, error %v", how, student, err)
+		}
+		if Needs(&s) != 3 || Needs(&fedavg.Settings{Architecture: j.Network.Architecture()}) != 3 {
+			t.Errorf("%s does not need protocol 3", how)
+		}
+	}
+	spec := tensors(t, fedavg.Settings{Architecture: text, Head: model.Head{Repeats: true}})
+	spec.Schema, spec.Examples = []byte(questions), nil
+	if _, err := Parse(spec, nil); err == nil || !strings.Contains(err.Error(), "repeats is for") {
+		t.Errorf("repeats of classes: %v", err)
 	}
 }
