@@ -48,7 +48,7 @@ func (c *Column) idOf(text string) (float64, error) {
 
 // listed returns the place of a text among the categories, or -1. 77.0 also finds 77.
 func (c *Column) listed(text string) int {
-	i := slices.Index(c.Categories, text)
+	i := indexOf(c.Categories, text)
 	if i < 0 && !plainText(text) {
 		i = slices.IndexFunc(c.Categories, func(word string) bool { return sameWord(word, text) })
 	}
@@ -58,6 +58,18 @@ func (c *Column) listed(text string) int {
 		}
 	}
 	return i
+}
+
+// indexOf is slices.Index. The codes of a catalogue are equally long and begin alike, so comparing
+// their last bytes first saves most of the time.
+func indexOf(words []string, text string) int {
+	last := len(text) - 1
+	for i, word := range words {
+		if len(word) == len(text) && (last < 0 || word[last] == text[last] && word == text) {
+			return i
+		}
+	}
+	return -1
 }
 
 func (c *Column) validateNamed() error {
