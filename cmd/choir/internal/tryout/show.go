@@ -55,6 +55,8 @@ func (r *Result) Verdict() string {
 			"there are too few rows. The comments in the schema name columns that were left out."
 	case !r.beats(best.Federated, rival.Alone):
 		return "Joining does not pay on these rows: " + figures + "."
+	case 2*best.gaining() <= len(best.Nodes):
+		return "Joining pays only for " + best.Gainers() + " nodes: " + figures + "."
 	}
 	return "Joining pays on these rows: " + figures + "."
 }

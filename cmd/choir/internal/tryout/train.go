@@ -1,6 +1,7 @@
 package tryout
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -108,7 +109,7 @@ func (t *trial) run(
 	}
 	defer t.report(func() { t.done++ })
 	out.Result, err = simulate.Run(ctx, x, cfg)
-	return out, err
+	return out, cmp.Or(errors.Unwrap(err), err) // without the experiment's name
 }
 
 // runAlone trains on the rows of one node, and evaluates the model on its test rows. A node whose

@@ -106,12 +106,13 @@ func Run(ctx context.Context, c Config) (*Result, error) {
 }
 
 // Gainers says how many of the nodes that have test rows gain by the federated model.
-func (m *Model) Gainers() string {
-	gain := 0
+func (m *Model) Gainers() string { return fmt.Sprintf("%d of %d", m.gaining(), len(m.Nodes)) }
+
+func (m *Model) gaining() (nodes int) {
 	for _, n := range m.Nodes {
 		if n.Gains {
-			gain++
+			nodes++
 		}
 	}
-	return fmt.Sprintf("%d of %d", gain, len(m.Nodes))
+	return nodes
 }
