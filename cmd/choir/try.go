@@ -14,7 +14,6 @@ import (
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/cmd/choir/internal/tryout"
 	"choir.example/model/data"
-	"choir.example/simulate/dataset"
 )
 
 // tryCommand is `choir try`.
@@ -133,23 +132,25 @@ func (c *tryCommand) keepSchema(text []byte) error {
 func (c *tryCommand) compare(
 	ctx context.Context, t *cli.Terminal, read data.Options,
 ) (*tryout.Result, error) {
-	loader := &dataset.Loader{Schema: rowsfile.ReadSchema}
-	if c.Schema != "" { // otherwise the draft has said the same
-		loader.Doubtful = func(_ string, s data.Skipped) { rowsfile.PrintSkipped(t, s) }
+	schema, err := rowsfile.ReadSchema(filepath.Join(c.Out, trySchema))
+	if err != nil {
+		return nil, err
 	}
-	meter, last := cli.NewMeter(t.Err, "reading"), ""
-	defer func() { meter.Finish() }()
-	r, err := tryout.Run(ctx, tryout.Config{Loader: loader, Seed: c.Seed,
-		Data: dataset.DataSettings{Name: "rows", Path: c.File, By: c.NodesBy, Read: read,
-			Schema: filepath.Join(c.Out, trySchema)},
-		Progress: func(model string, done, runs, round int) {
-			if model != last {
-				meter.Finish()
-				meter, last = cli.NewMeter(t.Err, model), model
-			}
-			meter.Count(int64(done), int64(runs),
-				fmt.Sprintf("trainings; the federation has done %s", cli.Count(round, "round")))
-		}})
+	cfg := tryout.Config{File: c.File, Read: read, Schema: schema, NodesBy: c.NodesBy, Seed: c.Seed}
+	if c.Schema != "" { // otherwise the draft has said the same
+		cfg.Skipped = func(s data.Skipped) { rowsfile.PrintSkipped(t, s) }
+	}
+	meter, last := cli.NewMeter(t.Err, ""), ""
+	cfg.Progress = func(model string, done, runs, round int) {
+		if model != last {
+			meter.Finish()
+			meter, last = cli.NewMeter(t.Err, model), model
+		}
+		meter.Count(int64(done), int64(runs),
+			"trainings; the federation has done "+cli.Count(round, "round"))
+	}
+	r, err := tryout.Run(ctx, cfg)
+	meter.Finish()
 	if ctx.Err() != nil {
 		return nil, errors.New("interrupted")
 	}

@@ -31,15 +31,8 @@ type node struct {
 // deal reads the rows and deals them to nodes: by the column that the user names, or else at
 // random. The rows of one owner, such as a customer, stay together.
 func deal(c Config) (*fleet, error) {
-	named := c.Data.By != ""
-	if !named {
-		schema, err := c.Loader.Schema(c.Data.Schema)
-		if err != nil {
-			return nil, err
-		}
-		c.Data.By = ownerColumn(schema)
-	}
-	d, err := c.Loader.LoadRows(c.Data, c.Seed)
+	named := c.NodesBy != ""
+	d, err := c.read()
 	if err != nil {
 		return nil, err
 	}
@@ -56,7 +49,7 @@ func deal(c Config) (*fleet, error) {
 		most = min(usualNodes, max(2, len(d.TrainRows)/nodeRows))
 	}
 	if groups < 2 {
-		return nil, fmt.Errorf("column %s has one value, and a federation needs two nodes", c.Data.By)
+		return nil, fmt.Errorf("column %s has one value, and a federation needs two nodes", d.Natural)
 	}
 	f := &fleet{data: d, nodes: make([]node, min(groups, most))}
 	for i := range f.nodes {
@@ -72,6 +65,16 @@ func deal(c Config) (*fleet, error) {
 		}
 	}
 	return f, nil
+}
+
+// read reads the rows, with the nodes or the owners as their natural column.
+func (c Config) read() (*dataset.Dataset, error) {
+	l := dataset.Loader{Schema: func(string) (*data.Schema, error) { return c.Schema, nil }}
+	if c.Skipped != nil {
+		l.Doubtful = func(_ string, s data.Skipped) { c.Skipped(s) }
+	}
+	return l.LoadRows(dataset.DataSettings{Path: c.File, Schema: c.Schema.Name, Read: c.Read,
+		By: cmp.Or(c.NodesBy, ownerColumn(c.Schema))}, c.Seed)
 }
 
 // ownerColumn returns the column that says whose a row is, if every row has it.

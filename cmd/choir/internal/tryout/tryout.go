@@ -11,16 +11,19 @@ import (
 	"errors"
 	"fmt"
 
+	"choir.example/model/data"
 	"choir.example/model/task"
 	"choir.example/simulate"
-	"choir.example/simulate/dataset"
 )
 
 // Config says what to try.
 type Config struct {
-	Data   dataset.DataSettings // By names the column that says which node holds a row; may be empty
-	Loader *dataset.Loader
-	Seed   uint64
+	File    string
+	Read    data.Options
+	Schema  *data.Schema
+	NodesBy string // column that says which node holds a row; may be empty
+	Seed    uint64
+	Skipped func(data.Skipped) // called if rows were left out or are doubtful; may be nil
 	// called when a training or a round of the federation ends, never concurrently; may be nil
 	Progress func(model string, done, runs, round int)
 }
@@ -81,7 +84,7 @@ func Run(ctx context.Context, c Config) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &Result{Label: f.data.Schema.Label, Nodes: len(f.nodes), NodesBy: c.Data.By, Seed: c.Seed}
+	r := &Result{Label: f.data.Schema.Label, Nodes: len(f.nodes), NodesBy: c.NodesBy, Seed: c.Seed}
 	r.Rows.Train, r.Rows.Test = len(f.data.TrainRows), len(f.data.TestRows)
 	r.Rows.Validation = len(f.data.ValidationRows)
 	var failures []error

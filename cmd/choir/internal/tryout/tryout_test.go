@@ -3,6 +3,7 @@ package tryout
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -14,7 +15,6 @@ import (
 
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/leaf/slow"
-	"choir.example/simulate/dataset"
 )
 
 // config writes a file of rows and its schema.
@@ -24,14 +24,13 @@ func config(t *testing.T, schema, header string, rows int, row func(i int) strin
 	for i := range rows {
 		text = fmt.Appendln(text, row(i))
 	}
-	s := dataset.DataSettings{Path: filepath.Join(dir, "rows.csv"),
-		Schema: filepath.Join(dir, "schema.yaml")}
-	for path, body := range map[string][]byte{s.Path: text, s.Schema: []byte(schema)} {
-		if err := os.WriteFile(path, body, 0o600); err != nil {
-			t.Fatal(err)
-		}
+	file, described := filepath.Join(dir, "rows.csv"), filepath.Join(dir, "schema.yaml")
+	err := errors.Join(os.WriteFile(file, text, 0o600), os.WriteFile(described, []byte(schema), 0o600))
+	s, wrong := rowsfile.ReadSchema(described)
+	if err != nil || wrong != nil {
+		t.Fatal(err, wrong)
 	}
-	return Config{Data: s, Loader: &dataset.Loader{Schema: rowsfile.ReadSchema}}
+	return Config{File: file, Schema: s}
 }
 
 // parcels returns rows of three shops, whose postage follows from the weight and the shop.
@@ -43,7 +42,7 @@ func parcels(t *testing.T, rows int, postage func(kg float64, shop int) float64)
 			kg := 10 * rng.Float64()
 			return fmt.Sprintf("<s%d>,%.2f,%.2f", i%3, kg, postage(kg, i%3))
 		})
-	c.Data.By = "shop"
+	c.NodesBy = "shop"
 	return c
 }
 
@@ -150,9 +149,9 @@ func TestRunRefuses(t *testing.T) {
 	t.Parallel()
 	linear := func(kg float64, _ int) float64 { return kg }
 	one := parcels(t, 60, linear)
-	text, _ := os.ReadFile(one.Data.Path)
+	text, _ := os.ReadFile(one.File)
 	text = []byte(strings.NewReplacer("<s1>", "<s0>", "<s2>", "<s0>").Replace(string(text)))
-	if err := os.WriteFile(one.Data.Path, text, 0o600); err != nil {
+	if err := os.WriteFile(one.File, text, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	for want, c := range map[string]Config{"20 rows are too few": parcels(t, 20, linear),
