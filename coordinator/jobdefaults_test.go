@@ -9,7 +9,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A node counts as older by its last poll, also after a restart. One that has only enrolled does not.
+// A node counts as older by its last poll, also after a restart. One that never polled does not.
 func TestStatusNamesOlderNodes(t *testing.T) {
 	t.Parallel()
 	f := startFederation(t, 1, nil, Observer{})

@@ -93,7 +93,8 @@ func TestExperimentGetsTheDefaultsOfAJob(t *testing.T) {
 		t.Fatal(err)
 	}
 	set, _ := cfg.Loader.Load(x.Data, cfg.Seed)
-	if d := defaults.For(set.Schema, fedavg.Settings{}); !reflect.DeepEqual(*x.settings(), d.Settings) ||
+	d := defaults.For(set.Schema, fedavg.Settings{})
+	if !reflect.DeepEqual(*x.settings(), d.Settings) ||
 		x.Rounds != int(d.Rounds) || x.Release != "best" || x.StopEarly != (StopEarly{2, .001}) {
 		t.Fatalf("%+v, want %+v", x, d)
 	}

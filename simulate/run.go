@@ -127,7 +127,7 @@ type Result struct {
 	ReleasedRound int          `json:"released_round,omitempty"`
 	Validation    []Validation `json:"validation,omitempty"` // of each round
 	Validated     *Validation  `json:"validated,omitempty"`  // of the released round
-	Notes         []string     `json:"notes,omitempty"`      // that training ended too soon or went wrong
+	Notes         []string     `json:"notes,omitempty"`      // advice on how training ended
 }
 
 // Ended reports whether Final belongs to the last round. It does not if nothing was measured or the

@@ -73,7 +73,7 @@ func (c *jobSubmit) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	if err := req.Fit(ctx, f.Operators(), t.Err); err != nil {
+	if err := req.Fit(ctx, f, t.Err); err != nil {
 		return client.Explain(err)
 	}
 	var reply *choirv1.SubmitJobReply

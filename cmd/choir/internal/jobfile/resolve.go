@@ -18,9 +18,6 @@ import (
 	"choir.example/internal/leaf/setting"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
-
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 )
 
 // completion fills in what a plan leaves out, by the defaults of one protocol version.
@@ -84,9 +81,17 @@ func (s *source) completed(complete completion) (File, error) {
 // Named returns the job's settings and rounds as far as its file names them.
 func (s *source) Named() (fedavg.Settings, uint64) { return s.file.Settings, s.file.Rounds }
 
+// Federation tells what a job's defaults depend on besides its schema.
+type Federation interface {
+	// Older returns a status with the older nodes.
+	Older(context.Context) (*choirv1.StatusReply, error)
+	// Settings returns a release with its algorithm, or nil if there is no such release.
+	Settings(context.Context, *choirv1.ReleaseRef) (*choirv1.Release, error)
+}
+
 // Fit adapts the job's defaults to a federation. A job that starts from a release inherits its
-// architecture and inputs. Older nodes or coordinators get the earlier defaults, with a note to talk.
-func (s *Submission) Fit(ctx context.Context, to choirv1.OperatorsClient, talk io.Writer) error {
+// architecture and inputs. Older nodes or coordinators get the earlier defaults, with a note.
+func (s *Submission) Fit(ctx context.Context, to Federation, talk io.Writer) error {
 	version, err := s.inherit(ctx, to)
 	if err != nil {
 		return err
@@ -101,18 +106,14 @@ func (s *Submission) Fit(ctx context.Context, to choirv1.OperatorsClient, talk i
 }
 
 // inherit returns the version of the release whose settings the job took, or 0.
-func (s *Submission) inherit(ctx context.Context, from choirv1.OperatorsClient) (uint64, error) {
+func (s *Submission) inherit(ctx context.Context, from Federation) (uint64, error) {
 	ref := s.Spec.Start
 	if ref == nil {
 		return 0, nil
 	}
-	rel, err := from.GetRelease(ctx,
-		&choirv1.ReleaseRequest{Model: ref.Model, Version: ref.Version, Algorithm: true})
-	if status.Code(err) == codes.NotFound || err == nil && len(rel.Algorithm) == 0 {
-		return 0, nil // the coordinator is older, or will say what is wrong with the release
-	}
-	if err != nil {
-		return 0, err
+	rel, err := from.Settings(ctx, ref)
+	if err != nil || len(rel.GetAlgorithm()) == 0 {
+		return 0, err // if nil, the coordinator is older, or will say what is wrong with the release
 	}
 	s.start, err = jobspec.Settings(&choirv1.JobSpec{Name: rel.Job, Algorithm: rel.Algorithm})
 	if err != nil {
@@ -123,9 +124,7 @@ func (s *Submission) inherit(ctx context.Context, from choirv1.OperatorsClient) 
 }
 
 // fitProtocol falls back on the earlier defaults if the federation needs them and they suffice.
-func (s *Submission) fitProtocol(
-	ctx context.Context, to choirv1.OperatorsClient, talk io.Writer,
-) error {
+func (s *Submission) fitProtocol(ctx context.Context, to Federation, talk io.Writer) error {
 	if !defaults.Apply(&s.file.Settings) || s.Spec.Protocol < protocol.V3 {
 		return nil
 	}
@@ -147,12 +146,12 @@ func (s *Submission) fitProtocol(
 
 // whyOlder says what keeps the job from protocol 3, with the cure, or returns "". Nodes outside
 // where count, too, because they serve the job's releases.
-func (s *Submission) whyOlder(ctx context.Context, to choirv1.OperatorsClient) (string, error) {
+func (s *Submission) whyOlder(ctx context.Context, to Federation) (string, error) {
 	named := s.file.Protocol
 	if named > 0 && named < protocol.V3 {
 		return fmt.Sprintf("its file says protocol: %d; remove that key", named), nil
 	}
-	fleet, err := to.GetStatus(ctx, &choirv1.StatusRequest{OlderNodes: true})
+	fleet, err := to.Older(ctx)
 	switch {
 	case err != nil:
 		return "", err
@@ -166,6 +165,7 @@ func (s *Submission) whyOlder(ctx context.Context, to choirv1.OperatorsClient) (
 	if more := int(fleet.OlderCount) - len(fleet.OlderNodes); more > 0 {
 		names += fmt.Sprintf(" and %d more", more)
 	}
-	return fmt.Sprintf("these nodes were last seen with an older program: %s; upgrade or revoke them, "+
-		"or set protocol: %d to train and release without them", names, protocol.V3), nil
+	return fmt.Sprintf("these nodes were last seen with an older program: %s; "+
+		"upgrade or revoke them, or set protocol: %d to train and release without them",
+		names, protocol.V3), nil
 }

@@ -14,28 +14,21 @@ import (
 	"choir.example/internal/leaf/protocol"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
-
-	"google.golang.org/grpc"
 )
 
 // federation answers what a client asks before it submits a job.
 type federation struct {
-	choirv1.OperatorsClient
 	protocol uint32
 	older    uint32
 	release  *fedavg.Settings // nil: as coordinators of protocol 2 answer
 }
 
-func (f federation) GetStatus(
-	context.Context, *choirv1.StatusRequest, ...grpc.CallOption,
-) (*choirv1.StatusReply, error) {
+func (f federation) Older(context.Context) (*choirv1.StatusReply, error) {
 	return &choirv1.StatusReply{Protocol: f.protocol, OlderCount: f.older,
 		OlderNodes: []string{"a", "b", "c"}[:min(f.older, 3)]}, nil
 }
 
-func (f federation) GetRelease(
-	context.Context, *choirv1.ReleaseRequest, ...grpc.CallOption,
-) (r *choirv1.Release, err error) {
+func (f federation) Settings(context.Context, *choirv1.ReleaseRef) (r *choirv1.Release, err error) {
 	if r = (&choirv1.Release{Version: 7}); f.release != nil {
 		r.Algorithm, err = jobspec.Encode(f.release)
 	}
