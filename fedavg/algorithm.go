@@ -3,10 +3,12 @@ package fedavg
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"choir.example/internal/leaf/setting"
 	"choir.example/model"
 	"choir.example/model/codec"
+	"choir.example/model/data"
 )
 
 // Algorithm is everything that nodes and the server must agree on to train a model together: what a
@@ -26,12 +28,23 @@ type Algorithm struct {
 	WeightCap  int64   // largest weight of an update, in [1, MaxWeight]
 	// unlabelled inputs for a strategy that needs them on the server; nil on nodes
 	Public  []float32
-	Privacy Privacy // zero unless nodes must train with Work.Private
-	Sparse  bool    // whether updates are sent without their zeros
-	Recount uint64  // rounds after which a model's counts are made anew; 0: never
+	Privacy Privacy   // zero unless nodes must train with Work.Private
+	Sparse  bool      // whether updates are sent without their zeros
+	Recount uint64    // rounds after which a model's counts are made anew; 0: never
+	First   []float32 // parameters of the first model; nil: Initial makes them
 
 	running []model.Range // see Settings.Running
+	head    model.Head
 	written written
+}
+
+// Initial returns the parameters of the first model. t are the statistics of the federation's rows;
+// nil if examples are not rows.
+func (a *Algorithm) Initial(t *data.Statistics, seed uint64) []float32 {
+	if a.First != nil {
+		return slices.Clone(a.First)
+	}
+	return a.head.Initial(a.Network, t, seed)
 }
 
 // maxEpochs bounds a node's work in a round. A larger number is a typing error, or a coordinator

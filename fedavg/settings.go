@@ -130,6 +130,7 @@ func (s *Settings) Algorithm(input []int, outputs int, ids ...int) (*Algorithm, 
 		WeightCap: MaxWeight, Sparse: s.Compression.Sparse, running: s.Running,
 		written: written{s.Strategy.Name, s.Robust.Rule, s.Local.Epochs != 0, s.Local.Batch != 0,
 			s.Local != LocalSettings{}},
+		head: s.Head,
 		Local: model.TrainConfig{
 			Epochs: local.Epochs, Rate: local.LearningRate, Optimiser: local.Optimiser,
 			Schedule: local.Schedule, Clip: local.Clip, LogitAdjustment: local.LogitAdjustment,

@@ -16,7 +16,8 @@ type Architecture struct {
 	// one of Architectures; or trees (docs/trees.md); or external, for a model that a trainer trains
 	// (docs/trainer.md)
 	Name string `json:"name,omitempty" yaml:"name"`
-	// widths of the hidden layers of mlp; an empty list means none; default: [200, 200]
+	// widths of the hidden layers of mlp and wide-deep; an empty list means none; default: [200, 200]
+	// for mlp, [64] for wide-deep
 	Hidden []int `json:"hidden,omitzero" yaml:"hidden"`
 	// the layers of a network of your own, in place of a name
 	Layers []LayerSpec `json:"layers,omitempty" yaml:"layers"`
@@ -38,7 +39,16 @@ type Architecture struct {
 	Personal []string `json:"personal,omitempty" yaml:"personal"`
 	// for external: patterns of tensors that nobody trains or sends
 	Frozen []string `json:"frozen,omitempty" yaml:"frozen"`
+
+	rows *data.Schema // that wide-deep reads, see For
 }
+
+// WideDeepName names the architecture that reads numbers, categories, ids, texts and sequences
+// together. Its layers follow from the schema that Architecture.For gets.
+const WideDeepName = nn.WideDeep
+
+// Protocol returns the oldest protocol version whose nodes know a network's name and layers.
+func (a Architecture) Protocol() uint32 { return nn.Protocol(a.Name, a.Layers) }
 
 // UsualOptimiser returns the optimiser that suits the architecture, with its learning rate, or ""
 // and 0 if any does. Text models average many embeddings. Each of them gets a small part of the
@@ -50,8 +60,9 @@ func (a Architecture) UsualOptimiser() (kind string, rate float64) {
 	return "", 0
 }
 
-// UsualFor returns the architecture for rows of a schema whose job names none: text for a text
-// column, next-item for a history, cnn for images, otherwise a small perceptron.
+// UsualFor returns the architecture for rows of a schema whose job names none, but local or
+// strategy: text for a text column, next-item for a history, cnn for images, otherwise a small
+// perceptron. docs/defaults.md has the default of a job that names none of the three.
 func UsualFor(s *data.Schema) Architecture {
 	if s.Image != nil {
 		return Architecture{Name: "cnn"}
@@ -68,9 +79,11 @@ func UsualFor(s *data.Schema) Architecture {
 }
 
 // For returns the architecture with the loss that suits a schema's label, unless it names one.
-// Trees get their layer.
+// Trees get their layer, and wide-deep its columns.
 func (a Architecture) For(s *data.Schema) Architecture {
-	a = a.withTrees(s)
+	if a = a.withTrees(s); a.Name == WideDeepName {
+		a.rows = s
+	}
 	if a.Loss == "" && s != nil && s.LabelColumn().Kind == data.Numeric {
 		a.Loss = "squared"
 	}
@@ -94,8 +107,9 @@ func (a Architecture) Spec(input []int, outputs int, ids ...int) (Spec, error) {
 			errors.New("architecture: both a name and layers, want one"))
 	case a.checkTrees() != nil:
 		return spec, a.checkTrees()
-	case a.Hidden != nil && a.Name != "mlp" && (a.Name == "" || slices.Contains(Architectures(), a.Name)):
-		return spec, setting.Errorf("architecture.hidden", " is for mlp, not for %q", a.Name)
+	case a.Hidden != nil && a.Name != "mlp" && a.Name != WideDeepName &&
+		(a.Name == "" || slices.Contains(Architectures(), a.Name)):
+		return spec, setting.Errorf("architecture.hidden", " is for mlp and wide-deep, not for %q", a.Name)
 	case a.Name == "" && a.Layers == nil:
 		return spec, setting.Errorf("architecture", ": want a name or layers")
 	}
@@ -104,6 +118,8 @@ func (a Architecture) Spec(input []int, outputs int, ids ...int) (Spec, error) {
 	}
 	if a.Hidden != nil && a.Name == "mlp" { // Named rejects unknown names below
 		spec.Layers, spec.Loss = nn.HiddenLayers(len(input) > 1, a.Hidden, outputs)
+	} else if a.Name == WideDeepName && (a.rows != nil || a.Hidden != nil) {
+		spec = Spec(nn.WideDeepFor(a.rows, input, a.Hidden, outputs))
 	} else if a.Name != "" {
 		var err error
 		if spec, err = Named(a.Name, input, outputs, ids...); err != nil {

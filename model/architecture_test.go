@@ -11,11 +11,11 @@ import (
 // they are an error.
 func TestHiddenIsForMLPAlone(t *testing.T) {
 	for want, a := range map[string]Architecture{
-		`architecture: architecture "mlpp", want one of`:      {Name: "mlpp", Hidden: []int{32}},
-		`architecture: hidden is for mlp, not for "cnn"`:      {Name: "cnn", Hidden: []int{32}},
-		`architecture: hidden is for mlp, not for "logistic"`: {Name: "logistic", Hidden: []int{}},
-		`architecture: hidden is for mlp, not for ""`:         {Hidden: []int{32}},
-		"architecture: want a name or layers":                 {},
+		`architecture: architecture "mlpp", want one of`:                    {Name: "mlpp", Hidden: []int{32}},
+		`architecture: hidden is for mlp and wide-deep, not for "cnn"`:      {Name: "cnn", Hidden: []int{32}},
+		`architecture: hidden is for mlp and wide-deep, not for "logistic"`: {Name: "logistic", Hidden: []int{}},
+		`architecture: hidden is for mlp and wide-deep, not for ""`:         {Hidden: []int{32}},
+		"architecture: want a name or layers":                               {},
 		"architecture: both a name and layers, want one": {Name: "mlp",
 			Layers: []LayerSpec{{Kind: "dense", Units: 2}}},
 		"architecture: model: layer layers.0: units -1, want 1 to": {Name: "mlp", Hidden: []int{-1}},

@@ -24,7 +24,16 @@ type Head struct {
 	// for a label of kind id: also offer items that a customer has, such as milk, and measure
 	// repeated purchases
 	Repeats bool `json:"repeats,omitempty" yaml:"repeats"`
+	// how the last layer starts: random, or base-rate, where the first model gives every row the
+	// label's share or mean. That lets rare labels be learnt; usually random
+	Init string `json:"init,omitempty" yaml:"init"`
 }
+
+// Values of Head.Init.
+const (
+	InitRandom   = "random"
+	InitBaseRate = "base-rate"
+)
 
 // Values of Head.Recommend.
 const (
@@ -49,6 +58,8 @@ func (h Head) CheckLabel(kind data.Kind) error {
 		return setting.Errorf("recommend", " is for a label of kind id with a history")
 	case h.Repeats && kind != data.ID:
 		return setting.Errorf("repeats", " is for a label of kind id with a history")
+	case h.Init == InitBaseRate && kind == "":
+		return setting.Errorf("init", " is %s, which is for rows with a schema; leave init out", h.Init)
 	}
 	return nil
 }
@@ -68,6 +79,9 @@ func (h Head) Spec(a Architecture, input []int, outputs int, ids ...int) (Spec, 
 		a.Loss = WindowLoss(h.Quantiles[0], h.Quantiles[1])
 	}
 	spec, err := a.Spec(input, outputs, ids...)
+	if err == nil {
+		err = h.checkInit(spec)
+	}
 	switch {
 	case err != nil:
 		return spec, err
@@ -83,6 +97,38 @@ func (h Head) Spec(a Architecture, input []int, outputs int, ids ...int) (Spec, 
 		spec.Layers[len(spec.Layers)-1].Repeats = true
 	}
 	return spec, err
+}
+
+// checkInit returns an error if the layers cannot start as the head says.
+func (h Head) checkInit(spec Spec) error {
+	switch h.Init {
+	case "", InitRandom:
+		return nil
+	case InitBaseRate:
+	default:
+		return setting.Errorf("init", " is %.40q, want %s or %s", h.Init, InitRandom, InitBaseRate)
+	}
+	c, err := families.Compile(nn.Spec(spec))
+	switch {
+	case err != nil:
+		return err
+	case c.Net == nil || h.Recommend == RecommendCounts:
+		return setting.Errorf("init", " is %s, which is for neural networks; leave init out", h.Init)
+	}
+	if err := c.Net.CheckBaseRate(); err != nil {
+		return setting.Errorf("init", " is %s, which %w; add one, or leave init out", h.Init, err)
+	}
+	return nil
+}
+
+// Initial returns the first parameters of a network whose Spec has this head. t are the statistics
+// of its rows; nil if it has no schema.
+func (h Head) Initial(n *Network, t *data.Statistics, seed uint64) []float32 {
+	params := n.Initial(seed)
+	if net := n.c.Net; h.Init == InitBaseRate && t != nil && net != nil && net.CheckBaseRate() == nil {
+		net.StartAtBaseRate(params, t)
+	}
+	return params
 }
 
 // withCounts puts counts behind the layers, or in their place.

@@ -97,6 +97,13 @@ func onnxCases(t *testing.T) []onnxCase {
 			{Kind: "embedding-bag", Rows: []int{9}, Dim: 4, Pool: "sum"}, {Kind: "flatten"},
 			{Kind: "dense", Units: 2},
 		}}},
+		onnxCase{name: "bags beside numbers",
+			spec: Spec{Input: []int{9}, Loss: "squared", Layers: []LayerSpec{
+				{Name: "bag", Kind: "embedding-bag", Rows: []int{9}, Dim: 4, Pool: "sqrt", Gain: 3,
+					Spans: [][2]int{{2, 7}}},
+				{Name: "plain", Kind: "select", From: []string{"input"}, Spans: [][2]int{{0, 2}, {7, 9}}},
+				{Kind: "concat", From: []string{"bag", "plain"}}, {Kind: "dense", Units: 2},
+			}}},
 		onnxCase{name: "recommendations after steps", spec: RecommendLSTM(4, 30, 40, 8, 9, 1)},
 		onnxCase{name: "several items", spec: Factorisation(30, 40, 8, 5, "bpr")},
 		onnxCase{name: "numbers beside ids",

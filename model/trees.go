@@ -36,7 +36,7 @@ func (a Architecture) checkTrees() error {
 	case a.Name != TreesName:
 		return nil
 	case a.Hidden != nil:
-		return setting.Errorf("architecture.hidden", " is for mlp, not for %q", a.Name)
+		return setting.Errorf("architecture.hidden", " is for mlp and wide-deep, not for %q", a.Name)
 	}
 	return cmp.Or(setting.In("architecture", families.CheckTrees(a.named())),
 		setting.Errorf("architecture.name",

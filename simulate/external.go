@@ -108,7 +108,7 @@ func (t *trial) firstParams() []float32 {
 	if t.trainers != nil {
 		return t.trainers.first.Params
 	}
-	return t.algorithm.Network.Initial(t.cfg.Seed)
+	return t.algorithm.Initial(t.data.Statistics, t.cfg.Seed)
 }
 
 // nobody stands for the server where a node's index is wanted.

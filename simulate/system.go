@@ -197,7 +197,10 @@ func (t *trial) countUpdates() error {
 // job returns the trial as a job. Its rounds have no deadline that matters.
 func (t *trial) job() (*choirv1.JobSpec, error) {
 	settings := t.settings()
-	settings.Inputs = "" // the nodes get features, not rows
+	settings.Inputs = ""                                  // the nodes get features, not rows
+	if settings.Architecture.Name == model.WideDeepName { // its layers follow from the columns
+		settings.Architecture, settings.Head = t.algorithm.Network.Architecture(), model.Head{}
+	}
 	algorithm, err := jobspec.Encode(settings)
 	if err != nil {
 		return nil, err
@@ -224,12 +227,17 @@ func (t *trial) job() (*choirv1.JobSpec, error) {
 }
 
 // ownAlgorithm builds the trial's algorithm if a job cannot describe it, because of the
-// experiment's own parts or the server's inputs. It returns nil if the job can.
+// experiment's own parts, the server's inputs, or a base rate, which coordinators do not learn from
+// examples. It returns nil if the job can.
 func (t *trial) ownAlgorithm() func(*choirv1.JobSpec) (*fedavg.Algorithm, error) {
-	if t.x.Own.Strategy == nil && t.x.Own.Rule == nil && t.algorithm.Public == nil {
+	a := *t.algorithm
+	if t.x.Init == model.InitBaseRate {
+		a.First = t.firstParams()
+	}
+	if t.x.Own.Strategy == nil && t.x.Own.Rule == nil && a.Public == nil && a.First == nil {
 		return nil
 	}
-	return func(*choirv1.JobSpec) (*fedavg.Algorithm, error) { return t.algorithm, nil }
+	return func(*choirv1.JobSpec) (*fedavg.Algorithm, error) { return &a, nil }
 }
 
 // ownUpdate makes the server's own update. It returns nil if the algorithm needs none.

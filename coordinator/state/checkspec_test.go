@@ -87,7 +87,7 @@ func TestCheckSpecNamesTheColumnThatDoesNotFit(t *testing.T) {
 			"architecture: name is mlp, which does not read column question of kind text; want text",
 			rows(text+","+yes, "y")},
 		{"an id for a perceptron",
-			"is mlp, which does not read column item of kind id; none reads all of them: keep the plain columns",
+			"is mlp, which does not read column item of kind id; want wide-deep",
 			rows(age+","+item+","+yes, "y")},
 		{"an alert of several classes", "alert is for a boolean label; want unsure for label y",
 			func(s *choirv1.JobSpec) { rows(age+","+kinds, "y")(s); s.Alert = .5 }},

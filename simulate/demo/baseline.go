@@ -40,7 +40,7 @@ func baseline(
 	if err != nil {
 		return nil, fmt.Errorf("train %s: %w", name, err)
 	}
-	params, cfg := a.Network.Initial(spec.Seed), a.Local
+	params, cfg := a.Initial(t, spec.Seed), a.Local
 	cfg.Epochs *= int(spec.Rounds)
 	cfg.Seed = seeds.Derive("choir/baseline/v1", spec.Seed, name, 0)
 	x, y := t.Matrix(rows)

@@ -144,7 +144,7 @@ func (p *ParsedJob) RoundShape(r *state.Round) fedavg.Shape {
 func (p *ParsedJob) firstModel(t *data.Statistics, given *model.Model) *model.Model {
 	m := &model.Model{Network: p.Network}
 	if given == nil {
-		m.Params = p.Network.Initial(p.spec.Seed)
+		m.Params = p.Initial(t, p.spec.Seed)
 	} else {
 		m.Params, m.External = given.Params, given.External
 	}

@@ -6,9 +6,7 @@
 name: questions
 schema: schema.yaml
 minimum_cohort: 2     # the fewest updates that may make a model
-architecture: {name: text}
-local: {epochs: 5, logit_adjustment: true}  # the intents are non-IID across nodes
-strategy: {name: fedavg, server_rate: 2}
-rounds: 10
+rounds: 30            # the other settings follow from the schema: docs/defaults.md
+release: best
 unsure: 0.3           # below this confidence the answer names no intent
 prune: 50%            # share of the weights that the smallest variant lacks

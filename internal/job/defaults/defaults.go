@@ -7,6 +7,9 @@
 package defaults
 
 import (
+	"cmp"
+	"slices"
+
 	"choir.example/fedavg"
 	"choir.example/model"
 	"choir.example/model/data"
@@ -24,13 +27,59 @@ type Job struct {
 
 // For completes the settings of a job that names none of architecture, local and strategy. It keeps
 // all that the job does name, such as privacy, quantiles or a robust rule, and chooses what goes
-// with it. The result may need the newest protocol version.
+// with it. The result may need the newest protocol version. An architecture in named is that of the
+// release that the job starts from; it only decides the optimiser.
 func For(schema *data.Schema, named fedavg.Settings) Job {
-	j := Job{Settings: named, Rounds: 100, Patience: 10}
-	j.Architecture = model.UsualFor(schema)
-	j.Local = j.Local.UsualFor(j.Architecture, j.Strategy.Name)
-	if named.Privacy.Protects() {
-		j.Rounds, j.Patience = 20, 0
+	j := Job{Settings: named, Rounds: 200, Patience: 10}
+	if schema.Image != nil || len(schema.Tables()) > 0 { // large models, whose rounds cost more
+		j.Rounds, j.Patience = 100, 5
+	}
+	usual, private := model.UsualFor(schema), named.Privacy.Protects()
+	switch {
+	case needsAdam(named.Architecture), schema.Image != nil || named.Recommend != "",
+		usual.CheckColumns(schema) == nil && (private || schema.LabelColumn().Kind == data.ID):
+		j.Architecture = usual
+		j.Local = j.Local.UsualFor(usual, "")
+	case private: // DP-SGD derives the rate from its noise
+		j.Architecture = model.Architecture{Name: model.WideDeepName}
+	default:
+		j.readTable(schema)
+	}
+	if private {
+		j.Rounds, j.Patience = FixedRounds, 0
 	}
 	return j
 }
+
+// needsAdam reports whether an architecture has a bag of embeddings that SGD would hardly move.
+func needsAdam(a model.Architecture) bool {
+	kind, _ := a.UsualOptimiser()
+	return kind != "" || slices.ContainsFunc(a.Layers,
+		func(l model.LayerSpec) bool { return l.Kind == "embedding-bag" && l.Gain == 0 })
+}
+
+// readTable chooses for rows of any columns, in a job without differential privacy.
+func (j *Job) readTable(schema *data.Schema) {
+	j.Architecture = model.Architecture{Name: model.WideDeepName}
+	j.Init = cmp.Or(j.Init, model.InitBaseRate)
+	if _, err := schema.WithInputs(data.InputsPiecewise); err == nil { // or else they are too many
+		j.Inputs = cmp.Or(j.Inputs, data.InputsPiecewise)
+	}
+	// The clip bounds every step, whatever the number of columns or the tail of the label. Momentum
+	// makes up for the few steps that small nodes take in a round.
+	j.Local = fedavg.LocalSettings{Epochs: 1, Batch: 32, LearningRate: .1, Clip: 1}
+	j.Strategy = fedavg.StrategySettings{Name: "fedavgm", Momentum: .7}
+	if len(schema.Tables()) == 0 {
+		return
+	}
+	j.Compression.Sparse = true // a node changes only the embeddings of its own ids and words
+	if _, plain := schema.IDColumn(); plain < 0 && len(schema.Tables()) == 1 {
+		j.Architecture.Hidden = []int{} // a single text or id has nothing to interact with
+	}
+	if schema.Classes() > 2 && slices.ContainsFunc(schema.Columns, isBag) {
+		// Each class has few rows on a node, and the gain of a text makes gradients longer.
+		j.Local.Epochs, j.Local.Batch, j.Local.Clip = 2, 16, 10
+	}
+}
+
+func isBag(c data.Column) bool { return c.Kind == data.Text || c.Kind == data.Sequence }

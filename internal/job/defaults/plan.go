@@ -53,9 +53,7 @@ func (p Plan) Complete(schema *data.Schema) Plan {
 		return p.withLength(j.Rounds, j.Patience)
 	}
 	p.inherit()
-	named := p.Settings
-	named.Architecture = model.Architecture{}
-	j := For(schema, named)
+	j := For(schema, p.Settings)
 	if family.Part(p.Family(p.Architecture)).Has(parts.Gradients | parts.Native) {
 		p.Local, p.Strategy, p.Compression = j.Local, j.Strategy, j.Compression
 	}

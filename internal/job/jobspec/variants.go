@@ -100,6 +100,15 @@ func (j Job) namedStudent(spec *choirv1.JobSpec) (s model.Spec, err error) {
 	return s, setting.In("architecture", err)
 }
 
+// StudentNeeds returns the oldest protocol version whose nodes can run the student that a job names.
+func StudentNeeds(spec *choirv1.JobSpec) uint32 {
+	var a model.Architecture
+	if len(spec.GetStudent()) > 0 {
+		a, _ = decodeStudent(spec.Student) // a malformed one is refused elsewhere
+	}
+	return a.Protocol()
+}
+
 func decodeStudent(b []byte) (a model.Architecture, err error) {
 	d := json.NewDecoder(bytes.NewReader(b))
 	d.DisallowUnknownFields()

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"iter"
 	"math/bits"
+	"strings"
 	"unicode"
 	"unicode/utf8"
 )
@@ -188,7 +189,8 @@ func (c *Column) validateText() error {
 	return c.tokeniser().Validate()
 }
 
-// hash converts a text to ids. A text without a word counts as missing.
+// hash converts a text to ids. A text without a word counts as missing; where one is required,
+// predictions treat it like an unknown category.
 func (c *Column) hash(text string, into []float64) error {
 	if !utf8.ValidString(text) {
 		return errors.New("the text is not UTF-8")
@@ -200,6 +202,10 @@ func (c *Column) hash(text string, into []float64) error {
 		}
 		into[n] = float64(id)
 		n++
+	}
+	if n == 0 && c.Required && strings.TrimSpace(text) != "" { // a customer may well type ???
+		return &unseenError{why: "the value is missing: " + Quoted(text) + " has no word",
+			instead: []float64{}}
 	}
 	if n == 0 {
 		return c.none(into)

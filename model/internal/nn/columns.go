@@ -11,7 +11,7 @@ import (
 // CheckNamed returns an error if a named architecture cannot read the schema's columns.
 func CheckNamed(name string, s *data.Schema) error {
 	named, ok := architectures[name]
-	if !ok || named.reads(s) {
+	if !ok || name == WideDeep || named.reads(s) {
 		return nil // Spec reports an unknown name, and CheckColumns of a Network what layers cannot read
 	}
 	ids, plain := s.IDColumn()
@@ -33,7 +33,7 @@ func (a architecture) reads(s *data.Schema) bool {
 	return plain < 0 && len(a.ids) == len(s.Tables())
 }
 
-// readerOf says which architecture reads a schema's columns, or what to leave out.
+// readerOf says which architecture reads a schema's columns.
 func readerOf(s *data.Schema) string {
 	ids, _ := s.IDColumn()
 	for _, name := range []string{"mlp", "next-item", "text", "recommend-mlp"} {
@@ -44,25 +44,36 @@ func readerOf(s *data.Schema) string {
 			return "want " + name
 		}
 	}
-	return "none reads all of them: keep the plain columns, or one of ids or texts, and list the others in the schema's ignore"
+	return "want " + WideDeep
 }
 
 func (n *Network) CheckColumns(s *data.Schema) error {
 	if err := n.CheckTables(s); err != nil {
 		return err
 	}
-	ids, _ := s.IDColumn()
+	columns := s.FeatureColumns()
 	for i := range n.nodes {
 		at := &n.nodes[i]
-		numbers := at.table == nil && at.root >= 0 &&
-			slices.ContainsFunc(at.from, func(from int) bool { return n.root(from) < 0 })
-		if numbers && ids >= 0 {
-			return fmt.Errorf("layer %s reads column %s as numbers, which are ids; want an embedding",
-				at.name,
-				s.Columns[ids].Name)
+		if at.table != nil || at.root < 0 ||
+			!slices.ContainsFunc(at.from, func(from int) bool { return n.root(from) < 0 }) {
+			continue
+		}
+		read := [][2]int{{0, len(columns)}}
+		if l, ok := at.layer.(selection); ok {
+			read = l.spans
+		}
+		for _, place := range places(read) {
+			if place < len(columns) && holdsIDs(&columns[place]) {
+				return fmt.Errorf("layer %s reads column %s as numbers, which are ids; want an embedding",
+					at.name, columns[place].Name)
+			}
 		}
 	}
 	return nil
+}
+
+func holdsIDs(c *data.Column) bool {
+	return c.Kind == data.ID || c.Kind == data.Text || c.Kind == data.Sequence
 }
 
 // CheckTables returns an error if an embedding has no row for an id that the schema allows, or if

@@ -18,11 +18,13 @@ type embedding struct {
 	first   []int // for each of these, the first row of its table
 	tables  []int // rows of each table
 	dim     int
+	zeros   bool // at the start
 }
 
 func newEmbedding(l LayerSpec, in [][]int) (layer, error) {
 	last := len(in[0]) - 1
-	e := &embedding{width: in[0][last], columns: l.Columns, tables: l.Rows, dim: l.Dim}
+	e := &embedding{width: in[0][last], columns: l.Columns, tables: l.Rows, dim: l.Dim,
+		zeros: l.Zeros}
 	if err := CheckRange("dim", l.Dim, 1, MaxWidth); err != nil {
 		return nil, err
 	}
@@ -126,8 +128,12 @@ func tableTensors(tables []int, dim int) []flat.Tensor {
 	return ts
 }
 
-// init draws rows with a length of about 1.
-func (e *embedding) init(params []float32, rng *rand.Rand) { glorot(params, e.dim, e.dim, 1, rng) }
+// init draws rows with a length of about 1, unless they start as zeros.
+func (e *embedding) init(params []float32, rng *rand.Rand) {
+	if clear(params); !e.zeros {
+		glorot(params, e.dim, e.dim, 1, rng)
+	}
+}
 
 // table is the number of rows in the table of column j.
 func (e *embedding) table(j int) int {

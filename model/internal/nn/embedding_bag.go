@@ -1,6 +1,7 @@
 package nn
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -11,30 +12,48 @@ import (
 	"choir.example/model/kernel"
 )
 
-// embeddingBag is the mean or the sum of the rows that a bag of ids names. Id 0 is padding and is
-// ignored. An empty bag gives zeros. With a recency, later places weigh more.
+// embeddingBag pools the rows that a bag of ids names. Id 0 is padding and is ignored. An empty bag
+// gives zeros. With a recency, later places weigh more.
+//
+// The mean of two n-grams is as loud as that of a sentence, so a model is sure about "hi". With the
+// pool sqrt, rows that agree add up to more, and unrelated ones do not.
 type embeddingBag struct {
 	shape []int
+	width int // of the input's last axis
+	first int // place of the bag in that axis
 	bag   int // number of ids, with padding
 	count int // number of rows in the table
 	dim   int
-	mean  bool
+	pool  string
+	gain  float32
+	zeros bool      // at the start
 	votes []float32 // weight of each place
 }
 
 func newEmbeddingBag(l LayerSpec, in [][]int) (layer, error) {
 	last := len(in[0]) - 1
-	b := &embeddingBag{bag: in[0][last], dim: l.Dim, mean: l.Pool != "sum"}
-	if err := CheckRange("dim", l.Dim, 1, MaxWidth); err != nil {
+	b := &embeddingBag{width: in[0][last], bag: in[0][last], dim: l.Dim, pool: cmp.Or(l.Pool, "mean"),
+		gain: float32(cmp.Or(l.Gain, 1)), zeros: l.Zeros}
+	if err := cmp.Or(CheckRange("dim", l.Dim, 1, MaxWidth),
+		setting.Within("gain", l.Gain, 0, 1000)); err != nil {
 		return nil, err
 	}
 	if len(l.Rows) != 1 {
 		return nil, fmt.Errorf("%d tables, want one", len(l.Rows))
 	}
-	if l.Pool != "" && l.Pool != "mean" && l.Pool != "sum" {
-		return nil, setting.Errorf("pool", " %.40q, want mean or sum", l.Pool)
+	if !slices.Contains([]string{"mean", "sum", "sqrt"}, b.pool) {
+		return nil, setting.Errorf("pool", " %.40q, want mean, sum or sqrt", l.Pool)
 	}
 	var err error
+	if l.Spans != nil {
+		if len(l.Spans) != 1 {
+			return nil, setting.Errorf("spans", " has %d parts, want one for a bag", len(l.Spans))
+		}
+		if b.bag, err = spanned(l.Spans, b.width); err != nil {
+			return nil, err
+		}
+		b.first = l.Spans[0][0]
+	}
 	if b.votes, err = RecencyVotes(b.bag, l.Recency); err != nil {
 		return nil, err
 	}
@@ -63,36 +82,44 @@ func (b *embeddingBag) rows() (rows, length int) { return b.count, b.dim }
 func (b *embeddingBag) tensors() []flat.Tensor   { return tableTensors([]int{b.count}, b.dim) }
 
 func (b *embeddingBag) init(params []float32, rng *rand.Rand) {
-	clear(params[:b.dim])
-	glorot(params[b.dim:], b.dim, b.dim, 1, rng)
+	if clear(params); !b.zeros {
+		glorot(params[b.dim:], b.dim, b.dim, 1, rng)
+	}
 }
 
+// ids returns the i-th bag of the input.
+func (b *embeddingBag) ids(in []float32, i int) []float32 { return in[i*b.width+b.first:][:b.bag] }
+
 func (b *embeddingBag) badID(in []float32) (at, rows int) {
-	for i, v := range in {
-		if ID(v, b.count) < 0 || v != float32(int(v)) {
-			return i, b.count
+	for i := range len(in) / b.width {
+		for place, v := range b.ids(in, i) {
+			if ID(v, b.count) < 0 || v != float32(int(v)) {
+				return i*b.width + b.first + place, b.count
+			}
 		}
 	}
 	return -1, 0
 }
 
 func (b *embeddingBag) reads(each func(column, rows int)) {
-	for column := range b.bag {
-		each(column, b.count)
+	for place := range b.bag {
+		each(b.first+place, b.count)
 	}
 }
 
 func (b *embeddingBag) read(in []float32, rows *rowSet) {
-	for _, v := range in {
-		if r := ID(v, b.count); r > 0 {
-			rows.add(r)
+	for i := range len(in) / b.width {
+		for _, v := range b.ids(in, i) {
+			if r := ID(v, b.count); r > 0 {
+				rows.add(r)
+			}
 		}
 	}
 }
 
 func (b *embeddingBag) forward(p *pass) {
 	for i := range p.n * flat.Values(b.shape) / b.dim {
-		bag, out := p.in[0][i*b.bag:][:b.bag], p.out[i*b.dim:][:b.dim]
+		bag, out := b.ids(p.in[0], i), p.out[i*b.dim:][:b.dim]
 		clear(out)
 		for place, v := range bag {
 			if r := ID(v, b.count); r > 0 {
@@ -113,10 +140,13 @@ func (b *embeddingBag) scale(bag []float32) float32 {
 			n += b.votes[place]
 		}
 	}
-	if n == 0 || !b.mean {
-		return 1
+	switch {
+	case n == 0 || b.pool == "sum":
+		return b.gain
+	case b.pool == "sqrt":
+		return b.gain / float32(math.Sqrt(float64(n)))
 	}
-	return 1 / n
+	return b.gain / n
 }
 
 func (b *embeddingBag) backward(p *pass) {
@@ -124,7 +154,7 @@ func (b *embeddingBag) backward(p *pass) {
 		p.rows.clear()
 	}
 	for i := range p.n * flat.Values(b.shape) / b.dim {
-		bag, dout := p.in[0][i*b.bag:][:b.bag], p.dout[i*b.dim:][:b.dim]
+		bag, dout := b.ids(p.in[0], i), p.dout[i*b.dim:][:b.dim]
 		scale := b.scale(bag)
 		for place, v := range bag {
 			if r := ID(v, b.count); r > 0 {

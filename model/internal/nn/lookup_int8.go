@@ -66,7 +66,7 @@ func (*embeddingBagInt8) integers(int) (bytes, words int) { return 0, 0 }
 
 func (b *embeddingBagInt8) forward(p *pass) {
 	for i := range p.n * flat.Values(b.shape) / b.table.dim {
-		bag, out := p.in[0][i*b.bag:][:b.bag], p.out[i*b.table.dim:][:b.table.dim]
+		bag, out := b.ids(p.in[0], i), p.out[i*b.table.dim:][:b.table.dim]
 		clear(out)
 		share := b.scale(bag)
 		for place, v := range bag {

@@ -22,6 +22,7 @@ var architectures = map[string]architecture{
 	"logistic": {[]int{16}, 1, nil, logisticRegression},
 	"svm":      {[]int{16}, 1, nil, supportVector},
 	"mlp":      {[]int{784}, 10, nil, twoHidden},
+	WideDeep:   {[]int{16}, 1, nil, wideDeep},
 	"cnn":      {[]int{28, 28, 1}, 10, nil, mcMahanCNN},
 	"mobile":   {[]int{28, 28, 1}, 10, nil, mobileNet},
 	"shuffle":  {[]int{28, 28, 1}, 10, nil, shuffleNet},

@@ -20,16 +20,26 @@ func (e *embedding) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
 
 // onnx sums the rows of a bag by a product with a vector of votes that is 0 for padding.
 func (b *embeddingBag) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
-	ids := g.Reshape(g.IDs(in[0]), b.bag)
+	ids := g.IDs(in[0])
+	if b.bag < b.width {
+		ids = g.Gather(ids, g.Ints(places([][2]int{{b.first, b.first + b.bag}})...), len(in[0].Shape))
+	}
+	ids = g.Reshape(ids, b.bag)
 	rows := g.LookUp(g.Table(g.Own[0]), ids, b.bag)
 	counts := g.Op("Cast",
 		[]string{g.Binary("Greater", ids, g.Constant(g.Inner("zero"), onnx.Int64, nil, make([]byte, 8)))},
 		onnx.IntAttribute("to", int(onnx.Float)))
 	counts = g.Binary("Mul", g.Reshape(counts, 1, b.bag), g.Floats("votes", []int{b.bag}, b.votes))
 	sum := g.Binary("MatMul", counts, rows)
-	if b.mean {
+	if b.pool != "sum" {
 		n := g.Op("ReduceSum", []string{counts, g.Ints(2)}, onnx.IntAttribute("keepdims", 1))
-		sum = g.Binary("Div", sum, g.Binary("Max", n, g.Scalar(b.votes[0])))
+		if n = g.Binary("Max", n, g.Scalar(b.votes[0])); b.pool == "sqrt" {
+			n = g.Unary("Sqrt", n)
+		}
+		sum = g.Binary("Div", sum, n)
+	}
+	if b.gain != 1 {
+		sum = g.Binary("Mul", sum, g.Scalar(b.gain))
 	}
 	return onnx.Value{Name: g.Reshape(sum, b.shape...), Shape: b.shape}
 }

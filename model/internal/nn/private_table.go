@@ -85,8 +85,8 @@ func (e *embedding) appendReads(to []tableRead, in []float32) []tableRead {
 }
 
 func (b *embeddingBag) appendReads(to []tableRead, in []float32) []tableRead {
-	for i := range len(in) / b.bag {
-		bag := in[i*b.bag:][:b.bag]
+	for i := range len(in) / b.width {
+		bag := b.ids(in, i)
 		scale := b.scale(bag)
 		for place, v := range bag {
 			if r := ID(v, b.count); r > 0 {

@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/leaf/protocol"
 	"choir.example/internal/leaf/setting"
 	"choir.example/model/internal/losses"
 )
@@ -56,8 +57,9 @@ type LayerSpec struct {
 	// columns of the input that an embedding reads; default all
 	Columns []int `json:"columns,omitempty" yaml:"columns"`
 	// length of an embedding; for counts, the number of neighbours kept for an item
-	Dim  int    `json:"dim,omitempty" yaml:"dim"`
-	Pool string `json:"pool,omitempty" yaml:"pool"` // for an embedding bag: mean or sum; default mean
+	Dim int `json:"dim,omitempty" yaml:"dim"`
+	// for an embedding bag: mean, sum, or sqrt, the sum over the root of the count; default mean
+	Pool string `json:"pool,omitempty" yaml:"pool"`
 	// number of stacked recurrent layers; default 1
 	Depth int `json:"depth,omitempty" yaml:"depth"`
 	// whether a recurrent layer returns every step instead of only the last
@@ -68,6 +70,22 @@ type LayerSpec struct {
 	Bins    int     `json:"bins,omitempty" yaml:"bins"`   // the same
 	// for the last layer of a recommender, of any kind: it also offers items that a customer has
 	Repeats bool `json:"repeats,omitempty" yaml:"repeats"`
+	// parts of the input that select or an embedding bag reads, each as [first, last + 1]
+	Spans [][2]int `json:"spans,omitempty" yaml:"spans"`
+	// factor of an embedding bag's output, by whose square SGD moves it faster; default 1
+	Gain float64 `json:"gain,omitempty" yaml:"gain"`
+	// whether an embedding starts as zeros, so that an id that nobody has trained says nothing
+	Zeros bool `json:"zeros,omitempty" yaml:"zeros"`
+}
+
+// Protocol returns the oldest protocol version that has a named architecture, or these layers.
+func Protocol(name string, layers []LayerSpec) uint32 {
+	if name == WideDeep || slices.ContainsFunc(layers, func(l LayerSpec) bool {
+		return l.Spans != nil || l.Gain != 0 || l.Zeros || l.Pool == "sqrt"
+	}) {
+		return protocol.V3
+	}
+	return protocol.V1
 }
 
 // Limits for architectures from untrusted sources, against excessive allocations.
@@ -103,10 +121,11 @@ var kinds = map[string]kind{
 	"groupnorm":  {"groups", 1, newGroupNorm},
 	"layernorm":  {"", 1, newLayerNorm},
 	"maxpool":    {"kernel stride", 1, newMaxPool},
+	"select":     {"spans", 1, newSelect},
 	"shuffle":    {"groups", 1, newShuffle},
 
-	"embedding":     {"rows columns dim", 1, newEmbedding},
-	"embedding-bag": {"rows dim pool recency", 1, newEmbeddingBag},
+	"embedding":     {"rows columns dim zeros", 1, newEmbedding},
+	"embedding-bag": {"rows dim pool recency spans gain zeros", 1, newEmbeddingBag},
 	"factorisation": {"", 2, newFactorisation},
 	"gru":           {"units depth sequence", 1, newGRU},
 	"lstm":          {"units depth sequence", 1, newLSTM},

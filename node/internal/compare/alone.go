@@ -40,7 +40,7 @@ func Alone(
 	if err != nil {
 		return nil, err
 	}
-	params := job.Network.Initial(seed)
+	params := job.Initial(own, seed)
 	x, y := own.Matrix(train)
 	checkX, checkY := own.Matrix(v.Rows)
 	has := v.Owned.Before(v.Rows)

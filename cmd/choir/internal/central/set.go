@@ -67,6 +67,8 @@ func (s Source) spec(set *Set) (model.Spec, error) {
 		return modelfile.ArchitectureFlags{Spec: s.Model}.Read()
 	}
 	switch {
+	case s.Model == model.WideDeepName && set.Schema != nil:
+		return model.Architecture{Name: s.Model}.For(set.Schema).Spec(set.Train.Input, set.Train.Classes)
 	case set.ids && !readsIDs(s.Model):
 		return model.Spec{},
 			cli.Usage(fmt.Sprintf("--model %s cannot learn from ids, and %s has only ids", s.Model,

@@ -1,0 +1,165 @@
+"""Measures jobs without settings on public data, for docs/defaults.md.
+
+    CHOIR_DATA=DIR python3 bench/defaults.py [--choir ./choir] [--xgboost] [TABLE ...]
+
+For each table it drafts a schema, simulates the default job with three seeds, and prints the mean
+figure on the test rows. It exits with 1 if one misses its bound. DIR has online-shoppers, sba-loans,
+green-taxi and banking77. It needs numpy and pandas, and for --xgboost also xgboost.
+"""
+
+import argparse
+import json
+import os
+import subprocess
+import sys
+import tempfile
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+
+import numpy as np
+import pandas as pd
+
+
+@dataclass
+class Table:
+    rows: pd.DataFrame  # a column node, if there is one, says who holds a row
+    test: np.ndarray  # true for test rows
+    label: str
+    figure: str  # key in choir's results
+    bound: float
+    partition: str = "{kind: natural}"
+
+
+def shoppers(data: Path) -> Table:
+    s = pd.read_csv(data / "online-shoppers/online_shoppers_intention.csv")
+    test = s.index.isin(s.groupby("Revenue").sample(frac=0.2, random_state=0).index)
+    rows = s.drop(columns="Region").assign(node="n" + s.Region.astype(str))
+    return Table(rows, test, "Revenue", "auc", 0.925)
+
+
+def loans(data: Path) -> Table:
+    s = pd.read_csv(data / "sba-loans/loans.csv.gz")
+    rows = s.drop(columns=["state", "lender", "naics"]).assign(
+        sector=s.naics // 10000,
+        share=(s.sba_appv / s.gr_appv).round(3),
+        node="n" + s.state.replace("DC", "MD"),
+    )
+    return Table(rows, s.index % 5 == 4, "default", "auc", 0.790)
+
+
+def taxi(data: Path) -> Table:
+    s = pd.read_csv(data / "green-taxi/trips.csv.gz")
+    rows = s[["zone", "dropoff", "miles"]].assign(
+        hour=s.minute // 60 % 24,
+        weekday=(s.minute // 1440 + 4) % 7,
+        node="n" + s.zone.astype(str),
+        minutes=(s.seconds / 60).round(3),
+    )
+    return Table(rows, (s.minute >= 34560).to_numpy(), "minutes", "rmse", 4.15)
+
+
+def rare(_: Path) -> Table:
+    """Made up: one of ten numbers causes 0.3 % positives. Many test rows keep the AUC steady."""
+    rng = np.random.default_rng(1)
+    rows = pd.DataFrame(rng.normal(size=(24_000 + 60_000, 10)).round(3), columns=list("abcdefghij"))
+    rows["fraud"] = rng.random(len(rows)) < 1 / (1 + np.exp(6.8 - 1.5 * rows.a))
+    return Table(rows, rows.index >= 24_000, "fraud", "auc", 0.78, "{kind: iid, nodes: 50}")
+
+
+def banking77(data: Path) -> Table:
+    train, test = (pd.read_csv(data / f"banking77/{part}.csv") for part in ("train", "test"))
+    rows = pd.concat([train, test], ignore_index=True)
+    partition = "{kind: dirichlet, alpha: 0.5, nodes: 20}"
+    return Table(rows, rows.index >= len(train), "category", "accuracy", 0.88, partition)
+
+
+TABLES: dict[str, Callable[[Path], Table]] = {
+    f.__name__: f for f in (shoppers, loans, taxi, rare, banking77)
+}
+
+
+def simulate(choir: str, t: Table, home: Path) -> list[dict]:
+    """Returns choir's result for each seed."""
+
+    def run(*args: str) -> str:
+        done = subprocess.run([choir, *args], cwd=home, capture_output=True, text=True, check=False)
+        if done.returncode:
+            sys.exit(done.stderr)
+        return done.stdout
+
+    for name, rows in (("all", t.rows), ("train", t.rows[~t.test]), ("test", t.rows[t.test])):
+        rows.to_csv(home / f"{name}.csv", index=False)
+    flags, by = (["--nodes-by", "node"], ", by: node") if "node" in t.rows else ([], "")
+    draft = run("data", "schema", "--draft", "all.csv", "--label", t.label, *flags)
+    (home / "schema.yaml").write_text(draft)
+    (home / "x.yaml").write_text(
+        f"data: {{path: train.csv, test: test.csv, schema: schema.yaml{by}}}\n"
+        f"partition: {t.partition}\nevaluation: {{every: 1000}}\n"
+    )
+    return [
+        json.loads(run("simulate", "run", "x.yaml", "-o", "json", "--set", f"seeds=[{seed}]"))
+        for seed in range(3)
+    ]
+
+
+def xgboost(t: Table) -> tuple[float, float]:
+    """Returns the figures of XGBoost with its defaults: on each node alone, and on all rows."""
+    import xgboost as xgb
+
+    x, y = t.rows.drop(columns=["node", t.label]), t.rows[t.label].to_numpy(float)
+    x = x.astype({c: float if pd.api.types.is_numeric_dtype(x[c]) else "category" for c in x})
+    goal = {"objective": "binary:logistic"} if t.figure == "auc" else {}
+
+    def figure(groups: np.ndarray) -> float:
+        answers = np.zeros(len(y))
+        for group in set(groups[t.test]):
+            train, test = (groups == group) & ~t.test, (groups == group) & t.test
+            trees = xgb.train(
+                {**goal, "nthread": 1}, xgb.DMatrix(x[train], y[train], enable_categorical=True), 100
+            )
+            answers[test] = trees.predict(xgb.DMatrix(x[test], enable_categorical=True))
+        p, truth = answers[t.test], y[t.test]
+        if t.figure == "rmse":
+            return float(np.sqrt(np.mean((p - truth) ** 2)))
+        yes, ranks = truth.sum(), pd.Series(p).rank().to_numpy()
+        return float((ranks[truth == 1].sum() - yes * (yes + 1) / 2) / (yes * (len(p) - yes)))
+
+    return figure(t.rows.node.to_numpy(str)), figure(np.zeros(len(y)))
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("tables", nargs="*", metavar="TABLE", help=", ".join(TABLES))
+    parser.add_argument("--choir", default="./choir", help="the binary")
+    parser.add_argument("--xgboost", action="store_true", help="also measure XGBoost")
+    args = parser.parse_args()
+    if unknown := set(args.tables) - set(TABLES):
+        parser.error(f"no table {unknown.pop()}, want one of {', '.join(TABLES)}")
+    if not os.environ.get("CHOIR_DATA"):
+        print("skipped: CHOIR_DATA names no directory with data sets")
+        return 0
+    missed = False
+    for name in args.tables or TABLES:
+        t = TABLES[name](Path(os.environ["CHOIR_DATA"]))
+        with tempfile.TemporaryDirectory() as home:
+            results = simulate(os.path.abspath(args.choir), t, Path(home))
+        values = [r["figures"][t.figure] for r in results]
+        mean = float(np.mean(values))
+        kept = mean <= t.bound if t.figure == "rmse" else mean >= t.bound
+        missed |= not kept
+        line = f"{name:10} {t.figure} {mean:.4f} ({'keeps' if kept else 'MISSES'} {t.bound}); seeds "
+        line += ", ".join(
+            f"{v:.4f} in round {r['released_round']} of {r['rounds']}" for v, r in zip(values, results)
+        )
+        if "calibration_error" in results[0]["figures"]:
+            errors = [r["figures"]["calibration_error"] for r in results]
+            line += f"; calibration error {np.mean(errors):.4f}"
+        if args.xgboost and "node" in t.rows:
+            line += "; XGBoost alone {:.4f}, pooled {:.4f}".format(*xgboost(t))
+        print(line, flush=True)
+    return int(missed)
+
+
+if __name__ == "__main__":
+    sys.exit(main())

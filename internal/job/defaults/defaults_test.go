@@ -1,0 +1,162 @@
+package defaults
+
+import (
+	"math"
+	"slices"
+	"strings"
+	"testing"
+
+	"choir.example/fedavg"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/protect"
+	"choir.example/internal/leaf/protocol"
+	"choir.example/model"
+	"choir.example/model/data"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+var (
+	number  = data.Column{Name: "number", Kind: data.Numeric, Max: 10}
+	channel = data.Column{Name: "channel", Kind: data.Category, Categories: []string{"a", "b", "c"}}
+	yes     = data.Column{Name: "yes", Kind: data.Boolean}
+	text    = data.Column{Name: "text", Kind: data.Text, Length: 4, Buckets: 50, Words: 1}
+	user    = data.Column{Name: "user", Kind: data.ID, Min: 1, Max: 20}
+	item    = data.Column{Name: "item", Kind: data.ID, Min: 1, Max: 9, Required: true}
+	history = data.Column{Name: "history", Kind: data.Sequence, Length: 3, Max: 9, Of: "item",
+		By: "owner"}
+	owner = data.Column{Name: "owner", Kind: data.ID, Min: 1, Max: 20, Owner: true, Required: true}
+)
+
+// schemaOf returns a schema whose label is its last column.
+func schemaOf(columns ...data.Column) *data.Schema {
+	last := &columns[len(columns)-1]
+	last.Required = true
+	return &data.Schema{Name: "s", Unit: "row", Label: last.Name, Columns: columns}
+}
+
+func parse(s *data.Schema, settings fedavg.Settings) (j jobspec.Job, err error) {
+	if settings.Privacy, err = protect.Plan(settings.Privacy, 2); err != nil {
+		return j, err
+	}
+	algorithm, err := jobspec.Encode(&settings)
+	if err != nil {
+		return j, err
+	}
+	return jobspec.Parse(&choirv1.JobSpec{Name: "j", Schema: s.Encode(), Algorithm: algorithm,
+		WeightCap: 100}, nil)
+}
+
+func TestEverySchemaGetsAJob(t *testing.T) {
+	private := fedavg.Settings{Privacy: fedavg.Privacy{Protect: fedavg.ProtectExample, Epsilon: 8}}
+	many := user
+	many.Max = 1e6
+	for _, c := range []struct {
+		schema *data.Schema
+		named  fedavg.Settings
+		want   string
+	}{
+		{schemaOf(number, channel, yes), fedavg.Settings{}, "wide-deep"},
+		{schemaOf(text, channel), fedavg.Settings{}, "wide-deep"},
+		{schemaOf(many, yes), fedavg.Settings{}, "wide-deep"},
+		{schemaOf(owner, user, channel, text, item, yes, history, number), fedavg.Settings{}, "wide-deep"},
+		{schemaOf(text, channel, number),
+			fedavg.Settings{Head: model.Head{Quantiles: []float64{.1, .9}}}, "wide-deep"},
+		{schemaOf(number, yes), fedavg.Settings{Robust: fedavg.RobustSettings{Rule: "median"}},
+			"wide-deep"},
+		{schemaOf(owner, history, item), fedavg.Settings{}, "next-item"},
+		{schemaOf(owner, history, item), fedavg.Settings{Head: model.Head{Recommend: "counts"}},
+			"next-item"},
+		{schemaOf(owner, history, channel, item), fedavg.Settings{}, "wide-deep"},
+		{schemaOf(number, yes), private, "mlp"},
+		{schemaOf(text, yes), private, "text"},
+		{schemaOf(text, user, number, yes), private, "wide-deep"},
+	} {
+		d := For(c.schema, c.named)
+		j, err := parse(c.schema, d.Settings)
+		if err != nil || d.Architecture.Name != c.want {
+			t.Errorf("%s: %s, want %s: %v", c.schema.Encode(), d.Architecture.Name, c.want, err)
+			continue
+		}
+		if _, err := j.Student(&choirv1.JobSpec{}); err != nil || j.Network.Size() > 1<<20 {
+			t.Errorf("%s: %d parameters; student: %v", c.schema.Encode(), j.Network.Size(), err)
+		}
+		if c.want == "wide-deep" && jobspec.Needs(&d.Settings) < protocol.V3 {
+			t.Errorf("%s: older nodes would get the job", c.schema.Encode())
+		}
+	}
+}
+
+// A release whose embeddings have no gain goes on with Adam, by name or as layers.
+func TestStartKeepsTheOptimiserOfItsEmbeddings(t *testing.T) {
+	s := schemaOf(text, channel)
+	for want, starts := range map[string][]model.Architecture{
+		"adam": {{Name: "text"}, {Layers: model.Text(4, 51, 8, nil, 3).Layers}},
+		"":     {{Name: "wide-deep"}},
+	} {
+		for _, a := range starts {
+			p := Plan{Start: &fedavg.Settings{Architecture: a}}.Complete(s)
+			if got := p.Local.Optimiser.Kind; got != want {
+				t.Errorf("from %+v: optimiser %q, want %q", a, got, want)
+			}
+		}
+	}
+}
+
+// Eight rows with a text and an id, of which one is a yes, and six are of the first class.
+func TestFirstModelAnswersTheBaseRate(t *testing.T) {
+	for _, c := range []struct {
+		label     data.Column
+		labels    []float64
+		quantiles []float64
+		want      []float64 // each class has half a row more
+	}{
+		{yes, []float64{1, 0, 0, 0, 0, 0, 0, 0}, nil, []float64{math.Log(1.5 / 7.5)}},
+		{channel, []float64{0, 0, 0, 0, 0, 0, 1, 1}, nil,
+			[]float64{math.Log(3 * 6.5 / 8), math.Log(3 * 2.5 / 8), math.Log(3 * .5 / 8)}},
+		{number, []float64{1, 2, 3, 4, 5, 6, 7, 9}, nil, []float64{0}},
+		{number, []float64{1, 2, 3, 4, 5, 6, 7, 9}, []float64{.1, .9}, []float64{0, -1.2816, 1.2816}},
+	} {
+		size := number
+		size.Name = "size"
+		s := schemaOf(size, text, user, c.label)
+		j, err := parse(s, For(s, fedavg.Settings{Head: model.Head{Quantiles: c.quantiles}}).Settings)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var rows []data.Row
+		for i, y := range c.labels {
+			n := float64(i + 1)
+			rows = append(rows, data.Row{n, n, 2 * n, 0, 0, n, y})
+		}
+		stats, err := data.NewStatistics(j.Schema, data.Collect(j.Schema, rows))
+		if err != nil {
+			t.Fatal(err)
+		}
+		x, _ := stats.Matrix(rows)
+		out := make([]float32, len(rows)*len(c.want))
+		model.NewPredictor(j.Network, j.Initial(stats, 1)).Predict(x, out)
+		for row := range slices.Chunk(out, len(c.want)) {
+			if !slices.EqualFunc(row, c.want,
+				func(a float32, b float64) bool { return math.Abs(float64(a)-b) < .001 }) {
+				t.Fatalf("label %s: answers %v, want %v", c.label.Name, row, c.want)
+			}
+		}
+	}
+}
+
+func TestInitIsRefusedWithACure(t *testing.T) {
+	squashed := []model.LayerSpec{{Kind: "dense", Units: 1, Activation: "tanh"}}
+	for want, s := range map[string]fedavg.Settings{
+		"want random or base-rate": {Architecture: model.Architecture{Name: "mlp"},
+			Head: model.Head{Init: "prior"}},
+		"is for neural networks": {Architecture: model.Architecture{Name: "trees"},
+			Head: model.Head{Init: model.InitBaseRate}},
+		"needs a dense last layer": {Architecture: model.Architecture{Layers: squashed, Loss: "logistic"},
+			Head: model.Head{Init: model.InitBaseRate}},
+	} {
+		if _, err := parse(schemaOf(number, yes), s); err == nil ||
+			!strings.Contains(err.Error(), want) {
+			t.Errorf("%v, want %q", err, want)
+		}
+	}
+}

@@ -1,0 +1,137 @@
+package nn
+
+import (
+	"fmt"
+	"math"
+	"slices"
+
+	"choir.example/model/internal/data"
+)
+
+// WideDeep is the name of the architecture that reads columns of all kinds (Cheng et al. 2016,
+// "Wide & Deep Learning for Recommender Systems"). Embeddings of ids and texts stand beside the
+// plain inputs. Hidden layers read them all, and so does the last layer: that linear path learns
+// from few positives what hidden layers need many for. Unlike in the paper it has no crossed
+// features, and shares the embeddings.
+//
+// Stored jobs name it, so the layers for a schema must never change.
+const WideDeep = "wide-deep"
+
+const (
+	wideDeepHidden = 64
+	// Embeddings get shorter as their tables get longer, to keep models within so many values.
+	idValues, textValues = 1 << 19, 1 << 21
+)
+
+// wideDeep is the architecture for examples without a schema, which are plain numbers.
+func wideDeep(b *builder, outputs int) { b.wideDeep(nil, nil, outputs) }
+
+// WideDeepFor returns the architecture for rows of a schema, which may be nil. hidden is nil for
+// the usual layer.
+func WideDeepFor(s *data.Schema, input, hidden []int, outputs int) Spec {
+	b := &builder{spec: Spec{Input: slices.Clone(input)}}
+	b.wideDeep(s, hidden, outputs)
+	return b.spec
+}
+
+func (b *builder) wideDeep(s *data.Schema, hidden []int, outputs int) {
+	if hidden == nil {
+		hidden = []int{wideDeepHidden}
+	}
+	var tables []string
+	plain := []string{"input"}
+	if s != nil && len(s.Tables()) > 0 {
+		tables, plain = b.readColumns(s.FeatureColumns(), s.Classes())
+	} else if b.flat(); len(b.spec.Layers) > 0 {
+		plain = []string{b.mark("plain")}
+	}
+	wide := slices.Concat(tables, plain)
+	if len(hidden) > 0 {
+		from := b.join("columns", wide)
+		for i, units := range hidden {
+			name := fmt.Sprint("hidden", i+1)
+			b.add(LayerSpec{Name: name, Kind: "dense", From: from, Units: units, Activation: "relu"})
+			from = []string{name}
+		}
+		// The squared error curves more than cross entropy. SGD would overshoot along a linear path from
+		// many correlated numbers.
+		if s != nil && s.LabelColumn().Kind == data.Numeric {
+			wide = tables
+		}
+		wide = slices.Concat(wide, from)
+	}
+	from := b.join("both", wide)
+	b.classify(outputs)
+	b.spec.Layers[len(b.spec.Layers)-1].From = from
+	b.mark("out")
+}
+
+// join returns the one layer that has the outputs of all these.
+func (b *builder) join(name string, layers []string) []string {
+	if len(layers) == 1 {
+		return layers
+	}
+	b.add(LayerSpec{Name: name, Kind: "concat", From: layers})
+	return []string{name}
+}
+
+// readColumns adds the layers that read the input, of which columns has the column at each place.
+// It returns their names: those of embeddings, and that of the plain inputs if there are any.
+func (b *builder) readColumns(columns []data.Column, classes int) (tables, plain []string) {
+	var ids []int
+	var spans [][2]int
+	for at := 0; at < len(columns); at++ {
+		switch c, last := &columns[at], len(spans)-1; {
+		case c.Kind == data.ID:
+			ids = append(ids, at)
+		case holdsIDs(c):
+			tables = append(tables, b.readBag(c, at, classes))
+			at += c.Length - 1
+		case last >= 0 && spans[last][1] == at:
+			spans[last][1]++
+		default:
+			spans = append(spans, [2]int{at, at + 1})
+		}
+	}
+	for some := range slices.Chunk(ids, maxLayers) {
+		tables = append(tables, b.readIDs(columns, some))
+	}
+	if spans != nil {
+		b.add(LayerSpec{Kind: "select", From: []string{"input"}, Spans: spans})
+		plain = []string{b.mark("plain")}
+	}
+	return tables, plain
+}
+
+// readBag adds the embeddings of a text or sequence. An n-gram gets a small part of the gradient,
+// and a smaller one among many classes. The gain makes up for that, so that one learning rate suits
+// texts and numbers.
+func (b *builder) readBag(c *data.Column, at, classes int) string {
+	greatest, _ := greatestID(c)
+	l := LayerSpec{Name: fmt.Sprint(c.Kind, len(b.spec.Layers)+1), Kind: "embedding-bag",
+		From: []string{"input"}, Spans: [][2]int{{at, at + c.Length}}, Rows: []int{greatest + 1},
+		Dim: min(max(classes, 8), 48, max(textValues/greatest, 4)), Pool: "sqrt", Zeros: true,
+		Gain: min(math.Round(3*math.Sqrt(float64(classes))), 16)}
+	if c.Of != "" { // a history, and not a set
+		l.Recency = UsualRecency
+	}
+	b.add(l)
+	b.add(LayerSpec{Kind: "dropout", Rate: .3})
+	return b.mark(l.Name + ".kept")
+}
+
+// readIDs adds the embeddings of the id columns at these places. They start as zeros and have no
+// gain, so an id says only as much as its rows have taught, and a rare one nearly nothing.
+func (b *builder) readIDs(columns []data.Column, at []int) string {
+	l := LayerSpec{Name: fmt.Sprint("ids", len(b.spec.Layers)+1), Kind: "embedding",
+		From: []string{"input"}, Columns: at, Zeros: true}
+	rows := int64(0)
+	for _, place := range at {
+		n := int(columns[place].Max) + 1
+		l.Rows, rows = append(l.Rows, n), rows+int64(n)
+	}
+	l.Dim = int(min(max(idValues/rows, 1), 8))
+	b.add(l)
+	b.add(LayerSpec{Kind: "flatten"})
+	return b.mark(l.Name + ".flat")
+}
