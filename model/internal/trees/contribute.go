@@ -1,14 +1,20 @@
 package trees
 
+import "math/bits"
+
 // Histograms only choose splits, so they count in coarser units than leaves. A gradient and a Hessian
 // share one int64 there, the Hessian in the low bits, and one addition serves both.
 const (
-	coarser     = 4
-	hessianBits = 28
-	// packedBlocks is how many blocks add up without overflow: 2^15 rows, whose Hessians are below
-	// 2^13 and whose gradients are within ±2^18.
-	packedBlocks = 1 << 15 / blockRows
+	coarser = 4
+	// packedBlocks is how many blocks add up without overflow: 2^18 rows.
+	packedBlocks = 1 << 18 / blockRows
 )
+
+// hessianBits leaves 33 bits for the gradients of classes, which like their Hessians are below 2^13
+// a row. A number's Hessian is 1, which leaves 45 bits for gradients within ±2^18.
+func (e *Ensemble) hessianBits() uint {
+	return uint(18+bits.Len(uint(e.Objective.hessianUnit())>>coarser)) % 64
+}
 
 // workspace has the buffers of one call of Contribute.
 type workspace struct {
@@ -56,7 +62,7 @@ func (e *Ensemble) Contribute(params []float32, rows *Rows) ([]int32, error) {
 			}
 		}
 		if (i+1)%packedBlocks == 0 || i+1 == len(rows.blocks) {
-			w.unpack(&d, e.atHistograms(), p.cells)
+			w.unpack(e, &d, p.cells)
 		}
 	}
 	for i, n := range rows.parts {
@@ -111,7 +117,7 @@ func (w *workspace) addLeaves(outputs int, leafOf []uint8) {
 // pack fills the pairs. It returns the sum of their squared gradients in two parts.
 func (w *workspace) pack(e *Ensemble, p plan, rows int) (fractions, wholes int64) {
 	w.pairs = sized(w.pairs, e.searched*rows)
-	all := w.derivatives
+	all, hessianBits := w.derivatives, e.hessianBits()
 	for i := range rows {
 		row := all[i*e.outputs:][:e.outputs]
 		if len(row) > maxSearched {
@@ -200,8 +206,9 @@ func (f *four) add(width uint16, places []uint8, pairs []int64) {
 	}
 }
 
-// unpack moves the first cells of the histograms into a vector, from a place on.
-func (w *workspace) unpack(d *digits, at, cells int) {
+// unpack moves the first cells of the histograms into a vector.
+func (w *workspace) unpack(e *Ensemble, d *digits, cells int) {
+	at, hessianBits := e.atHistograms(), e.hessianBits()
 	for i, pair := range w.histograms[:cells] {
 		if pair != 0 {
 			d.add(at+2*i, pair>>hessianBits)

@@ -27,7 +27,7 @@ type Rows struct {
 
 // blockRows is the most rows in a block. Its bins and gradients stay in the processor's cache while
 // all trees of a step read them.
-const blockRows = 2048
+const blockRows = 8192
 
 // Prepare checks and copies examples x with targets y.
 func (e *Ensemble) Prepare(x, y []float32) (*Rows, error) {

@@ -125,9 +125,10 @@ func (r *run) accuracy(t table) (share float64) {
 
 func TestTheModelDoesNotDependOnWhoHoldsTheRows(t *testing.T) {
 	for o, label := range objectives {
-		all := draw(1, blockRows+200, label)
+		all := draw(1, 1000+blockRows*int(truth(o == Window(.1, .9))), label)
 		one := start(t, o, 4, 8).train(12, all) // the last steps fit leaves again
-		several := start(t, o, 4, 8).train(12, all.rows(700, len(all.y)), all.rows(0, 1), all.rows(1, 700))
+		several := start(t, o, 4, 8).train(12, all.rows(700, len(all.y)), all.rows(0, 1),
+			all.rows(1, 700))
 		if !slices.Equal(one.params, several.params) || word(one.params[atSetWords]) == 0 {
 			t.Errorf("%T: three nodes have another model than one, or it splits no categories", o)
 		}
@@ -280,6 +281,13 @@ func TestTheLargestNodeFitsAVector(t *testing.T) {
 	cell := total(r.sum(r.prepare(all)...)).read(make([]moments, 1), e.atHistograms(), unit>>coarser, 1)
 	if cell[0] != (moments{-7 * rows, rows}) {
 		t.Errorf("sums %v", cell)
+	}
+	classes := New(Shape{Inputs: e.Inputs, Objective: Logistic{}, Trees: 9, Depth: 1, Bins: 2})
+	c := &run{classes, t, make([]float32, classes.ends[3])}
+	all.y = slices.Repeat([]float32{1}, rows)
+	total(c.sum(c.prepare(all)...)).read(cell, classes.atHistograms(), unit>>coarser, unit>>coarser)
+	if cell[0].g != -rows/2 || math.Abs(cell[0].h/rows-.25) > 1e-3 {
+		t.Errorf("sums of classes %v", cell)
 	}
 	all.y = slices.Repeat([]float32{60}, rows)
 	if _, err := e.Contribute(r.params, r.prepare(all)[0]); err != errTooLarge {
