@@ -30,7 +30,7 @@ func (o *observed) codes(rows int, label *target) {
 		}
 		return
 	}
-	if !h.ID && !(h.Cycle && o.high <= longestCycle) {
+	if !h.ID && !h.Class && !(h.Cycle && o.high <= longestCycle) {
 		numbers := o.sampled(Numeric)
 		counts := frequencies(numbers)
 		if smooth(counts) || !h.Code && !h.Item && !scattered(counts) && !label.jumps(numbers) {

@@ -182,6 +182,12 @@ func TestDraftLeavesSingleValuesOut(t *testing.T) {
 		math.IsNaN(rows[99][0]) {
 		t.Errorf("%+v: %v", c, err)
 	}
+	for other, warnings := range map[string]int{text: 0, "source,zip,paid\nWEB,N1,1\napp,N1,0\n": 1} {
+		if skipped, err := FormatCSV.Check(strings.NewReader(other), "f", d.Schema,
+			CSV{}); err != nil || len(skipped.Warnings) != warnings {
+			t.Errorf("%q, %v; want %d warnings of values that are not listed", skipped.Warnings, err, warnings)
+		}
+	}
 	_, err = FormatCSV.Draft(strings.NewReader(strings.SplitN(text, "\n", 100)[99]), "f", CSV{})
 	if err == nil || !strings.Contains(err.Error(), "begins with a row of data") {
 		t.Errorf("without a header: %v", err)

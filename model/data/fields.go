@@ -3,6 +3,7 @@ package data
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -19,6 +20,7 @@ type fields struct {
 	numbers  []numbers            // by column
 	ids      []map[string]float64 // by column: numbers of the ids that the schema lists
 	floatIDs []string             // by column: a hashed id that is written as a float
+	open     [][2]int             // by column: values of an open category, and those that it does not list
 	times    fileTimes
 	said     bool // whether a label had the word yes
 	// the words of a label with its own words: the one for true, and the other one once it occurred
@@ -32,6 +34,7 @@ func newFields(how CSV, s *Schema) fields {
 	}
 	f := fields{how: how, yes: core.Composed(how.Positive), numbers: make([]numbers, len(s.Columns)),
 		ids: make([]map[string]float64, len(s.Columns)), floatIDs: make([]string, len(s.Columns))}
+	f.open = make([][2]int, len(s.Columns))
 	f.times.zone, _ = parseZone(how.Zone) // Check reports the error
 	f.times.order, f.times.given = how.Dates, how.Dates != ""
 	for i := range f.numbers {
@@ -62,24 +65,7 @@ func (f *fields) read(s *Schema, k int, text string, into []float64) error {
 			return err
 		}
 	}
-	switch {
-	case text == "", c.Kind != Text && c.Kind != Category && !core.Named(c) && !digit(text[0]) &&
-		isMissingWord(text):
-		text = ""
-	case c.Kind == Numeric && !plainNumber(text):
-		text, err = f.numbers[k].amount(text)
-	case c.Kind == Numeric, c.Kind == ID && !core.Named(c):
-		if f.doubting || f.numbers[k].form != "" || !plainNumber(text) {
-			text, err = f.numbers[k].plain(text)
-		}
-	case c.Kind == Time:
-		text = f.times.inZone(f.times.yearFirst(text))
-	case c.Kind == Boolean && f.yes != "" && c.Name == s.Label:
-		text, err = f.positive(core.Composed(text))
-	case c.Kind != Category && !utf8.ValidString(text):
-		err = ErrEncoding
-	}
-	if err != nil {
+	if text, err = f.respelt(s, k, text); err != nil {
 		return err
 	}
 	// Stored rows hold the hash of 77.0, so reading it as 77 would cut them off from their owner.
@@ -91,6 +77,11 @@ func (f *fields) read(s *Schema, k int, text string, into []float64) error {
 		return nil
 	}
 	err = core.FromText(c, text, into)
+	if c.Open && text != "" && !isMissingWord(text) {
+		if f.open[k][0]++; math.IsNaN(into[0]) {
+			f.open[k][1]++
+		}
+	}
 	switch {
 	case err != nil && isMissingWord(text):
 		return fmt.Errorf("%w; %w", err, ErrMissingWord)
@@ -98,6 +89,28 @@ func (f *fields) read(s *Schema, k int, text string, into []float64) error {
 		return fmt.Errorf("%w; %w", err, ErrEncoding)
 	}
 	return err
+}
+
+// respelt returns a field as its column reads it, whatever the file's settings.
+func (f *fields) respelt(s *Schema, k int, text string) (string, error) {
+	switch c := &s.Columns[k]; {
+	case text == "", c.Kind != Text && c.Kind != Category && !core.Named(c) && !digit(text[0]) &&
+		isMissingWord(text):
+		return "", nil
+	case c.Kind == Numeric && !plainNumber(text):
+		return f.numbers[k].amount(text)
+	case c.Kind == Numeric, c.Kind == ID && !core.Named(c):
+		if f.doubting || f.numbers[k].form != "" || !plainNumber(text) {
+			return f.numbers[k].plain(text)
+		}
+	case c.Kind == Time:
+		return f.times.inZone(f.times.yearFirst(text)), nil
+	case c.Kind == Boolean && f.yes != "" && c.Name == s.Label:
+		return f.positive(core.Composed(text))
+	case c.Kind != Category && !utf8.ValidString(text):
+		return "", ErrEncoding
+	}
+	return text, nil
 }
 
 // id looks up an id that the schema lists, in a map because there may be many.
@@ -162,12 +175,18 @@ func (f *fields) doubts(s *Schema) (all []string) {
 	return all
 }
 
-// warnings returns, after the last row, which ids and times may not mean what they were read as.
+// warnings returns, after the last row, which ids, categories and times may not mean what they were read as.
 func (f *fields) warnings(s *Schema) (all []string) {
 	for i, id := range f.floatIDs {
 		if id != "" {
 			all = append(all, fmt.Sprintf("column %s: %s is another id than the same number without a "+
 				"point; export ids as integers or texts", s.Columns[i].Name, core.Quoted(id)))
+		}
+	}
+	for i, n := range f.open {
+		if values, unlisted := n[0], n[1]; 3*unlisted > values {
+			all = append(all, fmt.Sprintf("column %s: %d of its %d values are not among its categories, "+
+				"and count as missing; list the frequent ones", s.Columns[i].Name, unlisted, values))
 		}
 	}
 	return append(all, f.times.warnings(time.Now())...)

@@ -205,10 +205,11 @@ func (f *lineFile) member(d *json.Decoder, line []byte, row Row, given []bool) e
 	return f.set(row, k, func(c *Column, into []float64) error { return core.FromJSON(c, v, into) })
 }
 
-// asText reports whether a number is read like a text in CSV: for times, and if the settings for
-// labels or missing values apply to it.
+// asText reports whether a number is read like a text in CSV: for times and open categories,
+// and if the settings for labels or missing values apply to it.
 func (f *lineFile) asText(k int, x float64) bool {
-	return f.schema.Columns[k].Kind == Time || k == f.label && f.schema.Columns[k].Kind == Boolean ||
+	c := &f.schema.Columns[k]
+	return c.Kind == Time || c.Open || k == f.label && c.Kind == Boolean ||
 		len(f.fields.missing) > 0 &&
 			slices.Contains(f.fields.missing, strconv.FormatFloat(x, 'f', -1, 64))
 }

@@ -28,6 +28,7 @@ type Header struct {
 	Time      bool // it says when
 	Outcome   bool // it is what people predict: label, churn
 	ID        bool // it ends in a word such as id or number
+	Class     bool // it ends in a word such as type or category
 	Name      bool // it ends in the word name
 	Empty     bool // it is no word at all: c3, column_7
 }
@@ -42,8 +43,8 @@ func Of(name string) Header {
 		return Header{Empty: true}
 	}
 	last := words[len(words)-1]
-	h := Header{Name: in(naming, last), Time: anyIn(times, words), ID: in(identifying, last) ||
-		words[0] == "id"}
+	h := Header{Name: in(naming, last), Class: in(classes, last), Time: anyIn(times, words),
+		ID: in(identifying, last) || words[0] == "id"}
 	// the subject is what remains of "billing customer id"
 	subject := slices.DeleteFunc(slices.Clone(words), func(w string) bool {
 		return in(identifying, w) || in(naming, w) || in(fillers, w)
@@ -58,7 +59,7 @@ func Of(name string) Header {
 	h.Empty = len(subject) == 1 && !h.ID && !h.Outcome &&
 		(in(placeholders, head) || len(head) == 1)
 	counts := len(words) > 1 && in(counting, words[0]) && !h.ID
-	if h.Measure = (counts || anyIn(measures, words)) && !h.ID && !in(classes, last); !h.Measure {
+	if h.Measure = (counts || anyIn(measures, words)) && !h.ID && !h.Class; !h.Measure {
 		h.about(subject, last)
 	}
 	return h

@@ -43,7 +43,7 @@ const (
 		warehouse plant market department dept division sector industry naics sic mcc brand make
 		manufacturer model vendor supplier carrier airline bank lender channel source medium
 		campaign browser system systems os platform device currency language colour color genre
-		job occupation education topic intent reason plan tariff team cluster terminal
+		job occupation education topic intent reason plan tariff team cluster terminal desk till
 		filiale laden stadt ort land plz marke branche abteilung kanal magasin ville pays région
 		marque tienda ciudad país pais región marca sucursal loja cidade estado cep negozio città
 		门店 店铺 地区 区域 城市 省份 省 市 国家 品牌 渠道 行业 部门 仓库 邮编 颜色 意图`
