@@ -21,7 +21,8 @@ const (
 // codes makes a numeric column a category if its name or its values say that it holds codes.
 func (o *observed) codes(rows int, label *target) {
 	h := o.header
-	if o.column.Kind != Numeric || !o.whole || o.units() || o.rounded || h.Measure || len(o.words) < 3 {
+	if o.column.Kind != Numeric || !o.whole || o.units() || o.rounded || h.Measure ||
+		len(o.words) < 3 {
 		return
 	}
 	if len(o.words)*rowsPerCode > o.values {

@@ -85,10 +85,11 @@ func ReadCSV(r io.Reader, name string, s *Schema, each func(line int, row Row) e
 }
 
 // Read calls each for every row of a CSV file, with the line on which it starts. The header names
-// the columns, in any order and case; lines above it, such as a title, are skipped. Each column of the
-// schema must exist. A column that is neither in the schema nor in its Ignore is an error unless it
-// is empty. Read understands gzip, UTF-16, all line endings, a byte-order mark and quotes. An empty
-// field is a missing value. Errors begin with "name:line:". Each row belongs to each.
+// the columns, in any order and case; lines above it, such as a title, are skipped. Each column
+// of the schema must exist. A column that is neither in the schema nor in its Ignore is an error
+// unless it is empty. Read understands gzip, UTF-16, GBK, all line endings, a byte-order mark and
+// quotes. An empty field is a missing value. Errors begin with "name:line:". Each row belongs to
+// each.
 //
 // Memory does not grow with the file, with one exception: if the schema gathers sequences, all rows
 // are held until the end and then passed on in the order of their time.

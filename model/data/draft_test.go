@@ -203,7 +203,8 @@ func TestDraftOfShop(t *testing.T) {
 	}
 	s = draftOf(t, purchases.String(), CSV{}).Schema
 	if item := s.Columns[core.LabelIndex(s)]; s.Label != "item" || item.Kind != ID ||
-		len(item.Categories) < 200 || !slices.Equal(s.Ignore, []string{"session", "paid"}) || !s.Gathers() {
+		len(item.Categories) < 200 || !slices.Equal(s.Ignore, []string{"paid"}) ||
+		!s.Gathers() {
 		t.Errorf("%s", s.Encode())
 	}
 }
@@ -281,10 +282,11 @@ func fitsItsDraft(t *testing.T, text string, how CSV, want DraftOptions) {
 		t.Errorf("%s cannot be sent: %v", d.Schema.Encode(), err)
 	}
 	rows := 0
-	_, err = Format("").Read(strings.NewReader(text), "f.csv", d.Schema, d.How,
+	skipped, err := Format("").Read(strings.NewReader(text), "f.csv", d.Schema, d.How,
 		func(int, Row) error { rows++; return nil })
-	if err != nil || rows+d.How.SkipBad != d.Rows {
-		t.Errorf("%d rows of %d fit %s with %+v: %v\n%q", rows, d.Rows, d.Schema.Encode(), d.How, err, text)
+	if err != nil || rows+skipped.Rows != d.Rows {
+		t.Errorf("%d rows of %d fit %s with %+v: %v\n%q", rows, d.Rows, d.Schema.Encode(), d.How,
+			err, text)
 	}
 }
 
@@ -293,8 +295,8 @@ func fitsItsDraft(t *testing.T, text string, how CSV, want DraftOptions) {
 func FuzzDraftOfTables(f *testing.F) {
 	names := strings.Fields(`y label customer_id item date zone price email order_id hour x history
 		date_hour Y`)
-	values := strings.Split(`|NA|?|0|1|2|7|77.0|-3|007|1.5|1e3|1e17|$5|5%|1,5|1,500|1.500|1 234|yes|no|`+
-		`是|a|b|u1|i1|C10482|Anna Haas|a@b.c|where is my parcel|3 4|2026-03-04|21/3/2026|3/4/2026|`+
+	values := strings.Split(`|NA|?|0|1|2|7|77.0|-3|007|1.5|1e3|1e17|$5|5%|1,5|1,500|1.500|1 234|`+
+		`yes|no|是|a|b|u1|i1|C10482|Anna Haas|a@b.c|where is my parcel|3 4|2026-03-04|21/3/2026|3/4/2026|`+
 		`16:30|1767225600|20260304|46082|13812345678|12" x|!`, "|")
 	for _, seed := range []uint64{1, 2, 3, 2679, 2801, 5810} {
 		f.Add(seed)

@@ -68,7 +68,8 @@ func (d *drafting) settings() (CSV, bool) {
 	if d.want.Assume {
 		how.Missing = cmp.Or(how.Missing, d.gaps())
 	}
-	return how, how.Numbers != d.how.Numbers || how.Dates != d.how.Dates || how.Missing != d.how.Missing
+	return how,
+		how.Numbers != d.how.Numbers || how.Dates != d.how.Dates || how.Missing != d.how.Missing
 }
 
 // numbers returns the form of numbers in a file with this separator; empty if it does not show.

@@ -78,7 +78,9 @@ func TestDraftListsNoPersonalValues(t *testing.T) {
 	from := func(words string) func(int) string {
 		return func(i int) string { all := strings.Fields(words); return all[i%len(all)] }
 	}
-	form := func(f string) func(int) string { return func(i int) string { return fmt.Sprintf(f, 11+i) } }
+	form := func(f string) func(int) string {
+		return func(i int) string { return fmt.Sprintf(f, 11+i) }
+	}
 	given, family := from("Anna Peter Mia Tunde Ingeborg"), from("Okafor Smith Lindqvist Haas")
 	odd := from("Zorvek Quilla Brandoth Ysolde Tavrin Okonjo Velmira")
 	for name, c := range map[string]struct {
@@ -154,10 +156,11 @@ func TestDraftListsThings(t *testing.T) {
 	}
 }
 
-// Single values that point to somebody are left out of a category, which then reads them as missing.
+// Single values that point to somebody are left out of a category, and read as missing.
 func TestDraftLeavesSingleValuesOut(t *testing.T) {
 	text := madeTable("email,source,zip,price,paid", 1000, func(i int, r *rand.Rand) []any {
-		source, zip, price := oneOf(r, "web|app|phone|shop|fair|radio|poster"), oneOf(r, "N1|E2"), any(i%77)
+		source := oneOf(r, "web|app|phone|shop|fair|radio|poster")
+		zip, price := oneOf(r, "N1|E2"), any(i%77)
 		switch {
 		case i < 4:
 			source, price = "the vicar", "Zorvek"
@@ -185,7 +188,7 @@ func TestDraftLeavesSingleValuesOut(t *testing.T) {
 	for other, warnings := range map[string]int{text: 0, "source,zip,paid\nWEB,N1,1\napp,N1,0\n": 1} {
 		if skipped, err := FormatCSV.Check(strings.NewReader(other), "f", d.Schema,
 			CSV{}); err != nil || len(skipped.Warnings) != warnings {
-			t.Errorf("%q, %v; want %d warnings of values that are not listed", skipped.Warnings, err, warnings)
+			t.Errorf("%q, %v; want %d warnings", skipped.Warnings, err, warnings)
 		}
 	}
 	_, err = FormatCSV.Draft(strings.NewReader(strings.SplitN(text, "\n", 100)[99]), "f", CSV{})
@@ -255,7 +258,8 @@ func TestDraftLabels(t *testing.T) {
 			t.Errorf("%+v: %s", c.want, d.shown())
 		}
 	}
-	if d := draftFor(t, "km,minutes\n1.5,4.2\n3,\n2.5,7\n", DraftOptions{Label: "minutes"}); d.How.SkipBad != 1 {
+	if d := draftFor(t, "km,minutes\n1.5,4.2\n3,\n2.5,7\n",
+		DraftOptions{Label: "minutes"}); d.How.SkipBad != 1 {
 		t.Errorf("a row without a label: %+v", d.How)
 	}
 	for want, message := range map[DraftOptions]string{
@@ -316,18 +320,21 @@ func TestDraftOfLogs(t *testing.T) {
 	for header, customer := range map[string]func(int) any{
 		"Member_number,Date,itemDescription,price": number,
 		"用户编号,日期,商品名称,金额":                          number,
-		"a,b,c,d": number,
-		"e,f,g,h": func(i int) any { return fmt.Sprintf("u%d@example.com", i) },
+		"user,date,sku,price":                      func(i int) any { return []any{"", i}[min(i%9, 1)] },
+		"a,b,c,d":                                  number,
+		"e,f,g,h":                                  func(i int) any { return fmt.Sprintf("u%d@example.com", i) },
 	} {
 		d, names := draftFor(t, log(header, customer), DraftOptions{}), strings.Split(header, ",")
 		if label, h := d.Schema.LabelColumn(), d.drafted("history"); label.Name != names[2] ||
 			label.Kind != ID || h.By != names[0] || !d.drafted(names[0]).Owner ||
+			!d.drafted(names[0]).Required || !d.drafted(names[1]).Required ||
 			d.drafted(names[1]).Kind != Time || d.Schema.Features() != h.Length ||
-			strings.Contains(d.shown(), fmt.Sprint(customer(5))) {
+			strings.Contains(d.shown(), fmt.Sprintf("%q", fmt.Sprint(customer(5)))) {
 			t.Errorf("%s: %s", header, d.shown())
 		}
 	}
-	if d := draftFor(t, log("user,at,item,price", number), DraftOptions{Label: "price"}); d.Schema.Gathers() {
+	if d := draftFor(t, log("user,at,item,price", number),
+		DraftOptions{Label: "price"}); d.Schema.Gathers() {
 		t.Errorf("with another label: %s", d.shown())
 	}
 }
@@ -410,7 +417,8 @@ func TestDraftFindsTheHeader(t *testing.T) {
 		"commas in a TSV":  "dish\tpaid\nsoup\tyes\nrice, beans, corn, lime\tno\nsoup\tno\n",
 		"20 lines above":   strings.Repeat("a title\n", 20) + "dish,paid\nsoup,yes\nwrap,no\n",
 	} {
-		if s := draftFor(t, text, DraftOptions{}).Schema; s.Label != "paid" || s.Columns[0].Name != "dish" {
+		if s := draftFor(t, text, DraftOptions{}).Schema; s.Label != "paid" ||
+			s.Columns[0].Name != "dish" {
 			t.Errorf("%s: %s", name, s.Encode())
 		}
 	}

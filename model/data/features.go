@@ -20,6 +20,11 @@ const rowsPerID = 3
 
 // features fills the schema with the label and the columns that a model can learn from.
 func (d *drafting) features(label *observed, out *Draft) {
+	if label.column.Kind == ID {
+		out.Warnings = append(out.Warnings, fmt.Sprintf("column %s: jobs predict one of more than %d "+
+			"values only from a history; add columns for the customer and the time, or group the values",
+			label.name, core.MaxCategories))
+	}
 	target, when := newTarget(label), d.time()
 	others := slices.DeleteFunc(slices.Clone(d.columns),
 		func(o *observed) bool { return o == label || o.ignored != "" })

@@ -20,7 +20,7 @@ type fields struct {
 	numbers  []numbers            // by column
 	ids      []map[string]float64 // by column: numbers of the ids that the schema lists
 	floatIDs []string             // by column: a hashed id that is written as a float
-	open     [][2]int             // by column: values of an open category, and those that it does not list
+	open     [][2]int             // by column: values of an open category, and unlisted ones
 	times    fileTimes
 	said     bool // whether a label had the word yes
 	// the words of a label with its own words: the one for true, and the other one once it occurred
@@ -175,7 +175,7 @@ func (f *fields) doubts(s *Schema) (all []string) {
 	return all
 }
 
-// warnings returns, after the last row, which ids, categories and times may not mean what they were read as.
+// warnings returns, after the last row, which values may not mean what they were read as.
 func (f *fields) warnings(s *Schema) (all []string) {
 	for i, id := range f.floatIDs {
 		if id != "" {

@@ -2,9 +2,10 @@ package data
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
-	"choir.example/model/data/internal/meaning"
+	"choir.example/internal/leaf/meaning"
 )
 
 // A log has a row for each item that a customer chose at some time. Its draft is that of a
@@ -19,8 +20,9 @@ const (
 // repeats reports whether the column could hold customers or items: many words or whole numbers,
 // which recur.
 func (o *observed) repeats() bool {
-	if o.nodes || o.column.Kind == "" && o.personal == "" || o.lists || o.booleans || o.rounded || o.column.Kind == Time ||
-		o.header.Measure || o.header.Reference || o.header.Time || o.fits(Numeric) && !o.whole {
+	if o.nodes || o.column.Kind == "" && o.personal == "" || o.lists || o.booleans || o.rounded ||
+		o.column.Kind == Time || o.header.Measure || o.header.Reference || o.header.Time ||
+		o.fits(Numeric) && !o.whole {
 		return false
 	}
 	if o.words == nil {
@@ -69,12 +71,9 @@ func (d *drafting) item() *observed {
 	return named[0]
 }
 
-// logs reports whether the file says who chose an item, and when. The order of the rows is enough
-// for that if the file has little else, and its names are clear.
+// logs reports whether the file says who chose an item, and when.
 func (d *drafting) logs(item *observed) bool {
-	customer := d.customer(item)
-	return customer != nil && (d.when() != nil ||
-		len(d.columns) <= narrowLog && item.saysItem() && customer.personal != "")
+	return d.customer(item) != nil && d.when(item) != nil
 }
 
 // customer returns the column that says who chose an item, or nil.
@@ -101,15 +100,19 @@ func (d *drafting) customer(item *observed) *observed {
 	return found[0]
 }
 
-// when returns the column that orders a log: a date, or else a number that is named like a time.
-func (d *drafting) when() *observed {
+// when returns the column that orders a log: a date, a number that is named like a time, or in a
+// narrow file the rising numbers of its orders. It returns nil if there is none.
+func (d *drafting) when(item *observed) *observed {
 	if o := d.time(); o != nil && !o.clock {
 		return o
 	}
-	return d.last(func(o *observed) bool {
-		return o.header.Time && o.fits(Numeric) && o.bare &&
-			(o.column.Kind == Numeric || o.column.Kind == ID)
-	})
+	number := func(o *observed) bool {
+		return o != item && o.fits(Numeric) && o.bare && (o.column.Kind == Numeric || o.column.Kind == ID)
+	}
+	return cmp.Or(d.last(func(o *observed) bool { return number(o) && o.header.Time }),
+		d.last(func(o *observed) bool {
+			return number(o) && o.header.Reference && !o.falls && len(d.columns) <= narrowLog
+		}))
 }
 
 // recommender drafts the schema of a log. It reports false if the file is none, or the label is
@@ -119,12 +122,24 @@ func (d *drafting) recommender(item *observed, out *Draft) bool {
 		!item.saysItem() && (item.header.Thing() || len(d.columns) > narrowLog) || !d.logs(item) {
 		return false
 	}
-	customer, when := d.customer(item), d.when()
+	customer, when := d.customer(item), d.when(item)
 	item.asItem()
 	item.note = join("the catalogue; add the items of other nodes", item.note)
-	customer.column = Column{Name: customer.name, Kind: ID, Hashed: true, Owner: true}
-	if customer.note = "without a time, histories follow the order of the rows"; when != nil {
-		when.column, when.note, customer.note = Column{Name: when.name, Kind: Time}, "", ""
+	customer.column = Column{Name: customer.name, Kind: ID, Hashed: true, Owner: true,
+		Required: true}
+	when.column = Column{Name: when.name, Kind: Time, Required: true}
+	when.note, customer.note = "", ""
+	lacking := item.missing(d.rows) // some rows may count twice
+	for o, n := range map[*observed]int{
+		customer: d.rows - customer.values, when: when.missing(d.rows),
+	} {
+		if lacking += n; n > 0 {
+			o.note = fmt.Sprintf("%d rows have none, which --skip-bad leaves out", n)
+		}
+	}
+	out.How.SkipBad = max(out.How.SkipBad, d.skipped.Rows+lacking)
+	if customer.nothing > 0 {
+		customer.note = join(customer.note, "NA and the like count as one customer without --missing")
 	}
 	for _, o := range d.columns {
 		if o == item || o == customer || o == when {

@@ -10,7 +10,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"choir.example/model/data/internal/meaning"
+	"choir.example/internal/leaf/meaning"
 	core "choir.example/model/internal/data"
 )
 
@@ -45,6 +45,7 @@ type observed struct {
 	high     float64        // largest number
 	whole    bool           // whether all numbers are whole
 	rising   bool           // whether each number is larger than the last
+	falls    bool           // whether some number is smaller than the last
 	strays   int            // number of values that are not numbers, up to mostStrays
 	stray    string         // the first of them
 	length   int            // largest number of ids in a sequence
@@ -221,6 +222,7 @@ func (o *observed) number(x float64) {
 	o.low, o.high = min(o.low, x), max(o.high, x)
 	o.whole = o.whole && x == math.Trunc(x)
 	o.rising = o.rising && x > o.last
+	o.falls = o.falls || x < o.last
 	o.last = x
 }
 

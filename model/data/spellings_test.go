@@ -119,7 +119,8 @@ func TestPartsOfMissingTimes(t *testing.T) {
 
 func TestOnlyGBKIsTakenForGBK(t *testing.T) {
 	const chinese = "问题,意图\n这双鞋什么时候发货,物流\n"
-	r, err := CSV{}.plain(strings.NewReader(encodedAs(t, simplifiedchinese.GBK.NewEncoder(), chinese)), "f")
+	gbk := encodedAs(t, simplifiedchinese.GBK.NewEncoder(), chinese)
+	r, err := CSV{}.plain(strings.NewReader(gbk), "f")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -143,7 +144,8 @@ func TestOnlyGBKIsTakenForGBK(t *testing.T) {
 func TestBareQuotes(t *testing.T) {
 	const text = "a,b\n12\" pizza,\"x,\"\"y\"\"\n\"\r\n\"bad\"x,\"\nsay \"hi\",\"\"\n"
 	want := [][]string{{"a", "b"}, {`12" pizza`, "x,\"y\"\n"}, nil, {`say "hi"`, ""}}
-	for _, r := range []io.Reader{strings.NewReader(text), iotest.OneByteReader(strings.NewReader(text))} {
+	for _, r := range []io.Reader{strings.NewReader(text),
+		iotest.OneByteReader(strings.NewReader(text))} {
 		quotes := newBareQuotes(r, ',')
 		records := newRecords(quotes, ',')
 		for _, row := range want {

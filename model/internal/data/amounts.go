@@ -10,8 +10,8 @@ import (
 var currencies = strings.Fields(
 	"USD EUR GBP CNY RMB JPY CHF INR BRL CAD AUD Rs. Rs kr zł Kč 元 円 원")
 
-// CutUnit divides an amount such as $2.39, -12,50 € or 12% into its number and its unit. Accountants
-// write a negative one as ($2.39). Any other text is returned as it is, without a unit.
+// CutUnit divides an amount such as $2.39, -12,50 € or 12% into its number and its unit.
+// Accountants write a negative one as ($2.39). Any other text is returned as it is, without a unit.
 func CutUnit(text string) (number, unit string) {
 	sign, rest := "", text
 	if len(rest) > 2 && rest[0] == '(' && rest[len(rest)-1] == ')' {

@@ -12,14 +12,18 @@ import (
 // Spreadsheets and shops write times in many ways. These are the ones that have only one reading.
 var (
 	// 2020/3/4, 2020.3.4 and 2020年3月4日
-	looseDate = regexp.MustCompile(`^(\d{4})(?:[-/.]|年 ?)(\d\d?)(?:[-/.]|月 ?)(\d\d?)(?:日 ?|[T ] *|, |$)(.*)$`)
+	looseDate = regexp.MustCompile(
+		`^(\d{4})(?:[-/.]|年 ?)(\d\d?)(?:[-/.]|月 ?)(\d\d?)(?:日 ?|[T ] *|, |$)(.*)$`)
 	// Wed, 4 Mar 2020 and 04-MAR-2020
-	dayAndName = regexp.MustCompile(`^(?:[A-Z]{3,9},? )?(\d\d?)[ -]([A-Z]{3,9})[ -](\d{4})(?:,? (.*))?$`)
+	dayAndName = regexp.MustCompile(
+		`^(?:[A-Z]{3,9},? )?(\d\d?)[ -]([A-Z]{3,9})[ -](\d{4})(?:,? (.*))?$`)
 	// March 4, 2020
-	nameAndDay = regexp.MustCompile(`^(?:[A-Z]{3,9},? )?([A-Z]{3,9})\.? (\d\d?),? (\d{4})(?:,? (.*))?$`)
+	nameAndDay = regexp.MustCompile(
+		`^(?:[A-Z]{3,9},? )?([A-Z]{3,9})\.? (\d\d?),? (\d{4})(?:,? (.*))?$`)
 	// 02, 4:30 PM, 下午4:30 and 16时30分, and then a zone
-	looseClock = regexp.MustCompile(`^(上午|下午)? ?(\d\d?)(?:[:时](\d\d)(?:[:分](\d\d(?:\.\d+)?))?)?[时分秒]?` +
-		`[ \x{202f}]?(AM|PM)? ?(Z|[+-]\d\d(?::?\d\d)?)?$`)
+	looseClock = regexp.MustCompile(
+		`^(上午|下午)? ?(\d\d?)(?:[:时](\d\d)(?:[:分](\d\d(?:\.\d+)?))?)?[时分秒]?` +
+			`[ \x{202f}]?(AM|PM)? ?(Z|[+-]\d\d(?::?\d\d)?)?$`)
 )
 
 // ClockOnly reports whether a text is a time of day without a date. It counts as one of 1 January
@@ -29,8 +33,8 @@ func ClockOnly(text string) bool {
 	return at > 0 && at <= len("下午 12") && looseClock.MatchString(strings.ToUpper(text))
 }
 
-// strictTime rewrites a time in upper case to one of timeForms. It returns an empty text if it knows
-// no such form.
+// strictTime rewrites a time in upper case to one of timeForms. It returns an empty text if it
+// knows no such form.
 func strictTime(text string) string {
 	var year, month, day, clock string
 	if m := looseDate.FindStringSubmatch(text); m != nil {

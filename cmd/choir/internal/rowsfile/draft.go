@@ -84,7 +84,8 @@ func draftText(d *data.Draft, file string) ([]byte, error) {
 	s := d.Schema
 	w.line("", nil, fmt.Sprintf("drafted from %.80q, %d rows; comments mark what only you can decide",
 		file, d.Rows))
-	w.line("", nil, "every value listed here reaches all nodes and coordinators; check that none is personal")
+	w.line("", nil,
+		"every value listed here reaches all nodes and coordinators; check that none is personal")
 	if flags := readFlags(d.How); flags != "" {
 		w.line("", nil, "import the file with"+flags)
 	}

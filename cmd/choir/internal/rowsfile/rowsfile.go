@@ -74,8 +74,8 @@ var hints = []struct {
 		"--missing says which words mean a missing value, such as --missing NA,NULL"},
 	{data.ErrLabelWords,
 		"--positive says which of the label's words means true, such as --positive ja"},
-	{data.ErrEncoding, "save it as UTF-8, or use --encoding windows-1252 for a Western European file from Windows, " +
-		"or --encoding gbk for a Chinese one"},
+	{data.ErrEncoding, "save it as UTF-8, or use --encoding windows-1252 for a Western European " +
+		"file from Windows, or --encoding gbk for a Chinese one"},
 	{data.ErrLabel, "--label COLUMN says what to predict"},
 	{data.ErrOtherFile, "choir reads CSV, JSON lines and labelled texts, with or without gzip"},
 	{data.ErrUnknownColumn, "correct the name, or list it under ignore in the schema"},

@@ -160,7 +160,8 @@ func anyIn(list string, words []string) bool {
 }
 
 func known(word string) bool {
-	return word == "stock" || slices.ContainsFunc([]string{identifying, naming, fillers, persons, staff, contacts, events,
-		payments, items, descriptions, classes, codes, cycles, measures, times, outcomes},
+	return word == "stock" || slices.ContainsFunc([]string{identifying, naming, fillers, persons,
+		staff, contacts, events, payments, items, descriptions, classes, codes, cycles,
+		measures, times, outcomes},
 		func(list string) bool { return in(list, word) })
 }

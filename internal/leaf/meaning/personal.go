@@ -12,8 +12,8 @@ import (
 // Phones is what Personal calls phone numbers. Bar codes can have the same form.
 const Phones = "phone numbers"
 
-const streetWords = `street|st|road|rd|avenue|ave|av|lane|ln|drive|dr|boulevard|blvd|way|court|ct|` +
-	`place|pl|square|terrace|highway|hwy|parkway|close|crescent|apt|suite|box|` +
+const streetWords = `street|st|road|rd|avenue|ave|av|lane|ln|drive|dr|boulevard|blvd|way|` +
+	`court|ct|place|pl|square|terrace|highway|hwy|parkway|close|crescent|apt|suite|box|` +
 	`rue|chemin|calle|avenida|rua|via|viale|piazza|ul|ул`
 
 // forms are the personal values that their form gives away. All have a digit, an @ or a *.
