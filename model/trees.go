@@ -40,6 +40,5 @@ func (a Architecture) checkTrees() error {
 	}
 	return cmp.Or(setting.In("architecture", families.CheckTrees(a.named())),
 		setting.Errorf("architecture.name",
-			" is trees, which read the columns of a schema, and these examples have none; "+
-				"use a neural network"))
+			" is trees, which read only the columns of a schema, as bins; use a neural network here"))
 }

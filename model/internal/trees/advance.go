@@ -15,7 +15,7 @@ func (e *Ensemble) Advance(params []float32, sum []int64) {
 	s := &search{model: m, plan: m.plan(), total: t}
 	weight := m.fitLeaves(t)
 	s.shrink = shrinkage(weight / float64(m.searched))
-	s.noise = max(t.at(0)/unit+t.at(1), 0) / max(weight, 1)
+	s.noise = max(float64(t.at(0)/unit)+t.at(1), 0) / max(weight, 1)
 	for level := range m.Depth {
 		if tree, ok := m.growing(level); ok {
 			for place := range 1 << level {
