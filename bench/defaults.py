@@ -1,6 +1,6 @@
-"""Measures jobs without settings on public data, for docs/defaults.md.
+"""Measures jobs without settings on public data, for docs/defaults.md and docs/trees.md.
 
-    CHOIR_DATA=DIR python3 bench/defaults.py [--choir ./choir] [--xgboost] [TABLE ...]
+    CHOIR_DATA=DIR python3 bench/defaults.py [--choir ./choir] [--trees] [--xgboost] [TABLE ...]
 
 For each table it drafts a schema, simulates the default job with three seeds, and prints the mean
 figure on the test rows. It exits with 1 if one misses its bound. DIR has online-shoppers, sba-loans,
@@ -77,9 +77,10 @@ def banking77(data: Path) -> Table:
 TABLES: dict[str, Callable[[Path], Table]] = {
     f.__name__: f for f in (shoppers, loans, taxi, rare, banking77)
 }
+TREES_BOUNDS = {"shoppers": 0.930, "loans": 0.803, "taxi": 3.90, "rare": 0.78}
 
 
-def simulate(choir: str, t: Table, home: Path) -> list[dict]:
+def simulate(choir: str, t: Table, home: Path, trees: bool) -> list[dict]:
     """Returns choir's result for each seed."""
 
     def run(*args: str) -> str:
@@ -96,6 +97,7 @@ def simulate(choir: str, t: Table, home: Path) -> list[dict]:
     (home / "x.yaml").write_text(
         f"data: {{path: train.csv, test: test.csv, schema: schema.yaml{by}}}\n"
         f"partition: {t.partition}\nevaluation: {{every: 1000}}\n"
+        + ("architecture: {name: trees}\n" if trees else "")
     )
     return [
         json.loads(run("simulate", "run", "x.yaml", "-o", "json", "--set", f"seeds=[{seed}]"))
@@ -133,17 +135,21 @@ def main() -> int:
     parser.add_argument("tables", nargs="*", metavar="TABLE", help=", ".join(TABLES))
     parser.add_argument("--choir", default="./choir", help="the binary")
     parser.add_argument("--xgboost", action="store_true", help="also measure XGBoost")
+    parser.add_argument("--trees", action="store_true", help="default trees, not the network")
     args = parser.parse_args()
-    if unknown := set(args.tables) - set(TABLES):
-        parser.error(f"no table {unknown.pop()}, want one of {', '.join(TABLES)}")
+    known = TREES_BOUNDS if args.trees else TABLES
+    if unknown := set(args.tables) - set(known):
+        parser.error(f"no table {unknown.pop()}, want one of {', '.join(known)}")
     if not os.environ.get("CHOIR_DATA"):
         print("skipped: CHOIR_DATA names no directory with data sets")
         return 0
     missed = False
-    for name in args.tables or TABLES:
+    for name in args.tables or known:
         t = TABLES[name](Path(os.environ["CHOIR_DATA"]))
+        if args.trees:
+            t.bound = TREES_BOUNDS[name]
         with tempfile.TemporaryDirectory() as home:
-            results = simulate(os.path.abspath(args.choir), t, Path(home))
+            results = simulate(os.path.abspath(args.choir), t, Path(home), args.trees)
         values = [r["figures"][t.figure] for r in results]
         mean = float(np.mean(values))
         kept = mean <= t.bound if t.figure == "rmse" else mean >= t.bound

@@ -11,7 +11,8 @@ import (
 // TreesName names the architecture of gradient-boosted trees; see docs/trees.md.
 const TreesName = families.TreesKind
 
-// named is the layer that the architecture's name and its keys stand for, if the name is a family's.
+// named is the layer that the architecture's name and its keys stand for, if the name is a
+// family's.
 func (a Architecture) named() LayerSpec {
 	return LayerSpec{Kind: a.Name, Trees: a.Trees, Depth: a.Depth, Bins: a.Bins, Rate: a.Rate}
 }

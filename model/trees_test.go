@@ -13,8 +13,8 @@ import (
 	"choir.example/model/internal/safetensors"
 )
 
-// treesOf returns trees after some rounds on made-up rows with a label of a kind, and those rows. The
-// label depends on a number, on whether it is missing, and on one of 70 shops.
+// treesOf returns trees after some rounds on made-up rows with a label of a kind, and those rows.
+// The label depends on a number, on whether it is missing, and on one of 70 shops.
 func treesOf(t *testing.T, kind data.Kind, h Head, rounds int) (*Model, []data.Row) {
 	t.Helper()
 	shop, label := data.Column{Name: "shop", Kind: data.Category}, data.Column{Name: "y", Kind: kind}

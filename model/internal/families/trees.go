@@ -157,7 +157,8 @@ func (b boosted) checkTables(s *data.Schema) error {
 	counts, categories := binsOf(s)
 	switch {
 	case s.LabelColumn().Kind == data.ID:
-		return fmt.Errorf("label %s is an id, and trees do not recommend; leave architecture out", s.Label)
+		return fmt.Errorf("label %s is an id, and trees do not recommend; leave architecture out",
+			s.Label)
 	case !slices.Equal(counts, b.layer.Rows) || !slices.Equal(categories, b.layer.Columns):
 		return errors.New("the trees are for other columns than the schema's")
 	}

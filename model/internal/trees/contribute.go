@@ -2,8 +2,8 @@ package trees
 
 import "math/bits"
 
-// Histograms only choose splits, so they count in coarser units than leaves. A gradient and a Hessian
-// share one int64 there, the Hessian in the low bits, and one addition serves both.
+// Histograms only choose splits, so they count in coarser units than leaves. A gradient and a
+// Hessian share one int64 there, the Hessian in the low bits, and one addition serves both.
 const (
 	coarser = 4
 	// packedBlocks is how many blocks add up without overflow: 2^18 rows.

@@ -3,8 +3,8 @@ package trees
 import "choir.example/model/internal/onnx"
 
 // ONNX adds the finished trees to a graph. All trees descend at once, level by level: a node looks
-// up its input, and the bin looks up the child in the node's table. The operator TreeEnsembleRegressor
-// has no sets of categories.
+// up its input, and the bin looks up the child in the node's table. The operator
+// TreeEnsembleRegressor has no sets of categories.
 func (e *Ensemble) ONNX(g *onnx.Graph, params []float32, input onnx.Value) onnx.Value {
 	m := e.model(params)
 	count, nodes := max(m.finished(), 1), 1<<e.Depth

@@ -47,9 +47,9 @@ func (e *Ensemble) rooms() (room []int) {
 	return room
 }
 
-// A step's sums are, in order: the squared gradients, their fractions and whole parts apart; for each
-// input, the rows whose bins lie in each part; gradient and Hessian for each leaf and output; both for
-// each output of the calibration rows; and both for each cell of the histograms.
+// A step's sums are, in order: the squared gradients, their fractions and whole parts apart; for
+// each input, the rows whose bins lie in each part; gradient and Hessian for each leaf and output;
+// both for each output of the calibration rows; and both for each cell of the histograms.
 const atParts = 2
 
 func (e *Ensemble) atLeaves() int     { return atParts + marks*len(e.Inputs) }

@@ -37,8 +37,8 @@ const (
 // timing is in CPU seconds.
 type timing struct{ training, predicting, loss float64 }
 
-// BenchmarkBesideXGBoost trains and predicts from raw numbers on one thread, and lets XGBoost do the
-// same. Both times include putting the numbers into bins.
+// BenchmarkBesideXGBoost trains and predicts from raw numbers on one thread, and lets XGBoost do
+// the same. Both times include putting the numbers into bins.
 func BenchmarkBesideXGBoost(b *testing.B) {
 	program := python.With(b, "xgboost")
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))

@@ -33,7 +33,8 @@ const blockRows = 8192
 func (e *Ensemble) Prepare(x, y []float32) (*Rows, error) {
 	width := len(e.Inputs)
 	if len(x) != len(y)*width {
-		return nil, fmt.Errorf("%d values and %d targets, want %d and 1 an example", len(x), len(y), width)
+		return nil, fmt.Errorf("%d values and %d targets, want %d and 1 an example", len(x), len(y),
+			width)
 	}
 	for i, target := range y {
 		if !e.Objective.accepts(target) {

@@ -131,9 +131,9 @@ func (s *search) threshold(h histogram, most float64) (best split, gain float64)
 	return best, most
 }
 
-// subset finds the best split of categories if it gains more than most. It sorts them by their step,
-// and tries each place in that order (Fisher 1958). Many categories gain much by chance, which is
-// taken off. Those without rows go with the majority.
+// subset finds the best split of categories if it gains more than most. It sorts them by their
+// step, and tries each place in that order (Fisher 1958). Many categories gain much by chance,
+// which is taken off. Those without rows go with the majority.
 func (s *search) subset(h histogram, most float64) (best split, gain float64) {
 	s.ratio = sized(s.ratio, h.cells)
 	for _, cells := range s.sums[:s.searched] {
@@ -146,7 +146,7 @@ func (s *search) subset(h histogram, most float64) (best split, gain float64) {
 		slices.SortFunc(s.order,
 			func(a, b int) int { return cmp.Or(cmp.Compare(s.ratio[a], s.ratio[b]), a-b) })
 		var left sides
-		chance, cut := float64(byChance*float64(len(s.order)-2)*s.noise), 0
+		chance, cut := float64(byChance*float64(max(len(s.order)-2, 0))*s.noise), 0
 		for i, cell := range s.order {
 			s.move(&left, cell)
 			if g := s.gain(&left) - chance; g > most {

@@ -3,8 +3,8 @@ package trees
 // split decides which rows of a node go to its right child. The zero value sends none.
 //
 // Its code is one parameter. That of an ordered input has, from the highest bit: 12 bits for the
-// input, 3 for the share, 1 for missing values, and 8 for the threshold. A negative code -1-n refers
-// to the sets from word n on: a code without threshold, and then a bit for each bin.
+// input, 3 for the share, 1 for missing values, and 8 for the threshold. A negative code -1-n
+// refers to the sets from word n on: a code without threshold, and then a bit for each bin.
 type split struct {
 	input int
 	// Eighths of the training rows that went right, rounded down. It weighs the children if the input

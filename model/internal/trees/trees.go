@@ -8,9 +8,9 @@
 //	e.Advance(params, sum)                           // with the sum of the vectors
 //	e.Predict(params, x, out)
 //
-// A tree needs a sum for each of its levels, and one for its leaves. So growth is pipelined: in each
-// step a tree begins, every growing tree gains a level, and the oldest gets its leaves. The first
-// trees have had fewer steps and are shallower; the very first is the base rate.
+// A tree needs a sum for each of its levels, and one for its leaves. So growth is pipelined: in
+// each step a tree begins, every growing tree gains a level, and the oldest gets its leaves. The
+// first trees have had fewer steps and are shallower; the very first is the base rate.
 //
 // Each row is rounded by itself, and everything else adds integers. So the model depends on the set
 // of rows, but not on who holds them, on their order, or on the processor.

@@ -14,7 +14,8 @@ type table struct {
 }
 
 // usual has a number, a number with few values, a category, an input without bins, and noise.
-var usual = []Input{{255, true}, {255, true}, {70, false}, {}, {255, true}, {255, true}, {255, true}}
+var usual = []Input{{255, true}, {255, true}, {70, false}, {}, {255, true}, {255, true},
+	{255, true}}
 
 // draw returns rows with uniform bins, of which a tenth are missing, and the labels of a function.
 func draw(seed uint64, rows int, label func(row []float32, rng *rand.Rand) float64) table {
@@ -278,7 +279,8 @@ func TestTheLargestNodeFitsAVector(t *testing.T) {
 	e := New(Shape{Inputs: []Input{{2, false}}, Objective: Squared{}, Trees: 9, Depth: 1, Bins: 2})
 	r := &run{e, t, make([]float32, e.ends[3])}
 	all := table{x: make([]float32, rows), y: slices.Repeat([]float32{7}, rows)}
-	cell := total(r.sum(r.prepare(all)...)).read(make([]moments, 1), e.atHistograms(), unit>>coarser, 1)
+	cell := make([]moments, 1)
+	total(r.sum(r.prepare(all)...)).read(cell, e.atHistograms(), unit>>coarser, 1)
 	if cell[0] != (moments{-7 * rows, rows}) {
 		t.Errorf("sums %v", cell)
 	}
@@ -352,7 +354,8 @@ func TestAnyParametersAreAModel(t *testing.T) {
 	for range 150 {
 		r := start(t, Squared{}, 3, 6)
 		for i := range r.params {
-			r.params[i] = float32(rng.Int64N(1<<rng.IntN(34))*int64(rng.IntN(4)-1)) / float32(1+rng.IntN(9)/8)
+			r.params[i] = float32(rng.Int64N(1<<rng.IntN(34))*int64(rng.IntN(4)-1)) /
+				float32(1+rng.IntN(9)/8)
 		}
 		r.sameInBatches(all)
 		r.train(2, all)

@@ -43,8 +43,8 @@ type total []int64
 
 func (t total) at(i int) float64 { return float64(t[len(t)/2+i]<<digitBits + t[i]) }
 
-// read fills to with the pairs of sums from a place on, given the units of a gradient and a Hessian.
-// Only a liar makes a Hessian negative.
+// read fills to with the pairs of sums from a place on, given the units of a gradient and a
+// Hessian. Only a liar makes a Hessian negative.
 func (t total) read(to []moments, from int, g, h float64) []moments {
 	for i := range to {
 		to[i] = moments{t.at(from+2*i) / g, max(t.at(from+2*i+1), 0) / h}

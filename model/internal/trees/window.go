@@ -7,9 +7,9 @@ import "math"
 // The pinball loss has no curvature, so a Newton step needs the density of the label at the
 // quantile. window takes that of a logistic distribution with the row's present interval.
 //
-// Trees fit their own rows better than new ones, so intervals that they fit there are far too narrow.
-// Those rows only decide where the ends lie further out than elsewhere. Calibration rows, which no
-// tree fits, decide how far out they lie on the whole.
+// Trees fit their own rows better than new ones, so intervals that they fit there are far too
+// narrow. Those rows only decide where the ends lie further out than elsewhere. Calibration rows,
+// which no tree fits, decide how far out they lie on the whole.
 type window struct {
 	Squared
 	quantiles, logits, deviations [2]float64
@@ -60,8 +60,8 @@ func (w window) step(leaf []float64, rate float64) {
 }
 
 // calibrate replaces the step that the ends share with the root by that of the calibration rows, or
-// of all rows if there are none. It is a long step, so that the ends have arrived when early stopping
-// finds the best value.
+// of all rows if there are none. It is a long step, so that the ends have arrived when early
+// stopping finds the best value.
 func (window) calibrate(leaf, root []float64, held []moments, rate float64) {
 	for k := 1; k < len(leaf); k++ {
 		shared := root[k]
@@ -83,8 +83,8 @@ type calibrating interface {
 // held out together, which would bias the value if there were few others.
 const fewKinds = 1 << 12
 
-// calibrationRows returns for each row whether trees do not fit it: an eighth of the rows, by a hash
-// of their content. It is nil if they fit all.
+// calibrationRows returns for each row whether trees do not fit it: an eighth of the rows, by a
+// hash of their content. It is nil if they fit all.
 func (e *Ensemble) calibrationRows(x, y []float32) (held []bool) {
 	kinds := 1
 	for _, input := range e.read {

@@ -15,8 +15,8 @@ import (
 // roundsAtOnce is the number of trees between two looks at the validation part.
 const roundsAtOnce = 10
 
-// Boost grows trees in params: this number of them, or with 0 as long as a job would, and then keeps
-// those with the least loss on the validation part. Result.Steps is their number.
+// Boost grows trees in params: this number of them, or with 0 as long as a job would, and then
+// keeps those with the least loss on the validation part. Result.Steps is their number.
 func Boost(ctx context.Context, progress io.Writer, network *model.Network, params []float32,
 	set *Set, trees int) (*Result, error) {
 	trainer, err := model.NewTrainer(network, 1)
