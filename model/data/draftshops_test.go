@@ -197,6 +197,14 @@ func TestDraftLeavesSingleValuesOut(t *testing.T) {
 	}
 }
 
+func TestDraftDoesNotShowAConstant(t *testing.T) {
+	d := draftFor(t, madeTable("vendor,total,paid", 20,
+		func(i int, _ *rand.Rand) []any { return []any{"Zorvek", i % 7, i%2 == 0} }), DraftOptions{})
+	if strings.Contains(d.shown(), "Zorvek") {
+		t.Error(d.shown())
+	}
+}
+
 func TestDraftTellsCodesFromMeasures(t *testing.T) {
 	risky := rand.New(rand.NewPCG(1, 1)).Perm(40)
 	d := draftFor(t, madeTable("a,b,c,d,StoreType,hour,customers,amount,balance,late", 6000,

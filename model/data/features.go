@@ -44,7 +44,7 @@ func (d *drafting) features(label *observed, out *Draft) {
 		switch {
 		case o.ignored == "", bare && o.spare:
 			out.take(o)
-		case o.spare:
+		case o.spare && o.column.Categories == nil: // a comment shows no values
 			out.ignore(Ignored{o.name, o.ignored, &o.column})
 		default:
 			out.ignore(Ignored{o.name, o.ignored, nil})
