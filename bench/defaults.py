@@ -111,7 +111,7 @@ def xgboost(t: Table) -> tuple[float, float]:
 
     x, y = t.rows.drop(columns=["node", t.label]), t.rows[t.label].to_numpy(float)
     x = x.astype({c: float if pd.api.types.is_numeric_dtype(x[c]) else "category" for c in x})
-    goal = {"objective": "binary:logistic"} if t.figure == "auc" else {}
+    goal: dict[str, object] = {"objective": "binary:logistic"} if t.figure == "auc" else {}
 
     def figure(groups: np.ndarray) -> float:
         answers = np.zeros(len(y))
@@ -137,7 +137,7 @@ def main() -> int:
     parser.add_argument("--xgboost", action="store_true", help="also measure XGBoost")
     parser.add_argument("--trees", action="store_true", help="default trees, not the network")
     args = parser.parse_args()
-    known = TREES_BOUNDS if args.trees else TABLES
+    known = list(TREES_BOUNDS) if args.trees else list(TABLES)
     if unknown := set(args.tables) - set(known):
         parser.error(f"no table {unknown.pop()}, want one of {', '.join(known)}")
     if not os.environ.get("CHOIR_DATA"):

@@ -27,4 +27,5 @@ def main(file: str, columns: int, held: int, trees: int, depth: int, bins: int, 
 
 
 if __name__ == "__main__":
-    main(sys.argv[1], *map(int, sys.argv[2:7]), float(sys.argv[7]))
+    width, last, count, levels, cuts = map(int, sys.argv[2:7])
+    main(sys.argv[1], width, last, count, levels, cuts, float(sys.argv[7]))
