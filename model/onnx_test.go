@@ -104,7 +104,8 @@ func onnxCases(t *testing.T) []onnxCase {
 				{Name: "plain", Kind: "select", From: []string{"input"}, Spans: [][2]int{{0, 2}, {7, 9}}},
 				{Kind: "concat", From: []string{"bag", "plain"}}, {Kind: "dense", Units: 2},
 			}}},
-		onnxCase{name: "recommendations after steps", spec: RecommendLSTM(4, 30, 40, 8, 9, 1)},
+		// several answers, because errors are relative to the largest, and a single one may be near 0
+		onnxCase{name: "recommendations after steps", spec: RecommendLSTM(4, 30, 40, 8, 9, 4)},
 		onnxCase{name: "several items", spec: Factorisation(30, 40, 8, 5, "bpr")},
 		onnxCase{name: "numbers beside ids",
 			spec: Spec{Input: []int{4}, Loss: "squared", Layers: []LayerSpec{

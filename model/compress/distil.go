@@ -27,6 +27,7 @@ type DistilConfig struct {
 	// outputs. The student's loss is the teacher's, so that its answers mean the same
 	Student   *model.Spec
 	Optimiser model.Optimiser // starts anew in each epoch
+	Clip      float64         // largest L2 norm of a batch's gradient; 0 for no clipping
 
 	numeric bool // the label is a number, so an output is no logit
 }
@@ -128,7 +129,7 @@ func (cfg DistilConfig) teach(
 	for epoch := range cfg.Epochs {
 		rate := cfg.Rate * float64(cfg.Epochs-epoch) / float64(cfg.Epochs) // falls linearly to settle
 		if _, err := trainer.Train(ctx, params, x, y, model.TrainConfig{Epochs: 1, Rate: rate,
-			Seed: cfg.Seed + uint64(epoch), Optimiser: cfg.Optimiser}); err != nil {
+			Seed: cfg.Seed + uint64(epoch), Optimiser: cfg.Optimiser, Clip: cfg.Clip}); err != nil {
 			return nil, err
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"choir.example/internal/leaf/seeds"
 	"choir.example/model"
 	"choir.example/model/compress"
+	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -103,6 +104,9 @@ func distillation(p *ParsedJob) (cfg compress.DistilConfig, err error) {
 	}
 	if !jobspec.IsPlain(p.Schema) {
 		cfg.Optimiser = p.Local.Optimiser
+	}
+	if p.Schema.Inputs() != data.InputsStandard { // among so many inputs, unclipped SGD can diverge
+		cfg.Clip = p.Local.Clip
 	}
 	cfg.Student, err = p.Student(spec)
 	return cfg, err

@@ -2,6 +2,8 @@ package rounds
 
 import (
 	"encoding/json"
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -47,6 +49,9 @@ func TestVariantsOfJobs(t *testing.T) {
 		{"pictures and public ones", pictures(), "cnn", "", true,
 			"float32 conv, int8 conv, pruned-int8 conv, student conv, student-int8 conv"},
 		{"offers", bought, "recommend-mlp", "", false,
+			"float32 embedding, int8 embedding, pruned-int8 embedding, student embedding, " +
+				"student-int8 embedding"},
+		{"offers, wide and deep", bought, "wide-deep", "", false,
 			"float32 embedding, int8 embedding, pruned-int8 embedding, student embedding, " +
 				"student-int8 embedding"},
 		{"offers, factorised", bought, "matrix-factorisation", "", false,
@@ -134,4 +139,33 @@ func statisticsOf(t *testing.T, schema *data.Schema) *data.Statistics {
 		t.Fatal(err)
 	}
 	return st
+}
+
+// Hundreds of one-hot inputs make the squared error steep, so that plain SGD explodes.
+func TestStudentOfManyInputsTakesClippedSteps(t *testing.T) {
+	s := data.Schema{Name: "shop", Unit: "order", Label: "price",
+		Columns: []data.Column{{Name: "price", Kind: data.Numeric, Max: 9, Required: true}}}
+	for i := range 400 {
+		s.Columns = append(s.Columns, data.Column{Name: fmt.Sprint("has", i), Kind: data.Boolean})
+	}
+	for _, clip := range []float64{0, 1} {
+		spec := variantsJob(t, string(s.Encode()), "mlp", "")
+		spec.StudentRate, spec.StudentRows, spec.StudentEpochs = 1, 1000, 1
+		spec.Algorithm, _ = jobspec.Encode(&fedavg.Settings{Inputs: data.InputsPiecewise,
+			Architecture: model.Architecture{Name: "wide-deep"}, Local: fedavg.LocalSettings{Clip: clip}})
+		p, err := ParseJob(spec, &Config{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		stats, err := data.NewStatistics(p.Schema, data.Collect(p.Schema, []data.Row{make(data.Row, 401)}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		made := compressor{job: p, float: p.firstModel(stats, nil)}
+		student, err := made.distil(t.Context())
+		if tame := err == nil && max(slices.Max(student.Params), -slices.Min(student.Params)) < 5; tame !=
+			(clip > 0) {
+			t.Errorf("clip %v: the parameters stay small: %v; %v", clip, tame, err)
+		}
+	}
 }

@@ -47,6 +47,9 @@ func For(schema *data.Schema, named fedavg.Settings) Job {
 	}
 	if private {
 		j.Rounds, j.Patience = FixedRounds, 0
+		if schema.LabelColumn().Kind == data.Boolean && schema.Image == nil {
+			j.Init = cmp.Or(j.Init, model.InitBaseRate) // by the noised statistics
+		}
 	}
 	return j
 }
