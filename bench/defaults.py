@@ -111,14 +111,14 @@ def xgboost(t: Table) -> tuple[float, float]:
 
     x, y = t.rows.drop(columns=["node", t.label]), t.rows[t.label].to_numpy(float)
     x = x.astype({c: float if pd.api.types.is_numeric_dtype(x[c]) else "category" for c in x})
-    goal: dict[str, object] = {"objective": "binary:logistic"} if t.figure == "auc" else {}
+    goal = {"objective": "binary:logistic" if t.figure == "auc" else "reg:squarederror", "nthread": 1}
 
     def figure(groups: np.ndarray) -> float:
         answers = np.zeros(len(y))
         for group in set(groups[t.test]):
             train, test = (groups == group) & ~t.test, (groups == group) & t.test
             trees = xgb.train(
-                {**goal, "nthread": 1}, xgb.DMatrix(x[train], y[train], enable_categorical=True), 100
+                goal, xgb.DMatrix(x[train], y[train], enable_categorical=True), 100
             )
             answers[test] = trees.predict(xgb.DMatrix(x[test], enable_categorical=True))
         p, truth = answers[t.test], y[t.test]
