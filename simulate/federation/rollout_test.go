@@ -212,10 +212,15 @@ func (f *servingFleet) canary(t *testing.T, model string, outcomes int64) *choir
 	}
 }
 
-// split waits until all nodes count for a canary, and returns those that serve it and the others.
+// split waits until all nodes count for a canary and two serve it. It returns those that serve it
+// and the others.
 func (f *servingFleet) split(t *testing.T, canary uint64) (some, others []string) {
 	t.Helper()
-	for ctx := fixture.Context(t); len(some)+len(others) < len(f.Nodes()); pause(ctx) {
+	// A node hears of a canary before it has fetched it.
+	for ctx := fixture.Context(t); len(some) < 2 || len(some)+len(others) < len(f.Nodes()); {
+		if pause(ctx); ctx.Err() != nil {
+			t.Fatalf("%q get the canary, %q do not", some, others)
+		}
 		some, others = nil, nil
 		for _, name := range f.Nodes() {
 			s, err := f.Node(name).Status()
