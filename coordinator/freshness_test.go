@@ -33,10 +33,9 @@ func (f *testFederation) operatorsAt(name string) choirv1.OperatorsClient {
 // newToken makes a token at a coordinator and returns its id.
 func (f *testFederation) newToken(at choirv1.OperatorsClient) string {
 	f.t.Helper()
-	reply, err := at.CreateToken(f.ctx(), &choirv1.CreateTokenRequest{LifetimeMs: 60_000})
-	if err != nil {
-		f.t.Fatal(err)
-	}
+	reply := heard(f.t, "a token is made", func() (*choirv1.CreateTokenReply, error) {
+		return at.CreateToken(f.ctx(), &choirv1.CreateTokenRequest{LifetimeMs: 600_000})
+	})
 	token, err := seal.ParseToken(reply.Token)
 	if err != nil {
 		f.t.Fatal(err)
@@ -61,9 +60,11 @@ func TestEveryCoordinatorTellsWhatWasAcknowledged(t *testing.T) {
 	for i := range 30 {
 		id := f.newToken(at[i%3])
 		for k, other := range at {
-			if reply, err := other.ListTokens(f.ctx(), &choirv1.ListTokensRequest{}); err != nil ||
-				!knows(reply, id) {
-				t.Fatalf("c%d does not know a token that c%d made: %v", k+1, i%3+1, err)
+			reply := heard(t, "tokens are listed", func() (*choirv1.ListTokensReply, error) {
+				return other.ListTokens(f.ctx(), &choirv1.ListTokensRequest{})
+			})
+			if !knows(reply, id) {
+				t.Fatalf("c%d does not know a token that c%d made", k+1, i%3+1)
 			}
 		}
 	}

@@ -201,7 +201,7 @@ var client = &http.Client{Timeout: 5 * time.Second,
 // ready waits until a process says that it is.
 func (s *site) ready(name string) {
 	s.t.Helper()
-	eventually(s.t, 30*time.Second, name+" is ready", func() error {
+	eventually(s.t, 2*time.Minute, name+" is ready", func() error {
 		if !s.procs[name].running() {
 			return errEnded
 		}

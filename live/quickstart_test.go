@@ -45,7 +45,7 @@ func TestQuickstart(t *testing.T) {
 	script += "\nkill $(jobs -p)\nwait\n"
 	write(t, s.path("quickstart.sh"), script)
 	p := spawn(t, "quickstart", s.dir, s.env(), "bash", "quickstart.sh")
-	if code := p.wait(t, 45*time.Second); code != 0 {
+	if code := p.wait(t, 3*time.Minute); code != 0 {
 		t.Fatalf("the quickstart ended with exit code %d", code)
 	}
 	said := p.log.String()

@@ -31,7 +31,7 @@ func Main(m *testing.M, parallel int) {
 
 // unanswered is a goroutine that waits for raft. It may wait forever: raft does not answer a
 // question that it gets just before it stops.
-const unanswered = "choir.example/coordinator.await[...].func1"
+const unanswered = "choir.example/coordinator/internal/cluster.await[...].func1"
 
 // left finds goroutines that still run. It gives those of memberlist time to end: they do so with
 // their current probe, within a second, or within several if many probes have failed.
