@@ -109,7 +109,8 @@ func (a Architecture) Spec(input []int, outputs int, ids ...int) (Spec, error) {
 		return spec, a.checkTrees()
 	case a.Hidden != nil && a.Name != "mlp" && a.Name != WideDeepName &&
 		(a.Name == "" || slices.Contains(Architectures(), a.Name)):
-		return spec, setting.Errorf("architecture.hidden", " is for mlp and wide-deep, not for %q", a.Name)
+		return spec, setting.Errorf("architecture.hidden", " is for mlp and wide-deep, not for %q",
+			a.Name)
 	case a.Name == "" && a.Layers == nil:
 		return spec, setting.Errorf("architecture", ": want a name or layers")
 	}

@@ -104,7 +104,8 @@ func TestRareLabelsAreLearntAndCalibrated(t *testing.T) {
 	}
 	// Sixty positives fix a rate to about an eighth. They do not tell a risk of .3 % from one of .6 %.
 	high, all := said[0]/truth[0], (said[0]+said[1])/(truth[0]+truth[1])
-	if e := r.Figures["calibration_error"]; !(min(high, all) > .7 && max(high, all) < 1.4) || e > .005 {
+	e := r.Figures["calibration_error"]
+	if !(min(high, all) > .7 && max(high, all) < 1.4) || e > .005 {
 		t.Errorf("the model expects %.1f positives, the truth is %.1f; calibration error %.4f", said,
 			truth, e)
 	}

@@ -157,7 +157,8 @@ func TestStudentOfManyInputsTakesClippedSteps(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		stats, err := data.NewStatistics(p.Schema, data.Collect(p.Schema, []data.Row{make(data.Row, 401)}))
+		rows := []data.Row{make(data.Row, 401)}
+		stats, err := data.NewStatistics(p.Schema, data.Collect(p.Schema, rows))
 		if err != nil {
 			t.Fatal(err)
 		}

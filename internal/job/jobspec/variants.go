@@ -100,7 +100,7 @@ func (j Job) namedStudent(spec *choirv1.JobSpec) (s model.Spec, err error) {
 	return s, setting.In("architecture", err)
 }
 
-// StudentNeeds returns the oldest protocol version whose nodes can run the student that a job names.
+// StudentNeeds returns the oldest protocol version whose nodes can run a job's named student.
 func StudentNeeds(spec *choirv1.JobSpec) uint32 {
 	var a model.Architecture
 	if len(spec.GetStudent()) > 0 {

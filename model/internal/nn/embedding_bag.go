@@ -16,7 +16,8 @@ import (
 // gives zeros. With a recency, later places weigh more.
 //
 // The mean of two n-grams is as loud as that of a sentence, so a model is sure about "hi". With the
-// pool sqrt, rows that agree add up to more, and unrelated ones do not.
+// pool sqrt, rows that agree add up to more, and unrelated ones do not. It counts a bag as at least
+// a quarter full, so that a word alone says little more than it does in a sentence.
 type embeddingBag struct {
 	shape []int
 	width int // of the input's last axis
@@ -28,6 +29,7 @@ type embeddingBag struct {
 	gain  float32
 	zeros bool      // at the start
 	votes []float32 // weight of each place
+	least float32   // smallest count that a pool divides by
 }
 
 func newEmbeddingBag(l LayerSpec, in [][]int) (layer, error) {
@@ -56,6 +58,13 @@ func newEmbeddingBag(l LayerSpec, in [][]int) (layer, error) {
 	}
 	if b.votes, err = RecencyVotes(b.bag, l.Recency); err != nil {
 		return nil, err
+	}
+	if b.least = b.votes[0]; b.pool == "sqrt" {
+		b.least = 0
+		for _, vote := range b.votes {
+			b.least += vote
+		}
+		b.least /= 4
 	}
 	b.count, err = countRows(l.Rows, l.Dim)
 	b.shape = append(slices.Clone(in[0][:last]), l.Dim)
@@ -88,7 +97,9 @@ func (b *embeddingBag) init(params []float32, rng *rand.Rand) {
 }
 
 // ids returns the i-th bag of the input.
-func (b *embeddingBag) ids(in []float32, i int) []float32 { return in[i*b.width+b.first:][:b.bag] }
+func (b *embeddingBag) ids(in []float32, i int) []float32 {
+	return in[i*b.width+b.first:][:b.bag]
+}
 
 func (b *embeddingBag) badID(in []float32) (at, rows int) {
 	for i := range len(in) / b.width {
@@ -144,7 +155,7 @@ func (b *embeddingBag) scale(bag []float32) float32 {
 	case n == 0 || b.pool == "sum":
 		return b.gain
 	case b.pool == "sqrt":
-		return b.gain / float32(math.Sqrt(float64(n)))
+		return b.gain / float32(math.Sqrt(float64(max(n, b.least))))
 	}
 	return b.gain / n
 }

@@ -33,7 +33,7 @@ func (b *embeddingBag) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
 	sum := g.Binary("MatMul", counts, rows)
 	if b.pool != "sum" {
 		n := g.Op("ReduceSum", []string{counts, g.Ints(2)}, onnx.IntAttribute("keepdims", 1))
-		if n = g.Binary("Max", n, g.Scalar(b.votes[0])); b.pool == "sqrt" {
+		if n = g.Binary("Max", n, g.Scalar(b.least)); b.pool == "sqrt" {
 			n = g.Unary("Sqrt", n)
 		}
 		sum = g.Binary("Div", sum, n)

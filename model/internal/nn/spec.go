@@ -58,7 +58,8 @@ type LayerSpec struct {
 	Columns []int `json:"columns,omitempty" yaml:"columns"`
 	// length of an embedding; for counts, the number of neighbours kept for an item
 	Dim int `json:"dim,omitempty" yaml:"dim"`
-	// for an embedding bag: mean, sum, or sqrt, the sum over the root of the count; default mean
+	// for an embedding bag: mean, sum, or sqrt, the sum over the root of the count, which is at least
+	// a quarter of the places; default mean
 	Pool string `json:"pool,omitempty" yaml:"pool"`
 	// number of stacked recurrent layers; default 1
 	Depth int `json:"depth,omitempty" yaml:"depth"`
