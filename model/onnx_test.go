@@ -100,8 +100,8 @@ func onnxCases(t *testing.T) []onnxCase {
 		onnxCase{name: "bags beside numbers",
 			spec: Spec{Input: []int{9}, Loss: "squared", Layers: []LayerSpec{
 				{Name: "bag", Kind: "embedding-bag", Rows: []int{9}, Dim: 4, Pool: "sqrt", Gain: 3,
-					Spans: [][2]int{{2, 7}}},
-				{Name: "plain", Kind: "select", From: []string{"input"}, Spans: [][2]int{{0, 2}, {7, 9}}},
+					Spans: [][]int{{2, 7}}},
+				{Name: "plain", Kind: "select", From: []string{"input"}, Spans: [][]int{{0, 2}, {7, 9}}},
 				{Kind: "concat", From: []string{"bag", "plain"}}, {Kind: "dense", Units: 2},
 			}}},
 		// several answers, because errors are relative to the largest, and a single one may be near 0

@@ -28,7 +28,7 @@ func TestEmbeddingGradient(t *testing.T) {
 		"bag":                 {Kind: "embedding-bag", Rows: []int{6}, Dim: 3},
 		"bag whose sum it is": {Kind: "embedding-bag", Rows: []int{6}, Dim: 3, Pool: "sum"},
 		"bag in a span": {Kind: "embedding-bag", Rows: []int{6}, Dim: 3, Pool: "sqrt", Gain: 2,
-			Spans: [][2]int{{1, 3}}},
+			Spans: [][]int{{1, 3}}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := Spec{[]int{3}, []LayerSpec{embedding, {Kind: "flatten"}, {Kind: "dense", Units: 3}},
@@ -170,9 +170,9 @@ func TestEmbeddingRefuses(t *testing.T) {
 		{Kind: "embedding-bag", Rows: []int{3, 3, 3}, Dim: 3},
 		{Kind: "embedding-bag", Rows: []int{3}, Dim: 3, Pool: "max"},
 		{Kind: "embedding-bag", Rows: []int{3}, Dim: 3, Gain: -1},
-		{Kind: "embedding-bag", Rows: []int{3}, Dim: 3, Spans: [][2]int{}},
-		{Kind: "embedding-bag", Rows: []int{3}, Dim: 3, Spans: [][2]int{{0, 1}, {2, 3}}},
-		{Kind: "embedding-bag", Rows: []int{3}, Dim: 3, Spans: [][2]int{{2, 4}}},
+		{Kind: "embedding-bag", Rows: []int{3}, Dim: 3, Spans: [][]int{}},
+		{Kind: "embedding-bag", Rows: []int{3}, Dim: 3, Spans: [][]int{{0, 1}, {2, 3}}},
+		{Kind: "embedding-bag", Rows: []int{3}, Dim: 3, Spans: [][]int{{2, 4}}},
 	} {
 		if _, err := (Spec{[]int{3}, []LayerSpec{l}, "squared"}).Compile(); err == nil {
 			t.Errorf("%v compiles", l)

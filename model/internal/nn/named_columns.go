@@ -79,7 +79,7 @@ func (b *builder) join(name string, layers []string) []string {
 // It returns their names: those of embeddings, and that of the plain inputs if there are any.
 func (b *builder) readColumns(columns []data.Column, classes int) (tables, plain []string) {
 	var ids []int
-	var spans [][2]int
+	var spans [][]int
 	for at := 0; at < len(columns); at++ {
 		switch c, last := &columns[at], len(spans)-1; {
 		case c.Kind == data.ID:
@@ -90,7 +90,7 @@ func (b *builder) readColumns(columns []data.Column, classes int) (tables, plain
 		case last >= 0 && spans[last][1] == at:
 			spans[last][1]++
 		default:
-			spans = append(spans, [2]int{at, at + 1})
+			spans = append(spans, []int{at, at + 1})
 		}
 	}
 	for some := range slices.Chunk(ids, maxLayers) {
@@ -109,7 +109,7 @@ func (b *builder) readColumns(columns []data.Column, classes int) (tables, plain
 func (b *builder) readBag(c *data.Column, at, classes int) string {
 	greatest, _ := greatestID(c)
 	l := LayerSpec{Name: fmt.Sprint(c.Kind, len(b.spec.Layers)+1), Kind: "embedding-bag",
-		From: []string{"input"}, Spans: [][2]int{{at, at + c.Length}}, Rows: []int{greatest + 1},
+		From: []string{"input"}, Spans: [][]int{{at, at + c.Length}}, Rows: []int{greatest + 1},
 		Dim: min(max(classes, 8), 48, max(textValues/greatest, 4)), Pool: "sqrt", Zeros: true,
 		Gain: min(math.Round(3*math.Sqrt(float64(classes))), 16)}
 	if c.Of != "" { // a history, and not a set

@@ -30,9 +30,9 @@ func privateSpecs() map[string]Spec {
 			LayerSpec{Kind: "embedding-bag", Rows: []int{5}, Dim: 4, Recency: 1}),
 		"columns": spec([]int{7},
 			LayerSpec{Name: "bag", Kind: "embedding-bag", Rows: []int{5}, Dim: 4, Pool: "sqrt", Gain: 3,
-				Spans: [][2]int{{1, 5}}},
+				Spans: [][]int{{1, 5}}},
 			LayerSpec{Name: "plain", Kind: "select", From: []string{"input"},
-				Spans: [][2]int{{0, 1}, {5, 7}}},
+				Spans: [][]int{{0, 1}, {5, 7}}},
 			LayerSpec{Kind: "concat", From: []string{"bag", "plain"}}),
 		"conv": {[]int{8, 8, 1}, []LayerSpec{
 			{Kind: "conv", Filters: 4, Kernel: 3, Padding: 1, Activation: "tanh"},

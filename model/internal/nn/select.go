@@ -10,7 +10,7 @@ import (
 // selection passes on parts of its input. It takes the numbers out of a row that also has ids.
 type selection struct {
 	stateless
-	spans   [][2]int
+	spans   [][]int
 	in, out int // number of values in an example
 }
 
@@ -23,13 +23,13 @@ func newSelect(l LayerSpec, in [][]int) (layer, error) {
 }
 
 // spanned returns the number of places in the spans. They must rise, and lie within the width.
-func spanned(spans [][2]int, width int) (n int, err error) {
+func spanned(spans [][]int, width int) (n int, err error) {
 	if len(spans) == 0 {
 		return 0, setting.Errorf("spans", " is missing, want parts of the input such as [[0, 4]]")
 	}
 	end := 0
 	for _, s := range spans {
-		if s[0] < end || s[1] <= s[0] || s[1] > width {
+		if len(s) != 2 || s[0] < end || s[1] <= s[0] || s[1] > width {
 			return 0, setting.Errorf("spans", " has %v, want [first, last + 1] within %d to %d",
 				s, end, width)
 		}
@@ -39,7 +39,7 @@ func spanned(spans [][2]int, width int) (n int, err error) {
 }
 
 // places lists the places in the spans.
-func places(spans [][2]int) (all []int) {
+func places(spans [][]int) (all []int) {
 	for _, s := range spans {
 		for place := s[0]; place < s[1]; place++ {
 			all = append(all, place)

@@ -72,7 +72,7 @@ type LayerSpec struct {
 	// for the last layer of a recommender, of any kind: it also offers items that a customer has
 	Repeats bool `json:"repeats,omitempty" yaml:"repeats"`
 	// parts of the input that select or an embedding bag reads, each as [first, last + 1]
-	Spans [][2]int `json:"spans,omitempty" yaml:"spans"`
+	Spans [][]int `json:"spans,omitempty" yaml:"spans"`
 	// factor of an embedding bag's output, by whose square SGD moves it faster; default 1
 	Gain float64 `json:"gain,omitempty" yaml:"gain"`
 	// whether an embedding starts as zeros, so that an id that nobody has trained says nothing
