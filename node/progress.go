@@ -19,6 +19,7 @@ type progress struct {
 	stage       choirv1.Stage
 	computing   choirv1.Stage // the task's stage between transfers
 	done, total uint64        // bytes of the transfer
+	fetched     uint64        // bytes of the task's finished downloads
 	declined    []Declined
 }
 
@@ -28,7 +29,7 @@ func (p *progress) begin(t *choirv1.Task) (end func()) {
 	p.doing = fmt.Sprintf("round %d of job %s, attempt %d: %s", t.Key.GetRound(), t.Key.GetJob(),
 		t.Key.GetAttempt(), rpc.KindName(t.Kind))
 	p.computing = backendOf(t.Job).stage()
-	p.stage, p.done, p.total = p.computing, 0, 0
+	p.stage, p.done, p.total, p.fetched = p.computing, 0, 0, 0
 	return func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
@@ -56,15 +57,22 @@ func (p *progress) in(stage choirv1.Stage) func(done, total uint64) {
 func (p *progress) compute() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if p.stage == choirv1.Stage_STAGE_DOWNLOADING {
+		p.fetched += p.done
+	}
 	p.stage, p.done, p.total = p.computing, 0, 0
 }
 
 // of returns the progress for coordinators. It counts no training steps, which would tell the number
-// of rows.
+// of rows. A task's downloads add up, or many small ones would look like one that has stalled.
 func (p *progress) of(key *choirv1.RoundKey) *choirv1.Progress {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return &choirv1.Progress{Key: key, Stage: p.stage, Done: p.done, Total: p.total}
+	before := uint64(0)
+	if p.stage == choirv1.Stage_STAGE_DOWNLOADING {
+		before = p.fetched
+	}
+	return &choirv1.Progress{Key: key, Stage: p.stage, Done: before + p.done, Total: before + p.total}
 }
 
 // status returns the task under way and the declined ones, for the owner.

@@ -1,0 +1,27 @@
+package node
+
+import (
+	"testing"
+
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// An evaluation round downloads many small models. On a slow line each poll finds the next one at
+// its first byte.
+func TestDownloadsOfATaskAddUp(t *testing.T) {
+	var p progress
+	for range 2 {
+		p.begin(&choirv1.Task{Job: &choirv1.JobSpec{}})
+		for i := range uint64(3) {
+			tell := p.in(choirv1.Stage_STAGE_DOWNLOADING)
+			if tell(0, 0); p.of(nil).Done != 100*i {
+				t.Errorf("download %d begins at %v", i, p.of(nil))
+			}
+			tell(100, 100)
+			p.compute()
+		}
+		if p.in(choirv1.Stage_STAGE_UPLOADING)(1, 5); p.of(nil).Total != 5 {
+			t.Errorf("the upload is at %v", p.of(nil))
+		}
+	}
+}
