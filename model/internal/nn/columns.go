@@ -58,7 +58,7 @@ func (n *Network) CheckColumns(s *data.Schema) error {
 			!slices.ContainsFunc(at.from, func(from int) bool { return n.root(from) < 0 }) {
 			continue
 		}
-		read := [][2]int{{0, len(columns)}}
+		read := [][]int{{0, len(columns)}}
 		if l, ok := at.layer.(selection); ok {
 			read = l.spans
 		}

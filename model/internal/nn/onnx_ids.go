@@ -22,7 +22,7 @@ func (e *embedding) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
 func (b *embeddingBag) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
 	ids := g.IDs(in[0])
 	if b.bag < b.width {
-		ids = g.Gather(ids, g.Ints(places([][2]int{{b.first, b.first + b.bag}})...), len(in[0].Shape))
+		ids = g.Gather(ids, g.Ints(places([][]int{{b.first, b.first + b.bag}})...), len(in[0].Shape))
 	}
 	ids = g.Reshape(ids, b.bag)
 	rows := g.LookUp(g.Table(g.Own[0]), ids, b.bag)
