@@ -35,8 +35,7 @@ func (d *digits) add(at int, v int64) {
 // moments are the sums of gradients and Hessians of some rows.
 type moments struct{ g, h float64 }
 
-func (a moments) plus(b moments) moments  { return moments{a.g + b.g, a.h + b.h} }
-func (a moments) minus(b moments) moments { return moments{a.g - b.g, a.h - b.h} }
+func (a moments) plus(b moments) moments { return moments{a.g + b.g, a.h + b.h} }
 
 // total is the sum of all vectors of a step.
 type total []int64

@@ -43,7 +43,10 @@ func fillValue(v reflect.Value) {
 		}
 	case v.Kind() == reflect.Slice:
 		v.Set(reflect.MakeSlice(v.Type(), 2, 2))
-		fillValue(v.Index(1)) // the first one stays zero
+		fillValue(v.Index(1)) // the first one stays zero, or empty
+		if first := v.Index(0); first.Kind() == reflect.Slice {
+			first.Set(reflect.MakeSlice(first.Type(), 0, 0))
+		}
 	case v.Kind() == reflect.String:
 		v.SetString("true")
 	case v.Kind() == reflect.Bool:
