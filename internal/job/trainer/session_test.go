@@ -110,8 +110,8 @@ func TestTrainerFaults(t *testing.T) {
 				_, _, err := trained(ctx, p, m, "task.corrected = True; "+fault, lesson)
 				cancel()
 				last := "about to   fail"
-				if err != nil && strings.Contains(err.Error(), "Error: ") {
-					last = `File "` // of a traceback
+				if err != nil && strings.Contains(err.Error(), `File "`) {
+					last = "its last lines" // a traceback has pushed it out, even one that a kill cut short
 				}
 				for _, want := range []string{"node n1 in round 7", want, last} {
 					if err == nil || !strings.Contains(err.Error(), want) {
