@@ -240,30 +240,35 @@ func (u *upgrade) leavesOut(old string) {
 	u.choir("job", "stop", "picky")
 }
 
-// complete checks that all rounds closed at the first attempt and each update counted once. Only a
-// round in which a node was restarted may lack its update.
+// complete checks that all rounds closed at the first attempt and each update counted once. Only
+// the rounds while a node restarts may lack its update: one gap for each restart.
 func (u *upgrade) complete() {
 	u.t.Helper()
 	got := u.exact("long")
 	u.t.Logf("%d restarts, %d rounds closed, %d receipts, %d counted, %d lost, %d twice",
 		len(u.started)-6, got.rounds, got.receipts, got.counted, got.lost, got.twice)
-	restarted, short := 2, 0 // n1 and n2
+	const restarted = 2 // n1 and n2
+	gaps, short := 0, false
 	for _, r := range records(u.t, u.path("run.bundle")) {
 		switch r := r.(type) {
 		case *audit.RoundOpened:
 			got.rounds--
 		case *audit.RoundClosed:
-			if r.Count != 3 {
-				short++
-				u.t.Logf("round %d of job %s closed with %d of 3 updates", r.Round, r.Job, r.Count)
+			if r.Count != 3 && !short {
+				gaps++
+				u.t.Logf("from round %d of job %s on, an update is missing", r.Round, r.Job)
 			}
-			if r.Count < 2 || short > restarted {
-				u.t.Errorf("%d rounds lack updates, and %d nodes were restarted", short, restarted)
+			if short = r.Count != 3; r.Count < 2 {
+				u.t.Errorf("round %d of job %s closed with %d of 3 updates", r.Round, r.Job, r.Count)
 			}
 		case *audit.RoundAbandoned:
 			u.t.Errorf("attempt %d at round %d of job %s was abandoned: %s", r.Attempt, r.Round, r.Job,
 				r.Reason)
 		}
+	}
+	if gaps > restarted || short {
+		u.t.Errorf("%d gaps for %d restarted nodes; the last one is still open: %v", gaps, restarted,
+			short)
 	}
 	if got.rounds != 0 {
 		u.t.Errorf("%d attempts were opened and not closed", -got.rounds)
