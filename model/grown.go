@@ -10,13 +10,20 @@ import (
 // about its items. New items may stand anywhere in the list. The network must be that of m, but for
 // the number of items and for repeats. m must have float32 parameters.
 //
-// It returns m itself if there is nothing to change, and if m is no recommender that choir trains
-// or the schemas differ in anything else.
+// Any model that choir trains gets a schema that differs from its own only in keys, owners and
+// ignored columns. CarryOver returns m itself if there is nothing to change, or the schemas differ
+// in anything else.
 func (m *Model) CarryOver(schema *data.Schema, network *Network) (*Model, error) {
 	if schema == nil || m.Schema == nil || m.External != nil || m.Params == nil {
 		return m, nil
 	}
 	ids := data.Renumbering(schema, m.Schema)
+	if ids == nil && schema.Digest() != m.Schema.Digest() && data.SameInputs(schema, m.Schema) {
+		same := *m
+		statistics, err := data.DecodeStatistics(schema, m.Statistics.Encode())
+		same.Schema, same.Statistics = schema, statistics
+		return &same, err
+	}
 	if ids == nil ||
 		schema.Digest() == m.Schema.Digest() && reflect.DeepEqual(network.Spec(), m.Network.Spec()) {
 		return m, nil

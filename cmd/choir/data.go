@@ -282,7 +282,7 @@ func (c *dataImport) importIDX(
 // setSchema sets the schema from --schema, if given, and returns the store's schema.
 func (c *dataImport) setSchema(ctx context.Context, h nodeData) (*data.Schema, error) {
 	if c.Schema != "" {
-		schema, err := rowsfile.ReadSchema(c.Schema)
+		schema, err := rowsfile.ReadTableSchema(c.Schema)
 		if err != nil {
 			return nil, err
 		}
@@ -459,7 +459,7 @@ func (c *dataSchema) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	}
 	defer func() { err = errors.Join(err, done()) }()
 	if c.File != "" {
-		schema, err := rowsfile.ReadSchema(c.File)
+		schema, err := rowsfile.ReadTableSchema(c.File)
 		if err != nil {
 			return err
 		}

@@ -148,14 +148,15 @@ func algorithmNeeds(settings []byte) uint32 {
 }
 
 // SchemaNeeds returns the oldest protocol version that supports a job's schema. V1 has no columns
-// of ids or texts in jobs, no parts of a time, and no images. V2 has no open categories.
+// of ids or texts in jobs, no parts of a time, and no images. V2 has no open categories, and
+// no keys, which commands leave out.
 func SchemaNeeds(schema []byte) uint32 {
 	var s struct {
 		Image   json.RawMessage
 		Columns []struct {
 			Kind         data.Kind
 			Hashed, Part json.RawMessage
-			Open         json.RawMessage
+			Open, Key    json.RawMessage
 		}
 	}
 	if len(schema) == 0 || json.Unmarshal(schema, &s) != nil {
@@ -163,7 +164,7 @@ func SchemaNeeds(schema []byte) uint32 {
 		return protocol.V1
 	}
 	for _, c := range s.Columns {
-		if c.Open != nil {
+		if c.Open != nil || c.Key != nil {
 			return protocol.V3
 		}
 	}

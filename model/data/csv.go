@@ -269,7 +269,7 @@ func (l *limitedReader) Read(b []byte) (int, error) {
 // the original values of a file, because of a text or a gathered sequence.
 func WriteCSV(w io.Writer, s *Schema, rows []Row) error {
 	for i := range s.Columns {
-		if c := &s.Columns[i]; c.Kind == Text || c.Hashed || core.Gathered(c) {
+		if c := &s.Columns[i]; c.Kind == Text || c.Kind == Key || c.Hashed || core.Gathered(c) {
 			return fmt.Errorf("write CSV: column %s: its rows hold ids and not what they come from", c.Name)
 		}
 	}

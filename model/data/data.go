@@ -43,6 +43,8 @@ type (
 	Holdings = core.Holdings
 	// Terms converts rows from one schema to another. It is safe for concurrent use.
 	Terms = core.Terms
+	// Keys computes the keys that identify rows. It is safe for concurrent use.
+	Keys = core.Keys
 	// Tokeniser turns text into the ids of its hashed n-grams, without a vocabulary.
 	Tokeniser = core.Tokeniser
 )
@@ -56,6 +58,7 @@ const (
 	Text     = core.Text     // words, stored as up to Length hashed n-grams
 	Sequence = core.Sequence // up to Length ids of earlier events, the newest last
 	Time     = core.Time     // time of the row; it orders sequences and is not a feature
+	Key      = core.Key      // hash of a text that identifies the row; it is not a feature
 )
 
 // Kinds of a model's inputs, for Schema.WithInputs.
@@ -133,3 +136,6 @@ func NewHoldings(s *Schema, rows []Row) *Holdings { return core.NewHoldings(s, r
 
 // NewTerms returns the conversion from one schema to another.
 func NewTerms(from, to *Schema) *Terms { return core.NewTerms(from, to) }
+
+// NewKeys returns what computes the keys of a schema's rows, nil if the schema has no key.
+func NewKeys(s *Schema) *Keys { return core.NewKeys(s) }

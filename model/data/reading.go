@@ -146,6 +146,9 @@ func (f *reading) set(row Row, k int, read func(c *Column, into []float64) error
 	if err == nil && k == f.label && math.IsNaN(into[0]) {
 		err = errors.New("the label is missing")
 	}
+	if err == nil && c.Key && math.IsNaN(into[0]) {
+		err = errors.New("the key is missing")
+	}
 	if k == f.label && c.Kind == Boolean {
 		err = f.answer(into[0], err)
 	}

@@ -29,7 +29,7 @@ func SchemaDifference(own, want *data.Schema, who string) string {
 		delete(held, c.Name)
 	}
 	for i := range own.Columns {
-		if name := own.Columns[i].Name; held[name] != nil {
+		if name := own.Columns[i].Name; held[name] != nil && !mayBeAdded(held[name]) {
 			return fmt.Sprintf("column %s is not among the %s's", short(name), who)
 		}
 	}
@@ -40,11 +40,12 @@ func SchemaDifference(own, want *data.Schema, who string) string {
 		return fmt.Sprintf("its name is %s, the %s wants %s", short(own.Name), who, short(want.Name))
 	case own.Unit != want.Unit:
 		return fmt.Sprintf("a row is a %s, the %s wants a %s", short(own.Unit), who, short(want.Unit))
-	case strings.Join(own.Ignore, "\n") != strings.Join(want.Ignore, "\n"):
-		return "it ignores other columns of files"
 	}
 	return "its columns are in another order"
 }
+
+// mayBeAdded reports whether a schema may gain the column: it is only a key, or an owner.
+func mayBeAdded(c *data.Column) bool { return c.Kind == data.Key || c.Owner }
 
 // otherColumn describes how a column differs from the wanted one, which it does not cover.
 func otherColumn(own, want *data.Column, who string) string {
@@ -60,8 +61,9 @@ func otherColumn(own, want *data.Column, who string) string {
 	a, b := reflect.ValueOf(own).Elem(), reflect.ValueOf(want).Elem()
 	for i := range a.NumField() {
 		key, _, _ := strings.Cut(a.Type().Field(i).Tag.Get("json"), ",")
-		if mayGrow := key == "min" || key == "max" || key == "categories"; !mayGrow &&
-			a.Field(i).Interface() != b.Field(i).Interface() {
+		mayGrow := key == "min" || key == "max" || key == "categories" || key == "key" && own.Key ||
+			key == "required" && own.Owner
+		if !mayGrow && a.Field(i).Interface() != b.Field(i).Interface() {
 			return fmt.Sprintf("has %s %v, the %s wants %v", key, a.Field(i), who, b.Field(i))
 		}
 	}

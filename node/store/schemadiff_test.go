@@ -23,7 +23,6 @@ func TestSchemaDifference(t *testing.T) {
 		"the label is member, the job wants y":                 func(s *data.Schema) { s.Label = "member" },
 		"its name is toys, the job wants toy":                  func(s *data.Schema) { s.Name = "toys" },
 		"a row is a child, the job wants a row":                func(s *data.Schema) { s.Unit = "child" },
-		"it ignores other columns of files":                    func(s *data.Schema) { s.Ignore = nil },
 		"column colour is id, the job wants category": func(s *data.Schema) {
 			// and what has grown is not named
 			s.Columns[0].Max, s.Columns[2] = 200, data.Column{Name: "colour", Kind: data.ID, Min: 1, Max: 3}

@@ -1,9 +1,9 @@
 package data
 
 // Complete fills in what people may leave out of a schema that they write: the range of ids that
-// are listed or hashed, the kind and categories of a part of a time, and the pixels of an image. It
-// also normalises its words to Unicode's form C, as is done for the words of files. It changes
-// nothing that was given; Validate checks that.
+// are listed or hashed, the kind and categories of a part of a time, the kind of a key or an owner,
+// and the pixels of an image. It also normalises its words to Unicode's form C, as is done for the
+// words of files. It corrects nothing that was given; Validate checks that.
 func (s *Schema) Complete() {
 	for _, word := range []*string{&s.Name, &s.Unit, &s.Label} {
 		*word = Composed(*word)
@@ -25,6 +25,7 @@ func composeAll(words []string) {
 }
 
 func (c *Column) complete() {
+	c.completeIdentity()
 	if c.Hashed && c.Owner && c.Max == 0 {
 		c.Max = ownerHashes
 	}

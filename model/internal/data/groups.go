@@ -52,7 +52,7 @@ func (c *Column) text(values []float64) string {
 		return ""
 	case c.Kind == Category:
 		return c.Categories[int(x)]
-	case c.named():
+	case len(c.Categories) > 0:
 		return c.Categories[int(x)-1]
 	case c.Kind == Boolean && x == 1:
 		return "TRUE"

@@ -5,20 +5,29 @@ import (
 	"slices"
 )
 
-// A schema can grow by additional categories, ids and wider ranges. Rows of the older schema are
-// then valid in the grown one if the old words keep their positions. In the other direction, Terms
-// converts rows to an older schema.
+// A schema can grow by additional categories, ids and wider ranges, and by keys and owners. Rows of
+// the older schema are then valid in the grown one if the old words keep their positions; they lack
+// the values of new columns. In the other direction, Terms converts rows to an older schema.
 
 // Covers reports whether the schema is a grown form of the older one: it has all values of that
-// one, and is otherwise equal.
+// one, may have more keys and owners, and is otherwise equal. What the two ignore does not matter.
 func (s *Schema) Covers(older *Schema) bool {
 	if s.Name != older.Name || s.Unit != older.Unit || s.Label != older.Label ||
-		!slices.Equal(s.Ignore, older.Ignore) || !slices.Equal(s.Image, older.Image) ||
-		len(s.Columns) != len(older.Columns) {
+		!slices.Equal(s.Image, older.Image) || s.ownColumns() != older.ownColumns() {
 		return false
 	}
-	for i := range s.Columns {
-		if !s.Columns[i].Covers(&older.Columns[i]) {
+	next := 0 // the first of the schema's own columns without a counterpart
+	for i := range older.Columns {
+		old, k := &older.Columns[i], 0
+		if old.beside() { // it may stand anywhere
+			k = s.column(old.Name)
+		} else {
+			for s.Columns[next].beside() {
+				next++
+			}
+			k, next = next, next+1
+		}
+		if k < 0 || !s.Columns[k].Covers(old) {
 			return false
 		}
 	}
@@ -29,6 +38,9 @@ func (s *Schema) Covers(older *Schema) bool {
 // matter.
 func (c *Column) Covers(older *Column) bool {
 	grown := *older
+	if grown.Key = older.Key || c.Key; c.Owner {
+		grown.Required = c.Required // see After
+	}
 	switch {
 	case c.Hashed || c.Part != "": // hashes depend on the range
 	case len(older.Categories) > 0:
@@ -44,6 +56,13 @@ func (c *Column) Covers(older *Column) bool {
 	}
 	return slices.Equal(c.Categories, grown.Categories) &&
 		reflect.DeepEqual(withoutWords(*c), withoutWords(grown))
+}
+
+// same reports whether two columns are equal, whether or not they are keys.
+func (c *Column) same(other *Column) bool {
+	a, b := withoutWords(*c), withoutWords(*other)
+	a.Key = b.Key
+	return slices.Equal(c.Categories, other.Categories) && reflect.DeepEqual(a, b)
 }
 
 func withoutWords(c Column) Column {
@@ -68,21 +87,44 @@ func (c *Column) firstWord() float64 {
 	return 0
 }
 
-// After returns the schema with its words in the positions of an older schema, which it covers, and
-// the new words behind them. Rows of the older schema are then rows of this one.
+// After returns the schema with its columns and words in the positions of an older schema, which it
+// covers, and the new ones behind them. Rows of the older schema are then the beginnings of rows of
+// this one. So an owner is required only if the older rows have one.
 func (s *Schema) After(older *Schema) *Schema {
 	grown := *s
-	grown.Columns = slices.Clone(s.Columns)
-	for i := range grown.Columns {
-		before := &older.Columns[i]
-		known := before.words()
-		added := slices.DeleteFunc(slices.Clone(s.Columns[i].Categories), func(word string) bool {
+	grown.Columns = nil
+	for i := range older.Columns {
+		before, k := &older.Columns[i], i
+		if s.Columns[k].Name != before.Name {
+			k = s.column(before.Name)
+		}
+		c, known := s.Columns[k], before.words()
+		added := slices.DeleteFunc(slices.Clone(c.Categories), func(word string) bool {
 			_, has := known[Composed(word)]
 			return has
 		})
-		grown.Columns[i].Categories = append(slices.Clip(before.Categories), added...)
+		c.Categories = append(slices.Clip(before.Categories), added...)
+		c.Required = c.Required && before.Required
+		grown.Columns = append(grown.Columns, c)
+	}
+	for _, c := range s.Columns {
+		if c.beside() && older.column(c.Name) < 0 {
+			c.Required = false
+			grown.Columns = append(grown.Columns, c)
+		}
 	}
 	return &grown
+}
+
+// SameInputs reports whether a model of one schema is also a model of the other: they differ only
+// in keys, owners and what they ignore.
+func SameInputs(a, b *Schema) bool {
+	own := func(s *Schema) *Schema {
+		s = s.WithoutKeys()
+		return &Schema{Name: s.Name, Unit: s.Unit, Label: s.Label, Image: s.Image,
+			Columns: slices.DeleteFunc(slices.Clone(s.Columns), func(c Column) bool { return c.Owner })}
+	}
+	return a.view == b.view && own(a).Digest() == own(b).Digest()
 }
 
 // Renumbering returns the id in a recommender's schema for each id of an older one, from 0. It is
@@ -98,7 +140,7 @@ func Renumbering(s, older *Schema) []int {
 		switch c := &s.Columns[i]; {
 		case c.gathered() && c.Of == s.Label:
 			histories++
-		case c.Name != s.Label && c.Feature() && !reflect.DeepEqual(c, &older.Columns[i]):
+		case c.Name != s.Label && c.Feature() && !c.same(&older.Columns[older.column(c.Name)]):
 			return nil
 		}
 	}

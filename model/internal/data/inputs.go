@@ -120,7 +120,7 @@ func (s *Schema) ReadInputs(
 		}
 		for _, row := range rows {
 			if !c.Feature() { // a model does not need it, even if files must have it
-				row[places[i]] = math.NaN()
+				setMissing(row[places[i]:places[i+1]])
 				continue
 			}
 			if err := c.fromInput(nil, row[places[i]:places[i+1]]); err != nil {
@@ -129,6 +129,12 @@ func (s *Schema) ReadInputs(
 		}
 	}
 	return rows, nil
+}
+
+func setMissing(values []float64) {
+	for i := range values {
+		values[i] = math.NaN()
+	}
 }
 
 // plain reads the values up to the first one that is missing, unknown or of another type than the
@@ -174,7 +180,7 @@ func (c *Column) fromValues(v *Values, k int, into []float64, unseen Unseen) (er
 	case math.IsNaN(v.Numbers[k]):
 		err = c.read("", into)
 	default:
-		into[0], err = c.fromNumber(v.Numbers[k])
+		err = c.fromFloat(v.Numbers[k], into)
 	}
 	if err == nil || unseen == nil {
 		return err

@@ -12,18 +12,18 @@ import (
 )
 
 // fromDigits reads a number that a float64 may not hold. A name keeps all its digits.
-func (c *Column) fromDigits(n json.Number) (float64, error) {
+func (c *Column) fromDigits(n json.Number, into []float64) error {
 	if x, ok := exact.Number(string(n)).(float64); ok {
-		return c.fromNumber(x)
+		return c.fromFloat(x, into)
 	}
-	if c.named() || c.Kind == Category {
-		return c.parse(string(n))
+	if c.named() || c.Kind == Category || c.Kind == Key {
+		return c.read(string(n), into)
 	}
 	x, err := n.Float64()
 	if err != nil {
-		return 0, fmt.Errorf("%s is not a number of 64 bits", Quoted(string(n)))
+		return fmt.Errorf("%s is not a number of 64 bits", Quoted(string(n)))
 	}
-	return c.fromNumber(x)
+	return c.fromFloat(x, into)
 }
 
 var errRounded = errors.New("may have lost digits as a float; give it as an integer or a text")

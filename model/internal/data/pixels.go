@@ -26,18 +26,28 @@ func (s *Schema) Input() []int {
 }
 
 // completeImage adds the columns of the pixels, p0, p1 and so on from 0 to 255, if only the label
-// is there.
+// is there, beside keys and owners.
 func (s *Schema) completeImage() {
-	if len(s.Image) == 0 || len(s.Columns) != 1 || s.checkImageShape() != nil {
+	if len(s.Image) == 0 || s.ownColumns() != 1 || s.checkImageShape() != nil {
 		return
 	}
-	label := s.Columns[0]
+	others := s.Columns
 	s.Columns = nil
 	for k := range pixelsOf(s.Image) {
 		s.Columns = append(s.Columns,
 			Column{Name: "p" + strconv.Itoa(k), Kind: Numeric, Max: 255, Required: true})
 	}
-	s.Columns = append(s.Columns, label)
+	s.Columns = append(s.Columns, others...)
+}
+
+// ownColumns counts the columns without those that are only keys or owners.
+func (s *Schema) ownColumns() (n int) {
+	for i := range s.Columns {
+		if !s.Columns[i].beside() {
+			n++
+		}
+	}
+	return n
 }
 
 func pixelsOf(shape []int) int {
@@ -72,12 +82,13 @@ func (s *Schema) checkImage() error {
 		return err
 	}
 	for i := range s.Columns {
-		if c := &s.Columns[i]; c.Name != s.Label && (c.Kind != Numeric || c.LongTail) {
+		c := &s.Columns[i]
+		if c.Name != s.Label && !c.beside() && (c.Kind != Numeric || c.LongTail) {
 			return fmt.Errorf("column %s is no pixel; with image, all columns but the label are numeric",
 				c.Name)
 		}
 	}
-	if got, want := len(s.Columns)-1, pixelsOf(s.Image); got != want {
+	if got, want := s.ownColumns()-1, pixelsOf(s.Image); got != want {
 		return fmt.Errorf("%d columns beside the label for an image of %d values", got, want)
 	}
 	return nil

@@ -16,7 +16,7 @@ func LabelIndex(s *Schema) int { return s.label() }
 func Places(s *Schema) []int { return s.places() }
 
 // CheckRow returns an error if a row does not fit the schema.
-func CheckRow(s *Schema, r Row) error { return s.check(r) }
+func CheckRow(s *Schema, r Row) error { return s.Check(r) }
 
 // SetParts writes the parts of a time into a row.
 func SetParts(s *Schema, r Row, places []int, text string) error {

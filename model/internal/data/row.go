@@ -12,8 +12,8 @@ import (
 // Row is one example: the values of all columns, in the schema's order. Most columns have one
 // value: a number or an id, the index of a category, 0 or 1 for a boolean, or seconds for a time;
 // NaN if it is missing. A text or sequence has Length values, which are ids. Unused places are 0:
-// after the ids of a text, and before those of a sequence. In a stored row the label is never
-// missing.
+// after the ids of a text, and before those of a sequence. A key has two values, a hash of its
+// text. In a stored row the label is never missing.
 type Row []float64
 
 // ParseNumber reads a number as Go writes it.
@@ -40,8 +40,8 @@ func (s *Schema) labelPlace() int {
 	return at
 }
 
-// check returns an error if a row does not fit the schema.
-func (s *Schema) check(r Row) error {
+// Check returns an error if a row does not fit the schema. The error may contain a value.
+func (s *Schema) Check(r Row) error {
 	if want := s.Values(); len(r) != want {
 		return fmt.Errorf("%d values, want %d", len(r), want)
 	}
@@ -63,6 +63,8 @@ func (c *Column) check(values []float64, label bool) error {
 		return c.checkIDs(values, c.Buckets, true)
 	case Sequence:
 		return c.checkIDs(values, int(c.Max), false)
+	case Key:
+		return checkKeyValues(values)
 	}
 	return c.checkValue(values[0], label)
 }
@@ -124,7 +126,7 @@ var missingBits = math.Float64bits(math.NaN())
 
 // EncodeRow returns the row with eight bytes for each value. The row must fit the schema.
 func (s *Schema) EncodeRow(r Row) ([]byte, error) {
-	if err := s.check(r); err != nil {
+	if err := s.Check(r); err != nil {
 		return nil, fmt.Errorf("encode row: %w", err)
 	}
 	b := make([]byte, 0, 8*len(r))
@@ -152,7 +154,7 @@ func (s *Schema) DecodeRow(b []byte) (Row, error) {
 			return nil, fmt.Errorf("decode row: column %s: not a value", s.columnAt(i))
 		}
 	}
-	if err := s.check(r); err != nil {
+	if err := s.Check(r); err != nil {
 		return nil, fmt.Errorf("decode row: %w", err)
 	}
 	return r, nil
@@ -178,14 +180,14 @@ func (s *Schema) WithLabel(r Row, v any) (Row, error) {
 	if err := s.Columns[s.label()].fromInput(v, r[at:at+1]); err != nil {
 		return nil, fmt.Errorf("label %s: %w", s.Label, err)
 	}
-	if err := s.check(r); err != nil {
+	if err := s.Check(r); err != nil {
 		return nil, fmt.Errorf("the row cannot be an example: %w", err)
 	}
 	return r, nil
 }
 
 // fromInput reads a value from a caller or a line of JSON into the column's values in a row.
-func (c *Column) fromInput(v any, into []float64) (err error) {
+func (c *Column) fromInput(v any, into []float64) error {
 	switch x := v.(type) {
 	case nil:
 		return c.read("", into)
@@ -203,13 +205,24 @@ func (c *Column) fromInput(v any, into []float64) (err error) {
 		}
 		return nil
 	case json.Number:
-		into[0], err = c.fromDigits(x)
-		return err
+		return c.fromDigits(x, into)
 	case float64:
+		return c.fromFloat(x, into)
+	}
+	return fmt.Errorf("neither number, string nor boolean")
+}
+
+// fromFloat reads a number into the column's values in a row.
+func (c *Column) fromFloat(x float64, into []float64) (err error) {
+	if c.Kind != Key {
 		into[0], err = c.fromNumber(x)
 		return err
 	}
-	return fmt.Errorf("neither number, string nor boolean")
+	name, err := nameOf(x)
+	if err != nil {
+		return err
+	}
+	return c.readKey(name, into)
 }
 
 func (c *Column) fromNumber(x float64) (float64, error) {

@@ -10,6 +10,7 @@ package data
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
@@ -43,6 +44,8 @@ const (
 	Sequence Kind = "sequence"
 	// time of the row, a number or RFC 3339; it orders sequences and is not a feature
 	Time Kind = "time"
+	// hash of a text that identifies the row, such as an order's id; it is not a feature
+	Key Kind = "key"
 )
 
 // Largest numbers of columns in a schema, and of categories in a column.
@@ -91,6 +94,8 @@ type Column struct {
 	Owner bool `json:"owner,omitempty"`
 	// category: whether values that Categories does not list count as missing, not as errors
 	Open bool `json:"open,omitempty"`
+	// whether it identifies the row, together with the other columns that have Key
+	Key bool `json:"key,omitempty"`
 }
 
 // Schema describes the rows of one data set.
@@ -133,18 +138,19 @@ func (s *Schema) Validate() error {
 		return setting.At("columns",
 			fmt.Errorf("schema %s: %d columns, want 2 to %d", s.Name, len(s.Columns), MaxColumns))
 	}
-	seen := map[string]bool{}
+	seen, ignored := map[string]bool{}, map[string]bool{}
 	for _, name := range s.Ignore {
-		seen[name] = true
+		ignored[name] = true
 	}
 	for i := range s.Columns {
 		c := &s.Columns[i]
-		if !Readable(c.Name) || seen[c.Name] {
+		// a key may stay in Ignore, where jobs have it; see WithoutKeys
+		if !Readable(c.Name) || seen[c.Name] || ignored[c.Name] && c.Kind != Key {
 			return columnError(i, fmt.Errorf("schema %s: column %d: %w", s.Name, i+1,
 				setting.Errorf("name", " %q is empty, padded or not unique", c.Name)))
 		}
 		seen[c.Name] = true
-		if err := c.validate(); err != nil {
+		if err := cmp.Or(c.validate(), c.checkKeyColumn(c.Name == s.Label)); err != nil {
 			return columnError(i, fmt.Errorf("schema %s: column %s: %w", s.Name, c.Name, err))
 		}
 	}
@@ -246,7 +252,7 @@ func IsID(x float64, low float64) bool { return x >= low && x <= MaxID && x == m
 
 // checkFields returns an error for fields that belong to other kinds.
 func (c *Column) checkFields() error {
-	if !slices.Contains([]Kind{Numeric, Category, Boolean, ID, Text, Sequence, Time}, c.Kind) {
+	if !slices.Contains([]Kind{Numeric, Category, Boolean, ID, Text, Sequence, Time, Key}, c.Kind) {
 		return fmt.Errorf("kind %q, want numeric, category, boolean, id, text, sequence or time", c.Kind)
 	}
 	for _, f := range []struct {
@@ -327,7 +333,24 @@ func (s *Schema) Classes() int {
 }
 
 // Values is the length of a row.
-func (s *Schema) Values() int { return s.places()[len(s.Columns)] }
+func (s *Schema) Values() (n int) {
+	for i := range s.Columns {
+		n += s.Columns[i].values()
+	}
+	return n
+}
+
+// Place returns where a column's values are in a row: row[from:to]. Both are 0 if the schema has no
+// such column.
+func (s *Schema) Place(column string) (from, to int) {
+	for i := range s.Columns {
+		from, to = to, to+s.Columns[i].values()
+		if s.Columns[i].Name == column {
+			return from, to
+		}
+	}
+	return 0, 0
+}
 
 // places returns the index in a row at which each column begins, and finally the length of the row.
 func (s *Schema) places() []int {
@@ -340,8 +363,11 @@ func (s *Schema) places() []int {
 
 // values is the number of values that the column has in a row.
 func (c *Column) values() int {
-	if c.Kind == Text || c.Kind == Sequence {
+	switch c.Kind {
+	case Text, Sequence:
 		return c.Length
+	case Key:
+		return keyValues
 	}
 	return 1
 }
@@ -445,7 +471,7 @@ func (s *Schema) FeatureColumns() []Column {
 }
 
 // Feature reports whether models read the column, if it is not the label.
-func (c *Column) Feature() bool { return c.Kind != Time && !c.Owner }
+func (c *Column) Feature() bool { return c.Kind != Time && !c.beside() }
 
 // width is the number of the column's standard features.
 func (c *Column) width() int {
@@ -476,6 +502,8 @@ func (c *Column) scale(x float64) float64 {
 func (c *Column) read(text string, into []float64) (err error) {
 	text = Composed(strings.TrimSpace(text))
 	switch {
+	case c.Kind == Key:
+		return c.readKey(text, into)
 	case c.Kind != Text && c.Kind != Sequence:
 		into[0], err = c.parse(text)
 		return err

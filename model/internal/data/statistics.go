@@ -214,7 +214,7 @@ func (c *Column) statistics(sums []int64, rows int64) (columnStats, error) {
 		}
 	}
 	switch c.Kind {
-	case ID, Text, Sequence, Time:
+	case ID, Text, Sequence, Time, Key:
 		return columnStats{}, nil
 	case Numeric:
 		if err := checkNumeric(sums); err != nil {

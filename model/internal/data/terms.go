@@ -14,23 +14,26 @@ type Terms struct {
 	// by column of to:
 	source []int       // the column of from with the same meaning, or -1
 	words  [][]float64 // the new value for each word of the source; nil without words
+	same   []bool      // whether the values stay as they are
 }
 
 // NewTerms returns the conversion from one schema to another.
 func NewTerms(from, to *Schema) *Terms {
 	t := &Terms{from: from, to: to, fromPlaces: from.places(), places: to.places(),
-		source: make([]int, len(to.Columns)), words: make([][]float64, len(to.Columns))}
+		source: make([]int, len(to.Columns)), words: make([][]float64, len(to.Columns)),
+		same: make([]bool, len(to.Columns))}
 	for i := range to.Columns {
 		c := &to.Columns[i]
 		t.source[i] = -1
 		if k := from.column(c.Name); k >= 0 && c.alike(&from.Columns[k]) {
 			t.source[i], t.words[i] = k, c.valuesOf(from.Columns[k].Categories)
+			t.same[i] = c.same(&from.Columns[k])
 		}
 	}
 	for i := range to.Columns {
 		if c := &to.Columns[i]; c.gathered() { // a history holds the ids of another column
 			of := to.column(c.Of)
-			t.words[i] = t.words[of]
+			t.words[i], t.same[i] = t.words[of], t.same[i] && t.same[of]
 			if t.source[of] < 0 {
 				t.source[i] = -1
 			}
@@ -42,7 +45,7 @@ func NewTerms(from, to *Schema) *Terms {
 // alike reports whether the values of two columns can be converted into each other.
 func (c *Column) alike(other *Column) bool {
 	meaning := func(c Column) Column {
-		c.Categories, c.Required, c.LongTail = nil, false, false
+		c.Categories, c.Required, c.LongTail, c.Key = nil, false, false, false
 		if !c.Hashed { // hashes depend on the range
 			c.Min, c.Max = 0, 0
 		}
@@ -83,7 +86,14 @@ func (t *Terms) Related() bool {
 func (t *Terms) Keep() bool {
 	for i, k := range t.source {
 		c := &t.to.Columns[i]
-		if (c.Required || c.Name == t.to.Label) && (k < 0 || !c.Covers(&t.from.Columns[k])) {
+		if t.same[i] || !c.Required && c.Name != t.to.Label {
+			continue
+		}
+		if k < 0 {
+			return false
+		}
+		from := t.from.Columns[k]
+		if from.Key = false; c.Required && !from.Required || !c.Covers(&from) {
 			return false
 		}
 	}
@@ -95,14 +105,33 @@ func (t *Terms) Keep() bool {
 // are removed from sequences.
 func (t *Terms) Convert(row Row) Row {
 	out := make(Row, t.places[len(t.source)])
-	for i, k := range t.source {
+	t.Into(out, row)
+	return out
+}
+
+// Into is Convert for a valid row, without allocating. out has the length of the second schema's
+// rows, and must not overlap row. It reports false if the label or a required value is missing.
+func (t *Terms) Into(out, row Row) (valid bool) {
+	valid = true
+	for i := 0; i < len(t.source); i++ {
+		k, first := t.source[i], i
+		if t.same[i] { // with all unchanged neighbours at once
+			for i+1 < len(t.source) && t.same[i+1] && t.source[i+1] == t.source[i]+1 {
+				i++
+			}
+			copy(out[t.places[first]:t.places[i+1]], row[t.fromPlaces[k]:])
+			continue
+		}
 		var values []float64
 		if k >= 0 {
 			values = row[t.fromPlaces[k]:t.fromPlaces[k+1]]
 		}
-		t.convert(i, values, out[t.places[i]:t.places[i+1]])
+		c, into := &t.to.Columns[i], out[t.places[i]:t.places[i+1]]
+		clear(into)
+		t.convert(i, values, into)
+		valid = valid && c.check(into, c.Name == t.to.Label) == nil
 	}
-	return out
+	return valid
 }
 
 // Put is Convert in place, for schemas whose rows have the same length. It reports false if the
@@ -112,7 +141,7 @@ func (t *Terms) Put(row Row) bool {
 		return false
 	}
 	copy(row, t.Convert(row))
-	return t.to.check(row) == nil
+	return t.to.Check(row) == nil
 }
 
 // convert writes the values of column i into zeros. values is nil if the column has no source.
@@ -129,7 +158,7 @@ func (t *Terms) convert(i int, values, into []float64) {
 			}
 		}
 	case values == nil:
-		into[0] = math.NaN()
+		setMissing(into)
 	default:
 		into[0] = t.word(i, values[0], c.firstWord())
 		if (c.Kind == Numeric || c.Kind == ID) && (into[0] < c.Min || into[0] > c.Max) {

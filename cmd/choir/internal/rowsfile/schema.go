@@ -16,6 +16,8 @@ func withoutDerived(c data.Column) data.Column {
 		c.Kind, c.Categories = "", nil
 	case c.Kind == data.ID && len(c.Categories) > 0:
 		c.Min, c.Max = 0, 0
+	case c.Kind == data.Key:
+		c.Kind = ""
 	case c.Hashed && c.Owner:
 		c.Min, c.Max = 0, 0
 	case c.Hashed && c.Min == 1:
@@ -24,8 +26,17 @@ func withoutDerived(c data.Column) data.Column {
 	return c
 }
 
-// ReadSchema reads a schema file and fills in values that it may leave out.
+// ReadSchema reads a schema file for a job or a model. These know nothing of keys.
 func ReadSchema(path string) (*data.Schema, error) {
+	s, err := ReadTableSchema(path)
+	if err != nil {
+		return nil, err
+	}
+	return s.WithoutKeys(), nil
+}
+
+// ReadTableSchema reads a schema file for a node's store, and fills in values that it may leave out.
+func ReadTableSchema(path string) (*data.Schema, error) {
 	s := &data.Schema{}
 	if err := yamlfile.Read(path, s); err != nil {
 		return nil, cli.FileError("schema", err)
@@ -40,6 +51,12 @@ func ReadSchema(path string) (*data.Schema, error) {
 // ColumnValues describes the values of a column.
 func ColumnValues(c *data.Column) string {
 	switch {
+	case c.Kind == data.Key:
+		return "texts that identify the row"
+	case c.Key:
+		plain := *c
+		plain.Key = false
+		return strings.TrimPrefix(ColumnValues(&plain)+"; part of the key", "; ")
 	case c.Hashed:
 		return fmt.Sprintf("texts, hashed to %.0f to %.0f", c.Min, c.Max)
 	case c.Part != "":
