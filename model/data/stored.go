@@ -1,0 +1,27 @@
+package data
+
+import (
+	"time"
+
+	core "choir.example/model/internal/data"
+)
+
+// TimeOf returns the time that the value of a time column stands for: a date such as 20200304, or
+// by its size seconds, milliseconds, microseconds or nanoseconds since 1970. It is zero if the
+// value is missing or too large.
+func TimeOf(x float64) time.Time {
+	t, _ := core.TimeOf(x)
+	return t
+}
+
+// OwnerHashes is the max of a hashed owner column whose schema names none.
+const OwnerHashes = 1e15
+
+// HashOwner returns the value of an id in a hashed owner column with the range 1 to OwnerHashes. It
+// is NaN for an empty id.
+func HashOwner(id string) float64 {
+	var value [1]float64
+	column := Column{Kind: ID, Hashed: true, Owner: true, Min: 1, Max: OwnerHashes}
+	_ = core.FromText(&column, id, value[:]) // every text has a hash
+	return value[0]
+}

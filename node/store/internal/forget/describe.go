@@ -1,0 +1,78 @@
+package forget
+
+import (
+	"encoding/json"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"time"
+
+	"choir.example/model/data"
+)
+
+// Describer turns stored rows into values that a person can read.
+type Describer struct {
+	Columns []string // in the schema's order
+	Hashed  []string // columns that hold only hashes
+
+	all []placed
+	ids []*data.Column // by column: whose ids a gathered sequence holds; otherwise nil
+}
+
+// NewDescriber returns the describer of a schema's rows.
+func NewDescriber(s *data.Schema) *Describer {
+	d := &Describer{all: place(s, func(*data.Column) bool { return true })}
+	for _, c := range d.all {
+		var of *data.Column
+		if i := slices.IndexFunc(d.all, func(o placed) bool { return o.Name == c.Of }); i >= 0 {
+			of = d.all[i].Column
+		}
+		d.Columns, d.ids = append(d.Columns, c.Name), append(d.ids, of)
+		if c.Hashed || c.Kind == data.Text || c.Kind == data.Key || of != nil && of.Hashed {
+			d.Hashed = append(d.Hashed, c.Name)
+		}
+	}
+	return d
+}
+
+// Values returns a row's values by column: a json.Number, string or bool, a list of these, or nil
+// for a missing one.
+func (d *Describer) Values(row data.Row) map[string]any {
+	values := make(map[string]any, len(d.all))
+	for i, c := range d.all {
+		switch x := row[c.from]; {
+		case c.Kind == data.Text || c.Kind == data.Sequence:
+			list := []any{}
+			for _, id := range row[c.from:c.to] {
+				if id != 0 {
+					list = append(list, readable(d.ids[i], id))
+				}
+			}
+			values[c.Name] = list
+		case c.Kind == data.Key && !math.IsNaN(x):
+			values[c.Name] = fmt.Sprintf("%013x%013x", uint64(x), uint64(row[c.from+1]))
+		default:
+			values[c.Name] = readable(c.Column, x)
+		}
+	}
+	return values
+}
+
+// readable returns one value of a column. c is nil for a plain number.
+func readable(c *data.Column, x float64) any {
+	switch {
+	case math.IsNaN(x):
+		return nil
+	case c == nil:
+	case c.Kind == data.Boolean:
+		return x == 1
+	case c.Kind == data.Category:
+		return c.Categories[int(x)]
+	case x <= float64(len(c.Categories)) && x >= 1:
+		return c.Categories[int(x)-1]
+	case c.Kind == data.Time && data.TimeOf(x).Year() >= 1980: // smaller numbers are counters
+		return data.TimeOf(x).Format(time.RFC3339)
+	}
+	return json.Number(strconv.FormatFloat(x, 'f', -1, 64))
+}

@@ -1,0 +1,169 @@
+package forget
+
+import (
+	"fmt"
+	"math"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"choir.example/model/data"
+)
+
+var today = time.Date(2026, 3, 4, 12, 0, 0, 0, time.UTC).Unix()
+
+// schemaWith returns a schema whose rows are owner, time and label.
+func schemaWith(owner data.Column) *data.Schema {
+	owner.Name, owner.Kind, owner.Owner = "who", data.ID, true
+	s := &data.Schema{Name: "t", Unit: "row", Label: "y",
+		Columns: []data.Column{owner, {Name: "at", Kind: data.Time}, {Name: "y", Kind: data.Boolean}}}
+	s.Complete()
+	return s
+}
+
+func named(t *testing.T, id string) Person {
+	t.Helper()
+	who, err := Named(id)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return who
+}
+
+func TestImplausibleTimesCountFromArrival(t *testing.T) {
+	times, arrived := TimesOf(schemaWith(data.Column{Hashed: true})), today-5*day
+	for _, c := range []struct {
+		at   float64
+		want int64
+	}{
+		{float64(today - 100*day), today - 100*day},
+		{float64(today-100*day) * 1000, today - 100*day},
+		{20200304, 1583280000}, // a date, not a second of 1970
+		{float64(arrived + 8*3600), arrived + 8*3600},
+		{0, arrived}, {17, arrived}, {46082, arrived}, {-5e9, arrived}, {900_000_000, arrived},
+		{float64(arrived + 2*day), arrived}, {1e300, arrived}, {math.NaN(), arrived},
+	} {
+		if got := times.Born(data.Row{1, c.at, 0}, arrived, today); got != c.want {
+			t.Errorf("time %v: born at %d, want %d", c.at, got, c.want)
+		}
+	}
+	for at, want := range map[float64]int64{0: today, float64(today - day): today - day} {
+		if got := times.Born(data.Row{1, at, 0}, 60, today); got != want {
+			t.Errorf("time %v, arrived before the clock was set: born at %d, want %d", at, got, want)
+		}
+	}
+}
+
+// running returns a clock after some days of hourly readings. The node's time starts at from, and
+// the machine's clock is behind it by lag.
+func running(c Clock, from, lag, days int64) Clock {
+	c = c.After(Reading{from, from - lag, 0}, 3*day)
+	for now := from + 3600; now <= from+days*day; now += 3600 {
+		c = c.After(Reading{now, now - lag, 3600}, 3*day)
+	}
+	return c
+}
+
+func TestOnlyRunningTimeConfirmsAJump(t *testing.T) {
+	start := running(Clock{}, today, 0, 0)
+	for name, c := range map[string]struct {
+		clock Clock
+		want  int64 // days after today
+	}{
+		"running":                   {running(start, today, 0, 10), 10},
+		"off for a weekend":         {running(start, today+3*day, 0, 0), 3},
+		"ten years ahead":           {running(start, today+3650*day, 0, 30), 30},
+		"and corrected":             {running(running(start, today+3650*day, 0, 30), today+30*day, 0, 1), 31},
+		"after a holiday":           {running(start, today+14*day, 0, 13), 13},
+		"as long again":             {running(start, today+14*day, 0, 14), 28},
+		"a jump on the last day":    {running(running(start, today+14*day, 0, 13), today+400*day, 0, 2), 15},
+		"told two days more":        {running(start, today+2*day, 2*day, 30), 30},
+		"not set after a power cut": {running(start, today-200*day, today-200*day, 5), 0},
+		"set back for a moment":     {running(start, today-20*day, 0, 0), 0},
+		"set back for good":         {running(start, today-20*day, 0, 2), -18},
+	} {
+		if got := c.clock.Confirmed - today; got != c.want*day {
+			t.Errorf("%s: %.2f days are confirmed, want %d", name, float64(got)/day, c.want)
+		}
+	}
+	if c := running(Clock{}, today, year, 30); c.Confirmed != 0 {
+		t.Errorf("a time that the machine never had is confirmed: %+v", c)
+	}
+}
+
+func TestHoldConfirmsOnlyWhatItHeld(t *testing.T) {
+	h, upTo := Hold{}.Release(today, true)
+	if h.Waited = HoldTime - 1; upTo != Never {
+		t.Errorf("destroys up to %d at once", upTo)
+	}
+	if _, upTo := h.Release(today+HoldTime, false); upTo != Never {
+		t.Errorf("destroys up to %d before its time", upTo)
+	}
+	if next, upTo := h.Release(today-day, false); next != (Hold{}) || upTo != today-day {
+		t.Errorf("after a correction: %+v, up to %d", next, upTo)
+	}
+	h.Waited++
+	if _, upTo := h.Release(today+80*day, true); upTo != today+HoldTime {
+		t.Errorf("after keep was shortened: up to %d, want %d", upTo, today+HoldTime)
+	}
+}
+
+func TestOneIDFindsAllKindsOfOwnerColumns(t *testing.T) {
+	for _, c := range []struct {
+		column     data.Column
+		his, other []float64
+	}{
+		{data.Column{Hashed: true}, []float64{data.HashOwner("77"), data.HashOwner("77.0")},
+			[]float64{data.HashOwner("770"), data.HashOwner("077"), data.HashOwner("77.5"), 77}},
+		{data.Column{Min: 1, Max: 1000}, []float64{77}, []float64{78, 770}},
+		{data.Column{Categories: []string{"7", "77.0", "u77"}}, []float64{2}, []float64{1, 3}},
+	} {
+		owners := OwnersOf(schemaWith(c.column))
+		for _, id := range []string{"77", " 77.0", "77.00"} {
+			for i, x := range append(append(c.his, c.other...), math.NaN()) {
+				if got := owners.Has(data.Row{x, 0, 0}, named(t, id)); got != (i < len(c.his)) {
+					t.Errorf("%+v: value %v is of %q: %v", c.column, x, id, got)
+				}
+			}
+		}
+	}
+	if _, err := Named(" "); err == nil {
+		t.Error("an empty id is taken")
+	}
+}
+
+func TestTombstonesOfTwoNodesMerge(t *testing.T) {
+	ann, bob := named(t, "ann"), named(t, "bob")
+	erase := func(ts Tombstones, who Person, key string) Tombstones {
+		ts = ts.Order(who, today, 0, []byte(strings.Repeat(key, 32)))
+		return ts.Finish(ts.Orders())
+	}
+	backup := erase(nil, ann, "a")
+	decoded, err := Decode(backup.Encode())
+	if err != nil || !reflect.DeepEqual(decoded, backup) {
+		t.Fatalf("%v, %v", decoded, err)
+	}
+	states := func(ts Tombstones) string {
+		a, hasAnn := ts.Find(ann)
+		b, hasBob := ts.Find(bob)
+		return fmt.Sprint(a.State, hasAnn, b.State, hasBob)
+	}
+	lifted := backup.Lift(ann, Lifted)
+	for i, c := range [][2]string{
+		{states(erase(nil, bob, "b").Merge(backup)), "1 true 1 true"},
+		{states(lifted.Merge(backup)), "3 true 0 false"},
+		{states(erase(lifted, ann, "c").Merge(lifted)), "1 true 0 false"},
+		{states(erase(backup, bob, "c").NotAppliedTo(backup)), "0 false 1 true"},
+		{states(erase(backup, ann, "c").NotAppliedTo(backup)), "1 true 0 false"},
+	} {
+		if c[0] != c[1] {
+			t.Errorf("case %d: %s, want %s", i, c[0], c[1])
+		}
+	}
+	for n := 1; n < len(backup.Encode()); n++ {
+		if _, err := Decode(backup.Encode()[:n]); err == nil {
+			t.Errorf("the first %d bytes are read", n)
+		}
+	}
+}

@@ -1,0 +1,105 @@
+package forget
+
+import (
+	"fmt"
+	"iter"
+
+	"choir.example/model/data"
+)
+
+// Matcher finds the tombstones of a schema's rows. It is not safe for concurrent use.
+type Matcher struct {
+	owners Owners
+	times  Times
+	sets   []markedSet // none if no row can match
+}
+
+type markedSet struct {
+	marks  *marker
+	stones map[mark]Tombstone
+}
+
+// NewMatcher refuses a schema whose owners cannot be told apart, unless nobody is erased.
+func NewMatcher(s *data.Schema, ts Tombstones) (*Matcher, error) {
+	m := &Matcher{owners: OwnersOf(s), times: TimesOf(s)}
+	if len(m.owners) == 0 {
+		return m, nil
+	}
+	for key, stones := range ts {
+		for _, t := range stones {
+			if t.State != Lifted {
+				m.sets = append(m.sets, markedSet{newMarker(key), stones})
+				break
+			}
+		}
+	}
+	if err := m.owners.Check(); err != nil && !m.Idle() {
+		return nil, fmt.Errorf("rows of erased customers cannot be kept out of table %s: %w", s.Name, err)
+	}
+	return m, nil
+}
+
+// Idle reports whether no row can match.
+func (m *Matcher) Idle() bool { return len(m.sets) == 0 }
+
+// of yields the tombstones of a row's owners, except lifted ones.
+func (m *Matcher) of(row data.Row) iter.Seq[Tombstone] {
+	return func(yield func(Tombstone) bool) {
+		for _, set := range m.sets {
+			for hash := range m.owners.of(row) {
+				if t, has := set.stones[set.marks.of(hash)]; has && t.State != Lifted && !yield(t) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// Erased reports whether a stored row must go: it had arrived before an erasure, or would be
+// blocked if it arrived now.
+func (m *Matcher) Erased(row data.Row, arrived int64) bool {
+	for t := range m.of(row) {
+		if arrived <= t.Erased || t.blocks(m.times.Of(row, arrived)) {
+			return true
+		}
+	}
+	return false
+}
+
+// Gate decides about the rows of one import, in their order. It is not safe for concurrent use.
+type Gate struct {
+	Expired int // rows that were too old
+	Blocked int // rows of erased owners
+
+	matcher     *Matcher
+	histories   *Histories
+	now, cutoff int64
+}
+
+// NewGate returns a gate that refuses rows before cutoff, and those that tombstones block.
+func NewGate(s *data.Schema, ts Tombstones, now, cutoff int64) (*Gate, error) {
+	m, err := NewMatcher(s, ts)
+	return &Gate{matcher: m, histories: HistoriesOf(s), now: now, cutoff: cutoff}, err
+}
+
+// Admit reports whether a row may be stored. It blanks histories that may hold refused or erased
+// rows. undated says that the row's time is a guess.
+func (g *Gate) Admit(row data.Row, undated bool) bool {
+	if g.matcher.Idle() && g.cutoff == Never {
+		return true
+	}
+	at, dated := g.matcher.times.Of(row, g.now)
+	for t := range g.matcher.of(row) {
+		if g.histories.Note(row); t.blocks(at, dated && !undated) {
+			g.Blocked++
+			return false
+		}
+	}
+	if dated && at < g.cutoff {
+		g.histories.Note(row)
+		g.Expired++
+		return false
+	}
+	g.histories.Blank(row)
+	return true
+}

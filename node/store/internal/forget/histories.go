@@ -1,0 +1,51 @@
+package forget
+
+import (
+	"math"
+
+	"choir.example/model/data"
+)
+
+// Histories finds the copies of forgotten rows in other rows. A stored row has the history that its
+// file or its prediction gave it. Blanking that loses nothing that the store still holds, because
+// readers gather histories anew from the remaining rows.
+type Histories struct{ columns []history }
+
+// history is a gathered column.
+type history struct {
+	placed
+	by    int              // place of the id that groups rows
+	noted map[float64]bool // groups that have lost a row
+}
+
+// HistoriesOf returns the gathered columns of a schema, with nothing noted.
+func HistoriesOf(s *data.Schema) *Histories {
+	h := &Histories{}
+	for _, c := range place(s, func(c *data.Column) bool { return c.Kind == data.Sequence }) {
+		for _, by := range place(s, func(by *data.Column) bool { return by.Name == c.By }) {
+			h.columns = append(h.columns, history{c, by.from, map[float64]bool{}})
+		}
+	}
+	return h
+}
+
+// Note remembers that a row is forgotten.
+func (h *Histories) Note(row data.Row) {
+	for _, c := range h.columns {
+		if !math.IsNaN(row[c.by]) {
+			c.noted[row[c.by]] = true
+		}
+	}
+}
+
+// Blank empties the histories of a row that may hold a noted row, and reports whether it changed
+// the row.
+func (h *Histories) Blank(row data.Row) (changed bool) {
+	for _, c := range h.columns {
+		if row[c.to-1] != 0 && c.noted[row[c.by]] {
+			clear(row[c.from:c.to])
+			changed = true
+		}
+	}
+	return changed
+}

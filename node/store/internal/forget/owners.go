@@ -1,0 +1,122 @@
+// Package forget has the rules by which a store forgets rows: whose a row is, which rows a
+// tombstone blocks, how old a row is, and how far a clock can be trusted. It touches no file and
+// reads no clock; package store does that.
+//
+//	who, err := forget.Named("u247")
+//	stones = stones.Order(who, now, newest, key)   // durable before any row goes
+//	gate, err := forget.NewGate(schema, stones, now, cutoff)
+//	if gate.Admit(row) { … }
+package forget
+
+import (
+	"errors"
+	"fmt"
+	"iter"
+	"math"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"choir.example/model/data"
+)
+
+// Person is an owner of rows: the hashes of the spellings of an id. Every owner column that Check
+// accepts yields the same hash for the same id, so one Person serves all tables.
+type Person []float64
+
+// wholeNumber matches 77, and 77.0 as pandas writes it beside a missing value.
+var wholeNumber = regexp.MustCompile(`^(-?\d+)(\.0+)?$`)
+
+// Named returns the person with an id. Its error does not contain the id.
+func Named(id string) (Person, error) {
+	if id = strings.TrimSpace(id); id == "" {
+		return nil, errors.New("the owner's id is empty")
+	}
+	who := Person{data.HashOwner(id)}
+	if m := wholeNumber.FindStringSubmatch(id); m != nil {
+		who = append(who, data.HashOwner(m[1]), data.HashOwner(m[1]+".0"))
+	}
+	slices.Sort(who)
+	return slices.Compact(who), nil
+}
+
+// placed is a column with the place of its values in a row.
+type placed struct {
+	*data.Column
+	from, to int
+}
+
+// place returns the columns of a schema for which want is true.
+func place(s *data.Schema, want func(*data.Column) bool) (found []placed) {
+	for i := range s.Columns {
+		if c := &s.Columns[i]; want(c) {
+			from, to := s.Place(c.Name)
+			found = append(found, placed{c, from, to})
+		}
+	}
+	return found
+}
+
+// Owners are the owner columns of a schema.
+type Owners []placed
+
+// OwnersOf returns nothing for a schema without an owner column.
+func OwnersOf(s *data.Schema) Owners {
+	return place(s, func(c *data.Column) bool { return c.Owner })
+}
+
+// Names returns the names of the columns.
+func (o Owners) Names() (names []string) {
+	for _, c := range o {
+		names = append(names, c.Name)
+	}
+	return names
+}
+
+// Check refuses a column in which different owners may have the same value.
+func (o Owners) Check() error {
+	for _, c := range o {
+		if c.Hashed && (c.Min != 1 || c.Max != data.OwnerHashes) {
+			return fmt.Errorf("owner column %s is hashed to the numbers %.0f to %.0f, so customers "+
+				"cannot be told apart; remove its min and max from the schema, delete the table's "+
+				"imports, and import the files again", c.Name, c.Min, c.Max)
+		}
+	}
+	return nil
+}
+
+// of yields the hash of each owner of a row.
+func (o Owners) of(row data.Row) iter.Seq[float64] {
+	return func(yield func(float64) bool) {
+		for _, c := range o {
+			x := row[c.from]
+			switch {
+			case math.IsNaN(x):
+				continue
+			case len(c.Categories) > 0:
+				x = data.HashOwner(c.Categories[int(x)-1])
+			case !c.Hashed:
+				x = data.HashOwner(strconv.Itoa(int(x)))
+			}
+			if !yield(x) {
+				return
+			}
+		}
+	}
+}
+
+// Has reports whether a row is a person's.
+func (o Owners) Has(row data.Row, who Person) bool {
+	for hash := range o.of(row) {
+		if slices.Contains(who, hash) {
+			return true
+		}
+	}
+	return false
+}
+
+// Nobody reports whether a row names no owner.
+func (o Owners) Nobody(row data.Row) bool {
+	return !slices.ContainsFunc(o, func(c placed) bool { return !math.IsNaN(row[c.from]) })
+}

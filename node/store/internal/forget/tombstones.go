@@ -1,0 +1,230 @@
+package forget
+
+import (
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"hash"
+	"maps"
+	"slices"
+
+	"choir.example/internal/leaf/canon"
+)
+
+// State says what a tombstone blocks.
+type State uint8
+
+// States of a tombstone.
+const (
+	Ordered State = iota // all rows: the erasure is not finished
+	Blocks               // earlier rows, and rows without a time
+	Dated                // earlier rows only
+	Lifted               // nothing; it stays so that an older backup cannot bring it back
+)
+
+// Tombstone remembers that a person was erased.
+type Tombstone struct {
+	State  State
+	Erased int64  // time of the order
+	Until  int64  // rows up to this time are earlier
+	Orders uint64 // how often the person was erased; between two orders State only grows
+}
+
+// blocks decides about a row of the tombstone's person.
+func (t Tombstone) blocks(at int64, dated bool) bool {
+	return t.State == Ordered || t.State == Blocks && !dated ||
+		t.State != Lifted && dated && at <= t.Until
+}
+
+type (
+	secret [32]byte
+	mark   [16]byte // HMAC of a person's hash under a secret
+)
+
+// Tombstones are all tombstones of a node, by secret and mark. A node has one secret, and those of
+// the backups that it restored. Methods return changed copies, so readers need no lock.
+type Tombstones map[secret]map[mark]Tombstone
+
+// marker computes marks under one secret. It is not safe for concurrent use.
+type marker struct {
+	mac hash.Hash
+	buf [sha256.Size]byte
+}
+
+func newMarker(s secret) *marker { return &marker{mac: hmac.New(sha256.New, s[:])} }
+
+func (m *marker) of(hash float64) mark {
+	m.mac.Reset()
+	m.mac.Write(binary.BigEndian.AppendUint64(m.buf[:0], uint64(hash)))
+	return mark(m.mac.Sum(m.buf[:0]))
+}
+
+func (ts Tombstones) clone() Tombstones {
+	next := Tombstones{}
+	for s, stones := range ts {
+		next[s] = maps.Clone(stones)
+	}
+	return next
+}
+
+func (ts Tombstones) put(s secret, m mark, t Tombstone) {
+	if ts[s] == nil {
+		ts[s] = map[mark]Tombstone{}
+	}
+	ts[s][m] = t
+}
+
+// Find returns the strictest tombstone of a person.
+func (ts Tombstones) Find(who Person) (found Tombstone, ok bool) {
+	for s, stones := range ts {
+		marks := newMarker(s)
+		for _, hash := range who {
+			t, has := stones[marks.of(hash)]
+			if has && (!ok || t.State < found.State || t.State == found.State && t.Until > found.Until) {
+				found, ok = t, true
+			}
+		}
+	}
+	return found, ok
+}
+
+// Order begins an erasure. latest is the last time of the person's rows. random has 32 bytes, and
+// becomes the secret if there is none yet.
+func (ts Tombstones) Order(who Person, now, latest int64, random []byte) Tombstones {
+	next := ts.clone()
+	if len(next) == 0 {
+		next[secret(random)] = nil
+	}
+	for s := range next {
+		marks := newMarker(s)
+		for _, hash := range who {
+			m := marks.of(hash)
+			old := next[s][m]
+			next.put(s, m, Tombstone{Ordered, now, max(now, latest, old.Until), old.Orders + 1})
+		}
+	}
+	return next
+}
+
+// Lift relaxes a person's tombstones to Dated or Lifted. It leaves an unfinished erasure as it is.
+func (ts Tombstones) Lift(who Person, to State) Tombstones {
+	next := ts.clone()
+	for s, stones := range next {
+		marks := newMarker(s)
+		for _, hash := range who {
+			m := marks.of(hash)
+			if t, has := stones[m]; has && t.State != Ordered && t.State < to {
+				t.State = to
+				stones[m] = t
+			}
+		}
+	}
+	return next
+}
+
+// where returns the tombstones for which want is true.
+func (ts Tombstones) where(want func(secret, mark, Tombstone) bool) Tombstones {
+	some := Tombstones{}
+	for s, stones := range ts {
+		for m, t := range stones {
+			if want(s, m, t) {
+				some.put(s, m, t)
+			}
+		}
+	}
+	return some
+}
+
+// Orders returns the tombstones of unfinished erasures.
+func (ts Tombstones) Orders() Tombstones {
+	return ts.where(func(_ secret, _ mark, t Tombstone) bool { return t.State == Ordered })
+}
+
+// Finish notes that no row of some orders is left. An order that was given again since stays.
+func (ts Tombstones) Finish(orders Tombstones) Tombstones {
+	next := ts.clone()
+	for s, stones := range orders {
+		for m, t := range stones {
+			if next[s][m] == t {
+				t.State = Blocks
+				next.put(s, m, t)
+			}
+		}
+	}
+	return next
+}
+
+// Merge adds the tombstones of a backup. Of two copies the newer one wins.
+func (ts Tombstones) Merge(backup Tombstones) Tombstones {
+	next := ts.clone()
+	for s, stones := range backup {
+		for m, t := range stones {
+			if own := next[s][m]; t.Orders > own.Orders || t.Orders == own.Orders && t.State > own.State {
+				next.put(s, m, t)
+			}
+		}
+	}
+	return next
+}
+
+// NotAppliedTo returns the tombstones whose erasures were not finished when a backup with its own
+// tombstones was made. The other ones have been applied to the backup's rows already.
+func (ts Tombstones) NotAppliedTo(backup Tombstones) Tombstones {
+	return ts.where(func(s secret, m mark, t Tombstone) bool {
+		then := backup[s][m]
+		return then.State == Ordered || t.Orders > then.Orders
+	})
+}
+
+// Encode returns the tombstones as bytes, equal ones for equal tombstones.
+func (ts Tombstones) Encode() []byte {
+	var w canon.Writer
+	w.Uint(version)
+	w.Uint(uint64(len(ts)))
+	for _, s := range slices.SortedFunc(maps.Keys(ts),
+		func(a, b secret) int { return slices.Compare(a[:], b[:]) }) {
+		w.Fixed(s[:])
+		w.Uint(uint64(len(ts[s])))
+		for _, m := range slices.SortedFunc(maps.Keys(ts[s]),
+			func(a, b mark) int { return slices.Compare(a[:], b[:]) }) {
+			t := ts[s][m]
+			w.Fixed(m[:])
+			for _, n := range []uint64{uint64(t.State), uint64(t.Erased), uint64(t.Until), t.Orders} {
+				w.Uint(n)
+			}
+		}
+	}
+	return w.Buf
+}
+
+const version = 1
+
+// Decode reads what Encode wrote. No bytes are no tombstones.
+func Decode(b []byte) (Tombstones, error) {
+	ts := Tombstones{}
+	if len(b) == 0 {
+		return ts, nil
+	}
+	r := canon.NewReader(b)
+	if v := r.Uint(); r.Err() == nil && v != version {
+		return nil, fmt.Errorf("tombstones of version %d, which a newer choir wrote", v)
+	}
+	for range r.Len(len(secret{})) {
+		var s secret
+		copy(s[:], r.Fixed(len(s)))
+		for range r.Len(len(mark{})) {
+			var m mark
+			copy(m[:], r.Fixed(len(m)))
+			state := r.Uint()
+			if state > uint64(Lifted) {
+				return nil, fmt.Errorf("a tombstone has the unknown state %d", state)
+			}
+			ts.put(s, m, Tombstone{State(state), int64(r.Uint()), int64(r.Uint()), r.Uint()})
+		}
+	}
+	if err := r.Close(); err != nil {
+		return nil, fmt.Errorf("tombstones: %w", err)
+	}
+	return ts, nil
+}
