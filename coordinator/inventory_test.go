@@ -10,6 +10,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/leaf/freeport"
+	"choir.example/internal/leaf/slow"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -83,6 +84,7 @@ func TestReleaseOutlivesEveryDisk(t *testing.T) {
 // A blob that is deleted under a running coordinator is missed at once and fetched again. One that
 // nobody has is named for as long as that is so.
 func TestReadinessNamesWhatIsLost(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	f := startFederation(t, 2, nil, Observer{})
 	rel := f.released()

@@ -199,6 +199,7 @@ func TestCoordinatorsJoin(t *testing.T) {
 // A removed coordinator is cut off, learns it, and its certificate opens nothing any more. A new
 // one, with an empty disk, takes the same name.
 func TestRemovedCoordinatorIsReplaced(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	f := startOnDisk(t)
 	f.join("c2")
@@ -392,6 +393,7 @@ func TestNewcomerFetchesLiveBlobs(t *testing.T) {
 
 // Nobody is removed when those that stay could decide nothing any more.
 func TestRemovalNeedsAMajorityThatAnswers(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	f := startOnDisk(t)
 	f.join("c2")
@@ -407,6 +409,7 @@ func TestRemovalNeedsAMajorityThatAnswers(t *testing.T) {
 // Of two one may go: the other decides alone at once, whichever led, and still does after a
 // restart.
 func TestOneOfTwoIsRemoved(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	for _, who := range []string{"the leader", "the follower"} {
 		t.Run(who, func(t *testing.T) {

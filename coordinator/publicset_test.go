@@ -9,6 +9,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/leaf/seeds"
+	"choir.example/internal/leaf/slow"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -66,6 +67,7 @@ func (f *testFederation) by(
 // A strategy distils on the public rows of its job, and a rule trusts an update made of the first
 // of them: on whichever coordinator leads, to the last bit.
 func TestPublicRows(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	var rows []data.Row
 	err := data.ReadCSV(strings.NewReader(publicCSV), "public", testSchema(t),

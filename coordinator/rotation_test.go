@@ -14,6 +14,7 @@ import (
 
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/state"
+	"choir.example/internal/leaf/slow"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -90,6 +91,7 @@ func (f *testFederation) takenOver(names ...string) {
 // what the old ones certified still counts; a newcomer is approved by the newest, and not by an old
 // one; the whole verifies from the first root and from the last.
 func TestRootIsRotated(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	f := startOnDisk(t)
 	f.join("c2")
@@ -169,6 +171,7 @@ func TestRootIsRotated(t *testing.T) {
 // alone, tokens that nobody used are void. A coordinator that was away comes back all the same, by
 // its key.
 func TestRootIsRetired(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	f := startOnDisk(t)
 	f.join("c2")

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/cluster"
+	"choir.example/internal/leaf/slow"
 	"choir.example/privacy/seal"
 
 	"google.golang.org/grpc/test/bufconn"
@@ -88,6 +89,7 @@ func virtualCluster(t *testing.T, n int, faults *sync.Map) *testFederation {
 // A leader hands over, once, if a majority cannot call it, and in no other case. An idle cluster
 // writes nothing to find that out.
 func TestLeaderThatCannotBeCalled(t *testing.T) {
+	slow.Proof(t)
 	for name, c := range map[string]struct {
 		voters, faulty int
 		fault          callFault

@@ -43,6 +43,7 @@ func TestDirectoryOrPortInUse(t *testing.T) {
 
 // Tokens that are cut, used by another node, expired or for another role admit nobody.
 func TestTokensThatDoNotAdmit(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	s := federation(t)
 	s.copyConfig("n1", "n8")

@@ -80,6 +80,7 @@ func (b *builder) image() string {
 
 // The image has the binary and a directory for state, and runs as a user that is not root.
 func TestContainer(t *testing.T) {
+	slow.Proof(t)
 	b := newBuilder(t)
 	container := b.image()
 	got := decode[struct {

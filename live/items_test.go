@@ -9,12 +9,14 @@ import (
 	"time"
 
 	"choir.example/internal/leaf/freeport"
+	"choir.example/internal/leaf/slow"
 	"choir.example/model/data"
 )
 
 // A shop's customers buy things in a fixed order. Three nodes learn it together, each from its own
 // customers, and offer the next thing that somebody does not have yet.
 func TestNextItem(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	s := newSite(t)
 	write(t, s.path("purchases.yaml"), `name: purchases

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"choir.example/internal/leaf/freeport"
+	"choir.example/internal/leaf/slow"
 )
 
 // series are the samples of a process's metrics by name and labels, as Prometheus writes them.
@@ -69,6 +70,7 @@ func (m series) has(name, labels string) bool {
 // appears with its first event hides it. After a job all processes that count an event agree, and a
 // restart counts nothing again.
 func TestMetrics(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	s := federation(t)
 	all := s.metrics("c1")

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"choir.example/internal/leaf/slow"
 )
 
 // block matches the code blocks of the quickstart that are meant to be typed.
@@ -31,6 +33,7 @@ func quickstart(t *testing.T) []string {
 
 // The commands of docs/quickstart.md work as described, on free ports in one shell.
 func TestQuickstart(t *testing.T) {
+	slow.Proof(t)
 	s := newSite(t)
 	blocks := quickstart(t)
 	if len(blocks) < 5 {

@@ -44,6 +44,7 @@ func TestRemoveCoordinatorsDownToOne(t *testing.T) {
 // A node is ready while coordinators answer it. A revoked node says so and how to come back; a new
 // token alone does not help.
 func TestRevokedNode(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	s := stopped(t)
 	start := func() {

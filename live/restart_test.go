@@ -119,6 +119,7 @@ func (s *site) examples(node string) int {
 
 // After SIGTERM the leader exits with 0, another coordinator leads at once, and the job continues.
 func TestGracefulStop(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	s := federation(t)
 	s.submit("again", small(8))
@@ -175,6 +176,7 @@ func TestLostDisk(t *testing.T) {
 
 // Any two of three coordinators continue, also from a cold start.
 func TestTwoOfThreeCoordinatorsStart(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	for _, absent := range coordinators {
 		t.Run("without "+absent, func(t *testing.T) {

@@ -160,7 +160,7 @@ func (c onnxCase) input(rng *rand.Rand, n *Network, examples int) ([]float32, on
 
 // onnxruntime computes the same from the exported files as Predictors do, in float32 and in int8.
 func TestONNX(t *testing.T) {
-	slow.Test(t)
+	slow.Proof(t)
 	type check struct {
 		name      string
 		want      []float32

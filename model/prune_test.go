@@ -14,7 +14,7 @@ import (
 // Files of large networks shrink to a fifth when half of the weights go, and to less than a third
 // without pruning, whatever the architecture and the number of outputs.
 func TestSizesOfVariants(t *testing.T) {
-	slow.Test(t)
+	slow.Proof(t)
 	large := 0
 	for _, name := range Architectures() {
 		for _, outputs := range []int{0, 5} {

@@ -216,7 +216,7 @@ func importRows(t *testing.T, s *node.Store, part node.Part, schema *data.Schema
 // and refuses the second, which does worse on its rows, until its owner wants it. It says what a
 // model is worth that it trains alone.
 func TestNodeJudgesReleasesOfRealCoordinators(t *testing.T) {
-	slow.Test(t)
+	slow.Proof(t)
 	schema, rows, regions, err := data.Shoppers()
 	if err != nil {
 		t.Fatal(err)

@@ -109,7 +109,7 @@ func TestExperimentGetsTheDefaultsOfAJob(t *testing.T) {
 }
 
 func TestFidelitiesAgreeOnTheBestRound(t *testing.T) {
-	slow.Test(t)
+	slow.Proof(t)
 	t.Parallel()
 	for _, x := range []Experiment{spoilt(), shopWithDefaults()} {
 		sameModels(t, x, RunConfig{Seed: 1})

@@ -109,7 +109,7 @@ var diverging = map[string]struct {
 // Both fidelities diverge in the same round with the same error, and keep the results of the rounds
 // before.
 func TestFidelitiesDiverge(t *testing.T) {
-	slow.Test(t)
+	slow.Proof(t)
 	t.Parallel()
 	for name, c := range diverging {
 		t.Run(name, func(t *testing.T) {
@@ -186,7 +186,7 @@ func TestThreeCoordinatorsDiverge(t *testing.T) {
 // A diverged run that was killed before it could save the result ends the same way when it is
 // resumed, from coordinators and nodes, with a snapshot and without.
 func TestDivergedSystemResumes(t *testing.T) {
-	slow.Test(t)
+	slow.Proof(t)
 	t.Parallel()
 	for _, name := range []string{"some nodes", "some nodes among liars", "the server"} {
 		t.Run(name, func(t *testing.T) {

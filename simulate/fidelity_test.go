@@ -104,7 +104,7 @@ func sameModels(t *testing.T, x Experiment, cfg RunConfig) {
 
 // Both fidelities agree on who is available, drops out, is late or does fewer epochs.
 func TestFidelitiesAgreeOnFleets(t *testing.T) {
-	slow.Test(t)
+	slow.Proof(t)
 	t.Parallel()
 	for name, fleet := range map[string]FleetSettings{
 		"dropout":      {Dropout: .3},
@@ -131,7 +131,7 @@ func TestFidelitiesAgreeOnFleets(t *testing.T) {
 
 // Three coordinators make the same models as one.
 func TestThreeCoordinatorsMakeSameModels(t *testing.T) {
-	slow.Test(t)
+	slow.Proof(t)
 	t.Parallel()
 	x := small()
 	x.Rounds, x.Fleet.Dropout = 3, .2

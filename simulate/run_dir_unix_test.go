@@ -360,7 +360,7 @@ func TestSystemResumesAfterWeeks(t *testing.T) {
 
 // If files of a stopped run are damaged or missing, resuming it fails at once with the reason.
 func TestSystemRefusesDamagedFiles(t *testing.T) {
-	slow.Test(t)
+	slow.Proof(t)
 	t.Parallel()
 	x, cfg, snapshot := stoppedRun(t)
 	cfg.Start = snapshot

@@ -68,7 +68,7 @@ func text(err error) string {
 }
 
 func TestApplyChangesNeitherItsStateNorItsCommand(t *testing.T) {
-	slow.Test(t)
+	slow.Proof(t)
 	for _, tr := range transcripts(t) {
 		s := state.New()
 		var states []*state.State
@@ -96,7 +96,7 @@ func TestApplyChangesNeitherItsStateNorItsCommand(t *testing.T) {
 }
 
 func TestTheSameLogGivesTheSameBytes(t *testing.T) {
-	slow.Test(t)
+	slow.Proof(t)
 	for _, tr := range transcripts(t) {
 		es := tr.entries(t)
 		a, b := history(t, es), history(t, es)

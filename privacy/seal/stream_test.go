@@ -80,7 +80,7 @@ func TestStreamForRecipients(t *testing.T) {
 }
 
 func TestStreamUnderAPassphrase(t *testing.T) {
-	slow.Test(t)
+	slow.Proof(t)
 	sealed := sealStream(t, Lock{Passphrase: "correct horse"}, []byte("plain"))
 	if got, err := openStream(sealed, Unlock{Passphrase: "correct horse"}); err != nil ||
 		string(got) != "plain" {

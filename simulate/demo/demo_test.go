@@ -129,7 +129,7 @@ func TestSeedDecidesTheModel(t *testing.T) {
 
 // A variant that misses its gate is recorded but not published, and the demo reports it.
 func TestMissedGateFailsTheDemo(t *testing.T) {
-	slow.Test(t)
+	slow.Proof(t)
 	t.Parallel()
 	d := testDemo(t, 2)
 	d.spec.StudentEpochs = 0 // an untrained student
@@ -201,7 +201,7 @@ func TestPublicValidationSet(t *testing.T) {
 // The files that the demo keeps are enough to verify the run, and the page loads nothing from the
 // network.
 func TestDemoKeepsVerifiableFiles(t *testing.T) {
-	slow.Test(t)
+	slow.Proof(t)
 	t.Parallel()
 	var cfg DemoConfig
 	var stages []string

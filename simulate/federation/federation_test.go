@@ -58,6 +58,7 @@ func runJob(t *testing.T, f *Federation, spec *choirv1.JobSpec) *choirv1.JobStat
 // A killed coordinator counts towards the majority again after a restart: with another one dead,
 // rounds could not close without it.
 func TestCoordinatorComesBack(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	schema, parts := fixture.Parts(t, 3, 0)
 	f := start(t, FederationConfig{Coordinators: 3, Schema: schema, Parts: parts})
@@ -82,6 +83,7 @@ func TestCoordinatorComesBack(t *testing.T) {
 
 // The memory of a killed coordinator can be freed once its goroutines have ended.
 func TestKilledCoordinatorIsForgotten(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	schema, parts := fixture.Parts(t, 1, 0)
 	f := start(t, FederationConfig{Coordinators: 3, Schema: schema, Parts: parts})

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/slow"
 	"choir.example/internal/wire/slowline"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -28,6 +29,7 @@ const (
 // Each seed draws lines from 32 kbit/s up, with round trips up to 1.5 s, cuts and outages. A job without
 // a duration has every shop in every round, and all serve its release.
 func TestFleetsOnPoorLines(t *testing.T) {
+	slow.Proof(t)
 	for i := range *lineFleets {
 		seed := *lineFrom + uint64(i)
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -75,6 +77,7 @@ func TestTransfersResumeAfterCuts(t *testing.T) {
 
 // A node that is stopped or killed in each transfer stays in its round, and goes on where it was.
 func TestTransfersResumeAfterRestarts(t *testing.T) {
+	slow.Proof(t)
 	for _, killed := range []bool{false, true} {
 		t.Run(fmt.Sprint("killed ", killed), func(t *testing.T) {
 			withShops(t, 1, 3, 3, func(s *shops) {
@@ -234,6 +237,7 @@ func TestUploadResumesAfterASilentCut(t *testing.T) {
 
 // A slow node stays in its round when a coordinator dies, whichever it is.
 func TestSlowNodeOutlivesItsCoordinator(t *testing.T) {
+	slow.Proof(t)
 	withShops(t, 1, 3, 3, func(s *shops) {
 		s.lines[far].Set(slowline.Shape{Up: 64, RoundTrip: time.Second})
 		for _, name := range s.Coordinators() {
@@ -249,6 +253,7 @@ func TestSlowNodeOutlivesItsCoordinator(t *testing.T) {
 
 // A node serves releases that come faster than its line carries them. A rollback does not wait.
 func TestReleasesOvertakeADownload(t *testing.T) {
+	slow.Proof(t)
 	withShops(t, 1, 1, 3, func(s *shops) {
 		s.nodes[far].config.Hours = fmt.Sprintf("%d-%d", (time.Now().Hour()+5)%24, (time.Now().Hour()+6)%24) // it only serves
 		s.restart(far, false, time.Second)
