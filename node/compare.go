@@ -75,14 +75,22 @@ func (n *Node) whyWorse(m *model.Model) string {
 
 // rowsFor returns the rows of a part that a model of a schema takes, as many as a round uses.
 func (n *Node) rowsFor(schema *data.Schema, part store.Part) ([]data.Row, error) {
-	rows, err := n.store.RowsAs(schema, part)
+	table, err := n.tables.For(schema)
+	if err != nil {
+		return nil, err
+	}
+	rows, err := table.RowsAs(schema, part)
 	return usedRows(rows, schema, part), err
 }
 
 // validation returns the rows that models of a schema are measured on.
 func (n *Node) validation(schema *data.Schema) (v compare.Validation, err error) {
+	table, err := n.tables.For(schema)
+	if err != nil {
+		return v, err
+	}
 	if v.Rows, err = n.rowsFor(schema, store.Validation); err == nil {
-		v.Owned, err = n.store.Holdings(schema)
+		v.Owned, err = table.Holdings(schema)
 	}
 	return v, err
 }
@@ -128,12 +136,16 @@ func (n *Node) compare(ctx context.Context) {
 
 // comparable reports whether a release was not compared yet and can be now.
 func (n *Node) comparable(used inference.ModelInUse) bool {
-	own := n.store.Schema()
-	if m, _ := n.server.Model(used.Name); own == nil || m == nil || !own.Covers(m.Schema) {
+	m, _ := n.server.Model(used.Name)
+	if m == nil || n.worths.of(used.Name).isDone(used.Version) {
 		return false
 	}
-	rows, err := n.store.Count(store.Validation)
-	return err == nil && rows > 0 && n.rests() == "" && !n.worths.of(used.Name).isDone(used.Version)
+	table, err := n.tables.For(m.Schema)
+	if err != nil || !table.Schema().Covers(m.Schema) {
+		return false
+	}
+	rows, err := table.Count(store.Validation)
+	return err == nil && rows > 0 && n.rests() == ""
 }
 
 // compareAlone measures the release in use, and a model that the node trains on its own rows.

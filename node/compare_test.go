@@ -64,11 +64,11 @@ func newShop(t *testing.T, rows int, first *model.Model) *shop {
 	s := &shop{publisher: newPublisher(), p: newTestFederation(t, "test"), dir: t.TempDir()}
 	s.open(s.p, "c1")
 	n := s.start(false)
-	if err := n.store.SetSchema(nodetest.Schema(t)); err != nil {
+	if err := n.Store().SetSchema(nodetest.Schema(t)); err != nil {
 		t.Fatal(err)
 	}
 	if rows > 0 {
-		storetest.Import(t, n.store, store.Validation, members(rows))
+		storetest.Import(t, n.Store(), store.Validation, members(rows))
 	}
 	s.release(t, n, first, 1)
 	serves(t, n, first, 1)
@@ -251,7 +251,7 @@ func TestReleasesAreComparedWithAModelTrainedAlone(t *testing.T) {
 			}
 		}
 		compared(0, "toy: AUC with the others .000 (release 1)")
-		storetest.Import(t, n.store, store.Train, members(301))
+		storetest.Import(t, n.Store(), store.Train, members(301))
 		n.keepJob(toyJob(t))
 		compared(1, "toy: AUC alone 1.000, with the others .000 (release 1)")
 		s.release(t, n, good, 2)
@@ -260,7 +260,7 @@ func TestReleasesAreComparedWithAModelTrainedAlone(t *testing.T) {
 		n = s.start(false)
 		s.release(t, n, good, 3)
 		compared(1, "toy: AUC alone 1.000, with the others 1.000 (release 3)")
-		storetest.Import(t, n.store, store.Train, members(302))
+		storetest.Import(t, n.Store(), store.Train, members(302))
 		s.release(t, n, good, 4)
 		compared(2, "toy: AUC alone 1.000, with the others 1.000 (release 4)")
 	})

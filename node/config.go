@@ -162,7 +162,7 @@ func (d Deps) dataKey(dir string) (*seal.Box, error) {
 func DataKey(dir string, open func(keys string) (*seal.Box, error)) (*seal.Box, error) {
 	keys := filepath.Join(dir, "keys")
 	if err := seal.KeyLost(keys, dir, identityFile, store.FileName, store.KeysFileName, "spool/*",
-		"carry/*",
+		"carry/*", store.TablesDir+"/*/"+store.FileName,
 		rootsFile, officersFile, rosterFile); err != nil {
 		return nil, fmt.Errorf("%w: this node's identity and data are lost unless you put back a copy of %s; otherwise start again with an empty directory, another name and a new token, and restore a data backup", err, keys)
 	}

@@ -116,7 +116,7 @@ func (n *Node) controlSchema(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return struct{}{}, n.store.SetSchema(schema)
+	return struct{}{}, n.Store().SetSchema(schema)
 }
 
 // ErrNotRunning says that no node runs in a directory.

@@ -46,10 +46,10 @@ func (o Order) source() store.Source {
 // serveData adds the handlers for data.
 func (n *Node) serveData(mux *http.ServeMux) {
 	mux.HandleFunc("GET /v1/data/schema",
-		answering(func(*http.Request) (any, error) { return n.store.Schema(), nil }))
+		answering(func(*http.Request) (any, error) { return n.Store().Schema(), nil }))
 	mux.HandleFunc("POST /v1/data/schema", answering(n.controlSchema))
 	mux.HandleFunc("GET /v1/data/list",
-		answering(func(*http.Request) (any, error) { return n.store.List(), nil }))
+		answering(func(*http.Request) (any, error) { return n.Store().List(), nil }))
 	mux.HandleFunc("POST /v1/data/delete", answering(n.deleteImport))
 	mux.HandleFunc("POST /v1/data/import", answering(n.takeImport))
 	mux.HandleFunc("POST /v1/data/backup", n.giveBackup)
@@ -59,7 +59,7 @@ func (n *Node) serveData(mux *http.ServeMux) {
 func (n *Node) deleteImport(r *http.Request) (any, error) {
 	id := r.URL.Query().Get("id")
 	if n.server == nil {
-		return n.store.Delete(id)
+		return n.Store().Delete(id)
 	}
 	return n.server.DeleteImport(id)
 }
@@ -90,9 +90,9 @@ func (n *Node) takeImport(r *http.Request) (any, error) {
 		if err != nil {
 			return nil, err
 		}
-		return n.store.ImportIDX(r.Context(), file, bytes.NewReader(labels), o.source())
+		return n.Store().ImportIDX(r.Context(), file, bytes.NewReader(labels), o.source())
 	}
-	return n.store.Import(r.Context(), file, o.source())
+	return n.Store().Import(r.Context(), file, o.source())
 }
 
 // maxLabels is the maximum size of a label file. It is kept in memory, because images and labels
@@ -115,7 +115,7 @@ func (n *Node) giveBackup(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	out := &begun{w: w}
-	if err := n.store.Backup(r.Context(), out, lock, nil); err != nil {
+	if err := n.Store().Backup(r.Context(), out, lock, nil); err != nil {
 		if out.yes {
 			n.deps.Log.Error("backup ended early", "error", err)
 			panic(http.ErrAbortHandler) // breaks the stream, so that the client notices
@@ -145,7 +145,7 @@ func (n *Node) takeBackup(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return n.store.Restore(r.Context(), file, o.Unlock, o.Size, nil)
+	return n.Store().Restore(r.Context(), file, o.Unlock, o.Size, nil)
 }
 
 // order returns the body of a request.

@@ -49,7 +49,7 @@ func TestDataOfARunningNode(t *testing.T) {
 		store.Source{Name: "bad.csv"})
 	nodetest.WantError(t, err, "bad.csv:100002", "wrong number of fields")
 	list, err := c.List(t.Context())
-	if err != nil || fmt.Sprint(list) != fmt.Sprint(n.store.List()) || len(list) != 1 {
+	if err != nil || fmt.Sprint(list) != fmt.Sprint(n.Store().List()) || len(list) != 1 {
 		t.Errorf("%v, %v", list, err)
 	}
 
@@ -58,7 +58,7 @@ func TestDataOfARunningNode(t *testing.T) {
 	if err := c.Backup(t.Context(), &out, lock); err != nil {
 		t.Fatal(err)
 	}
-	before, err := n.store.Rows(store.Train)
+	before, err := n.Store().Rows(store.Train)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -72,7 +72,7 @@ func TestDataOfARunningNode(t *testing.T) {
 	if _, err := c.Restore(t.Context(), &out, unlock, 0); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := n.store.Rows(store.Train); err != nil || fmt.Sprint(got) != fmt.Sprint(before) {
+	if got, err := n.Store().Rows(store.Train); err != nil || fmt.Sprint(got) != fmt.Sprint(before) {
 		t.Errorf("%d rows are restored (%v), want the %d from before", len(got), err, len(before))
 	}
 }
@@ -99,7 +99,7 @@ func TestImagesOfARunningNode(t *testing.T) {
 	if err != nil || done.Added != count {
 		t.Fatalf("%+v, %v", done, err)
 	}
-	rows, err := n.store.Rows(store.Train)
+	rows, err := n.Store().Rows(store.Train)
 	if err != nil || rows[17][0] != 17 || rows[17][784] != 1 || rows[18][784] != 0 {
 		t.Errorf("%v", err)
 	}
@@ -128,7 +128,7 @@ func TestFormatOfARunningNode(t *testing.T) {
 	if err != nil || done.Added != 1 {
 		t.Fatalf("%+v, %v", done, err)
 	}
-	rows, err := n.store.Rows(store.Train)
+	rows, err := n.Store().Rows(store.Train)
 	if err != nil || len(rows) != 1 || rows[0][0] != 7 || rows[0][1] != 1 {
 		t.Errorf("%v, %v", rows, err)
 	}

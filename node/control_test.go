@@ -83,10 +83,10 @@ func TestOwnerSeesWhatLeft(t *testing.T) {
 		c.Control = true
 		d.Observe.Receipt = func(audit.Receipt, []byte) { answered <- struct{}{} }
 	}, "c1")
-	if err := n.store.SetSchema(nodetest.Schema(t)); err != nil {
+	if err := n.Store().SetSchema(nodetest.Schema(t)); err != nil {
 		t.Fatal(err)
 	}
-	storetest.Import(t, n.store, store.Train, nodetest.CSV(5))
+	storetest.Import(t, n.Store(), store.Train, nodetest.CSV(5))
 	c := running(t, n)
 	if first := <-pending; first.Outcome != OutcomePending || first.Job != "job" {
 		t.Errorf("while it is sent: %+v", first)
@@ -235,7 +235,7 @@ func TestFeedbackOverTheSocket(t *testing.T) {
 	p.coordinator("c1", s)
 	n := p.node(t.TempDir(), func(c *Config, _ *Deps) { c.Control, c.HTTP = true, "127.0.0.1:0" },
 		"c1")
-	if err := n.store.SetSchema(nodetest.Schema(t)); err != nil {
+	if err := n.Store().SetSchema(nodetest.Schema(t)); err != nil {
 		t.Fatal(err)
 	}
 	n.server.Swap(nodetest.Model(t, "toy", 1), 1, [32]byte{})
@@ -249,5 +249,5 @@ func TestFeedbackOverTheSocket(t *testing.T) {
 	_, err = c.Feedback(t.Context(),
 		inference.Feedback{PredictionID: strings.Repeat("0", 32), Outcome: "yes"})
 	nodetest.WantError(t, err, "is not remembered", "send its inputs along")
-	storetest.WantCount(t, n.store, store.Train, 2)
+	storetest.WantCount(t, n.Store(), store.Train, 2)
 }

@@ -39,10 +39,10 @@ func TestDeclineIsTold(t *testing.T) {
 			}
 			if r.Done != nil && !changed {
 				changed = true
-				if err := n.store.SetSchema(nodetest.Schema(t)); err != nil {
+				if err := n.Store().SetSchema(nodetest.Schema(t)); err != nil {
 					t.Error(err)
 				}
-				storetest.Import(t, n.store, store.Train, nodetest.CSV(5))
+				storetest.Import(t, n.Store(), store.Train, nodetest.CSV(5))
 			}
 			for _, task := range tasks {
 				if task.Key.Round > r.Done.GetRound() {

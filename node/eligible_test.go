@@ -38,10 +38,10 @@ func TestNodeKeepsItsHours(t *testing.T) {
 			return &choirv1.PollReply{ComeBackMs: 30_000}, nil
 		}
 		n := p.node(t.TempDir(), func(c *Config, _ *Deps) { c.Hours = "22-6" }, "c1")
-		if err := n.store.SetSchema(nodetest.Schema(t)); err != nil {
+		if err := n.Store().SetSchema(nodetest.Schema(t)); err != nil {
 			t.Fatal(err)
 		}
-		storetest.Import(t, n.store, store.Train, nodetest.CSV(5))
+		storetest.Import(t, n.Store(), store.Train, nodetest.CSV(5))
 		ctx, cancel := context.WithTimeout(t.Context(), 24*time.Hour)
 		defer cancel()
 		if err := n.Run(ctx); err != nil {
@@ -67,10 +67,10 @@ func TestDeclinesAreVisible(t *testing.T) {
 	p := newTestFederation(t, "test")
 	cred := p.coordinator("c1", newPublisher().service())
 	n := p.node(t.TempDir(), nil, "c1")
-	if err := n.store.SetSchema(nodetest.Schema(t)); err != nil {
+	if err := n.Store().SetSchema(nodetest.Schema(t)); err != nil {
 		t.Fatal(err)
 	}
-	storetest.Import(t, n.store, store.Train, nodetest.CSV(5))
+	storetest.Import(t, n.Store(), store.Train, nodetest.CSV(5))
 	task := p.statisticsTask(cred, "c1")
 	task.Job.MinimumExamples = 6
 	for i := range maxDeclined + 5 {
@@ -140,10 +140,10 @@ func TestJobsTakeTurns(t *testing.T) {
 			return stream.Send(answerWith(signedReceipt(cred, "c1", receipt)))
 		}
 		n := p.node(t.TempDir(), nil, "c1")
-		if err := n.store.SetSchema(nodetest.Schema(t)); err != nil {
+		if err := n.Store().SetSchema(nodetest.Schema(t)); err != nil {
 			t.Fatal(err)
 		}
-		storetest.Import(t, n.store, store.Train, nodetest.CSV(5))
+		storetest.Import(t, n.Store(), store.Train, nodetest.CSV(5))
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 		defer cancel()
 		if err := n.Run(ctx); err != nil {

@@ -47,10 +47,10 @@ func TestNodeStartsOnAFullDisk(t *testing.T) {
 			true
 	}
 	n := p.node(dir, tune, "c1")
-	if err := n.store.SetSchema(nodetest.Schema(t)); err != nil {
+	if err := n.Store().SetSchema(nodetest.Schema(t)); err != nil {
 		t.Fatal(err)
 	}
-	storetest.Import(t, n.store, store.Train, nodetest.CSV(5))
+	storetest.Import(t, n.Store(), store.Train, nodetest.CSV(5))
 	if err := n.journal.write(Sent{Job: "before", Update: "aa", Outcome: OutcomeCounted}); err != nil {
 		t.Fatal(err)
 	}

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -117,20 +118,46 @@ func (m *metrics) observe(n *Node) {
 			return float64(len(names))
 		})
 	gauge("choir_node_damaged_rows", "Rows in the store that cannot be read.", nil,
-		func() float64 { return float64(n.store.DamagedRows()) })
-	gauge("choir_node_store_damaged", "1 if the store takes no more rows because its file is damaged.",
+		func() (rows float64) {
+			all, _ := n.tables.All() // the next gauge tells of the others
+			for _, table := range all {
+				rows += float64(table.DamagedRows())
+			}
+			return rows
+		})
+	gauge("choir_node_store_damaged", "1 if a table takes no more rows because its file is damaged.",
 		nil, func() float64 {
-			if n.store.FileDamaged() {
+			all, err := n.tables.All()
+			if err != nil || slices.ContainsFunc(all, (*store.Store).FileDamaged) {
 				return 1
 			}
 			return 0
 		})
 	for _, part := range store.Parts() {
 		gauge("choir_node_rows", "Rows in the store, by part.", prometheus.Labels{"part": string(part)},
-			func() float64 {
-				count, _ := n.store.Count(part)
-				return float64(count)
-			})
+			func() float64 { return float64(rowsOf(n.tables.List())[part]) })
+	}
+	m.registry.MustRegister(tableRows{n.tables, prometheus.NewDesc("choir_node_table_rows",
+		"Rows in the store, by table and part.", []string{"table", "part"}, nil)})
+}
+
+// tableRows collects the numbers of rows of the tables that exist at the moment.
+type tableRows struct {
+	tables *store.Tables
+	desc   *prometheus.Desc
+}
+
+func (t tableRows) Describe(out chan<- *prometheus.Desc) { out <- t.desc }
+
+func (t tableRows) Collect(out chan<- prometheus.Metric) {
+	for _, table := range t.tables.List() {
+		for part, rows := range table.Rows {
+			m, err := prometheus.NewConstMetric(t.desc, prometheus.GaugeValue, float64(rows), table.Name,
+				string(part))
+			if err == nil { // a name that is not UTF-8 cannot be a label
+				out <- m
+			}
+		}
 	}
 }
 
@@ -160,7 +187,7 @@ func (n *Node) newHealth(address string) (*health, error) {
 		inference.Reply(w, http.StatusOK, struct {
 			Ready   bool   `json:"ready"`
 			Damaged string `json:"damaged,omitempty"` // damage in its data, which predictions do not need
-		}{true, n.store.Damage()})
+		}{true, n.tables.Damage()})
 	})
 	mux.Handle("GET /metrics", promhttp.HandlerFor(n.metrics.registry, promhttp.HandlerOpts{}))
 	h := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -201,7 +228,7 @@ func (n *Node) ready() error {
 		return clockError(fmt.Errorf("the certificate expired at %s: %w",
 			n.client.leaf().NotAfter.UTC().Format(time.DateTime), seal.ErrExpired), now)
 	}
-	if err := n.store.Ready(); err != nil {
+	if err := n.tables.Ready(); err != nil {
 		return err
 	}
 	if err := n.client.reachability.check(); err != nil {

@@ -59,10 +59,10 @@ func TestHealthAndMetrics(t *testing.T) {
 		c.HTTP, c.Health, c.Control, d.Now = "127.0.0.1:0", "127.0.0.1:0", true,
 			func() time.Time { return time.Now().Add(time.Duration(off.Load())) }
 	}, "c1")
-	if err := n.store.SetSchema(nodetest.Schema(t)); err != nil {
+	if err := n.Store().SetSchema(nodetest.Schema(t)); err != nil {
 		t.Fatal(err)
 	}
-	storetest.Import(t, n.store, store.Train, nodetest.CSV(5))
+	storetest.Import(t, n.Store(), store.Train, nodetest.CSV(5))
 	n.server.Swap(nodetest.Model(t, "toy", 1), 1, [32]byte{})
 	running(t, n)
 	base := "http://" + n.health.listener.Addr().String()

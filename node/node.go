@@ -33,7 +33,7 @@ type Node struct {
 	clock   *clock
 	id      *identity
 	box     *seal.Box // seals id
-	store   *store.Store
+	tables  *store.Tables
 	spool   *spool
 	client  *client
 	trainer *trainer
@@ -105,10 +105,10 @@ func New(cfg Config, deps Deps) (_ *Node, err error) {
 	return n, nil
 }
 
-// open opens files and ports. It opens the store first, because only one process can: from then on
+// open opens files and ports. It opens the tables first, because only one process can: from then on
 // the directory belongs to this process.
 func (n *Node) open(box *seal.Box) (err error) {
-	if n.store, err = store.Open(n.cfg.Dir, box); err != nil {
+	if n.tables, err = store.OpenTables(n.cfg.Dir, box); err != nil {
 		return err
 	}
 	if n.spool, err = openSpool(filepath.Join(n.cfg.Dir, "spool"), box.Sub("spool")); err != nil {
@@ -129,7 +129,7 @@ func (n *Node) open(box *seal.Box) (err error) {
 	if err := n.client.line.limit(n.cfg.Bandwidth); err != nil {
 		return err
 	}
-	n.trainer = &trainer{store: n.store, fetch: n.fetchForTask, name: n.id.name, testbed: n.deps.Lab,
+	n.trainer = &trainer{tables: n.tables, fetch: n.fetchForTask, name: n.id.name, testbed: n.deps.Lab,
 		algorithm: n.deps.Algorithm, policy: n.cfg.Policy, chance: n.deps.Chance}
 	if n.trainer.ledger, err = openLedger(n.cfg.Dir, n.box); err != nil {
 		return err
@@ -150,7 +150,7 @@ func (n *Node) open(box *seal.Box) (err error) {
 	}
 	if n.cfg.HTTP != "" {
 		n.server, err = inference.New(n.cfg.server(), inference.Deps{Log: n.deps.Log, Now: n.deps.Now,
-			Rand: n.deps.Rand, Store: n.store, Metrics: n.metrics.predictions,
+			Rand: n.deps.Rand, Tables: n.tables, Metrics: n.metrics.predictions,
 			Replies: n.deps.Replies, Listener: n.deps.Listener})
 		if err != nil {
 			return err
@@ -173,8 +173,11 @@ func notEnrolled(cfg Config) error {
 	return fmt.Errorf("open node %s: %w", cfg.Name, ErrNotEnrolled)
 }
 
-// Store returns the node's private data.
-func (n *Node) Store() *store.Store { return n.store }
+// Tables returns the node's private data.
+func (n *Node) Tables() *store.Tables { return n.tables }
+
+// Store returns the private data of a node with one table. See Tables.Main.
+func (n *Node) Store() *store.Store { return n.tables.Main() }
 
 // Address returns the address of the prediction server, empty if there is none.
 func (n *Node) Address() string {
@@ -196,8 +199,8 @@ func (n *Node) Close() error {
 	if n.journal != nil {
 		errs = append(errs, n.journal.close())
 	}
-	if n.store != nil {
-		errs = append(errs, n.store.Close())
+	if n.tables != nil {
+		errs = append(errs, n.tables.Close())
 	}
 	if n.server != nil {
 		errs = append(errs, n.server.Close())

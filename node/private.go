@@ -26,8 +26,11 @@ type private struct{}
 
 func (private) checkCount(*trainer, *choirv1.JobSpec, *data.Schema) error { return nil }
 
-func (private) checkRows(w *trainer, of dataNeeds) error { return w.checkImports(of.privacy) }
-func (private) tell(*trainer, string) string             { return askTheOwner }
+func (private) checkRows(w *trainer, of dataNeeds) error {
+	return w.checkImports(of.privacy, of.schema)
+}
+
+func (private) tell(*trainer, string) string { return askTheOwner }
 
 // mark keeps out state without noise, which an earlier job of the same name may have left.
 func (private) mark(job *choirv1.JobSpec) []byte { return []byte(privateMark + accountKey(job)) }
@@ -79,11 +82,15 @@ func (w *trainer) checkBudget(job *choirv1.JobSpec) error {
 }
 
 // checkImports refuses a private job that the node's schema or imports do not suit.
-func (w *trainer) checkImports(p fedavg.Privacy) error {
-	if err := protect.CheckSchema(p, w.store.Schema()); err != nil {
+func (w *trainer) checkImports(p fedavg.Privacy, schema *data.Schema) error {
+	table, err := w.table(schema)
+	if err != nil {
+		return err
+	}
+	if err := protect.CheckSchema(p, table.Schema()); err != nil {
 		return &unfitError{err.Error(), "its schema does not suit the job's privacy.user"}
 	}
-	return unusable(w.store.CheckUndealt())
+	return unusable(table.CheckUndealt())
 }
 
 // unusable turns an error of the store into a refusal.
@@ -102,10 +109,14 @@ func (w *trainer) privateRows(s *parsedJob) ([]data.Row, error) {
 	if s.Schema == nil {
 		return nil, nil
 	}
-	if err := w.checkImports(s.Privacy); err != nil {
+	if err := w.checkImports(s.Privacy, s.Schema); err != nil {
 		return nil, err
 	}
-	rows, err := w.store.UndealtRows(s.Schema)
+	table, err := w.table(s.Schema)
+	if err != nil {
+		return nil, err
+	}
+	rows, err := table.UndealtRows(s.Schema)
 	return rows, unusable(err)
 }
 

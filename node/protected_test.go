@@ -24,7 +24,7 @@ func TestRefusalHidesProtectedSchema(t *testing.T) {
 		n := newTestFederation(t, "test").node(t.TempDir(), nil, "c1")
 		own, job := nodetest.Schema(t), &choirv1.JobSpec{Name: "job"}
 		own.Columns[0].Max = 47
-		if err := n.store.SetSchema(own); err != nil {
+		if err := n.Store().SetSchema(own); err != nil {
 			t.Fatal(err)
 		}
 		protect(n.trainer, job)

@@ -565,10 +565,10 @@ func TestRunSurvivesBadReplies(t *testing.T) {
 				receiptFor(header("node-01"), [32]byte(h.Update)))))
 		}
 		n := p.node(dir, nil, "c1")
-		if err := n.store.SetSchema(nodetest.Schema(t)); err != nil {
+		if err := n.Store().SetSchema(nodetest.Schema(t)); err != nil {
 			t.Fatal(err)
 		}
-		storetest.Import(t, n.store, store.Train, nodetest.CSV(5))
+		storetest.Import(t, n.Store(), store.Train, nodetest.CSV(5))
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 		defer cancel()
 		if err := n.Run(ctx); err != nil {

@@ -33,17 +33,20 @@ func (n *Node) beside(ctx context.Context) (stop func()) {
 	}
 }
 
-// scrub reads the whole store after the start and then once a day, to find damage before a round
+// scrub reads all tables after the start and then once a day, to find damage before a round
 // needs the rows.
 func (n *Node) scrub(ctx context.Context) {
 	var last time.Time
 	for ctx.Err() == nil {
 		if now := n.deps.Now(); now.Sub(last) >= scrubEvery || now.Before(last) {
 			last = now
-			if err := n.store.Scrub(ctx); err != nil && ctx.Err() == nil {
-				n.deps.Log.Error("scrubbing the store failed", "error", err)
+			all, _ := n.tables.All() // Damage names those that are not open
+			for _, table := range all {
+				if err := table.Scrub(ctx); err != nil && ctx.Err() == nil {
+					n.deps.Log.Error("scrubbing the store failed", "table", table.Schema().Name, "error", err)
+				}
 			}
-			if why := n.store.Damage(); why != "" && ctx.Err() == nil {
+			if why := n.tables.Damage(); why != "" && ctx.Err() == nil {
 				n.deps.Log.Error("damage in the store", slog.String("reason", why))
 			}
 		}

@@ -42,11 +42,11 @@ func TestDamagedRowIsFound(t *testing.T) {
 		c.HTTP, c.Health, c.Control = "127.0.0.1:0", "127.0.0.1:0", true
 	}
 	n := p.node(t.TempDir(), tune, "c1")
-	if err := n.store.SetSchema(nodetest.Schema(t)); err != nil {
+	if err := n.Store().SetSchema(nodetest.Schema(t)); err != nil {
 		t.Fatal(err)
 	}
-	storetest.Import(t, n.store, store.Train, nodetest.CSV(500))
-	id := n.store.List()[0].ID
+	storetest.Import(t, n.Store(), store.Train, nodetest.CSV(500))
+	id := n.Store().List()[0].ID
 	if err := n.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -75,10 +75,10 @@ func TestDamagedRowIsFound(t *testing.T) {
 		"\nchoir_node_damaged_rows 1\n") {
 		t.Errorf("no damaged row in\n%s", body)
 	}
-	if _, err := n.store.Delete(id); err != nil {
+	if _, err := n.Store().Delete(id); err != nil {
 		t.Fatal(err)
 	}
-	if why := n.store.Damage(); why != "" {
+	if why := n.Store().Damage(); why != "" {
 		t.Errorf("without the import: %s", why)
 	}
 }

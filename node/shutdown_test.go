@@ -24,10 +24,10 @@ func TestGoodbye(t *testing.T) {
 		s.upload = func(stream choirv1.Nodes_UploadServer) error { <-stream.Context().Done(); return nil }
 		p.serve("c1", cred, p.root, s)
 		n := p.node(t.TempDir(), nil, "c1")
-		if err := n.store.SetSchema(nodetest.Schema(t)); err != nil {
+		if err := n.Store().SetSchema(nodetest.Schema(t)); err != nil {
 			t.Fatal(err)
 		}
-		storetest.Import(t, n.store, store.Train, nodetest.CSV(5))
+		storetest.Import(t, n.Store(), store.Train, nodetest.CSV(5))
 		stop := started(t, n)
 		time.Sleep(time.Second) // of the bubble: the upload is under way
 		stop()
@@ -58,10 +58,10 @@ func TestGoodbyeDeclinesNothingDone(t *testing.T) {
 				cancel()
 			}
 		}, "c1")
-		if err := n.store.SetSchema(nodetest.Schema(t)); err != nil {
+		if err := n.Store().SetSchema(nodetest.Schema(t)); err != nil {
 			t.Fatal(err)
 		}
-		storetest.Import(t, n.store, store.Train, nodetest.CSV(5))
+		storetest.Import(t, n.Store(), store.Train, nodetest.CSV(5))
 		if err := n.spool.put(payloadAt(1, "node-01")); err != nil {
 			t.Fatal(err)
 		}

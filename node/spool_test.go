@@ -294,12 +294,12 @@ func TestSameBytesAfterARestart(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
 			n := p.node(dir, func(_ *Config, d *Deps) { d.Observe = until(cancel) }, "c1")
-			if n.store.Schema() == nil {
-				if err := n.store.SetSchema(nodetest.Schema(t)); err != nil {
+			if n.Store().Schema() == nil {
+				if err := n.Store().SetSchema(nodetest.Schema(t)); err != nil {
 					t.Fatal(err)
 				}
 			}
-			storetest.Import(t, n.store, store.Train, nodetest.CSV(5))
+			storetest.Import(t, n.Store(), store.Train, nodetest.CSV(5))
 			if err := n.Run(ctx); err != nil {
 				t.Fatal(err)
 			}

@@ -2,7 +2,6 @@ package node
 
 import (
 	"cmp"
-	"errors"
 	"slices"
 	"time"
 
@@ -22,8 +21,9 @@ type Status struct {
 	Coordinators []string `json:"coordinators"`
 	// expiry of the node's certificate, which is renewed well before
 	CertificateExpires time.Time          `json:"certificate_expires"`
-	Schema             string             `json:"schema,omitempty"` // name of the data's schema
-	Rows               map[store.Part]int `json:"rows"`             // in the store, by part
+	Schema             string             `json:"schema,omitempty"` // name of the only table
+	Rows               map[store.Part]int `json:"rows"`             // in all tables, by part
+	Tables             []store.Table      `json:"tables"`           // sorted by name
 	// damage in the store, and what to do
 	Damaged string                 `json:"damaged,omitempty"`
 	Resting string                 `json:"resting,omitempty"` // why the node takes no tasks now
@@ -68,29 +68,36 @@ func (n *Node) Status() (*Status, error) {
 	s := &Status{
 		Name: n.id.name, Federation: n.id.root.Subject.CommonName,
 		Coordinators:       n.client.addressesInOrder(),
-		CertificateExpires: n.client.leaf().NotAfter, Rows: map[store.Part]int{},
-		Damaged: n.store.Damage(), Trainer: n.trainer.programs.describe(),
+		CertificateExpires: n.client.leaf().NotAfter,
+		Damaged:            n.tables.Damage(), Trainer: n.trainer.programs.describe(),
 		Spent:   n.trainer.ledger.spent(n.cfg.Policy),
 		Resting: n.rests(), Sent: n.journal.all(), Worth: n.worths.all(),
 	}
-	if schema := n.store.Schema(); schema != nil {
-		s.Schema = schema.Name
+	if only, err := n.tables.Find(""); err == nil {
+		s.Schema = only.Schema().Name
 	}
-	var errs []error
-	for _, part := range store.Parts() {
-		count, err := n.store.Count(part)
-		s.Rows[part] = count
-		errs = append(errs, err)
-	}
+	s.Tables = n.tables.List()
+	s.Rows = rowsOf(s.Tables)
 	waiting, err := n.spool.names()
 	s.Waiting = len(waiting)
-	errs = append(errs, err)
 	if n.server != nil {
 		s.Models, s.Serving = n.server.InUse(), n.reports()
 	}
 	s.Jobs = jobParts(s.Sent)
 	s.Doing, s.Declined = n.progress.status()
-	return s, errors.Join(errs...)
+	return s, err
+}
+
+// rowsOf adds up the rows of tables.
+func rowsOf(tables []store.Table) map[store.Part]int {
+	rows := map[store.Part]int{}
+	for _, part := range store.Parts() {
+		rows[part] = 0
+		for _, table := range tables {
+			rows[part] += table.Rows[part]
+		}
+	}
+	return rows
 }
 
 // jobParts sums up sent updates by job, sorted by name.

@@ -43,10 +43,10 @@ func newStateTest(t *testing.T) *stateTest {
 	r.job = &choirv1.JobSpec{Name: "job", Model: "toy", Schema: nodetest.Schema(t).Encode(),
 		Algorithm: algorithm, WeightCap: 100}
 	r.start()
-	if err := r.store.SetSchema(nodetest.Schema(t)); err != nil {
+	if err := r.Store().SetSchema(nodetest.Schema(t)); err != nil {
 		t.Fatal(err)
 	}
-	storetest.Import(t, r.store, store.Train, nodetest.CSV(20))
+	storetest.Import(t, r.Store(), store.Train, nodetest.CSV(20))
 	return r
 }
 
@@ -265,7 +265,7 @@ func TestTestbedDecidesTraining(t *testing.T) {
 	}
 	lab := &fakeTestbed{x: []float32{0, 1, 1, 0, 1, 1}, y: []float32{0, 1, 2}}
 	b := &testTrainer{t: t, models: map[string][]byte{"id": body}}
-	b.trainer = &trainer{store: storetest.Open(t, t.TempDir()), name: "node-01", testbed: lab,
+	b.trainer = &trainer{tables: storetest.Tables(t, t.TempDir()), name: "node-01", testbed: lab,
 		fetch: func(_ context.Context, id []byte) ([]byte, error) {
 			return b.models[string(id)], nil
 		}}

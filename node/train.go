@@ -25,8 +25,8 @@ import (
 
 // trainer works on tasks with the node's own data. It keeps features and buffers between rounds.
 type trainer struct {
-	store *store.Store
-	fetch func(ctx context.Context, id []byte) ([]byte, error)
+	tables *store.Tables
+	fetch  func(ctx context.Context, id []byte) ([]byte, error)
 	// of the node; its random seeds derive from the round's seed and this name
 	name string
 	// called before each training step, to let predictions go first; may be nil
@@ -45,7 +45,8 @@ type trainer struct {
 	ownSlot       Place
 	slot          *Place                  // slot of the present task
 	setsKey       string                  // schema and statistics of sets
-	setsRevision  uint64                  // revision of the store when sets were made
+	setsTable     *store.Store            // that sets were made from
+	setsRevision  uint64                  // its revision then
 	sets          map[store.Part]examples // cached features and labels
 	cache         fedavg.Cache            // of the training examples
 }
@@ -159,19 +160,19 @@ func (w *trainer) checkData(job *choirv1.JobSpec, schema *data.Schema) error {
 	if err := backendOf(job).check(w, job, schema); err != nil || schema == nil {
 		return err
 	}
-	switch own := w.store.Schema(); {
-	case own == nil:
-		return &unfitError{fmt.Sprintf("job %s is for schema %s, but this node has no data", job.Name,
-			schema.Name), "it has no data"}
-	case !own.Covers(schema):
-		return w.otherSchema(job, own, schema)
+	if err := w.checkTable(job, schema); err != nil {
+		return err
 	}
 	return guardOf(job).checkCount(w, job, schema)
 }
 
 // countRows returns the number of rows that a job's schema can use.
 func (w *trainer) countRows(schema *data.Schema, part store.Part) (int, error) {
-	n, err := w.store.CountAs(schema, part)
+	table, err := w.table(schema)
+	if err != nil {
+		return 0, err
+	}
+	n, err := table.CountAs(schema, part)
 	if err != nil {
 		return 0, unreadable(err)
 	}
@@ -189,7 +190,11 @@ func unreadable(err error) error {
 
 // statistics sums up what preprocessing needs to know about the training rows.
 func (w *trainer) statistics(job *choirv1.JobSpec, schema *data.Schema) (*fedavg.Update, error) {
-	rows, err := w.store.RowsAs(schema, store.Train)
+	table, err := w.table(schema)
+	if err != nil {
+		return nil, err
+	}
+	rows, err := table.RowsAs(schema, store.Train)
 	if err != nil {
 		return nil, unreadable(err)
 	}
@@ -414,16 +419,21 @@ func (w *trainer) model(
 // examples returns a part as features, in terms of the statistics' schema. It caches them until the
 // statistics or rows change.
 func (w *trainer) examples(part store.Part, t *data.Statistics) (examples, error) {
-	imports := w.store.Revision()
+	table, err := w.table(t.Schema())
+	if err != nil {
+		return examples{}, err
+	}
+	imports := table.Revision()
 	digest := t.Schema().Digest()
-	if key := string(digest[:]) + string(t.Encode()); key != w.setsKey || imports != w.setsRevision {
+	if key := string(digest[:]) + string(t.Encode()); key != w.setsKey || imports != w.setsRevision ||
+		table != w.setsTable {
 		w.setsKey, w.setsRevision, w.sets = key, imports, map[store.Part]examples{}
-		w.cache = fedavg.Cache{}
+		w.setsTable, w.cache = table, fedavg.Cache{}
 	}
 	if set, ok := w.sets[part]; ok {
 		return set, nil
 	}
-	rows, err := w.store.RowsAs(t.Schema(), part)
+	rows, err := table.RowsAs(t.Schema(), part)
 	if err != nil {
 		return examples{}, unreadable(err)
 	}
@@ -433,7 +443,7 @@ func (w *trainer) examples(part store.Part, t *data.Statistics) (examples, error
 	}
 	var owned *data.Holdings
 	if part == store.Validation {
-		if owned, err = w.store.Holdings(t.Schema()); err != nil {
+		if owned, err = table.Holdings(t.Schema()); err != nil {
 			return examples{}, unreadable(err)
 		}
 	}

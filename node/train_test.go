@@ -27,18 +27,20 @@ import (
 // testTrainer is a trainer with rows of the toy schema, and models to fetch.
 type testTrainer struct {
 	*trainer
+	store  *store.Store // its only table
 	t      testing.TB
 	models map[string][]byte
 }
 
 func newTestTrainer(t testing.TB, name string, train, validation int) *testTrainer {
 	t.Helper()
-	b := &testTrainer{t: t, models: map[string][]byte{}}
-	s := storetest.New(t, t.TempDir(), train)
+	tables := storetest.Tables(t, t.TempDir())
+	s := storetest.Fill(t, tables.Main(), train)
+	b := &testTrainer{t: t, store: s, models: map[string][]byte{}}
 	if validation > 0 {
 		storetest.Import(t, s, store.Validation, nodetest.CSV(validation))
 	}
-	b.trainer = &trainer{store: s, name: name,
+	b.trainer = &trainer{tables: tables, name: name,
 		fetch: func(_ context.Context, id []byte) ([]byte, error) {
 			body, ok := b.models[string(id)]
 			if !ok {
@@ -101,7 +103,8 @@ func TestStatisticsByHand(t *testing.T) {
 	schema := nodetest.ParseSchema(t, `{"name":"hand","unit":"row","label":"y","columns":[
 		{"name":"age","kind":"numeric","min":0,"max":100},{"name":"colour","kind":"category","categories":["red","green","blue"]},
 		{"name":"y","kind":"boolean"},{"name":"size","kind":"numeric","min":-1,"max":1},{"name":"member","kind":"boolean"}]}`)
-	s := storetest.Open(t, t.TempDir())
+	tables := storetest.Tables(t, t.TempDir())
+	s := tables.Main()
 	if err := s.SetSchema(schema); err != nil {
 		t.Fatal(err)
 	}
@@ -109,7 +112,7 @@ func TestStatisticsByHand(t *testing.T) {
 		"age,colour,size,member,y\n25,blue,-1,yes,true\n50,red,,no,false\n")
 	// counts for nothing
 	storetest.Import(t, s, store.Validation, "age,colour,size,member,y\n99,green,1,yes,true\n")
-	w := &testTrainer{trainer: &trainer{store: s, name: "node-01"}, t: t}
+	w := &testTrainer{trainer: &trainer{tables: tables, name: "node-01"}, t: t}
 	job := toyJob(t)
 	job.Schema = schema.Encode()
 	task := &choirv1.Task{Kind: choirv1.RoundKind_ROUND_KIND_STATISTICS, Job: job}
@@ -384,7 +387,7 @@ func TestNodeWithoutExamples(t *testing.T) {
 	if u.Evaluations[0].Examples != 5 {
 		t.Errorf("it can still evaluate: %+v", u)
 	}
-	w := &testTrainer{trainer: &trainer{store: storetest.Open(t, t.TempDir())}, t: t}
+	w := &testTrainer{trainer: &trainer{tables: storetest.Tables(t, t.TempDir())}, t: t}
 	_, err = w.work(t.Context(), b.task(nil))
 	nodetest.WantError(t, err, "is for schema toy, but this node has no data")
 }

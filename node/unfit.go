@@ -62,6 +62,38 @@ func (w *trainer) checkExamples(of dataNeeds) error {
 	return guardOf(of.job).checkRows(w, of)
 }
 
+// table returns the table of a schema.
+func (w *trainer) table(schema *data.Schema) (*store.Store, error) {
+	table, err := w.tables.For(schema)
+	if errors.Is(err, store.ErrNoTable) {
+		return nil, &unfitError{err.Error(), store.Shorten("it has no table "+schema.Name, maxReason)}
+	} else if err != nil {
+		return nil, unreadable(err)
+	}
+	return table, nil
+}
+
+// checkTable refuses a job unless a table has its schema, or one that has grown from it. A node
+// with one table of another name says how that differs.
+func (w *trainer) checkTable(job *choirv1.JobSpec, schema *data.Schema) error {
+	table, err := w.table(schema)
+	if err != nil {
+		switch all, damage := w.tables.All(); {
+		case damage != nil || len(all) > 1:
+			return err
+		case len(all) == 0:
+			return &unfitError{fmt.Sprintf("job %s is for schema %s, but this node has no data", job.Name,
+				schema.Name), "it has no data"}
+		default:
+			table = all[0]
+		}
+	}
+	if own := table.Schema(); !own.Covers(schema) {
+		return w.otherSchema(job, own, schema)
+	}
+	return nil
+}
+
 // otherSchema refuses a job whose schema the node's does not cover.
 func (w *trainer) otherSchema(job *choirv1.JobSpec, own, want *data.Schema) error {
 	how := store.SchemaDifference(own, want, "job")
@@ -88,7 +120,7 @@ func (n *Node) untilDataChange(
 			select {
 			case <-ctx.Done():
 				return
-			case <-n.store.Changes():
+			case <-n.tables.Changes():
 			}
 			_, now := n.checkUnfitJobs()
 			same = slices.EqualFunc(now, told, func(a, b *choirv1.Unfit) bool { return proto.Equal(a, b) })

@@ -96,16 +96,16 @@ func TestUnfitUntilTheDataChange(t *testing.T) {
 		}
 
 		before := len(heard.all())
-		if err := n.store.SetSchema(nodetest.Schema(t)); err != nil {
+		if err := n.Store().SetSchema(nodetest.Schema(t)); err != nil {
 			t.Fatal(err)
 		}
 		says("with a schema", "job: it has fewer than 6 training examples")
-		storetest.Import(t, n.store, store.Train, nodetest.CSV(6))
+		storetest.Import(t, n.Store(), store.Train, nodetest.CSV(6))
 		says("with rows", "")
 		if polled := len(heard.all()) - before; polled != 2 {
 			t.Errorf("two changes made %d polls", polled)
 		}
-		if _, err := n.store.Delete(n.store.List()[0].ID); err != nil {
+		if _, err := n.Store().Delete(n.Store().List()[0].ID); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(2 * n.cfg.Poll)
@@ -129,7 +129,7 @@ func TestUnfitIsQuietAndBounded(t *testing.T) {
 		}
 		p.serve("c1", cred, p.root, heard.service(tasks...))
 		n := p.node(t.TempDir(), nil, "c1")
-		if err := n.store.SetSchema(nodetest.Schema(t)); err != nil {
+		if err := n.Store().SetSchema(nodetest.Schema(t)); err != nil {
 			t.Fatal(err)
 		}
 		defer started(t, n)()
@@ -139,7 +139,7 @@ func TestUnfitIsQuietAndBounded(t *testing.T) {
 			t.Errorf("it speaks of %d jobs", len(last.Unfit))
 		}
 		before := len(heard.all())
-		storetest.Import(t, n.store, store.Train, nodetest.CSV(5))
+		storetest.Import(t, n.Store(), store.Train, nodetest.CSV(5))
 		synctest.Wait()
 		if len(heard.all()) != before {
 			t.Error("it polls again with the same reasons")
@@ -151,7 +151,7 @@ func TestUnfitIsQuietAndBounded(t *testing.T) {
 func TestValidationRowsAreGoodForEvaluations(t *testing.T) {
 	p := newTestFederation(t, "test")
 	n := p.node(t.TempDir(), nil, "c1")
-	if err := n.store.SetSchema(nodetest.Schema(t)); err != nil {
+	if err := n.Store().SetSchema(nodetest.Schema(t)); err != nil {
 		t.Fatal(err)
 	}
 	wants := func(what, want string) {
@@ -167,7 +167,7 @@ func TestValidationRowsAreGoodForEvaluations(t *testing.T) {
 		}
 	}
 	wants("no rows", "it has no training examples")
-	storetest.Import(t, n.store, store.Validation, nodetest.CSV(3))
+	storetest.Import(t, n.Store(), store.Validation, nodetest.CSV(3))
 	wants("validation rows", "")
 }
 
@@ -177,7 +177,7 @@ func TestSchemaDifferenceIsReported(t *testing.T) {
 	n := p.node(t.TempDir(), nil, "c1")
 	own := nodetest.Schema(t)
 	own.Columns[2].Categories = own.Columns[2].Categories[:2]
-	if err := n.store.SetSchema(own); err != nil {
+	if err := n.Store().SetSchema(own); err != nil {
 		t.Fatal(err)
 	}
 	_, err := n.trainer.check(p.statisticsTask(p.certify("coordinator", "c1"), "c1"))

@@ -1,6 +1,7 @@
 package inference
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"choir.example/internal/leaf/setting"
+	"choir.example/model/data"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
 )
@@ -27,11 +29,24 @@ type Deps struct {
 	Log     *slog.Logger
 	Now     func() time.Time
 	Rand    io.Reader    // for ids of predictions and a new token
-	Store   *store.Store // stores feedback
+	Store   *store.Store // stores feedback, if Tables is nil
 	Metrics *Metrics
 	Replies Replies // may be nil
 	// takes the place of the port Config.HTTP, and is closed with the server; may be nil
 	Listener net.Listener
+	Tables   *store.Tables // stores feedback and rows; may be nil
+}
+
+// table returns the store for the rows of a schema. It is nil, without an error, if there is none.
+func (d *Deps) table(schema *data.Schema) (*store.Store, error) {
+	if d.Tables == nil {
+		return d.Store, nil
+	}
+	table, err := d.Tables.For(schema)
+	if errors.Is(err, store.ErrNoTable) {
+		return nil, nil
+	}
+	return table, err
 }
 
 // Validate returns an error that names the first bad field. Beyond loopback it requires TLS.

@@ -12,12 +12,23 @@ import (
 // could bring its rows back: all for the import of feedback, and otherwise those whose histories
 // came from the store.
 func (s *Server) DeleteImport(id string) (store.Import, error) {
+	if s.deps.Tables != nil {
+		return s.DeleteImportOf(s.deps.Tables.Main(), id)
+	}
+	return s.DeleteImportOf(s.deps.Store, id)
+}
+
+// DeleteImportOf is DeleteImport for one of several tables. Predictions for other tables stay.
+func (s *Server) DeleteImportOf(table *store.Store, id string) (store.Import, error) {
 	s.recent.erasing.Lock()
 	defer s.recent.erasing.Unlock()
-	before := s.deps.Store.Revision()
-	deleted, err := s.deps.Store.Delete(id)
-	if s.deps.Store.Revision() != before { // the rows may be gone despite an error
+	before := table.Revision()
+	deleted, err := table.Delete(id)
+	if table.Revision() != before { // the rows may be gone despite an error
 		s.recent.erase(func(m *model.Model) bool {
+			if m.Schema.Name != table.Schema().Name {
+				return false
+			}
 			return err != nil || deleted.ID == store.FeedbackID || slices.ContainsFunc(m.Schema.Columns,
 				func(c data.Column) bool { return c.Kind == data.Sequence && c.Of != "" })
 		})

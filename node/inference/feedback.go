@@ -55,7 +55,16 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 	if err != nil {
 		return nil, err
 	}
-	m, own := p.model, s.deps.Store.Schema()
+	m := p.model
+	table, err := s.deps.table(m.Schema)
+	if err != nil {
+		return nil, err
+	}
+	if table == nil {
+		return nil, fmt.Errorf("model %s is for schema %s, which does not match this node's data: "+
+			"it has no table of that name; choir data schema FILE makes one", m.Name, m.Schema.Name)
+	}
+	own := table.Schema()
 	examples := s.rowsForStore(p, own)
 	if examples == nil {
 		return nil, fmt.Errorf("model %s is for schema %s, which does not match this node's data", m.Name,
@@ -65,7 +74,7 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 	if err != nil {
 		return nil, err
 	}
-	taken, err := s.addOutcomes(own, outcomes, f.Replace, now)
+	taken, err := s.addOutcomes(table, own, outcomes, f.Replace, now)
 	if errors.Is(err, store.ErrAnswered) {
 		err = fmt.Errorf("%w; to correct it, send it with replace", err)
 	}
@@ -79,7 +88,7 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 
 // addOutcomes stores rows of the store's schema, and changes the histories of all models likewise.
 func (s *Server) addOutcomes(
-	own *data.Schema, outcomes []outcome, replace bool, now time.Time,
+	table *store.Store, own *data.Schema, outcomes []outcome, replace bool, now time.Time,
 ) (store.Taken, error) {
 	s.feeding.Lock()
 	defer s.feeding.Unlock()
@@ -87,11 +96,11 @@ func (s *Server) addOutcomes(
 	for _, o := range outcomes {
 		all = append(all, o.Outcome)
 	}
-	models, before := s.models(), s.deps.Store.Revision()
-	taken, err := s.deps.Store.AddOutcomes(all, replace, now)
+	models, before := s.models(), table.Revision()
+	taken, err := table.AddOutcomes(all, replace, now)
 	if len(taken.After) > 0 {
 		for _, m := range models {
-			m.histories.stored(own, taken, before)
+			m.histories.stored(table, own, taken, before)
 		}
 	}
 	return taken, err

@@ -14,30 +14,33 @@ import (
 // only name the customer. It is nil for other models.
 type histories struct {
 	schema    *data.Schema
-	store     *store.Store
+	deps      *Deps       // has the table, which may come and go
 	feeding   *sync.Mutex // of the server; taken before mu
 	fromStore lastTerms
 
 	mu       sync.Mutex     // guards the fields below
 	holdings *data.Holdings // nil until they are read
-	revision uint64         // of the store when they were read
+	table    *store.Store   // that they were read from; nil if there was none
+	revision uint64         // of the table then
 }
 
 // newHistories reads the rows at once, so that no request waits for that.
-func newHistories(schema *data.Schema, s *store.Store, feeding *sync.Mutex) *histories {
-	if s == nil || data.NewHoldings(schema, nil) == nil {
+func newHistories(schema *data.Schema, deps *Deps, feeding *sync.Mutex) *histories {
+	if deps.Store == nil && deps.Tables == nil || data.NewHoldings(schema, nil) == nil {
 		return nil
 	}
-	h := &histories{schema: schema, store: s, feeding: feeding}
+	h := &histories{schema: schema, deps: deps, feeding: feeding}
 	_ = h.refresh() // requests try again, and report the error
 	return h
 }
 
 // fresh reports whether the holdings are those of the store.
 func (h *histories) fresh() bool {
+	table, err := h.deps.table(h.schema)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.holdings != nil && h.revision == h.store.Revision()
+	return err == nil && h.holdings != nil && h.table == table &&
+		(table == nil || h.revision == table.Revision())
 }
 
 // refresh reads all rows if they changed other than by feedback.
@@ -50,14 +53,18 @@ func (h *histories) refresh() error {
 	if h.fresh() {
 		return nil
 	}
-	revision := h.store.Revision()
-	holdings, err := h.store.Holdings(h.schema)
+	holdings, revision := data.NewHoldings(h.schema, nil), uint64(0)
+	table, err := h.deps.table(h.schema)
+	if table != nil {
+		revision = table.Revision()
+		holdings, err = table.Holdings(h.schema)
+	}
 	if err != nil {
 		return fmt.Errorf("read histories: %w", err)
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.holdings, h.revision = holdings, revision
+	h.holdings, h.table, h.revision = holdings, table, revision
 	return nil
 }
 
@@ -85,14 +92,14 @@ func (h *histories) complete(
 
 // stored follows feedback that the store has just taken, which saves reading all rows again. own is
 // the store's schema, and before its revision without the feedback.
-func (h *histories) stored(own *data.Schema, taken store.Taken, before uint64) {
-	if h == nil {
+func (h *histories) stored(table *store.Store, own *data.Schema, taken store.Taken, before uint64) {
+	if h == nil || own.Name != h.schema.Name {
 		return
 	}
 	terms := h.fromStore.between(own, h.schema)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.holdings == nil || h.revision != before || h.store.Revision() != before+1 {
+	if h.table != table || h.revision != before || table.Revision() != before+1 {
 		return
 	}
 	if h.revision++; terms == nil {

@@ -46,8 +46,6 @@ type Server struct {
 	current  atomic.Pointer[map[string]*release] // by model name; maps are replaced, not changed
 	inFlight atomic.Int64                        // running predictions
 
-	toStore, widerToStore lastTerms // for feedback
-
 	mu      sync.Mutex // guards skipped and changes of current
 	skipped map[string]uint64
 
@@ -65,6 +63,8 @@ type release struct {
 	known     []task.Tensor      // its outputs, without data
 	alerts    prometheus.Counter // rows whose answer was an alert
 	wider     widerSchema        // for feedback
+
+	toStore, widerToStore lastTerms // for feedback
 }
 
 // ModelInUse is a release that answers predictions.
@@ -245,7 +245,7 @@ func (s *Server) SelfTest(m *model.Model) error {
 // Swap makes a release the one in use for its model. The release must have passed SelfTest.
 func (s *Server) Swap(m *model.Model, version uint64, id [32]byte) {
 	release := &release{model: m, version: version, digest: hex.EncodeToString(id[:]),
-		replies: s.deps.Replies, histories: newHistories(m.Schema, s.deps.Store, &s.feeding)}
+		replies: s.deps.Replies, histories: newHistories(m.Schema, &s.deps, &s.feeding)}
 	release.answers, _ = answering.New(m) // SelfTest returns its error
 	release.known = s.deps.Replies.add(release.answers.Outputs())
 	s.mu.Lock()

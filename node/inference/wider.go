@@ -42,10 +42,14 @@ func (w *widerSchema) of(release, own *data.Schema) *data.Schema {
 
 // readWider reads a prediction's inputs again if the store may know values that were replaced.
 func (s *Server) readWider(p *prediction, m *release, in inputs, odd *answering.Warnings) {
-	if odd.Empty() || s.deps.Store == nil {
+	if odd.Empty() {
 		return
 	}
-	schema := m.wider.of(m.model.Schema, s.deps.Store.Schema())
+	table, _ := s.deps.table(m.model.Schema) // feedback reports the error
+	if table == nil {
+		return
+	}
+	schema := m.wider.of(m.model.Schema, table.Schema())
 	if schema == nil {
 		return
 	}
@@ -57,11 +61,15 @@ func (s *Server) readWider(p *prediction, m *release, in inputs, odd *answering.
 
 // rowsForStore converts a prediction's rows to the store's schema; nil if that is unrelated.
 func (s *Server) rowsForStore(p *prediction, own *data.Schema) (rows []data.Row) {
-	terms := s.toStore.between(p.model.Schema, own)
+	m := s.models()[p.model.Name]
+	if m == nil {
+		m = new(release) // only its caches are used
+	}
+	terms := m.toStore.between(p.model.Schema, own)
 	if terms == nil {
 		return nil
 	}
-	wider := s.widerToStore.between(p.wider, own)
+	wider := m.widerToStore.between(p.wider, own)
 	for i, row := range p.rows {
 		row = terms.Convert(row)
 		if wider != nil {

@@ -21,6 +21,7 @@ import (
 	"syscall"
 	"time"
 
+	"choir.example/internal/leaf/kind"
 	"choir.example/model/data"
 	"choir.example/privacy/seal"
 
@@ -123,7 +124,7 @@ func openStore(path string, box *seal.Box) (*Store, error) {
 func openError(path string, err error) error {
 	switch {
 	case errors.Is(err, berrors.ErrTimeout):
-		return fmt.Errorf("open store %s: another process uses this directory; stop that process, or use another directory", path)
+		return kind.Of(fmt.Errorf("open store %s: another process uses this directory; stop that process, or use another directory", path), berrors.ErrTimeout)
 	case isTooLarge(err):
 		return fmt.Errorf("open store %s: %w; %s", path, diskError(err), tooLargeCure)
 	case errors.Is(err, errDamaged):

@@ -15,11 +15,17 @@ import (
 // Open opens the store in a directory. It is closed when the test ends.
 func Open(t testing.TB, dir string) *store.Store {
 	t.Helper()
+	return Tables(t, dir).Main()
+}
+
+// Tables opens the tables in a directory. They are closed when the test ends.
+func Tables(t testing.TB, dir string) *store.Tables {
+	t.Helper()
 	box, err := seal.OpenKeys(filepath.Join(dir, "keys"), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err := store.Open(dir, box)
+	s, err := store.OpenTables(dir, box)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -30,7 +36,12 @@ func Open(t testing.TB, dir string) *store.Store {
 // New opens a store of the toy schema with n training rows.
 func New(t testing.TB, dir string, n int) *store.Store {
 	t.Helper()
-	s := Open(t, dir)
+	return Fill(t, Open(t, dir), n)
+}
+
+// Fill gives a store the toy schema and n training rows.
+func Fill(t testing.TB, s *store.Store, n int) *store.Store {
+	t.Helper()
 	if err := s.SetSchema(nodetest.Schema(t)); err != nil {
 		t.Fatal(err)
 	}

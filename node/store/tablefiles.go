@@ -1,0 +1,218 @@
+package store
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"choir.example/internal/leaf/shred"
+	"choir.example/privacy/seal"
+
+	berrors "go.etcd.io/bbolt/errors"
+)
+
+// The first table has its files in the node's directory. Each other one has a directory
+// tables/NAME.RANDOM. No path is used twice while Tables are open, so a call on a dropped table
+// cannot touch the files of a new one.
+const (
+	// TablesDir is the directory of all tables but the first, in the node's directory.
+	TablesDir   = "tables"
+	latestFile  = "latest"              // in TablesDir, sealed; see Find
+	droppedFile = FileName + ".dropped" // what FileName is renamed to, which drops the table
+)
+
+// OpenTables opens the tables in a node's directory under the node's data key, and finishes
+// interrupted work. It fails if no table can be opened; otherwise List names the damaged ones.
+func OpenTables(dir string, dataKey *seal.Box) (*Tables, error) {
+	unlock, err := lockDir(dir)
+	if err != nil {
+		return nil, openError(filepath.Join(dir, FileName), err)
+	}
+	t := &Tables{dir: dir, key: dataKey, unlock: unlock, changed: make(chan struct{}, 1)}
+	t.slots.Store(new([]*slot))
+	t.latest.Store(new(string))
+	if err := t.openAll(); err != nil {
+		return nil, errors.Join(err, t.Close())
+	}
+	return t, nil
+}
+
+// lockDir keeps other processes out, also while no store in the directory is open. It waits as
+// long as bbolt does. Where a directory cannot be locked, the locks of the stores remain.
+func lockDir(dir string) (unlock func() error, err error) {
+	d, err := os.Open(dir)
+	if err != nil {
+		return nil, err
+	}
+	for range 20 {
+		err := syscall.Flock(int(d.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
+		if !errors.Is(err, syscall.EWOULDBLOCK) {
+			return sync.OnceValue(d.Close), nil
+		}
+		time.Sleep(50 * time.Millisecond)
+	}
+	return nil, errors.Join(berrors.ErrTimeout, d.Close())
+}
+
+func (t *Tables) openAll() error {
+	entries, err := os.ReadDir(filepath.Join(t.dir, TablesDir))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("open tables: %w", err)
+	}
+	if err := finishDrop(t.dir); err != nil {
+		return err
+	}
+	first := t.openSlot(t.dir)
+	t.first = first.store
+	t.replace(nil, first)
+	if errors.Is(first.err, berrors.ErrTimeout) {
+		return first.err
+	}
+	for _, e := range entries {
+		if e.IsDir() && e.Name() != "lost+found" {
+			if err := t.openOther(filepath.Join(t.dir, TablesDir, e.Name())); err != nil {
+				return err
+			}
+		}
+	}
+	if !slices.ContainsFunc(*t.slots.Load(), func(s *slot) bool { return s.store != nil }) {
+		return first.err
+	}
+	t.loadLatest()
+	return nil
+}
+
+// openOther opens a table below TablesDir. It removes what an interrupted making or dropping left.
+func (t *Tables) openOther(dir string) error {
+	if isDropped(dir) {
+		return t.destroy(&slot{dir: dir})
+	}
+	s := t.openSlot(dir)
+	if s.name() == "" {
+		return t.destroy(s)
+	}
+	if twin := t.named(s.name()); twin != nil && twin.store != nil && s.store != nil {
+		return errors.Join(fmt.Errorf("open tables: %s and %s both have table %s; move one of them away",
+			twin.store.path, s.store.path, short(s.name())), s.store.Close())
+	}
+	t.replace(nil, s)
+	return nil
+}
+
+func (t *Tables) openSlot(dir string) *slot {
+	s, err := Open(dir, t.key)
+	if err == nil {
+		s.changed = t.changed
+	}
+	return &slot{dir, dir == t.dir, s, err}
+}
+
+// newDir returns an unused path for a table.
+func (t *Tables) newDir(name string) string {
+	return filepath.Join(t.dir, TablesDir, pathName(name)+"."+hex.EncodeToString(t.key.NewKey()[:4]))
+}
+
+// pathName returns a name that is safe in a path. Names of up to 40 ASCII letters, digits, - and _
+// stay as they are. Others get a hash, so that they stay apart.
+func pathName(name string) string {
+	safe := strings.Map(func(r rune) rune {
+		if r == '-' || r >= '0' && r <= '9' || r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' {
+			return r
+		}
+		return '_'
+	}, name)
+	if safe = safe[:min(len(safe), 40)]; safe == name {
+		return name
+	}
+	sum := sha256.Sum256([]byte(name))
+	return safe + "-" + hex.EncodeToString(sum[:4])
+}
+
+// nameOfDir returns the name of a table whose schema cannot be read.
+func (s *slot) nameOfDir() string {
+	if s.first {
+		return FileName
+	}
+	name, _, _ := strings.Cut(filepath.Base(s.dir), ".")
+	return cmp.Or(name, filepath.Base(s.dir))
+}
+
+// makeSlot makes an empty store in a new directory.
+func (t *Tables) makeSlot(dir string) (*slot, error) {
+	if err := os.MkdirAll(filepath.Dir(dir), 0o700); err != nil {
+		return nil, diskError(err)
+	}
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		return nil, diskError(err)
+	}
+	s := t.openSlot(dir)
+	if err := errors.Join(s.err, syncDir(filepath.Dir(dir)), syncDir(t.dir)); err != nil {
+		return nil, errors.Join(err, t.destroy(s))
+	}
+	return s, nil
+}
+
+// markDropped drops the table in a directory at once. It needs no room on the disk.
+func markDropped(dir string) error {
+	dropped := filepath.Join(dir, droppedFile)
+	err := os.Rename(filepath.Join(dir, FileName), dropped)
+	if errors.Is(err, fs.ErrNotExist) {
+		err = os.WriteFile(dropped, nil, 0o600)
+	}
+	return errors.Join(err, syncDir(dir))
+}
+
+// isDropped reports whether a directory has a dropped table, and no newer one.
+func isDropped(dir string) bool {
+	_, dropped := os.Lstat(filepath.Join(dir, droppedFile))
+	_, present := os.Lstat(filepath.Join(dir, FileName))
+	return dropped == nil && errors.Is(present, fs.ErrNotExist)
+}
+
+// destroy closes a store that is out of use, and removes its keys and files.
+func (t *Tables) destroy(s *slot) error {
+	if s.store != nil {
+		_ = s.store.Close() // nothing in it is needed any more
+	}
+	if err := cmp.Or(markDropped(s.dir), finishDrop(s.dir)); err != nil || s.first {
+		return err
+	}
+	return os.RemoveAll(s.dir)
+}
+
+// finishDrop overwrites the keys of a dropped table, and then removes its files.
+func finishDrop(dir string) error {
+	if isDropped(dir) {
+		if err := shred.File(filepath.Join(dir, KeysFileName)); err != nil {
+			return fmt.Errorf("destroy the keys of a dropped table: %w", err)
+		}
+	}
+	return removeIfThere(filepath.Join(dir, droppedFile))
+}
+
+func (t *Tables) setLatest(name string) error {
+	sealed := t.key.Sub("tables").Seal([]byte(latestFile), []byte(name))
+	if err := seal.WriteFile(filepath.Join(t.dir, TablesDir, latestFile), sealed); err != nil {
+		return diskError(err)
+	}
+	t.latest.Store(&name)
+	return nil
+}
+
+// loadLatest ignores errors: without the file, commands only need the name of a table.
+func (t *Tables) loadLatest() {
+	sealed, _ := os.ReadFile(filepath.Join(t.dir, TablesDir, latestFile))
+	if name, err := t.key.Sub("tables").Open([]byte(latestFile), sealed); err == nil {
+		t.latest.Store(new(string(name)))
+	}
+}
