@@ -67,6 +67,8 @@ func uptakeOf(s *state.State, model string, n *choirv1.NodeStatus) *choirv1.Upta
 	switch {
 	case n.Report != nil && !n.Report.Predicts:
 		u.State = uptake.Unused
+	case len(n.Report.GetOnlyModels()) > 0 && !slices.Contains(n.Report.OnlyModels, model):
+		u.State, u.Reason = uptake.Unused, "serves other models only, by its configuration"
 	case n.Present && protocol.Of(due.Protocol) > n.Protocol:
 		u.State, u.Reason = uptake.Blocked, "its program is too old for this release; upgrade it"
 	case !known:

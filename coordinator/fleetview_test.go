@@ -47,6 +47,8 @@ func TestUptakeOfANode(t *testing.T) {
 		{toyReport(3, 0, ""), 3, "3 withdrawn"},
 		{&choirv1.NodeReport{Predicts: true, Trouble: "roster"}, 3, "none blocked"},
 		{&choirv1.NodeReport{}, 3, "none unused"},
+		{reportOfOnly("other"), 3, "none unused serves other models only"},
+		{reportOfOnly("other", "toy"), 3, "none behind"},
 		{nil, 2, "unknown unknown no report"},
 		{nil, 1, "unknown blocked does not take release 2: its program is too old"},
 	} {
@@ -57,6 +59,11 @@ func TestUptakeOfANode(t *testing.T) {
 			t.Errorf("%q, want %q", got, c.want)
 		}
 	}
+}
+
+// reportOfOnly is the report of a node that fetches only some models.
+func reportOfOnly(models ...string) *choirv1.NodeReport {
+	return &choirv1.NodeReport{Predicts: true, OnlyModels: models}
 }
 
 // What a node tells one coordinator, operators read at another.

@@ -65,6 +65,9 @@ type Config struct {
 	Metrics scrape.Config
 
 	Policy Policy // in which jobs the node takes part; zero: all
+
+	// the models whose releases the node fetches and serves, separated by commas, at most 64; empty: all
+	Models string
 }
 
 // DefaultConfig returns the configuration of a node without a prediction server.
@@ -97,6 +100,9 @@ func (c Config) check() error {
 	if names := model.Variants(); !slices.Contains(names, c.Variant) {
 		return setting.Errorf("Variant", " is %q, want one of %s", c.Variant, strings.Join(names, ", "))
 	}
+	if err := c.checkModels(); err != nil {
+		return err
+	}
 	if _, err := parseHours(c.Hours); err != nil {
 		return setting.Errorf("Hours", " is %q, %w", c.Hours, err)
 	}
@@ -113,6 +119,34 @@ func (c Config) check() error {
 		return err
 	}
 	return c.server().Validate()
+}
+
+// maxModels is the most models that Config.Models may name; coordinators keep no more.
+const maxModels = 64
+
+// models returns the names in Models; nil stands for all.
+func (c Config) models() []string {
+	if c.Models == "" {
+		return nil
+	}
+	return strings.Split(c.Models, ",")
+}
+
+// serves reports whether the owner wants the releases of a model.
+func (c Config) serves(model string) bool {
+	return c.Models == "" || slices.Contains(c.models(), model)
+}
+
+func (c Config) checkModels() error {
+	for _, name := range c.models() {
+		if !namePattern.MatchString(name) {
+			return setting.Errorf("Models", " has %.70q, want names of models, such as purchase", name)
+		}
+	}
+	if n := len(c.models()); n > maxModels {
+		return setting.Errorf("Models", " has %d names, want at most %d", n, maxModels)
+	}
+	return nil
 }
 
 // server returns the configuration of the prediction server.

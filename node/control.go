@@ -107,25 +107,16 @@ func answering(f func(*http.Request) (any, error)) http.HandlerFunc {
 	}
 }
 
-func (n *Node) controlSchema(r *http.Request) (any, error) {
-	b, err := io.ReadAll(io.LimitReader(r.Body, inference.MaxBody))
-	if err != nil {
-		return nil, err
-	}
-	schema, err := data.ParseSchema(b)
-	if err != nil {
-		return nil, err
-	}
-	return struct{}{}, n.Store().SetSchema(schema)
-}
-
 // ErrNotRunning says that no node runs in a directory.
 var ErrNotRunning = errors.New("no node runs in this directory")
 
+var errOlderNode = errors.New("it runs an older version of choir; restart it with this one")
+
 // Controller sends commands to a running node.
 type Controller struct {
-	dir  string
-	http *http.Client
+	dir   string
+	http  *http.Client
+	table string // empty: the only one
 }
 
 // Control connects to the node that runs in a directory. If there is none, the error is
@@ -191,6 +182,9 @@ func (c *Controller) send(
 	var said inference.ErrorReply
 	if err := json.NewDecoder(io.LimitReader(resp.Body, 1<<20)).Decode(&said); err != nil ||
 		said.Error == "" {
+		if resp.StatusCode == http.StatusNotFound {
+			return nil, fmt.Errorf("the node in %s answered %s: %w", c.dir, resp.Status, errOlderNode)
+		}
 		return nil, fmt.Errorf("the node in %s answered %s", c.dir, resp.Status)
 	}
 	return nil, said.Err()
@@ -205,7 +199,7 @@ func (c *Controller) Status(ctx context.Context) (*Status, error) {
 // Schema returns the schema of the node's data, nil if there is none.
 func (c *Controller) Schema(ctx context.Context) (*data.Schema, error) {
 	var raw json.RawMessage
-	if err := c.call(ctx, http.MethodGet, "/v1/data/schema", nil, &raw); err != nil ||
+	if err := c.call(ctx, http.MethodGet, c.path("schema"), nil, &raw); err != nil ||
 		string(raw) == "null" {
 		return nil, err
 	}

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -43,25 +44,75 @@ func (o Order) source() store.Source {
 		CSV:    o.CSV, Positive: o.Positive, Size: o.Size}
 }
 
-// serveData adds the handlers for data.
+// serveData adds the handlers for data. A request for a named table has a path of its own, because
+// an older node would ignore the name.
 func (n *Node) serveData(mux *http.ServeMux) {
-	mux.HandleFunc("GET /v1/data/schema",
-		answering(func(*http.Request) (any, error) { return n.Store().Schema(), nil }))
-	mux.HandleFunc("POST /v1/data/schema", answering(n.controlSchema))
-	mux.HandleFunc("GET /v1/data/list",
-		answering(func(*http.Request) (any, error) { return n.Store().List(), nil }))
-	mux.HandleFunc("POST /v1/data/delete", answering(n.deleteImport))
-	mux.HandleFunc("POST /v1/data/import", answering(n.takeImport))
-	mux.HandleFunc("POST /v1/data/backup", n.giveBackup)
-	mux.HandleFunc("POST /v1/data/restore", answering(n.takeBackup))
+	for _, at := range []string{" /v1/data/", " /v1/table/"} {
+		mux.HandleFunc("GET"+at+"schema", answering(n.giveSchema))
+		mux.HandleFunc("POST"+at+"schema", answering(n.takeSchema))
+		mux.HandleFunc("GET"+at+"list", answering(n.listImports))
+		mux.HandleFunc("POST"+at+"delete", answering(n.deleteImport))
+		mux.HandleFunc("POST"+at+"import", answering(n.takeImport))
+		mux.HandleFunc("POST"+at+"backup", n.giveBackup)
+		mux.HandleFunc("POST"+at+"restore", answering(n.takeBackup))
+		mux.HandleFunc("POST"+at+"drop", answering(n.dropTable))
+	}
+	mux.HandleFunc("GET /v1/data/tables",
+		answering(func(*http.Request) (any, error) { return n.tables.List(), nil }))
+}
+
+// tableOf returns the name of a request's table; empty for the only one.
+func tableOf(r *http.Request) string { return r.URL.Query().Get("table") }
+
+func (n *Node) giveSchema(r *http.Request) (any, error) {
+	table, err := n.tables.Find(tableOf(r))
+	if errors.Is(err, store.ErrNoSchema) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	return table.Schema(), nil
+}
+
+func (n *Node) takeSchema(r *http.Request) (any, error) {
+	b, err := io.ReadAll(io.LimitReader(r.Body, inference.MaxBody))
+	if err != nil {
+		return nil, err
+	}
+	schema, err := data.ParseSchema(b)
+	if err == nil {
+		_, err = n.tables.SetSchema(tableOf(r), schema)
+	}
+	return struct{}{}, err
+}
+
+func (n *Node) listImports(r *http.Request) (any, error) {
+	table, err := n.tables.Find(tableOf(r))
+	if errors.Is(err, store.ErrNoSchema) {
+		return []store.Import{}, nil
+	} else if err != nil {
+		return nil, err
+	}
+	return table.List(), nil
 }
 
 func (n *Node) deleteImport(r *http.Request) (any, error) {
+	table, err := n.tables.Find(tableOf(r))
+	if err != nil {
+		return nil, err
+	}
 	id := r.URL.Query().Get("id")
 	if n.server == nil {
-		return n.Store().Delete(id)
+		return table.Delete(id)
 	}
-	return n.server.DeleteImport(id)
+	return n.server.DeleteImportOf(table, id)
+}
+
+func (n *Node) dropTable(r *http.Request) (any, error) {
+	if n.server == nil {
+		return n.tables.Drop(tableOf(r))
+	}
+	return n.server.DropTable(tableOf(r))
 }
 
 // ordered decodes the first line of the body and returns the rest, the file. Callers must call
@@ -85,14 +136,18 @@ func (n *Node) takeImport(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	table, err := n.tables.Find(tableOf(r))
+	if err != nil {
+		return nil, err
+	}
 	if o.Labels > 0 {
 		labels, err := readLabels(io.LimitReader(file, o.Labels))
 		if err != nil {
 			return nil, err
 		}
-		return n.Store().ImportIDX(r.Context(), file, bytes.NewReader(labels), o.source())
+		return table.ImportIDX(r.Context(), file, bytes.NewReader(labels), o.source())
 	}
-	return n.Store().Import(r.Context(), file, o.source())
+	return table.Import(r.Context(), file, o.source())
 }
 
 // maxLabels is the maximum size of a label file. It is kept in memory, because images and labels
@@ -115,7 +170,7 @@ func (n *Node) giveBackup(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	out := &begun{w: w}
-	if err := n.Store().Backup(r.Context(), out, lock, nil); err != nil {
+	if err := n.tables.Backup(r.Context(), tableOf(r), out, lock); err != nil {
 		if out.yes {
 			n.deps.Log.Error("backup ended early", "error", err)
 			panic(http.ErrAbortHandler) // breaks the stream, so that the client notices
@@ -145,7 +200,7 @@ func (n *Node) takeBackup(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return n.Store().Restore(r.Context(), file, o.Unlock, o.Size, nil)
+	return n.tables.Restore(r.Context(), tableOf(r), file, o.Unlock)
 }
 
 // order returns the body of a request.
@@ -157,22 +212,57 @@ func order(what any, file io.Reader) (io.Reader, error) {
 	return io.MultiReader(bytes.NewReader(append(b, '\n')), file), nil
 }
 
-// SetSchema sets the schema of the node's rows. See Store.SetSchema.
+// Table returns a controller for the data of a named table. Without a name, commands are for the
+// only table, and backups for all.
+func (c *Controller) Table(name string) *Controller {
+	named := *c
+	named.table = name
+	return &named
+}
+
+// path returns the path and query of a command on data.
+func (c *Controller) path(command string) string {
+	if c.table == "" {
+		return "/v1/data/" + command + "?"
+	}
+	return "/v1/table/" + command + "?table=" + url.QueryEscape(c.table)
+}
+
+// Tables describes the node's tables. See Tables.List.
+func (c *Controller) Tables(ctx context.Context) (all []store.Table, err error) {
+	err = c.call(ctx, http.MethodGet, "/v1/data/tables", nil, &all)
+	if !errors.Is(err, errOlderNode) {
+		return all, err
+	}
+	s, err := c.Status(ctx)
+	if err != nil || s.Schema == "" {
+		return []store.Table{}, err
+	}
+	return []store.Table{{Name: s.Schema, Rows: s.Rows, Damaged: s.Damaged}}, nil
+}
+
+// Drop destroys the table. See Tables.Drop.
+func (c *Controller) Drop(ctx context.Context) (gone store.Table, err error) {
+	err = c.call(ctx, http.MethodPost, c.path("drop"), nil, &gone)
+	return gone, err
+}
+
+// SetSchema sets the schema of a table. See Tables.SetSchema.
 func (c *Controller) SetSchema(ctx context.Context, schema *data.Schema) error {
-	return c.call(ctx, http.MethodPost, "/v1/data/schema", bytes.NewReader(schema.Encode()),
+	return c.call(ctx, http.MethodPost, c.path("schema"), bytes.NewReader(schema.Encode()),
 		&struct{}{})
 }
 
 // List returns the imports. See Store.List.
 func (c *Controller) List(ctx context.Context) ([]store.Import, error) {
 	var out []store.Import
-	return out, c.call(ctx, http.MethodGet, "/v1/data/list", nil, &out)
+	return out, c.call(ctx, http.MethodGet, c.path("list"), nil, &out)
 }
 
 // Delete deletes an import by its id or the start of the id. See Store.Delete.
 func (c *Controller) Delete(ctx context.Context, id string) (store.Import, error) {
 	var out store.Import
-	return out, c.call(ctx, http.MethodPost, "/v1/data/delete?id="+url.QueryEscape(id), nil, &out)
+	return out, c.call(ctx, http.MethodPost, c.path("delete")+"&id="+url.QueryEscape(id), nil, &out)
 }
 
 // Import imports a file. See Store.Import. It does not call the source's Progress.
@@ -209,7 +299,7 @@ func (c *Controller) transfer(
 	if err != nil {
 		return out, err
 	}
-	return out, c.call(ctx, http.MethodPost, "/v1/data/import", body, &out)
+	return out, c.call(ctx, http.MethodPost, c.path("import"), body, &out)
 }
 
 // Backup writes a backup of the store to w. See Store.Backup.
@@ -218,7 +308,7 @@ func (c *Controller) Backup(ctx context.Context, w io.Writer, lock seal.Lock) er
 	if err != nil {
 		return err
 	}
-	resp, err := c.send(ctx, http.MethodPost, "/v1/data/backup", body)
+	resp, err := c.send(ctx, http.MethodPost, c.path("backup"), body)
 	if err != nil {
 		return err
 	}
@@ -241,5 +331,5 @@ func (c *Controller) Restore(
 		return nil, err
 	}
 	var out []store.Import
-	return out, c.call(ctx, http.MethodPost, "/v1/data/restore", body, &out)
+	return out, c.call(ctx, http.MethodPost, c.path("restore"), body, &out)
 }

@@ -78,7 +78,7 @@ func New(cfg Config, deps Deps) (_ *Node, err error) {
 	if err != nil {
 		return nil, err
 	}
-	n := &Node{cfg: cfg, deps: deps, box: box.Sub("identity"), offers: newOffers(),
+	n := &Node{cfg: cfg, deps: deps, box: box.Sub("identity"), offers: newOffers(cfg.serves),
 		fetched: map[string][]byte{}}
 	if n.id, err = loadIdentity(cfg.Dir, n.box); err != nil {
 		return nil, err

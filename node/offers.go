@@ -21,6 +21,7 @@ const (
 // Polls name an offer as if the node had it, so that they wait for news.
 type offers struct {
 	added chan struct{} // signals a new offer; buffers one
+	wants func(model string) bool
 
 	mu        sync.Mutex        // guards the fields below
 	all       []*offer          // one for each model, in the order in which to take them
@@ -39,10 +40,13 @@ type offer struct {
 	again    time.Time // when polls ask for it again; zero if they do, or never will
 }
 
-func newOffers() offers {
-	return offers{added: make(chan struct{}, 1), verified: map[string]uint64{}, interrupt: func() {},
-		news: func() {}}
+func newOffers(wants func(model string) bool) offers {
+	return offers{added: make(chan struct{}, 1), wants: wants, verified: map[string]uint64{},
+		interrupt: func() {}, news: func() {}}
 }
+
+// errUnwanted settles the offer of a model that the owner has left out.
+var errUnwanted = &finalError{errors.New("the configuration names other models")}
 
 // isAskedFor reports whether a failed offer waits for a coordinator to repeat it.
 func (o *offer) isAskedFor() bool { return !o.queued && !isFinal(o.err) && o.again.IsZero() }
@@ -88,7 +92,9 @@ func (o *offers) queue(ref *choirv1.ReleaseRef, rollback bool) {
 		}
 		o.all = slices.Delete(o.all, i, i+1)
 	}
-	if one.queued = true; rollback && one.failures == 0 {
+	if one.queued = o.wants(ref.Model); !one.queued {
+		one.err = errUnwanted
+	} else if rollback && one.failures == 0 {
 		at = 0
 		o.interrupt()
 	}

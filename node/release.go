@@ -306,6 +306,9 @@ func (n *Node) loadRelease(path string) error {
 	if err != nil {
 		return err
 	}
+	if !n.cfg.serves(m.Name) {
+		return nil // the file stays, in case the owner wants the model again
+	}
 	if path != n.savedPath(m.Name, m.Variant) {
 		return fmt.Errorf("it holds variant %s of model %q", m.Variant, m.Name)
 	}

@@ -60,8 +60,11 @@ func (n *Node) report() *choirv1.NodeReport {
 		offered[name] = nil
 	}
 	for _, one := range all {
-		offered[one.Model] = &one
+		if n.cfg.serves(one.Model) {
+			offered[one.Model] = &one
+		}
 	}
+	r.OnlyModels = n.cfg.models()
 	for _, name := range slices.Sorted(maps.Keys(offered)) {
 		r.Models = append(r.Models, n.modelReport(name, offered[name], verified[name]))
 	}

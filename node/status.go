@@ -29,8 +29,10 @@ type Status struct {
 	Resting string                 `json:"resting,omitempty"` // why the node takes no tasks now
 	Doing   string                 `json:"doing,omitempty"`   // the task under way
 	Models  []inference.ModelInUse `json:"models"`            // releases in use
-	Spent   *Spent                 `json:"spent,omitempty"`   // in private jobs
-	Trainer string                 `json:"trainer,omitempty"` // what the trainer can reach; empty without one
+	// the models that the node's configuration limits it to
+	OnlyModels []string `json:"only_models,omitempty"`
+	Spent      *Spent   `json:"spent,omitempty"`   // in private jobs
+	Trainer    string   `json:"trainer,omitempty"` // what the trainer can reach; empty without one
 	// what the federation's models are worth to this node; stays on this machine
 	Worth []Worth `json:"worth,omitempty"`
 	// what the node tells coordinators about its predictions, while they try out a release on some
@@ -76,7 +78,7 @@ func (n *Node) Status() (*Status, error) {
 	if only, err := n.tables.Find(""); err == nil {
 		s.Schema = only.Schema().Name
 	}
-	s.Tables = n.tables.List()
+	s.Tables, s.OnlyModels = n.tables.List(), n.cfg.models()
 	s.Rows = rowsOf(s.Tables)
 	waiting, err := n.spool.names()
 	s.Waiting = len(waiting)

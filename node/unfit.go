@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"choir.example/fedavg"
+	"choir.example/internal/leaf/pause"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/node/store"
@@ -103,6 +105,13 @@ func (w *trainer) otherSchema(job *choirv1.JobSpec, own, want *data.Schema) erro
 	return &unfitError{text, store.Shorten("its data are of another schema: "+how, maxReason)}
 }
 
+// Rows may arrive many times a second, and a check may read them all. So after a check that changed
+// nothing the node waits recheckPause, or recheckShare times as long as the check took.
+const (
+	recheckPause = 250 * time.Millisecond
+	recheckShare = 50
+)
+
 // untilDataChange returns a context for a poll that reports unsuitable jobs. It ends when the data
 // change so that the report is no longer true; then the next poll sends a new one. The caller must
 // call stop before it uses fields of the node again.
@@ -122,8 +131,12 @@ func (n *Node) untilDataChange(
 				return
 			case <-n.tables.Changes():
 			}
+			start := time.Now()
 			_, now := n.checkUnfitJobs()
 			same = slices.EqualFunc(now, told, func(a, b *choirv1.Unfit) bool { return proto.Equal(a, b) })
+			if same {
+				_ = pause.For(ctx, max(recheckPause, recheckShare*time.Since(start))) // ctx ends the loop
+			}
 		}
 		cancel()
 	}()

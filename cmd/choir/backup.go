@@ -170,6 +170,7 @@ type dataBackup struct {
 	nodeFlag
 	cli.OutputFlag
 	backupFlags
+	Table string `help:"Back up only this table. Default: all." placeholder:"NAME"`
 }
 
 // Help is the text of --help.
@@ -191,7 +192,8 @@ func (c *dataBackup) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, done()) }()
-	return c.write(t, c.OutputFlag, func(w io.Writer) error { return h.Backup(ctx, w, lock) })
+	return c.write(t, c.OutputFlag,
+		func(w io.Writer) error { return h.table(c.Table).Backup(ctx, w, lock) })
 }
 
 // dataRestore is `choir data restore`.
@@ -199,6 +201,7 @@ type dataRestore struct {
 	nodeFlag
 	cli.OutputFlag
 	unlockFlags
+	Table string `help:"Restore only this table. Default: all that the backup has." placeholder:"NAME"`
 }
 
 // unlockFlags say which backup is read and what opens it.
@@ -230,16 +233,13 @@ func (c *dataRestore) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	}
 	defer func() { err = errors.Join(err, done()) }()
 	shown := cli.NewMeter(t.Err, "restoring "+filepath.Base(c.File))
-	all, err := h.Restore(ctx, &watchedFile{file: file, shown: shown, size: uint64(size)}, unlock,
-		size)
+	_, err = h.table(c.Table).Restore(ctx, &watchedFile{file: file, shown: shown, size: uint64(size)},
+		unlock, size)
 	shown.Finish()
 	if err != nil {
 		return backupHint(err)
 	}
-	if c.JSON() {
-		return cli.PrintJSON(t.Out, map[string]any{"imports": all})
-	}
-	return printImports(t.Out, all)
+	return printData(ctx, t, c.OutputFlag, h, c.Table)
 }
 
 // clusterRestore is `choir cluster restore`.

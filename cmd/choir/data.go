@@ -1,113 +1,42 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"strconv"
-	"time"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/cmd/choir/internal/daemon"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/leaf/kind"
 	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/node/store"
-	"choir.example/privacy/seal"
 )
 
 // dataCommand is `choir data`.
 type dataCommand struct {
 	Import   dataImport   `cmd:"" help:"Import a file of rows into the node's private store."`
-	List     dataList     `cmd:"" help:"List imports."`
+	List     dataList     `cmd:"" help:"List tables and their imports."`
 	Delete   dataDelete   `cmd:"" help:"Delete an import and destroy its key."`
+	Drop     dataDrop     `cmd:"" help:"Drop a table and destroy its keys."`
 	Schema   dataSchema   `cmd:"" help:"Show, set or draft the schema of the rows."`
 	Generate dataGenerate `cmd:"" help:"Generate data to try things out."`
 	Backup   dataBackup   `cmd:"" help:"Back up the store to an encrypted file."`
-	Restore  dataRestore  `cmd:"" help:"Restore a backup into a store without rows."`
-}
-
-// nodeData is access to a node's data: over its control socket if it runs, otherwise in its store.
-type nodeData interface {
-	SetSchema(ctx context.Context, s *data.Schema) error
-	Schema(ctx context.Context) (*data.Schema, error)
-	List(ctx context.Context) ([]node.Import, error)
-	Delete(ctx context.Context, id string) (node.Import, error)
-	Import(ctx context.Context, file io.Reader, src node.Source) (node.Imported, error)
-	ImportIDX(ctx context.Context, images io.Reader, length int64, labels io.Reader,
-		src node.Source) (node.Imported, error)
-	Backup(ctx context.Context, w io.Writer, lock seal.Lock) error
-	Restore(ctx context.Context, file io.Reader, unlock seal.Unlock, size int64) ([]node.Import, error)
-}
-
-// open opens the node's data. Call done at the end.
-func (n nodeFlag) open(
-	ctx context.Context, t *cli.Terminal,
-) (h nodeData, done func() error, err error) {
-	file, err := n.file()
-	if err != nil {
-		return nil, nil, err
-	}
-	control, err := node.Control(ctx, file.Dir)
-	if err == nil {
-		return control, func() error { return nil }, nil
-	}
-	if !errors.Is(err, node.ErrNotRunning) {
-		return nil, nil, err
-	}
-	box, err := node.DataKey(file.Dir, func(keys string) (*seal.Box, error) {
-		if _, err := os.Stat(keys); err != nil {
-			return nil, cli.WithHint(fmt.Errorf("no node's directory: %w", err),
-				"enrol the node first, or give its configuration with --config")
-		}
-		return daemon.NewKeyring(t, file.UnsealKeys).Open(keys)
-	})
-	if err != nil {
-		return nil, nil, err
-	}
-	store, err := node.OpenStoreUnder(file.Dir, box)
-	if err != nil {
-		return nil, nil, err
-	}
-	return stoppedStore{store}, store.Close, nil
-}
-
-// stoppedStore is the store of a node that does not run.
-type stoppedStore struct{ *node.Store }
-
-func (s stoppedStore) SetSchema(_ context.Context, schema *data.Schema) error {
-	return s.Store.SetSchema(schema)
-}
-func (s stoppedStore) Schema(context.Context) (*data.Schema, error) { return s.Store.Schema(), nil }
-func (s stoppedStore) List(context.Context) ([]node.Import, error)  { return s.Store.List(), nil }
-func (s stoppedStore) Delete(_ context.Context, id string) (node.Import, error) {
-	return s.Store.Delete(id)
-}
-func (s stoppedStore) ImportIDX(
-	ctx context.Context, images io.Reader, length int64, labels io.Reader, src node.Source,
-) (node.Imported, error) {
-	return s.Store.ImportIDX(ctx, io.LimitReader(images, length), labels, src)
-}
-func (s stoppedStore) Backup(ctx context.Context, w io.Writer, lock seal.Lock) error {
-	return s.Store.Backup(ctx, w, lock, nil)
-}
-func (s stoppedStore) Restore(
-	ctx context.Context, file io.Reader, unlock seal.Unlock, size int64,
-) ([]node.Import, error) {
-	return s.Store.Restore(ctx, file, unlock, size, nil)
+	Restore  dataRestore  `cmd:"" help:"Restore the tables of a backup."`
 }
 
 // dataImport is `choir data import`.
 type dataImport struct {
 	nodeFlag
 	cli.OutputFlag
-	File   string `arg:"" help:"File of rows, or an IDX file of images with --labels." type:"path"`
+	File   string `arg:"" help:"File of rows, or an IDX file of images with --labels. - is standard input." type:"path"`
 	Format string `help:"Format of the file: idx, csv, jsonl or text. Default: idx with --labels, otherwise detected." enum:"idx,csv,jsonl,text," default:""`
-	Schema string `help:"The schema: what the columns mean, in YAML or JSON. Needed until the store has one." placeholder:"FILE" type:"path"`
+	Schema string `help:"The schema: what the columns mean, in YAML or JSON. It names the table, and makes a new one." placeholder:"FILE" type:"path"`
+	tableFlag
 	Part   string `help:"Put all rows into one part: train, validation or held. Default: divide them." enum:"train,validation,held," default:""`
 	Shares string `help:"Percentages of rows for train/validation/held. Default: 80/20/0." placeholder:"N/N/N"`
 	Labels string `help:"idx: the file of labels. FILE is then the file of images." placeholder:"FILE" type:"path"`
@@ -123,6 +52,11 @@ file again does nothing. Equal rows within a file all count. An empty field is a
 Formats: csv has a header; jsonl has a JSON object in each line; text has a label, a tab and a
 text in each line; idx is the format of MNIST. Texts are stored only as hashed numbers.
 docs/data.md says which schema each format needs.
+
+The rows go to the table that --table or the schema names. With both, the schema takes the
+table's name: a new draft then only adds its categories and ranges to the table's schema.
+
+Text from a pipe must end with a line break, so that an export that was cut off is refused.
 
 The command works while the node runs. Without --config it uses the node that enrolled first with
 this context, and prints its name.
@@ -140,6 +74,8 @@ func (c *dataImport) idx() (bool, error) {
 	case c.Labels == "" || c.Format != "" && c.Format != "idx":
 		return false, cli.Usage("--format idx and --labels FILE go together",
 			"images and labels are two files")
+	case c.File == "-":
+		return true, cli.Usage("images cannot be read from standard input", "save them to a file first")
 	case c.SkipBad != 0:
 		return true, cli.Usage("--skip-bad is for rows, not for images", "")
 	case rows != rowsfile.Flags{}:
@@ -151,6 +87,9 @@ func (c *dataImport) idx() (bool, error) {
 // source returns how to read the file.
 func (c *dataImport) source() (node.Source, error) {
 	src := node.Source{Name: filepath.Base(c.File), Part: node.Part(c.Part)}
+	if c.File == "-" {
+		src.Name = "standard input"
+	}
 	idx, err := c.idx()
 	switch {
 	case err != nil:
@@ -184,7 +123,7 @@ func (c *dataImport) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	if err != nil {
 		return err
 	}
-	file, size, err := rowsfile.Open(c.File)
+	file, size, err := rowsfile.OpenOrPipe(ctx, c.File)
 	if err != nil {
 		return err
 	}
@@ -195,9 +134,9 @@ func (c *dataImport) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, done()) }()
-	schema, err := c.setSchema(ctx, h)
+	h, schema, err := c.choose(ctx, t, h)
 	if err != nil {
-		return err
+		return tableHint(err)
 	}
 	if c.BadRows != "" {
 		if err := c.listBad(t, file, schema, src); err != nil {
@@ -217,15 +156,17 @@ func (c *dataImport) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		return errors.New("interrupted; nothing was imported")
 	}
 	if err != nil {
-		return importHint(err)
+		return importHint(cmp.Or(rowsfile.PipeError(file), err))
 	}
 	rowsfile.PrintSkipped(t, got.Skipped)
-	return c.report(t, got)
+	return c.report(ctx, t, h, schema.Name, got)
 }
 
 // report prints the result and the node's name, because the context may name another node than the
 // user thinks.
-func (c *dataImport) report(t *cli.Terminal, got node.Imported) error {
+func (c *dataImport) report(
+	ctx context.Context, t *cli.Terminal, h nodeData, table string, got node.Imported,
+) error {
 	file, err := c.file()
 	if err != nil {
 		return err
@@ -234,16 +175,21 @@ func (c *dataImport) report(t *cli.Terminal, got node.Imported) error {
 		return cli.PrintJSON(t.Out, struct {
 			Node string `json:"node"`
 			node.Imported
-		}{file.Name, got})
+			Table string `json:"table"`
+		}{file.Name, got, table})
 	}
-	_, err = fmt.Fprintf(t.Out, "node %s: %s\n", file.Name, got)
+	where := "node " + file.Name
+	if all, _ := h.Tables(ctx); len(all) > 1 { // the rows are in, whether this fails or not
+		where += ", table " + table
+	}
+	_, err = fmt.Fprintf(t.Out, "%s: %s\n", where, got)
 	return err
 }
 
 // listBad reads the file before the import and lists its bad rows. It returns an error if there are
 // too many.
 func (c *dataImport) listBad(
-	t *cli.Terminal, file *os.File, schema *data.Schema, src node.Source,
+	t *cli.Terminal, file io.ReadSeeker, schema *data.Schema, src node.Source,
 ) error {
 	if _, err := file.Seek(0, io.SeekStart); err != nil {
 		return cli.Usage("--bad-rows needs a file that it can read twice",
@@ -279,23 +225,6 @@ func (c *dataImport) importIDX(
 	return h.ImportIDX(ctx, images, size, labels, src)
 }
 
-// setSchema sets the schema from --schema, if given, and returns the store's schema.
-func (c *dataImport) setSchema(ctx context.Context, h nodeData) (*data.Schema, error) {
-	if c.Schema != "" {
-		schema, err := rowsfile.ReadTableSchema(c.Schema)
-		if err != nil {
-			return nil, err
-		}
-		return schema, h.SetSchema(ctx, schema)
-	}
-	schema, err := h.Schema(ctx)
-	if err == nil && schema == nil {
-		err = cli.Usage("the store has no schema yet",
-			"say what the columns mean with --schema FILE; deploy/local/shop.yaml is an example")
-	}
-	return schema, err
-}
-
 // importHint adds a hint to an error about a file.
 func importHint(err error) error {
 	cure := rowsfile.Hint(err)
@@ -320,7 +249,7 @@ func importHint(err error) error {
 // watchedFile reports to a meter how much of a file was read. The file is not embedded, because
 // io.Copy would then use its WriteTo and bypass Read.
 type watchedFile struct {
-	file  *os.File
+	file  io.ReadSeeker
 	shown *cli.Meter
 	size  uint64
 	done  uint64
@@ -329,7 +258,11 @@ type watchedFile struct {
 func (w *watchedFile) Read(b []byte) (int, error) {
 	n, err := w.file.Read(b)
 	w.done += uint64(n)
-	w.shown.Bytes(min(w.done, w.size), w.size)
+	if w.size == 0 { // a pipe
+		w.shown.Bytes(w.done, 0)
+	} else {
+		w.shown.Bytes(min(w.done, w.size), w.size)
+	}
 	return n, err
 }
 
@@ -339,51 +272,13 @@ func (w *watchedFile) Seek(offset int64, whence int) (int64, error) {
 	return at, err
 }
 
-// dataList is `choir data list`.
-type dataList struct {
-	nodeFlag
-	cli.OutputFlag
-}
-
-// Help is the text of --help.
-func (dataList) Help() string { return "Example: choir data list" }
-
-// Run lists imports.
-func (c *dataList) Run(ctx context.Context, t *cli.Terminal) (err error) {
-	h, done, err := c.open(ctx, t)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, done()) }()
-	all, err := h.List(ctx)
-	if err != nil {
-		return err
-	}
-	if c.JSON() {
-		if all == nil {
-			all = []node.Import{}
-		}
-		return cli.PrintJSON(t.Out, map[string]any{"imports": all})
-	}
-	return printImports(t.Out, all)
-}
-
-func printImports(w io.Writer, all []node.Import) error {
-	tab := cli.NewTable("IMPORT", "FILE", "TIME", "ROWS", "TRAIN", "VALIDATION", "HELD", "LEFT OUT",
-		"SHA-256")
-	for _, i := range all {
-		tab.Add(i.ID, i.File, i.Time.UTC().Format(time.RFC3339), i.Rows, i.Train, i.Validation, i.Held,
-			i.Skipped, i.Digest[:min(len(i.Digest), 16)])
-	}
-	return tab.Print(w, "nothing is imported")
-}
-
 // dataDelete is `choir data delete`.
 type dataDelete struct {
 	nodeFlag
 	cli.OutputFlag
 	ID  string `arg:"" help:"The import's id, from choir data list."`
 	Yes bool   `help:"Do not ask for confirmation."`
+	tableFlag
 }
 
 // Help is the text of --help.
@@ -404,8 +299,10 @@ func (c *dataDelete) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, done()) }()
-	gone, err := h.Delete(ctx, c.ID)
-	if err != nil {
+	gone, err := h.table(cmp.Or(c.Table, tableOfImport(ctx, h, c.ID))).Delete(ctx, c.ID)
+	if errors.Is(err, store.ErrWhichTable) {
+		return tableHint(err)
+	} else if err != nil {
 		return cli.WithHint(err, "choir data list shows the imports")
 	}
 	if c.JSON() {
@@ -419,7 +316,8 @@ func (c *dataDelete) Run(ctx context.Context, t *cli.Terminal) (err error) {
 type dataSchema struct {
 	nodeFlag
 	cli.OutputFlag
-	File   string `arg:"" optional:"" help:"Set this schema, in YAML or JSON. If the store holds rows, it may only add to the old one." type:"path"`
+	File string `arg:"" optional:"" help:"Set this schema, in YAML or JSON. If its table holds rows, it may only add to the old one." type:"path"`
+	tableFlag
 	Draft  string `help:"Print a draft schema for this file of rows, CSV or JSON lines. It needs no node." placeholder:"FILE" type:"path"`
 	Format string `help:"Format of the file for --draft: csv or jsonl. Default: detected." enum:"csv,jsonl," default:""`
 
@@ -431,8 +329,9 @@ type dataSchema struct {
 // Help is the text of --help.
 func (dataSchema) Help() string {
 	return `--draft reads a file as choir data import does, with the same flags, and prints a schema that its
-rows fit. Comments mark what only you can decide. FILE sets the schema. While the store holds
-rows, a new schema may only add categories or ids and widen ranges.
+rows fit. Comments mark what only you can decide. FILE sets the schema of the table with its
+name, or makes that table. While a table holds rows, a new schema may only add categories or ids
+and widen ranges. --table gives the schema another name.
 
 Example: choir data schema --draft visits.csv --label bought > visits.yaml`
 }
@@ -443,6 +342,9 @@ func (c *dataSchema) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	case c.Draft != "" && (c.File != "" || c.JSON()):
 		return cli.Usage("--draft prints a schema in YAML and cannot be used with FILE or -o json",
 			"choir data schema --draft "+filepath.Base(c.Draft)+" > schema.yaml")
+	case c.Draft != "" && c.Table != "":
+		return cli.Usage("--draft needs no node, and cannot be used with --table",
+			"give --table to choir data import")
 	case c.Draft != "":
 		d, err := rowsfile.Draft(t, c.Draft, c.Format, &c.Flags,
 			data.DraftOptions{Label: c.Label, NodesBy: c.NodesBy})
@@ -458,18 +360,9 @@ func (c *dataSchema) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, done()) }()
-	if c.File != "" {
-		schema, err := rowsfile.ReadTableSchema(c.File)
-		if err != nil {
-			return err
-		}
-		if err := h.SetSchema(ctx, schema); err != nil {
-			return err
-		}
-	}
-	schema, err := h.Schema(ctx)
+	_, schema, err := c.schemaOf(ctx, t, h, c.File, false)
 	if err != nil {
-		return err
+		return tableHint(err)
 	}
 	if schema == nil {
 		return cli.WithHint(errors.New("the store has no schema yet"),

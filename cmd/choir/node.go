@@ -70,6 +70,9 @@ type nodeFile struct {
 	// variant to serve: float32, int8, pruned-int8, student or student-int8. If a release lacks it,
 	// the node serves int8, then float32
 	Variant string `yaml:"variant"`
+	// the models whose releases the node fetches and serves; default: all. It trains for all jobs that
+	// fit a table
+	Models []string `yaml:"models"`
 	// serve a release even if it does clearly worse on this node's validation rows
 	ServeWorse bool `yaml:"serve_worse"`
 	// YAML file with your own reply text for each class; "" is for answers without a class
@@ -131,6 +134,10 @@ func readNode(path string) (nodeFile, error) {
 		f.Dir = filepath.Join(cmp.Or(os.Getenv("XDG_DATA_HOME"), filepath.Join(base, ".local", "share")),
 			"choir", "node")
 	}
+	if f.Models != nil && strings.Join(f.Models, "") == "" {
+		return f, daemon.InFile(path, f, setting.Errorf("models",
+			` is empty; leave it out to serve all models, or write http: "" to serve none`))
+	}
 	return f, daemon.InFile(path, f,
 		cmp.Or(f.LogKeys.Check(), f.UnsealKeys.Check(), f.checkTrainer(), f.config().Validate()))
 }
@@ -154,6 +161,7 @@ func (f nodeFile) config() node.Config {
 	c.Name, c.Dir, c.HTTP, c.Certificate, c.Key, c.Variant = f.Name, f.Dir, f.HTTP, f.Certificate,
 		f.Key, f.Variant
 	c.GRPC, c.Origins, c.ServeWorse = f.GRPC, strings.Join(f.Origins, ","), f.ServeWorse
+	c.Models = strings.Join(f.Models, ",")
 	c.Hours, c.OnlyOnPower, c.Health, c.Poll = f.Hours, f.OnlyOnPower, f.Health, f.Poll
 	c.Metrics, c.Policy, c.Bandwidth = scrape.Config(f.Metrics), f.Policy, f.Bandwidth
 	return c

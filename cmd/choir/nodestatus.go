@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
@@ -100,10 +101,11 @@ func printNode(t *cli.Terminal, s *node.Status) error {
 		s.CertificateExpires.UTC().Format(time.RFC3339))
 	fmt.Fprintf(t.Out, "holds %d rows for training, %d for validation, %d held back",
 		s.Rows[node.Train], s.Rows[node.Validation], s.Rows[node.Held])
-	if s.Schema != "" {
+	if s.Schema != "" && len(s.Tables) < 2 {
 		fmt.Fprintf(t.Out, ", of schema %s", s.Schema)
 	}
 	fmt.Fprintln(t.Out)
+	printTableRows(t.Out, s.Tables)
 	if s.Damaged != "" {
 		fmt.Fprintln(t.Out, "damaged:", s.Damaged)
 	}
@@ -112,6 +114,9 @@ func printNode(t *cli.Terminal, s *node.Status) error {
 	}
 	if s.Trainer != "" {
 		fmt.Fprintln(t.Out, "the trainer", s.Trainer)
+	}
+	if len(s.OnlyModels) > 0 {
+		fmt.Fprintln(t.Out, "fetches releases only of", strings.Join(s.OnlyModels, ", "))
 	}
 	for _, m := range s.Models {
 		fmt.Fprintf(t.Out, "answers with model %s, release %d, %s, digest %s\n", m.Name, m.Version,

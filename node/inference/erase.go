@@ -26,7 +26,7 @@ func (s *Server) DeleteImportOf(table *store.Store, id string) (store.Import, er
 	deleted, err := table.Delete(id)
 	if table.Revision() != before { // the rows may be gone despite an error
 		s.recent.erase(func(m *model.Model) bool {
-			if m.Schema.Name != table.Schema().Name {
+			if own, _ := s.deps.table(m.Schema); own != table {
 				return false
 			}
 			return err != nil || deleted.ID == store.FeedbackID || slices.ContainsFunc(m.Schema.Columns,

@@ -37,6 +37,8 @@ var reasons = []struct {
 	{"NOT_STORED", store.ErrNotStored},
 	{"NOT_IMPORTED", store.ErrNotImported},
 	{"HOLDS_ROWS", store.ErrHoldsRows},
+	{"NO_TABLE", store.ErrNoTable},
+	{"WHICH_TABLE", store.ErrWhichTable},
 	{"NO_SCHEMA", store.ErrNoSchema},
 	{"OTHER_KEY", seal.ErrRecipient},
 	{"DAMAGED_BACKUP", store.ErrDamagedBackup},

@@ -33,6 +33,9 @@ func cleanReport(r *choirv1.NodeReport) *choirv1.NodeReport {
 			Version: m.Version, VerifiedOnly: m.VerifiedOnly, Offered: m.Offered,
 			Reason: printable(m.Reason)})
 	}
+	for _, name := range r.OnlyModels[:min(len(r.OnlyModels), maxModels)] {
+		out.OnlyModels = append(out.OnlyModels, printable(name))
+	}
 	return out
 }
 

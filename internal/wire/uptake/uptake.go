@@ -18,7 +18,7 @@ const (
 	Behind    = "behind"    // it has not fetched that release yet
 	Blocked   = "blocked"   // it cannot take that release, or refuses it
 	Withdrawn = "withdrawn" // it has a newer one, which was deleted or lost in a restore
-	Unused    = "unused"    // it has no prediction server
+	Unused    = "unused"    // it has no prediction server, or its owner wants other models
 	Unknown   = "unknown"   // there is no report
 )
 
@@ -54,7 +54,7 @@ func Why(u *choirv1.Uptake) string {
 	case Withdrawn:
 		return "has a release that was deleted or lost; only a newer release or a rollback replaces it"
 	case Unused:
-		return "has no prediction server"
+		return cmp.Or(u.Reason, "has no prediction server")
 	case Unknown:
 		return "no report: not heard yet, or node or coordinator is older than protocol 3"
 	}
@@ -67,10 +67,11 @@ func Serves(n *choirv1.NodeStatus) (out []string) {
 		return []string{"no report"}
 	}
 	for _, u := range n.Uptake {
-		if u.State == Unused {
+		if u.State != Unused {
+			out = append(out, u.Model+" "+Release(u))
+		} else if u.Reason == "" {
 			return []string{"no prediction server"}
 		}
-		out = append(out, u.Model+" "+Release(u))
 	}
 	return out
 }

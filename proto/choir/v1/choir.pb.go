@@ -1231,10 +1231,11 @@ func (x *Progress) GetTotal() uint64 {
 // NodeReport is what a node tells operators about itself.
 type NodeReport struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Version       string                 `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`    // of its program
-	Predicts      bool                   `protobuf:"varint,2,opt,name=predicts,proto3" json:"predicts,omitempty"` // it has a prediction server; without one it fetches no releases
-	Models        []*ModelReport         `protobuf:"bytes,3,rep,name=models,proto3" json:"models,omitempty"`      // by name, at most 64
-	Trouble       string                 `protobuf:"bytes,4,opt,name=trouble,proto3" json:"trouble,omitempty"`    // why it cannot take releases, as in Decline; empty if it can
+	Version       string                 `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`                         // of its program
+	Predicts      bool                   `protobuf:"varint,2,opt,name=predicts,proto3" json:"predicts,omitempty"`                      // it has a prediction server; without one it fetches no releases
+	Models        []*ModelReport         `protobuf:"bytes,3,rep,name=models,proto3" json:"models,omitempty"`                           // by name, at most 64
+	Trouble       string                 `protobuf:"bytes,4,opt,name=trouble,proto3" json:"trouble,omitempty"`                         // why it cannot take releases, as in Decline; empty if it can
+	OnlyModels    []string               `protobuf:"bytes,5,rep,name=only_models,json=onlyModels,proto3" json:"only_models,omitempty"` // the models that its owner lets it fetch, at most 64; none: all
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1295,6 +1296,13 @@ func (x *NodeReport) GetTrouble() string {
 		return x.Trouble
 	}
 	return ""
+}
+
+func (x *NodeReport) GetOnlyModels() []string {
+	if x != nil {
+		return x.OnlyModels
+	}
+	return nil
 }
 
 // ModelReport says which release of a model a node serves.
@@ -4766,7 +4774,7 @@ type Uptake struct {
 	Unreported    bool                   `protobuf:"varint,4,opt,name=unreported,proto3" json:"unreported,omitempty"`                         // version is unknown
 	Due           uint64                 `protobuf:"varint,5,opt,name=due,proto3" json:"due,omitempty"`                                       // release that is meant for the node; 0: none
 	State         string                 `protobuf:"bytes,6,opt,name=state,proto3" json:"state,omitempty"`                                    // current, behind, blocked, withdrawn, unused or unknown
-	Reason        string                 `protobuf:"bytes,7,opt,name=reason,proto3" json:"reason,omitempty"`                                  // why it is blocked
+	Reason        string                 `protobuf:"bytes,7,opt,name=reason,proto3" json:"reason,omitempty"`                                  // why it is blocked; why it is unused, if it has a prediction server
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -12012,13 +12020,15 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12%\n" +
 	"\x05stage\x18\x02 \x01(\x0e2\x0f.choir.v1.StageR\x05stage\x12\x12\n" +
 	"\x04done\x18\x03 \x01(\x04R\x04done\x12\x14\n" +
-	"\x05total\x18\x04 \x01(\x04R\x05total\"\x8b\x01\n" +
+	"\x05total\x18\x04 \x01(\x04R\x05total\"\xac\x01\n" +
 	"\n" +
 	"NodeReport\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x1a\n" +
 	"\bpredicts\x18\x02 \x01(\bR\bpredicts\x12-\n" +
 	"\x06models\x18\x03 \x03(\v2\x15.choir.v1.ModelReportR\x06models\x12\x18\n" +
-	"\atrouble\x18\x04 \x01(\tR\atrouble\"\x94\x01\n" +
+	"\atrouble\x18\x04 \x01(\tR\atrouble\x12\x1f\n" +
+	"\vonly_models\x18\x05 \x03(\tR\n" +
+	"onlyModels\"\x94\x01\n" +
 	"\vModelReport\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12#\n" +

@@ -1,0 +1,97 @@
+package rowsfile
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"os"
+	"slices"
+	"sync/atomic"
+
+	"choir.example/cmd/choir/internal/cli"
+)
+
+// OpenOrPipe is Open, but the path - stands for standard input. The size of a pipe is 0. Reading it
+// ends with ctx, and fails if the text was cut off.
+func OpenOrPipe(ctx context.Context, path string) (io.ReadSeekCloser, int64, error) {
+	if path != "-" {
+		return Open(path)
+	}
+	if info, err := os.Stdin.Stat(); err == nil && info.Mode().IsRegular() {
+		return os.Stdin, info.Size(), nil
+	}
+	if cli.IsTerminal(os.Stdin) {
+		return nil, 0, cli.Usage("standard input is a terminal, not rows",
+			"put the program that writes them in front: cat rows.csv | choir data import -")
+	}
+	return newPipe(ctx, os.Stdin), 0, nil
+}
+
+// PipeError returns why a pipe from OpenOrPipe was refused; nil for other files. Errors of those
+// who read the pipe may only be its effects.
+func PipeError(file io.Reader) error {
+	if p, ok := file.(*pipe); ok && p.refusal.Load() != nil {
+		return *p.refusal.Load()
+	}
+	return nil
+}
+
+// pipe is the output of another program, whose exit status is unknown.
+type pipe struct {
+	*io.PipeReader
+	refusal atomic.Pointer[error]
+}
+
+// newPipe copies in a goroutine, because nothing interrupts a read of standard input.
+func newPipe(ctx context.Context, r io.Reader) *pipe {
+	out, in := io.Pipe()
+	p := &pipe{PipeReader: out}
+	stop := context.AfterFunc(ctx, func() { in.CloseWithError(ctx.Err()) })
+	go func() {
+		defer stop()
+		var seen ends
+		_, err := io.Copy(io.MultiWriter(in, &seen), r)
+		if cut := seen.check(); err == nil && cut != nil {
+			err = cut
+			p.refusal.Store(&cut)
+		}
+		in.CloseWithError(err)
+	}()
+	return p
+}
+
+func (*pipe) Seek(int64, int) (int64, error) { return 0, errors.ErrUnsupported }
+
+// ends remembers how a stream begins and ends.
+type ends struct {
+	head []byte // up to 8 bytes
+	last byte   // the last one that is no blank, and no half of an ASCII character in UTF-16
+}
+
+func (e *ends) Write(b []byte) (int, error) {
+	e.head = append(e.head, b[:min(len(b), 8-len(e.head))]...)
+	if text := bytes.TrimRight(b, "\x00 "); len(text) > 0 {
+		e.last = text[len(text)-1]
+	}
+	return len(b), nil
+}
+
+// packed are the beginnings of gzip, xlsx and Parquet, whose readers notice a missing end.
+var packed = []string{"\x1f\x8b", "PK\x03\x04", "PAR1"}
+
+// check refuses a stream that an exporter has probably not finished.
+func (e *ends) check() error {
+	begins := func(with string) bool { return bytes.HasPrefix(e.head, []byte(with)) }
+	switch {
+	case len(e.head) == 0:
+		return cli.WithHint(errors.New("standard input is empty"),
+			"nothing was imported; did the program before the | fail?")
+	case e.last == '\n' || e.last == '\r' || slices.ContainsFunc(packed, begins):
+		return nil
+	case begins("{") && e.last == '}', begins("[") && e.last == ']':
+		return nil
+	}
+	return cli.WithHint(errors.New("standard input ends in the middle of a line"),
+		"nothing was imported; did the program before the | fail? If not, end its output with a line break")
+}

@@ -1,0 +1,57 @@
+package rowsfile
+
+import (
+	"slices"
+
+	"choir.example/model/data"
+)
+
+// Widen returns a table's schema with the categories and ranges of a new draft added. A draft sees
+// one file, so it may lack values of the table, or judge a column in another way. Such a column
+// stays as it is.
+func Widen(held, draft *data.Schema) *data.Schema {
+	wide := *held
+	wide.Columns = slices.Clone(held.Columns)
+	for i := range wide.Columns {
+		c := &wide.Columns[i]
+		k := slices.IndexFunc(draft.Columns, func(d data.Column) bool { return d.Name == c.Name })
+		if k >= 0 && draft.Columns[k].Kind == c.Kind && !draft.Columns[k].Hashed {
+			if next := widened(*c, &draft.Columns[k]); next.Covers(c) {
+				*c = next
+			}
+		}
+	}
+	for i := range wide.Columns { // a history holds the ids of its column
+		for _, of := range wide.Columns {
+			if c := &wide.Columns[i]; c.Kind == data.Sequence && c.Of == of.Name {
+				c.Max = max(c.Max, of.Max)
+			}
+		}
+	}
+	if wide.Validate() != nil { // too many categories; the import names the rows that do not fit
+		return held
+	}
+	return &wide
+}
+
+func widened(c data.Column, draft *data.Column) data.Column {
+	switch listed := len(c.Categories) > 0; {
+	case listed != (len(draft.Categories) > 0):
+	case listed:
+		known := slices.Sorted(slices.Values(c.Categories))
+		c.Categories = slices.Clone(c.Categories)
+		for _, word := range draft.Categories {
+			if _, has := slices.BinarySearch(known, word); !has {
+				c.Categories = append(c.Categories, word)
+			}
+		}
+		if c.Kind == data.ID {
+			c.Max = float64(len(c.Categories))
+		}
+	case c.Kind == data.Numeric || c.Kind == data.ID:
+		if c.Max = max(c.Max, draft.Max); !c.LongTail || draft.Min >= 0 {
+			c.Min = min(c.Min, draft.Min)
+		}
+	}
+	return c
+}
