@@ -3,7 +3,6 @@ package node
 import (
 	"bytes"
 	"context"
-	"encoding/binary"
 	"errors"
 	"path/filepath"
 	"strings"
@@ -45,15 +44,15 @@ func TestDamagedRowIsFound(t *testing.T) {
 	if err := n.Store().SetSchema(nodetest.Schema(t)); err != nil {
 		t.Fatal(err)
 	}
-	storetest.Import(t, n.Store(), store.Train, nodetest.CSV(500))
+	storetest.Import(t, n.Store(), store.Train, nodetest.CSV(1025)) // the last block has one row
 	id := n.Store().List()[0].ID
 	if err := n.Close(); err != nil {
 		t.Fatal(err)
 	}
-	damageRow(t, filepath.Join(n.cfg.Dir, store.FileName), id, 474)
+	damageLastBlock(t, filepath.Join(n.cfg.Dir, store.FileName))
 	n = p.node(n.cfg.Dir, tune, "c1")
 	control := running(t, n)
-	want, code, body := "row 474 of import "+id+" is damaged", 0, ""
+	want, code, body := "row 1025 of import "+id+" is damaged", 0, ""
 	for end := time.Now().Add(20 * time.Second); time.Now().Before(end) &&
 		(code != 200 || !strings.Contains(body, want) ||
 			told.Load() == nil); time.Sleep(5 * time.Millisecond) {
@@ -67,7 +66,7 @@ func TestDamagedRowIsFound(t *testing.T) {
 	}
 	status, err := control.Status(t.Context())
 	if err != nil || !strings.Contains(status.Damaged, want) || len(status.Declined) != 1 ||
-		!strings.Contains(status.Declined[0].Reason, "row 474 of import") {
+		!strings.Contains(status.Declined[0].Reason, "row 1025 of import") {
 		t.Errorf("the owner is told %+v, %v", status, err)
 	}
 	if _, body := get(t,
@@ -83,15 +82,17 @@ func TestDamagedRowIsFound(t *testing.T) {
 	}
 }
 
-// damageRow flips a bit of a row in a store's file. The file's pages stay valid.
-func damageRow(t *testing.T, file, id string, n uint64) {
+// damageLastBlock flips a bit of the newest rows in a store's file. The file's pages stay valid.
+func damageLastBlock(t *testing.T, file string) {
 	t.Helper()
 	db, err := bbolt.Open(file, 0o600, &bbolt.Options{Timeout: time.Second})
 	if err != nil {
 		t.Fatal(err)
 	}
 	err = db.Update(func(tx *bbolt.Tx) error {
-		rows, key := tx.Bucket([]byte("rows")).Bucket([]byte(id)), binary.BigEndian.AppendUint64(nil, n)
+		blobs := tx.Bucket([]byte("blobs"))
+		last, _ := blobs.Cursor().Last()
+		rows, key := blobs.Bucket(last), []byte{0}
 		sealed := bytes.Clone(rows.Get(key))
 		sealed[len(sealed)-1] ^= 1
 		return rows.Put(key, sealed)

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"choir.example/node/internal/nodetest"
+
+	"go.etcd.io/bbolt"
 )
 
 // A sound store above 2 GiB opens on 64 bits. On 32 bits it is too large, and never damaged.
@@ -38,7 +40,10 @@ func TestLargeStoreIsNotDamaged(t *testing.T) {
 // A store refuses rows beyond its limit and keeps the others. Deleting makes room again.
 func TestStoreDoesNotOutgrowTheMachine(t *testing.T) {
 	s := toyStore(t, t.TempDir(), 5000)
-	s.largest = 800 << 10
+	must(t, s.view(func(tx *bbolt.Tx) error {
+		s.largest = tx.Size() - int64(tx.DB().Stats().FreeAlloc) + 20<<10
+		return nil
+	}))
 	if _, err := importAs(t, s, Train, nodetest.CSV(4000), "more.csv"); !errors.Is(err, ErrTooLarge) {
 		t.Errorf("import: %v", err)
 	}

@@ -128,6 +128,7 @@ func TestBackupUnderAPassphrase(t *testing.T) {
 func TestDamagedBackupRestoresNothing(t *testing.T) {
 	lock, unlock := nodetest.LockPair(t)
 	s := fullStore(t)
+	importCSV(t, s, Held, nodetest.CSV(16_000)) // age seals in chunks of 64 KiB
 	whole := backup(t, s, lock)
 	to := openTestStore(t, t.TempDir())
 	refuse := func(name string, b []byte, unlock seal.Unlock, says string) {
@@ -205,7 +206,7 @@ func TestMalformedBackupIsRefused(t *testing.T) {
 				t.Fatal(err)
 			}
 			f := newFrameWriter(w)
-			f.text(backupMagic)
+			f.text(oldBackupMagic)
 			for _, x := range c.frames {
 				f.write(x.kind, x.body)
 			}

@@ -25,7 +25,7 @@ func TestConcurrentUse(t *testing.T) {
 	s := toyStore(t, t.TempDir(), 0)
 	lock, unlock := nodetest.LockPair(t)
 	var wg sync.WaitGroup
-	sizes := []int{0, 1000, 30_000} // the last ones are of several transactions
+	sizes := []int{0, 1000, 30_000} // the last ones have many blocks
 	for i, size := range sizes {
 		wg.Go(func() {
 			for k := range 4 {
@@ -83,14 +83,15 @@ func TestKilledProcessLeavesNothing(t *testing.T) {
 	if dir := os.Getenv("CHOIR_TEST_KILLED"); dir != "" { // this is the process to kill
 		s, err := openIn(dir)
 		if err == nil {
+			header := bulkyCSV(0)
 			_, err = s.Import(t.Context(), &sessionsReader{
-				rest: []byte(nodetest.Header), line: []byte("1,1,red,1,1\n"), left: 1 << 40,
-			}, Source{Name: "endless.csv", Progress: func(done, _ int64) { fmt.Println(done >> 20) }})
+				rest: []byte(header), line: []byte(bulkyCSV(2)[len(header):]), left: 1 << 40,
+			}, Source{Name: "endless.csv", Progress: func(done, _ int64) { fmt.Println(done >> 21) }})
 		}
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
-	if err := toyStore(t, dir, 5).Close(); err != nil {
+	if err := bulkyStore(t, dir, 5).Close(); err != nil {
 		t.Fatal(err)
 	}
 	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run",
@@ -123,7 +124,7 @@ func TestKilledProcessLeavesNothing(t *testing.T) {
 	s := openTestStore(t, dir)
 	wantCount(t, s, Train, 5)
 	wantNothing(t, s, 1)
-	importCSV(t, s, Train, nodetest.CSV(7))
+	importCSV(t, s, Train, bulkyCSV(7))
 	wantCount(t, s, Train, 12)
 }
 

@@ -16,11 +16,9 @@ import (
 
 // The start of an id is enough if it is unique and has at least four characters.
 func TestDeleteByStartOfID(t *testing.T) {
-	s := toyStore(t, t.TempDir(), 5)
-	importCSV(t, s, Train, nodetest.CSV(7))
-	a, b := s.stored[s.List()[0].ID], s.stored[s.List()[1].ID]
-	s.stored = map[string]*storedImport{"abcdef01": a, "abcdee02": b}
-	for id, want := range map[string]*storedImport{"abcd": nil, "abc": nil, "": nil, "abcdef": a,
+	a, b := &record{Import: Import{ID: "abcdef01"}}, &record{Import: Import{ID: "abcdee02"}}
+	s := &state{imports: []*record{a, b}}
+	for id, want := range map[string]*record{"abcd": nil, "abc": nil, "": nil, "abcdef": a,
 		"abcdee02": b, "abcdef011": nil} {
 		if got := s.find(id); got != want {
 			t.Errorf("%q finds %v, want %v", id, got, want)
@@ -32,12 +30,12 @@ func TestDeleteRemovesOneImport(t *testing.T) {
 	s := toyStore(t, t.TempDir(), 5)
 	importCSV(t, s, Train, nodetest.CSV(7))
 	importCSV(t, s, Validation, nodetest.CSV(2))
-	before := s.revision.Load()
+	before := s.Revision()
 	gone, err := s.Delete(s.List()[0].ID)
 	if err != nil || gone.Rows != 5 || gone.File != "good.csv" {
 		t.Errorf("%+v, %v", gone, err)
 	}
-	if s.revision.Load() == before {
+	if s.Revision() == before {
 		t.Error("who keeps rows in memory is not told")
 	}
 	wantCount(t, s, Train, 7)
@@ -56,7 +54,6 @@ func TestDeleteRemovesOneImport(t *testing.T) {
 }
 
 // Deleted rows cannot be decrypted from an older copy of the store's file with any remaining key.
-// Other rows can.
 func TestDeletedRowsStayErased(t *testing.T) {
 	dir := t.TempDir()
 	s := toyStore(t, dir, 50)
@@ -81,17 +78,19 @@ func TestDeletedRowsStayErased(t *testing.T) {
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
+	if got := opened(t, path, remainingBoxes(t, dir)); got[erased] != 0 || got[kept] != 4 {
+		t.Errorf("opened from the file: %v, want 4 rows of %s", got, kept)
+	}
 	nodetest.WriteFile(t, path, copied)
 	_, err = openIn(dir)
-	nodetest.WantError(t, err, "import "+erased+" was deleted", "older copy")
-	boxes := remainingBoxes(t, dir)
-	if got := opened(t, path, boxes); got[erased] != 0 || got[kept] != 4+1 {
-		t.Errorf("opened from the copy: %v, want 0 of %s and 5 of %s", got, erased, kept)
+	nodetest.WantError(t, err, "rows were deleted", "older copy")
+	if got := opened(t, path, remainingBoxes(t, dir)); len(got) != 0 {
+		t.Errorf("opened from the copy: %v", got)
 	}
 	// the test can tell: with the key they do open
 	nodetest.WriteFile(t, filepath.Join(dir, "store.keys"), keysBefore)
-	if got := opened(t, path, remainingBoxes(t, dir)); got[erased] != 50+1 {
-		t.Errorf("with the key, %d values open, want 51", got[erased])
+	if got := opened(t, path, remainingBoxes(t, dir)); got[erased] != 50 || got[kept] != 4 {
+		t.Errorf("with the key, %v open, want 50 and 4", got)
 	}
 }
 
@@ -118,38 +117,26 @@ func remainingBoxes(t *testing.T, dir string) []*seal.Box {
 	return boxes
 }
 
-// opened counts, for each import, the values that one of the boxes can decrypt.
+// opened counts, for each import, the rows of blocks whose keys one of the boxes can unwrap.
 func opened(t *testing.T, path string, boxes []*seal.Box) map[string]int {
 	t.Helper()
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{ReadOnly: true})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer db.Close()
-	n := map[string]int{}
-	try := func(id string, place, sealed []byte) {
-		for _, b := range boxes {
-			if _, err := b.Open(place, sealed); err == nil {
-				n[id]++
+	st := &state{}
+	must(t, db.View(func(tx *bbolt.Tx) error {
+		return tx.Bucket(bucketDirectory).ForEach(func(slot, sealed []byte) error {
+			for _, b := range boxes {
+				if plain, err := b.Open(entryPlace(string(slot)), sealed); err == nil {
+					return st.load(string(slot), plain)
+				}
 			}
-		}
-	}
-	err = db.View(func(tx *bbolt.Tx) error {
-		err := tx.Bucket(bucketImports).ForEach(func(k, v []byte) error {
-			try(string(k), recordPlace(string(k)), v)
 			return nil
 		})
-		return errors.Join(err, tx.Bucket(bucketRows).ForEachBucket(func(k []byte) error {
-			row := 0
-			return tx.Bucket(bucketRows).Bucket(k).ForEach(func(_, v []byte) error {
-				row++
-				try(string(k), rowPlace(string(k), row), v)
-				return nil
-			})
-		}))
-	})
-	if err != nil {
-		t.Fatal(err)
+	}))
+	n := map[string]int{}
+	for _, b := range st.blocks {
+		n[b.owner] += b.rows()
 	}
 	return n
 }
@@ -177,11 +164,12 @@ func TestKeyFileIsOverwritten(t *testing.T) {
 func TestInterruptedDeleteIsFinished(t *testing.T) {
 	s := toyStore(t, t.TempDir(), 3)
 	id := s.List()[0].ID
-	key := s.keys.keys[id]
+	name := s.state.Load().key.String()
+	key := s.keys.keys[name]
 	if _, err := s.Delete(id); err != nil {
 		t.Fatal(err)
 	}
-	s.keys.keys[id] = key
+	s.keys.keys[name] = key
 	if err := s.keys.write(s.keys.keys); err != nil { // as it was in between
 		t.Fatal(err)
 	}
@@ -239,12 +227,15 @@ func TestRemovedStoreIsMadeAnew(t *testing.T) {
 // If a part of the file is unexpectedly empty, that is damage and not a deletion.
 func TestMissingContentsAreFound(t *testing.T) {
 	for name, change := range map[string]func(tx *bbolt.Tx) error{
-		"no imports":      func(tx *bbolt.Tx) error { return empty(tx, bucketImports) },
-		"no meta":         func(tx *bbolt.Tx) error { return tx.DeleteBucket(bucketMeta) },
-		"no rows":         func(tx *bbolt.Tx) error { return tx.DeleteBucket(bucketRows) },
-		"nothing at all":  func(tx *bbolt.Tx) error { return dropAll(tx) },
-		"no index":        func(tx *bbolt.Tx) error { return tx.Bucket(bucketMeta).Delete([]byte("index")) },
-		"imports swapped": func(tx *bbolt.Tx) error { return tx.Bucket(bucketImports).Put([]byte("ffffffff"), []byte("x")) },
+		"no imports":     func(tx *bbolt.Tx) error { return empty(tx, bucketDirectory) },
+		"no meta":        func(tx *bbolt.Tx) error { return tx.DeleteBucket(bucketMeta) },
+		"no rows":        func(tx *bbolt.Tx) error { return tx.DeleteBucket(bucketBlobs) },
+		"nothing at all": func(tx *bbolt.Tx) error { return dropAll(tx) },
+		"no root":        func(tx *bbolt.Tx) error { return tx.Bucket(bucketMeta).Delete(metaRoot) },
+		"no schema":      func(tx *bbolt.Tx) error { return tx.Bucket(bucketMeta).Delete(metaSchema) },
+		"imports swapped": func(tx *bbolt.Tx) error {
+			return tx.Bucket(bucketDirectory).Put([]byte("iffffffff"), []byte("x"))
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -255,7 +246,7 @@ func TestMissingContentsAreFound(t *testing.T) {
 			_, err := openIn(dir)
 			nodetest.WantError(t, err, "damaged", damageCure)
 			keys, err := openKeyFile(filepath.Join(dir, "store.keys"), remainingBoxes(t, dir)[1])
-			if err != nil || len(keys.keys) != 1 {
+			if err != nil || len(keys.keys) != 2 {
 				t.Errorf("%d keys are left, %v", len(keys.keys), err)
 			}
 		})

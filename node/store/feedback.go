@@ -1,15 +1,10 @@
 package store
 
 import (
-	"crypto/sha256"
-	"encoding/binary"
-	"encoding/hex"
 	"errors"
 	"time"
 
 	"choir.example/model/data"
-
-	"go.etcd.io/bbolt"
 )
 
 // FeedbackID is the id of the import that holds all feedback.
@@ -26,61 +21,12 @@ func (s *Store) AddExample(id string, row data.Row, at time.Time) error {
 	return err
 }
 
-const answerBytes = 16
-
-// answerKey is the key of a prediction's id in the bucket of answers.
-func answerKey(id string) []byte {
-	h := sha256.Sum256([]byte("choir/feedback/v1|" + id))
-	return h[:answerBytes]
-}
-
-// nextFeedback returns a copy of the feedback's import, or a new one.
-func (s *Store) nextFeedback(schema *data.Schema) (*storedImport, error) {
-	if h := s.feedback(); h != nil {
-		next := *h
-		return &next, nil
+// feedback returns the appender for the import that holds feedback, which it makes if need be.
+func (c *change) feedback() *appender {
+	if r := c.base.state.feedback(); r != nil {
+		return c.appendTo(r.ID)
 	}
-	digest := schema.Digest()
-	h := &storedImport{record: record{
-		Import: Import{ID: s.newID(), File: FeedbackID, Schema: hex.EncodeToString(digest[:])},
-		Shares: Shares{Train: 100}, Order: s.order() + 1, Feedback: true,
-	}}
-	var err error
-	h.box, err = s.keys.add(h.ID)
-	return h, err
-}
-
-// feedback returns the import that holds feedback, nil before the first. The caller holds mu.
-func (s *Store) feedback() *storedImport {
-	for _, h := range s.stored {
-		if h.Feedback {
-			return h
-		}
-	}
-	return nil
-}
-
-// forgetAnswers empties the list of answered predictions.
-func forgetAnswers(tx *bbolt.Tx) error {
-	if err := tx.DeleteBucket(bucketAnswers); err != nil {
-		return err
-	}
-	_, err := tx.CreateBucket(bucketAnswers)
-	return err
-}
-
-// countAnswers returns the number of answered predictions.
-func countAnswers(tx *bbolt.Tx) (n int, err error) {
-	seen := map[uint64]bool{}
-	err = tx.Bucket(bucketAnswers).ForEach(func(_, v []byte) error {
-		if len(v) == 8 {
-			seen[binary.BigEndian.Uint64(v)] = true
-		}
-		n++
-		return nil
-	})
-	if err == nil && len(seen) != n {
-		err = damagef("the list of answered predictions is wrong")
-	}
-	return n, err
+	a := c.newImport(FeedbackID, Shares{Train: 100})
+	a.record.Feedback = true
+	return a
 }

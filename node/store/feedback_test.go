@@ -19,14 +19,14 @@ import (
 func TestFeedbackIsOneImport(t *testing.T) {
 	s := toyStore(t, t.TempDir(), 2)
 	at := time.Date(2026, 5, 6, 7, 8, 9, 0, time.UTC)
-	before := s.revision.Load()
+	before := s.Revision()
 	for i := range 3 {
 		if err := s.AddExample(fmt.Sprint("p", i), data.Row{float64(i), 1, 0, 1, 1},
 			at.Add(time.Duration(i)*time.Hour)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if s.revision.Load() == before {
+	if s.Revision() == before {
 		t.Error("who keeps rows in memory is not told")
 	}
 	for _, row := range []data.Row{{1, 1, 0, 1, 1}, {1, 1, 0, 1, 0}} {
@@ -71,7 +71,7 @@ func TestBadFeedbackIsRefused(t *testing.T) {
 	addExample(t, s, "p", good)
 }
 
-// The file does not contain the ids of predictions. A missing entry in their list is noticed.
+// The file does not contain the ids of predictions. A missing entry in their list is restored.
 func TestAnsweredPredictionsAreKept(t *testing.T) {
 	s := toyStore(t, t.TempDir(), 0)
 	addExample(t, s, "prediction-4711", data.Row{1, 1, 0, 1, 1})
@@ -85,6 +85,8 @@ func TestAnsweredPredictionsAreKept(t *testing.T) {
 		}
 	}
 	raw(t, dir, func(tx *bbolt.Tx) error { return empty(tx, bucketAnswers) })
-	_, err := openStore(s.path, s.box)
-	nodetest.WantError(t, err, "0 predictions have answers, but there are 1 rows", damageCure)
+	err := openTestStore(t, dir).AddExample("prediction-4711", data.Row{1, 1, 0, 1, 1}, time.Now())
+	if !errors.Is(err, ErrAnswered) {
+		t.Errorf("answered twice: %v", err)
+	}
 }

@@ -3,7 +3,6 @@ package store
 import (
 	"context"
 	"crypto/sha256"
-	"encoding/binary"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -14,9 +13,6 @@ import (
 
 	"choir.example/internal/leaf/kind"
 	"choir.example/model/data"
-	"choir.example/privacy/seal"
-
-	"go.etcd.io/bbolt"
 )
 
 // Source says what to import, and how.
@@ -121,10 +117,8 @@ func (s *Store) importedBefore(ctx context.Context, r io.Reader) (*Import, error
 	if _, err := file.Seek(start, io.SeekStart); err != nil {
 		return nil, err
 	}
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	if h := s.byDigest(in.digest()); h != nil {
-		return &h.Import, nil
+	if r := s.state.Load().byDigest(in.digest()); r != nil {
+		return &r.Import, nil
 	}
 	return nil, nil
 }
@@ -137,8 +131,7 @@ func (s *Store) alreadyImported(old *Import, src Source, err error) (Imported, e
 	return Imported{Import: *old, Already: true}, nil
 }
 
-// load writes rows in transactions of a few thousand. The last transaction adds the import's
-// record, which makes the rows visible.
+// load writes rows in transactions of a few MiB. The last one makes them visible.
 func (s *Store) load(
 	ctx context.Context, src Source, read func(add func(data.Row) error) (data.Skipped, error),
 	digest func() string,
@@ -148,18 +141,15 @@ func (s *Store) load(
 		return Imported{},
 			kind.Of(fmt.Errorf("import %s into %s: %w", src.Name, s.path, err), ErrNotImported)
 	}
+	defer f.c.abort()
 	skipped, err := read(f.add)
 	var done Imported
-	if err = errors.Join(err, ctx.Err()); err == nil && f.record.Rows == 0 {
+	if err = errors.Join(err, ctx.Err()); err == nil && f.added == 0 {
 		err = noRows(src.Name, skipped)
 	}
 	if err == nil {
-		done, err = f.commit(digest(), skipped)
+		done, err = f.commit(ctx, digest(), skipped)
 	}
-	if err != nil || done.Already {
-		f.abort()
-	}
-	s.endImport()
 	if err != nil {
 		return Imported{}, kind.Of(fmt.Errorf("import into %s: %w", s.path, err), ErrNotImported)
 	}
@@ -175,144 +165,56 @@ func noRows(name string, skipped data.Skipped) error {
 		skipped.Rows, skipped.First[0])
 }
 
-// importWriter writes the rows of an import under way.
+// importWriter writes the rows of a file.
 type importWriter struct {
-	store   *Store
-	record  record
-	box     *seal.Box
-	schema  *data.Schema
-	pending [][]byte // the last of record.Rows, sealed but not written yet
-	bytes   int
-	want    int // number of rows, if the import comes from a backup
+	c     *change
+	to    *appender
+	part  Part // of all rows; empty if the file's digest deals them
+	added int  // rows
 }
 
-// beginImport makes a key for a new import.
+// beginImport starts a change for a new import. The caller must abort it.
 func (s *Store) beginImport(src Source) (*importWriter, error) {
 	shares, err := src.shares()
 	if err != nil {
 		return nil, err
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	schema := s.Schema()
-	if schema == nil {
+	c := s.begin()
+	if c.schema == nil {
+		c.abort()
 		return nil, fmt.Errorf("%w; set one first", ErrNoSchema)
 	}
-	digest := schema.Digest()
-	f := &importWriter{store: s, schema: schema, record: record{
-		Import: Import{ID: s.newID(), File: src.Name, Schema: hex.EncodeToString(digest[:])},
-		Shares: shares,
-	}}
-	if f.box, err = s.keys.add(f.record.ID); err != nil {
-		return nil, err
-	}
-	s.underway++
-	return f, nil
+	return &importWriter{c: c, to: c.newImport(src.Name, shares), part: shares.only()}, nil
 }
-
-// endImport allows changes of the schema again.
-func (s *Store) endImport() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.underway--
-}
-
-// newID returns a random id for an import.
-func (s *Store) newID() string { return hex.EncodeToString(s.box.NewKey()[:4]) }
-
-// flushBytes is how much data goes into one transaction.
-const flushBytes = 2 << 20
 
 // add adds one row.
 func (f *importWriter) add(row data.Row) error {
-	plain, err := f.schema.EncodeRow(row)
-	if err != nil {
-		return err
-	}
-	f.record.Rows++
-	sealed := f.box.Seal(rowPlace(f.record.ID, f.record.Rows), plain)
-	f.pending, f.bytes = append(f.pending, sealed), f.bytes+len(sealed)+64
-	if f.bytes < flushBytes {
-		return nil
-	}
-	if err := f.store.checkSpace(f.bytes); err != nil {
-		return err
-	}
-	return f.store.updateRows(f.flush)
-}
-
-// updateRows is update for imported rows. Its errors match ErrNotStored.
-func (s *Store) updateRows(f func(tx *bbolt.Tx) error) error {
-	if err := s.update(f); err != nil {
-		return kind.Of(err, ErrNotStored)
-	}
-	return nil
-}
-
-// flush writes the pending rows.
-func (f *importWriter) flush(tx *bbolt.Tx) error {
-	if err := f.store.checkGrowth(tx, f.bytes); err != nil {
-		return err
-	}
-	b, err := tx.Bucket(bucketRows).CreateBucketIfNotExists([]byte(f.record.ID))
-	if err != nil {
-		return err
-	}
-	b.FillPercent = 0.95 // rows are written in the order of their keys
-	first := f.record.Rows - len(f.pending) + 1
-	for i, sealed := range f.pending {
-		if err := b.Put(rowKey(first+i), sealed); err != nil {
-			return err
-		}
-	}
-	f.pending, f.bytes = nil, 0
-	return nil
+	f.added++
+	_, err := f.to.add(row, Meta{Part: f.part})
+	return err
 }
 
 // commit makes the rows visible, unless the same file was imported meanwhile.
-func (f *importWriter) commit(digest string, skipped data.Skipped) (Imported, error) {
-	s := f.store
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if old := s.byDigest(digest); old != nil {
-		return Imported{Import: old.Import, Already: true}, nil
+func (f *importWriter) commit(
+	ctx context.Context, digest string, skipped data.Skipped,
+) (Imported, error) {
+	s, r := f.c.s, f.to.record
+	r.Digest, r.Skipped = digest, skipped.Rows
+	err := f.to.deal()
+	if err == nil {
+		err = f.c.lock(ctx)
 	}
-	f.record.Digest, f.record.Time, f.record.Skipped = digest, s.now().UTC().Truncate(time.Second),
-		skipped.Rows
-	f.record.Order = s.order() + 1
-	f.record.count()
-	if err := s.checkSpace(f.bytes); err != nil {
-		return Imported{}, fmt.Errorf("%s: %w", f.record.File, err)
-	}
-	err := s.updateRows(func(tx *bbolt.Tx) error {
-		if err := f.flush(tx); err != nil {
-			return err
+	if err == nil {
+		if old := f.c.base.state.byDigest(digest); old != nil {
+			return Imported{Import: old.Import, Already: true}, nil
 		}
-		return errors.Join(f.record.put(tx, f.box), s.putIndex(tx))
-	})
-	if err != nil {
-		return Imported{}, fmt.Errorf("%s: %w", f.record.File, err)
+		r.Time = s.now().UTC().Truncate(time.Second)
+		err = f.c.commit()
 	}
-	s.stored[f.record.ID] = &storedImport{record: f.record, box: f.box}
-	s.noteChange()
-	return Imported{Import: f.record.Import, Added: f.record.Rows, Skipped: skipped}, nil
-}
-
-// abort removes the written rows. If that fails, as on a full disk, the next start removes them.
-func (f *importWriter) abort() {
-	s := f.store
-	s.mu.Lock()
-	_ = s.erase(f.record.ID)
-	s.mu.Unlock()
-	_ = s.shrink()
-}
-
-// rowKey is the key of an import's row n, counted from 1.
-func rowKey(n int) []byte { return binary.BigEndian.AppendUint64(nil, uint64(n)) }
-
-// rowPlace binds a sealed row to its import and number.
-func rowPlace(id string, n int) []byte {
-	return binary.BigEndian.AppendUint64([]byte("row|"+id+"|"), uint64(n))
+	if err != nil {
+		return Imported{}, fmt.Errorf("%s: %w", r.File, err)
+	}
+	return Imported{Import: r.Import, Added: f.added, Skipped: skipped}, nil
 }
 
 // input reads a file. It counts bytes, computes the digest, reports progress and stops when ctx

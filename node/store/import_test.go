@@ -27,21 +27,32 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// wantNothing checks that a reopened store has no rows without an import, and no keys except those
-// of its imports.
+// wantNothing checks that a store has so many imports, no blob that it does not need, and only the
+// wrapping key and the spare one.
 func wantNothing(t *testing.T, s *Store, imports int) {
 	t.Helper()
-	err := s.view(func(tx *bbolt.Tx) error {
-		n := 0
-		err := tx.Bucket(bucketRows).ForEachBucket(func([]byte) error { n++; return nil })
-		if n != imports {
-			t.Errorf("%d imports have rows, want %d", n, imports)
+	must(t, s.collect(1))
+	needed := 0
+	for e := range s.state.Load().entries() {
+		if e.content().id != 0 {
+			needed++
 		}
-		return err
-	})
-	if err != nil || len(s.keys.keys) != imports || len(s.List()) != imports {
-		t.Errorf("%d keys, %d imports (%v), want %d", len(s.keys.keys), len(s.List()), err, imports)
 	}
+	if n := countKeys(t, s, bucketBlobs); n != needed {
+		t.Errorf("%d blobs, want %d", n, needed)
+	}
+	if len(s.keys.keys) != 2 || len(s.List()) != imports || len(s.snapshots) > 0 {
+		t.Errorf("%d keys, %d snapshots, %d imports; want %d imports", len(s.keys.keys),
+			len(s.snapshots), len(s.List()), imports)
+	}
+}
+
+func countKeys(t *testing.T, s *Store, bucket []byte) (n int) {
+	t.Helper()
+	must(t, s.view(func(tx *bbolt.Tx) error {
+		return tx.Bucket(bucket).ForEach(func(_, _ []byte) error { n++; return nil })
+	}))
+	return n
 }
 
 func reopen(t *testing.T, s *Store) *Store {
@@ -261,12 +272,12 @@ func TestKilledImportLeavesNothing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for range 100 {
+	for range 2 * blockRows {
 		if err := f.add(data.Row{1, 1, 0, 1, 1}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := s.update(f.flush); err != nil {
+	if err := f.c.flush(nil); err != nil {
 		t.Fatal(err)
 	}
 	wantCount(t, s, Train, 3) // nobody sees them meanwhile
@@ -351,10 +362,11 @@ func anonymous(t *testing.T) int {
 // On a full disk an import fails with a clear error and leaves the old rows. With free space it
 // works.
 func TestFullDiskDuringImport(t *testing.T) {
-	dir := nodetest.SmallDisk(t, 24<<20)
-	s := toyStore(t, dir, 10)
-	many := strings.Repeat(nodetest.CSV(1)[len(nodetest.Header):], 400_000)
-	_, err := s.Import(t.Context(), strings.NewReader(nodetest.Header+many), Source{Name: "big.csv"})
+	dir := nodetest.SmallDisk(t, 8<<20)
+	s := openTestStore(t, dir)
+	must(t, s.SetSchema(bulkySchema(t)))
+	importCSV(t, s, Train, bulkyCSV(10))
+	_, err := s.Import(t.Context(), strings.NewReader(bulkyCSV(20_000)), Source{Name: "big.csv"})
 	nodetest.WantError(t, err, "the disk is full", "make room")
 	if !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("error %v", err)
@@ -363,16 +375,44 @@ func TestFullDiskDuringImport(t *testing.T) {
 	s = reopen(t, s)
 	wantCount(t, s, Train, 10)
 	wantNothing(t, s, 1)
-	importCSV(t, s, Train, nodetest.CSV(20))
+	importCSV(t, s, Train, bulkyCSV(20))
 	wantCount(t, s, Train, 30)
 	wantCount(t, reopen(t, s), Train, 30)
 }
 
+// bulkySchema has rows that take 1 kB in a block.
+func bulkySchema(t testing.TB) *data.Schema {
+	columns := ""
+	for i := range 128 {
+		columns += fmt.Sprintf(`{"name":"x%d","kind":"numeric","max":1},`, i)
+	}
+	return nodetest.ParseSchema(t, `{"name":"bulky","unit":"row","label":"y","columns":[`+columns+
+		`{"name":"y","kind":"boolean"}]}`)
+}
+
+// bulkyCSV returns a file of n such rows.
+func bulkyCSV(n int) string {
+	header := ""
+	for i := range 128 {
+		header += fmt.Sprintf("x%d,", i)
+	}
+	two := strings.Repeat(".1,", 128) + "0\n" + strings.Repeat(".3,", 128) + "1\n"
+	return header + "y\n" + strings.Repeat(two, n)[:n*len(two)/2]
+}
+
+// bulkyStore returns a store with n such rows.
+func bulkyStore(t *testing.T, dir string, n int) *Store {
+	s := openTestStore(t, dir)
+	must(t, s.SetSchema(bulkySchema(t)))
+	importCSV(t, s, Train, bulkyCSV(n))
+	return s
+}
+
 func TestCancelledLargeImportIsErased(t *testing.T) {
 	slow.Test(t)
-	s := toyStore(t, t.TempDir(), 1)
+	s := bulkyStore(t, t.TempDir(), 1)
 	ctx, cancel := context.WithCancel(t.Context())
-	csv := nodetest.CSV(200_000) // several transactions
+	csv := bulkyCSV(6000) // several transactions
 	_, err := s.Import(ctx, &cancelAfter{strings.NewReader(csv), len(csv) - 1000, cancel},
 		Source{Name: "big.csv"})
 	if !errors.Is(err, context.Canceled) {

@@ -6,27 +6,53 @@ import (
 	"io/fs"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
+	"strconv"
+	"strings"
 
 	"choir.example/internal/leaf/canon"
+	"choir.example/internal/leaf/kind"
 	"choir.example/internal/leaf/shred"
 	"choir.example/privacy/seal"
 )
 
-// keyFile holds the key of each import in a file beside the store, sealed under the node's data
-// key. Every change writes a new file and then overwrites the old one in place, so that a removed
-// key exists nowhere. (Some disks write to other blocks than asked, and may keep the old ones for a
-// while.)
+// keyFile holds the wrapping key in a file beside the store, sealed under the node's data key.
+// Every change writes a new file and then overwrites the old one in place, so that a removed key
+// exists nowhere. (Some disks write to other blocks than asked, and may keep the old ones for a
+// while.) Its user holds the edit lock.
+//
+// The file also has a spare wrapping key, so that rows can be removed while it cannot be written.
+// Until the next destruction it keeps keys that it does not know: their store may only have been put
+// away.
 type keyFile struct {
-	path string
-	box  *seal.Box
-	keys map[string][]byte // by id
+	path        string
+	box         *seal.Box
+	keys        map[string][]byte // by name; in layout 2, by the id of an import
+	beforeWrite func() error
 }
+
+// keyName names a wrapping key.
+type keyName struct {
+	store      string // random, so that a store that is made anew has other names
+	generation uint64 // counts destructions, from 1
+}
+
+func (n keyName) String() string { return fmt.Sprintf("%s.%d", n.store, n.generation) }
+func (n keyName) next() keyName  { return keyName{n.store, n.generation + 1} }
+
+// Versions of the file of keys. Programs that know only layout 2 read this file first, and refuse
+// the store at an unknown version.
+const (
+	keysOfLayout2 = 1
+	keysOfLayout3 = 3
+)
 
 // openKeyFile reads the keys. If the error is fs.ErrNotExist, it returns an empty keyFile that can
 // be used.
 func openKeyFile(path string, box *seal.Box) (*keyFile, error) {
-	k := &keyFile{path: path, box: box.Sub("import keys"), keys: map[string][]byte{}}
+	k := &keyFile{path: path, box: box.Sub("import keys"), keys: map[string][]byte{},
+		beforeWrite: func() error { return nil }}
 	sealed, err := seal.ReadPrivate(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return k, fmt.Errorf("the keys of its imports are missing: %w; put %s back, or restore a backup",
@@ -40,8 +66,8 @@ func openKeyFile(path string, box *seal.Box) (*keyFile, error) {
 		return nil, fmt.Errorf("%s: %w: it is damaged, or was sealed under other keys than those beside it", path, err)
 	}
 	r := canon.NewReader(plain)
-	if v := r.Uint(); r.Err() == nil && v != 1 {
-		return nil, fmt.Errorf("%s: unknown version %d", path, v)
+	if v := r.Uint(); r.Err() == nil && v != keysOfLayout2 && v != keysOfLayout3 {
+		return nil, fmt.Errorf("%s: unknown version %d: %s", path, v, newerCure)
 	}
 	for range r.Len(1) {
 		id := r.String()
@@ -53,42 +79,68 @@ func openKeyFile(path string, box *seal.Box) (*keyFile, error) {
 	return k, nil
 }
 
-// keyBytes is the length of an import's key.
+// keyBytes is the length of a key.
 const keyBytes = 32
 
-// add makes a key for an import and returns its box.
-func (k *keyFile) add(id string) (*seal.Box, error) {
-	key := k.box.NewKey()
-	next := maps.Clone(k.keys)
-	next[id] = key
-	if err := k.write(next); err != nil {
-		return nil, err
-	}
-	return k.box.Under(key)
-}
-
-// open returns the box of an import, nil if it has no key.
-func (k *keyFile) open(id string) (*seal.Box, error) {
-	if key, ok := k.keys[id]; ok {
+// open returns the box of a key, nil if there is no such key.
+func (k *keyFile) open(name string) (*seal.Box, error) {
+	if key, ok := k.keys[name]; ok {
 		return k.box.Under(key)
 	}
 	return nil, nil
 }
 
-// destroy removes the keys of imports. It ignores missing ones.
-func (k *keyFile) destroy(ids ...string) error {
-	next := maps.Clone(k.keys)
-	maps.DeleteFunc(next, func(id string, _ []byte) bool { return slices.Contains(ids, id) })
-	if len(next) == len(k.keys) {
+// hasLater reports whether the file has a successor of a wrapping key.
+func (k *keyFile) hasLater(than keyName) bool {
+	for name := range k.keys {
+		store, generation, _ := strings.Cut(name, ".")
+		if n, _ := strconv.ParseUint(generation, 10, 64); store == than.store && n > than.generation {
+			return true
+		}
+	}
+	return false
+}
+
+// add makes a wrapping key and a spare one for its successor.
+func (k *keyFile) add(name keyName) error {
+	keys := maps.Clone(k.keys)
+	keys[name.String()], keys[name.next().String()] = k.box.NewKey(), k.box.NewKey()
+	return k.write(keys)
+}
+
+// renew makes the wrapping key for a destruction. It uses the spare key only on a full disk: older
+// copies of the file have that key, and an interrupted destruction may have sealed pages with it.
+func (k *keyFile) renew(name keyName) error {
+	keys := maps.Clone(k.keys)
+	keys[name.String()] = k.box.NewKey()
+	err := k.write(keys)
+	if errors.Is(err, errKeysAsBefore) && IsDiskFull(err) && k.keys[name.String()] != nil {
 		return nil
 	}
-	return k.write(next)
+	return err
 }
+
+// finish completes a destruction, if the key before the current one still exists: it destroys all
+// keys but the current one, and makes a spare one.
+func (k *keyFile) finish(current keyName) error {
+	if k.keys[keyName{current.store, current.generation - 1}.String()] == nil {
+		return nil
+	}
+	return k.write(map[string][]byte{current.String(): k.keys[current.String()],
+		current.next().String(): k.box.NewKey()})
+}
+
+// newPath is the path of the next file while it is written. Open destroys one that a crash left,
+// because it has keys that a later destruction would miss.
+func (k *keyFile) newPath() string { return k.path + ".new" }
+
+// errKeysAsBefore matches the errors of write that leave the old file in place.
+var errKeysAsBefore = errors.New("the keys were not written")
 
 // write replaces the file and overwrites the old one.
 func (k *keyFile) write(keys map[string][]byte) error {
 	var w canon.Writer
-	w.Uint(1)
+	w.Uint(keysOfLayout3)
 	w.Uint(uint64(len(keys)))
 	for _, id := range slices.Sorted(maps.Keys(keys)) {
 		w.String(id)
@@ -98,15 +150,29 @@ func (k *keyFile) write(keys map[string][]byte) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if err := seal.WriteFile(k.path, k.box.Seal([]byte("keys"), w.Buf)); err != nil {
-		if before != nil {
-			err = errors.Join(err, before.Close())
-		}
+	if before != nil {
+		defer before.Close()
+	}
+	if err := k.replace(k.box.Seal([]byte("keys"), w.Buf)); err != nil {
+		return errors.Join(kind.Of(diskError(err), errKeysAsBefore), shred.File(k.newPath()))
+	}
+	if err := syncDir(filepath.Dir(k.path)); err != nil {
 		return diskError(err)
 	}
-	k.keys = keys
-	if before == nil {
+	if k.keys = keys; before == nil {
 		return nil
 	}
-	return errors.Join(shred.Overwrite(before), before.Close())
+	return diskError(shred.Overwrite(before))
+}
+
+func (k *keyFile) replace(body []byte) error {
+	f, err := os.OpenFile(k.newPath(), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(body)
+	if err := errors.Join(err, f.Sync(), f.Close(), k.beforeWrite()); err != nil {
+		return err
+	}
+	return os.Rename(k.newPath(), k.path)
 }

@@ -15,15 +15,15 @@ type counts struct {
 }
 
 // terms translates the store's rows to another schema. It returns nil for the store's own schema.
-func (s *Store) terms(schema *data.Schema) (*data.Terms, error) {
-	own := s.Schema()
+func (sn *Snapshot) terms(schema *data.Schema) (*data.Terms, error) {
+	own := sn.Schema()
 	switch {
 	case own == nil:
 		return nil, ErrNoSchema
 	case own.Digest() == schema.Digest():
 		return nil, nil
 	case !own.Covers(schema):
-		return nil, fmt.Errorf("%s holds rows of another schema than %s: %s", s.path, schema.Name,
+		return nil, fmt.Errorf("%s holds rows of another schema than %s: %s", sn.s.path, schema.Name,
 			SchemaDifference(own, schema, "job"))
 	}
 	return data.NewTerms(own, schema), nil
@@ -33,17 +33,21 @@ func (s *Store) terms(schema *data.Schema) (*data.Terms, error) {
 // grown. Values that the older schema does not know are missing. Rows that would then lack the
 // label or a required value are left out.
 func (s *Store) RowsAs(schema *data.Schema, part Part) ([]data.Row, error) {
-	terms, err := s.terms(schema)
+	sn := s.snapshot(true)
+	defer sn.Close()
+	terms, err := sn.terms(schema)
 	if err != nil {
 		return nil, err
 	}
-	return s.rowsIn(schema, terms, part)
+	return sn.rowsIn(schema, terms, part)
 }
 
 // CountAs returns the number of rows that RowsAs returns. It reads the rows only if some may be
 // left out, and then once until they change.
 func (s *Store) CountAs(schema *data.Schema, part Part) (int, error) {
-	terms, err := s.terms(schema)
+	sn := s.snapshot(true)
+	defer sn.Close()
+	terms, err := sn.terms(schema)
 	if err != nil {
 		return 0, err
 	}
@@ -54,13 +58,13 @@ func (s *Store) CountAs(schema *data.Schema, part Part) (int, error) {
 	key := string(part) + string(digest[:])
 	s.counts.mu.Lock()
 	defer s.counts.mu.Unlock()
-	if now := s.revision.Load(); s.counts.known == nil || s.counts.imports != now {
+	if now := sn.Revision(); s.counts.known == nil || s.counts.imports != now {
 		s.counts.imports, s.counts.known = now, map[string]int{}
 	}
 	if n, known := s.counts.known[key]; known {
 		return n, nil
 	}
-	rows, err := s.RowsAs(schema, part)
+	rows, err := sn.rowsIn(schema, terms, part)
 	if err == nil {
 		s.counts.known[key] = len(rows)
 	}

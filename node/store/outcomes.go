@@ -1,15 +1,13 @@
 package store
 
 import (
-	"encoding/binary"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"choir.example/model/data"
-
-	"go.etcd.io/bbolt"
 )
 
 // Outcome is what really happened for one row of a prediction.
@@ -30,16 +28,19 @@ type Taken struct {
 
 // AddOutcomes stores outcomes as training rows of the import FeedbackID, all of them or none. It
 // skips those that it has already, so a caller may repeat itself. Further items of a basket get the
-// inputs of its first item.
+// inputs of its first item, and its time of arrival.
 //
 // Without replace, the error is ErrAnswered if nothing is new, or if an outcome that is no basket
 // contradicts an earlier one. With replace, each outcome takes the place of the earlier one.
 func (s *Store) AddOutcomes(outcomes []Outcome, replace bool, at time.Time) (Taken, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	plan, err := s.planOutcomes(outcomes, replace)
+	c, err := s.edit(context.Background())
+	if err != nil {
+		return Taken{}, err
+	}
+	defer c.abort()
+	plan, err := c.planOutcomes(outcomes, replace)
 	if err == nil && len(plan.writes)+len(plan.removed) > 0 {
-		err = s.carryOut(plan, at)
+		err = c.carryOut(plan, at)
 	}
 	if err != nil {
 		return Taken{}, fmt.Errorf("add feedback to %s: %w", s.path, err)
@@ -57,44 +58,43 @@ type feedbackPlan struct {
 
 // answer is a row of the feedback.
 type answer struct {
-	key []byte // in the bucket of answers
-	n   int    // number of the row; 0 for a new one
-	row data.Row
+	key   digest
+	place uint64 // of its block; 0 for a new row
+	row   data.Row
+	meta  Meta
 }
 
 // itemKey is the key of row i of an outcome, from 0. Keys count the items instead of naming them,
 // because they are not encrypted.
-func itemKey(id string, i int) []byte {
+func itemKey(id string, i int) digest {
 	if i > 0 {
 		id = fmt.Sprintf("%s#%d", id, i+1)
 	}
 	return answerKey(id)
 }
 
-func (s *Store) planOutcomes(outcomes []Outcome, replace bool) (*feedbackPlan, error) {
-	plan, seen := &feedbackPlan{schema: s.Schema()}, map[string]bool{}
+func (c *change) planOutcomes(outcomes []Outcome, replace bool) (*feedbackPlan, error) {
+	plan, seen := &feedbackPlan{schema: c.schema}, map[string]bool{}
 	if plan.schema == nil {
 		return nil, fmt.Errorf("%w; set one first", ErrNoSchema)
 	}
-	err := s.view(func(tx *bbolt.Tx) error {
-		for _, o := range outcomes {
-			if err := o.check(plan.schema, seen); err != nil {
-				return err
-			}
-			known, err := s.answersTo(tx, o.ID)
-			if err == nil {
-				err = plan.add(o, known, replace)
-			}
-			if err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-	if err == nil && !replace && len(plan.writes) == 0 {
-		err = ErrAnswered
+	if err := c.s.mendAnswers(); err != nil {
+		return nil, err
 	}
-	return plan, err
+	var rows Batch
+	for _, o := range outcomes {
+		if err := o.check(plan.schema, seen); err != nil {
+			return nil, err
+		}
+		known, err := c.answersTo(o.ID, &rows)
+		if err == nil {
+			err = plan.add(o, known, replace)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return plan, onlyIf(!replace && len(plan.writes) == 0, ErrAnswered)
 }
 
 // check returns an error for an outcome that cannot be stored. It adds its id to seen.
@@ -109,38 +109,40 @@ func (o *Outcome) check(schema *data.Schema, seen map[string]bool) error {
 	}
 	seen[o.ID] = true
 	for _, row := range o.Rows {
-		if _, err := schema.EncodeRow(row); err != nil {
+		if err := schema.Check(row); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// answersTo returns the stored rows of an outcome. The caller holds mu.
-func (s *Store) answersTo(tx *bbolt.Tx, id string) (known []answer, err error) {
-	h := s.feedback()
-	for h != nil {
+// answersTo returns the stored rows of an outcome. rows keeps the last block between calls.
+func (c *change) answersTo(id string, rows *Batch) (known []answer, err error) {
+	for {
 		a := answer{key: itemKey(id, len(known))}
-		n := tx.Bucket(bucketAnswers).Get(a.key)
-		if len(n) != 8 {
-			break
+		if a.place, err = c.s.hintFor(a.key); err != nil || c.block(a.place) == nil {
+			return known, err
 		}
-		a.n = int(binary.BigEndian.Uint64(n))
-		sealed := tx.Bucket(bucketRows).Bucket([]byte(h.ID)).Get(n)
-		if a.row, err = h.openRow(s.Schema(), a.n, sealed); err != nil {
-			return nil, err
+		if rows.place != a.place {
+			if err := c.read(a.place, rows); err != nil {
+				return nil, err
+			}
 		}
+		i := rows.answering(a.key)
+		if i < 0 {
+			return known, nil
+		}
+		a.row, a.meta = slices.Clone(rows.Row(i)), rows.Meta[i]
 		known = append(known, a)
 	}
-	return known, nil
 }
 
 // add plans the way from the known rows of an outcome to the wanted ones.
 func (p *feedbackPlan) add(o Outcome, known []answer, replace bool) error {
-	at, inputs := p.schema.LabelPlace(), o.Rows[0]
+	at, inputs, meta := p.schema.LabelPlace(), o.Rows[0], Meta{Part: Train}
 	var labels []float64
 	for _, a := range known {
-		if inputs = a.row; !replace {
+		if inputs, meta = a.row, a.meta; !replace {
 			labels = append(labels, a.row[at])
 		}
 	}
@@ -155,12 +157,12 @@ func (p *feedbackPlan) add(o Outcome, known []answer, replace bool) error {
 	var added, after []data.Row
 	corrected := p.Corrected
 	for i, label := range labels {
-		a := answer{key: itemKey(o.ID, i), row: slices.Clone(inputs)}
+		a := answer{key: itemKey(o.ID, i), row: slices.Clone(inputs), meta: meta}
 		switch a.row[at], after = label, append(after, a.row); {
 		case i >= len(known):
 			added = append(added, a.row)
 		case known[i].row[at] != label:
-			a.n, p.Corrected = known[i].n, p.Corrected+1
+			a.place, p.Corrected = known[i].place, p.Corrected+1
 		default:
 			continue
 		}
@@ -177,91 +179,53 @@ func (p *feedbackPlan) add(o Outcome, known []answer, replace bool) error {
 	return nil
 }
 
-// carryOut changes the feedback in one transaction.
-func (s *Store) carryOut(p *feedbackPlan, at time.Time) error {
-	next, err := s.nextFeedback(p.schema)
-	if err != nil {
-		return err
-	}
-	err = s.update(func(tx *bbolt.Tx) error {
-		if err := s.checkGrowth(tx, 8*p.schema.Values()*len(p.writes)); err != nil {
-			return err
-		}
-		if err := errors.Join(next.putAnswers(tx, p), next.removeAnswers(tx, p.removed)); err != nil {
-			return err
-		}
-		next.Train, next.Time = next.Rows, at.UTC()
-		return errors.Join(next.put(tx, next.box), s.putIndex(tx))
-	})
-	if err != nil {
-		return err
-	}
-	s.stored[next.ID] = next
-	s.noteChange()
-	return nil
-}
-
-func (h *storedImport) putAnswers(tx *bbolt.Tx, p *feedbackPlan) error {
-	rows, err := tx.Bucket(bucketRows).CreateBucketIfNotExists([]byte(h.ID))
-	if err != nil {
-		return err
+// carryOut changes the feedback and commits.
+func (c *change) carryOut(p *feedbackPlan, at time.Time) error {
+	c.urgent = true                           // an outcome cannot be sent again later, and is small
+	edits := map[uint64]map[digest]data.Row{} // by place; a nil row is removed
+	var added []answer
+	for _, a := range p.removed {
+		a.row = nil
+		p.writes = append(p.writes, a)
 	}
 	for _, a := range p.writes {
-		if a.n == 0 {
-			h.Rows++
-			a.n = h.Rows
+		if a.place == 0 {
+			added = append(added, a)
+			continue
 		}
-		plain, err := p.schema.EncodeRow(a.row)
-		if err == nil {
-			err = errors.Join(rows.Put(rowKey(a.n), h.box.Seal(rowPlace(h.ID, a.n), plain)),
-				tx.Bucket(bucketAnswers).Put(a.key, rowKey(a.n)))
+		if edits[a.place] == nil {
+			edits[a.place] = map[digest]data.Row{}
 		}
+		edits[a.place][a.key] = a.row
+	}
+	var rows Batch
+	for place, edit := range edits {
+		if err := c.correct(place, edit, &rows); err != nil {
+			return err
+		}
+	}
+	to := c.feedback()
+	to.now, to.record.Time = at.Unix(), at.UTC()
+	for _, a := range added {
+		a.meta.answer = a.key
+		place, err := to.addUnchecked(a.row, a.meta)
 		if err != nil {
 			return err
 		}
+		c.hints[a.key] = place
 	}
-	return nil
+	return c.commit()
 }
 
-// removeAnswers removes rows of the feedback. Later rows move up, because numbers have no gaps and
-// rows of the same time count in their order.
-func (h *storedImport) removeAnswers(tx *bbolt.Tx, removed []answer) error {
-	if len(removed) == 0 {
-		return nil
+// correct replaces and removes rows of a block by their answers.
+func (c *change) correct(place uint64, edit map[digest]data.Row, rows *Batch) error {
+	if err := c.read(place, rows); err != nil {
+		return err
 	}
-	rows, answers := tx.Bucket(bucketRows).Bucket([]byte(h.ID)), tx.Bucket(bucketAnswers)
-	first, keys := h.Rows, map[int][]byte{}
-	for _, a := range removed {
-		if err := answers.Delete(a.key); err != nil {
-			return err
-		}
-		first = min(first, a.n)
-	}
-	err := answers.ForEach(func(key, row []byte) error {
-		if n := int(binary.BigEndian.Uint64(row)); n > first {
-			keys[n] = slices.Clone(key)
-		}
-		return nil
+	rows.deleteFunc(func(i int) bool {
+		row, edited := edit[rows.Meta[i].answer]
+		copy(rows.Row(i), row)
+		return edited && row == nil
 	})
-	last := h.Rows
-	h.Rows, h.moves = first-1, h.moves+1
-	for n := first; n <= last && err == nil; n++ {
-		if keys[n] != nil {
-			h.Rows++
-			err = errors.Join(h.move(rows, n, h.Rows), answers.Put(keys[n], rowKey(h.Rows)))
-		}
-	}
-	for n := h.Rows + 1; n <= last && err == nil; n++ {
-		err = rows.Delete(rowKey(n))
-	}
-	return err
-}
-
-// move gives a row another number, to which its seal is bound.
-func (h *storedImport) move(rows *bbolt.Bucket, from, to int) error {
-	plain, err := h.box.Open(rowPlace(h.ID, from), rows.Get(rowKey(from)))
-	if err != nil {
-		return &rowError{h.ID, from, err}
-	}
-	return rows.Put(rowKey(to), h.box.Seal(rowPlace(h.ID, to), plain))
+	return c.rewrite(rows)
 }

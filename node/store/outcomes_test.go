@@ -1,15 +1,16 @@
 package store
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
 	"choir.example/model/data"
+	"choir.example/node/internal/nodetest"
 )
 
 // Random baskets, corrections and restarts give the rows of a list that is changed likewise.
@@ -56,30 +57,37 @@ func TestOutcomesAgainstAList(t *testing.T) {
 	}
 }
 
-// Backups and scrubs read in pieces, between which a basket may shrink.
+// A backup reads in pieces, between which a basket may shrink. It has the basket as it was.
 func TestBasketShrinksBetweenTwoPieces(t *testing.T) {
 	schema := (&data.Purchases{Items: make([]string, 5)}).Schema(1)
 	schema.LabelColumn().Categories = nil
 	s := openTestStore(t, t.TempDir())
-	basket := []Outcome{{"a", []data.Row{{1, 0, 1, 0}, {1, 0, 2, 0}}, true}}
-	err := s.SetSchema(schema)
-	_, added := s.AddOutcomes(basket, false, time.Time{})
-	before := s.copies()[0]
-	basket[0].Rows = basket[0].Rows[1:]
-	taken, replaced := s.AddOutcomes(basket, true, time.Time{})
-	if err := errors.Join(err, added, replaced); err != nil || taken.Corrected != 2 {
-		t.Fatal(taken, err)
+	must(t, s.SetSchema(schema))
+	var baskets []Outcome
+	for i := range feedbackRows {
+		baskets = append(baskets, Outcome{fmt.Sprint(i), []data.Row{{1, 0, 1, 0}, {1, 0, 2, 0}}, true})
 	}
-	var bad damagedRows
-	if _, err := s.scrubRows(before, 1, &bad); err != nil || bad.count > 0 {
-		t.Errorf("damage %v, error %v", bad, err)
+	_, err := s.AddOutcomes(baskets, false, time.Time{})
+	must(t, err)
+	want, last := contents(t, s), baskets[len(baskets)-1:]
+	last[0].Rows = last[0].Rows[1:]
+	lock, unlock := nodetest.LockPair(t)
+	var out bytes.Buffer
+	must(t, s.Backup(t.Context(), &out, lock, func(done, _ int64) {
+		if done > feedbackRows {
+			return
+		}
+		if taken, err := s.AddOutcomes(last, true, time.Time{}); err != nil || taken.Corrected != 2 {
+			t.Fatal(taken, err)
+		}
+		must(t, s.collect(1))
+	}))
+	if err := s.Scrub(t.Context()); err != nil || s.Damage() != "" {
+		t.Errorf("damage %q, error %v", s.Damage(), err)
 	}
-	_, _, err = s.readPiece(before, 1)
-	if !strings.Contains(fmt.Sprint(err), "start the backup again") {
-		t.Errorf("a backup goes on: %v", err)
+	to := openTestStore(t, t.TempDir())
+	if _, err = to.Restore(t.Context(), &out, unlock, 0, nil); err != nil || contents(t, to) != want {
+		t.Errorf("the backup has another state, error %v", err)
 	}
-	rows, answers, err := s.readPiece(s.copies()[0], 1)
-	if err != nil || len(rows) != 1 || len(answers) != 1 {
-		t.Errorf("the next backup has %d rows and %d answers, error %v", len(rows), len(answers), err)
-	}
+	wantCount(t, s, Train, 2*feedbackRows-1)
 }

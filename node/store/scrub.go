@@ -15,57 +15,64 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-const (
-	scrubRate   = 4 << 20 // bytes a second
-	scrubPieces = 256     // rows between two pauses
-)
+// scrubRate is how many bytes a second Scrub reads.
+const scrubRate = 4 << 20
 
 // damages is the known damage of an open store. The rest of the store can be used.
 type damages struct {
-	mu    sync.Mutex // guards the fields below
-	rows  map[string]damagedRows
-	pages error // damage of the file's pages; stops all writing
+	mu    sync.Mutex      // guards the fields below
+	blobs map[uint64]bool // of damaged blocks
+	pages error           // damage of the file's pages or directory; stops all writing
+}
+
+// rowError says which rows cannot be read: those of one block.
+type rowError struct {
+	id           string // of their import
+	first, count int
+	err          error
+}
+
+func (e *rowError) Error() string {
+	if e.count == 1 {
+		return fmt.Sprintf("row %d of import %s: %v", e.first, e.id, e.err)
+	}
+	return fmt.Sprintf("rows %d to %d of import %s: %v", e.first, e.first+e.count-1, e.id, e.err)
+}
+func (e *rowError) Unwrap() error { return e.err }
+
+// set remembers whether a block is damaged.
+func (d *damages) set(b *block, damaged bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if !damaged {
+		delete(d.blobs, b.body.id)
+		return
+	}
+	if d.blobs == nil {
+		d.blobs = map[uint64]bool{}
+	}
+	d.blobs[b.body.id] = true
 }
 
 // damagedRows is the damage of one import: the number of its first damaged row, and how many there
 // are.
 type damagedRows struct{ first, count int }
 
-// rowError says which row cannot be read.
-type rowError struct {
-	id  string // of its import
-	n   int
-	err error
-}
-
-func (e *rowError) Error() string {
-	return fmt.Sprintf("row %d of import %s: %v", e.n, e.id, e.err)
-}
-func (e *rowError) Unwrap() error { return e.err }
-
-// note remembers a damaged row if err is about one.
-func (d *damages) note(err error) {
-	row := (*rowError)(nil)
-	if !errors.As(err, &row) {
-		return
-	}
+// in returns the known damage of a state, by import.
+func (d *damages) in(st *state) map[string]damagedRows {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if _, known := d.rows[row.id]; !known {
-		d.set(row.id, damagedRows{row.n, 1})
+	if len(d.blobs) == 0 {
+		return nil
 	}
-}
-
-// set replaces what is known about an import. The caller holds d.mu.
-func (d *damages) set(id string, rows damagedRows) {
-	if d.rows == nil {
-		d.rows = map[string]damagedRows{}
+	found, before := map[string]damagedRows{}, map[string]int{}
+	for _, b := range st.blocks {
+		if bad := found[b.owner]; d.blobs[b.body.id] {
+			found[b.owner] = damagedRows{cmp.Or(bad.first, before[b.owner]+1), bad.count + b.rows()}
+		}
+		before[b.owner] += b.rows()
 	}
-	if rows.count == 0 {
-		delete(d.rows, id)
-		return
-	}
-	d.rows[id] = rows
+	return found
 }
 
 // writable returns an error if pages are damaged: writing might overwrite rows.
@@ -78,25 +85,22 @@ func (d *damages) writable() error {
 // Scrub reads every row and page slowly, and remembers which are damaged. Other users of the store
 // wait for a few rows at most.
 func (s *Store) Scrub(ctx context.Context) error {
-	s.mu.RLock()
-	imports := s.copies()
-	s.mu.RUnlock()
-	for _, h := range imports {
-		bad := damagedRows{}
-		for from := 1; from <= h.Rows; from += scrubPieces {
-			bytes, err := s.scrubRows(h, from, &bad)
-			if err != nil {
-				return err
-			}
-			if err := pause.For(ctx, time.Duration(bytes)*time.Second/scrubRate); err != nil {
-				return err
-			}
+	var rows Batch
+	pace := &slowReader{ctx: ctx}
+	for _, b := range s.state.Load().blocks {
+		if err := s.scrubBlock(b.place, &rows); err != nil {
+			return err
 		}
-		s.damages.mu.Lock()
-		s.damages.set(h.ID, bad)
-		s.damages.mu.Unlock()
+		if err := pace.wait(len(rows.plain)); err != nil {
+			return err
+		}
 	}
 	err := s.scrubPages(ctx)
+	if err == nil && ctx.Err() == nil {
+		if err = s.scrubDirectory(pace); !errors.Is(err, errDamaged) {
+			return cmp.Or(ctx.Err(), err)
+		}
+	}
 	if err != nil && ctx.Err() == nil {
 		s.damages.mu.Lock()
 		s.damages.pages = err
@@ -105,28 +109,40 @@ func (s *Store) Scrub(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// scrubRows reads some rows of an import and counts the damaged ones.
-func (s *Store) scrubRows(h *storedImport, from int, bad *damagedRows) (bytes int, err error) {
-	err = s.view(func(tx *bbolt.Tx) error {
-		b := tx.Bucket(bucketRows).Bucket([]byte(h.ID))
-		if b == nil || tx.Bucket(bucketImports).Get([]byte(h.ID)) == nil {
-			return nil // deleted in the meantime
-		}
-		rows := h.Rows
-		if h.Feedback { // a correction may have removed some
-			rows = min(rows, int(rowsIn(b)))
-		}
-		for n := from; n <= min(rows, from+scrubPieces-1); n++ {
-			sealed := b.Get(rowKey(n))
-			bytes += len(sealed)
-			if _, err := h.box.Open(rowPlace(h.ID, n), sealed); err != nil {
-				bad.first = cmp.Or(bad.first, n)
-				bad.count++
-			}
-		}
+// scrubBlock reads the block that is now at a place, if there is one.
+func (s *Store) scrubBlock(place uint64, rows *Batch) error {
+	sn := s.snapshot(true)
+	defer sn.Close()
+	b := sn.state.block(place)
+	if b == nil {
 		return nil
+	}
+	err := sn.read(b, rows)
+	if err == nil {
+		s.damages.set(b, false)
+	}
+	return onlyIf(!errors.As(err, new(*rowError)), err)
+}
+
+// scrubDirectory reads the values, and what the next start will need.
+func (s *Store) scrubDirectory(pace *slowReader) error {
+	for _, name := range s.names("") {
+		b, err := s.value(name)
+		if err := errors.Join(err, pace.wait(len(b))); err != nil {
+			return err
+		}
+	}
+	if err := s.lockEdits(pace.ctx); err != nil {
+		return err
+	}
+	defer func() { <-s.edits }()
+	return s.view(func(tx *bbolt.Tx) (err error) {
+		st := &state{schema: s.Schema()}
+		if st.root, err = s.loadRoot(tx); err != nil {
+			return err
+		}
+		return s.loadDirectory(tx, st)
 	})
-	return bytes, err
 }
 
 // scrubPages checks the file's pages as Open does. A page that is written meanwhile may look
@@ -150,27 +166,30 @@ type slowReader struct {
 }
 
 func (r *slowReader) ReadAt(b []byte, at int64) (int, error) {
-	if r.read += len(b); r.read >= scrubRate/8 {
-		if err := pause.For(r.ctx, time.Duration(r.read)*time.Second/scrubRate); err != nil {
-			return 0, err
-		}
-		r.read = 0
+	if err := r.wait(len(b)); err != nil {
+		return 0, err
 	}
 	return r.f.ReadAt(b, at)
+}
+
+// wait counts bytes, and pauses now and then.
+func (r *slowReader) wait(bytes int) error {
+	if r.read += bytes; r.read < scrubRate/8 {
+		return r.ctx.Err()
+	}
+	took := time.Duration(r.read) * time.Second / scrubRate
+	r.read = 0
+	return pause.For(r.ctx, took)
 }
 
 // FileDamaged reports whether the file is known to be damaged. The store then takes no more rows.
 func (s *Store) FileDamaged() bool { return s.broken.Load() || s.damages.writable() != nil }
 
-// DamagedRows returns the number of rows known to be damaged, without deleted ones.
+// DamagedRows returns the number of rows known to be damaged, without deleted ones. Damage affects
+// all rows of a block.
 func (s *Store) DamagedRows() (n int) {
-	s.mu.RLock()
-	imports := s.copies()
-	s.mu.RUnlock()
-	s.damages.mu.Lock()
-	defer s.damages.mu.Unlock()
-	for _, h := range imports {
-		n += s.damages.rows[h.ID].count
+	for _, bad := range s.damages.in(s.state.Load()) {
+		n += bad.count
 	}
 	return n
 }
@@ -180,22 +199,19 @@ func (s *Store) Damage() string {
 	if s.broken.Load() {
 		return "the store is damaged; " + damageCure
 	}
-	s.mu.RLock()
-	imports := s.copies()
-	s.mu.RUnlock()
-	s.damages.mu.Lock()
-	defer s.damages.mu.Unlock()
-	if s.damages.pages != nil {
+	if err := s.damages.writable(); err != nil {
 		return fmt.Sprintf("the store takes no more rows: %v; make a backup if that still works, then %s",
-			s.damages.pages, damageCure)
+			err, damageCure)
 	}
+	st := s.state.Load()
+	found := s.damages.in(st)
 	var texts []string
-	for _, h := range imports { // not deleted ones
-		if bad := s.damages.rows[h.ID]; bad.count == 1 {
-			texts = append(texts, fmt.Sprintf("row %d of import %s is damaged", bad.first, h.public().ID))
+	for _, r := range st.imports {
+		if bad := found[r.ID]; bad.count == 1 {
+			texts = append(texts, fmt.Sprintf("row %d of import %s is damaged", bad.first, r.public().ID))
 		} else if bad.count > 1 {
 			texts = append(texts, fmt.Sprintf("%d rows of import %s are damaged, the first is row %d",
-				bad.count, h.public().ID, bad.first))
+				bad.count, r.public().ID, bad.first))
 		}
 	}
 	if len(texts) == 0 {

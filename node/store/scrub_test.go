@@ -10,39 +10,45 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// flipRow flips a bit of a row's value. The file's pages stay valid.
-func flipRow(t *testing.T, s *Store, n int) (id string) {
+// flipBlock flips a bit of a block's rows. The file's pages stay valid.
+func flipBlock(t *testing.T, s *Store, i int) {
 	t.Helper()
-	id = s.List()[0].ID
-	err := s.db.Load().Update(func(tx *bbolt.Tx) error {
-		b := tx.Bucket(bucketRows).Bucket([]byte(id))
-		sealed := append([]byte(nil), b.Get(rowKey(n))...)
-		sealed[len(sealed)-1] ^= 1
-		return b.Put(rowKey(n), sealed)
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return id
+	b := s.state.Load().blocks[i]
+	sealed := sealedBlock(t, s, b)
+	sealed[len(sealed)-1] ^= 1
+	must(t, s.update(func(tx *bbolt.Tx) error { return blobOf(tx, b).Put(blobKey, sealed) }))
 }
 
 // The scrub finds every damaged row, and notices when the rows are good again.
 func TestScrubCountsDamagedRows(t *testing.T) {
-	s := toyStore(t, t.TempDir(), 700)
+	s := toyStore(t, t.TempDir(), 3*blockRows+6)
 	if err := s.Scrub(t.Context()); err != nil || s.Damage() != "" {
 		t.Fatalf("a sound store: %v, %s", err, s.Damage())
 	}
-	flipRow(t, s, 600)
-	flipRow(t, s, 3)
-	if err := s.Scrub(t.Context()); err != nil || !strings.Contains(s.Damage(), "2 rows of import") ||
-		!strings.Contains(s.Damage(), "the first is row 3") {
+	flipBlock(t, s, 3)
+	flipBlock(t, s, 1)
+	if err := s.Scrub(t.Context()); err != nil || !strings.Contains(s.Damage(), "1030 rows of import") ||
+		!strings.Contains(s.Damage(), "the first is row 1025") || s.DamagedRows() != 1030 {
 		t.Errorf("%v, %s", err, s.Damage())
 	}
-	flipRow(t, s, 600) // flips back
-	flipRow(t, s, 3)
+	flipBlock(t, s, 3) // flips back
+	flipBlock(t, s, 1)
 	if err := s.Scrub(t.Context()); err != nil || s.Damage() != "" {
 		t.Errorf("whole again: %v, %s", err, s.Damage())
 	}
+}
+
+// A damaged directory would fail the next start. The scrub tells while a backup still works.
+func TestScrubFindsADamagedDirectory(t *testing.T) {
+	s := toyStore(t, t.TempDir(), 5)
+	must(t, s.update(func(tx *bbolt.Tx) error {
+		return tx.Bucket(bucketDirectory).Put([]byte(s.state.Load().blocks[0].slot()), []byte("x"))
+	}))
+	if err := s.Scrub(t.Context()); err != nil || !strings.Contains(s.Damage(), "make a backup") {
+		t.Errorf("%v, %q", err, s.Damage())
+	}
+	lock, _ := nodetest.LockPair(t)
+	backup(t, s, lock)
 }
 
 // The scrub checks pages while the store is in use. If one is damaged, rows can still be read, but

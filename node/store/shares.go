@@ -51,6 +51,16 @@ func (p Part) all() (Shares, error) {
 	return Shares{}, p.check()
 }
 
+// only returns the part that gets every row, "" if there is none.
+func (s Shares) only() Part {
+	for _, p := range Parts() {
+		if all, _ := p.all(); all == s {
+			return p
+		}
+	}
+	return ""
+}
+
 // check refuses an unknown part.
 func (p Part) check() error {
 	switch p {

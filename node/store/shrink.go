@@ -1,7 +1,6 @@
 package store
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"os"
@@ -20,21 +19,12 @@ import (
 // for later rows.
 func (s *Store) shrink() error {
 	var old *bbolt.DB
-	err := s.catchDamage(func() (err error) {
+	err := s.exclusively(func() (err error) {
 		old, err = s.moveToSmaller()
 		return err
 	})
-	if IsDiskFull(err) || isTooLarge(err) {
-		err = s.update(func(tx *bbolt.Tx) error {
-			left, err := leftovers(tx)
-			for _, id := range left {
-				err = errors.Join(err, tx.Bucket(bucketRows).DeleteBucket(id))
-			}
-			return err
-		})
-	}
 	switch {
-	case IsDiskFull(err):
+	case IsDiskFull(err) || isTooLarge(err):
 		return nil
 	case err != nil:
 		return fmt.Errorf("free disk space of %s: %w", s.path, err)
@@ -42,21 +32,6 @@ func (s *Store) shrink() error {
 		return nil
 	}
 	return old.Close() // waits for its readers
-}
-
-// manyErased is the number of rows from which on erase leaves them to shrink. Deleting them one by
-// one would load all their pages into memory.
-const manyErased = 100_000
-
-// leftovers returns the erased imports whose rows are still in the file.
-func leftovers(tx *bbolt.Tx) (ids [][]byte, err error) {
-	err = tx.Bucket(bucketErased).ForEach(func(id, _ []byte) error {
-		if tx.Bucket(bucketRows).Bucket(id) != nil {
-			ids = append(ids, bytes.Clone(id))
-		}
-		return nil
-	})
-	return ids, err
 }
 
 // Copying costs time in proportion to the remaining data, so it must free a good part of the file.
@@ -67,8 +42,9 @@ const (
 
 // moveToSmaller returns the old file, nil if it did not replace it.
 func (s *Store) moveToSmaller() (*bbolt.DB, error) {
-	s.writes.Lock()
-	defer s.writes.Unlock()
+	if s.damages.writable() != nil {
+		return nil, nil
+	}
 	old := s.db.Load()
 	if worth, err := s.worthShrinking(old); err != nil || !worth {
 		return nil, err
@@ -77,10 +53,14 @@ func (s *Store) moveToSmaller() (*bbolt.DB, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := errors.Join(os.Rename(s.newPath(), s.path), syncDir(filepath.Dir(s.path))); err != nil {
-		return nil, errors.Join(err, next.Close())
+	if err := os.Rename(s.newPath(), s.path); err != nil {
+		return nil, errors.Join(err, next.Close(), os.Remove(s.newPath()))
 	}
 	s.db.Store(next)
+	if err := syncDir(filepath.Dir(s.path)); err != nil {
+		s.broken.Store(true) // a power cut might bring the old file back, without later rows
+		return nil, errors.Join(err, old.Close())
+	}
 	return old, nil
 }
 
@@ -92,17 +72,13 @@ func (s *Store) worthShrinking(db *bbolt.DB) (bool, error) {
 		return false, err
 	}
 	size := tx.Size()
-	left, err := leftovers(tx)
-	if err := errors.Join(err, tx.Rollback()); err != nil {
+	if err := tx.Rollback(); err != nil {
 		return false, err
 	}
 	stats := db.Stats()
 	free := int64(stats.FreePageN+stats.PendingPageN) * int64(db.Info().PageSize)
-	if len(left) == 0 && (free < shrinkBytes || free < size/shrinkPart) {
+	if free < shrinkBytes || free < size/shrinkPart {
 		return false, nil
-	}
-	if len(left) > 0 { // only reading everything would tell how much remains
-		return true, s.checkSpace(0)
 	}
 	return true, s.checkSpace(int(size-free) / 2) // checkSpace doubles what it is given
 }
@@ -121,7 +97,7 @@ func (s *Store) compact(old *bbolt.DB) (*bbolt.DB, error) {
 	}
 	err = copyStore(next, old)
 	if err == nil {
-		err = next.Sync()
+		err = errors.Join(next.Sync(), s.beforeWrite())
 	}
 	if err != nil {
 		return nil, errors.Join(diskError(err), next.Close(), os.Remove(s.newPath()))
@@ -130,14 +106,10 @@ func (s *Store) compact(old *bbolt.DB) (*bbolt.DB, error) {
 	return next, nil
 }
 
-// copyStore copies everything except rows of erased imports, in transactions of a few MiB.
+// copyStore copies everything, in transactions of a few MiB.
 func copyStore(next, old *bbolt.DB) error {
-	return old.View(func(from *bbolt.Tx) error {
-		left, err := leftovers(from)
-		if err != nil {
-			return err
-		}
-		c := &copier{db: next, skip: left}
+	return old.View(func(from *bbolt.Tx) (err error) {
+		c := &copier{db: next}
 		if c.tx, err = next.Begin(true); err != nil {
 			return err
 		}
@@ -156,7 +128,6 @@ type copier struct {
 	db    *bbolt.DB
 	tx    *bbolt.Tx
 	bytes int // in tx
-	skip  [][]byte
 }
 
 // bucket copies a bucket and the buckets in it.
@@ -166,10 +137,6 @@ func (c *copier) bucket(path [][]byte, from *bbolt.Bucket) error {
 	}
 	return from.ForEach(func(k, v []byte) error {
 		if v == nil {
-			if slices.ContainsFunc(c.skip,
-				func(id []byte) bool { return bytes.Equal(path[0], bucketRows) && bytes.Equal(id, k) }) {
-				return nil
-			}
 			return c.bucket(append(slices.Clip(path), k), from.Bucket(k))
 		}
 		to, err := c.at(path)

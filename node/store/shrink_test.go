@@ -1,6 +1,7 @@
 package store
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"os"
@@ -15,8 +16,8 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// manyRows are more than it takes for the store to give disk space back.
-const manyRows = 150_000
+// manyRows of the bulky schema are more than it takes for the store to give disk space back.
+const manyRows = 12_000
 
 func storeSize(t *testing.T, s *Store) int64 {
 	t.Helper()
@@ -34,14 +35,14 @@ func storeSize(t *testing.T, s *Store) int64 {
 // store still works.
 func TestStoreGivesSpaceBack(t *testing.T) {
 	slow.Test(t)
-	s := toyStore(t, t.TempDir(), 100)
+	s := bulkyStore(t, t.TempDir(), 100)
 	before := storeSize(t, s) + 1<<20
-	_, err := importAs(t, s, Train, nodetest.CSV(manyRows)+"old,1,red,1,1\n", "bad.csv")
-	nodetest.WantError(t, err, "bad.csv:150002: column age")
+	_, err := importAs(t, s, Train, bulkyCSV(manyRows)+"old"+strings.Repeat(",1", 128), "bad.csv")
+	nodetest.WantError(t, err, "bad.csv:12002: column x0")
 	if got := storeSize(t, s); got > before {
 		t.Errorf("after a refused import the store has %d bytes, want at most %d", got, before)
 	}
-	importCSV(t, s, Train, nodetest.CSV(manyRows))
+	importCSV(t, s, Train, bulkyCSV(manyRows))
 	if got := storeSize(t, s); got < shrinkBytes {
 		t.Fatalf("%d rows take %d bytes, too few for this test", manyRows, got)
 	}
@@ -51,7 +52,7 @@ func TestStoreGivesSpaceBack(t *testing.T) {
 	if got := storeSize(t, s); got > before {
 		t.Errorf("after a deletion the store has %d bytes, want at most %d", got, before)
 	}
-	addExample(t, s, "p", data.Row{1, 1, 0, 1, 1})
+	addExample(t, s, "p", make(data.Row, 129))
 	wantCount(t, s, Train, 101)
 	s = reopen(t, s)
 	wantCount(t, s, Train, 101)
@@ -61,11 +62,13 @@ func TestStoreGivesSpaceBack(t *testing.T) {
 // process can open the directory in between.
 func TestReadersGoOnWhileTheStoreShrinks(t *testing.T) {
 	slow.Test(t)
-	s := toyStore(t, t.TempDir(), 100)
-	importCSV(t, s, Train, nodetest.CSV(manyRows))
+	s := bulkyStore(t, t.TempDir(), 100)
+	importCSV(t, s, Train, bulkyCSV(manyRows))
 	big := s.List()[1].ID
 	deleted := make(chan error)
-	err := s.snapshot(func(tx *bbolt.Tx, imports []*storedImport) error {
+	kept := s.state.Load().blocks[0]
+	want := sealedBlock(t, s, kept)
+	err := s.view(func(tx *bbolt.Tx) error {
 		go func() {
 			_, err := s.Delete(big)
 			deleted <- err
@@ -79,14 +82,11 @@ func TestReadersGoOnWhileTheStoreShrinks(t *testing.T) {
 			_, err := openIn(filepath.Dir(s.path))
 			nodetest.WantError(t, err, "another process uses this directory")
 		}
-		n := 0
-		err := imports[1].read(tx, s.Schema(), func(int) bool { return true },
-			func(data.Row) error { n++; return nil })
-		if n != manyRows {
-			t.Errorf("%d rows are read, want %d", n, manyRows)
+		if !bytes.Equal(blobOf(tx, kept).Get(blobKey), want) {
+			t.Error("other rows are read")
 		}
-		importCSV(t, s, Train, nodetest.CSV(7))
-		return err
+		importCSV(t, s, Train, bulkyCSV(7))
+		return nil
 	})
 	if err != nil {
 		t.Fatal(err)

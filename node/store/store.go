@@ -9,9 +9,13 @@
 package store
 
 import (
+	"cmp"
+	"context"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"math"
 	"os"
 	"path/filepath"
@@ -22,6 +26,7 @@ import (
 	"time"
 
 	"choir.example/internal/leaf/kind"
+	"choir.example/internal/leaf/shred"
 	"choir.example/model/data"
 	"choir.example/privacy/seal"
 
@@ -43,37 +48,47 @@ const (
 // Parts returns all parts.
 func Parts() []Part { return []Part{Train, Validation, Held} }
 
-// Store is a node's private data, in a bbolt file of mode 0600. Each import has a key of its own,
-// and its record and rows are sealed under it, value by value. The keys are in a second file,
-// sealed under the node's data key. Deleting an import destroys its key, so that no copy of the
-// first file can be decrypted. A Store is safe for concurrent use. Only one process at a time may
-// open it.
+// Store is one table of a node's private data, in a bbolt file of mode 0600. Its rows lie in blocks,
+// each sealed under a random key. A directory lists the blocks with their keys, and is sealed under a
+// wrapping key. That key is in a second file, sealed under the node's data key. Deleting rows
+// replaces the wrapping key, so that no copy of the first file gives them back. A Store is safe for
+// concurrent use. Only one process at a time may open it.
 //
-//	buckets  meta     "layout"; "schema" and "index", sealed under the data key
-//	         imports  id → record, sealed under the import's key
-//	         rows     id → bucket of row number → row, sealed under the import's key
-//	         answers  digest of a prediction's id, row and place in a basket → number of its row
-//	         erased   ids whose keys must not exist any more
+//	buckets  meta       "layout"; "schema" and "root", sealed under the data key
+//	         directory  slot → block, import or value, sealed under the wrapping key
+//	         blobs      number → rows of a block, or a large value, sealed under a key of its own
+//	         answered   digest of a prediction's id, row and place in a basket → place of its block
 type Store struct {
-	path     string
-	largest  int64                    // size in bytes up to which it takes rows
-	db       atomic.Pointer[bbolt.DB] // shrink replaces it
-	writes   sync.Mutex               // held while writing to db or replacing it
-	box      *seal.Box
-	keys     *keyFile
-	now      func() time.Time
-	schema   atomic.Pointer[data.Schema] // nil until set
-	revision atomic.Uint64               // number of changes since the store was opened
-	changed  chan struct{}               // holds a value after rows or schema changed
-	// bbolt panicked and may still hold its locks
+	path    string
+	largest int64                    // size in bytes up to which it takes rows
+	db      atomic.Pointer[bbolt.DB] // shrink replaces it
+	writes  sync.Mutex               // held while writing to db or the keys, and while replacing db
+	closed  bool                     // guarded by writes
+	box     *seal.Box
+	now     func() time.Time
+	log     *slog.Logger
+	changed chan struct{} // holds a value after rows or schema changed
+	// is called before each write that lasts, and can make it fail; tests inject faults with it
+	beforeWrite func() error
+	// bbolt panicked and may still hold its locks, or the file is not what state says
 	broken  atomic.Bool
 	damages damages
 	counts  counts
 
-	// guards the fields below; locked before a transaction begins, for reading to read rows
-	mu       sync.RWMutex
-	stored   map[string]*storedImport // by id
-	underway int                      // imports and restores under way
+	state               atomic.Pointer[state]
+	lastBlob, lastPlace atomic.Uint64 // the highest numbers given out
+
+	edits chan struct{} // the edit lock: holds a value while a change may commit
+	keys  *keyFile      // guarded by edits
+	drift uint64        // guarded by edits; see answers.go
+
+	mu       sync.Mutex // guards underway; locked after edits
+	underway int        // changes that began without the edit lock
+
+	pins      sync.Mutex // guards the fields below, and is held to replace state
+	snapshots map[*Snapshot]struct{}
+	era       era
+	retired   []retiredBlob
 }
 
 // Files of the store, in the node's directory.
@@ -83,42 +98,61 @@ const (
 )
 
 // layout is the version of the buckets and their contents.
-const layout = "2"
+const layout = "3"
 
 var (
-	bucketMeta    = []byte("meta")
-	bucketImports = []byte("imports")
-	bucketRows    = []byte("rows")
-	bucketAnswers = []byte("answers")
-	bucketErased  = []byte("erased")
+	bucketMeta      = []byte("meta")
+	bucketDirectory = []byte("directory")
+	bucketBlobs     = []byte("blobs")
+	bucketAnswers   = []byte("answered")
 
-	buckets = [][]byte{bucketMeta, bucketImports, bucketRows, bucketAnswers, bucketErased}
+	buckets = [][]byte{bucketMeta, bucketDirectory, bucketBlobs, bucketAnswers}
 )
 
 // Open opens the store in a node's directory, or makes one, under the node's data key. It refuses a
-// damaged file.
-func Open(dir string, dataKey *seal.Box) (*Store, error) {
-	return openStore(filepath.Join(dir, FileName), dataKey.Sub("store"))
+// damaged file. It converts the store of an earlier version, which cannot open it afterwards.
+func Open(dir string, dataKey *seal.Box) (*Store, error) { return OpenLogged(dir, dataKey, nil) }
+
+// OpenLogged is Open with a log, which may be nil, for the progress of a conversion.
+func OpenLogged(dir string, dataKey *seal.Box, log *slog.Logger) (*Store, error) {
+	return openStore(filepath.Join(dir, FileName), dataKey.Sub("store"), log)
 }
 
-// damageCure tells the owner of a damaged store what to do.
-const damageCure = "remove it, and restore a backup or import the data again"
+// What to do about a damaged store, and about one of a later version.
+const (
+	damageCure = "remove it, and restore a backup or import the data again"
+	newerCure  = "a newer choir wrote it; use that one, or restore a backup that this one made"
+)
 
-func openStore(path string, box *seal.Box) (*Store, error) {
-	s := &Store{path: path, box: box, now: time.Now, changed: make(chan struct{}, 1),
-		largest: largestStore()}
-	_, missing := os.Lstat(path)
+func openStore(path string, box *seal.Box, log *slog.Logger) (*Store, error) {
+	s := newStore(path, box, log)
+	if err := s.start(); err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+func newStore(path string, box *seal.Box, log *slog.Logger) *Store {
+	return &Store{path: path, box: box, now: time.Now, changed: make(chan struct{}, 1),
+		log: cmp.Or(log, slog.New(slog.DiscardHandler)), beforeWrite: func() error { return nil },
+		largest: largestStore(), edits: make(chan struct{}, 1), snapshots: map[*Snapshot]struct{}{},
+		era: newEra()}
+}
+
+// start opens the files.
+func (s *Store) start() error {
+	_, missing := os.Lstat(s.path)
 	err := s.verify()
 	if err == nil {
 		err = s.open(false)
 	}
 	if err != nil {
-		return nil, openError(path, err)
+		return openError(s.path, err)
 	}
 	if err := s.prepare(errors.Is(missing, fs.ErrNotExist)); err != nil {
-		return nil, errors.Join(openError(path, err), s.Close())
+		return errors.Join(openError(s.path, err), s.Close())
 	}
-	return s, nil
+	return nil
 }
 
 func openError(path string, err error) error {
@@ -217,71 +251,123 @@ func isAt(f *os.File, path string) bool {
 	return err == nil && os.SameFile(opened, found)
 }
 
-// prepare completes a new store, loads schema and imports, and finishes interrupted work.
+// prepare completes a new store, loads the directory, and finishes interrupted work. A store of this
+// layout opens even if the disk is too full for that.
 func (s *Store) prepare(fresh bool) error {
 	var missing error
 	s.keys, missing = openKeyFile(filepath.Join(filepath.Dir(s.path), KeysFileName), s.box)
-	switch {
-	case errors.Is(missing, fs.ErrNotExist):
-		fresh = true // making it was interrupted, or its keys are missing
-	case missing != nil:
+	if missing != nil && !errors.Is(missing, fs.ErrNotExist) {
 		return missing
 	}
-	if err := s.view(func(tx *bbolt.Tx) error { return checkLayout(tx, fresh) }); err != nil {
+	s.keys.beforeWrite = s.beforeWrite
+	err := errors.Join(removeIfThere(s.newPath()), shred.File(s.keys.newPath()))
+	if err != nil && !IsDiskFull(err) {
 		return err
 	}
-	if fresh {
-		if err := s.make(missing); err != nil {
+	// Without the keys, making the store may have been interrupted.
+	if err := s.reachLayout(fresh || missing != nil, missing); err != nil {
+		return err
+	}
+	if err := s.view(func(tx *bbolt.Tx) error { return s.loadState(tx, missing) }); err != nil {
+		return err
+	}
+	if err := s.migrate(); err != nil {
+		return err
+	}
+	for _, finish := range []func() error{s.finishDestruction, s.mendAnswers,
+		func() error { return s.collect(0) }} {
+		if err := finish(); err != nil && !IsDiskFull(err) {
 			return err
 		}
 	}
-	if err := s.view(s.loadSchema); err != nil {
-		return err
-	}
-	if err := s.loadImports(); err != nil {
-		return err
-	}
-	if err := errors.Join(s.cleanUp(), removeIfThere(s.newPath())); err != nil {
-		return err
-	}
-	return s.shrink()
+	return nil
 }
 
-// make creates the buckets of a new store and then the file of keys. A store that has this file but
-// lacks buckets has lost them.
-func (s *Store) make(missing error) error {
-	err := s.update(func(tx *bbolt.Tx) error {
+// reachLayout makes the buckets of this layout in a new store and in one of layout 2. It refuses a
+// store with missing buckets or of another version. missing is the error of a missing file of keys.
+func (s *Store) reachLayout(fresh bool, missing error) error {
+	found := ""
+	err := s.view(func(tx *bbolt.Tx) error {
+		meta := tx.Bucket(bucketMeta)
+		if meta == nil {
+			return onlyIf(!fresh, damagef("its part %q is missing", bucketMeta))
+		}
+		switch found = string(meta.Get(metaLayout)); found {
+		case layout:
+			return checkBuckets(tx, buckets)
+		case oldLayout:
+			return s.checkOld(tx, missing)
+		case "", "1":
+			return fmt.Errorf("its layout is %q, want %q: another version of choir made it; "+
+				"remove it and import the data again", found, layout)
+		}
+		return fmt.Errorf("its layout is %q, want %q: %s", found, layout, newerCure)
+	})
+	if err != nil || found == layout {
+		return err
+	}
+	key := keyName{hex.EncodeToString(s.box.NewKey()[:8]), 1}
+	if found == oldLayout { // the keys come first: from then on older programs refuse the store
+		if err := s.keys.add(key); err != nil {
+			return migrationError(err)
+		}
+		return migrationError(s.makeBuckets(key))
+	}
+	return s.makeBuckets(key) // its keys follow, because keys without buckets mean damage
+}
+
+func checkBuckets(tx *bbolt.Tx, names [][]byte) error {
+	for _, name := range names {
+		if tx.Bucket(name) == nil {
+			return damagef("its part %q is missing", name)
+		}
+	}
+	return nil
+}
+
+// makeBuckets makes an empty directory.
+func (s *Store) makeBuckets(key keyName) error {
+	return s.update(func(tx *bbolt.Tx) error {
 		for _, name := range buckets {
 			if _, err := tx.CreateBucketIfNotExists(name); err != nil {
 				return err
 			}
 		}
-		if first, _ := tx.Bucket(bucketImports).Cursor().First(); first != nil {
-			return missing
-		}
-		return tx.Bucket(bucketMeta).Put([]byte("layout"), []byte(layout))
+		meta := tx.Bucket(bucketMeta)
+		return errors.Join(meta.Put(metaLayout, []byte(layout)),
+			meta.Put(metaRoot, s.sealRoot(root{key: key})))
 	})
-	if err != nil {
-		return err
-	}
-	return s.keys.write(s.keys.keys)
 }
 
-// checkLayout refuses a store with missing buckets or of another version.
-func checkLayout(tx *bbolt.Tx, fresh bool) error {
-	meta := tx.Bucket(bucketMeta)
-	if meta == nil && fresh {
-		return nil
+// loadState reads the first state. missing is the error of a missing file of keys.
+func (s *Store) loadState(tx *bbolt.Tx, missing error) (err error) {
+	st := &state{}
+	if err := s.loadSchema(tx, st); err != nil {
+		return err
 	}
-	for _, name := range buckets {
-		if tx.Bucket(name) == nil && !fresh {
-			return damagef("its part %q is missing", name)
+	if st.root, err = s.loadRoot(tx); err != nil {
+		return err
+	}
+	if s.keys.keys[st.key.String()] == nil {
+		switch {
+		case s.keys.hasLater(st.key):
+			return fmt.Errorf("rows were deleted, but this file still has them: it is an older copy; %s",
+				damageCure)
+		case st.sum != 0 || tx.Bucket(oldImports) != nil:
+			return cmp.Or(missing, fmt.Errorf("%s lacks its key: put back the file that belongs to it, "+
+				"or %s", KeysFileName, damageCure))
+		}
+		if err := s.keys.add(st.key); err != nil {
+			return err
 		}
 	}
-	if v := meta.Get([]byte("layout")); string(v) != layout {
-		return fmt.Errorf("its layout is %q, want %q: another version of choir made it; remove it and import the data again", v, layout)
+	s.lastBlob.Store(st.lastBlob)
+	s.lastPlace.Store(st.lastPlace)
+	if err := s.loadDirectory(tx, st); err != nil {
+		return err
 	}
-	return nil
+	s.state.Store(st)
+	return errors.Join(s.checkBlobs(tx, st), s.loadDrift(tx, st))
 }
 
 // catchDamage turns bbolt's panics and memory faults into errors. They happen if the file changes
@@ -312,44 +398,49 @@ func (s *Store) view(f func(tx *bbolt.Tx) error) error {
 }
 
 func (s *Store) update(f func(tx *bbolt.Tx) error) error {
-	return s.catchDamage(func() error {
-		s.writes.Lock()
-		defer s.writes.Unlock()
+	return s.exclusively(func() error {
 		if err := s.damages.writable(); err != nil {
 			return err
 		}
-		return diskError(s.db.Load().Update(f))
+		return diskError(s.db.Load().Update(func(tx *bbolt.Tx) error {
+			if err := f(tx); err != nil {
+				return err
+			}
+			return s.beforeWrite()
+		}))
 	})
 }
 
-func (s *Store) loadSchema(tx *bbolt.Tx) error {
-	sealed := tx.Bucket(bucketMeta).Get([]byte("schema"))
-	if sealed == nil {
-		return nil
-	}
-	b, err := s.box.Open([]byte("meta|schema"), sealed)
-	if err != nil {
-		return fmt.Errorf("schema: %w: it is damaged, or was sealed under other keys than those beside the store", err)
-	}
-	schema, err := data.ParseSchema(b)
-	if err != nil {
-		return err
-	}
-	s.schema.Store(schema)
-	return nil
+// exclusively calls f while nobody else writes or closes the store. It refuses a closed store, whose
+// files may belong to another process by now.
+func (s *Store) exclusively(f func() error) error {
+	return s.catchDamage(func() error {
+		s.writes.Lock()
+		defer s.writes.Unlock()
+		if s.closed {
+			return berrors.ErrDatabaseNotOpen
+		}
+		return f()
+	})
 }
 
 // Close releases the file. It leaves a broken store open: closing would wait forever for the locks
 // that bbolt still holds.
 func (s *Store) Close() error {
+	s.pins.Lock()
+	s.endEra(berrors.ErrDatabaseNotOpen)
+	s.pins.Unlock()
 	if s.broken.Load() {
 		return nil
 	}
+	s.writes.Lock()
+	defer s.writes.Unlock()
+	s.closed = true
 	return s.db.Load().Close()
 }
 
 // Schema returns the store's schema, nil before SetSchema. Callers must not change it.
-func (s *Store) Schema() *data.Schema { return s.schema.Load() }
+func (s *Store) Schema() *data.Schema { return s.state.Load().schema }
 
 // SetSchema sets the schema of the store's rows. A store with rows accepts only the same schema or
 // one that has grown from it. Known categories then keep their numbers.
@@ -358,51 +449,61 @@ func (s *Store) SetSchema(schema *data.Schema) error {
 		return err
 	}
 	s.mu.Lock()
+	next, err := s.nextSchema(schema) // these answers do not wait for a long change
+	s.mu.Unlock()
+	if next == nil {
+		return err
+	}
+	c, err := s.edit(context.Background())
+	if err != nil {
+		return err
+	}
+	defer c.abort()
+	s.mu.Lock()
 	defer s.mu.Unlock()
-	held := s.Schema()
-	if len(s.stored) > 0 || s.underway > 0 {
+	if next, err = s.nextSchema(schema); next == nil {
+		return err
+	}
+	c.setSchema(next)
+	if err := c.commit(); err != nil {
+		return fmt.Errorf("set schema of %s: %w", s.path, err)
+	}
+	return nil
+}
+
+// nextSchema returns the store's own copy of a new schema, nil if it has that schema already. The
+// caller holds mu.
+func (s *Store) nextSchema(schema *data.Schema) (*data.Schema, error) {
+	st := s.state.Load()
+	held := st.schema
+	if held != nil && (len(st.imports) > 0 || s.underway > 0) {
 		if !schema.Covers(held) {
-			return fmt.Errorf("store %s holds rows of schema %s, which differs from schema %s: %s; use the former, another directory, or delete all imports first",
+			return nil, fmt.Errorf("store %s holds rows of schema %s, which differs from schema %s: %s; use the former, another directory, or delete all imports first",
 				s.path, held.Name, schema.Name, SchemaDifference(schema, held, "store"))
 		}
 		schema = schema.After(held)
 	}
-	encoded := schema.Encode()
-	own, err := data.ParseSchema(encoded) // a copy that the caller cannot change
-	if err != nil {
-		return err
-	}
-	if held != nil && held.Digest() == own.Digest() {
-		return nil
+	own, err := data.ParseSchema(schema.Encode()) // a copy that the caller cannot change
+	if err != nil || held != nil && held.Digest() == own.Digest() {
+		return nil, err
 	}
 	if s.underway > 0 {
-		return fmt.Errorf("an import into %s is under way with the old schema; set the new one when it has finished", s.path)
+		return nil, fmt.Errorf("an import into %s is under way with the old schema; set the new one when it has finished", s.path)
 	}
-	err = s.update(func(tx *bbolt.Tx) error { return s.putSchema(tx, encoded) })
-	if err != nil {
-		return fmt.Errorf("set schema of %s: %w", s.path, err)
-	}
-	s.schema.Store(own)
-	s.noteChange()
-	return nil
+	return own, nil
 }
 
 // Revision counts the changes of rows and schema since the store was opened.
-func (s *Store) Revision() uint64 { return s.revision.Load() }
+func (s *Store) Revision() uint64 { return s.state.Load().revision }
 
 // Changes returns a channel that receives a value after rows or schema changed. Only one goroutine
 // may receive.
 func (s *Store) Changes() <-chan struct{} { return s.changed }
 
-// noteChange counts a change and signals it to the reader of Changes.
-func (s *Store) noteChange() {
-	s.revision.Add(1)
-	select {
-	case s.changed <- struct{}{}:
-	default: // an earlier signal is still unread
+// onlyIf returns err if yes, else nil.
+func onlyIf(yes bool, err error) error {
+	if yes {
+		return err
 	}
-}
-
-func (s *Store) putSchema(tx *bbolt.Tx, encoded []byte) error {
-	return tx.Bucket(bucketMeta).Put([]byte("schema"), s.box.Seal([]byte("meta|schema"), encoded))
+	return nil
 }

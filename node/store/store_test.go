@@ -344,30 +344,33 @@ func TestValuesAreEncryptedAtRest(t *testing.T) {
 			}
 		}
 	}
-	nonces := map[string]bool{}
-	raw(t, dir, func(tx *bbolt.Tx) error {
-		return onlyRows(t, tx).ForEach(func(_, v []byte) error {
-			if len(v) != 16+seal.Overhead {
-				t.Errorf("a row takes %d bytes", len(v))
-			}
-			nonces[string(v[:24])] = true
-			return nil
-		})
-	})
-	if len(nonces) != 50 {
-		t.Errorf("50 values are sealed under %d nonces", len(nonces))
+	s = openTestStore(t, dir)
+	importCSV(t, s, Train, "x,y,note\n"+strings.Repeat(row, 50)+"\n")
+	a, b := s.state.Load().blocks[0], s.state.Load().blocks[1]
+	if a.body.key == b.body.key || bytes.Equal(sealedBlock(t, s, a)[24:], sealedBlock(t, s, b)[24:]) {
+		t.Error("two blocks of equal rows are sealed alike")
 	}
 }
 
-// onlyRows returns the bucket of the first import, sorted by id.
-func onlyRows(t testing.TB, tx *bbolt.Tx) *bbolt.Bucket {
+// blobOf returns the bucket with the rows of a block.
+func blobOf(tx *bbolt.Tx, b *block) *bbolt.Bucket {
+	return tx.Bucket(bucketBlobs).Bucket(numberKey(b.body.id))
+}
+
+func sealedBlock(t *testing.T, s *Store, b *block) (sealed []byte) {
 	t.Helper()
-	rows := tx.Bucket(bucketRows)
-	id, _ := rows.Cursor().First()
-	if id == nil {
-		t.Fatal("the store has no import")
+	must(t, s.view(func(tx *bbolt.Tx) error {
+		sealed = bytes.Clone(blobOf(tx, b).Get(blobKey))
+		return nil
+	}))
+	return sealed
+}
+
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
 	}
-	return rows.Bucket(id)
 }
 
 // raw changes the file of a closed store.
@@ -382,80 +385,59 @@ func raw(t *testing.T, dir string, f func(tx *bbolt.Tx) error) {
 	}
 }
 
-// Each value is bound to its import and number, so moved, swapped, dropped and changed rows are
+// Blocks and entries are bound to their places, so moved, swapped, dropped and changed ones are
 // noticed.
 func TestMovedRowsAreFoundOut(t *testing.T) {
-	first, second := rowKey(1), rowKey(2)
-	other := func(tx *bbolt.Tx, mine *bbolt.Bucket) *bbolt.Bucket { // the rows of the other import
-		var found *bbolt.Bucket
-		_ = tx.Bucket(bucketRows).ForEachBucket(func(k []byte) error {
-			if b := tx.Bucket(bucketRows).Bucket(k); b.Inspect().KeyN != mine.Inspect().KeyN {
-				found = b
-			}
-			return nil
-		})
-		return found
+	dir := t.TempDir()
+	s := toyStore(t, dir, 2*blockRows+1)
+	importCSV(t, s, Validation, nodetest.CSV(1))
+	blocks, record := s.state.Load().blocks, []byte(s.state.Load().imports[0].slot())
+	first, other := sealedBlock(t, s, blocks[0]), sealedBlock(t, s, blocks[3])
+	flipped, slot := sealedBlock(t, s, blocks[1]), []byte(blocks[1].slot())
+	flipped[len(flipped)-1] ^= 1
+	must(t, s.Close())
+	whole, err := os.ReadFile(s.path)
+	must(t, err)
+	put := func(i int, sealed []byte) func(*bbolt.Tx) error {
+		return func(tx *bbolt.Tx) error { return blobOf(tx, blocks[i]).Put(blobKey, sealed) }
 	}
+	second := []string{"rows 1025 to 2048 of import", "does not verify"}
 	for name, c := range map[string]struct {
-		change func(tx *bbolt.Tx, b *bbolt.Bucket, id []byte) error
+		change func(tx *bbolt.Tx) error
 		says   []string
 	}{
-		"moved to another key": {func(_ *bbolt.Tx, b *bbolt.Bucket, _ []byte) error {
-			return b.Put(second, bytes.Clone(b.Get(first)))
-		}, []string{"row 2", "does not verify"}},
-		"moved to another import": {func(tx *bbolt.Tx, b *bbolt.Bucket, _ []byte) error {
-			return b.Put(first, bytes.Clone(other(tx, b).Get(first)))
-		}, []string{"row 1", "does not verify"}},
-		"one bit flipped": {func(_ *bbolt.Tx, b *bbolt.Bucket, _ []byte) error {
-			v := bytes.Clone(b.Get(second))
-			v[len(v)-1] ^= 1
-			return b.Put(second, v)
-		}, []string{"row 2", "does not verify"}},
-		"cut": {func(_ *bbolt.Tx, b *bbolt.Bucket,
-			_ []byte) error {
-			return b.Put(second, []byte("x"))
-		}, []string{"row 2", "does not verify"}},
-		"dropped in the midst": {func(_ *bbolt.Tx, b *bbolt.Bucket,
-			_ []byte) error {
-			return b.Delete(second)
-		},
-			[]string{"row 2 of import", "is missing", damageCure}},
-		"dropped at the end": {func(_ *bbolt.Tx, b *bbolt.Bucket,
-			_ []byte) error {
-			return b.Delete(rowKey(3))
-		}, []string{"has 2 rows, want 3", damageCure}},
-		"added": {func(_ *bbolt.Tx, b *bbolt.Bucket,
-			_ []byte) error {
-			return b.Put(rowKey(4), []byte("x"))
-		}, []string{"has 4 rows, want 3"}},
-		"a key of another length": {func(_ *bbolt.Tx, b *bbolt.Bucket,
-			_ []byte) error {
-			return b.Put([]byte("x"), []byte("x"))
-		}, []string{"row 4 of import"}},
-		"all rows gone": {func(tx *bbolt.Tx, _ *bbolt.Bucket,
-			id []byte) error {
-			return tx.Bucket(bucketRows).DeleteBucket(id)
-		},
-			[]string{"the rows of import", "are missing"}},
-		"another record": {func(tx *bbolt.Tx, b *bbolt.Bucket, id []byte) error {
-			return tx.Bucket(bucketImports).Put(id, bytes.Clone(b.Get(first)))
-		}, []string{"import", "does not verify"}},
-		"another schema": {func(tx *bbolt.Tx, b *bbolt.Bucket, _ []byte) error {
-			return tx.Bucket(bucketMeta).Put([]byte("schema"), bytes.Clone(b.Get(first)))
+		"moved to another key":    {put(1, first), second},
+		"moved to another import": {put(2, other), []string{"row 2049 of import", "does not verify"}},
+		"one bit flipped":         {put(1, flipped), second},
+		"cut":                     {put(1, []byte("x")), second},
+		"dropped in the midst": {func(tx *bbolt.Tx) error {
+			return deleteBlobs(tx, []uint64{blocks[1].body.id})
+		}, []string{"block", "is missing", damageCure}},
+		"dropped at the end": {func(tx *bbolt.Tx) error {
+			return deleteBlobs(tx, []uint64{blocks[3].body.id})
+		}, []string{"block", "is missing", damageCure}},
+		"dropped from the directory": {func(tx *bbolt.Tx) error {
+			return tx.Bucket(bucketDirectory).Delete(slot)
+		}, []string{"rows are missing", damageCure}},
+		"added": {func(tx *bbolt.Tx) error {
+			all := tx.Bucket(bucketDirectory)
+			return all.Put([]byte(numberedSlot(slotBlock, 99)), bytes.Clone(all.Get(slot)))
+		}, []string{"directory", "does not verify"}},
+		"a key of another length": {func(tx *bbolt.Tx) error {
+			return tx.Bucket(bucketBlobs).Put([]byte("x"), []byte("x"))
+		}, []string{"malformed name"}},
+		"all rows gone": {func(tx *bbolt.Tx) error { return empty(tx, bucketBlobs) },
+			[]string{"block", "is missing"}},
+		"another record": {func(tx *bbolt.Tx) error {
+			return tx.Bucket(bucketDirectory).Put(record, first)
+		}, []string{"directory", "does not verify"}},
+		"another schema": {func(tx *bbolt.Tx) error {
+			return tx.Bucket(bucketMeta).Put(metaSchema, first)
 		}, []string{"schema", "does not verify"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			dir := t.TempDir()
-			s := toyStore(t, dir, 3)
-			id := []byte(s.List()[0].ID)
-			importCSV(t, s, Validation, nodetest.CSV(1))
-			if err := s.Close(); err != nil {
-				t.Fatal(err)
-			}
-			raw(t, dir, func(tx *bbolt.Tx) error {
-				return c.change(tx, tx.Bucket(bucketRows).Bucket(id),
-					id)
-			})
+			nodetest.WriteFile(t, s.path, whole)
+			raw(t, dir, c.change)
 			s, err := openIn(dir)
 			if err == nil {
 				_, err = s.Rows(Train)
@@ -470,20 +452,16 @@ func TestMovedRowsAreFoundOut(t *testing.T) {
 // are logged.
 func TestErrorsOfRowsHoldNoValue(t *testing.T) {
 	s := toyStore(t, t.TempDir(), 1)
-	var row []byte
-	for _, x := range []float64{77.125, -4, 0, 0, 1} { // income is negative
-		row = binary.LittleEndian.AppendUint64(row, math.Float64bits(x))
-	}
-	h := s.inOrder()[0]
-	err := s.db.Load().Update(func(tx *bbolt.Tx) error {
-		return onlyRows(t, tx).Put(rowKey(1), h.box.Seal(rowPlace(h.ID, 1), row))
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	b := s.state.Load().blocks[0]
+	rows := Batch{Meta: []Meta{{Part: Train}}, values: []float64{77.125, -4, 0, 0, 1, 1}, width: 6}
+	box, err := s.box.Under(b.body.key[:])
+	must(t, err)
+	must(t, s.update(func(tx *bbolt.Tx) error {
+		return blobOf(tx, b).Put(blobKey, box.Seal(blobPlace(b.body.id), rows.encode()))
+	}))
 	_, err = s.Rows(Train)
-	nodetest.WantError(t, err, "row 1 of import "+h.ID+" does not fit the schema")
-	if strings.Contains(err.Error(), "-4") || strings.Contains(err.Error(), "income") {
+	nodetest.WantError(t, err, "row 1 of import "+b.owner+": the data do not fit the schema")
+	if strings.Contains(err.Error(), " -4") || strings.Contains(err.Error(), "income") {
 		t.Errorf("the error tells of the row: %v", err)
 	}
 }
@@ -601,7 +579,7 @@ func TestCutStoreIsRefused(t *testing.T) {
 func TestFlippedBitsNeverPassSilently(t *testing.T) {
 	slow.Proof(t)
 	dir := t.TempDir()
-	s := toyStore(t, dir, 700)
+	s := toyStore(t, dir, 2500)
 	importCSV(t, s, Train, nodetest.CSV(40))
 	importCSV(t, s, Validation, nodetest.CSV(5))
 	want, err := s.Rows(Train)
@@ -652,7 +630,7 @@ var errWrongRows = errors.New("other rows than were imported")
 
 // survives opens a store, reads it and imports into it. It returns the first error.
 func survives(path string, box *seal.Box, want []data.Row) error {
-	s, err := openStore(path, box)
+	s, err := openStore(path, box, nil)
 	if err != nil {
 		return err
 	}
@@ -666,7 +644,7 @@ func survives(path string, box *seal.Box, want []data.Row) error {
 			return fmt.Errorf("%w: row %d is %v", errWrongRows, i+1, r)
 		}
 	}
-	if len(rows) != len(want) && len(rows) != 700 {
+	if len(rows) != len(want) && len(rows) != 2500 {
 		return fmt.Errorf("%w: %d", errWrongRows, len(rows))
 	}
 	if _, err := s.Import(context.Background(), strings.NewReader(nodetest.CSV(60)),
@@ -683,7 +661,7 @@ func survives(path string, box *seal.Box, want []data.Row) error {
 // A branch page that refers to itself would make bbolt loop forever.
 func TestLoopOfPagesIsFound(t *testing.T) {
 	dir := t.TempDir()
-	if err := toyStore(t, dir, 2000).Close(); err != nil {
+	if err := manyBlocks(t, dir).Close(); err != nil {
 		t.Fatal(err)
 	}
 	path := filepath.Join(dir, "store.db")
@@ -705,6 +683,9 @@ func TestLoopOfPagesIsFound(t *testing.T) {
 	_, err = openIn(dir)
 	nodetest.WantError(t, err, "is used twice", damageCure)
 }
+
+// manyBlocks returns a store whose directory has several pages.
+func manyBlocks(t *testing.T, dir string) *Store { return toyStore(t, dir, 40*blockRows) }
 
 // If the disk fails under an open store, all calls return errors. None crashes or hangs.
 func TestStoreWhoseFileShrinks(t *testing.T) {

@@ -1,0 +1,187 @@
+package store
+
+import (
+	"encoding/binary"
+	"errors"
+	"slices"
+
+	"choir.example/internal/leaf/canon"
+	"choir.example/privacy/seal"
+
+	"go.etcd.io/bbolt"
+	berrors "go.etcd.io/bbolt/errors"
+)
+
+// blob names some bytes that are sealed under a key of their own: the rows of a block, or a value.
+// Only the directory has that key. A blob is written once, and deleted when nobody needs it.
+//
+// Each blob has a bucket of its own. Values that share a bucket share pages, so bbolt would copy a
+// blob's neighbours whenever one is added or deleted.
+type blob struct {
+	id   uint64 // 0: none
+	key  [keyBytes]byte
+	born uint64 // version of the first state that has it; not stored
+}
+
+// blobKey is the only key in the bucket of a blob.
+var blobKey = []byte{0}
+
+func numberKey(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
+
+// blobPlace binds sealed bytes to their blob.
+func blobPlace(id uint64) []byte { return binary.BigEndian.AppendUint64([]byte("blob|"), id) }
+
+func (b blob) encode(w *canon.Writer) {
+	w.Uint(b.id)
+	w.Fixed(b.key[:])
+}
+
+func decodeBlob(r *canon.Reader) blob {
+	b := blob{id: r.Uint()}
+	copy(b.key[:], r.Fixed(keyBytes))
+	return b
+}
+
+// sealBlob seals bytes under a new key.
+func (s *Store) sealBlob(plain []byte) (blob, []byte, error) {
+	b := blob{id: s.lastBlob.Add(1), key: [keyBytes]byte(s.box.NewKey())}
+	box, err := s.box.Under(b.key[:])
+	if err != nil {
+		return blob{}, nil, err
+	}
+	return b, box.Seal(blobPlace(b.id), plain), nil
+}
+
+// unsealBlob appends the plaintext of a blob to dst.
+func (s *Store) unsealBlob(dst []byte, b blob, sealed []byte) ([]byte, error) {
+	box, err := s.box.Under(b.key[:])
+	if err != nil {
+		return nil, err
+	}
+	return box.AppendOpen(dst, blobPlace(b.id), sealed)
+}
+
+// readBlob appends the plaintext of a blob in the file to dst. If the blob is damaged or missing,
+// the error is seal.ErrSealed.
+func (s *Store) readBlob(dst []byte, b blob) (plain []byte, err error) {
+	err = s.view(func(tx *bbolt.Tx) error {
+		in := tx.Bucket(bucketBlobs).Bucket(numberKey(b.id))
+		if in == nil {
+			return seal.ErrSealed
+		}
+		plain, err = s.unsealBlob(dst, b, in.Get(blobKey))
+		return err
+	})
+	return plain, err
+}
+
+func putBlob(tx *bbolt.Tx, id uint64, sealed []byte) error {
+	all := tx.Bucket(bucketBlobs)
+	all.FillPercent = 0.95 // blobs are written in the order of their ids
+	in, err := all.CreateBucket(numberKey(id))
+	if err != nil {
+		return err
+	}
+	return in.Put(blobKey, sealed)
+}
+
+// deleteBlobs deletes blobs from the file. It ignores missing ones.
+func deleteBlobs(tx *bbolt.Tx, ids []uint64) error {
+	for _, id := range ids {
+		err := tx.Bucket(bucketBlobs).DeleteBucket(numberKey(id))
+		if err != nil && !errors.Is(err, berrors.ErrBucketNotFound) {
+			return err
+		}
+	}
+	return nil
+}
+
+// retiredBlob is a blob that the states from version born up to, but without, version died have.
+type retiredBlob struct{ id, born, died uint64 }
+
+// retire lists blobs for deletion.
+func (s *Store) retire(blobs ...retiredBlob) {
+	s.pins.Lock()
+	defer s.pins.Unlock()
+	s.retired = append(s.retired, blobs...)
+}
+
+// takeGarbage takes at most n blobs that no snapshot needs off the list of retired ones. The caller
+// deletes them, or calls retireUnused.
+func (s *Store) takeGarbage(n int) (ids []uint64) {
+	s.pins.Lock()
+	defer s.pins.Unlock()
+	s.retired = slices.DeleteFunc(s.retired, func(r retiredBlob) bool {
+		if len(ids) == n {
+			return false
+		}
+		for sn := range s.snapshots {
+			if r.born <= sn.state.version && sn.state.version < r.died {
+				return false
+			}
+		}
+		ids = append(ids, r.id)
+		return true
+	})
+	return ids
+}
+
+// retireUnused lists blobs for deletion that no snapshot has.
+func (s *Store) retireUnused(ids []uint64) {
+	for _, id := range ids {
+		s.retire(retiredBlob{id: id})
+	}
+}
+
+// Numbers of blobs that one transaction deletes.
+const (
+	fewBlobs  = 8 // along with other work, to save a transaction
+	manyBlobs = 1024
+)
+
+// collect deletes the blobs that nobody needs, if there are at least so many, and gives disk space
+// back. What does not fit on a full disk is left for later.
+func (s *Store) collect(least int) error {
+	ids := s.takeGarbage(manyBlobs)
+	if len(ids) < least {
+		s.retireUnused(ids)
+		return nil
+	}
+	for ; len(ids) > 0; ids = s.takeGarbage(manyBlobs) {
+		if err := s.update(func(tx *bbolt.Tx) error { return deleteBlobs(tx, ids) }); err != nil {
+			s.retireUnused(ids)
+			return onlyIf(!IsDiskFull(err), err)
+		}
+	}
+	return s.shrink()
+}
+
+// checkBlobs returns an error if a blob of a state is missing, and retires all other blobs: an
+// interruption left them.
+func (s *Store) checkBlobs(tx *bbolt.Tx, st *state) error {
+	var needed, unused []uint64
+	for e := range st.entries() {
+		if id := e.content().id; id != 0 {
+			needed = append(needed, id)
+		}
+	}
+	slices.Sort(needed)
+	err := tx.Bucket(bucketBlobs).ForEach(func(k, v []byte) error {
+		if len(k) != 8 || v != nil {
+			return damagef("a block has a malformed name")
+		}
+		id := binary.BigEndian.Uint64(k)
+		if len(needed) > 0 && needed[0] == id {
+			needed = needed[1:]
+		} else {
+			unused = append(unused, id)
+		}
+		s.lastBlob.Store(max(s.lastBlob.Load(), id))
+		return nil
+	})
+	if err == nil && len(needed) > 0 {
+		return damagef("block %d is missing", needed[0])
+	}
+	s.retireUnused(unused)
+	return err
+}

@@ -1,0 +1,128 @@
+package store
+
+import (
+	"encoding/binary"
+	"math"
+
+	"choir.example/internal/leaf/canon"
+)
+
+// block is the directory's entry for some rows of one import. It never changes: a change of the
+// rows makes another block with the same place.
+type block struct {
+	// Names the block for as long as it has rows, also in a restored store. The blocks of an import
+	// are in the order of their places.
+	place uint64
+	owner string // id of the import
+	body  blob
+	shape uint64
+
+	size     int32    // rows
+	counts   [3]int32 // visible rows, by the code of their part
+	hidden   int32    // rows
+	marks    []byte   // Meta.Hidden of the rows, as pairs of a count and a mark; nil if all are 0
+	arrived  span
+	times    span   // of the time column's values, as rows hold them
+	timeless bool   // a row has no time
+	answers  uint64 // sum of hintSum over the rows of feedback
+}
+
+// span is a range of numbers. It is empty if min is above max.
+type span struct{ min, max float64 }
+
+func emptySpan() span { return span{math.Inf(1), math.Inf(-1)} }
+
+func (s *span) add(x float64) { s.min, s.max = min(s.min, x), max(s.max, x) }
+
+// rows returns the number of rows, with hidden ones.
+func (b *block) rows() int { return int(b.size) }
+
+// describe fills in what the directory says about the rows.
+func (b *block) describe(rows *Batch, sh *shape) {
+	b.size, b.counts, b.hidden, b.answers = int32(rows.Len()), [3]int32{}, 0, 0
+	b.arrived, b.times, b.timeless, b.marks = emptySpan(), emptySpan(), false, marksOf(rows.Meta)
+	for i := range rows.Meta {
+		m := &rows.Meta[i]
+		if code := m.Part.code(); m.Hidden != 0 {
+			b.hidden++
+		} else if code >= 0 && code < len(b.counts) {
+			b.counts[code]++
+		}
+		b.arrived.add(float64(m.Arrived))
+		if sh.time < 0 || math.IsNaN(rows.Row(i)[sh.time]) {
+			b.timeless = true
+		} else {
+			b.times.add(rows.Row(i)[sh.time])
+		}
+		if m.answer != (digest{}) {
+			b.answers += hintSum(m.answer, b.place)
+		}
+	}
+}
+
+// visible returns the number of rows that are in a part and not hidden.
+func (b *block) visible() int { return int(b.counts[0] + b.counts[1] + b.counts[2]) }
+
+// marksOf encodes which rows are hidden.
+func marksOf(meta []Meta) (marks []byte) {
+	for start, end := 0, 0; start < len(meta); start = end {
+		for end < len(meta) && meta[end].Hidden == meta[start].Hidden {
+			end++
+		}
+		if end-start < len(meta) || meta[start].Hidden != 0 {
+			marks = append(binary.AppendUvarint(marks, uint64(end-start)), meta[start].Hidden)
+		}
+	}
+	return marks
+}
+
+// applyMarks reverses marksOf.
+func applyMarks(marks []byte, meta []Meta) error {
+	r := canon.NewReader(marks)
+	for r.More() {
+		n, mark := r.Uint(), r.Fixed(1)
+		if r.Err() != nil || n > uint64(len(meta)) {
+			r.Fail("marks for too many rows")
+			break
+		}
+		for i := range meta[:n] {
+			meta[i].Hidden = mark[0]
+		}
+		meta = meta[n:]
+	}
+	return r.Close()
+}
+
+func (b *block) slot() string  { return numberedSlot(slotBlock, b.place) }
+func (b *block) content() blob { return b.body }
+
+func (b *block) encode() []byte {
+	var w canon.Writer
+	w.String(b.owner)
+	b.body.encode(&w)
+	w.Uint(b.shape)
+	for _, n := range []int32{b.size, b.counts[0], b.counts[1], b.counts[2], b.hidden} {
+		w.Uint(uint64(n))
+	}
+	w.Bytes(b.marks)
+	for _, x := range []float64{b.arrived.min, b.arrived.max, b.times.min, b.times.max} {
+		w.Uint(math.Float64bits(x))
+	}
+	w.Bool(b.timeless)
+	w.Uint(b.answers)
+	return w.Buf
+}
+
+func decodeBlock(place uint64, plain []byte) (*block, error) {
+	r := canon.NewReader(plain)
+	b := &block{place: place, owner: r.String(), body: decodeBlob(r), shape: r.Uint()}
+	for _, n := range []*int32{&b.size, &b.counts[0], &b.counts[1], &b.counts[2], &b.hidden} {
+		*n = int32(r.Uint())
+	}
+	b.marks = append(b.marks, r.Bytes()...)
+	for _, x := range []*float64{&b.arrived.min, &b.arrived.max, &b.times.min, &b.times.max} {
+		*x = math.Float64frombits(r.Uint())
+	}
+	b.timeless, b.answers = r.Bool(), r.Uint()
+	return b, r.Close()
+}

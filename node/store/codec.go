@@ -1,0 +1,232 @@
+package store
+
+import (
+	"encoding/binary"
+	"math"
+	"slices"
+
+	"choir.example/internal/leaf/canon"
+)
+
+// The plaintext of a block is the number of its rows and then its columns: part, arrival, first
+// seen, keys, answers and one for each value of a row. A column of numbers starts with its form,
+// the narrowest that keeps every bit. Each form is also the number of bytes that it takes for a row.
+const (
+	formConstant = 0 // one float64 for all rows
+	formByte     = 1 // whole numbers; the largest stands for a missing value
+	formShort    = 2 // the same
+	formFloat32  = 4
+	formFloat64  = 8
+)
+
+// Limits of a block. They keep a Batch in the processor's cache, and bound the cost of changing one
+// row. A row that is wider has a block of its own.
+const (
+	blockRows   = 1024
+	blockValues = 16 << 10
+)
+
+// rowsInBlock returns how many rows of a width fill a block.
+func rowsInBlock(width int) int { return max(1, min(blockRows, blockValues/width)) }
+
+// partCodes lists the parts by their codes. The last is for rows that await their file's digest.
+var partCodes = [...]Part{Train, Validation, Held, ""}
+
+// code returns the index of a part in partCodes, -1 for an unknown one.
+func (p Part) code() int { return slices.Index(partCodes[:], p) }
+
+// encode returns the plaintext of a block with the rows, which is valid until b is used again.
+func (b *Batch) encode() []byte {
+	out := binary.AppendUvarint(b.plain[:0], uint64(b.Len()))
+	b.column = slices.Grow(b.column[:0], b.Len())[:b.Len()]
+	for _, of := range []func(*Meta) float64{
+		func(m *Meta) float64 { return float64(m.Part.code()) },
+		func(m *Meta) float64 { return float64(m.Arrived) },
+		func(m *Meta) float64 { return float64(m.FirstSeen) },
+	} {
+		for i := range b.Meta {
+			b.column[i] = of(&b.Meta[i])
+		}
+		out = appendColumn(out, b.column)
+	}
+	out = appendHashes(out, b.Meta, keyOfRow)
+	out = appendHashes(out, b.Meta, answerOfRow)
+	for k := range b.width {
+		for i := range b.column {
+			if b.column[i] = b.values[i*b.width+k]; math.IsNaN(b.column[i]) {
+				b.column[i] = math.NaN() // one bit pattern for all
+			}
+		}
+		out = appendColumn(out, b.column)
+	}
+	b.plain = out
+	return out
+}
+
+func keyOfRow(m *Meta) *[16]byte    { return &m.Key }
+func answerOfRow(m *Meta) *[16]byte { return &m.answer }
+
+// appendHashes appends whether any row has a hash, and if so those of all rows.
+func appendHashes(out []byte, meta []Meta, of func(*Meta) *[16]byte) []byte {
+	some := false
+	for i := range meta {
+		some = some || *of(&meta[i]) != [16]byte{}
+	}
+	if !some {
+		return append(out, 0)
+	}
+	out = append(out, 1)
+	for i := range meta {
+		out = append(out, of(&meta[i])[:]...)
+	}
+	return out
+}
+
+// formOf returns the narrowest form for a column, which is not empty.
+func formOf(column []float64) byte {
+	first := math.Float64bits(column[0])
+	if !slices.ContainsFunc(column, func(x float64) bool { return math.Float64bits(x) != first }) {
+		return formConstant
+	}
+	form := byte(formByte)
+	for _, x := range column {
+		switch {
+		case math.IsNaN(x):
+		case !math.Signbit(x) && x < math.MaxUint16 && x == float64(int32(x)):
+			if x >= math.MaxUint8 {
+				form = max(form, formShort)
+			}
+		case math.Abs(x) <= math.MaxFloat32 && float64(float32(x)) == x:
+			form = formFloat32
+		default:
+			return formFloat64
+		}
+	}
+	return form
+}
+
+func appendColumn(out []byte, column []float64) []byte {
+	form := formOf(column)
+	if out = append(out, form); form == formConstant {
+		return binary.LittleEndian.AppendUint64(out, math.Float64bits(column[0]))
+	}
+	for _, x := range column {
+		if form <= formShort && math.IsNaN(x) {
+			x = math.MaxUint16
+		}
+		switch form {
+		case formByte:
+			out = append(out, byte(uint16(x)))
+		case formShort:
+			out = binary.LittleEndian.AppendUint16(out, uint16(x))
+		case formFloat32:
+			out = binary.LittleEndian.AppendUint32(out, math.Float32bits(float32(x)))
+		default:
+			out = binary.LittleEndian.AppendUint64(out, math.Float64bits(x))
+		}
+	}
+	return out
+}
+
+// decode reads the plaintext of a block into rows of a width. Its errors contain no values.
+func (b *Batch) decode(plain []byte, width int, w *widening) error {
+	r := canon.NewReader(plain)
+	rows := r.Uint()
+	if rows == 0 || rows > blockRows {
+		r.Fail("a block of %d rows", rows)
+		return r.Err()
+	}
+	b.resize(int(rows), width)
+	b.decodeMeta(r)
+	if w == nil {
+		for k := range width {
+			readColumn(r, b.values[k:], b.Len(), width)
+		}
+		return r.Close()
+	}
+	for i := range b.Meta {
+		copy(b.Row(i), w.blank)
+	}
+	for _, k := range w.places {
+		readColumn(r, b.values[k:], b.Len(), width)
+	}
+	return r.Close()
+}
+
+func (b *Batch) decodeMeta(r *canon.Reader) {
+	n := b.Len()
+	b.column = slices.Grow(b.column[:0], 3*n)[:3*n]
+	for k := range 3 {
+		readColumn(r, b.column[k*n:], n, 1)
+	}
+	for i := range b.Meta {
+		code := b.column[i]
+		if !(code >= 0 && code < float64(len(partCodes))) {
+			r.Fail("an unknown part")
+			return
+		}
+		b.Meta[i] = Meta{Part: partCodes[int(code)], Arrived: int64(b.column[n+i]),
+			FirstSeen: int64(b.column[2*n+i])}
+	}
+	for _, of := range []func(*Meta) *[16]byte{keyOfRow, answerOfRow} {
+		if r.Bool() {
+			for i := range b.Meta {
+				copy(of(&b.Meta[i])[:], r.Fixed(16))
+			}
+		}
+	}
+}
+
+// readColumn reads n numbers into every step-th place of into.
+func readColumn(r *canon.Reader, into []float64, n, step int) {
+	form := r.Uint()
+	if !slices.Contains([]uint64{formConstant, formByte, formShort, formFloat32, formFloat64}, form) {
+		r.Fail("an unknown form of a column")
+	}
+	size := n * int(form&0xf)
+	if form == formConstant {
+		size = 8
+	}
+	in := r.Fixed(size)
+	if r.Err() != nil {
+		return
+	}
+	switch form {
+	case formConstant:
+		x := orMissing(math.Float64frombits(binary.LittleEndian.Uint64(in)))
+		for i := range n {
+			into[i*step] = x
+		}
+	case formByte:
+		for i, x := range in {
+			into[i*step] = whole(uint16(x), math.MaxUint8)
+		}
+	case formShort:
+		for i := range n {
+			into[i*step] = whole(binary.LittleEndian.Uint16(in[2*i:]), math.MaxUint16)
+		}
+	case formFloat32:
+		for i := range n {
+			into[i*step] = orMissing(float64(math.Float32frombits(binary.LittleEndian.Uint32(in[4*i:]))))
+		}
+	default:
+		for i := range n {
+			into[i*step] = orMissing(math.Float64frombits(binary.LittleEndian.Uint64(in[8*i:])))
+		}
+	}
+}
+
+func whole(x, missing uint16) float64 {
+	if x == missing {
+		return math.NaN()
+	}
+	return float64(x)
+}
+
+// orMissing gives every missing value the same bits.
+func orMissing(x float64) float64 {
+	if math.IsNaN(x) {
+		return math.NaN()
+	}
+	return x
+}

@@ -1,0 +1,153 @@
+package store
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"choir.example/internal/leaf/canon"
+	"choir.example/model/data"
+
+	"go.etcd.io/bbolt"
+)
+
+// entry is a block, an import's record or a value. The directory has each in a slot, sealed under
+// the wrapping key.
+type entry interface {
+	slot() string
+	encode() []byte
+	content() blob // zero if the entry holds all itself
+}
+
+// The first byte of a slot says what it holds.
+const (
+	slotBlock  = 'b'
+	slotImport = 'i'
+	slotValue  = 'v'
+)
+
+func numberedSlot(kind byte, n uint64) string {
+	return string(binary.BigEndian.AppendUint64([]byte{kind}, n))
+}
+
+// entryPlace binds a sealed entry to its slot.
+func entryPlace(slot string) []byte { return []byte("entry|" + slot) }
+
+// entrySum is an entry's share of root.sum.
+func entrySum(e entry) uint64 {
+	sum := sha256.Sum256(binary.BigEndian.AppendUint64([]byte(e.slot()), e.content().id))
+	return binary.BigEndian.Uint64(sum[:])
+}
+
+// root says which key opens the directory, and what the directory must hold. It is sealed under the
+// data key.
+type root struct {
+	key                 keyName
+	sum                 uint64 // of entrySum over all entries, so that a missing one is noticed
+	lastBlob, lastPlace uint64 // the highest numbers given out
+}
+
+var (
+	metaLayout = []byte("layout")
+	metaRoot   = []byte("root")
+	metaSchema = []byte("schema")
+)
+
+// metaPlace binds a sealed value of the bucket meta to its key.
+func metaPlace(key []byte) []byte { return append([]byte("meta|"), key...) }
+
+func (s *Store) sealRoot(r root) []byte {
+	var w canon.Writer
+	w.String(r.key.store)
+	for _, n := range []uint64{r.key.generation, r.sum, r.lastBlob, r.lastPlace} {
+		w.Uint(n)
+	}
+	return s.box.Seal(metaPlace(metaRoot), w.Buf)
+}
+
+func (s *Store) loadRoot(tx *bbolt.Tx) (root, error) {
+	plain, err := s.box.Open(metaPlace(metaRoot), tx.Bucket(bucketMeta).Get(metaRoot))
+	if err != nil {
+		return root{}, damagef("the root of its directory: %v", err)
+	}
+	r := canon.NewReader(plain)
+	loaded := root{keyName{r.String(), r.Uint()}, r.Uint(), r.Uint(), r.Uint()}
+	return loaded, r.Close()
+}
+
+func (s *Store) loadSchema(tx *bbolt.Tx, st *state) error {
+	sealed := tx.Bucket(bucketMeta).Get(metaSchema)
+	if sealed == nil {
+		return nil
+	}
+	b, err := s.box.Open(metaPlace(metaSchema), sealed)
+	if err != nil {
+		return fmt.Errorf("schema: %w: it is damaged, or was sealed under other keys than those "+
+			"beside the store", err)
+	}
+	if st.schema, err = data.ParseSchema(b); err != nil {
+		return err
+	}
+	st.shape = shapeOf(st.schema)
+	return nil
+}
+
+// loadDirectory reads the entries into a state that has its root and schema, and checks that nothing
+// is missing.
+func (s *Store) loadDirectory(tx *bbolt.Tx, st *state) error {
+	wrap, err := s.keys.open(st.key.String())
+	if wrap == nil {
+		return cmp.Or(err, damagef("its directory names an unknown key"))
+	}
+	var sum uint64
+	var plain []byte
+	err = tx.Bucket(bucketDirectory).ForEach(func(k, sealed []byte) (err error) {
+		slot := string(k)
+		if plain, err = wrap.AppendOpen(plain[:0], entryPlace(slot), sealed); err == nil {
+			err = st.load(slot, plain)
+		}
+		if err != nil {
+			return damagef("an entry of its directory: %v", err)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	for e := range st.entries() {
+		sum += entrySum(e)
+	}
+	switch {
+	case sum != st.sum:
+		return damagef("an import or some of its rows are missing, or there are extra ones")
+	case st.schema == nil && len(st.imports) > 0:
+		return damagef("its schema is missing")
+	}
+	slices.SortFunc(st.imports, func(a, b *record) int { return cmp.Compare(a.Order, b.Order) })
+	slices.SortFunc(st.values, func(a, b *value) int { return compareName(a, b.name) })
+	return nil
+}
+
+// load adds an entry to a state that is not yet in use. Blocks come in the order of their places.
+func (st *state) load(slot string, plain []byte) error {
+	if slot[0] == slotImport {
+		r := &record{}
+		st.imports = append(st.imports, r)
+		return json.Unmarshal(plain, r)
+	}
+	n := binary.BigEndian.Uint64([]byte(slot[1:]))
+	switch slot[0] {
+	case slotBlock:
+		b, err := decodeBlock(n, plain)
+		st.blocks = append(st.blocks, b)
+		return err
+	case slotValue:
+		v, err := decodeValue(n, plain)
+		st.values = append(st.values, v)
+		return err
+	}
+	return fmt.Errorf("unknown kind %q", slot[0])
+}

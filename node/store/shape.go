@@ -1,0 +1,78 @@
+package store
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"math"
+	"slices"
+
+	"choir.example/internal/leaf/canon"
+	"choir.example/model/data"
+)
+
+// shape says where the rows of a schema have each column. A block names the shape in which it was
+// written, so a schema can gain columns without a rewrite.
+type shape struct {
+	id      uint64            // a hash of encoded
+	encoded []byte            // name and width of each column
+	columns map[string][2]int // start and width, by name
+	blank   data.Row          // a row whose values are all missing
+	time    int               // index of the time in a row; -1 without a time column
+}
+
+// shapePrefix starts the names of the values that hold shapes.
+const shapePrefix = "shape/"
+
+func shapeName(id uint64) string { return fmt.Sprintf("%s%016x", shapePrefix, id) }
+
+func shapeOf(schema *data.Schema) *shape {
+	sh := &shape{columns: map[string][2]int{}, time: -1}
+	var w canon.Writer
+	for i := range schema.Columns {
+		c, start := &schema.Columns[i], len(sh.blank)
+		switch c.Kind {
+		case data.Text, data.Sequence:
+			sh.blank = append(sh.blank, make(data.Row, c.Length)...)
+		case data.Key:
+			sh.blank = append(sh.blank, math.NaN(), math.NaN())
+		case data.Time:
+			sh.time = start
+			fallthrough
+		default:
+			sh.blank = append(sh.blank, math.NaN())
+		}
+		sh.columns[c.Name] = [2]int{start, len(sh.blank) - start}
+		w.String(c.Name)
+		w.Uint(uint64(len(sh.blank) - start))
+	}
+	sum := sha256.Sum256(w.Buf)
+	sh.id, sh.encoded = binary.BigEndian.Uint64(sum[:]), w.Buf
+	return sh
+}
+
+func (sh *shape) width() int { return len(sh.blank) }
+
+// widening puts the values of an older shape into rows of a newer one.
+type widening struct {
+	from, to uint64   // ids of the shapes
+	places   []int    // for each older value, its index in the newer row
+	blank    data.Row // of the newer shape
+}
+
+// widen returns the widening from an older shape, given with its encoding.
+func (sh *shape) widen(from uint64, encoded []byte) (widening, error) {
+	w := widening{from: from, to: sh.id, blank: sh.blank}
+	r := canon.NewReader(encoded)
+	for r.More() {
+		column, width := sh.columns[r.String()], r.Uint()
+		if width == 0 || uint64(column[1]) != width {
+			r.Fail("a column is gone or has another width")
+		}
+		for k := range column[1] {
+			w.places = append(w.places, column[0]+k)
+		}
+	}
+	w.places = slices.Clip(w.places)
+	return w, r.Close()
+}
