@@ -1,0 +1,142 @@
+package keyindex
+
+import (
+	"encoding/binary"
+	"errors"
+	"slices"
+)
+
+// Add adds about n entries, which each passes to add in the order of their keys, no key twice. They
+// take the place of earlier entries with the same keys. After an error the index and its values
+// must be discarded.
+func (x *Index) Add(n int, each func(add func(Entry) error) error) error {
+	if n == 0 {
+		return nil
+	}
+	stay, size := len(x.runs), uint64(n)
+	w := &writer{Index: x, run: &run{}}
+	if stay > 0 {
+		w.run.number = x.runs[stay-1].number + 1
+	}
+	for stay > 0 && x.runs[stay-1].entries < ratio*size {
+		stay--
+		size += x.runs[stay].entries
+		r := &reader{run: x.runs[stay]}
+		if err := w.fill(r); err != nil {
+			return err
+		}
+		w.older = append(w.older, r)
+	}
+	if err := each(w.add); err != nil {
+		return err
+	}
+	if err := w.finish(); err != nil {
+		return err
+	}
+	if x.runs = x.runs[:stay]; w.run.entries > 0 {
+		x.runs = append(x.runs, w.run)
+	}
+	var list []byte
+	for _, r := range x.runs {
+		list = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(list, r.number), r.entries)
+	}
+	return x.values.Put(x.name, list)
+}
+
+// writer merges new entries and some runs into one run.
+type writer struct {
+	*Index
+	older []*reader // that have entries left, newest first
+	run   *run
+	page  []byte
+	last  Key // written
+}
+
+// reader reads a run from start to end, and removes it.
+type reader struct {
+	*run
+	left []byte // of the present page
+	next int
+}
+
+// fill reads a run's next page. left stays empty at its end.
+func (w *writer) fill(r *reader) (err error) {
+	if r.next == r.pages() {
+		w.values.Remove(w.fencesName(r.run))
+		return nil
+	}
+	r.left, err = w.Index.page(r.run, r.next)
+	w.values.Remove(w.pageName(r.run, r.next))
+	r.next++
+	return err
+}
+
+func (w *writer) add(e Entry) error {
+	if err := w.copyBelow(&e.Key); err != nil {
+		return err
+	}
+	if w.run.entries > 0 && e.compare(w.last) <= 0 {
+		return errors.New("keys are added out of order")
+	}
+	return w.write(e)
+}
+
+// copyBelow copies the older entries with lower keys; all if end is nil.
+func (w *writer) copyBelow(end *Key) error {
+	for len(w.older) > 0 {
+		at, key := 0, KeyOf(w.older[0].left)
+		for i, r := range w.older[1:] {
+			if other := KeyOf(r.left); other.compare(key) < 0 {
+				at, key = i+1, other
+			}
+		}
+		if end != nil && key.compare(*end) >= 0 {
+			break
+		}
+		r := w.older[at]
+		e := entryOf(r.left)
+		if r.left = r.left[entryBytes:]; len(r.left) == 0 {
+			if err := w.fill(r); err != nil {
+				return err
+			}
+			w.older = slices.DeleteFunc(w.older, func(r *reader) bool { return len(r.left) == 0 })
+		}
+		if outdated := w.run.entries > 0 && key == w.last; outdated || w.Since != 0 && e.First < w.Since {
+			continue
+		}
+		if err := w.write(e); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (w *writer) write(e Entry) error {
+	if w.page == nil {
+		w.page = make([]byte, 0, pageEntries*entryBytes)
+	}
+	w.page, w.last = e.append(w.page), e.Key
+	if w.run.entries++; len(w.page) < pageEntries*entryBytes {
+		return nil
+	}
+	return w.flush()
+}
+
+func (w *writer) flush() error {
+	if w.page == nil {
+		return nil
+	}
+	page := w.page
+	w.page, w.run.fences = nil, w.last.append(w.run.fences)
+	return w.values.Put(w.pageName(w.run, w.run.pages()-1), page)
+}
+
+func (w *writer) finish() error {
+	if err := w.copyBelow(nil); err != nil {
+		return err
+	}
+	if err := w.flush(); err != nil || w.run.entries == 0 {
+		return err
+	}
+	return w.values.Put(w.fencesName(w.run), slices.Clone(w.run.fences))
+}

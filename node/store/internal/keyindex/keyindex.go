@@ -1,0 +1,170 @@
+// Package keyindex maps keys to a place and to the time at which they were first seen. It is a
+// log-structured merge tree (O'Neil et al., 1996): a few sorted runs, each at least four times as
+// large as the next. A lookup reads one page of each run. New keys become a new run, so nothing is
+// written at random, and memory does not grow with the keys but for 12 bytes a page.
+//
+// The index lives in named values that its caller seals and commits together. It has no state of
+// its own.
+//
+//	NAME              the runs, oldest first: number and count of entries
+//	NAME/RUN          the last key of each page
+//	NAME/RUN/PAGE     entries, sorted by key
+package keyindex
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"sort"
+)
+
+// Values holds named values.
+type Values interface {
+	// Get returns nil if there is no such value. The caller may keep the result.
+	Get(name string) ([]byte, error)
+	// Put may keep the value.
+	Put(name string, value []byte) error
+	Remove(name string)
+}
+
+// Key is 96 bits of a hash.
+type Key struct {
+	High uint64
+	Low  uint32
+}
+
+// KeyOf returns the key for a hash of at least 12 bytes.
+func KeyOf(b []byte) Key { return Key{binary.BigEndian.Uint64(b), binary.BigEndian.Uint32(b[8:])} }
+
+func (k Key) append(b []byte) []byte {
+	return binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(b, k.High), k.Low)
+}
+
+func (k Key) compare(other Key) int {
+	if k.High != other.High {
+		return cmp.Compare(k.High, other.High)
+	}
+	return cmp.Compare(k.Low, other.Low)
+}
+
+// Entry is what the index knows of a key.
+type Entry struct {
+	Key
+	Place uint64 // below 2^48
+	First int64  // seconds since 1970, within ±2^47
+}
+
+const (
+	keyBytes    = 12
+	entryBytes  = keyBytes + 12
+	pageEntries = 670 // a sealed page then fills four pages of 4 KiB
+	ratio       = 4
+)
+
+func (e *Entry) append(b []byte) []byte {
+	b = binary.BigEndian.AppendUint64(e.Key.append(b), uint64(e.First)<<16|e.Place>>32&0xffff)
+	return binary.BigEndian.AppendUint32(b, uint32(e.Place))
+}
+
+func entryOf(b []byte) Entry {
+	both := binary.BigEndian.Uint64(b[keyBytes:])
+	return Entry{KeyOf(b), both&0xffff<<32 | uint64(binary.BigEndian.Uint32(b[keyBytes+8:])),
+		int64(both) >> 16}
+}
+
+// ErrDamaged says that a value of the index is missing or malformed.
+var ErrDamaged = errors.New("the index of keys is damaged")
+
+// Index is an open index. It is not safe for concurrent use.
+type Index struct {
+	values Values
+	name   string
+	runs   []*run // oldest first
+	// Since makes merges drop the entries that were first seen before it. It is 0 to keep all.
+	Since int64
+}
+
+// run is a sorted run, with the page that was read last.
+type run struct {
+	number, entries uint64
+	fences          []byte // nil until they are read
+	page            []byte
+	at              int // number of that page
+}
+
+func (r *run) pages() int { return int((r.entries + pageEntries - 1) / pageEntries) }
+
+func (x *Index) fencesName(r *run) string { return fmt.Sprintf("%s/%d", x.name, r.number) }
+
+func (x *Index) pageName(r *run, page int) string {
+	return fmt.Sprintf("%s/%d/%d", x.name, r.number, page)
+}
+
+// Open opens the index of this name. It is empty if there is none.
+func Open(values Values, name string) (*Index, error) {
+	b, err := values.Get(name)
+	if err != nil {
+		return nil, err
+	}
+	x := &Index{values: values, name: name}
+	for ; len(b) >= 16; b = b[16:] {
+		r := &run{number: binary.BigEndian.Uint64(b), entries: binary.BigEndian.Uint64(b[8:])}
+		if x.runs = append(x.runs, r); r.entries == 0 || r.entries > 1<<40 {
+			return nil, ErrDamaged
+		}
+	}
+	if len(b) > 0 {
+		return nil, ErrDamaged
+	}
+	return x, nil
+}
+
+// Find returns the newest entry of a key. Finding keys in their order reads each page once.
+func (x *Index) Find(key Key) (_ Entry, found bool, err error) {
+	for i := len(x.runs) - 1; i >= 0; i-- {
+		r := x.runs[i]
+		if err := x.turnTo(r, key); err != nil {
+			return Entry{}, false, err
+		}
+		if at := entryBytes * search(r.page, entryBytes, key); at < len(r.page) &&
+			KeyOf(r.page[at:]) == key {
+			return entryOf(r.page[at:]), true, nil
+		}
+	}
+	return Entry{}, false, nil
+}
+
+// search returns the number of the first element of b whose key is not below key.
+func search(b []byte, size int, key Key) int {
+	return sort.Search(len(b)/size, func(i int) bool { return KeyOf(b[i*size:]).compare(key) >= 0 })
+}
+
+// turnTo reads the only page of a run that can have the key.
+func (x *Index) turnTo(r *run, key Key) (err error) {
+	if r.fences == nil {
+		if r.fences, err = x.get(x.fencesName(r), keyBytes*r.pages()); err != nil {
+			return err
+		}
+	}
+	at := min(search(r.fences, keyBytes, key), r.pages()-1)
+	if r.page == nil || r.at != at {
+		r.at = at
+		r.page, err = x.page(r, at)
+	}
+	return err
+}
+
+func (x *Index) page(r *run, page int) ([]byte, error) {
+	entries := min(pageEntries, r.entries-uint64(page)*pageEntries)
+	return x.get(x.pageName(r, page), entryBytes*int(entries))
+}
+
+// get returns a value that must have this length.
+func (x *Index) get(name string, length int) ([]byte, error) {
+	b, err := x.values.Get(name)
+	if err == nil && len(b) != length {
+		return nil, fmt.Errorf("%w: %s has %d bytes, want %d", ErrDamaged, name, len(b), length)
+	}
+	return b, err
+}
