@@ -22,6 +22,11 @@ type Draft struct {
 
 	How      CSV      // how the file must be read: the caller's settings, and those that were found
 	Warnings []string // what a person must know before using the schema
+
+	// Suggestions that the schema does not follow: the columns that seem to identify a row, and an
+	// ignored one that seems to say whose it is. Either may be empty.
+	Key   []string
+	Owner string
 }
 
 // DraftOptions say what the caller knows about the columns of a file.
@@ -146,6 +151,7 @@ func (d *drafting) draft() (*Draft, error) {
 	if err := out.Schema.Validate(); err != nil {
 		return nil, fmt.Errorf("%s: cannot draft a schema: %w", d.name, err)
 	}
+	out.Key, out.Owner = d.key(out.Schema), d.owner(out.Schema)
 	return out, nil
 }
 

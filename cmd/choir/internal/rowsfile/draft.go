@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode"
@@ -109,7 +110,27 @@ func draftText(d *data.Draft, file string) ([]byte, error) {
 	for i := range d.Parts {
 		w.line("", nil, "- "+w.flow(withoutDerived(d.Parts[i]))+" would be another column to learn from")
 	}
+	w.suggestIdentity(d)
 	return w.text.Bytes(), w.err
+}
+
+// suggestIdentity writes comments on how to give the rows a key and an owner.
+func (w *draftWriter) suggestIdentity(d *data.Draft) {
+	if d.Key != nil {
+		w.line("", nil, "with a key, exports may overlap; if a row keeps its "+w.flow(d.Key)+
+			" in all exports and shares it with no other:")
+	}
+	for _, name := range d.Key {
+		if slices.Contains(d.Schema.Ignore, name) {
+			w.line("  # - ", data.Column{Name: name, Key: true}, "")
+		} else {
+			w.line("  ", nil, "add key: true to the column "+w.flow(name))
+		}
+	}
+	if d.Owner != "" {
+		w.line("", nil, "to show and erase the rows of one customer, take this column out of ignore:")
+		w.line("  # - ", data.Column{Name: d.Owner, Owner: true}, "")
+	}
 }
 
 func otherLabels(names []string) string {

@@ -19,7 +19,7 @@ func schemaText(t *testing.T, text string) (*data.Schema, error) {
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	return ReadSchema(path)
+	return ReadTableSchema(path)
 }
 
 // A schema may leave out values that follow from the rest: the range of ids that are texts, and the

@@ -1,0 +1,50 @@
+package rowsfile
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"choir.example/model/data"
+)
+
+func TestDraftSuggestsKeyAndOwner(t *testing.T) {
+	for _, c := range []struct {
+		header string
+		row    func(i int) string
+		key    []string
+		owner  string
+	}{
+		{"order_id,customer_id", func(i int) string { return fmt.Sprintf("A%d,c%d", 7000+i, i%40) },
+			[]string{"order_id"}, "customer_id"},
+		{"order_id,line", func(i int) string { return fmt.Sprintf("%d,%d", 7000+i/3, 1+i%3) },
+			[]string{"order_id", "line"}, ""},
+		{"order_id,weight", func(i int) string { return fmt.Sprintf("%d,%d.5", 7000+i/3, i) }, nil, ""},
+		{"index,weight", func(i int) string { return fmt.Sprintf("%d,%d.5", i, i) }, nil, ""},
+	} {
+		file := c.header + ",total,paid\n"
+		for i := range 200 {
+			file += fmt.Sprintf("%s,%d.25,%v\n", c.row(i), i*37%90, i%7 < 3)
+		}
+		d, err := data.FormatCSV.Draft(strings.NewReader(file), "orders.csv", data.CSV{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		text, _ := draftText(d, "orders.csv")
+		if !slices.Equal(d.Key, c.key) || d.Owner != c.owner || d.Schema.Keyed() {
+			t.Fatalf("%s: key %v and owner %q in\n%s", c.header, d.Key, d.Owner, text)
+		}
+		if c.owner == "" {
+			continue
+		}
+		followed := strings.NewReplacer("  # - ", "  - ", "  - customer_id ", "  # ").Replace(string(text))
+		s, err := schemaText(t, followed)
+		if err == nil {
+			_, err = data.FormatCSV.Check(strings.NewReader(file), "orders.csv", s, data.CSV{})
+		}
+		if err != nil || !slices.Equal(data.NewKeys(s).Columns(), c.key) {
+			t.Errorf("%v in\n%s", err, followed)
+		}
+	}
+}
