@@ -144,13 +144,16 @@ func (s *Server) predicted(f Feedback, id [16]byte, now time.Time) (*prediction,
 	if !ok {
 		return nil, fmt.Errorf("model %q is not here: %w", f.Model, errNoModel)
 	}
-	in, odd := inputs{tensors: f.Inputs}, &answering.Warnings{}
+	all, odd := inputs{tensors: f.Inputs}, &answering.Warnings{}
+	in := s.forRelease(m, all)
 	rows, err := m.rows(in, odd, new(scratch))
 	if err != nil {
 		return nil, err
 	}
 	p = &prediction{model: m.model, rows: rows, resent: true}
-	s.readWider(p, m, in, odd)
+	if err := s.readWider(p, m, all, in, odd); err != nil {
+		return nil, err
+	}
 	_, err = m.histories.complete(rows, now, odd)
 	return p, err
 }

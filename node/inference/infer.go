@@ -158,13 +158,16 @@ func (s *Server) answer(m *release, req *inferRequest) (*inferReply, error) {
 	var odd answering.Warnings
 	space := scratches.Get().(*scratch)
 	defer space.free()
-	in := inputs{req.Inputs, req.packed}
+	all := inputs{req.Inputs, req.packed}
+	in := s.forRelease(m, all)
 	x, rows, n, err := m.features(in, p.at, &odd, space)
 	if err != nil {
 		return nil, failed(failedInputs, err)
 	}
 	p.rows, p.count = rows, n
-	s.readWider(&p, m, in, &odd)
+	if err := s.readWider(&p, m, all, in, &odd); err != nil { // the store must not fail a prediction
+		odd.Note(err.Error() + "; feedback will have no key and no owner")
+	}
 	if _, err := io.ReadFull(s.deps.Rand, p.id[:]); err != nil {
 		return nil, err
 	}

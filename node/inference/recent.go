@@ -117,7 +117,10 @@ func (m *recentPredictions) known(p *prediction) uint32 {
 
 // keep copies rows to the newest block or to a new one.
 func (m *recentPredictions) keep(rows []data.Row) (number, offset uint32) {
-	need := len(rows) * len(rows[0])
+	need := 0
+	for _, row := range rows {
+		need += len(row)
+	}
 	last := len(m.blocks) - 1
 	if last < 0 || cap(m.blocks[last].values)-len(m.blocks[last].values) < need {
 		m.blocks = append(m.blocks, m.newBlock(need))
@@ -198,16 +201,19 @@ func (m *recentPredictions) find(id [16]byte, now time.Time) *prediction {
 		return p
 	}
 	values := data.Row(slices.Clone(m.values(&r))) // the block may be reused
-	rows := slices.Collect(slices.Chunk(values, int(r.width)))
-	p.rows, p.widerRows, p.wider = rows[:p.count], rows[p.count:], m.models[r.model].wider
+	own := p.count * int(r.width)
+	p.rows = slices.Collect(slices.Chunk(values[:own], int(r.width)))
+	if p.wider = m.models[r.model].wider; p.wider != nil {
+		p.widerRows = slices.Collect(slices.Chunk(values[own:], p.wider.Values()))
+	}
 	return p
 }
 
 // values returns all values of a prediction with known inputs. The caller holds m.mu.
 func (m *recentPredictions) values(r *remembered) []float64 {
 	n := int(r.count) * int(r.width)
-	if m.models[r.model].wider != nil {
-		n *= 2
+	if wider := m.models[r.model].wider; wider != nil {
+		n += int(r.count) * wider.Values()
 	}
 	return m.blocks[r.block-m.gone].values[r.offset:][:n]
 }

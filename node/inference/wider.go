@@ -10,15 +10,20 @@ import (
 )
 
 // A release replaces values that it does not know. The store's schema may have grown to know them,
-// and feedback must then store the values as an import would. So such inputs are read twice.
+// and may have a key and an owner that the release lacks. Feedback must store all these as an import
+// would. So such inputs are read twice.
 
-// widerSchema caches a release's schema with the columns that have grown in the store.
+// widerSchema caches a release's schema with the columns that have grown in the store, followed by
+// the store's further keys and owners.
 type widerSchema struct {
+	once  sync.Once
+	known map[string]bool // the release's columns
+
 	mu         sync.Mutex // guards the fields below
 	own, wider *data.Schema
 }
 
-// of returns nil if no column has grown. Rows of the result are as long as those of the release.
+// of returns nil if the store knows no more than the release.
 func (w *widerSchema) of(release, own *data.Schema) *data.Schema {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -31,32 +36,76 @@ func (w *widerSchema) of(release, own *data.Schema) *data.Schema {
 	}
 	wider := *release
 	wider.Columns = slices.Clone(release.Columns)
-	for i, old := range release.Columns {
-		k := slices.IndexFunc(own.Columns, func(c data.Column) bool { return c.Name == old.Name })
-		if k >= 0 && own.Columns[k].Covers(&old) && !old.Covers(&own.Columns[k]) {
-			wider.Columns[i], w.wider = own.Columns[k], &wider
+	for _, c := range own.Columns {
+		i := slices.IndexFunc(release.Columns, func(old data.Column) bool { return old.Name == c.Name })
+		if i < 0 {
+			if c.Kind == data.Key || c.Owner {
+				c.Required = false
+				wider.Columns, w.wider = append(wider.Columns, c), &wider
+			}
+			continue
+		}
+		old := &release.Columns[i]
+		if c.Key = old.Key; c.Covers(old) && !old.Covers(&c) {
+			wider.Columns[i], w.wider = c, &wider
 		}
 	}
 	return w.wider
 }
 
-// readWider reads a prediction's inputs again if the store may know values that were replaced.
-func (s *Server) readWider(p *prediction, m *release, in inputs, odd *answering.Warnings) {
-	if odd.Empty() {
-		return
-	}
+// widerOf returns the wider schema of a release, nil if there is none.
+func (s *Server) widerOf(m *release) *data.Schema {
 	table, _ := s.deps.table(m.model.Schema) // feedback reports the error
 	if table == nil {
-		return
+		return nil
 	}
-	schema := m.wider.of(m.model.Schema, table.Schema())
+	return m.wider.of(m.model.Schema, table.Schema())
+}
+
+// forRelease returns the inputs without the table's keys and owners that the release lacks.
+func (s *Server) forRelease(m *release, in inputs) inputs {
+	m.wider.once.Do(func() {
+		m.wider.known = map[string]bool{}
+		for _, c := range m.model.Schema.Columns {
+			m.wider.known[c.Name] = true
+		}
+	})
+	further := func(t Tensor) bool { return !m.wider.known[t.Name] && t.Name != featuresInput }
+	if !slices.ContainsFunc(in.tensors, further) {
+		return in
+	}
+	wider, rest := s.widerOf(m), inputs{}
+	for i, t := range in.tensors {
+		if wider != nil && further(t) && hasColumn(wider, t.Name) {
+			continue
+		}
+		if rest.tensors = append(rest.tensors, t); in.packed != nil {
+			rest.packed = append(rest.packed, in.packed[i])
+		}
+	}
+	return rest
+}
+
+// readWider reads all inputs of a prediction again, if the release has read only some, or if the
+// store may know values that were replaced. It returns an error for a bad key or owner.
+func (s *Server) readWider(
+	p *prediction, m *release, all, read inputs, odd *answering.Warnings,
+) error {
+	further := len(all.tensors) > len(read.tensors)
+	if p.rows == nil || odd.Empty() && !further {
+		return nil
+	}
+	schema := s.widerOf(m)
 	if schema == nil {
-		return
+		return nil
 	}
-	// The store's schema must not fail a prediction. Without these rows, feedback uses the first ones.
-	if rows, err := readRows(schema, in, new(answering.Warnings).Add, new(scratch)); err == nil {
+	rows, err := readRows(schema, all, new(answering.Warnings).Add, new(scratch))
+	if err == nil {
 		p.wider, p.widerRows = schema, rows
+	} else if further {
+		return err
 	}
+	return nil // without these rows, feedback uses the first ones
 }
 
 // rowsForStore converts a prediction's rows to the store's schema; nil if that is unrelated.
