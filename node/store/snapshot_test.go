@@ -1,0 +1,78 @@
+package store
+
+import (
+	"bytes"
+	"flag"
+	"runtime"
+	"testing"
+
+	"choir.example/model/data"
+)
+
+var benchRows = flag.Int("store-rows", 100_000, "rows in the store of a benchmark")
+
+// sessionStore returns a store with *benchRows web-shop sessions.
+func sessionStore(b *testing.B) *Store {
+	schema, csv := sessions(b, 12_330)
+	header, body, _ := bytes.Cut(csv, []byte("\n"))
+	s := openTestStore(b, b.TempDir())
+	must(b, s.SetSchema(schema))
+	_, err := s.Import(b.Context(), &sessionsReader{rest: append(bytes.Clone(header), '\n'), line: body,
+		left: int64(*benchRows) * int64(len(body)) / 12_330}, Source{Name: "sessions.csv"})
+	must(b, err)
+	return s
+}
+
+func BenchmarkScan(b *testing.B) {
+	sn, rows := sessionStore(b).Snapshot(), 0
+	defer sn.Close()
+	for b.Loop() {
+		must(b, sn.Scan(func(data.Row, *Meta) error { rows++; return nil }))
+	}
+	b.ReportMetric(float64(rows)/b.Elapsed().Seconds(), "rows/s")
+}
+
+// BenchmarkOpen also reports the memory that an open store keeps, and the size of its file.
+func BenchmarkOpen(b *testing.B) {
+	s := sessionStore(b)
+	heap := func() float64 {
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&m)
+		return float64(m.HeapAlloc)
+	}
+	must(b, s.Close())
+	before, now := heap(), s
+	for b.Loop() {
+		must(b, now.Close())
+		var err error
+		now, err = openStore(s.path, s.box, nil)
+		must(b, err)
+	}
+	rows := float64(s.List()[0].Rows)
+	b.ReportMetric((heap()-before)/rows, "heap-B/row")
+	tx, err := now.beginView()
+	must(b, err)
+	b.ReportMetric(float64(tx.Size())/rows, "file-B/row")
+	must(b, tx.Rollback())
+	must(b, now.Close())
+}
+
+// BenchmarkSmallCommits appends 100 rows in each commit.
+func BenchmarkSmallCommits(b *testing.B) {
+	s := sessionStore(b)
+	sn := s.Snapshot()
+	var rows Batch
+	must(b, sn.Read(0, &rows))
+	sn.Close()
+	for b.Loop() {
+		must(b, commitEdit(b, s, func(c *change) error {
+			to, err := c.openImport("http", DefaultShares())
+			for i := 0; i < 100 && err == nil; i++ {
+				_, err = to.add(rows.Row(i), Meta{Part: Train})
+			}
+			return err
+		}))
+	}
+	b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "commits/s")
+}
