@@ -108,7 +108,7 @@ func New(cfg Config, deps Deps) (_ *Node, err error) {
 // open opens files and ports. It opens the tables first, because only one process can: from then on
 // the directory belongs to this process.
 func (n *Node) open(box *seal.Box) (err error) {
-	if n.tables, err = store.OpenTables(n.cfg.Dir, box); err != nil {
+	if n.tables, err = store.OpenTablesLogged(n.cfg.Dir, box, n.deps.Log); err != nil {
 		return err
 	}
 	if n.spool, err = openSpool(filepath.Join(n.cfg.Dir, "spool"), box.Sub("spool")); err != nil {

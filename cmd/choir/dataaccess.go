@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 
 	"choir.example/cmd/choir/internal/cli"
@@ -58,7 +59,7 @@ func (n nodeFlag) open(
 	if err != nil {
 		return nil, nil, err
 	}
-	tables, err := store.OpenTables(file.Dir, box)
+	tables, err := store.OpenTablesLogged(file.Dir, box, slog.New(slog.NewTextHandler(t.Err, nil)))
 	if err != nil {
 		return nil, nil, err
 	}

@@ -63,13 +63,13 @@ func (b *block) describe(rows *Batch, sh *shape) {
 // visible returns the number of rows that are in a part and not hidden.
 func (b *block) visible() int { return int(b.counts[0] + b.counts[1] + b.counts[2]) }
 
-// marksOf encodes which rows are hidden.
+// marksOf encodes which rows are hidden. Appending visible rows does not change the result.
 func marksOf(meta []Meta) (marks []byte) {
 	for start, end := 0, 0; start < len(meta); start = end {
 		for end < len(meta) && meta[end].Hidden == meta[start].Hidden {
 			end++
 		}
-		if end-start < len(meta) || meta[start].Hidden != 0 {
+		if end < len(meta) || meta[start].Hidden != 0 {
 			marks = append(binary.AppendUvarint(marks, uint64(end-start)), meta[start].Hidden)
 		}
 	}

@@ -172,7 +172,7 @@ func (c *change) rewrite(rows *Batch) error {
 }
 
 // hide stores which rows of a block are hidden, and no other edit. It rewrites no blob.
-// Snapshots end, unless fewer rows are hidden than before.
+// Snapshots end, unless the block has no hidden rows afterwards.
 func (c *change) hide(rows *Batch) error {
 	old, err := c.sourceOf(rows)
 	if err != nil {

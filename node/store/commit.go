@@ -132,7 +132,7 @@ func (c *change) recount() error {
 		}
 		r.addRows(b, 1)
 		if old := base.block(place); old != nil && b.hidden > 0 && !bytes.Equal(b.marks, old.marks) {
-			c.hides = c.hides || b.hidden >= old.hidden && b.rows() <= old.rows()
+			c.hides = true
 		}
 	}
 	var order uint64

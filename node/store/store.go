@@ -111,10 +111,10 @@ var (
 
 // Open opens the store in a node's directory, or makes one, under the node's data key. It refuses a
 // damaged file. It converts the store of an earlier version, which cannot open it afterwards.
-func Open(dir string, dataKey *seal.Box) (*Store, error) { return OpenLogged(dir, dataKey, nil) }
+func Open(dir string, dataKey *seal.Box) (*Store, error) { return openLogged(dir, dataKey, nil) }
 
-// OpenLogged is Open with a log, which may be nil, for the progress of a conversion.
-func OpenLogged(dir string, dataKey *seal.Box, log *slog.Logger) (*Store, error) {
+// openLogged is Open with a log, which may be nil.
+func openLogged(dir string, dataKey *seal.Box, log *slog.Logger) (*Store, error) {
 	return openStore(filepath.Join(dir, FileName), dataKey.Sub("store"), log)
 }
 

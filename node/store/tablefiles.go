@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -34,11 +35,17 @@ const (
 // OpenTables opens the tables in a node's directory under the node's data key, and finishes
 // interrupted work. It fails if no table can be opened; otherwise List names the damaged ones.
 func OpenTables(dir string, dataKey *seal.Box) (*Tables, error) {
+	return OpenTablesLogged(dir, dataKey, nil)
+}
+
+// OpenTablesLogged is OpenTables with a log, which may be nil. It tells of the progress when a store
+// of an earlier version is converted.
+func OpenTablesLogged(dir string, dataKey *seal.Box, log *slog.Logger) (*Tables, error) {
 	unlock, err := lockDir(dir)
 	if err != nil {
 		return nil, openError(filepath.Join(dir, FileName), err)
 	}
-	t := &Tables{dir: dir, key: dataKey, unlock: unlock, changed: make(chan struct{}, 1)}
+	t := &Tables{dir: dir, key: dataKey, log: log, unlock: unlock, changed: make(chan struct{}, 1)}
 	t.slots.Store(new([]*slot))
 	t.latest.Store(new(string))
 	if err := t.openAll(); err != nil {
@@ -110,7 +117,7 @@ func (t *Tables) openOther(dir string) error {
 }
 
 func (t *Tables) openSlot(dir string) *slot {
-	s, err := Open(dir, t.key)
+	s, err := openLogged(dir, t.key, t.log)
 	if err == nil {
 		s.changed = t.changed
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 	"strings"
@@ -25,6 +26,7 @@ import (
 type Tables struct {
 	dir     string
 	key     *seal.Box
+	log     *slog.Logger // may be nil
 	unlock  func() error
 	changed chan struct{}           // of all stores
 	slots   atomic.Pointer[[]*slot] // slices are replaced, not changed
