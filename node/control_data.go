@@ -36,12 +36,14 @@ type Order struct {
 	Size     int64 `json:"size,omitempty"` // size of the file in bytes; 0 if unknown
 	// length of an IDX label file in bytes; it comes before the images
 	Labels int64 `json:"labels,omitempty"`
+
+	Overlap store.Overlap `json:"overlap,omitempty"` // empty: as the node's policy says
 }
 
 func (o Order) source() store.Source {
 	return store.Source{Name: o.Name, Labels: o.LabelsName, Part: o.Part, Shares: o.Shares,
-		Format: o.Format,
-		CSV:    o.CSV, Positive: o.Positive, Size: o.Size}
+		Format: o.Format, Overlap: o.Overlap,
+		CSV: o.CSV, Positive: o.Positive, Size: o.Size}
 }
 
 // serveData adds the handlers for data. A request for a named table has a path of its own, because
@@ -140,7 +142,7 @@ func (n *Node) takeImport(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if o.Labels > 0 {
+	if o.Overlap = n.cfg.Policy.Overlap(o.Overlap); o.Labels > 0 {
 		labels, err := readLabels(io.LimitReader(file, o.Labels))
 		if err != nil {
 			return nil, err
@@ -295,7 +297,7 @@ func (c *Controller) transfer(
 ) (out store.Imported, err error) {
 	body, err := order(Order{Name: src.Name, LabelsName: src.Labels, Part: src.Part,
 		Shares: src.Shares, Format: src.Format, CSV: src.CSV, Positive: src.Positive, Size: src.Size,
-		Labels: labels}, file)
+		Labels: labels, Overlap: src.Overlap}, file)
 	if err != nil {
 		return out, err
 	}

@@ -14,6 +14,7 @@ import (
 	"choir.example/internal/job/protect"
 	"choir.example/internal/leaf/setting"
 	"choir.example/internal/seam/mechanism"
+	"choir.example/node/store"
 	"choir.example/privacy/dp"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -35,6 +36,15 @@ type Policy struct {
 
 func (p Policy) protects() bool {
 	return p.Protect == fedavg.ProtectExample || p.Epsilon > 0 || p.User != ""
+}
+
+// Overlap returns what becomes of an import that overlaps an earlier one without a key. Unless the
+// owner has chosen, a policy of privacy refuses it: each copy of a row would cost epsilon again.
+func (p Policy) Overlap(chosen store.Overlap) store.Overlap {
+	if chosen == "" && p.protects() {
+		return store.OverlapRefuse
+	}
+	return chosen
 }
 
 func (p Policy) delta() float64 { return cmp.Or(p.Delta, 1e-5) }

@@ -42,12 +42,17 @@ type dataImport struct {
 	Labels string `help:"idx: the file of labels. FILE is then the file of images." placeholder:"FILE" type:"path"`
 	rowsfile.Flags
 	rowsfile.BadRowsFlag
+
+	AllowOverlap bool `help:"Import a file that repeats earlier rows without a key, although the node has a privacy policy."`
 }
 
 // Help is the text of --help.
 func (dataImport) Help() string {
-	return `Imports all rows or none: a bad row is an error that names its line and column. Importing the same
-file again does nothing. Equal rows within a file all count. An empty field is a missing value.
+	return `Imports all rows or none: a bad row is an error that names its line and column. An empty field is
+a missing value.
+
+If the schema has a key, rows that the table has are skipped, and changed ones are replaced. Without
+a key all rows count: only the same file is skipped, and an overlap gives a warning. See docs/keys.md.
 
 Formats: csv has a header; jsonl has a JSON object in each line; text has a label, a tab and a
 text in each line; idx is the format of MNIST. Texts are stored only as hashed numbers.
@@ -89,6 +94,9 @@ func (c *dataImport) source() (node.Source, error) {
 	src := node.Source{Name: filepath.Base(c.File), Part: node.Part(c.Part)}
 	if c.File == "-" {
 		src.Name = "standard input"
+	}
+	if c.AllowOverlap {
+		src.Overlap = store.OverlapAllow
 	}
 	idx, err := c.idx()
 	switch {
@@ -158,7 +166,9 @@ func (c *dataImport) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	if err != nil {
 		return importHint(cmp.Or(rowsfile.PipeError(file), err))
 	}
-	rowsfile.PrintSkipped(t, got.Skipped)
+	if rowsfile.PrintSkipped(t, got.Skipped); got.Overlap != "" {
+		fmt.Fprintln(t.Err, "warning:", got.Overlap)
+	}
 	return c.report(ctx, t, h, schema.Name, got)
 }
 
@@ -237,6 +247,10 @@ func importHint(err error) error {
 		cure = "delete older imports with choir data delete, or use a 64-bit choir"
 	case errors.Is(err, node.ErrNotStored):
 		cure = "the file is fine: give the node more memory or disk space, and import the file again"
+	case errors.Is(err, store.ErrOverlap):
+		cure = "--allow-overlap imports the file all the same"
+	case errors.Is(err, store.ErrRepeatedKey):
+		cure = "a key may have several columns; see docs/keys.md"
 	case cure != "":
 	case errors.Is(err, node.ErrNotImported):
 		cure = "is it the right file, in the right --format, for the right schema?"
@@ -330,8 +344,8 @@ type dataSchema struct {
 func (dataSchema) Help() string {
 	return `--draft reads a file as choir data import does, with the same flags, and prints a schema that its
 rows fit. Comments mark what only you can decide. FILE sets the schema of the table with its
-name, or makes that table. While a table holds rows, a new schema may only add categories or ids
-and widen ranges. --table gives the schema another name.
+name, or makes that table. While a table holds rows, a new schema may only add categories, ids, a key
+or an owner, and widen ranges. --table gives the schema another name.
 
 Example: choir data schema --draft visits.csv --label bought > visits.yaml`
 }

@@ -63,7 +63,7 @@ func (n nodeFlag) open(
 	if err != nil {
 		return nil, nil, err
 	}
-	return stoppedStore{tables: tables}, tables.Close, nil
+	return stoppedStore{tables: tables, policy: file.Policy}, tables.Close, nil
 }
 
 // runningNode is the data of a node that runs.
@@ -75,9 +75,10 @@ func (r runningNode) table(name string) nodeData { return runningNode{r.Table(na
 type stoppedStore struct {
 	tables *store.Tables
 	name   string // of the table; empty: the only one
+	policy node.Policy
 }
 
-func (s stoppedStore) table(name string) nodeData { return stoppedStore{s.tables, name} }
+func (s stoppedStore) table(name string) nodeData { return stoppedStore{s.tables, name, s.policy} }
 
 func (s stoppedStore) Tables(context.Context) ([]store.Table, error) { return s.tables.List(), nil }
 func (s stoppedStore) Drop(context.Context) (store.Table, error)     { return s.tables.Drop(s.name) }
@@ -120,6 +121,7 @@ func (s stoppedStore) Import(
 	if err != nil {
 		return node.Imported{}, err
 	}
+	src.Overlap = s.policy.Overlap(src.Overlap)
 	return table.Import(ctx, file, src)
 }
 
@@ -130,6 +132,7 @@ func (s stoppedStore) ImportIDX(
 	if err != nil {
 		return node.Imported{}, err
 	}
+	src.Overlap = s.policy.Overlap(src.Overlap)
 	return table.ImportIDX(ctx, io.LimitReader(images, length), labels, src)
 }
 

@@ -33,6 +33,8 @@ var reasons = []struct {
 	{"OTHER_FILE", data.ErrOtherFile},
 	{"UNKNOWN_COLUMN", data.ErrUnknownColumn},
 	{"NEW_ID", data.ErrNewID},
+	{"OVERLAP", store.ErrOverlap},
+	{"REPEATED_KEY", store.ErrRepeatedKey},
 	{"STORE_TOO_LARGE", store.ErrTooLarge},
 	{"NOT_STORED", store.ErrNotStored},
 	{"NOT_IMPORTED", store.ErrNotImported},

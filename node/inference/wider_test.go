@@ -49,3 +49,39 @@ func TestFirstPurchaseUnderAGrownCatalogue(t *testing.T) {
 	}
 	wantItems(t, s, askCustomer+"}", `"d"`)
 }
+
+// The release is older than the table's key and owner.
+func TestFeedbackHasTheKeyAndOwnerOfItsRequest(t *testing.T) {
+	further := `"inputs":[{"name":"visit","datatype":"INT64","shape":[2],"data":[77,78]},` +
+		`{"name":"customer","datatype":"BYTES","shape":[2],"data":["ann",null]},`
+	request := strings.NewReplacer(`"inputs":[`, further, `"id":"mine",`, "").Replace(nodetest.Request)
+	schema := nodetest.Schema(t)
+	schema.Columns = append([]data.Column{{Name: "visit", Key: true}, {Name: "customer", Owner: true}},
+		schema.Columns...)
+	schema.Complete()
+	for _, remembered := range []bool{true, false} {
+		s := answeringServer(t)
+		if w := ask(s.handler(), "POST", inferPath, request, nil); w.Code != 400 {
+			t.Errorf("before the table has a key: %s", w.Body)
+		}
+		if err := s.deps.Store.SetSchema(schema); err != nil {
+			t.Fatal(err)
+		}
+		id, rest := otherID, ","+request[1:]
+		if remembered {
+			id, rest = predictionOf(t, s, request), "}"
+		}
+		w := ask(s.handler(), "POST", feedbackPath,
+			fmt.Sprintf(`{"prediction_id":%q,"outcome":[true,false]%s`, id, rest), s.token.show)
+		got, err := s.deps.Store.Import(t.Context(), strings.NewReader("visit,customer,"+nodetest.Header+
+			"77.0,ann,30,100.5,red,true,true\n78,bob,,20,blue,false,false\n79,,1,1,red,true,true\n"),
+			store.Source{})
+		if err != nil || got.Unchanged != 1 || got.Replaced != 1 || got.Added != 1 {
+			t.Errorf("remembered %v: %s, and then %s, %v", remembered, w.Body, got, err)
+		}
+		w = ask(s.handler(), "POST", inferPath, strings.Replace(request, "[77,78]", "[77,1e17]", 1), nil)
+		if w.Code != 200 || !strings.Contains(w.Body.String(), "feedback will have no key") {
+			t.Errorf("a bad key: %s", w.Body)
+		}
+	}
+}

@@ -27,6 +27,8 @@ type Source struct {
 	Positive int
 	Size     int64                  // size of the file in bytes, for Progress; 0 if unknown
 	Progress func(done, size int64) // called now and then with the number of bytes read; may be nil
+
+	Overlap Overlap // for a table without a key
 }
 
 // shares returns how to divide the rows.
@@ -42,10 +44,17 @@ func (src *Source) shares() (Shares, error) {
 
 // Imported is the result of an import.
 type Imported struct {
-	Import  Import       `json:"import"`  // as it is in the store
+	Import  Import       `json:"import"`  // as it is in the store; zero if no row was added
 	Added   int          `json:"added"`   // rows
 	Already bool         `json:"already"` // the same file was imported before; nothing was done
 	Skipped data.Skipped `json:"skipped"` // bad rows, which were left out
+
+	Replaced  int `json:"replaced"`  // stored rows with the same key and other values
+	Unchanged int `json:"unchanged"` // rows with a key that the table has already
+	// stored rows without a key that equal rows of the file, and have got their keys
+	Recognised int `json:"recognised"`
+	// a warning about rows that count twice, with the cure; mostly empty
+	Overlap string `json:"overlap,omitempty"`
 }
 
 // String describes the result in a line.
@@ -54,7 +63,16 @@ func (i Imported) String() string {
 		return fmt.Sprintf("already imported at %s as %s, import %s; 0 rows added",
 			i.Import.Time.Format(time.RFC3339), i.Import.File, i.Import.ID)
 	}
-	text := fmt.Sprintf("import %s: %d rows added", i.Import.ID, i.Added)
+	text := fmt.Sprintf("%d rows added", i.Added)
+	if i.Import.ID != "" {
+		text = fmt.Sprintf("import %s: %s", i.Import.ID, text)
+	}
+	if i.Replaced+i.Unchanged > 0 {
+		text += fmt.Sprintf(", %d replaced, %d unchanged", i.Replaced, i.Unchanged)
+	}
+	if i.Recognised > 0 {
+		text += fmt.Sprintf(", %d recognised from before the key", i.Recognised)
+	}
 	if i.Skipped.Rows > 0 {
 		text += fmt.Sprintf(", %d bad rows left out", i.Skipped.Rows)
 	}
@@ -62,17 +80,19 @@ func (i Imported) String() string {
 }
 
 // Import adds the rows of a file in the source's format. It adds all of them, or none if one does
-// not fit the schema, the disk is full or ctx ends. It does nothing if a file with the same bytes
-// was imported before, and says so in the result. Equal rows within a file all count. Memory does
-// not grow with the file, except for a schema that gathers sequences.
+// not fit the schema, the disk is full or ctx ends. Memory does not grow with the file, except for
+// a schema that gathers sequences.
+//
+// If the schema has a key, Import skips the rows that the table has and replaces the changed ones.
+// Without a key all rows count, but Import does nothing if a file with the same bytes was imported
+// before. The result says what happened.
 func (s *Store) Import(ctx context.Context, r io.Reader, src Source) (Imported, error) {
 	if old, err := s.importedBefore(ctx, r); err != nil || old != nil {
 		return s.alreadyImported(old, src, err)
 	}
 	in := newInput(ctx, r, &src, 0)
-	return s.load(ctx, src, func(add func(data.Row) error) (data.Skipped, error) {
-		skipped, err := src.Format.Read(in, src.Name, s.Schema(), src.CSV,
-			func(_ int, row data.Row) error { return add(row) })
+	return s.load(ctx, src, func(add rowAdder) (data.Skipped, error) {
+		skipped, err := src.Format.Read(in, src.Name, s.Schema(), src.CSV, add)
 		if err == nil { // the digest covers what follows the last row, too
 			_, err = io.Copy(io.Discard, in)
 		}
@@ -87,9 +107,8 @@ func (s *Store) ImportIDX(
 ) (Imported, error) {
 	x := newInput(ctx, images, &src, 0)
 	y := newInput(ctx, labels, &Source{}, 0)
-	return s.load(ctx, src, func(add func(data.Row) error) (data.Skipped, error) {
-		err := data.ReadIDX(x, y, s.Schema(), src.Positive,
-			func(_ int, row data.Row) error { return add(row) })
+	return s.load(ctx, src, func(add rowAdder) (data.Skipped, error) {
+		err := data.ReadIDX(x, y, s.Schema(), src.Positive, add)
 		if err != nil {
 			err = fmt.Errorf("%s: %w", strings.TrimSuffix(src.Name+", "+src.Labels, ", "), err)
 		}
@@ -100,10 +119,11 @@ func (s *Store) ImportIDX(
 	})
 }
 
-// importedBefore looks for a file in the store by its digest, if the file can be read twice.
+// importedBefore looks for a file in the store by its digest, if the file can be read twice. With
+// keys the digest says nothing: rows of the file may have been replaced or deleted since.
 func (s *Store) importedBefore(ctx context.Context, r io.Reader) (*Import, error) {
 	file, ok := r.(io.ReadSeeker)
-	if !ok {
+	if !ok || keyColumns(s.Schema()) != nil {
 		return nil, nil
 	}
 	start, err := file.Seek(0, io.SeekCurrent)
@@ -131,9 +151,12 @@ func (s *Store) alreadyImported(old *Import, src Source, err error) (Imported, e
 	return Imported{Import: *old, Already: true}, nil
 }
 
+// rowAdder takes a row of a file.
+type rowAdder = func(line int, row data.Row) error
+
 // load writes rows in transactions of a few MiB. The last one makes them visible.
 func (s *Store) load(
-	ctx context.Context, src Source, read func(add func(data.Row) error) (data.Skipped, error),
+	ctx context.Context, src Source, read func(add rowAdder) (data.Skipped, error),
 	digest func() string,
 ) (_ Imported, err error) {
 	f, err := s.beginImport(src)
@@ -141,10 +164,10 @@ func (s *Store) load(
 		return Imported{},
 			kind.Of(fmt.Errorf("import %s into %s: %w", src.Name, s.path, err), ErrNotImported)
 	}
-	defer f.c.abort()
+	defer f.close()
 	skipped, err := read(f.add)
 	var done Imported
-	if err = errors.Join(err, ctx.Err()); err == nil && f.added == 0 {
+	if err = errors.Join(err, ctx.Err()); err == nil && f.file.rows == 0 {
 		err = noRows(src.Name, skipped)
 	}
 	if err == nil {
@@ -168,12 +191,13 @@ func noRows(name string, skipped data.Skipped) error {
 // importWriter writes the rows of a file.
 type importWriter struct {
 	c     *change
-	to    *appender
-	part  Part // of all rows; empty if the file's digest deals them
-	added int  // rows
+	src   Source
+	file  stagedRows
+	part  Part    // of all rows; empty if keys or the file's digest deal them
+	keyed *upsert // nil without a key
 }
 
-// beginImport starts a change for a new import. The caller must abort it.
+// beginImport starts a change for a new import. The caller must close it.
 func (s *Store) beginImport(src Source) (*importWriter, error) {
 	shares, err := src.shares()
 	if err != nil {
@@ -184,37 +208,67 @@ func (s *Store) beginImport(src Source) (*importWriter, error) {
 		c.abort()
 		return nil, fmt.Errorf("%w; set one first", ErrNoSchema)
 	}
-	return &importWriter{c: c, to: c.newImport(src.Name, shares), part: shares.only()}, nil
+	f := &importWriter{c: c, src: src, part: shares.only(),
+		file: stagedRows{to: c.newImport(src.Name, shares)}}
+	if c.schema.Keyed() {
+		f.keyed, f.file.to.record.ByKey = c.newUpsert(src.Name), true
+	}
+	return f, nil
+}
+
+func (f *importWriter) close() {
+	if f.keyed != nil {
+		f.keyed.close()
+	}
+	f.c.abort()
 }
 
 // add adds one row.
-func (f *importWriter) add(row data.Row) error {
-	f.added++
-	_, err := f.to.add(row, Meta{Part: f.part})
-	return err
+func (f *importWriter) add(line int, row data.Row) error {
+	if f.keyed == nil {
+		return f.file.add(row, f.part)
+	}
+	key, err := f.keyed.arrive(line, row)
+	if err != nil {
+		return err
+	}
+	return f.file.add(row, f.file.to.record.Shares.at(key.High))
 }
 
-// commit makes the rows visible, unless the same file was imported meanwhile.
+// commit makes the rows visible, unless the table has got them all meanwhile.
 func (f *importWriter) commit(
 	ctx context.Context, digest string, skipped data.Skipped,
 ) (Imported, error) {
-	s, r := f.c.s, f.to.record
+	r, done := f.file.to.record, Imported{Added: f.file.rows, Skipped: skipped}
 	r.Digest, r.Skipped = digest, skipped.Rows
-	err := f.to.deal()
+	err := f.file.to.deal()
 	if err == nil {
 		err = f.c.lock(ctx)
 	}
-	if err == nil {
-		if old := f.c.base.state.byDigest(digest); old != nil {
-			return Imported{Import: old.Import, Already: true}, nil
-		}
-		r.Time = s.now().UTC().Truncate(time.Second)
-		err = f.c.commit()
-	}
 	if err != nil {
-		return Imported{}, fmt.Errorf("%s: %w", r.File, err)
+		return Imported{}, fmt.Errorf("%s: %w", f.src.Name, err)
 	}
-	return Imported{Import: r.Import, Added: f.added, Skipped: skipped}, nil
+	r.Time = f.c.s.now().UTC().Truncate(time.Second)
+	old := f.c.base.state.byDigest(digest)
+	switch {
+	case f.keyed != nil:
+		r, err = f.keyed.mergeFile(ctx, &f.file, &done)
+	case old == nil:
+		done.Overlap, err = f.c.checkOverlap(ctx, &f.file, &f.src)
+	}
+	switch {
+	case err != nil:
+		return Imported{}, err
+	case old != nil && (f.keyed == nil || done.Unchanged == f.file.rows):
+		return Imported{Import: old.Import, Already: true, Unchanged: done.Unchanged}, nil
+	}
+	if err := f.c.commit(); err != nil {
+		return Imported{}, fmt.Errorf("%s: %w", f.src.Name, err)
+	}
+	if r != nil {
+		done.Import = r.Import
+	}
+	return done, nil
 }
 
 // input reads a file. It counts bytes, computes the digest, reports progress and stops when ctx

@@ -273,7 +273,7 @@ func TestKilledImportLeavesNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 2 * blockRows {
-		if err := f.add(data.Row{1, 1, 0, 1, 1}); err != nil {
+		if err := f.add(0, data.Row{1, 1, 0, 1, 1}); err != nil {
 			t.Fatal(err)
 		}
 	}

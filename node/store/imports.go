@@ -34,6 +34,7 @@ type record struct {
 	Feedback bool   `json:"feedback,omitempty"` // the import that holds outcomes of predictions
 	Open     bool   `json:"open,omitempty"`     // it takes rows as they happen
 	Hidden   int    `json:"hidden,omitempty"`   // rows, besides Rows
+	ByKey    bool   `json:"by_key,omitempty"`   // the part of each row follows from its key alone
 }
 
 func (r *record) slot() string  { return string(slotImport) + r.ID }

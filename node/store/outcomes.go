@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,15 +32,18 @@ type Taken struct {
 // inputs of its first item, and its time of arrival.
 //
 // Without replace, the error is ErrAnswered if nothing is new, or if an outcome that is no basket
-// contradicts an earlier one. With replace, each outcome takes the place of the earlier one.
+// contradicts an earlier one. With replace, each outcome takes the place of the earlier one. If
+// another row of the table has an outcome's key, its label counts as the earlier outcome.
 func (s *Store) AddOutcomes(outcomes []Outcome, replace bool, at time.Time) (Taken, error) {
 	c, err := s.edit(context.Background())
 	if err != nil {
 		return Taken{}, err
 	}
 	defer c.abort()
-	plan, err := c.planOutcomes(outcomes, replace)
-	if err == nil && len(plan.writes)+len(plan.removed) > 0 {
+	plan := &feedbackPlan{schema: c.schema, keys: c.newFeedbackKeys()}
+	defer plan.keys.close()
+	err = c.planOutcomes(plan, outcomes, replace)
+	if err == nil && len(plan.writes)+plan.Corrected > 0 {
 		err = c.carryOut(plan, at)
 	}
 	if err != nil {
@@ -52,6 +56,7 @@ func (s *Store) AddOutcomes(outcomes []Outcome, replace bool, at time.Time) (Tak
 type feedbackPlan struct {
 	Taken
 	schema  *data.Schema
+	keys    *feedbackKeys
 	writes  []answer
 	removed []answer
 }
@@ -73,28 +78,31 @@ func itemKey(id string, i int) digest {
 	return answerKey(id)
 }
 
-func (c *change) planOutcomes(outcomes []Outcome, replace bool) (*feedbackPlan, error) {
-	plan, seen := &feedbackPlan{schema: c.schema}, map[string]bool{}
+func (c *change) planOutcomes(plan *feedbackPlan, outcomes []Outcome, replace bool) error {
 	if plan.schema == nil {
-		return nil, fmt.Errorf("%w; set one first", ErrNoSchema)
+		return fmt.Errorf("%w; set one first", ErrNoSchema)
 	}
 	if err := c.s.mendAnswers(); err != nil {
-		return nil, err
+		return err
 	}
 	var rows Batch
+	seen := map[string]bool{}
 	for _, o := range outcomes {
 		if err := o.check(plan.schema, seen); err != nil {
-			return nil, err
+			return err
 		}
 		known, err := c.answersTo(o.ID, &rows)
+		if err == nil {
+			o.Rows, err = plan.keys.others(o, known, replace, &plan.Taken)
+		}
 		if err == nil {
 			err = plan.add(o, known, replace)
 		}
 		if err != nil {
-			return nil, err
+			return err
 		}
 	}
-	return plan, onlyIf(!replace && len(plan.writes) == 0, ErrAnswered)
+	return onlyIf(!replace && len(plan.writes) == 0, ErrAnswered)
 }
 
 // check returns an error for an outcome that cannot be stored. It adds its id to seen.
@@ -139,8 +147,12 @@ func (c *change) answersTo(id string, rows *Batch) (known []answer, err error) {
 
 // add plans the way from the known rows of an outcome to the wanted ones.
 func (p *feedbackPlan) add(o Outcome, known []answer, replace bool) error {
-	at, inputs, meta := p.schema.LabelPlace(), o.Rows[0], Meta{Part: Train}
+	at, meta := p.schema.LabelPlace(), Meta{Part: Train}
+	var inputs data.Row
 	var labels []float64
+	if len(o.Rows) > 0 { // else other rows have their keys
+		inputs = o.Rows[0]
+	}
 	for _, a := range known {
 		if inputs, meta = a.row, a.meta; !replace {
 			labels = append(labels, a.row[at])
@@ -183,14 +195,12 @@ func (p *feedbackPlan) add(o Outcome, known []answer, replace bool) error {
 func (c *change) carryOut(p *feedbackPlan, at time.Time) error {
 	c.urgent = true                           // an outcome cannot be sent again later, and is small
 	edits := map[uint64]map[digest]data.Row{} // by place; a nil row is removed
-	var added []answer
 	for _, a := range p.removed {
 		a.row = nil
 		p.writes = append(p.writes, a)
 	}
 	for _, a := range p.writes {
 		if a.place == 0 {
-			added = append(added, a)
 			continue
 		}
 		if edits[a.place] == nil {
@@ -204,17 +214,40 @@ func (c *change) carryOut(p *feedbackPlan, at time.Time) error {
 			return err
 		}
 	}
+	if len(p.writes) == 0 { // only rows of other imports were corrected
+		return c.commit()
+	}
 	to := c.feedback()
 	to.now, to.record.Time = at.Unix(), at.UTC()
-	for _, a := range added {
-		a.meta.answer = a.key
-		place, err := to.addUnchecked(a.row, a.meta)
-		if err != nil {
+	for _, a := range p.writes {
+		if err := p.store(to, a); err != nil {
 			return err
 		}
-		c.hints[a.key] = place
+	}
+	if err := p.keys.flush(); err != nil {
+		return err
 	}
 	return c.commit()
+}
+
+// store appends a row if it is new, and adds its key to the index. The key of a corrected row is new
+// if it includes the label.
+func (p *feedbackPlan) store(to *appender, a answer) error {
+	if a.row == nil {
+		return nil
+	}
+	first, err := p.keys.first(a.row)
+	if err != nil {
+		return err
+	}
+	if a.meta.FirstSeen = cmp.Or(first, a.meta.FirstSeen, to.now); a.place == 0 {
+		a.meta.answer = a.key
+		if a.place, err = to.addUnchecked(a.row, a.meta); err != nil {
+			return err
+		}
+		to.c.hints[a.key] = a.place
+	}
+	return p.keys.note(a.row, a.place, a.meta.FirstSeen)
 }
 
 // correct replaces and removes rows of a block by their answers.

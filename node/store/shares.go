@@ -75,7 +75,12 @@ func (p Part) check() error {
 // influence.
 func (s Shares) part(digest string, n int) Part {
 	h := sha256.Sum256(binary.BigEndian.AppendUint64([]byte("choir/split/v1|"+digest+"|"), uint64(n)))
-	switch x := int(binary.BigEndian.Uint64(h[:]) % 100); {
+	return s.at(binary.BigEndian.Uint64(h[:]))
+}
+
+// at returns the part for a uniform hash.
+func (s Shares) at(hash uint64) Part {
+	switch x := int(hash % 100); {
 	case x < s.Train:
 		return Train
 	case x < s.Train+s.Validation:

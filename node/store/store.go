@@ -464,6 +464,9 @@ func (s *Store) SetSchema(schema *data.Schema) error {
 	if next, err = s.nextSchema(schema); next == nil {
 		return err
 	}
+	if err := c.changeKey(next); err != nil {
+		return err
+	}
 	c.setSchema(next)
 	if err := c.commit(); err != nil {
 		return fmt.Errorf("set schema of %s: %w", s.path, err)

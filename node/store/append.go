@@ -1,0 +1,217 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"choir.example/internal/leaf/kind"
+	"choir.example/model/data"
+	"choir.example/node/store/internal/keyindex"
+)
+
+// Appended is the result of Append.
+type Appended struct {
+	Added     int          `json:"added"`     // rows
+	Replaced  int          `json:"replaced"`  // stored rows with the same key and other values
+	Unchanged int          `json:"unchanged"` // rows that the table has already
+	Already   bool         `json:"already"`   // the batch was stored before; nothing was done
+	Skipped   data.Skipped `json:"skipped"`   // bad rows, which were left out, and warnings
+
+	// the replaced rows as they were, and the replaced and added rows as they are
+	Before, After []data.Row `json:"-"`
+	// the store's Revision before and after the batch
+	From, To uint64 `json:"-"`
+}
+
+// ErrTokenReused says that Append had a token before, with other rows.
+var ErrTokenReused = errors.New("this idempotency key was used for other rows; " +
+	"give each batch a key of its own")
+
+// Append adds a batch of rows as they happen: all of them, or none. They are durable when it
+// returns. All batches with one Source.Name and the same shares make one import. The batch is held
+// in memory.
+//
+// A caller may repeat itself. Keys work as in Import, except that rows from before the key are not
+// recognised. A batch is skipped if its token was used in the last seven days. In a table without a
+// key, the digest of the batch takes the place of an empty token.
+func (s *Store) Append(ctx context.Context, r io.Reader, src Source, token string) (Appended, error) {
+	src.Name = cmp.Or(src.Name, "rows")
+	b := &arrivals{src: &src, token: token}
+	err := b.read(ctx, r, s.Schema())
+	if err == nil {
+		err = b.store(ctx, s)
+	}
+	if err != nil {
+		return Appended{}, kind.Of(fmt.Errorf("add rows to %s: %w", s.path, err), ErrNotImported)
+	}
+	return b.Appended, nil
+}
+
+// arrivals is a batch for Append.
+type arrivals struct {
+	Appended
+	src    *Source
+	token  string
+	shares Shares
+	schema *data.Schema
+	digest string
+	rows   []data.Row
+	lines  []int
+}
+
+// read reads the rows before the change starts, so that a slow sender holds up nobody.
+func (b *arrivals) read(ctx context.Context, r io.Reader, schema *data.Schema) (err error) {
+	if b.schema = schema; schema == nil {
+		return fmt.Errorf("%w; set one first", ErrNoSchema)
+	}
+	if b.shares, err = b.src.shares(); err != nil {
+		return err
+	}
+	in := newInput(ctx, r, b.src, 0)
+	b.Skipped, err = b.src.Format.Read(in, b.src.Name, schema, b.src.CSV,
+		func(line int, row data.Row) error {
+			b.rows, b.lines = append(b.rows, row), append(b.lines, line)
+			return nil
+		})
+	if err == nil {
+		_, err = io.Copy(io.Discard, in)
+	}
+	if b.digest = in.digest(); err == nil && len(b.rows) == 0 {
+		return noRows(b.src.Name, b.Skipped)
+	}
+	return err
+}
+
+// importName returns the name of the batch's import.
+func (b *arrivals) importName() string {
+	if b.shares == DefaultShares() {
+		return b.src.Name
+	}
+	return fmt.Sprintf("%s %d/%d/%d", b.src.Name, b.shares.Train, b.shares.Validation, b.shares.Held)
+}
+
+func (b *arrivals) store(ctx context.Context, s *Store) error {
+	c, err := s.edit(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.abort()
+	if c.schema != b.schema {
+		return kind.Of(errors.New("the schema changed meanwhile; send the rows again"), ErrNotStored)
+	}
+	b.From, b.To = c.base.state.revision, c.base.state.revision
+	seen, err := b.openTokens(c)
+	if err != nil || b.Already {
+		return err
+	}
+	if c.schema.Keyed() {
+		err = b.merge(ctx, c)
+	} else {
+		err = b.addAll(c)
+	}
+	if err == nil && seen != nil {
+		err = seen.Add(1, func(add func(keyindex.Entry) error) error { return add(b.entry(c)) })
+	}
+	if err != nil || len(b.After) == 0 && seen == nil {
+		return err
+	}
+	if len(b.After) > 0 {
+		b.To++
+	}
+	return c.commit()
+}
+
+// The tokens of batches are in an index of their own, with a part of the batch's digest as their
+// place.
+const (
+	tokenIndexName = localPrefix + "tokens"
+	tokenLife      = 7 * 24 * time.Hour
+)
+
+// openTokens returns the index of tokens, nil if the batch needs none. It sets Already.
+func (b *arrivals) openTokens(c *change) (*keyindex.Index, error) {
+	if b.token == "" && c.schema.Keyed() {
+		return nil, nil
+	}
+	seen, err := keyindex.Open(changeValues{c}, tokenIndexName)
+	if err != nil {
+		return nil, err
+	}
+	seen.Since = c.s.now().Add(-tokenLife).Unix()
+	own := b.entry(c)
+	old, found, err := seen.Find(own.Key)
+	if b.Already = found && old.First >= seen.Since; b.Already && old.Place != own.Place {
+		return nil, ErrTokenReused
+	}
+	return seen, err
+}
+
+// entry returns the batch's entry in the index of tokens. It names the import, so that the batches
+// of a deleted one can be sent again.
+func (b *arrivals) entry(c *change) keyindex.Entry {
+	id := ""
+	for _, r := range c.allImports() {
+		if r.Open && r.File == b.importName() {
+			id = r.ID
+		}
+	}
+	key := sha256.Sum256([]byte(id + "|" + cmp.Or(b.token, b.digest)))
+	digest, _ := hex.DecodeString(b.digest)
+	return keyindex.Entry{Key: keyindex.KeyOf(key[:]), Place: binary.BigEndian.Uint64(digest) >> 16,
+		First: c.s.now().Unix()}
+}
+
+// addAll adds rows without a key. Their parts are dealt like those of a file.
+func (b *arrivals) addAll(c *change) error {
+	a, err := c.openImport(b.importName(), b.shares)
+	if err != nil {
+		return err
+	}
+	a.record.ByKey = false
+	for n, row := range b.rows {
+		if _, err := a.add(row, Meta{Part: b.shares.part(b.digest+b.token, n+1)}); err != nil {
+			return err
+		}
+	}
+	b.Added, b.After = len(b.rows), b.rows
+	return nil
+}
+
+// merge adds and replaces rows by their keys.
+func (b *arrivals) merge(ctx context.Context, c *change) error {
+	u := c.newUpsert(b.src.Name)
+	defer u.close()
+	u.row = func(n int) (data.Row, error) { return b.rows[n], nil }
+	u.replaced = func(before, after data.Row) {
+		b.Before, b.After = append(b.Before, before), append(b.After, after)
+	}
+	for n, row := range b.rows {
+		if _, err := u.arrive(b.lines[n], row); err != nil {
+			return err
+		}
+	}
+	if err := u.match(ctx); err != nil {
+		return err
+	}
+	if b.Added, b.Replaced, b.Unchanged = u.left(), u.counts.replaced, u.counts.unchanged; b.Added == 0 {
+		return nil
+	}
+	a, err := c.openImport(b.importName(), b.shares)
+	if err != nil {
+		return err
+	}
+	a.record.ByKey = a.record.ByKey || a.record.Rows+a.record.Hidden == 0
+	for n, row := range b.rows {
+		if !u.has(n) {
+			b.After = append(b.After, row)
+		}
+	}
+	return u.addLeft(ctx, a)
+}

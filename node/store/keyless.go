@@ -1,0 +1,222 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"choir.example/internal/leaf/kind"
+	"choir.example/model/data"
+	"choir.example/node/store/internal/overlap"
+	"choir.example/node/store/internal/sorter"
+)
+
+// Rows without a key can only be told by their values. An import into a table without a key says
+// when it repeats stored rows. After a key was added, an import gives its keys to such rows.
+
+// Overlap says what becomes of a file without keys that repeats the rows of an earlier import.
+// Empty leaves that to the node's policy; a store then allows it.
+type Overlap string
+
+// What to do about an overlap.
+const (
+	OverlapAllow  Overlap = "allow" // import the file, and say so in Imported.Overlap
+	OverlapRefuse Overlap = "refuse"
+)
+
+// ErrOverlap is wrapped by the error of an import that OverlapRefuse has stopped.
+var ErrOverlap = errors.New("the file repeats rows that the table has")
+
+// comparison compares arriving rows with stored ones by their values.
+type comparison struct {
+	*overlap.Finder
+	imports  []*record // by their number in Finder
+	verdicts []overlap.Verdict
+}
+
+// arriving yields the rows of a file that are to be compared, with their numbers.
+type arriving func(each func(n int, row data.Row) error) error
+
+// compareRows compares a file with those rows of some blocks that count. The result must be closed.
+func (c *change) compareRows(
+	ctx context.Context, h *content, file arriving, blocks []*block, counts func(data.Row) bool,
+) (*comparison, error) {
+	m, numbers := &comparison{imports: c.base.state.imports}, map[string]int{}
+	for i, r := range m.imports {
+		numbers[r.ID] = i
+	}
+	m.Finder = overlap.New(filepath.Dir(c.s.path), len(m.imports))
+	err := file(func(n int, row data.Row) error { return m.Add(overlap.File, h.hash(row), uint64(n)) })
+	if err == nil {
+		err = c.eachRow(ctx, blocks, func(b *block, rows *Batch, i int) error {
+			if !counts(rows.Row(i)) {
+				return nil
+			}
+			return m.Add(numbers[b.owner], h.hash(rows.Row(i)), b.place<<16|uint64(i))
+		})
+	}
+	if err == nil {
+		m.verdicts, err = m.Judge()
+	}
+	if err != nil {
+		m.Close()
+		return nil, err
+	}
+	return m, nil
+}
+
+// checkOverlap returns a warning if a file without keys repeats the rows of an earlier import. With
+// OverlapRefuse that is an error.
+func (c *change) checkOverlap(ctx context.Context, file *stagedRows, src *Source) (string, error) {
+	blocks := c.base.state.inOrder()
+	if len(blocks) == 0 {
+		return "", nil
+	}
+	grown := slices.ContainsFunc(blocks, func(b *block) bool { return b.shape != c.shape.id })
+	h := newContent(c.schema, func(column *data.Column) bool { return !column.Owner || !grown })
+	m, err := c.compareRows(ctx, h, file.each, blocks, func(data.Row) bool { return true })
+	if err != nil {
+		return "", err
+	}
+	defer m.Close()
+	var most *record
+	equal := 0
+	for i, v := range m.verdicts {
+		if v.Overlaps && v.Equal >= equal {
+			most, equal = m.imports[i], v.Equal
+		}
+	}
+	if most == nil {
+		return "", nil
+	}
+	text := fmt.Sprintf("%s overlaps %s (import %s): %d of its %d rows equal rows there", src.Name,
+		most.File, most.public().ID, equal, file.rows)
+	const cure = "; give the column that identifies a row key: true in the schema, or export only new rows"
+	if src.Overlap == OverlapRefuse {
+		return "", kind.Of(errors.New(text+", and each copy of a row would cost privacy again"+cure),
+			ErrOverlap)
+	}
+	return text + ", and count twice now" + cure, nil
+}
+
+// recognise gives their keys to stored rows without one that equal arriving rows. It returns the
+// number of further such rows, which were stored twice and stay without a key.
+func (u *upsert) recognise(ctx context.Context) (copies int, err error) {
+	var blocks []*block
+	feedback := u.c.base.state.feedback()
+	for _, b := range u.c.base.state.inOrder() {
+		if b.place <= u.index.Keyless || feedback != nil && b.owner == feedback.ID {
+			blocks = append(blocks, b)
+		}
+	}
+	if len(blocks) == 0 || u.left() == 0 {
+		return 0, nil
+	}
+	lacks, kinds := lacking(u.c.schema), map[string]bool{}
+	err = u.c.eachRow(ctx, blocks, func(_ *block, rows *Batch, i int) error {
+		if names, keyless := lacks(rows.Row(i)); keyless && !kinds[string(names)] {
+			kinds[string(names)] = true
+		}
+		return nil
+	})
+	// Rows that say whose they are choose first.
+	for _, names := range slices.SortedFunc(maps.Keys(kinds), func(a, b string) int {
+		return cmp.Or(strings.Count(a, "\n")-strings.Count(b, "\n"), strings.Compare(a, b))
+	}) {
+		if err != nil {
+			break
+		}
+		var n int
+		n, err = u.adopt(ctx, blocks, names, func(row data.Row) bool {
+			own, keyless := lacks(row)
+			return keyless && string(own) == names
+		})
+		copies += n
+	}
+	return copies, err
+}
+
+// lacking returns a function that names the keys and owners that a row without a whole key lacks,
+// each between line ends. Its result is valid until the next call.
+func lacking(schema *data.Schema) func(data.Row) (names []byte, keyless bool) {
+	var columns []*data.Column
+	var places []int
+	for i := range schema.Columns {
+		if c := &schema.Columns[i]; c.Key || c.Owner {
+			at, _ := schema.Place(c.Name)
+			columns, places = append(columns, c), append(places, at)
+		}
+	}
+	var names []byte
+	return func(row data.Row) (_ []byte, keyless bool) {
+		names = append(names[:0], '\n')
+		for i, c := range columns {
+			if math.IsNaN(row[places[i]]) {
+				names, keyless = append(append(names, c.Name...), '\n'), keyless || c.Key
+			}
+		}
+		return names, keyless
+	}
+}
+
+// adopt is recognise for the stored rows that lack the named columns. It leaves imports alone whose
+// rows may equal the arriving ones by chance.
+func (u *upsert) adopt(
+	ctx context.Context, blocks []*block, names string, counts func(data.Row) bool,
+) (copies int, err error) {
+	h := newContent(u.c.schema,
+		func(c *data.Column) bool { return !strings.Contains(names, "\n"+c.Name+"\n") })
+	m, err := u.c.compareRows(ctx, h, u.eachLeft, blocks, counts)
+	if err != nil {
+		return 0, err
+	}
+	defer m.Close()
+	var chosen []bool
+	for _, v := range m.verdicts {
+		chosen = append(chosen, v.Overlaps || v.Distinct)
+	}
+	pairs := u.c.newSorter()
+	defer pairs.Close()
+	copies, err = m.Pairs(chosen, func(n, stored uint64) error {
+		return pairs.Add(sorter.Record{stored, n})
+	})
+	if m.Close(); err != nil {
+		return 0, err
+	}
+	err = pairs.Each(func(r *sorter.Record) error {
+		u.mark(int(r[1]))
+		u.counts.recognised++
+		u.pending = append(u.pending, replacement{place: r[0] >> 16, i: int(r[0] & 0xffff), n: int(r[1])})
+		if !u.full() {
+			return nil
+		}
+		return cmp.Or(ctx.Err(), u.replace(true))
+	})
+	if err != nil {
+		return 0, err
+	}
+	return copies, u.replace(true)
+}
+
+// eachLeft yields the arriving rows that the table does not have.
+func (u *upsert) eachLeft(each func(n int, row data.Row) error) error {
+	for n := range u.byKey.Len() {
+		if u.has(n) {
+			continue
+		}
+		row, err := u.row(n)
+		if err == nil {
+			err = each(n, row)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

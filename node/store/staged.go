@@ -1,0 +1,110 @@
+package store
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"choir.example/model/data"
+	"choir.example/node/store/internal/keyindex"
+	"choir.example/node/store/internal/sorter"
+)
+
+// stagedRows are the rows of a file, in the blocks of an import that is not committed yet.
+type stagedRows struct {
+	to     *appender
+	rows   int
+	places []uint64 // of the blocks
+	starts []int    // number of each block's first row, from 0
+	batch  Batch
+}
+
+func (f *stagedRows) add(row data.Row, part Part) error {
+	place, err := f.to.add(row, Meta{Part: part})
+	if n := len(f.places); n == 0 || f.places[n-1] != place {
+		f.places, f.starts = append(f.places, place), append(f.starts, f.rows)
+	}
+	f.rows++
+	return err
+}
+
+// find returns the block of row n, and the row's index there.
+func (f *stagedRows) find(n int) (place uint64, i int) {
+	at, first := slices.BinarySearch(f.starts, n)
+	if !first {
+		at--
+	}
+	return f.places[at], n - f.starts[at]
+}
+
+// row returns row n, valid until the next call.
+func (f *stagedRows) row(n int) (data.Row, error) {
+	place, i := f.find(n)
+	if f.batch.place != place {
+		if err := f.to.c.read(place, &f.batch); err != nil {
+			return nil, err
+		}
+	}
+	return f.batch.Row(i), nil
+}
+
+func (f *stagedRows) each(each func(n int, row data.Row) error) error {
+	for n := range f.rows {
+		row, err := f.row(n)
+		if err == nil {
+			err = each(n, row)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// mergeFile merges a staged file into the table. It returns the import of the rows that the table
+// did not have, nil if there are none. The change must hold the lock.
+func (u *upsert) mergeFile(ctx context.Context, file *stagedRows, done *Imported) (*record, error) {
+	c, staged := u.c, file.to
+	u.row = file.row
+	if err := u.match(ctx); err != nil {
+		return nil, err
+	}
+	copies, err := u.recognise(ctx)
+	if err != nil {
+		return nil, err
+	}
+	done.Added, done.Replaced, done.Unchanged, done.Recognised = u.left(), u.counts.replaced,
+		u.counts.unchanged, u.counts.recognised
+	if copies += u.index.copies; copies > 0 {
+		done.Overlap = fmt.Sprintf("%d rows were stored more than once before the table had the key %s, "+
+			"and still count twice; delete the earlier imports, and import their files again",
+			copies, strings.Join(u.index.Columns, ", "))
+	}
+	switch {
+	case u.left() == 0:
+		c.dropImport(staged.record.ID)
+		return nil, u.index.flush()
+	case u.left() == file.rows && u.returning.Len() == 0:
+		return staged.record, u.indexAll(file)
+	}
+	// A copy fills its blocks. Deleting the other rows could leave very many small ones.
+	own := *staged.record
+	own.ID = c.newID()
+	a := c.addImport(own)
+	a.now = staged.now
+	err = u.addLeft(ctx, a)
+	c.dropImport(staged.record.ID)
+	return a.record, err
+}
+
+// indexAll adds the keys of a file to the index, all of which are new.
+func (u *upsert) indexAll(file *stagedRows) error {
+	return u.index.Add(file.rows, func(add func(keyindex.Entry) error) error {
+		return u.byKey.Each(func(r *sorter.Record) error {
+			key, n := splitKey(r[0], r[1])
+			place, _ := file.find(n)
+			return add(keyindex.Entry{Key: key, Place: place, First: file.to.now})
+		})
+	})
+}

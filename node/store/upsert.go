@@ -1,0 +1,255 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sort"
+	"strings"
+
+	"choir.example/internal/leaf/kind"
+	"choir.example/model/data"
+	"choir.example/node/store/internal/keyindex"
+	"choir.example/node/store/internal/sorter"
+)
+
+// ErrRepeatedKey is wrapped by the error about a file or batch in which two rows have one key.
+var ErrRepeatedKey = errors.New("two rows have the same key")
+
+// upsert merges arriving rows into a table with a key. It sorts their keys to find them in the
+// index, and sorts the found ones by block to compare them with the stored rows. So it reads each
+// page of the index and each block once, whatever the order of the rows, and holds a bit for each.
+//
+// A changed row is replaced where it is. It keeps its import, part, arrival and first period.
+type upsert struct {
+	c       *change
+	name    string // of the file, for errors
+	keys    *data.Keys
+	content *content
+	index   *keyIndex // nil before match
+
+	// row returns an arriving row by its number from 0, valid until the next call. It is fast for
+	// rising numbers.
+	row      func(n int) (data.Row, error)
+	replaced func(before, after data.Row) // may be nil
+
+	byKey     *sorter.Sorter // key and number, hash of the content, line
+	had       []uint64       // a bit for each arriving row that the table has
+	returning *sorter.Sorter // number, 0, first seen: the table had the key, but has lost the row
+	pending   []replacement
+	counts    struct{ replaced, unchanged, recognised int }
+}
+
+func (c *change) newUpsert(name string) *upsert {
+	return &upsert{c: c, name: name, keys: data.NewKeys(c.schema), byKey: c.newSorter(),
+		returning: c.newSorter(), content: newContent(c.schema, func(*data.Column) bool { return true })}
+}
+
+func (u *upsert) close() {
+	u.byKey.Close()
+	u.returning.Close()
+	if u.index != nil {
+		u.index.close()
+	}
+}
+
+// arrive notes the next row, and returns its key.
+func (u *upsert) arrive(line int, row data.Row) (keyindex.Key, error) {
+	key, ok := rowKeyOf(u.keys, row)
+	if !ok {
+		return key, errors.New("the key is missing")
+	}
+	n := u.byKey.Len()
+	if n%64 == 0 {
+		u.had = append(u.had, 0)
+	}
+	return key, u.byKey.Add(keyRecord(key, n, u.content.hash(row)[0], uint64(line)))
+}
+
+func (u *upsert) has(n int) bool { return u.had[n/64]>>(n%64)&1 != 0 }
+func (u *upsert) mark(n int)     { u.had[n/64] |= 1 << (n % 64) }
+
+// left returns the number of arriving rows that the table does not have.
+func (u *upsert) left() int {
+	return u.byKey.Len() - u.counts.replaced - u.counts.unchanged - u.counts.recognised
+}
+
+// match finds the arriving rows that the table has, and replaces the changed ones. The change must
+// hold the lock.
+func (u *upsert) match(ctx context.Context) (err error) {
+	if u.index, err = u.c.openKeys(ctx); err != nil {
+		return err
+	}
+	known := u.c.newSorter() // place, key and number, hash of the content, first seen
+	defer known.Close()
+	if err := u.lookUp(known); err != nil {
+		return err
+	}
+	var group []sorter.Record
+	var rows Batch
+	err = known.Each(func(r *sorter.Record) (err error) {
+		if len(group) > 0 && group[0][0] != r[0] {
+			err, group = errors.Join(ctx.Err(), u.compare(group, &rows)), group[:0]
+		}
+		group = append(group, *r)
+		return err
+	})
+	if err == nil && len(group) > 0 {
+		err = u.compare(group, &rows)
+	}
+	if err != nil {
+		return err
+	}
+	return u.replace(false)
+}
+
+// lookUp adds the rows whose keys the index has to known. It refuses keys that repeat.
+func (u *upsert) lookUp(known *sorter.Sorter) error {
+	var last sorter.Record
+	var lines [2]uint64 // of the first repeat in the file
+	seen, repeats := 0, 0
+	err := u.byKey.Each(func(r *sorter.Record) error {
+		key, _ := splitKey(r[0], r[1])
+		if before, _ := splitKey(last[0], last[1]); seen > 0 && key == before {
+			pair := [2]uint64{min(last[3], r[3]), max(last[3], r[3])}
+			if repeats++; repeats == 1 || pair[1] < lines[1] {
+				lines = pair
+			}
+		}
+		if last, seen = *r, seen+1; repeats > 0 {
+			return nil
+		}
+		e, found, err := u.index.Find(key)
+		if !found {
+			return err
+		}
+		return known.Add(sorter.Record{e.Place, r[0], r[1], r[2], uint64(e.First)})
+	})
+	if err != nil || repeats == 0 {
+		return err
+	}
+	return kind.Of(fmt.Errorf("%s: lines %d and %d have the same key (%s), and %d of its rows repeat "+
+		"a key; give key: true to a further column that tells such rows apart, or remove the copies",
+		u.name, lines[0], lines[1], strings.Join(u.index.Columns, ", "), repeats), ErrRepeatedKey)
+}
+
+// compare compares arriving rows with the block that got their keys. They are sorted by key.
+func (u *upsert) compare(group []sorter.Record, rows *Batch) error {
+	place := group[0][0]
+	err := u.c.read(place, rows)
+	if err != nil && !errors.Is(err, errNoBlock) {
+		return err
+	}
+	for i := 0; err == nil && i < rows.Len(); i++ {
+		key, ok := rowKeyOf(u.keys, rows.Row(i))
+		at := sort.Search(len(group), func(k int) bool { return group[k][1] >= key.High })
+		for ; ok && at < len(group) && group[at][1] == key.High; at++ {
+			arriving, n := splitKey(group[at][1], group[at][2])
+			if arriving != key || u.has(n) {
+				continue
+			}
+			if u.mark(n); u.content.hash(rows.Row(i))[0] == group[at][3] {
+				u.counts.unchanged++
+			} else {
+				u.counts.replaced++
+				u.pending = append(u.pending, replacement{place: place, i: i, n: n})
+			}
+		}
+	}
+	for _, r := range group {
+		if _, n := splitKey(r[1], r[2]); !u.has(n) {
+			if err := u.returning.Add(sorter.Record{uint64(n), 0, r[4]}); err != nil {
+				return err
+			}
+		}
+	}
+	if !u.full() {
+		return nil
+	}
+	return u.replace(false)
+}
+
+// replacement says that arriving row n takes the place of row i of a block.
+type replacement struct {
+	place uint64
+	i, n  int
+	row   data.Row
+}
+
+// full reports whether the rows of the pending replacements would take some 4 MiB.
+func (u *upsert) full() bool { return len(u.pending)*(u.c.shape.width()+6) >= 1<<19 }
+
+// replace carries out the pending replacements. newKeys says that the stored rows had no keys.
+func (u *upsert) replace(newKeys bool) error {
+	all := u.pending
+	slices.SortFunc(all, func(a, b replacement) int { return cmp.Compare(a.n, b.n) })
+	for i := range all {
+		row, err := u.row(all[i].n)
+		if err != nil {
+			return err
+		}
+		all[i].row = slices.Clone(row)
+	}
+	slices.SortFunc(all, func(a, b replacement) int { return cmp.Compare(a.place, b.place) })
+	var rows Batch
+	for len(all) > 0 {
+		place := all[0].place
+		err := u.c.read(place, &rows)
+		for ; err == nil && len(all) > 0 && all[0].place == place; all = all[1:] {
+			r := &all[0]
+			if u.replaced != nil {
+				u.replaced(slices.Clone(rows.Row(r.i)), r.row)
+			}
+			if copy(rows.Row(r.i), r.row); newKeys {
+				key, _ := rowKeyOf(u.keys, r.row)
+				err = u.index.note(key, place, rows.Meta[r.i].FirstSeen)
+			}
+		}
+		if err == nil {
+			err = u.c.rewrite(&rows)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	clear(u.pending)
+	u.pending = u.pending[:0]
+	return nil
+}
+
+// addLeft appends the rows that the table does not have, and completes the index.
+func (u *upsert) addLeft(ctx context.Context, a *appender) error {
+	next := 0
+	addUpTo := func(end int, first int64) error { // first is that of the last row
+		for ; next <= end; next++ {
+			if u.has(next) {
+				continue
+			}
+			row, err := u.row(next)
+			if err == nil {
+				_, err = u.index.add(a, row, Meta{FirstSeen: onlyFor(next == end, first)})
+			}
+			if err = cmp.Or(err, ctx.Err()); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	err := u.returning.Each(func(r *sorter.Record) error { return addUpTo(int(r[0]), int64(r[2])) })
+	if err == nil {
+		err = addUpTo(u.byKey.Len()-1, 0)
+	}
+	if err != nil {
+		return err
+	}
+	return u.index.flush()
+}
+
+func onlyFor(wanted bool, x int64) int64 {
+	if wanted {
+		return x
+	}
+	return 0
+}

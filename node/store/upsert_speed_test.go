@@ -1,0 +1,82 @@
+package store
+
+import (
+	"bytes"
+	"flag"
+	"fmt"
+	"io"
+	"runtime"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+var keyedRows = flag.Int("keyed-rows", 1_000_000, "rows in the table of BenchmarkKeyed")
+
+// manyOrders streams a file of orders.
+func manyOrders(from, to int) io.Reader {
+	r, w := io.Pipe()
+	go func() {
+		for at := from; at < to; at += 1000 {
+			file := ordersFrom(at, min(at+1000, to))
+			if at > from {
+				_, file, _ = strings.Cut(file, "\n")
+			}
+			if _, err := io.WriteString(w, file); err != nil {
+				return
+			}
+		}
+		w.Close()
+	}()
+	return r
+}
+
+// watchHeap returns a function that reports the largest live heap since then.
+func watchHeap(b *testing.B) (report func()) {
+	var most atomic.Uint64
+	ticks, stop := time.NewTicker(20*time.Millisecond), make(chan struct{})
+	go func() {
+		for {
+			select {
+			case <-stop:
+				return
+			case <-ticks.C:
+				var m runtime.MemStats
+				runtime.ReadMemStats(&m)
+				most.Store(max(most.Load(), m.HeapAlloc))
+			}
+		}
+	}()
+	return func() {
+		close(stop)
+		b.ReportMetric(float64(most.Load())/(1<<20), "heap-MiB")
+	}
+}
+
+// BenchmarkKeyed fills a table, imports the same rows and a few more, and then appends batches of
+// 100 new rows. Run it with -benchtime 1x.
+func BenchmarkKeyed(b *testing.B) {
+	s, rows := ordersStore(b, orderKey), *keyedRows
+	for _, name := range []string{"first", "again"} {
+		b.Run(name, func(b *testing.B) {
+			defer watchHeap(b)()
+			rows += 100
+			_, err := s.Import(b.Context(), manyOrders(0, rows), Source{Name: name})
+			must(b, err)
+			b.ReportMetric(float64(rows)/b.Elapsed().Seconds(), "rows/s")
+		})
+	}
+	b.Run("batches", func(b *testing.B) {
+		const batches = 500
+		defer watchHeap(b)()
+		for range batches {
+			got, err := s.Append(b.Context(), bytes.NewBufferString(ordersFrom(rows, rows+100)), Source{},
+				fmt.Sprint(rows))
+			if rows += 100; err != nil || got.Added != 100 {
+				b.Fatal(got.Added, err)
+			}
+		}
+		b.ReportMetric(100*batches/b.Elapsed().Seconds(), "rows/s")
+	})
+}
