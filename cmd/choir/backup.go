@@ -175,8 +175,8 @@ type dataBackup struct {
 
 // Help is the text of --help.
 func (dataBackup) Help() string {
-	return `The backup holds the schema, the rows and the feedback, encrypted with age. It does not hold the
-node's key and certificate. The command works while the node runs.
+	return `The backup holds all tables, with schema, rows and feedback, encrypted with age. It does not hold
+the node's key and certificate. The command works while the node runs.
 
 Example: choir data backup --recipient age1qz… n1.backup`
 }
@@ -213,8 +213,8 @@ type unlockFlags struct {
 
 // Help is the text of --help.
 func (dataRestore) Help() string {
-	return `Restores a backup into a store without rows. If the backup is damaged or made for somebody else,
-it restores nothing.
+	return `Restores the tables of a backup. They must have no rows here; other tables stay as they are. If the
+backup is damaged or made for somebody else, it restores nothing.
 
 Example: choir data restore --identity key.txt n1.backup`
 }

@@ -86,10 +86,15 @@ func (t *Tables) openAll() error {
 		return first.err
 	}
 	for _, e := range entries {
-		if e.IsDir() && e.Name() != "lost+found" {
+		if e.IsDir() || e.Type() == fs.ModeSymlink {
 			if err := t.openOther(filepath.Join(t.dir, TablesDir, e.Name())); err != nil {
 				return err
 			}
+		}
+	}
+	for _, e := range entries { // their directories are gone now
+		if strings.HasPrefix(e.Name(), unfinishedFile) {
+			_ = os.Remove(filepath.Join(t.dir, TablesDir, e.Name()))
 		}
 	}
 	if !slices.ContainsFunc(*t.slots.Load(), func(s *slot) bool { return s.store != nil }) {
@@ -99,21 +104,42 @@ func (t *Tables) openAll() error {
 	return nil
 }
 
-// openOther opens a table below TablesDir. It removes what an interrupted making or dropping left.
+// openOther opens a table below TablesDir. It removes what interrupted work has left there.
 func (t *Tables) openOther(dir string) error {
-	if isDropped(dir) {
+	has := func(path ...string) bool {
+		_, err := os.Lstat(filepath.Join(path...))
+		return err == nil
+	}
+	switch {
+	case isDropped(dir), filepath.Ext(dir) != "" &&
+		has(filepath.Dir(dir), unfinishedFile+filepath.Ext(dir)):
 		return t.destroy(&slot{dir: dir})
+	case has(dir, FileName):
+		return t.take(t.openSlot(dir))
+	case has(dir, KeysFileName): // the file may come back, and then needs them
+		return t.take(&slot{dir: dir, err: fmt.Errorf("%s is missing; put it back, or drop the table",
+			filepath.Join(dir, FileName))})
 	}
-	s := t.openSlot(dir)
-	if s.name() == "" {
-		return t.destroy(s)
-	}
-	if twin := t.named(s.name()); twin != nil && twin.store != nil && s.store != nil {
-		return errors.Join(fmt.Errorf("open tables: %s and %s both have table %s; move one of them away",
-			twin.store.path, s.store.path, short(s.name())), s.store.Close())
-	}
-	t.replace(nil, s)
+	_ = os.Remove(dir) // only if it is empty
 	return nil
+}
+
+// take puts an opened table into use. Of two with one name, that without rows is what an
+// interrupted restore has replaced.
+func (t *Tables) take(s *slot) error {
+	twin := t.named(s.name())
+	t.replace(nil, s)
+	if twin == nil || twin.store == nil || s.store == nil {
+		return nil
+	}
+	for _, one := range []*slot{twin, s} {
+		if !one.hasRows() {
+			t.replace([]*slot{one})
+			return t.destroy(one)
+		}
+	}
+	return fmt.Errorf("open tables: %s and %s both have table %s; move one of them away",
+		twin.store.path, s.store.path, short(s.name()))
 }
 
 func (t *Tables) openSlot(dir string) *slot {
@@ -122,11 +148,6 @@ func (t *Tables) openSlot(dir string) *slot {
 		s.changed = t.changed
 	}
 	return &slot{dir, dir == t.dir, s, err}
-}
-
-// newDir returns an unused path for a table.
-func (t *Tables) newDir(name string) string {
-	return filepath.Join(t.dir, TablesDir, pathName(name)+"."+hex.EncodeToString(t.key.NewKey()[:4]))
 }
 
 // pathName returns a name that is safe in a path. Names of up to 40 ASCII letters, digits, - and _
@@ -152,21 +173,6 @@ func (s *slot) nameOfDir() string {
 	}
 	name, _, _ := strings.Cut(filepath.Base(s.dir), ".")
 	return cmp.Or(name, filepath.Base(s.dir))
-}
-
-// makeSlot makes an empty store in a new directory.
-func (t *Tables) makeSlot(dir string) (*slot, error) {
-	if err := os.MkdirAll(filepath.Dir(dir), 0o700); err != nil {
-		return nil, diskError(err)
-	}
-	if err := os.Mkdir(dir, 0o700); err != nil {
-		return nil, diskError(err)
-	}
-	s := t.openSlot(dir)
-	if err := errors.Join(s.err, syncDir(filepath.Dir(dir)), syncDir(t.dir)); err != nil {
-		return nil, errors.Join(err, t.destroy(s))
-	}
-	return s, nil
 }
 
 // markDropped drops the table in a directory at once. It needs no room on the disk.
@@ -200,7 +206,10 @@ func (t *Tables) destroy(s *slot) error {
 // finishDrop overwrites the keys of a dropped table, and then removes its files.
 func finishDrop(dir string) error {
 	if isDropped(dir) {
-		if err := shred.File(filepath.Join(dir, KeysFileName)); err != nil {
+		keys := filepath.Join(dir, KeysFileName)
+		err := errors.Join(shred.File(keys), shred.File(keys+".new"),
+			removeIfThere(filepath.Join(dir, FileName+".new")))
+		if err != nil {
 			return fmt.Errorf("destroy the keys of a dropped table: %w", err)
 		}
 	}

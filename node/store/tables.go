@@ -284,21 +284,33 @@ func (t *Tables) set(known *slot, schema *data.Schema) (*Store, error) {
 		}
 		return s, s.SetSchema(schema)
 	}
-	s, err := t.makeSlot(t.newDir(schema.Name))
+	s, err := t.make(schema)
 	if err != nil {
 		return nil, fmt.Errorf("make table %s: %w", short(schema.Name), err)
 	}
-	if err := s.store.SetSchema(schema); err != nil {
-		return nil, errors.Join(err, t.destroy(s))
+	return s, nil
+}
+
+func (t *Tables) make(schema *data.Schema) (_ *Store, err error) {
+	fresh, err := t.beginTables()
+	if err != nil {
+		return nil, err
 	}
-	t.replace(nil, s)
-	return s.store, nil
+	defer func() { err = errors.Join(err, fresh.abort()) }()
+	s, err := fresh.add(schema.Name)
+	if err == nil {
+		err = s.SetSchema(schema)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return s, fresh.commit()
 }
 
 // unused returns the slot of the first table if it has no schema yet.
 func (t *Tables) unused() *slot {
 	for _, s := range *t.slots.Load() {
-		if s.name() == "" {
+		if s.first && s.name() == "" {
 			return s
 		}
 	}

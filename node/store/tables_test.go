@@ -224,6 +224,11 @@ func TestADamagedTableLeavesTheOthers(t *testing.T) {
 	}
 	_, err := s.SetSchema("", named(t, "b/1"))
 	nodetest.WantError(t, err, "damaged")
+	db, away := filepath.Join(s.dirs("c")[0], store.FileName), filepath.Join(t.TempDir(), "db")
+	s.restart(func() { s.ok(os.Rename(db, away)) })
+	_, err = s.Find("c")
+	nodetest.WantError(t, err, "put it back")
+	s.restart(func() { s.ok(os.Rename(away, db)) })
 	_, err = s.Drop("b/1")
 	s.ok(err)
 
