@@ -34,7 +34,7 @@ type dataImport struct {
 	nodeFlag
 	cli.OutputFlag
 	File   string `arg:"" help:"File of rows, or an IDX file of images with --labels. - is standard input." type:"path"`
-	Format string `help:"Format of the file: idx, csv, jsonl or text. Default: idx with --labels, otherwise detected." enum:"idx,csv,jsonl,text," default:""`
+	Format string `help:"Format of the file: idx, csv, jsonl or text. Default: idx with --labels, otherwise detected, as Parquet and .xlsx always are." enum:"idx,csv,jsonl,text," default:""`
 	Schema string `help:"The schema: what the columns mean, in YAML or JSON. It names the table, and makes a new one." placeholder:"FILE" type:"path"`
 	tableFlag
 	Part   string `help:"Put all rows into one part: train, validation or held. Default: divide them." enum:"train,validation,held," default:""`
@@ -56,7 +56,7 @@ a key all rows count: only the same file is skipped, and an overlap gives a warn
 
 Formats: csv has a header; jsonl has a JSON object in each line; text has a label, a tab and a
 text in each line; idx is the format of MNIST. Texts are stored only as hashed numbers.
-docs/data.md says which schema each format needs.
+Parquet and .xlsx are known by their content. docs/data.md says which schema each format needs.
 
 The rows go to the table that --table or the schema names. With both, the schema takes the
 table's name: a new draft then only adds its categories and ranges to the table's schema.
@@ -332,7 +332,7 @@ type dataSchema struct {
 	cli.OutputFlag
 	File string `arg:"" optional:"" help:"Set this schema, in YAML or JSON. If its table holds rows, it may only add to the old one." type:"path"`
 	tableFlag
-	Draft  string `help:"Print a draft schema for this file of rows, CSV or JSON lines. It needs no node." placeholder:"FILE" type:"path"`
+	Draft  string `help:"Print a draft schema for this file of rows: CSV, JSON lines, Parquet or .xlsx. It needs no node." placeholder:"FILE" type:"path"`
 	Format string `help:"Format of the file for --draft: csv or jsonl. Default: detected." enum:"csv,jsonl," default:""`
 
 	Label   string `help:"For --draft: the column to predict. Default: guessed." placeholder:"COLUMN"`

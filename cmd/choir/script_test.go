@@ -8,6 +8,7 @@ import (
 	"maps"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -39,12 +40,17 @@ func cheap() {
 // Each file in testdata/script tells one story in commands, as separate processes of this program.
 func TestScripts(t *testing.T) {
 	slow.Test(t)
+	samples, err := filepath.Abs("../../model/data/testdata/typed")
+	if err != nil {
+		t.Fatal(err)
+	}
 	testscript.Run(t, testscript.Params{
 		Dir:                 "testdata/script",
 		RequireExplicitExec: true,
 		Setup: func(env *testscript.Env) error {
 			env.Setenv("HOME", env.WorkDir)
 			env.Setenv("USER", "ada")
+			env.Setenv("SAMPLES", samples)
 			return os.WriteFile(env.WorkDir+"/pass", []byte("many voices, one song\n"), 0o600)
 		},
 		Condition: func(cond string) (bool, error) {

@@ -26,7 +26,7 @@ type trainCommand struct {
 	From   string `help:"Directory with the files of a public data set." placeholder:"DIR" type:"path"`
 	Test   string `help:"File of rows to test with. Default: a fifth of --data." placeholder:"FILE" type:"path"`
 	Schema string `help:"The schema of a file of rows: what the columns mean, in YAML or JSON." placeholder:"FILE" type:"path"`
-	Format string `help:"Format of a file of rows: csv, jsonl or text. Default: detected." enum:"csv,jsonl,text," default:""`
+	Format string `help:"Format of a file of rows: csv, jsonl or text. Default: detected, as Parquet and .xlsx always are." enum:"csv,jsonl,text," default:""`
 	rowsfile.Flags
 	rowsfile.BadRowsFlag
 	Model     string   `help:"Architecture: trees, or a network's name or YAML file; see choir model describe." placeholder:"NAME|FILE" required:""`

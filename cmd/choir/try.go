@@ -19,14 +19,14 @@ import (
 // tryCommand is `choir try`.
 type tryCommand struct {
 	cli.OutputFlag
-	File    string `arg:"" help:"File of rows: CSV or JSON lines, with or without gzip." type:"path"`
+	File    string `arg:"" help:"File of rows: CSV, JSON lines, Parquet or .xlsx, with or without gzip." type:"path"`
 	Label   string `help:"The column to predict. Default: the draft's guess." placeholder:"COLUMN"`
 	NodesBy string `help:"The column that says which node holds a row, such as the shop. Default: 10 nodes at random." placeholder:"COLUMN"`
 	Out     string `help:"Write the files into DIR. Default: the file's name with -try." placeholder:"DIR"`
 	Force   bool   `help:"Write over the files of an earlier try."`
 	Schema  string `help:"Use this schema instead of drafting one, such as a corrected draft." placeholder:"FILE" type:"path"`
 	Seed    uint64 `help:"Random seed, which also divides the rows." placeholder:"N"`
-	Format  string `help:"Format of the file: csv, jsonl or text. Default: detected." enum:"csv,jsonl,text," default:""`
+	Format  string `help:"Format of the file: csv, jsonl or text. Default: detected, as Parquet and .xlsx always are." enum:"csv,jsonl,text," default:""`
 	rowsfile.Flags
 }
 

@@ -1,9 +1,7 @@
 package data
 
 import (
-	"bufio"
-	"bytes"
-	"compress/gzip"
+	"cmp"
 	"encoding/csv"
 	"fmt"
 	"io"
@@ -13,6 +11,7 @@ import (
 	"choir.example/internal/leaf/kind"
 	"choir.example/internal/leaf/setting"
 	core "choir.example/model/internal/data"
+	"choir.example/model/internal/grid"
 )
 
 // CSV says how a file of rows is written, where the file itself does not show it, and what to do
@@ -41,12 +40,18 @@ type CSV struct {
 	Positive string `json:",omitempty"`
 	// "utf-8", "utf-16", "windows-1252" or "gbk"; empty to detect it
 	Encoding string `json:",omitempty"`
+	// the name of a workbook's sheet; empty if only one visible sheet has values
+	Sheet string `json:",omitempty"`
+	// limits the memory and the temporary files of Parquet files and workbooks; may be nil
+	Room *Room `json:"-"`
 
 	// Bad receives every bad row, with all that is wrong in it. The file is then read to the end
 	// before it is rejected for its bad rows. May be nil.
 	Bad BadRows `json:"-"`
 
-	texts *[]string // receives the texts of the present row, by column; may be nil
+	texts  *[]string // receives the texts of the present row, by column; may be nil
+	clues  *clues    // receives what shows the file's encoding; may be nil
+	wanted string    // an ignored column whose texts are needed
 }
 
 // Check returns an error that names the first invalid setting.
@@ -55,8 +60,7 @@ func (c CSV) Check() error {
 		key, value string
 		words      []string
 	}{
-		{"numbers", c.Numbers,
-			[]string{NumbersPoint, NumbersComma, NumbersGroupedByComma, NumbersGroupedByPoint}},
+		{"numbers", c.Numbers, numberForms},
 		{"dates", c.Dates, []string{DatesDayFirst, DatesMonthFirst}},
 		{"encoding", c.Encoding, []string{EncodingUTF8, EncodingUTF16, EncodingWindows, EncodingGBK}},
 	} {
@@ -91,15 +95,25 @@ func ReadCSV(r io.Reader, name string, s *Schema, each func(line int, row Row) e
 // quotes. An empty field is a missing value. Errors begin with "name:line:". Each row belongs to
 // each.
 //
+// Read also takes a Parquet file or an Excel workbook, which it knows by their content. If r cannot
+// be read at any place, it is first copied to a temporary file, see Room.
+//
 // Memory does not grow with the file, with one exception: if the schema gathers sequences, all rows
 // are held until the end and then passed on in the order of their time.
 func (c CSV) Read(
+	r io.Reader, name string, s *Schema, each func(line int, row Row) error,
+) (Skipped, error) {
+	return FormatCSV.Read(r, name, s, c, each)
+}
+
+func (c CSV) readTable(
 	r io.Reader, name string, s *Schema, each func(line int, row Row) error,
 ) (Skipped, error) {
 	f, err := c.open(r, name, s)
 	if err != nil {
 		return Skipped{}, err
 	}
+	defer f.table.close()
 	return f.rows(f.next, each)
 }
 
@@ -120,6 +134,12 @@ func (c CSV) open(r io.Reader, name string, s *Schema) (*csvFile, error) {
 	f.fields.doubting = t.comma == ';'
 	respell(t.header, s)
 	if f.columns, err = matchHeader(s, t.header); err != nil {
+		t.close()
+		for _, name := range t.header {
+			if core.FieldIndex(s, name) < 0 {
+				err = cmp.Or(checkName(name), err)
+			}
+		}
 		return nil, fmt.Errorf("%s:%d: %w", name, t.last, err)
 	}
 	for i, k := range f.columns {
@@ -137,6 +157,11 @@ func (f *csvFile) next() (line int, row Row, err error) {
 		return line, nil, err
 	}
 	row = f.empty()
+	for _, i := range f.table.rounded() {
+		if err := f.roundedID(i, texts[i]); err != nil {
+			return line, row, f.bad(line, err)
+		}
+	}
 	for i, text := range texts {
 		if k := f.columns[i]; k >= 0 {
 			err = f.setText(row, k, text)
@@ -146,6 +171,16 @@ func (f *csvFile) next() (line int, row Row, err error) {
 		}
 	}
 	return line, row, f.bad(line, err)
+}
+
+// roundedID returns an error if a field that has lost digits is an id, since it may equal another.
+func (f *csvFile) roundedID(i int, text string) error {
+	k := f.columns[i]
+	if k < 0 || f.schema.Columns[k].Kind == Numeric || f.schema.Columns[k].Kind == Time {
+		return nil
+	}
+	return fmt.Errorf("column %s: %s is stored as a floating-point number, and has lost its last "+
+		"digits; export long ids as texts", f.schema.Columns[k].Name, core.Quoted(text))
 }
 
 // respell corrects the names in a header that differ from the schema's only in case.
@@ -227,17 +262,18 @@ func unknownColumns(s *Schema, names []string, found int) error {
 }
 
 // Decompress returns the content of r, decompressed if it is gzip. The first two bytes tell.
+// Reading fails once the content exceeds both 16 MiB and 200 times the bytes that it came from.
 func Decompress(r io.Reader) (io.Reader, error) {
-	br := bufio.NewReaderSize(r, readAhead)
-	if magic, _ := br.Peek(2); !bytes.Equal(magic, []byte{0x1F, 0x8B}) {
-		return br, nil
+	in, err := withoutGzip(r)
+	if err != nil {
+		return nil, err
 	}
-	return gzip.NewReader(br)
+	return in.Reader, nil
 }
 
 const (
 	readAhead = 1 << 16
-	maxRow    = 1 << 20 // bytes in a row
+	maxRow    = grid.MaxRow
 )
 
 var errLongRow = fmt.Errorf("a row of more than %d bytes; is there a quote that nothing closes?",

@@ -72,7 +72,7 @@ func (f Format) DraftFor(r io.ReadSeeker, name string, how CSV, want DraftOption
 		d := &drafting{name: name, how: how, want: want, byName: map[string]int{}}
 		err := d.read(f, r)
 		if errors.Is(err, ErrEncoding) && how.Encoding == "" && rewind() {
-			if how.Encoding = guessEncoding(r); how.Encoding != "" && rewind() {
+			if how.Encoding = encodingIn(r); how.Encoding != "" && rewind() {
 				continue
 			}
 		}
@@ -101,6 +101,9 @@ type drafting struct {
 
 // read observes all rows.
 func (d *drafting) read(f Format, r io.Reader) (err error) {
+	seen := &clues{}
+	d.how.clues = seen
+	defer func() { d.how.clues, err = nil, seen.advise(err) }()
 	switch f, r = f.detected(r); f {
 	case FormatCSV:
 		err = d.readTable(r)
@@ -244,12 +247,13 @@ func (d *drafting) add(name string, among int) *observed {
 	return o
 }
 
-// readTable observes a CSV file.
+// readTable observes a CSV file, a Parquet file or a workbook.
 func (d *drafting) readTable(r io.Reader) error {
 	t, err := d.how.openTable(r, d.name, nil)
 	if err != nil {
 		return err
 	}
+	defer t.close()
 	for _, name := range t.header {
 		if _, twice := d.byName[name]; twice && name != "" {
 			return fmt.Errorf("%s:%d: column %s appears twice", d.name, t.last, core.Quoted(name))
@@ -261,6 +265,7 @@ func (d *drafting) readTable(r io.Reader) error {
 	}
 	columns := d.columns
 	d.comma = t.comma
+	t.describe(columns)
 	t.lookAhead(func(row []string) {
 		for i, o := range columns {
 			o.fields.times.learn(strings.TrimSpace(row[i]))
@@ -273,6 +278,9 @@ func (d *drafting) readTable(r io.Reader) error {
 		line, fields, err := t.next()
 		if err != nil {
 			return line, nil, err
+		}
+		for _, i := range t.rounded() {
+			columns[i].rounded = true
 		}
 		for i, text := range fields {
 			if columns[i].name == "" {

@@ -65,8 +65,9 @@ func (f *fields) read(s *Schema, k int, text string, into []float64) error {
 			return err
 		}
 	}
+	written := text
 	if text, err = f.respelt(s, k, text); err != nil {
-		return err
+		return f.numberCure(c, written, err)
 	}
 	// Stored rows hold the hash of 77.0, so reading it as 77 would cut them off from their owner.
 	if c.Hashed && f.floatIDs[k] == "" && core.WrittenAsFloat(text) {
@@ -87,6 +88,32 @@ func (f *fields) read(s *Schema, k int, text string, into []float64) error {
 		return fmt.Errorf("%w; %w", err, ErrMissingWord)
 	case err != nil && !utf8.ValidString(text):
 		return fmt.Errorf("%w; %w", err, ErrEncoding)
+	case err != nil:
+		return f.numberCure(c, written, err)
+	}
+	return nil
+}
+
+// numberCure adds the setting that would read a refused number, if its error names none.
+func (f *fields) numberCure(c *Column, text string, err error) error {
+	if c.Kind != Numeric && (c.Kind != ID || core.Named(c)) || text == "" ||
+		errors.Is(err, ErrThousands) || f.how.Numbers == "" && errors.Is(err, ErrDecimalComma) {
+		return err
+	}
+	reads := func(form string) bool {
+		number, err := (&numbers{form: form}).amount(text)
+		return err == nil && core.ParseNumber(number, new(float64)) == nil
+	}
+	if reads(f.numbers[0].form) { // it is out of range, or in another unit
+		return err
+	}
+	forms := slices.DeleteFunc(slices.Clone(numberForms),
+		func(form string) bool { return !reads(form) })
+	switch {
+	case len(forms) > 0:
+		return fmt.Errorf("%v; --numbers %s reads it", err, strings.Join(forms, " or "))
+	case c.Kind == Numeric && !c.Required && !strings.ContainsAny(text, "0123456789,"):
+		return fmt.Errorf("%w; --missing=%s reads it as a missing value", err, core.Quoted(text))
 	}
 	return err
 }

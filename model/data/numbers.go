@@ -17,6 +17,8 @@ const (
 	NumbersGroupedByPoint = "1.249,5"
 )
 
+var numberForms = []string{NumbersPoint, NumbersComma, NumbersGroupedByComma, NumbersGroupedByPoint}
+
 var (
 	// ErrDecimalComma is wrapped by errors about numbers such as 1,5 if CSV does not allow a decimal
 	// comma.
@@ -116,6 +118,9 @@ func (n *numbers) plain(text string) (string, error) {
 		if n.form == "" && inGroups(text, ',') {
 			return "", fmt.Errorf("%s: is it %s or %s? %w", core.Quoted(text),
 				strings.Replace(text, ",", "", 1), strings.Replace(text, ",", ".", 1), ErrThousands)
+		}
+		if core.ParseNumber(strings.Replace(text, ",", ".", 1), new(float64)) != nil {
+			return "", fmt.Errorf("%s is not a number", core.Quoted(text))
 		}
 		return "", fmt.Errorf("%s is not a number; %w", core.Quoted(text), ErrDecimalComma)
 	}

@@ -27,12 +27,14 @@ type Options struct {
 	SkipBad  int    `json:"skip_bad,omitempty" yaml:"skip_bad"` // most bad rows to skip
 	// time zone, or offset such as +08:00, of dates that name none; default: UTC
 	Zone string `json:"zone,omitempty" yaml:"zone"`
+	// the sheet of an Excel workbook; default: the only one with values
+	Sheet string `json:"sheet,omitempty" yaml:"sheet"`
 }
 
 // How converts the options. Its error names the first invalid one.
 func (o Options) How() (Format, CSV, error) {
 	how := CSV{Numbers: o.Numbers, Dates: o.Dates, Missing: o.Missing, Positive: o.Positive,
-		Encoding: o.Encoding, SkipBad: o.SkipBad, Zone: o.Zone}
+		Encoding: o.Encoding, SkipBad: o.SkipBad, Zone: o.Zone, Sheet: o.Sheet}
 	format := Format(o.Format)
 	switch {
 	case format != "" && format != FormatCSV && format != FormatJSONL && format != FormatText:

@@ -41,10 +41,12 @@ func csvColumn(
 	r io.Reader, name string, s *Schema, how CSV, column string,
 	each func(line int, text string) error,
 ) error {
+	how.wanted = column
 	f, err := how.open(r, name, s)
 	if err != nil {
 		return err
 	}
+	defer f.table.close()
 	at := slices.Index(f.table.header, core.Composed(column))
 	if at < 0 {
 		at = slices.IndexFunc(f.table.header, func(h string) bool { return strings.EqualFold(h, column) })

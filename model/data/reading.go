@@ -17,7 +17,7 @@ type Format string
 
 // Formats of one file.
 const (
-	FormatCSV   Format = "csv"   // a header and one line for each row, see CSV
+	FormatCSV   Format = "csv"   // a table: CSV, Parquet or a workbook, see CSV.Read
 	FormatJSONL Format = "jsonl" // one JSON object in each line, see ReadJSONL
 	FormatText  Format = "text"  // a label, a tab and a text in each line, see ReadText
 )
@@ -27,6 +27,9 @@ const (
 func (f Format) detected(r io.Reader) (Format, io.Reader) {
 	if f != "" {
 		return f, r
+	}
+	if typedFile(r) != nil {
+		return FormatCSV, r
 	}
 	head, r := beginning(r)
 	if text := strings.TrimLeft(head, "\ufeff \t\r\n"); strings.HasPrefix(text, "{") ||
@@ -40,11 +43,13 @@ func (f Format) detected(r io.Reader) (Format, io.Reader) {
 // describes the file, see CSV.
 func (f Format) Read(
 	r io.Reader, name string, s *Schema, how CSV, each func(line int, row Row) error,
-) (Skipped, error) {
+) (_ Skipped, err error) {
+	how.clues = &clues{}
+	defer func() { err = how.clues.advise(err) }()
 	f, r = f.detected(r)
 	switch f {
 	case FormatCSV:
-		return how.Read(r, name, s, each)
+		return how.readTable(r, name, s, each)
 	case FormatJSONL:
 		return how.objects(r, name, s, each)
 	case FormatText:

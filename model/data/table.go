@@ -16,7 +16,7 @@ import (
 	core "choir.example/model/internal/data"
 )
 
-// table is a CSV file as text: its header, and then its rows.
+// table is a file as text: its header, and then its rows. It must be closed.
 type table struct {
 	name   string
 	comma  rune
@@ -29,18 +29,41 @@ type table struct {
 	head   []byte // the first whole lines, from the header on
 	// for columns without a name, the row number expected next; 0 before the first row
 	numbers []int
+	indexes []int      // columns whose names say that they hold row numbers
+	typed   *typedRows // nil for CSV
 }
 
 // maxAbove is the largest number of lines above a header, such as a title, a date or an empty line.
 const maxAbove = 20
 
 // openTable reads up to the header: the line that names most columns of the schema or, without a
-// schema, has most fields. Without a schema, the separator is the one that most lines agree with.
-func (c CSV) openTable(r io.Reader, name string, s *Schema) (*table, error) {
-	text, err := c.plain(r, name)
+// schema, has most fields. The file's content says whether it is CSV.
+func (c CSV) openTable(r io.Reader, name string, s *Schema) (t *table, err error) {
+	defer func() {
+		if err == nil {
+			t.findIndexes(s)
+		}
+	}()
+	if file := typedFile(r); file != nil && c.Check() == nil {
+		return c.openTyped(file, file.Size(), name, s)
+	}
+	in, head, err := c.unpack(r, name)
 	if err != nil {
 		return nil, err
 	}
+	if isTyped(head) {
+		return c.spoolTyped(in, name, s)
+	}
+	text, err := c.text(in, head, name)
+	if err != nil {
+		return nil, err
+	}
+	return c.openText(text, name, s)
+}
+
+// openText is openTable for CSV. Without a schema, the separator is the one that most lines agree
+// with.
+func (c CSV) openText(text *bufio.Reader, name string, s *Schema) (*table, error) {
 	t := &table{name: name, comma: c.Separator}
 	t.separatorLine(text)
 	head, _ := text.Peek(readAhead) // an error recurs when the header is read
@@ -65,11 +88,18 @@ func (c CSV) openTable(r io.Reader, name string, s *Schema) (*table, error) {
 	}
 	t.last = t.line()
 	t.quotes.restore(header)
+	if rowNames(t.head, t.comma) {
+		header = slices.Insert(header, 0, "")
+	}
+	t.setHeader(header)
+	return t, nil
+}
+
+func (t *table) setHeader(header []string) {
 	for _, field := range header {
 		t.header = append(t.header, core.Composed(strings.TrimSpace(field)))
 	}
 	t.numbers = make([]int, len(t.header))
-	return t, nil
 }
 
 func newRecords(r io.Reader, comma rune) *csv.Reader {
@@ -91,8 +121,11 @@ func records(text []byte, comma rune) iter.Seq[[]string] {
 	}
 }
 
-// lookAhead calls see for the header and the first rows, without using them up.
+// lookAhead calls see for the first rows, and perhaps the header, without using them up.
 func (t *table) lookAhead(see func(row []string)) {
+	for i := 0; t.typed != nil && i < len(t.typed.ahead); i++ {
+		see(t.typed.ahead[i].fields)
+	}
 	for row := range records(t.head, t.comma) {
 		if len(row) >= len(t.header) {
 			see(row)
@@ -140,6 +173,9 @@ func (t *table) findHeader(head []byte, s *Schema) (above int) {
 			r.Comma = comma
 			fields, _ := r.Read()
 			quotes.restore(fields)
+			if s == nil && len(fields) == width-1 && rowNames(head, comma) {
+				fields = slices.Insert(fields, 0, "")
+			}
 			if n := min(likeHeader(fields, s), width); n > most {
 				most, above, t.comma = n, line, comma
 			}
@@ -199,16 +235,10 @@ func likeHeader(fields []string, s *Schema) (n int) {
 // error is final.
 func (t *table) next() (line int, fields []string, err error) {
 	for {
-		t.limit.reset()
-		fields, err = t.csv.Read()
-		if errors.Is(err, io.EOF) {
-			return 0, nil, io.EOF
+		if fields, err = t.record(); err != nil {
+			return 0, nil, err
 		}
-		if err != nil {
-			return 0, nil, t.wrong(err)
-		}
-		t.last = t.line()
-		if !blank(fields) {
+		if !blank(fields) || t.typed != nil && t.typed.columns != nil { // Parquet has no spare rows
 			break
 		}
 	}
@@ -217,9 +247,8 @@ func (t *table) next() (line int, fields []string, err error) {
 			t.bad(fmt.Errorf("wrong number of fields: %d, want %d", len(fields), len(t.header)))
 	}
 	fields = fields[:len(t.header)]
-	t.quotes.restore(fields)
 	for i, name := range t.header {
-		if name != "" {
+		if name != "" || slices.Contains(t.indexes, i) {
 			continue
 		}
 		if err := t.nameless(i, strings.TrimSpace(fields[i])); err != nil {
@@ -227,6 +256,25 @@ func (t *table) next() (line int, fields []string, err error) {
 		}
 	}
 	return t.last, fields, nil
+}
+
+// record reads the fields of the next line.
+func (t *table) record() (fields []string, err error) {
+	if t.typed != nil {
+		t.last, fields, err = t.typed.next(len(t.header))
+		return fields, err
+	}
+	t.limit.reset()
+	fields, err = t.csv.Read()
+	if errors.Is(err, io.EOF) {
+		return nil, io.EOF
+	}
+	if err != nil {
+		return nil, t.wrong(err)
+	}
+	t.last = t.line()
+	t.quotes.restore(fields)
+	return fields, nil
 }
 
 // nameless checks a value in a column without a name, which must be empty or, as pandas and R write
@@ -237,7 +285,8 @@ func (t *table) nameless(i int, text string) error {
 	}
 	n, err := strconv.Atoi(text)
 	if err != nil || i > 0 && t.numbers[i] > 0 && n != t.numbers[i] {
-		return fmt.Errorf("column %d has the value %s, and no name in the header", i+1, core.Quoted(text))
+		return fmt.Errorf("column %d has the value %s, and no name in the header; "+
+			"name it there, or export the file without it", i+1, core.Quoted(text))
 	}
 	t.numbers[i] = n + 1
 	return nil

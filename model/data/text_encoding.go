@@ -3,17 +3,19 @@ package data
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
-	"unicode/utf8"
 
 	"choir.example/internal/leaf/kind"
+	"choir.example/model/internal/grid"
 
 	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/charmap"
 	"golang.org/x/text/encoding/simplifiedchinese"
 	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 // Encodings of CSV.Encoding.
@@ -32,30 +34,78 @@ var ErrEncoding = errors.New("the text is not UTF-8")
 // rows. They say what to do.
 var ErrOtherFile = errors.New("the file is of another kind")
 
+// unpacked is a file without its gzip.
+type unpacked struct {
+	*bufio.Reader
+	gzip *grid.Gzip // nil if it had none
+}
+
+func withoutGzip(r io.Reader) (*unpacked, error) {
+	in := &unpacked{Reader: bufio.NewReaderSize(r, readAhead)}
+	magic, err := in.Peek(2)
+	if err != nil && !errors.Is(err, io.EOF) {
+		return nil, err
+	}
+	if !bytes.Equal(magic, []byte{0x1F, 0x8B}) {
+		return in, nil
+	}
+	if in.gzip, err = grid.NewGzip(in.Reader); err != nil {
+		return nil, err
+	}
+	in.Reader = bufio.NewReaderSize(in.gzip, readAhead)
+	return in, nil
+}
+
+// unpack checks the settings, and returns a file that is not empty with its first bytes.
+func (c CSV) unpack(r io.Reader, name string) (in *unpacked, head []byte, err error) {
+	if err = c.Check(); err == nil {
+		in, err = withoutGzip(r)
+	}
+	if err == nil {
+		head, err = in.Peek(readAhead) // an error recurs when the text is read
+	}
+	switch {
+	case len(head) > 0:
+		return in, head, nil
+	case in != nil && errors.Is(err, io.EOF):
+		return nil, nil, fmt.Errorf("%s:1: the file is empty", name)
+	}
+	return nil, nil, fmt.Errorf("read %s: %w", name, err)
+}
+
 // plain returns a file's text as UTF-8, without gzip and byte-order mark, and with line feeds at
 // the ends of lines.
 func (c CSV) plain(r io.Reader, name string) (*bufio.Reader, error) {
-	if err := c.Check(); err != nil {
-		return nil, fmt.Errorf("read %s: %w", name, err)
-	}
-	unzipped, err := Decompress(r)
+	in, head, err := c.unpack(r, name)
 	if err != nil {
-		return nil, fmt.Errorf("read %s: %w", name, err)
+		return nil, err
 	}
-	text := bufio.NewReaderSize(unzipped, readAhead)
-	head, _ := text.Peek(readAhead) // an error recurs when the text is read
-	if len(head) == 0 {
-		if _, err := text.Peek(1); !errors.Is(err, io.EOF) {
-			return nil, fmt.Errorf("read %s: %w", name, err)
-		}
-		return nil, fmt.Errorf("%s:1: the file is empty", name)
-	}
+	return c.text(in, head, name)
+}
+
+// text is plain for an unpacked file that begins with head.
+func (c CSV) text(in io.Reader, head []byte, name string) (*bufio.Reader, error) {
 	if err := otherFile(head); err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
-	if from := c.decoder(head); from != nil {
-		text = bufio.NewReaderSize(from.Reader(text), readAhead)
-		head, _ = text.Peek(readAhead)
+	seen := cmp.Or(c.clues, &clues{})
+	*seen = clues{r: in}
+	switch from := c.encodingOf(head); from {
+	case EncodingUTF16:
+		if !hasMark16(head) && bytes.IndexByte(head, 0) < 0 { // each line's end has a zero
+			return nil, kind.Of(fmt.Errorf("%s: the text is not utf-16", name), ErrEncoding)
+		}
+		in = unicode.UTF16(byteOrder(head), unicode.UseBOM).NewDecoder().Reader(in)
+	case EncodingWindows:
+		seen.given, in = from, strictly(charmap.Windows1252, seen)
+	case EncodingGBK:
+		seen.given, in = from, strictly(simplifiedchinese.GB18030, seen)
+	default:
+		in = seen
+	}
+	text := bufio.NewReaderSize(in, readAhead)
+	if head, _ = text.Peek(readAhead); seen.err != nil {
+		return nil, fmt.Errorf("%s: %w", name, seen.err)
 	}
 	if bytes.HasPrefix(head, mark) {
 		_, _ = text.Discard(len(mark)) // just seen
@@ -64,6 +114,24 @@ func (c CSV) plain(r io.Reader, name string) (*bufio.Reader, error) {
 		return bufio.NewReaderSize(lineFeeds{text}, readAhead), nil
 	}
 	return text, nil
+}
+
+// strictly decodes a text. Bytes that the encoding lacks stay invalid, so their row is refused.
+func strictly(e encoding.Encoding, r io.Reader) io.Reader {
+	return transform.NewReader(r, strictDecoder{e.NewDecoder()})
+}
+
+type strictDecoder struct{ transform.Transformer }
+
+func (d strictDecoder) Transform(dst, src []byte, atEOF bool) (written, read int, err error) {
+	written, read, err = d.Transformer.Transform(dst, src, atEOF)
+	for rest := dst[:written]; ; {
+		at := bytes.Index(rest, []byte("\ufffd"))
+		if at < 0 {
+			return written, read, err
+		}
+		rest = rest[at+copy(rest[at:], "\xfe\xfe\xfe"):]
+	}
 }
 
 // beginning returns the first characters of a file, and a reader for the whole file.
@@ -84,11 +152,12 @@ var mark = []byte("\ufeff")
 // says what to do.
 func otherFile(head []byte) error {
 	for start, is := range map[string]string{
-		"PK\x03\x04":       "an Excel workbook or another zip file; open it, and save the table as CSV UTF-8",
-		"\xd0\xcf\x11\xe0": "an old Excel workbook; open it, and save the table as CSV UTF-8",
+		"PK\x03\x04": "an Excel workbook or another zip file; leave its format to be detected",
+		"\xd0\xcf\x11\xe0": "an old Excel workbook (.xls), or has a password; " +
+			"save it as .xlsx without one, or as CSV UTF-8",
 		"%PDF":             "a PDF; export the table as CSV from the program that made it",
 		"SQLite format 3":  "an SQLite database; export the table, as with sqlite3 -csv -header FILE 'select * from TABLE'",
-		"PAR1":             "a Parquet file; save the table as CSV, as with duckdb -c \"copy 'FILE' to 'FILE.csv'\"",
+		"PAR1\x15":         "a Parquet file; leave its format to be detected",
 		"BZh":              "compressed with bzip2; decompress it first, or compress it with gzip",
 		"\x28\xb5\x2f\xfd": "compressed with zstd; decompress it first, or compress it with gzip",
 		"\xfd7zXZ":         "compressed with xz; decompress it first, or compress it with gzip",
@@ -100,84 +169,35 @@ func otherFile(head []byte) error {
 	return nil
 }
 
-// decoder returns the decoder for the text, or nil for UTF-8. A byte-order mark decides first, then
-// the setting, then the first bytes if they are unambiguous.
-func (c CSV) decoder(head []byte) *encoding.Decoder {
+// encodingOf returns the text's encoding. A byte-order mark decides first, then the setting, then
+// the first bytes if they are unambiguous.
+func (c CSV) encodingOf(head []byte) string {
 	zero := func(at int) bool { return len(head) > at+2 && head[at] == 0 && head[at+2] == 0 }
 	switch {
 	case bytes.HasPrefix(head, mark):
-		return nil
-	case bytes.HasPrefix(head, []byte{0xff, 0xfe}), bytes.HasPrefix(head, []byte{0xfe, 0xff}),
-		c.Encoding == EncodingUTF16, c.Encoding != EncodingWindows && (zero(0) || zero(1)):
-		return unicode.UTF16(byteOrder(head), unicode.UseBOM).NewDecoder()
-	case c.Encoding == EncodingWindows:
-		return charmap.Windows1252.NewDecoder()
-	case c.Encoding == EncodingGBK, c.Encoding == "" && looksLikeGBK(head):
-		return simplifiedchinese.GB18030.NewDecoder()
-	}
-	return nil
-}
-
-// looksLikeGBK reports whether a text is not UTF-8, and nearly all of its bytes outside ASCII pair
-// up to common Chinese characters that stand in words. Those of European code pages do not pair up,
-// Big5 and Shift JIS use other ranges, and Korean has no first byte above 0xC8.
-func looksLikeGBK(text []byte) bool {
-	text = text[:bytes.LastIndexAny(text, "\r\n")+1] // the last character may be cut
-	var all, common, late, neighbours int
-	for i, end := 0, -1; i < len(text); i++ {
-		first := text[i]
-		if first < utf8.RuneSelf {
-			continue
-		}
-		if i++; text[i] < '0' { // the text ends in a line's end, so there is a next byte
-			return false
-		}
-		if all++; first >= 0xa1 && first <= 0xf7 && text[i] >= 0xa1 {
-			common++
-		}
-		if first > 0xc8 && first <= 0xd7 {
-			late++
-		}
-		if end == i-1 {
-			neighbours++
-		}
-		end = i + 1
-	}
-	return all >= 4 && 10*common >= 9*all && 20*late >= all && 5*neighbours >= all && !utf8.Valid(text)
-}
-
-// guessEncoding reads on to a file's first lines outside ASCII, and returns the encoding that they
-// suggest. It returns an empty one if they are in none that choir knows, or partly in UTF-8.
-func guessEncoding(r io.Reader) string {
-	text, err := CSV{Encoding: EncodingUTF8}.plain(r, "")
-	if err != nil {
-		return ""
-	}
-	var found []byte
-	lines := bufio.NewScanner(text)
-	for lines.Buffer(nil, maxRow); len(found) < readAhead && lines.Scan(); {
-		switch line := lines.Bytes(); {
-		case utf8.RuneCount(line) == len(line) && utf8.Valid(line):
-		case utf8.Valid(line) && len(found) == 0:
-			return ""
-		default:
-			found = append(append(found, line...), '\n')
-		}
-	}
-	if looksLikeGBK(found) {
+		return EncodingUTF8
+	case hasMark16(head), zero(0), zero(1):
+		return EncodingUTF16
+	case c.Encoding == "" && looksLikeGBK(head):
 		return EncodingGBK
 	}
-	// In Western European words, few letters with accents follow each other.
-	high, runs := 0, 0
-	for i, b := range found {
-		if b >= utf8.RuneSelf {
-			if high++; found[i+1] < utf8.RuneSelf {
-				runs++
-			}
-		}
+	return c.Encoding
+}
+
+func hasMark16(head []byte) bool {
+	return bytes.HasPrefix(head, []byte{0xff, 0xfe}) || bytes.HasPrefix(head, []byte{0xfe, 0xff})
+}
+
+// encodingIn reads on to a file's first lines outside ASCII, and returns the encoding that they
+// suggest; empty if that is UTF-8 or unknown.
+func encodingIn(r io.Reader) string {
+	seen := &clues{}
+	text, err := CSV{Encoding: EncodingUTF8, clues: seen}.plain(r, "")
+	for err == nil && len(seen.lines) < enoughClues {
+		_, err = text.Discard(readAhead)
 	}
-	if high > 0 && 3*runs >= 2*high {
-		return EncodingWindows
+	if guess := guessEncoding(seen.lines); guess != EncodingUTF8 {
+		return guess
 	}
 	return ""
 }

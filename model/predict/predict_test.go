@@ -163,7 +163,8 @@ func TestImportsNoReadersAndNoDataSets(t *testing.T) {
 	}
 	for _, path := range paths {
 		for _, banned := range []string{"choir.example/model/data", "embed", "encoding/csv", "archive",
-			"compress", "image", "net", "os/exec", "golang.org/x/text/encoding/unicode"} {
+			"compress", "image", "net", "os/exec", "golang.org/x/text/encoding/unicode",
+			"encoding/xml", "github.com"} {
 			if path == banned || strings.HasPrefix(path, banned+"/") {
 				t.Errorf("model/predict depends on %s", path)
 			}

@@ -10,7 +10,7 @@ import (
 	"choir.example/model/data"
 )
 
-// rows reads the user's own rows from a file of CSV or JSON lines, and their schema.
+// rows reads the user's own rows from a file, and their schema.
 func rows(l *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 	if s.Path == "" || s.Schema == "" {
 		return nil, errors.New("want path, the file of rows, and schema, the file that describes its columns; choir data schema --draft FILE writes one")

@@ -62,7 +62,7 @@ func Draft(
 func readFlags(how data.CSV) (text string) {
 	for _, f := range [][2]string{
 		{"encoding", how.Encoding}, {"numbers", how.Numbers}, {"dates", how.Dates},
-		{"missing", how.Missing}, {"positive", how.Positive},
+		{"missing", how.Missing}, {"positive", how.Positive}, {"sheet", how.Sheet},
 	} {
 		if strings.ContainsFunc(f[1], func(r rune) bool {
 			return !unicode.In(r, unicode.L, unicode.N) && !strings.ContainsRune(".,-", r)

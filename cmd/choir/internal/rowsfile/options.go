@@ -21,7 +21,8 @@ func (f *Flags) Options(format string) (data.Options, error) {
 func FlagsOf(read data.Options) (flags string) {
 	for _, f := range [][2]string{{"format", read.Format}, {"separator", read.Separator},
 		{"numbers", read.Numbers}, {"dates", read.Dates}, {"zone", read.Zone},
-		{"missing", read.Missing}, {"positive", read.Positive}, {"encoding", read.Encoding}} {
+		{"missing", read.Missing}, {"positive", read.Positive}, {"encoding", read.Encoding},
+		{"sheet", read.Sheet}} {
 		if f[1] != "" {
 			flags += fmt.Sprintf(" --%s=%s", f[0], cli.ShellWord(f[1]))
 		}

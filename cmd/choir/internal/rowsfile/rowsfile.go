@@ -22,13 +22,14 @@ type Flags struct {
 	Missing      string `help:"Words that mean a missing value, such as NA,NULL,-. An empty field always does." placeholder:"WORDS"`
 	Positive     string `help:"The word that means true in a boolean label, such as ja for ja and nein, or 2 for 1 and 2." placeholder:"WORD"`
 	Encoding     string `help:"Text encoding: utf-8, utf-16, windows-1252 or gbk. Default: detected." placeholder:"NAME"`
+	Sheet        string `help:"xlsx: the sheet to read. Needed if several have values." placeholder:"NAME"`
 	SkipBad      int    `help:"Leave out up to N bad rows. More are an error." placeholder:"N"`
 }
 
 func (f *Flags) options(format string) data.Options {
 	return data.Options{
 		Format: format, Separator: f.Separator, Numbers: f.Numbers, Dates: f.Dates, Missing: f.Missing,
-		Positive: f.Positive, Encoding: f.Encoding, SkipBad: f.SkipBad, Zone: f.Zone,
+		Positive: f.Positive, Encoding: f.Encoding, SkipBad: f.SkipBad, Zone: f.Zone, Sheet: f.Sheet,
 	}
 }
 
@@ -74,10 +75,11 @@ var hints = []struct {
 		"--missing says which words mean a missing value, such as --missing NA,NULL"},
 	{data.ErrLabelWords,
 		"--positive says which of the label's words means true, such as --positive ja"},
-	{data.ErrEncoding, "save it as UTF-8, or use --encoding windows-1252 for a Western European " +
-		"file from Windows, or --encoding gbk for a Chinese one"},
+	{data.ErrEncoding, "save it as UTF-8: in a spreadsheet as CSV UTF-8 or .xlsx, or with iconv; " +
+		"or use --encoding NAME if the error names one"},
 	{data.ErrLabel, "--label COLUMN says what to predict"},
-	{data.ErrOtherFile, "choir reads CSV, JSON lines and labelled texts, with or without gzip"},
+	{data.ErrOtherFile,
+		"choir reads CSV, JSON lines, Parquet, .xlsx and labelled texts, with or without gzip"},
 	{data.ErrUnknownColumn, "correct the name, or list it under ignore in the schema"},
 }
 

@@ -78,8 +78,9 @@ func TestRowsFromSpreadsheetsAndDatabases(t *testing.T) {
 		{"UTF-16, little end first", as(unicode.UTF16(unicode.LittleEndian, unicode.UseBOM)), "", "",
 			none},
 		{"UTF-16, big end first", as(unicode.UTF16(unicode.BigEndian, unicode.UseBOM)), "", "", none},
-		{"Windows-1252", as(charmap.Windows1252), "tea:2: column product: the text is not UTF-8",
-			"--encoding windows-1252", Flags{Encoding: "windows-1252"}},
+		{"Windows-1252", as(charmap.Windows1252), "tea:2: column product: the text is not UTF-8; " +
+			"it looks like windows-1252, which --encoding windows-1252 reads",
+			"--encoding", Flags{Encoding: "windows-1252"}},
 		{"semicolons and decimal commas", german, `tea:2: column price: "1249,5" is not a number`,
 			"--numbers 1249,5", Flags{Numbers: "1249,5"}},
 		{"tabs", swap(",", "\t"), "", "", none},
@@ -111,9 +112,9 @@ func TestRowsFromSpreadsheetsAndDatabases(t *testing.T) {
 		{"an array of JSON", "[\n" + strings.Join(objects, ",\n") + "\n]", "", "", none},
 		{"gzip", zipOf(t, "", teaSales), "", "", none},
 		{"accents apart", norm.NFD.String(teaSales), "", "", none},
-		{"an Excel workbook", zipOf(t, "xl/workbook.xml", "<workbook/>"),
-			"tea: the file is an Excel workbook", "choir reads CSV", none},
-		{"a zip file", zipOf(t, "tea.csv", teaSales), "or another zip file", "choir reads CSV", none},
+		{"a workbook without sheets", zipOf(t, "xl/workbook.xml", "<workbook/>"),
+			"tea: the file is damaged", "choir reads CSV", none},
+		{"a zip file", zipOf(t, "tea.csv", teaSales), "is a zip archive", "choir reads CSV", none},
 	} {
 		got, err := read(c.file, none)
 		if c.cause != "" {

@@ -1,0 +1,100 @@
+package data
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestRowNumbersAreNoColumn(t *testing.T) {
+	table := func(header, row string, step int) string {
+		for i := range 60 {
+			header += "\n" + fmt.Sprintf(row, 1+i*step,
+				[]string{"Ulm", "Jena"}[i%2], 100+i*37%41, i%3 == 0)
+		}
+		return header + "\n"
+	}
+	plain := table("town,total,returned", "%[2]s,%d,%v", 1)
+	want := draftFor(t, plain, DraftOptions{})
+	rows, _, _ := readAll(want.Schema, plain)
+	for way, text := range map[string]string{
+		"to_csv":         table(",town,total,returned", "%d,%s,%d,%v", 1),
+		"after a filter": table(",town,total,returned", "%d,%s,%d,%v", 3),
+		"saved twice":    table(",Unnamed: 0,town,total,returned", "%d,%[1]d,%s,%d,%v", 3),
+		"three times": table("Unnamed: 0.1,Unnamed: 0,town,total,returned",
+			"%d,%[1]d,%s,%d,%v", 3),
+		"write.csv":            table(`"","town","total","returned"`, `"%d",%q,%d,%v`, 2),
+		"readr":                table("...1,town,total,returned", "%d,%s,%d,%v", 2),
+		"write.table":          table("\"town\"\t\"total\"\t\"returned\"", "\"%d\"\t%q\t%d\t%v", 2),
+		"without quotes":       table("town;total;returned", "%d;%s;%d;%v", 1),
+		"a separator too much": table("town,total,returned", "%[2]s,%d,%v,", 1),
+	} {
+		if got := draftFor(t, text, DraftOptions{}); got.shown() != want.shown() || got.Rows != 60 {
+			t.Errorf("%s: %d rows of %s", way, got.Rows, got.shown())
+		}
+		if got, _, err := readAll(want.Schema, text); err != nil ||
+			!slices.EqualFunc(got, rows, equal) {
+			t.Errorf("%s: %v", way, err)
+		}
+	}
+	// 12,5 without quotes is no row number and a value.
+	s := schemaOf(t, `{"name":"s","unit":"u","label":"y","columns":[
+		{"name":"x","kind":"numeric","max":99},{"name":"y","kind":"boolean"}]}`)
+	if _, _, err := readAll(s, "x,y\n12,5,1\n13,5,0\n14,5,1\n"); err == nil {
+		t.Error("a decimal comma is taken for a separator")
+	}
+}
+
+func TestShopSpellingsAreDraftedAndRead(t *testing.T) {
+	day := func(month, day, hour, minute int) float64 {
+		return float64(time.Date(2020, time.Month(month), day, hour, minute, 0, 0, time.UTC).Unix())
+	}
+	for form, want := range map[string]struct {
+		kind  Kind
+		first float64
+	}{
+		"$%d.39": {Numeric, 4.39}, "¥%d.00": {Numeric, 4}, "%d%%": {Numeric, 4},
+		"2020/3/%d 16:30": {Time, day(3, 4, 16, 30)}, "2020年3月%d日": {Time, day(3, 4, 0, 0)},
+		"%d:30 PM": {Time, 16.5 * 3600},
+	} {
+		text := madeTable("x,会员,退款", 90, func(i int, _ *rand.Rand) []any {
+			return []any{fmt.Sprintf(form, 4+i%9), []string{"是", "否"}[i%2],
+				[]string{"否", "是"}[i/7%2]}
+		})
+		d := draftFor(t, text, DraftOptions{})
+		rows, _, err := readAll(d.Schema, text)
+		if err != nil || d.drafted("x").Kind != want.kind || d.drafted("会员").Kind != Boolean ||
+			d.Schema.Label != "退款" || d.drafted("退款").Kind != Boolean {
+			t.Fatalf("%s: %v, %s", form, err, d.shown())
+		}
+		if rows[0][0] != want.first || rows[0].Label(d.Schema) != 0 || rows[7].Label(d.Schema) != 1 {
+			t.Errorf("%s: %v", form, rows[:8])
+		}
+	}
+}
+
+func TestRefusedNumbersNameTheirOption(t *testing.T) {
+	const column = `{"name":"x","kind":"numeric","max":2000}`
+	for _, c := range [][3]string{
+		{NumbersComma, "1.5", "; --numbers 1249.5 or 1,249.5 reads it"},
+		{NumbersPoint, "1,249", "; --numbers 1249,5 or 1,249.5 or 1.249,5 reads it"},
+		{NumbersGroupedByComma, "12,5 €", "; --numbers 1249,5 or 1.249,5 reads it"},
+		{NumbersGroupedByComma, "1.249,50", "; --numbers 1249,5 or 1.249,5 reads it"},
+		{NumbersGroupedByPoint, "$2.39", "; --numbers 1249.5 or 1,249.5 reads it"},
+		{"", "on request", `; --missing="on request" reads it as a missing value`},
+		{"", "-", `; --missing="-" reads it as a missing value`},
+		{"", "12,5", ErrDecimalComma.Error()},
+		{"", "1,249", ErrThousands.Error()},
+		// no option reads these
+		{"", "12,5 kg", "is not a number"},
+		{NumbersComma, "2500,5", "]"},
+	} {
+		if _, err := readColumn(t, column, CSV{Numbers: c[0]}, c[1]); err == nil ||
+			!strings.HasSuffix(err.Error(), c[2]) {
+			t.Errorf("%q: %v", c, err)
+		}
+	}
+}

@@ -1,0 +1,101 @@
+#!/usr/bin/env python3
+"""Writes the Parquet files and workbooks of typed_test.go, as people do.
+
+Needs pandas, pyarrow, duckdb, openpyxl and xlsxwriter. All rows are made up.
+"""
+import datetime as dt
+import os
+from decimal import Decimal
+
+import duckdb
+import openpyxl
+import pandas as pd
+import pyarrow as pa
+import pyarrow.parquet as pq
+import xlsxwriter
+
+os.chdir(os.path.dirname(os.path.abspath(__file__)))
+
+# orders: the same 150 rows in every way of writing Parquet. orderRows in the test makes them too.
+n = 150
+orders = pd.DataFrame({
+    "id": [1234567890123456789 - 1000 * i * (i % 3) - i for i in range(n)],
+    "town": [None if i % 11 == 0 else ["Ulm", "Ulmen", "北京"][i % 3] for i in range(n)],
+    "price": [None if i % 7 == 0 else (i % 9 - 2) / 8 for i in range(n)],
+    "count": pd.array([None if i % 5 == 0 else i % 4 - 1 for i in range(n)], dtype="Int32"),
+    "paid": [i % 13 < 9 for i in range(n)],
+})
+small = dict(write_statistics=False, store_schema=False)
+table = pa.Table.from_pandas(orders, preserve_index=False)
+orders.set_axis([i * i for i in range(n)]).to_parquet("orders-pandas.parquet")
+pq.write_table(table, "orders-gzip-groups.parquet", compression="gzip", row_group_size=64, **small)
+pq.write_table(table, "orders-lz4-plain.parquet", compression="lz4", use_dictionary=False,
+               write_page_checksum=True, **small)
+pq.write_table(table, "orders-zstd-pages.parquet", compression="zstd", data_page_version="2.0",
+               data_page_size=1, write_batch_size=50, dictionary_pagesize_limit=500, **small)
+pq.write_table(table, "orders-deltas.parquet", compression="none", data_page_version="2.0",
+               use_dictionary=False, **small, column_encoding={
+                   "id": "DELTA_BINARY_PACKED", "count": "DELTA_BINARY_PACKED",
+                   "town": "DELTA_BYTE_ARRAY", "price": "BYTE_STREAM_SPLIT", "paid": "RLE"})
+duckdb.sql("copy (from orders) to 'orders-duckdb.parquet' "
+           "(parquet_version v2, dictionary_size_limit 1)")
+pq.write_table(table[:1], "brotli.parquet", compression="brotli", **small)
+
+at = dt.datetime(2020, 3, 4, 16, 30, 5, 250000)
+kinds = pa.table({
+    "decimal": pa.array([Decimal("-0.05"), Decimal("77.00")], pa.decimal128(20, 2)),
+    "cents": pa.array([Decimal("12.50"), None], pa.decimal128(6, 2)),
+    "unsigned": pa.array([2**64 - 1, 0], pa.uint64()),
+    "single": pa.array([2.39, float("nan")], pa.float32()),
+    "date": [dt.date(2020, 3, 4), dt.date(1969, 12, 31)],
+    "local": pa.array([at, dt.datetime(1969, 12, 31, 23, 59, 59, 500000)], pa.timestamp("ms")),
+    "instant": pa.array([at, None], pa.timestamp("ns", "UTC")),
+    "clock": [dt.time(16, 30), None],
+    "history": [[3, 17, 4], []],
+    "record": [{"a": 1, "b": 2}, None],
+    "nothing": [None, None],
+})
+pq.write_table(kinds, "kinds.parquet", store_decimal_as_integer=True, compression="none", **small)
+pq.write_table(pa.table({"at": [at]}), "int96.parquet", use_deprecated_int96_timestamps=True, **small)
+pd.DataFrame({"at": [pd.Timestamp("2020-03-04 16:30+08:00")], "id": [1234567890123456789.0],
+              "paid": [True]}).to_parquet("zone.parquet")
+# Bombs: one run of ten million rows, and one long text in each of 5,000 rows.
+pq.write_table(pa.table({"paid": pa.repeat(True, 10**7)}), "bomb-runs.parquet", compression="zstd",
+               row_group_size=10**7, data_page_size=10**8, max_rows_per_page=10**7, **small)
+pq.write_table(pa.table({"town": ["x" * 50000] * 5000}), "bomb-text.parquet", compression="zstd", **small)
+
+orders.assign(id=orders.id.astype(str))[:20].to_excel("orders-pandas.xlsx", engine="openpyxl")
+
+# A report as an office keeps it: a title, formats, a note, and more sheets.
+for name, options in ("report.xlsx", {}), ("report-1904.xlsx", {"date_1904": True, "constant_memory": True}):
+    book = xlsxwriter.Workbook(name, options)
+    book.set_properties({"created": at})
+    book.add_worksheet("Empty")
+    sheet = book.add_worksheet("三月")
+    lists = book.add_worksheet("Lists")
+    lists.write(0, 0, "Ulm")
+    lists.hide()
+    style = lambda code: book.add_format({"num_format": code})
+    sheet.write_row(0, 0, ["Sales", "March"])
+    sheet.write_row(2, 0, "at day clock price share zip id note paid".split())
+    for row, values in enumerate([
+        [at, at.date(), dt.time(16, 30), 2.39, 0.07, 1067, "1234567890123456789", "a\r\n_x0041_ <b>", True],
+        [dt.datetime(1999, 12, 31, 23, 59, 59), None, None, -1249.125, 1.255, 89073, 77, None, False],
+    ], 3):
+        for column, (value, code) in enumerate(zip(values, [
+                'yyyy"年"m"月"d"日" h:mm', 14, "[$-409]h:mm AM/PM", "[$€-407] #,##0.00;[Red]-0.00", 9,
+                "00000", '0 "days"', "@", "General"])):
+            sheet.write(row, column, value, style(code))
+    sheet.write_rich_string(4, 7, "very ", book.add_format({"bold": True}), "good")
+    book.close()
+
+book = openpyxl.Workbook()
+book.active.title = "Rounded"
+book.active.append(["id", "paid"])
+book.active.append([1234567890123456789, True])
+for name, rows in {"Formula": [["id", "paid"], ["=1+1", True]],
+                   "German": [["price", "paid"], [1.125, True], ["1.249,5", False], ["#N/A", True]]}.items():
+    sheet = book.create_sheet(name)
+    for row in rows:
+        sheet.append(row)
+book.save("sheets.xlsx")

@@ -1,0 +1,85 @@
+package data
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+
+	"golang.org/x/text/encoding"
+	"golang.org/x/text/encoding/charmap"
+	"golang.org/x/text/encoding/japanese"
+	"golang.org/x/text/encoding/korean"
+	"golang.org/x/text/encoding/simplifiedchinese"
+	"golang.org/x/text/encoding/traditionalchinese"
+)
+
+// With any setting, a text is read as it was written or refused, and the refusal names no setting
+// but the right one.
+func TestNoAdviceGarblesText(t *testing.T) {
+	s := schemaOf(t, `{"name":"s","unit":"u","label":"y","columns":[
+		{"name":"x","kind":"id","hashed":true,"min":1,"max":1000000},{"name":"y","kind":"boolean"}]}`)
+	for _, c := range []struct {
+		in     encoding.Encoding
+		right  string // the setting; empty if there is none
+		values string
+	}{
+		{encoding.Nop, EncodingUTF8, "Köln/Zürich"},
+		{encoding.Nop, EncodingUTF8, "北京/上海/退款"},
+		{charmap.Windows1252, EncodingWindows, "Köln/Größe/süß"},
+		{charmap.Windows1252, EncodingWindows, "ação/informações/à vista/1ª/São João"},
+		{charmap.Windows1252, EncodingWindows, "l’été/« très »/5 €/20 °C/“Hyvää päivää”"},
+		{simplifiedchinese.GBK, EncodingGBK, "这双鞋什么时候发货/想申请退款"},
+		{simplifiedchinese.GBK, EncodingGBK, "是/否/是/否"},
+		{simplifiedchinese.GB18030, EncodingGBK, "味道很好😀/送餐太慢/𠮷野家"},
+		{traditionalchinese.Big5, "", "這雙鞋什麼時候發貨/台北市中山區/可以退款嗎"},
+		{traditionalchinese.Big5, "", "台北/台中/台南"},
+		{traditionalchinese.Big5, "", "是/否/男/女"},
+		{japanese.ShiftJIS, "", "いつ発送されますか/東京都"},
+		{japanese.ShiftJIS, "", "カメラ/テレビ/パソコン"},
+		{japanese.EUCJP, "", "この商品はいつ発送されますか/返品したいです"},
+		{korean.EUCKR, "", "이 신발은 언제 배송되나요/환불하고 싶습니다"},
+	} {
+		for _, before := range []int{0, readAhead / 100} {
+			text := "x,y\n" + strings.Repeat(strings.Repeat("a", 100)+",0\n", before) +
+				strings.ReplaceAll(c.values, "/", ",1\n") + ",1\n"
+			want, _, _ := readAll(s, text)
+			file := encodedAs(t, c.in.NewEncoder(), text)
+			for _, given := range []string{"", EncodingUTF8, EncodingUTF16,
+				EncodingWindows, EncodingGBK} {
+				got, err := rowsOf(strings.NewReader(file), s, CSV{Encoding: given})
+				if err == nil {
+					if !slices.EqualFunc(got, want, equal) {
+						t.Errorf("%s in %v is garbled as %q", c.values, c.in, given)
+					}
+					continue
+				}
+				_, advice, _ := strings.Cut(err.Error(), "which --encoding ")
+				advice = strings.TrimSuffix(advice, " reads")
+				if !errors.Is(err, ErrEncoding) || given == c.right && given != "" ||
+					advice != "" && advice != c.right || given == "" && advice != c.right {
+					t.Errorf("%s in %v as %q: %v", c.values, c.in, given, err)
+				}
+			}
+			d, err := Format("").DraftFor(strings.NewReader(file), "f", CSV{}, DraftOptions{})
+			if c.right == "" && !errors.Is(err, ErrEncoding) ||
+				d != nil && d.How.Encoding != "" && d.How.Encoding != c.right {
+				t.Errorf("%s in %v: draft %v, %v", c.values, c.in, d, err)
+			}
+		}
+	}
+}
+
+func TestBytesThatAnEncodingLacks(t *testing.T) {
+	const column = `{"name":"x","kind":"id","hashed":true,"min":1,"max":99}`
+	good := encodedAs(t, simplifiedchinese.GBK.NewEncoder(), "这双鞋什么时候发货")
+	for _, how := range []CSV{{}, {Encoding: EncodingGBK}} {
+		if _, err := readColumn(t, column, how, good, good[:5]); !errors.Is(err, ErrEncoding) {
+			t.Errorf("half a character with %q: %v", how.Encoding, err)
+		}
+	}
+	header := encodedAs(t, traditionalchinese.Big5.NewEncoder(), "問題,意圖\n")
+	if _, _, err := readAll(schemaOf(t, salesSchema), header); !errors.Is(err, ErrEncoding) {
+		t.Errorf("in the header: %v", err)
+	}
+}

@@ -1,0 +1,247 @@
+package data
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"choir.example/internal/leaf/kind"
+	core "choir.example/model/internal/data"
+	"choir.example/model/internal/grid"
+	"choir.example/model/internal/parquet"
+	"choir.example/model/internal/xlsx"
+)
+
+// Room says where Parquet files and workbooks may put what they must hold while they are read: Dir
+// for temporary files, which are encrypted and have no name; Reserve, which may refuse more bytes
+// on the disk; and the most Memory. The zero value is valid.
+type Room = grid.Room
+
+// typedRows are the rows of a Parquet file or a workbook, whose cells have types.
+type typedRows struct {
+	name string
+	from interface {
+		Next() (line int, cells []grid.Cell, err error)
+	}
+	columns   []parquet.Column // nil for a workbook
+	allowance grid.Allowance
+	comma     bool // whether texts have a decimal comma, which numbers then get too
+	ahead     []typedRow
+	last      typedRow
+	closers   []func()
+}
+
+type typedRow struct {
+	line    int
+	fields  []string
+	rounded []int // indexes of the fields that have lost digits
+}
+
+func isTyped(head []byte) bool { return parquet.Is(head) || xlsx.Is(head) }
+
+// typedFile returns r if it is a whole Parquet file or workbook that can be read at any place.
+func typedFile(r io.Reader) *io.SectionReader {
+	file, ok := r.(interface {
+		io.Seeker
+		io.ReaderAt
+	})
+	if !ok {
+		return nil
+	}
+	start, err := file.Seek(0, io.SeekCurrent) // fails for a pipe
+	if err != nil {
+		return nil
+	}
+	head := make([]byte, 8)
+	if n, _ := file.ReadAt(head, start); !isTyped(head[:n]) {
+		return nil
+	}
+	end, err := file.Seek(0, io.SeekEnd)
+	if _, back := file.Seek(start, io.SeekStart); err != nil || back != nil {
+		return nil
+	}
+	return io.NewSectionReader(file, start, end-start)
+}
+
+// spoolTyped is openTyped for a stream. Both formats have their directory at the end.
+func (c CSV) spoolTyped(in *unpacked, name string, s *Schema) (*table, error) {
+	spool := grid.NewSpool(c.room(), min(4<<20, c.room().Bytes()/8))
+	size, err := io.Copy(spool, in)
+	if err != nil {
+		spool.Close()
+		return nil, fmt.Errorf("read %s: %w", name, err)
+	}
+	packed := size
+	if in.gzip != nil {
+		packed = in.gzip.Packed()
+	}
+	t, err := c.openTyped(io.NewSectionReader(spool, 0, size), packed, name, s)
+	if err != nil {
+		spool.Close()
+		return nil, err
+	}
+	t.typed.closers = append(t.typed.closers, spool.Close)
+	return t, nil
+}
+
+func (c CSV) room() Room { return *cmp.Or(c.Room, &Room{}) }
+
+// openTyped is openTable for a Parquet file or a workbook. packed is its size as it was given.
+func (c CSV) openTyped(in *io.SectionReader, packed int64, name string, s *Schema) (*table, error) {
+	file := grid.File{SectionReader: in, Allowance: grid.Allow(packed), Room: c.room()}
+	t := &table{name: name, last: 1, typed: &typedRows{name: name, allowance: file.Allowance,
+		comma: c.DecimalComma || c.Numbers == NumbersComma || c.Numbers == NumbersGroupedByPoint}}
+	head := make([]byte, 8)
+	_, _ = in.ReadAt(head, 0) // it was read before
+	open := c.openParquet
+	if xlsx.Is(head) {
+		open = c.openSheet
+	}
+	if err := open(t, file, s); err != nil {
+		t.close()
+		return nil, err
+	}
+	return t, nil
+}
+
+func (c CSV) openParquet(t *table, file grid.File, s *Schema) error {
+	zone, _ := parseZone(c.Zone) // Check reports the error
+	r, err := parquet.Open(file, zone)
+	if err != nil {
+		return t.typed.wrong(err)
+	}
+	t.typed.from, t.typed.columns = r, r.Columns
+	var header []string
+	for _, column := range r.Columns {
+		header = append(header, column.Name)
+	}
+	t.setHeader(header)
+	if s != nil {
+		respell(t.header, s)
+	}
+	for i, name := range t.header {
+		switch column := &r.Columns[i]; {
+		case s == nil:
+		case slices.Contains(s.Ignore, name):
+			column.Skip = !strings.EqualFold(name, core.Composed(c.wanted))
+		case column.Unreadable != "":
+			return t.typed.wrong(fmt.Errorf("column %s holds %s; list it under ignore in the schema, "+
+				"or export the file without it", core.Quoted(name), column.Unreadable))
+		}
+	}
+	return t.typed.readAhead()
+}
+
+func (c CSV) openSheet(t *table, file grid.File, s *Schema) error {
+	r, err := xlsx.Open(file, c.Sheet)
+	if err != nil {
+		return t.typed.wrong(err)
+	}
+	rows := t.typed
+	rows.from, rows.closers = r, []func(){r.Close}
+	if err := rows.readAhead(); err != nil {
+		return err
+	}
+	if len(rows.ahead) == 0 {
+		return fmt.Errorf("%s:1: the sheet is empty", t.name)
+	}
+	var scores []int
+	for _, row := range rows.ahead {
+		scores = append(scores, likeHeader(row.fields, s))
+	}
+	enough := slices.Max(scores[:min(len(scores), maxAbove+1)])
+	if s == nil { // a note beside one row must not make it the header
+		enough = min(enough, slices.Sorted(slices.Values(scores))[3*len(scores)/4])
+	}
+	at := slices.IndexFunc(scores, func(score int) bool { return score >= enough })
+	t.setHeader(rows.ahead[at].fields)
+	t.last, rows.ahead = rows.ahead[at].line, rows.ahead[at+1:]
+	for i := range rows.ahead {
+		rows.ahead[i].pad(len(t.header))
+	}
+	return nil
+}
+
+// readAhead reads the first rows: about as many as are looked at in a CSV file.
+func (r *typedRows) readAhead() error {
+	for start := r.allowance; start-r.allowance < readAhead || len(r.ahead) <= maxAbove &&
+		start-r.allowance < maxRow; {
+		var row typedRow
+		if err := r.read(&row); errors.Is(err, io.EOF) {
+			break
+		} else if err != nil {
+			return err
+		}
+		r.ahead = append(r.ahead, row)
+	}
+	return nil
+}
+
+// next returns a row of at least so many fields, which are valid until the next call.
+func (r *typedRows) next(width int) (line int, fields []string, err error) {
+	if len(r.ahead) > 0 {
+		r.last, r.ahead = r.ahead[0], r.ahead[1:]
+	} else if err := r.read(&r.last); err != nil {
+		return 0, nil, err
+	}
+	r.last.pad(width)
+	return r.last.line, r.last.fields, nil
+}
+
+func (r *typedRow) pad(width int) {
+	r.fields = append(r.fields, make([]string, max(0, width-len(r.fields)))...)
+}
+
+func (r *typedRows) read(row *typedRow) error {
+	line, cells, err := r.from.Next()
+	if errors.Is(err, io.EOF) {
+		return io.EOF
+	}
+	*row = typedRow{line, row.fields[:0], row.rounded[:0]}
+	bytes := len(cells)
+	for i, cell := range cells {
+		if cell.Number && r.comma {
+			cell.Text = strings.Replace(cell.Text, ".", ",", 1)
+		}
+		if cell.Rounded {
+			row.rounded = append(row.rounded, i)
+		}
+		row.fields, bytes = append(row.fields, cell.Text), bytes+len(cell.Text)
+	}
+	if err = cmp.Or(err, r.allowance.Spend(int64(bytes))); err != nil {
+		return r.wrong(err)
+	}
+	return nil
+}
+
+func (r *typedRows) wrong(err error) error {
+	return kind.Of(fmt.Errorf("%s: %w", r.name, err), ErrOtherFile)
+}
+
+// rounded returns the indexes of the last row's numbers that have lost digits.
+func (t *table) rounded() []int {
+	if t.typed == nil {
+		return nil
+	}
+	return t.typed.last.rounded
+}
+
+// describe tells a draft what the file itself says about its columns.
+func (t *table) describe(columns []*observed) {
+	for i := 0; t.typed != nil && i < len(t.typed.columns); i++ {
+		c := t.typed.columns[i]
+		if columns[i].lists = c.List; c.Unreadable != "" {
+			columns[i].mixed = "it holds " + c.Unreadable
+		}
+	}
+}
+
+// close frees temporary files.
+func (t *table) close() {
+	for i := 0; t.typed != nil && i < len(t.typed.closers); i++ {
+		t.typed.closers[i]()
+	}
+}

@@ -1,0 +1,159 @@
+package grid
+
+import (
+	"crypto/aes"
+	"crypto/cipher"
+	"crypto/rand"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"runtime/debug"
+	"strconv"
+)
+
+// Room says where Parquet files and workbooks may put what they must hold while they are read.
+// The zero value is valid.
+type Room struct {
+	// Dir is the directory for temporary files; empty for the system's. The files are encrypted,
+	// have no name, and end with the process.
+	Dir string
+	// Reserve is asked before so many more bytes go to the disk, and may refuse. May be nil.
+	Reserve func(bytes int) error
+	// Memory is the most bytes to hold. 0 means a third of the Go runtime's memory limit, and at
+	// most 1 GiB, or 256 MiB on a 32-bit processor.
+	Memory int64
+}
+
+// Bytes returns Memory or its default.
+func (r Room) Bytes() int64 {
+	if r.Memory > 0 {
+		return r.Memory
+	}
+	most := int64(1 << 30)
+	if strconv.IntSize == 32 {
+		most /= 4
+	}
+	return min(debug.SetMemoryLimit(-1)/3, most)
+}
+
+// File is a whole file that can be read at any place.
+type File struct {
+	*io.SectionReader
+	Allowance Allowance
+	Room      Room
+}
+
+// Spool holds bytes to be read at any place. The first stay in memory. The others go to a file,
+// under a key that only the spool knows, because they are private rows.
+type Spool struct {
+	room   Room
+	keep   int      // number of blocks that stay in memory
+	blocks [][]byte // those blocks
+	stored int64    // number of blocks in the file
+	tail   []byte   // the last block, which is not full
+	file   *os.File
+	cipher cipher.Block
+}
+
+const spoolBlock = 1 << 16
+
+// NewSpool returns an empty spool that keeps up to so many bytes in memory. It must be closed.
+func NewSpool(room Room, memory int64) *Spool {
+	return &Spool{room: room, keep: int(memory / spoolBlock)}
+}
+
+// Size returns the number of bytes that were written.
+func (s *Spool) Size() int64 {
+	return (int64(len(s.blocks))+s.stored)*spoolBlock + int64(len(s.tail))
+}
+
+// Write appends bytes. After an error the spool can only be closed.
+func (s *Spool) Write(b []byte) (int, error) {
+	for rest := b; len(rest) > 0; {
+		n := min(len(rest), spoolBlock-len(s.tail))
+		if s.tail, rest = append(s.tail, rest[:n]...), rest[n:]; len(s.tail) < spoolBlock {
+			break
+		}
+		if len(s.blocks) < s.keep {
+			s.blocks, s.tail = append(s.blocks, s.tail), make([]byte, 0, spoolBlock)
+		} else if err := s.store(); err != nil {
+			return 0, fmt.Errorf("write a temporary file: %w", err)
+		}
+	}
+	return len(b), nil
+}
+
+// store moves the tail to the file.
+func (s *Spool) store() error {
+	const step = 16 // blocks
+	if s.room.Reserve != nil && s.stored%step == 0 {
+		if err := s.room.Reserve(step * spoolBlock); err != nil {
+			return err
+		}
+	}
+	if s.file == nil {
+		if err := s.create(); err != nil {
+			return err
+		}
+	}
+	s.crypt(s.tail, s.stored*spoolBlock)
+	_, err := s.file.Write(s.tail)
+	s.stored, s.tail = s.stored+1, s.tail[:0]
+	return err
+}
+
+func (s *Spool) create() (err error) {
+	key := make([]byte, 32)
+	_, _ = rand.Read(key) // never fails
+	if s.cipher, err = aes.NewCipher(key); err != nil {
+		return err
+	}
+	if s.file, err = os.CreateTemp(s.room.Dir, ".choir-spool-"); err != nil {
+		return err
+	}
+	return os.Remove(s.file.Name())
+}
+
+// crypt encrypts or decrypts the bytes at a place in the file. Each place is written only once.
+func (s *Spool) crypt(b []byte, at int64) {
+	var counter, skipped [aes.BlockSize]byte
+	binary.BigEndian.PutUint64(counter[8:], uint64(at/aes.BlockSize))
+	stream := cipher.NewCTR(s.cipher, counter[:])
+	stream.XORKeyStream(skipped[:], skipped[:at%aes.BlockSize])
+	stream.XORKeyStream(b, b)
+}
+
+// ReadAt implements io.ReaderAt.
+func (s *Spool) ReadAt(b []byte, at int64) (n int, err error) {
+	if at < 0 {
+		return 0, errors.New("read before the start of a spool")
+	}
+	kept := int64(len(s.blocks)) * spoolBlock
+	for tail := kept + s.stored*spoolBlock; n < len(b); {
+		switch place := at + int64(n); {
+		case place < kept:
+			n += copy(b[n:], s.blocks[place/spoolBlock][place%spoolBlock:])
+		case place < tail:
+			part := b[n:][:min(int64(len(b)-n), tail-place)]
+			if _, err := s.file.ReadAt(part, place-kept); err != nil {
+				return n, fmt.Errorf("read a temporary file: %w", err)
+			}
+			s.crypt(part, place-kept)
+			n += len(part)
+		case place < s.Size():
+			n += copy(b[n:], s.tail[place-tail:])
+		default:
+			return n, io.EOF
+		}
+	}
+	return n, nil
+}
+
+// Close frees the disk.
+func (s *Spool) Close() {
+	if s.file != nil {
+		_ = s.file.Close() // nothing in it is needed any more
+	}
+}

@@ -1,0 +1,169 @@
+package parquet
+
+import (
+	"encoding/binary"
+	"encoding/hex"
+	"fmt"
+	"math"
+	"math/big"
+	"strconv"
+	"strings"
+	"time"
+
+	"choir.example/model/internal/grid"
+
+	"github.com/parquet-go/parquet-go/deprecated"
+	"github.com/parquet-go/parquet-go/format"
+)
+
+// value is a value as it is stored.
+type value struct {
+	n int64  // a whole number, a boolean, or the bits of a float
+	b []byte // anything else
+}
+
+// cellsOf returns how an element's values become cells; nil if they are no numbers, times or texts.
+func cellsOf(e *format.SchemaElement, zone *time.Location) func(value) grid.Cell {
+	whole := e.Type.V == format.Int32 || e.Type.V == format.Int64
+	switch l := logical(e).(type) {
+	case nil, *format.StringType, *format.EnumType, *format.JsonType, *format.NullType:
+		return stored(e.Type.V, zone)
+	case *format.DecimalType:
+		const mostDigits = 76
+		if l.Scale >= 0 && l.Scale <= mostDigits && e.TypeLength.V <= 32 {
+			return func(v value) grid.Cell { return decimal(v, whole, int(l.Scale)) }
+		}
+	case *format.UUIDType:
+		if e.Type.V == format.FixedLenByteArray && e.TypeLength.V == 16 {
+			return uuid
+		}
+	default:
+		if whole {
+			return counts(l, e.Type.V, zone)
+		}
+	}
+	return nil
+}
+
+// logical returns the element's logical type, also from the converted type of older programs.
+func logical(e *format.SchemaElement) format.LogicalTypeValue {
+	if e.LogicalType.Value != nil || !e.ConvertedType.Valid {
+		return e.LogicalType.Value
+	}
+	millis := format.TimeUnit{Value: &format.MilliSeconds{}}
+	micros := format.TimeUnit{Value: &format.MicroSeconds{}}
+	switch e.ConvertedType.V {
+	case deprecated.Date:
+		return &format.DateType{}
+	case deprecated.TimestampMillis:
+		return &format.TimestampType{IsAdjustedToUTC: true, Unit: millis}
+	case deprecated.TimestampMicros:
+		return &format.TimestampType{IsAdjustedToUTC: true, Unit: micros}
+	case deprecated.TimeMillis:
+		return &format.TimeType{Unit: millis}
+	case deprecated.TimeMicros:
+		return &format.TimeType{Unit: micros}
+	case deprecated.Decimal:
+		return &format.DecimalType{Scale: e.Scale.V}
+	case deprecated.Uint8, deprecated.Uint16, deprecated.Uint32, deprecated.Uint64:
+		return &format.IntType{}
+	case deprecated.Bson, deprecated.Interval:
+		return &format.BsonType{}
+	}
+	return nil
+}
+
+// counts is cellsOf for types that are stored as whole numbers.
+func counts(l format.LogicalTypeValue, t format.Type, zone *time.Location) func(value) grid.Cell {
+	switch l := l.(type) {
+	case *format.IntType:
+		if l.IsSigned {
+			return stored(t, zone)
+		}
+		mask := uint64(math.MaxUint64)
+		if t == format.Int32 {
+			mask = math.MaxUint32
+		}
+		return func(v value) grid.Cell { return text(strconv.FormatUint(uint64(v.n)&mask, 10)) }
+	case *format.DateType:
+		return func(v value) grid.Cell {
+			return text(time.Unix(v.n*secondsADay, 0).UTC().Format(time.DateOnly))
+		}
+	case *format.TimeType:
+		return times(l.Unit, "15:04:05.999999999", time.UTC)
+	case *format.TimestampType:
+		if l.IsAdjustedToUTC {
+			return times(l.Unit, time.RFC3339Nano, zone)
+		}
+		return times(l.Unit, "2006-01-02T15:04:05.999999999", time.UTC) // the caller's zone applies
+	}
+	return nil
+}
+
+const secondsADay = 86400
+
+func times(unit format.TimeUnit, form string, zone *time.Location) func(value) grid.Cell {
+	if unit.Value == nil {
+		return nil
+	}
+	tick := int64(unit.Value.Duration())
+	return func(v value) grid.Cell {
+		return text(time.Unix(v.n/(1e9/tick), v.n%(1e9/tick)*tick).In(zone).Format(form))
+	}
+}
+
+// stored is cellsOf for values without a logical type.
+func stored(t format.Type, zone *time.Location) func(value) grid.Cell {
+	switch t {
+	case format.Boolean:
+		return func(v value) grid.Cell { return text(strconv.FormatBool(v.n == 1)) }
+	case format.Int32, format.Int64:
+		return func(v value) grid.Cell { return text(strconv.FormatInt(v.n, 10)) }
+	case format.Float:
+		return func(v value) grid.Cell {
+			return grid.Float(float64(math.Float32frombits(uint32(v.n))), 32)
+		}
+	case format.Double:
+		return func(v value) grid.Cell { return grid.Float(math.Float64frombits(uint64(v.n)), 64) }
+	case format.ByteArray:
+		return func(v value) grid.Cell { return text(string(v.b)) }
+	case format.FixedLenByteArray:
+		return func(v value) grid.Cell { return text(hex.EncodeToString(v.b)) }
+	case format.Int96: // Spark's and Impala's time: nanoseconds of a day, and the Julian day
+		return func(v value) grid.Cell {
+			const julian1970 = 2440588
+			day := int64(binary.LittleEndian.Uint32(v.b[8:])) - julian1970
+			at := time.Unix(day*secondsADay, int64(binary.LittleEndian.Uint64(v.b)))
+			return text(at.In(zone).Format(time.RFC3339Nano))
+		}
+	}
+	return nil
+}
+
+func text(s string) grid.Cell { return grid.Cell{Text: s} }
+
+func uuid(v value) grid.Cell {
+	return text(fmt.Sprintf("%x-%x-%x-%x-%x", v.b[:4], v.b[4:6], v.b[6:8], v.b[8:10], v.b[10:]))
+}
+
+// decimal puts the point before the last digits. It drops zeros at the end, since databases export
+// ids as 77.000000000.
+func decimal(v value, whole bool, scale int) grid.Cell {
+	x := big.NewInt(v.n)
+	if len(v.b) > 64 {
+		return text("a decimal of more than 64 bytes") // no column reads this as a number
+	}
+	if !whole { // two's complement, the highest byte first
+		if x.SetBytes(v.b); len(v.b) > 0 && v.b[0] >= 0x80 {
+			x.Sub(x, new(big.Int).Lsh(big.NewInt(1), uint(8*len(v.b))))
+		}
+	}
+	digits, negative := strings.CutPrefix(x.String(), "-")
+	digits = strings.Repeat("0", max(0, scale+1-len(digits))) + digits
+	point := len(digits) - scale
+	digits = strings.TrimSuffix(digits[:point]+"."+strings.TrimRight(digits[point:], "0"), ".")
+	if negative {
+		digits = "-" + digits
+	}
+	return grid.Cell{Text: digits, Number: true}
+}

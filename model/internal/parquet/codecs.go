@@ -1,0 +1,69 @@
+package parquet
+
+import (
+	"bytes"
+	"compress/gzip"
+	"errors"
+	"fmt"
+	"io"
+
+	"choir.example/model/internal/grid"
+
+	"github.com/klauspost/compress/snappy"
+	"github.com/klauspost/compress/zstd"
+	"github.com/parquet-go/parquet-go/format"
+	"github.com/pierrec/lz4/v4"
+)
+
+// decompress fills page. It unpacks no more than that, whatever the packed bytes claim.
+func (r *Reader) decompress(codec format.CompressionCodec, packed, page []byte) (err error) {
+	if len(page) == 0 {
+		return nil
+	}
+	var n int
+	switch codec {
+	case format.Uncompressed:
+		n = copy(page, packed)
+	case format.Snappy:
+		if n, err = snappy.DecodedLen(packed); err == nil && n == len(page) {
+			_, err = snappy.Decode(page, packed)
+		}
+	case format.Lz4Raw:
+		n, err = lz4.UncompressBlock(packed, page)
+	case format.Gzip:
+		n, err = gunzip(packed, page)
+	case format.Zstd:
+		n, err = r.unzstd(packed, page)
+	default:
+		return fmt.Errorf("it is compressed with %s; write the file with snappy, zstd or gzip", codec)
+	}
+	if err != nil || n != len(page) {
+		return grid.ErrDamaged
+	}
+	return nil
+}
+
+func gunzip(packed, page []byte) (int, error) {
+	z, err := gzip.NewReader(bytes.NewReader(packed))
+	if err != nil {
+		return 0, err
+	}
+	n, err := io.ReadFull(z, page)
+	if more, end := z.Read(make([]byte, 1)); more > 0 || !errors.Is(end, io.EOF) { // checks the sum
+		return 0, grid.ErrDamaged
+	}
+	return n, err
+}
+
+func (r *Reader) unzstd(packed, page []byte) (n int, err error) {
+	if r.zstd == nil { // without a stream it starts no goroutine, and needs no Close
+		r.zstd, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1),
+			zstd.WithDecodeAllCapLimit(true))
+		if err != nil {
+			return 0, err
+		}
+	}
+	out, err := r.zstd.DecodeAll(packed, page[:0:len(page)])
+	copy(page, out) // the decoder may have moved it
+	return len(out), err
+}

@@ -1,0 +1,253 @@
+package parquet
+
+import (
+	"encoding/binary"
+	"math"
+
+	"choir.example/model/internal/grid"
+
+	"github.com/parquet-go/parquet-go/format"
+)
+
+// values returns the next value of a page, which is valid until the next call. No encoding is
+// expanded ahead, so runs need no memory. See Encodings.md in apache/parquet-format.
+type values func() (value, error)
+
+// values returns those of a page without a dictionary.
+func (f *field) values(encoding format.Encoding, page []byte, entries int) (values, error) {
+	switch t := f.element.Type.V; {
+	case encoding == format.Plain && t == format.Boolean:
+		all := packed{src: page, width: 1}
+		return func() (value, error) {
+			bit, err := all.next()
+			return value{n: int64(bit)}, err
+		}, nil
+	case encoding == format.Plain:
+		return f.plain(page), nil
+	case encoding == format.RLE && t == format.Boolean:
+		all, _, _ := levels(page, 1, encoding) // an error recurs with the first value
+		return func() (value, error) {
+			bit, err := all.next()
+			return value{n: int64(bit)}, err
+		}, nil
+	case encoding == format.ByteStreamSplit && f.width > 0:
+		return f.split(page), nil
+	case encoding == format.DeltaBinaryPacked && (t == format.Int32 || t == format.Int64):
+		all := newDeltas(page, entries)
+		return func() (value, error) {
+			n, err := all.next()
+			if t == format.Int32 {
+				n = int64(int32(n))
+			}
+			return value{n: n}, err
+		}, nil
+	case encoding == format.DeltaLengthByteArray && t == format.ByteArray:
+		return lengthsFirst(page, entries), nil
+	case encoding == format.DeltaByteArray &&
+		(t == format.ByteArray || t == format.FixedLenByteArray):
+		return prefixed(page, entries, f.width), nil
+	}
+	return nil, unknownEncoding(encoding)
+}
+
+func (f *field) plain(page []byte) values {
+	return func() (v value, err error) {
+		if f.width == 0 {
+			v.b, page, err = cutSized(page)
+			return v, err
+		}
+		if v.b, page, err = cut(page, int64(f.width)); err != nil {
+			return v, err
+		}
+		return f.fixed(v.b), nil
+	}
+}
+
+// fixed reads a value of the field's width.
+func (f *field) fixed(b []byte) value {
+	switch f.element.Type.V {
+	case format.Int32, format.Float:
+		return value{n: int64(int32(binary.LittleEndian.Uint32(b)))}
+	case format.Int64, format.Double:
+		return value{n: int64(binary.LittleEndian.Uint64(b))}
+	}
+	return value{b: b}
+}
+
+// split reads a page with the first bytes of all values, then the second ones, and so on.
+func (f *field) split(page []byte) values {
+	n, i := len(page)/f.width, 0
+	var b []byte
+	return func() (value, error) {
+		if i == n {
+			return value{}, grid.ErrDamaged
+		}
+		b = b[:0]
+		for k := range f.width {
+			b = append(b, page[k*n+i])
+		}
+		i++
+		return f.fixed(b), nil
+	}
+}
+
+// lengthsFirst reads a page with the lengths of all texts, and then the texts.
+func lengthsFirst(page []byte, entries int) values {
+	lengths := newDeltas(page, entries)
+	texts := lengths.after()
+	return func() (v value, err error) {
+		n, err := lengths.next()
+		if err == nil {
+			v.b, texts, err = cut(texts, int64(int32(n)))
+		}
+		return v, err
+	}
+}
+
+// prefixed reads texts that begin with a part of the one before. Their width may be fixed.
+func prefixed(page []byte, entries, width int) values {
+	shared := newDeltas(page, entries)
+	suffixes := lengthsFirst(shared.after(), entries)
+	var last []byte
+	return func() (value, error) {
+		n, err := shared.next()
+		if err == nil {
+			last, _, err = cut(last, int64(int32(n)))
+		}
+		suffix, lacking := suffixes()
+		last = append(last, suffix.b...)
+		if err != nil || lacking != nil || width > 0 && len(last) != width {
+			return value{}, grid.ErrDamaged
+		}
+		return value{b: last}, nil
+	}
+}
+
+// packed reads numbers of up to 64 bits, the lowest bit first.
+type packed struct {
+	src   []byte
+	width int
+	bit   int // in the first byte
+}
+
+func (p *packed) next() (n uint64, err error) {
+	for got := 0; got < p.width; {
+		if len(p.src) == 0 {
+			return 0, grid.ErrDamaged
+		}
+		take := min(8-p.bit, p.width-got)
+		n |= uint64(p.src[0]) >> p.bit & (1<<take - 1) << got
+		if got, p.bit = got+take, p.bit+take; p.bit == 8 {
+			p.src, p.bit = p.src[1:], 0
+		}
+	}
+	return n, nil
+}
+
+// runs reads small numbers that are repeated or packed: the format's RLE.
+type runs struct {
+	src    []byte
+	width  int    // bits of a number
+	left   int64  // numbers in the present run
+	same   uint32 // its number, if it repeats one
+	packed packed // otherwise its numbers
+}
+
+func (r *runs) next() (uint32, error) {
+	for r.left == 0 {
+		if err := r.nextRun(); err != nil {
+			return 0, err
+		}
+	}
+	r.left--
+	n, err := r.packed.next()
+	return r.same | uint32(n), err
+}
+
+func (r *runs) nextRun() error {
+	head, n := binary.Uvarint(r.src)
+	if n <= 0 || r.width > 32 || head > math.MaxUint32 {
+		return grid.ErrDamaged
+	}
+	rest, count := r.src[n:], int64(head>>1)
+	if head&1 == 1 { // groups of eight; some programs cut the last one
+		end := min(count*int64(r.width), int64(len(rest)))
+		r.left, r.same = 8*count, 0
+		r.packed, r.src = packed{src: rest[:end], width: r.width}, rest[end:]
+		return nil
+	}
+	one := packed{src: rest, width: (r.width + 7) / 8 * 8}
+	same, err := one.next()
+	r.left, r.same, r.packed, r.src = count, uint32(same), packed{}, one.src
+	return err
+}
+
+// deltas reads numbers that are stored as differences, in blocks of miniblocks.
+type deltas struct {
+	src         []byte
+	left        int64 // numbers; 0 after an error
+	minis, each int64 // miniblocks in a block, and numbers in a miniblock
+	last        int64
+	begun       bool
+	least       int64  // smallest difference in the block
+	widths      []byte // of its next miniblocks
+	mini        packed
+	inMini      int64 // numbers that are left in it
+}
+
+// newDeltas reads the header of at most so many numbers.
+func newDeltas(page []byte, most int) deltas {
+	var head [3]int64 // numbers in a block, its miniblocks, all numbers
+	for i := range head {
+		x, n := binary.Uvarint(page)
+		if n <= 0 || x > math.MaxInt32 {
+			return deltas{}
+		}
+		head[i], page = int64(x), page[n:]
+	}
+	first, n := binary.Varint(page)
+	if n <= 0 || head[0] == 0 || head[1] == 0 || head[0]%(8*head[1]) != 0 || head[2] > int64(most) {
+		return deltas{}
+	}
+	return deltas{src: page[n:], left: head[2], minis: head[1], each: head[0] / head[1], last: first}
+}
+
+func (d *deltas) next() (int64, error) {
+	if d.left == 0 || d.begun && d.inMini == 0 && !d.nextMini() {
+		d.left, d.src = 0, nil
+		return 0, grid.ErrDamaged
+	}
+	if d.left--; !d.begun {
+		d.begun = true
+		return d.last, nil
+	}
+	n, err := d.mini.next()
+	d.last, d.inMini = d.last+d.least+int64(n), d.inMini-1
+	return d.last, err
+}
+
+func (d *deltas) nextMini() (ok bool) {
+	if len(d.widths) == 0 {
+		least, n := binary.Varint(d.src)
+		if n <= 0 || d.minis > int64(len(d.src)-n) {
+			return false
+		}
+		d.least, d.widths, d.src = least, d.src[n:][:d.minis], d.src[n:][d.minis:]
+	}
+	width := int(d.widths[0])
+	end := min(d.each/8*int64(width), int64(len(d.src)))
+	d.mini, d.inMini = packed{src: d.src[:end], width: width}, d.each
+	d.widths, d.src = d.widths[1:], d.src[end:]
+	return width <= 64
+}
+
+// after returns what follows the numbers, without using them up.
+func (d *deltas) after() []byte {
+	rest := *d
+	for rest.left--; rest.left > 0; rest.left -= rest.each {
+		if !rest.nextMini() {
+			return nil
+		}
+	}
+	return rest.src
+}

@@ -1,0 +1,153 @@
+package parquet
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"io"
+
+	"choir.example/model/internal/grid"
+
+	"github.com/parquet-go/parquet-go/encoding/thrift"
+	"github.com/parquet-go/parquet-go/format"
+)
+
+// footer is the part of format.FileMetaData that is needed. The whole takes ten times the memory.
+type footer struct {
+	Schema []format.SchemaElement `thrift:"2,required"`
+	Rows   int64                  `thrift:"3,required"`
+	Groups []rowGroup             `thrift:"4,required"`
+	Notes  []note                 `thrift:"5,optional"`
+}
+
+type note struct {
+	Key   string `thrift:"1,required"`
+	Value string `thrift:"2,optional"`
+}
+
+type rowGroup struct {
+	Columns []columnChunk `thrift:"1,required"`
+	Rows    int64         `thrift:"3,required"`
+}
+
+type columnChunk struct {
+	Path string `thrift:"1,optional"`
+	Meta struct {
+		Codec      format.CompressionCodec `thrift:"4,required"`
+		Values     int64                   `thrift:"5,required"`
+		Unpacked   int64                   `thrift:"6,required"`
+		Data       int64                   `thrift:"9,required"`
+		Dictionary int64                   `thrift:"11,optional"`
+	} `thrift:"3,optional"`
+}
+
+// readFooter reads the description at the end of the file.
+func (r *Reader) readFooter() error {
+	var end [8]byte // length and mark
+	if err := r.readAt(end[:], r.file.Size()-8); err != nil {
+		return err
+	}
+	at := r.file.Size() - 8 - int64(binary.LittleEndian.Uint32(end[:]))
+	switch mark := string(end[4:]); {
+	case mark == "PARE":
+		return errors.New("the file is encrypted; export it without encryption")
+	case mark != "PAR1" || at < 4:
+		return grid.ErrDamaged
+	}
+	_, err := r.decode(at, &r.footer)
+	return err
+}
+
+// decode reads a description at a place, and returns its length. It takes its memory.
+func (r *Reader) decode(at int64, into any) (length int64, err error) {
+	rest := io.NewSectionReader(r.file, at, r.file.Size()-at)
+	r.headers.Reset(rest)
+	in := &bounded{new(thrift.CompactProtocol).NewReader(r.headers), r, rest.Size(), []int32{1}}
+	if err := thrift.NewDecoder(in).Decode(into); errors.Is(err, errMemory) {
+		return 0, r.take(r.memory + 1) // without the decoder's path
+	} else if err != nil {
+		return 0, grid.ErrDamaged
+	}
+	read, err := rest.Seek(0, io.SeekCurrent)
+	return read - int64(r.headers.Buffered()), err
+}
+
+// maxDepth is deeper than any program nests descriptions or columns.
+const maxDepth = 64
+
+// bounded refuses lengths and depths for which there is no room. The decoder would allocate them.
+type bounded struct {
+	thriftReader
+	r       *Reader
+	bytes   int64   // up to the end of the file
+	structs []int32 // for each open level, how many structs have not ended
+}
+
+type thriftReader = thrift.Reader // which has a method of its own name
+
+func (b *bounded) ReadField() (thrift.Field, error) {
+	f, err := b.thriftReader.ReadField()
+	switch last := len(b.structs) - 1; {
+	case err != nil:
+	case last < 0, last > maxDepth, f.Type == thrift.MAP, f.Type == thrift.SET:
+		err = grid.ErrDamaged
+	case f.Type == thrift.STRUCT:
+		b.structs = append(b.structs, 1)
+	case f.Type == thrift.STOP:
+		if b.structs[last]--; b.structs[last] == 0 {
+			b.structs = b.structs[:last]
+		}
+	}
+	return f, err
+}
+
+func (b *bounded) ReadList() (thrift.List, error) {
+	const element = 128 // bytes of the largest struct in a list
+	l, err := b.thriftReader.ReadList()
+	switch {
+	case err != nil, l.Size == 0:
+	case int64(l.Size) > b.bytes, l.Type == thrift.LIST, l.Type == thrift.MAP, l.Type == thrift.SET:
+		err = grid.ErrDamaged
+	case l.Type == thrift.STRUCT:
+		b.structs, err = append(b.structs, l.Size), b.r.take(element*int64(l.Size))
+	}
+	return l, err
+}
+
+func (b *bounded) ReadBytes() ([]byte, error) {
+	n, err := b.ReadLength()
+	if err != nil || int64(n) > b.bytes {
+		return nil, grid.ErrDamaged
+	}
+	if err := b.r.take(int64(n)); err != nil {
+		return nil, err
+	}
+	text := make([]byte, n)
+	_, err = io.ReadFull(b.Reader(), text)
+	return text, err
+}
+
+func (b *bounded) ReadString() (string, error) {
+	text, err := b.ReadBytes()
+	return string(text), err
+}
+
+// pandasZones returns the time zones of columns, by name. Parquet itself has only UTC.
+func (f *footer) pandasZones() map[string]string {
+	var pandas struct {
+		Columns []struct {
+			Name     string `json:"field_name"`
+			Metadata struct{ Timezone string }
+		}
+	}
+	for _, n := range f.Notes {
+		if n.Key == "pandas" && len(n.Value) <= grid.MaxRow {
+			_ = json.Unmarshal([]byte(n.Value), &pandas) // the rows are right without it
+		}
+	}
+	zones := map[string]string{}
+	for _, c := range pandas.Columns {
+		zones[c.Name] = c.Metadata.Timezone
+	}
+	return zones
+}

@@ -1,0 +1,187 @@
+// Package parquet reads the rows of a Parquet file as texts, such as 1249.5, true and 2026-03-04.
+// It holds one page and the dictionary of each column. Lists of numbers have blanks between them;
+// other nested columns cannot be read.
+//
+// The file's description is decoded by parquet-go, and pages are decompressed by the usual
+// libraries. Pages are walked here, because parquet-go's reader allocates whatever a page claims
+// and expands runs in full, so that a small file can end the process.
+package parquet
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"choir.example/model/internal/grid"
+
+	"github.com/klauspost/compress/zstd"
+)
+
+// Is reports whether a file that begins with these bytes is Parquet, and not a text.
+func Is(head []byte) bool {
+	return len(head) > 4 && (string(head[:4]) == "PAR1" || string(head[:4]) == "PARE") &&
+		head[4] != '\t' && head[4] != '\n' && head[4] != '\r' && (head[4] < ' ' || head[4] > '~')
+}
+
+// Column describes a column. Callers may change Skip before the first row.
+type Column struct {
+	Name       string
+	List       bool
+	Unreadable string // what it holds, if that is not read; its cells are then empty
+	Skip       bool   // leave its cells empty, which saves its memory and time
+}
+
+// Reader reads a file's rows.
+type Reader struct {
+	Columns []Column
+
+	file    grid.File
+	memory  int64 // bytes that may still be held
+	footer  footer
+	fields  []field
+	chunks  []chunk // of the present row group, by field
+	group   int     // the next row group
+	left    int64   // rows of the present one
+	row     int64   // number of rows that were read
+	cells   []grid.Cell
+	headers *bufio.Reader
+	packed  []byte // the compressed page
+	zstd    *zstd.Decoder
+}
+
+// Open reads a file's description. Instants are shown in zone; if it is nil, in the zone that
+// pandas has noted, or else in UTC.
+func Open(file grid.File, zone *time.Location) (_ *Reader, err error) {
+	defer grid.Contain(&err)
+	r := &Reader{file: file, memory: file.Room.Bytes(), headers: bufio.NewReader(nil)}
+	if err := r.readFooter(); err != nil {
+		return nil, err
+	}
+	if r.fields, err = fieldsOf(r.footer.Schema); err != nil {
+		return nil, err
+	}
+	zones := r.footer.pandasZones()
+	for i := range r.fields {
+		f := &r.fields[i]
+		r.Columns = append(r.Columns,
+			Column{Name: f.name, List: f.lists > 0, Unreadable: f.choose(zone, zones[f.name])})
+	}
+	r.chunks, r.cells = make([]chunk, len(r.fields)), make([]grid.Cell, len(r.fields))
+	return r, r.checkClaims()
+}
+
+// checkClaims refuses a file that says by itself that it unpacks beyond the limit. A value counts
+// as two bytes, its least in CSV.
+func (r *Reader) checkClaims() error {
+	pages, values, cells, rows := r.file.Allowance, r.file.Allowance/2, r.file.Allowance/2, int64(0)
+	for _, g := range r.footer.Groups {
+		if g.Rows < 0 || len(g.Columns) != r.fields[len(r.fields)-1].end() {
+			return grid.ErrDamaged
+		}
+		rows += g.Rows
+		for _, c := range g.Columns {
+			if c.Meta.Unpacked < 0 || c.Meta.Values < 0 {
+				return grid.ErrDamaged
+			}
+			if pages.Spend(c.Meta.Unpacked) != nil || values.Spend(c.Meta.Values) != nil ||
+				cells.Spend(g.Rows) != nil {
+				return grid.ErrUnpacks
+			}
+		}
+	}
+	if rows != r.footer.Rows {
+		return grid.ErrDamaged
+	}
+	return nil
+}
+
+// Next returns the next row, or io.EOF. The first has line 2, as in a CSV file. The cells are valid
+// until the next call. Errors are final.
+func (r *Reader) Next() (line int, cells []grid.Cell, err error) {
+	defer grid.Contain(&err)
+	for r.left == 0 {
+		if err := r.nextGroup(); err != nil {
+			return 0, nil, err
+		}
+	}
+	r.left, r.row = r.left-1, r.row+1
+	bytes := 0
+	for i := range r.chunks {
+		c := &r.chunks[i]
+		if c.field == nil {
+			continue
+		}
+		if r.cells[i], err = c.cell(); err != nil {
+			return 0, nil, fmt.Errorf("row %d, column %.80q: %w", r.row, c.field.name, err)
+		}
+		if bytes += len(r.cells[i].Text); bytes > grid.MaxRow {
+			return 0, nil, fmt.Errorf("row %d: %w", r.row, grid.ErrLongRow)
+		}
+	}
+	return int(r.row) + 1, r.cells, nil
+}
+
+func (r *Reader) nextGroup() error {
+	for i := range r.chunks {
+		c := &r.chunks[i]
+		if c.left > 0 || c.entries > 0 {
+			return grid.ErrDamaged
+		}
+		r.memory += int64(cap(c.page))
+		c.dropDictionary()
+		*c = chunk{}
+	}
+	if r.group == len(r.footer.Groups) {
+		return io.EOF
+	}
+	g := &r.footer.Groups[r.group]
+	r.group, r.left = r.group+1, g.Rows
+	for i, c := range r.Columns {
+		if c.Skip || c.Unreadable != "" || g.Rows == 0 {
+			continue
+		}
+		if err := r.chunks[i].open(r, &r.fields[i], &g.Columns[r.fields[i].leaf]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+var errMemory = errors.New("its pages need more memory than the reader may use")
+
+// take reserves memory.
+func (r *Reader) take(bytes int64) error {
+	if bytes > r.memory {
+		return fmt.Errorf("%w, %d MiB; write the file with smaller row groups, such as "+
+			"row_group_size=10000, or as CSV", errMemory, r.file.Room.Bytes()>>20)
+	}
+	r.memory -= bytes
+	return nil
+}
+
+// resize gives a buffer a new length, and does not keep its contents.
+func (r *Reader) resize(b *[]byte, size int) error {
+	if size <= cap(*b) {
+		*b = (*b)[:size]
+		return nil
+	}
+	if err := r.take(int64(size - cap(*b))); err != nil {
+		return err
+	}
+	*b = nil // may be collected during the allocation
+	*b = make([]byte, size)
+	return nil
+}
+
+// readAt reads bytes that the file must have.
+func (r *Reader) readAt(b []byte, at int64) error {
+	if at < 0 || at > r.file.Size()-int64(len(b)) {
+		return grid.ErrDamaged
+	}
+	if n, err := r.file.ReadAt(b, at); n < len(b) {
+		return fmt.Errorf("%w: %v", grid.ErrDamaged, err) // must not match io.EOF
+	}
+	return nil
+}

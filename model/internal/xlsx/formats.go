@@ -1,0 +1,134 @@
+package xlsx
+
+import (
+	"math"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	"choir.example/model/internal/grid"
+)
+
+// numberFormat is what a cell's format says about the meaning of its number.
+type numberFormat struct {
+	time     bool // days since the epoch
+	date     bool // a time that shows its day, month or year
+	percent  bool
+	digits   uint8 // least number of digits, as in a postcode
+	currency rune  // 0 if none
+}
+
+// readStyles reads the format of each style.
+func (r *Reader) readStyles(name string) error {
+	if r.parts[name] == nil {
+		return nil
+	}
+	own, section := map[int]numberFormat{}, ""
+	return r.each(name, func(p *part) {
+		if p.start != "" && p.depth == 2 {
+			section = p.start
+		}
+		switch id, _ := strconv.Atoi(p.attr("numFmtId")); {
+		case section == "numFmts" && p.start == "numFmt":
+			own[id] = parseFormat(p.attr("formatCode"))
+		case section == "cellXfs" && p.start == "xf":
+			format, found := own[id]
+			if !found {
+				format = builtIn(id)
+			}
+			r.formats = append(r.formats, format)
+		}
+	})
+}
+
+// builtIn returns the formats of ECMA-376 part 1, 18.8.30, with the Asian ones.
+func builtIn(id int) numberFormat {
+	switch {
+	case id == 9, id == 10, id == 67, id == 68:
+		return numberFormat{percent: true}
+	case id >= 18 && id <= 21, id >= 32 && id <= 35, id == 45, id == 47, id == 55, id == 56,
+		id == 75, id == 76, id == 78, id == 80:
+		return numberFormat{time: true}
+	case id >= 14 && id <= 22, id >= 27 && id <= 36, id >= 50 && id <= 58,
+		id >= 71 && id <= 81 && id != 79:
+		return numberFormat{time: true, date: true}
+	}
+	return numberFormat{}
+}
+
+var (
+	// text that a format only shows, colours, conditions and locales
+	literals = regexp.MustCompile(`"[^"]*"|[\\_*].|\[[^\]]*\]|(?i:general|standard)`)
+	// a duration, which stays a number of days
+	elapsed = regexp.MustCompile(`(?i)\[(?:h+|m+|s+)\]`)
+	// [$€-407] is a currency, and [$-407] only a locale
+	currencies = regexp.MustCompile(`\[\$[^\]\p{Sc}]*(\p{Sc})?[^\]]*\]|(\p{Sc})`)
+)
+
+// parseFormat reads a code such as yyyy"年"m"月"d"日", 0.0% or [$€-407] #,##0.00.
+func parseFormat(code string) (f numberFormat) {
+	if elapsed.MatchString(code) {
+		return f
+	}
+	signs, _, _ := strings.Cut(strings.ToLower(literals.ReplaceAllString(code, "")), ";")
+	f.time, f.percent = strings.ContainsAny(signs, "ymdhs"), strings.Contains(signs, "%")
+	f.time = f.time && !strings.ContainsAny(strings.TrimRight(signs, ".0"), "0#?") // as in 0.0M
+	f.date = strings.ContainsAny(signs, "yd") || !strings.ContainsAny(signs, "hs")
+	if strings.Trim(code, "0") == "" {
+		f.digits = uint8(min(len(code), 32))
+	}
+	if m := currencies.FindStringSubmatch(code); m != nil && m[1]+m[2] != "" {
+		f.currency = []rune(m[1] + m[2])[0]
+	}
+	return f
+}
+
+// cell returns the cell of a stored number.
+func (f numberFormat) cell(stored string, from1904 bool) grid.Cell {
+	x, err := strconv.ParseFloat(stored, 64)
+	if err != nil {
+		return grid.Cell{Text: stored}
+	}
+	const year10000 = 2958466
+	if f.time && x >= 0 && x < year10000 {
+		return grid.Cell{Text: f.timeOf(x, from1904)}
+	}
+	if f.percent { // x*100 would make 7.000000000000001 of 7 %
+		digits, power, _ := strings.Cut(strconv.FormatFloat(x, 'e', -1, 64), "e")
+		n, _ := strconv.Atoi(power)
+		x, _ = strconv.ParseFloat(digits+"e"+strconv.Itoa(n+2), 64)
+		return grid.Cell{Text: grid.Float(x, 64).Text + "%", Number: true}
+	}
+	cell := grid.Float(x, 64)
+	if strings.Trim(stored, "0123456789") == "" { // some programs write more digits than Excel keeps
+		cell = grid.Cell{Text: strings.Repeat("0", max(0, int(f.digits)-len(stored))) + stored}
+	} else if math.Abs(x) >= 1e15 {
+		cell.Rounded = true
+	}
+	if f.currency != 0 {
+		cell.Text = string(f.currency) + cell.Text
+	}
+	return cell
+}
+
+// timeOf returns a number of days as a date, a time of day, or both. It names no zone.
+func (f numberFormat) timeOf(days float64, from1904 bool) string {
+	epoch := time.Date(1899, 12, 30, 0, 0, 0, 0, time.UTC)
+	switch {
+	case from1904:
+		epoch = time.Date(1904, 1, 1, 0, 0, 0, 0, time.UTC)
+	case days < 60: // Excel counts a 29 February 1900
+		epoch = epoch.AddDate(0, 0, 1)
+	}
+	const day = 86_400_000
+	milliseconds := int64(math.Round(days * day))
+	t := time.UnixMilli(epoch.UnixMilli() + milliseconds).UTC()
+	switch {
+	case days < 1 && !(f.date && from1904):
+		return t.Format("15:04:05.999")
+	case milliseconds%day == 0:
+		return t.Format(time.DateOnly)
+	}
+	return t.Format("2006-01-02 15:04:05.999")
+}

@@ -1,0 +1,99 @@
+package xlsx
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"choir.example/model/internal/grid"
+)
+
+// maxColumns is Excel's limit.
+const maxColumns = 1 << 14
+
+// Next returns the next row that has a value, up to its last one, and the row's number in the
+// sheet; or io.EOF. The cells are valid until the next call. Errors are final.
+func (r *Reader) Next() (line int, cells []grid.Cell, err error) {
+	defer grid.Contain(&err)
+	for r.cells = r.cells[:0]; len(r.cells) == 0; {
+		if err := r.sheet.next(); err != nil {
+			return 0, nil, err
+		}
+		if r.sheet.start != "row" {
+			continue
+		}
+		number, _ := strconv.Atoi(r.sheet.attr("r")) // it may be left out
+		r.line = max(number, r.line+1)
+		if err := r.readRow(); err != nil {
+			return 0, nil, fmt.Errorf("row %d: %w", r.line, err)
+		}
+	}
+	return r.line, r.cells, nil
+}
+
+func (r *Reader) readRow() error {
+	p := r.sheet
+	for depth, column, bytes := p.depth, -1, 0; p.depth >= depth; {
+		if err := p.next(); err != nil {
+			return err
+		}
+		if p.start != "c" {
+			continue
+		}
+		if column = columnOf(p.attr("r"), column+1); column < len(r.cells) || column >= maxColumns {
+			return grid.ErrDamaged
+		}
+		cell, err := r.readCell()
+		if err != nil {
+			return fmt.Errorf("column %d: %w", column+1, err)
+		}
+		if bytes += len(cell.Text); bytes > grid.MaxRow {
+			return grid.ErrLongRow
+		}
+		if cell.Text != "" {
+			r.cells = append(append(r.cells, make([]grid.Cell, column-len(r.cells))...), cell)
+		}
+	}
+	return nil
+}
+
+// columnOf returns the index of the column in a reference such as AB12, which may be left out.
+func columnOf(reference string, otherwise int) int {
+	n := 0
+	for _, letter := range reference {
+		if letter < 'A' || letter > 'Z' || n > maxColumns {
+			break
+		}
+		n = 26*n + int(letter-'A') + 1
+	}
+	if n == 0 {
+		return otherwise
+	}
+	return n - 1
+}
+
+func (r *Reader) readCell() (grid.Cell, error) {
+	kind, style := r.sheet.attr("t"), r.sheet.attr("s")
+	text, formula, err := r.sheet.content()
+	switch {
+	case err != nil:
+		return grid.Cell{}, err
+	case text == "" && formula && kind != "str":
+		return grid.Cell{}, errors.New("its formula was never calculated; " +
+			"open the workbook in a spreadsheet program and save it")
+	case text == "":
+		return grid.Cell{}, nil
+	case kind == "s":
+		text, err = r.shared.get(strings.TrimSpace(text))
+	case kind == "b":
+		text = strconv.FormatBool(text == "1" || text == "true")
+	case kind == "n", kind == "":
+		var format numberFormat
+		if i, _ := strconv.Atoi(style); i >= 0 && i < len(r.formats) {
+			format = r.formats[i]
+		}
+		return format.cell(strings.TrimSpace(text), r.from1904), nil
+	}
+	return grid.Cell{Text: text}, err // also an error such as #N/A, and a date of ISO 8601
+}

@@ -1,0 +1,70 @@
+package xlsx
+
+import (
+	"encoding/binary"
+	"io"
+	"strconv"
+
+	"choir.example/model/internal/grid"
+)
+
+// sharedStrings are the texts to which cells refer by index.
+type sharedStrings struct {
+	texts  *grid.Spool
+	starts *grid.Spool // eight bytes for each text, and for the end of the last
+}
+
+func newSharedStrings(room grid.Room) sharedStrings {
+	return sharedStrings{grid.NewSpool(room, room.Bytes()/3), grid.NewSpool(room, room.Bytes()/6)}
+}
+
+func (s sharedStrings) close() {
+	s.texts.Close()
+	s.starts.Close()
+}
+
+func (r *Reader) readStrings(name string) error {
+	if r.parts[name] == nil { // all texts are in their cells
+		return nil
+	}
+	p, err := r.open(name)
+	if err == nil {
+		err = r.shared.add("") // the first start
+	}
+	for err == nil {
+		if err = p.next(); p.start != "si" {
+			continue
+		}
+		var text string
+		if text, _, err = p.content(); err == nil {
+			err = r.shared.add(text)
+		}
+	}
+	return ended(err)
+}
+
+func (s sharedStrings) add(text string) error {
+	if _, err := io.WriteString(s.texts, text); err != nil {
+		return err
+	}
+	_, err := s.starts.Write(binary.LittleEndian.AppendUint64(nil, uint64(s.texts.Size())))
+	return err
+}
+
+func (s sharedStrings) get(index string) (string, error) {
+	var span [16]byte
+	i, err := strconv.ParseUint(index, 10, 32)
+	if err != nil || int64(8*i)+int64(len(span)) > s.starts.Size() {
+		return "", grid.ErrDamaged
+	}
+	if _, err := s.starts.ReadAt(span[:], int64(8*i)); err != nil {
+		return "", err
+	}
+	start, end := binary.LittleEndian.Uint64(span[:]), binary.LittleEndian.Uint64(span[8:])
+	if end-start > grid.MaxRow {
+		return "", grid.ErrLongRow
+	}
+	text := make([]byte, end-start)
+	_, err = s.texts.ReadAt(text, int64(start))
+	return string(text), err
+}

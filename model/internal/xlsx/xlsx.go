@@ -1,0 +1,191 @@
+// Package xlsx reads a sheet of an Excel workbook (ECMA-376) row by row, as texts like those of its
+// CSV export, but with all digits and with dates in one form. Memory does not follow the file.
+//
+// It builds on archive/zip and encoding/xml. The library excelize holds the whole workbook in
+// memory, or else unpacks it to temporary files in clear.
+package xlsx
+
+import (
+	"archive/zip"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"path"
+	"slices"
+	"strings"
+
+	"choir.example/model/internal/grid"
+)
+
+// Is reports whether a file that begins with these bytes is a zip archive, as workbooks are.
+func Is(head []byte) bool { return bytes.HasPrefix(head, []byte("PK\x03\x04")) }
+
+// Reader reads the rows of one sheet.
+type Reader struct {
+	file     grid.File
+	parts    map[string]*zip.File // by name in lower case
+	sheets   []sheet
+	from1904 bool
+	formats  []numberFormat // by style
+	shared   sharedStrings
+
+	sheet *part
+	line  int
+	cells []grid.Cell
+}
+
+type sheet struct {
+	name, part string
+	hidden     bool
+}
+
+// Open opens the sheet with a name. Without a name, only one visible sheet may have values. The
+// reader must be closed.
+func Open(file grid.File, name string) (_ *Reader, err error) {
+	r := &Reader{file: file, shared: newSharedStrings(file.Room)}
+	defer func() {
+		if err != nil {
+			r.Close()
+		}
+	}()
+	defer grid.Contain(&err)
+	if err := r.list(); err != nil {
+		return nil, err
+	}
+	strs, styles, err := r.readWorkbook()
+	if err != nil {
+		return nil, err
+	}
+	chosen, err := r.choose(name)
+	if err != nil {
+		return nil, err
+	}
+	if err := r.readStyles(styles); err != nil {
+		return nil, err
+	}
+	if err := r.readStrings(strs); err != nil {
+		return nil, err
+	}
+	r.sheet, err = r.open(chosen.part)
+	return r, err
+}
+
+// Close frees the temporary files.
+func (r *Reader) Close() { r.shared.close() }
+
+// list reads the archive's directory.
+func (r *Reader) list() error {
+	directory := &rationed{r.file, 1 << 20} // thousands of parts
+	archive, err := zip.NewReader(directory, r.file.Size())
+	if err != nil && !errors.Is(err, zip.ErrInsecurePath) { // no part becomes a file
+		return grid.ErrDamaged
+	}
+	directory.left = math.MaxInt64
+	r.parts = map[string]*zip.File{}
+	for _, f := range archive.File {
+		r.parts[strings.ToLower(strings.ReplaceAll(f.Name, `\`, "/"))] = f
+	}
+	return nil
+}
+
+// rationed reads a limited number of bytes.
+type rationed struct {
+	r    io.ReaderAt
+	left int64
+}
+
+func (r *rationed) ReadAt(b []byte, at int64) (int, error) {
+	if r.left -= int64(len(b)); r.left < 0 {
+		return 0, grid.ErrDamaged
+	}
+	return r.r.ReadAt(b, at)
+}
+
+// readWorkbook finds the sheets, and returns the parts with strings and styles, which may be empty.
+func (r *Reader) readWorkbook() (strs, styles string, err error) {
+	const book, links = "xl/workbook.xml", "xl/_rels/workbook.xml.rels"
+	if r.parts[book] == nil {
+		return "", "", errors.New("the file is a zip archive, and no .xlsx workbook; " +
+			"unpack it, or save the spreadsheet as .xlsx or CSV UTF-8")
+	}
+	targets := map[string]string{}
+	err = r.each(links, func(p *part) {
+		target, absolute := strings.CutPrefix(strings.ToLower(p.attr("Target")), "/")
+		if !absolute {
+			target = path.Join("xl", target)
+		}
+		switch path.Base(p.attr("Type")) {
+		case "worksheet":
+			targets[p.attr("Id")] = target
+		case "sharedStrings":
+			strs = target
+		case "styles":
+			styles = target
+		}
+	})
+	if err != nil {
+		return "", "", err
+	}
+	return strs, styles, r.each(book, func(p *part) {
+		if system := p.attr("date1904"); p.start == "workbookPr" && system != "" {
+			r.from1904 = system == "1" || system == "true"
+		}
+		if target := targets[p.attr("id")]; p.start == "sheet" && target != "" {
+			hidden := strings.HasSuffix(p.attr("state"), "idden") // or veryHidden
+			r.sheets = append(r.sheets, sheet{p.attr("name"), target, hidden})
+		}
+	})
+}
+
+// choose returns the sheet with a name, or the only one with values.
+func (r *Reader) choose(name string) (sheet, error) {
+	if name != "" {
+		for _, s := range r.sheets {
+			if strings.EqualFold(s.name, name) {
+				return s, nil
+			}
+		}
+		return sheet{}, fmt.Errorf("the workbook has no sheet %.40q; --sheet takes %s", name,
+			names(r.sheets))
+	}
+	visible := slices.DeleteFunc(slices.Clone(r.sheets), func(s sheet) bool { return s.hidden })
+	if len(visible) == 1 {
+		return visible[0], nil
+	}
+	var filled []sheet
+	for _, s := range visible {
+		if values, err := r.hasValues(s); err != nil {
+			return sheet{}, err
+		} else if values {
+			filled = append(filled, s)
+		}
+	}
+	switch len(filled) {
+	case 0:
+		return sheet{}, errors.New("no visible sheet of the workbook has values")
+	case 1:
+		return filled[0], nil
+	}
+	return sheet{}, fmt.Errorf("the workbook has %d sheets with values; choose with --sheet among %s",
+		len(filled), names(filled))
+}
+
+func (r *Reader) hasValues(s sheet) (bool, error) {
+	p, err := r.open(s.part)
+	for err == nil {
+		if err = p.next(); p.start == "v" || p.start == "is" {
+			return true, nil
+		}
+	}
+	return false, ended(err)
+}
+
+func names(sheets []sheet) string {
+	var all []string
+	for _, s := range sheets {
+		all = append(all, fmt.Sprintf("%.40q", s.name))
+	}
+	return fmt.Sprintf("%.800s", strings.Join(all, ", "))
+}
