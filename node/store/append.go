@@ -44,7 +44,7 @@ var ErrTokenReused = errors.New("this idempotency key was used for other rows; "
 func (s *Store) Append(ctx context.Context, r io.Reader, src Source, token string) (Appended, error) {
 	src.Name = cmp.Or(src.Name, "rows")
 	b := &arrivals{src: &src, token: token}
-	err := b.read(ctx, r, s.Schema())
+	err := b.read(ctx, r, s)
 	if err == nil {
 		err = b.store(ctx, s)
 	}
@@ -67,7 +67,8 @@ type arrivals struct {
 }
 
 // read reads the rows before the change starts, so that a slow sender holds up nobody.
-func (b *arrivals) read(ctx context.Context, r io.Reader, schema *data.Schema) (err error) {
+func (b *arrivals) read(ctx context.Context, r io.Reader, s *Store) (err error) {
+	schema := s.Schema()
 	if b.schema = schema; schema == nil {
 		return fmt.Errorf("%w; set one first", ErrNoSchema)
 	}
@@ -75,7 +76,7 @@ func (b *arrivals) read(ctx context.Context, r io.Reader, schema *data.Schema) (
 		return err
 	}
 	in := newInput(ctx, r, b.src, 0)
-	b.Skipped, err = b.src.Format.Read(in, b.src.Name, schema, b.src.CSV,
+	b.Skipped, err = s.readRows(in, schema,
 		func(line int, row data.Row) error {
 			b.rows, b.lines = append(b.rows, row), append(b.lines, line)
 			return nil

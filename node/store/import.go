@@ -92,7 +92,7 @@ func (s *Store) Import(ctx context.Context, r io.Reader, src Source) (Imported, 
 	}
 	in := newInput(ctx, r, &src, 0)
 	return s.load(ctx, src, func(add rowAdder) (data.Skipped, error) {
-		skipped, err := src.Format.Read(in, src.Name, s.Schema(), src.CSV, add)
+		skipped, err := s.readRows(in, s.Schema(), add)
 		if err == nil { // the digest covers what follows the last row, too
 			_, err = io.Copy(io.Discard, in)
 		}
