@@ -89,6 +89,7 @@ func TestRefusedNumbersNameTheirOption(t *testing.T) {
 		{"", "12,5", ErrDecimalComma.Error()},
 		{"", "1,249", ErrThousands.Error()},
 		// no option reads these
+		{"", "１２", "is not a number"},
 		{"", "12,5 kg", "is not a number"},
 		{NumbersComma, "2500,5", "]"},
 	} {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 	"unicode/utf8"
 
 	core "choir.example/model/internal/data"
@@ -112,7 +113,8 @@ func (f *fields) numberCure(c *Column, text string, err error) error {
 	switch {
 	case len(forms) > 0:
 		return fmt.Errorf("%v; --numbers %s reads it", err, strings.Join(forms, " or "))
-	case c.Kind == Numeric && !c.Required && !strings.ContainsAny(text, "0123456789,"):
+	case c.Kind == Numeric && !c.Required && !strings.Contains(text, ",") &&
+		!strings.ContainsFunc(text, unicode.IsDigit):
 		return fmt.Errorf("%w; --missing=%s reads it as a missing value", err, core.Quoted(text))
 	}
 	return err

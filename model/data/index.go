@@ -17,18 +17,22 @@ var indexName = regexp.MustCompile(`^(?:Unnamed: 0(?:\.\d+)?|\.\.\.1|__index_lev
 // findIndexes takes the names from columns of row numbers, unless the schema has them.
 func (t *table) findIndexes(s *Schema) {
 	for i, name := range t.header {
-		if !indexName.MatchString(name) ||
-			s != nil && (core.FieldIndex(s, name) >= 0 || slices.Contains(s.Ignore, name)) {
-			continue
+		if indexName.MatchString(name) &&
+			(s == nil || core.FieldIndex(s, name) < 0 && !slices.Contains(s.Ignore, name)) {
+			t.indexes = append(t.indexes, i)
 		}
-		numbers := true
-		t.lookAhead(func(row []string) {
+	}
+	if len(t.indexes) == 0 {
+		return
+	}
+	t.lookAhead(func(row []string) {
+		t.indexes = slices.DeleteFunc(t.indexes, func(i int) bool {
 			_, err := strconv.Atoi(row[i])
-			numbers = numbers && (err == nil || row[i] == "" || row[i] == name)
+			return err != nil && row[i] != "" && row[i] != t.header[i]
 		})
-		if numbers {
-			t.header[i], t.indexes = "", append(t.indexes, i)
-		}
+	})
+	for _, i := range t.indexes {
+		t.header[i] = ""
 	}
 }
 

@@ -123,8 +123,14 @@ func records(text []byte, comma rune) iter.Seq[[]string] {
 
 // lookAhead calls see for the first rows, and perhaps the header, without using them up.
 func (t *table) lookAhead(see func(row []string)) {
-	for i := 0; t.typed != nil && i < len(t.typed.ahead); i++ {
-		see(t.typed.ahead[i].fields)
+	if t.typed != nil {
+		var padded typedRow
+		for _, row := range t.typed.ahead {
+			padded.fields = append(padded.fields[:0], row.fields...)
+			padded.pad(len(t.header))
+			see(padded.fields)
+		}
+		return
 	}
 	for row := range records(t.head, t.comma) {
 		if len(row) >= len(t.header) {
@@ -248,7 +254,10 @@ func (t *table) next() (line int, fields []string, err error) {
 	}
 	fields = fields[:len(t.header)]
 	for i, name := range t.header {
-		if name != "" || slices.Contains(t.indexes, i) {
+		if name != "" {
+			continue
+		}
+		if _, index := slices.BinarySearch(t.indexes, i); index {
 			continue
 		}
 		if err := t.nameless(i, strings.TrimSpace(fields[i])); err != nil {

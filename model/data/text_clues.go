@@ -2,6 +2,7 @@ package data
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -64,11 +65,14 @@ func (c *clues) see(text []byte) {
 }
 
 func isASCII(text []byte) bool {
-	var all byte
-	for _, b := range text {
-		all |= b
+	var all uint64
+	for ; len(text) >= 8; text = text[8:] {
+		all |= binary.LittleEndian.Uint64(text)
 	}
-	return all < utf8.RuneSelf
+	for _, b := range text {
+		all |= uint64(b)
+	}
+	return all&0x8080808080808080 == 0
 }
 
 // advise adds to an error about the encoding what the text looks like.
@@ -155,10 +159,10 @@ func notWestern(text []byte) (high, odd int) {
 func western(before byte, run []byte, after byte) bool {
 	const (
 		letters = "\x8a\x8c\x8e\x9a\x9c\x9e\x9f" // beside those from 0xC0
-		// „ ‘ “ – — no-break space ¡ « ° ´ µ · ¿ stand before words
-		opening = "\x84\x91\x93\x96\x97\xa0\xa1\xab\xb0\xb4\xb5\xb7\xbf"
-		// € … ’ ” • ™ £ ¥ § © ª soft hyphen ® ± ² ³ º » ¼ ½ ¾
-		others = "\x80\x85\x92\x94\x95\x99\xa3\xa5\xa7\xa9\xaa\xad\xae\xb1\xb2\xb3\xba\xbb\xbc\xbd\xbe"
+		// „ … ‘ “ • – — no-break space ¡ « ° ´ µ · ¿ stand before words
+		opening = "\x84\x85\x91\x93\x95\x96\x97\xa0\xa1\xab\xb0\xb4\xb5\xb7\xbf"
+		// € ’ ” ™ ¢ £ ¥ § © ª soft hyphen ® ± ² ³ º » ¼ ½ ¾
+		others = "\x80\x92\x94\x99\xa2\xa3\xa5\xa7\xa9\xaa\xad\xae\xb1\xb2\xb3\xba\xbb\xbc\xbd\xbe"
 	)
 	in := func(set string, b byte) bool { return strings.IndexByte(set, b) >= 0 }
 	var last byte
@@ -235,7 +239,7 @@ func pairsOf(text []byte) pairs {
 }
 
 // isKorean reports whether many different characters all lie where EUC-KR has its syllables.
-func (p pairs) isKorean() bool { return len(p.hangul) >= 12 && 50*p.late < p.all }
+func (p pairs) isKorean() bool { return len(p.hangul) >= 12 && p.late == 0 }
 
 // looksLikeGBK reports whether a text is not UTF-8, and nearly all of its bytes outside ASCII pair
 // up to common Chinese characters that stand in words. Those of European code pages do not pair up,

@@ -29,6 +29,7 @@ func TestNoAdviceGarblesText(t *testing.T) {
 		{charmap.Windows1252, EncodingWindows, "Köln/Größe/süß"},
 		{charmap.Windows1252, EncodingWindows, "ação/informações/à vista/1ª/São João"},
 		{charmap.Windows1252, EncodingWindows, "l’été/« très »/5 €/20 °C/“Hyvää päivää”"},
+		{charmap.Windows1252, EncodingWindows, "•soft •warm/•cheap…or 50¢/99¢/£5"},
 		{simplifiedchinese.GBK, EncodingGBK, "这双鞋什么时候发货/想申请退款"},
 		{simplifiedchinese.GBK, EncodingGBK, "是/否/是/否"},
 		{simplifiedchinese.GB18030, EncodingGBK, "味道很好😀/送餐太慢/𠮷野家"},

@@ -159,16 +159,16 @@ func (c CSV) openSheet(t *table, file grid.File, s *Schema) error {
 	at := slices.IndexFunc(scores, func(score int) bool { return score >= enough })
 	t.setHeader(rows.ahead[at].fields)
 	t.last, rows.ahead = rows.ahead[at].line, rows.ahead[at+1:]
-	for i := range rows.ahead {
-		rows.ahead[i].pad(len(t.header))
-	}
 	return nil
 }
 
 // readAhead reads the first rows: about as many as are looked at in a CSV file.
 func (r *typedRows) readAhead() error {
-	for start := r.allowance; start-r.allowance < readAhead || len(r.ahead) <= maxAbove &&
-		start-r.allowance < maxRow; {
+	const mostRows = 1000
+	for start := r.allowance; len(r.ahead) < mostRows; {
+		if bytes := start - r.allowance; bytes > maxRow || bytes > readAhead && len(r.ahead) > maxAbove {
+			break
+		}
 		var row typedRow
 		if err := r.read(&row); errors.Is(err, io.EOF) {
 			break
@@ -186,6 +186,9 @@ func (r *typedRows) next(width int) (line int, fields []string, err error) {
 		r.last, r.ahead = r.ahead[0], r.ahead[1:]
 	} else if err := r.read(&r.last); err != nil {
 		return 0, nil, err
+	}
+	if err := r.allowance.Spend(int64(max(0, width-len(r.last.fields)))); err != nil {
+		return 0, nil, r.wrong(err)
 	}
 	r.last.pad(width)
 	return r.last.line, r.last.fields, nil

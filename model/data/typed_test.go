@@ -272,13 +272,15 @@ func TestBombsAreRefusedEarly(t *testing.T) {
 	}
 	// These show only while they are read.
 	for name, file := range map[string][]byte{
+		"a wide header": workbook(t, zip.Deflate, `<row><c><v>1</v></c><c r="XFD1"><v>2</v></c></row>`+
+			strings.Repeat(`<row><c><v>0</v></c></row>`, 5000), "", ""),
 		"a dictionary": sample(t, "bomb-text.parquet"),
 		"shared strings": workbook(t, zip.Deflate,
 			strings.Repeat(`<row><c t="s"><v>0</v></c></row>`, 5000),
 			"<si><t>"+strings.Repeat("x", 50000)+"</t></si>", ""),
 	} {
 		if rows, err := textsOf(stream(file), CSV{}); !errors.Is(err, grid.ErrUnpacks) ||
-			len(rows) > 400 {
+			len(strings.Join(rows, "")) > 17<<20 {
 			t.Errorf("%s: %d rows, %v", name, len(rows), err)
 		}
 	}

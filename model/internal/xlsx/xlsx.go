@@ -154,6 +154,10 @@ func (r *Reader) choose(name string) (sheet, error) {
 	if len(visible) == 1 {
 		return visible[0], nil
 	}
+	const mostTried = 1000
+	if len(visible) > mostTried {
+		return sheet{}, fmt.Errorf("the workbook has %d sheets; choose one with --sheet", len(visible))
+	}
 	var filled []sheet
 	for _, s := range visible {
 		if values, err := r.hasValues(s); err != nil {
