@@ -2,6 +2,7 @@ package store
 
 import (
 	"cmp"
+	"context"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -146,7 +147,7 @@ func (a *appender) settle() {
 }
 
 // deal gives each row without a part the part that the record's shares and digest say.
-func (a *appender) deal() error {
+func (a *appender) deal(ctx context.Context) error {
 	var rows Batch
 	n := 0
 	for _, b := range a.c.blocks() {
@@ -156,7 +157,7 @@ func (a *appender) deal() error {
 		if n += b.rows(); b.visible()+int(b.hidden) == b.rows() {
 			continue
 		}
-		if err := a.c.read(b.place, &rows); err != nil {
+		if err := cmp.Or(ctx.Err(), a.c.read(b.place, &rows)); err != nil {
 			return err
 		}
 		for i := range rows.Meta {

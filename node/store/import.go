@@ -241,7 +241,7 @@ func (f *importWriter) commit(
 ) (Imported, error) {
 	r, done := f.file.to.record, Imported{Added: f.file.rows, Skipped: skipped}
 	r.Digest, r.Skipped = digest, skipped.Rows
-	err := f.file.to.deal()
+	err := f.file.to.deal(ctx)
 	if err == nil {
 		err = f.c.lock(ctx)
 	}

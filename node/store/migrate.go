@@ -251,6 +251,7 @@ func (m *move) step() error {
 		return err
 	}
 	m.done = last
+	m.s.releaseMapping()
 	return nil
 }
 

@@ -32,30 +32,26 @@ func BenchmarkScan(b *testing.B) {
 	b.ReportMetric(float64(rows)/b.Elapsed().Seconds(), "rows/s")
 }
 
-// BenchmarkOpen also reports the memory that an open store keeps, and the size of its file.
+// BenchmarkOpen also reports the memory that an open store keeps.
 func BenchmarkOpen(b *testing.B) {
 	s := sessionStore(b)
+	for b.Loop() {
+		must(b, s.Close())
+		var err error
+		s, err = openStore(s.path, s.box, nil)
+		must(b, err)
+	}
 	heap := func() float64 {
 		var m runtime.MemStats
 		runtime.GC()
+		runtime.GC() // the second empties the pools
 		runtime.ReadMemStats(&m)
 		return float64(m.HeapAlloc)
 	}
+	rows, open := float64(s.List()[0].Rows), heap()
 	must(b, s.Close())
-	before, now := heap(), s
-	for b.Loop() {
-		must(b, now.Close())
-		var err error
-		now, err = openStore(s.path, s.box, nil)
-		must(b, err)
-	}
-	rows := float64(s.List()[0].Rows)
-	b.ReportMetric((heap()-before)/rows, "heap-B/row")
-	tx, err := now.beginView()
-	must(b, err)
-	b.ReportMetric(float64(tx.Size())/rows, "file-B/row")
-	must(b, tx.Rollback())
-	must(b, now.Close())
+	s.state.Store(nil)
+	b.ReportMetric((open-heap())/rows, "heap-B/row")
 }
 
 // BenchmarkSmallCommits appends 100 rows in each commit.
