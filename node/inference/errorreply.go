@@ -35,6 +35,8 @@ var reasons = []struct {
 	{"NEW_ID", data.ErrNewID},
 	{"OVERLAP", store.ErrOverlap},
 	{"REPEATED_KEY", store.ErrRepeatedKey},
+	{"TOO_MANY_ROWS", store.ErrTooManyRows},
+	{"KEY_REUSED", store.ErrTokenReused},
 	{"STORE_TOO_LARGE", store.ErrTooLarge},
 	{"NOT_STORED", store.ErrNotStored},
 	{"NOT_IMPORTED", store.ErrNotImported},

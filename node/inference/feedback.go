@@ -90,8 +90,7 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 func (s *Server) addOutcomes(
 	table *store.Store, own *data.Schema, outcomes []outcome, replace bool, now time.Time,
 ) (store.Taken, error) {
-	s.feeding.Lock()
-	defer s.feeding.Unlock()
+	defer s.feederOf(own).write()()
 	var all []store.Outcome
 	for _, o := range outcomes {
 		all = append(all, o.Outcome)

@@ -3,6 +3,7 @@ package inference
 import (
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"choir.example/internal/answering"
@@ -14,8 +15,8 @@ import (
 // only name the customer. It is nil for other models.
 type histories struct {
 	schema    *data.Schema
-	deps      *Deps       // has the table, which may come and go
-	feeding   *sync.Mutex // of the server; taken before mu
+	deps      *Deps   // has the table, which may come and go
+	feeding   *feeder // of the table; taken before mu
 	fromStore lastTerms
 
 	mu       sync.Mutex     // guards the fields below
@@ -24,8 +25,30 @@ type histories struct {
 	revision uint64         // of the table then
 }
 
+// feeder is held while feedback or rows go to a table and to the histories of its models, and while
+// histories are read.
+type feeder struct {
+	sync.Mutex
+	writing atomic.Bool
+}
+
+func (s *Server) feederOf(schema *data.Schema) *feeder {
+	f, _ := s.feeders.LoadOrStore(schema.Name, new(feeder))
+	return f.(*feeder)
+}
+
+// write holds the feeder for a write, until done is called.
+func (f *feeder) write() (done func()) {
+	f.Lock()
+	f.writing.Store(true)
+	return func() {
+		f.writing.Store(false)
+		f.Unlock()
+	}
+}
+
 // newHistories reads the rows at once, so that no request waits for that.
-func newHistories(schema *data.Schema, deps *Deps, feeding *sync.Mutex) *histories {
+func newHistories(schema *data.Schema, deps *Deps, feeding *feeder) *histories {
 	if deps.Store == nil && deps.Tables == nil || data.NewHoldings(schema, nil) == nil {
 		return nil
 	}
@@ -34,16 +57,23 @@ func newHistories(schema *data.Schema, deps *Deps, feeding *sync.Mutex) *histori
 	return h
 }
 
-// fresh reports whether the holdings are those of the store.
+// fresh reports whether the holdings are those of the store, or about to be: a request need not wait
+// for rows whose sender has no answer yet.
 func (h *histories) fresh() bool {
 	table, err := h.deps.table(h.schema)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return err == nil && h.holdings != nil && h.table == table &&
-		(table == nil || h.revision == table.Revision())
+	if err != nil || h.holdings == nil || h.table != table {
+		return false
+	}
+	if table == nil {
+		return true
+	}
+	behind := table.Revision() - h.revision
+	return behind == 0 || behind == 1 && h.feeding.writing.Load()
 }
 
-// refresh reads all rows if they changed other than by feedback.
+// refresh reads all rows if they changed other than through this server.
 func (h *histories) refresh() error {
 	if h.fresh() {
 		return nil
@@ -90,8 +120,8 @@ func (h *histories) complete(
 	return has, nil
 }
 
-// stored follows feedback that the store has just taken, which saves reading all rows again. own is
-// the store's schema, and before its revision without the feedback.
+// stored follows feedback or rows that the store has just taken, which saves reading all rows again. own is
+// the store's schema, and before its revision without them.
 func (h *histories) stored(table *store.Store, own *data.Schema, taken store.Taken, before uint64) {
 	if h == nil || own.Name != h.schema.Name {
 		return

@@ -179,9 +179,17 @@ var spoils = map[string]func(s *Server, c *call){
 	"no JSON":      func(_ *Server, c *call) { c.body = "{" },
 	"large":        func(_ *Server, c *call) { c.body = strings.Repeat(" ", MaxBody+1) },
 	"compressed":   func(_ *Server, c *call) { c.header.Set("Content-Encoding", "br") },
+	"no store": func(s *Server, c *call) {
+		if strings.HasSuffix(c.path, "/rows") {
+			_ = s.deps.Store.Close()
+		}
+	},
 	"again": func(s *Server, c *call) {
 		if strings.HasSuffix(c.path, "/feedback") {
 			ask(s.handler(), "POST", c.path, c.body, s.token.show)
+		}
+		if c.header.Set("Idempotency-Key", "1"); strings.HasSuffix(c.path, "/rows") {
+			ask(s.handler(), "POST", c.path, nodetest.CSV(1), func(r *http.Request) { r.Header = c.header })
 		}
 	},
 }
@@ -216,11 +224,13 @@ func checkOperation(t *testing.T, page *described, o operation, method, path str
 	seen := map[string]bool{}
 	for name, spoil := range spoils {
 		s := answeringServer(t)
-		c := call{path: strings.NewReplacer("{name}", "toy", "{version}", "7").Replace(path),
+		c := call{path: strings.NewReplacer("{name}", "toy", "{table}", "toy", "{version}", "7").Replace(path),
 			header: http.Header{}, host: "localhost"}
 		switch {
 		case strings.HasSuffix(path, "/infer"):
 			c.body = nodetest.Request
+		case strings.HasSuffix(path, "/rows"):
+			c.body = nodetest.CSV(2)
 		case strings.HasSuffix(path, "/feedback"):
 			c.body = fmt.Sprintf(`{"prediction_id":%q,"outcome":[true,false]}`,
 				predictionOf(t, s, nodetest.Request))

@@ -43,6 +43,7 @@ func (s *Server) routes() []route {
 		{"GET", "/v2/models", s.list},
 		{"POST", "/v2/repository/index", s.index},
 		{"POST", "/v2/models/{name}/feedback", s.withModel(s.feedback)},
+		{"POST", "/v2/tables/{table}/rows", s.takeRows},
 	}
 	for _, model := range []string{"/v2/models/{name}", "/v2/models/{name}/versions/{version}"} {
 		all = append(all,

@@ -1,6 +1,6 @@
 // Package inference is a node's prediction server. It answers from released models by the Open
-// Inference Protocol, version 2, over HTTP and gRPC, and turns feedback on its predictions into
-// training examples.
+// Inference Protocol, version 2, over HTTP and gRPC, and turns feedback on its predictions, and
+// rows that arrive as they happen, into training examples.
 //
 //	s, err := inference.New(cfg, deps)
 //	stop := s.Start()
@@ -49,7 +49,7 @@ type Server struct {
 	mu      sync.Mutex // guards skipped and changes of current
 	skipped map[string]uint64
 
-	feeding sync.Mutex // held while feedback goes to the store and to the histories
+	feeders sync.Map // *feeder by the name of its table
 }
 
 // release is a released model that the server uses.
@@ -245,9 +245,11 @@ func (s *Server) SelfTest(m *model.Model) error {
 // Swap makes a release the one in use for its model. The release must have passed SelfTest.
 func (s *Server) Swap(m *model.Model, version uint64, id [32]byte) {
 	release := &release{model: m, version: version, digest: hex.EncodeToString(id[:]),
-		replies: s.deps.Replies, histories: newHistories(m.Schema, &s.deps, &s.feeding)}
+		replies: s.deps.Replies}
 	release.answers, _ = answering.New(m) // SelfTest returns its error
 	release.known = s.deps.Replies.add(release.answers.Outputs())
+	// last, because rows that arrive before the release is in use make it read all again
+	release.histories = newHistories(m.Schema, &s.deps, s.feederOf(m.Schema))
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	next := maps.Clone(s.models())

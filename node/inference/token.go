@@ -14,8 +14,8 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// TokenFile is a file in the node's directory with the bearer token. Feedback needs the token, and
-// beyond loopback every request does.
+// TokenFile is a file in the node's directory with the bearer token. Feedback and rows need the
+// token, and beyond loopback every request does.
 const TokenFile = "http.token"
 
 var errToken = errors.New("the bearer token is missing or wrong: send \"Authorization: Bearer …\" with the contents of " + TokenFile + " from the node's directory")

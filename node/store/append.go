@@ -34,9 +34,18 @@ type Appended struct {
 var ErrTokenReused = errors.New("this idempotency key was used for other rows; " +
 	"give each batch a key of its own")
 
+// ErrTooManyRows says that a batch for Append would take too much memory.
+var ErrTooManyRows = errors.New("the batch has too many rows")
+
+// A batch has at most so many rows, and so many values in all.
+const (
+	batchRows   = 10_000
+	batchValues = 1 << 20
+)
+
 // Append adds a batch of rows as they happen: all of them, or none. They are durable when it
 // returns. All batches with one Source.Name and the same shares make one import. The batch is held
-// in memory.
+// in memory, so it may have 10,000 rows, or 2^20 values if that is less.
 //
 // A caller may repeat itself. Keys work as in Import, except that rows from before the key are not
 // recognised. A batch is skipped if its token was used in the last seven days. In a table without a
@@ -46,7 +55,10 @@ func (s *Store) Append(ctx context.Context, r io.Reader, src Source, token strin
 	b := &arrivals{src: &src, token: token}
 	err := b.read(ctx, r, s)
 	if err == nil {
-		err = b.store(ctx, s)
+		if err = b.store(ctx, s); err != nil && !errors.Is(err, ErrRepeatedKey) &&
+			!errors.Is(err, ErrTokenReused) {
+			err = kind.Of(err, ErrNotStored) // the rows are not to blame
+		}
 	}
 	if err != nil {
 		return Appended{}, kind.Of(fmt.Errorf("add rows to %s: %w", s.path, err), ErrNotImported)
@@ -75,9 +87,12 @@ func (b *arrivals) read(ctx context.Context, r io.Reader, s *Store) (err error) 
 	if b.shares, err = b.src.shares(); err != nil {
 		return err
 	}
-	in := newInput(ctx, r, b.src, 0)
+	in, most := newInput(ctx, r, b.src, 0), min(batchRows, max(batchValues/schema.Values(), 1))
 	b.Skipped, err = s.readRows(in, schema,
 		func(line int, row data.Row) error {
+			if len(b.rows) == most {
+				return fmt.Errorf("%w: this table takes %d at once", ErrTooManyRows, most)
+			}
 			b.rows, b.lines = append(b.rows, row), append(b.lines, line)
 			return nil
 		})

@@ -132,14 +132,7 @@ func (c *crashing) Read(b []byte) (int, error) {
 	return c.r.Read(b)
 }
 
-func (s *shop) copyTo(dir string) string {
-	for path, body := range nodetest.ReadFiles(s.t, s.dir) {
-		path = dir + path[len(s.dir):]
-		s.ok(os.MkdirAll(filepath.Dir(path), 0o700))
-		nodetest.WriteFile(s.t, path, body)
-	}
-	return dir
-}
+func (s *shop) copyTo(dir string) string { return nodetest.CopyFiles(s.t, s.dir, dir) }
 
 func TestAKilledRestoreLeavesAllTablesOrNone(t *testing.T) {
 	from := newShop(t, "a")

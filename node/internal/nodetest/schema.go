@@ -106,3 +106,17 @@ func ReadFiles(t *testing.T, dir string) map[string][]byte {
 	}
 	return out
 }
+
+// CopyFiles copies all files below a directory into another one, as a killed process would leave
+// them. It returns the other one.
+func CopyFiles(t *testing.T, from, to string) string {
+	t.Helper()
+	for path, body := range ReadFiles(t, from) {
+		path = to + path[len(from):]
+		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		WriteFile(t, path, body)
+	}
+	return to
+}

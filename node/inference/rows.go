@@ -1,0 +1,163 @@
+package inference
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"choir.example/internal/leaf/kind"
+	"choir.example/model/data"
+	"choir.example/node/store"
+)
+
+// rowsImport is the name of the import that holds rows which came by HTTP.
+const rowsImport = "http"
+
+// rowsTaken is the answer to rows.
+type rowsTaken struct {
+	Table string `json:"table"`
+	store.Appended
+}
+
+// rowsRefused is the answer to rows of which none were stored.
+type rowsRefused struct {
+	ErrorReply
+	Line int    `json:"line,omitempty"` // of the first bad row, from 1
+	Hint string `json:"hint,omitempty"`
+}
+
+// takeRows handles POST /v2/tables/NAME/rows.
+func (s *Server) takeRows(w http.ResponseWriter, r *http.Request) {
+	if !s.token.opens(r) {
+		s.fail(w, r, failed(failedToken, errToken))
+		return
+	}
+	taken := rowsTaken{Table: r.PathValue("table")}
+	err := readBody(w, r, func(body []byte) error {
+		table, err := s.deps.named(taken.Table)
+		if err != nil {
+			return err
+		}
+		src, err := sourceOf(r.URL.RawQuery, body)
+		if err == nil {
+			taken.Appended, err = s.addRows(r.Context(), table, body, src, r.Header.Get("Idempotency-Key"))
+		}
+		return err
+	})
+	switch {
+	case err == nil:
+		Reply(w, http.StatusOK, taken)
+	case errors.As(err, new(*refusal)):
+		s.fail(w, r, err)
+	default:
+		refuseRows(w, err)
+	}
+}
+
+// named returns the table of a name.
+func (d *Deps) named(name string) (*store.Store, error) {
+	if d.Tables == nil {
+		if d.Store == nil || d.Store.Schema() == nil || d.Store.Schema().Name != name {
+			return nil, kind.Of(fmt.Errorf("there is no table %.40q", name), store.ErrNoTable)
+		}
+		return d.Store, nil
+	}
+	table, err := d.Tables.For(&data.Schema{Name: name})
+	if err != nil && !errors.Is(err, store.ErrNoTable) {
+		err = kind.Of(err, store.ErrNotStored)
+	}
+	return table, err
+}
+
+// packed are the beginnings of gzip, xlsx and Parquet, which would unpack beyond MaxBody.
+var packed = []string{"\x1f\x8b", "PK\x03\x04", "PAR1"}
+
+// sourceOf returns how to read a body. The query has the flags of choir data import.
+func sourceOf(query string, body []byte) (src store.Source, err error) {
+	if slices.ContainsFunc(packed, func(p string) bool { return bytes.HasPrefix(body, []byte(p)) }) {
+		return src, errors.New("body: want JSON lines or CSV; gzip needs the header Content-Encoding, " +
+			"other files need choir data import")
+	}
+	var o data.Options
+	known := map[string]*string{"format": &o.Format, "separator": &o.Separator, "numbers": &o.Numbers,
+		"dates": &o.Dates, "zone": &o.Zone, "missing": &o.Missing, "positive": &o.Positive,
+		"encoding": &o.Encoding, "part": (*string)(&src.Part)}
+	given, err := url.ParseQuery(query)
+	if err != nil {
+		return src, fmt.Errorf("query: %w; write ; as %%3B", err)
+	}
+	for name, values := range given {
+		if known[name] == nil || len(values) > 1 {
+			return src, fmt.Errorf("query: %.40q is unknown or repeated; there are %s", name,
+				strings.Join(slices.Sorted(maps.Keys(known)), ", "))
+		}
+		*known[name] = values[0]
+	}
+	src.Name = rowsImport
+	if src.Format, src.CSV, err = o.How(); err != nil {
+		return src, fmt.Errorf("query: %w", err)
+	}
+	return src, nil
+}
+
+// addRows stores a batch, and changes the histories of the table's models likewise.
+func (s *Server) addRows(
+	ctx context.Context, table *store.Store, body []byte, src store.Source, token string,
+) (store.Appended, error) {
+	s.recent.erasing.RLock()
+	defer s.recent.erasing.RUnlock()
+	defer s.feederOf(table.Schema()).write()()
+	own := table.Schema()
+	got, err := table.Append(ctx, bytes.NewReader(body), src, token)
+	if got.To > got.From && table.Schema() == own {
+		for _, m := range s.models() {
+			m.histories.stored(table, own, store.Taken{Before: got.Before, After: got.After}, got.From)
+		}
+	}
+	return got, err
+}
+
+// rowRefusals say how errors about rows are answered. The first that matches counts.
+var rowRefusals = []struct {
+	err  error
+	code int
+	hint string
+}{
+	{store.ErrNoTable, http.StatusNotFound, "choir data schema FILE makes a table"},
+	{store.ErrTooManyRows, http.StatusRequestEntityTooLarge, "send smaller batches"},
+	{store.ErrTokenReused, http.StatusUnprocessableEntity, ""},
+	{store.ErrDiskFull, http.StatusServiceUnavailable, "make room on the node, and send the batch again"},
+	{store.ErrNotStored, http.StatusServiceUnavailable,
+		"send the batch again later; choir node status names damage"},
+	{data.ErrThousands, 0, "say how 1249.5 is written, such as ?numbers=1,249.5"},
+	{data.ErrDecimalComma, 0, "add ?numbers=1249,5"},
+	{data.ErrDates, 0, "add ?dates=day-first or ?dates=month-first"},
+	{data.ErrMissingWord, 0, "name the words for a missing value, such as ?missing=NA,NULL"},
+	{data.ErrLabelWords, 0, "name the label's word for true, such as ?positive=ja"},
+	{data.ErrEncoding, 0, "send UTF-8, or add ?encoding=windows-1252 or ?encoding=gbk"},
+	{data.ErrUnknownColumn, 0, "correct the name, or list it under ignore in the schema"},
+	{data.ErrNewID, 0, "if the id is new, let the schema grow with choir data schema FILE"},
+	{store.ErrNotImported, 0,
+		"correct the batch, or let the schema grow with choir data schema FILE; CSV needs its header"},
+}
+
+func refuseRows(w http.ResponseWriter, err error) {
+	said, code := rowsRefused{ErrorReply: NewErrorReply(err)}, 0
+	if bad, ok := errors.AsType[*data.BadRow](err); ok {
+		said.BadRow, said.Line = true, bad.Line
+	}
+	for _, known := range rowRefusals {
+		if errors.Is(err, known.err) {
+			code, said.Hint = known.code, known.hint
+			break
+		}
+	}
+	Reply(w, cmp.Or(code, http.StatusBadRequest), said)
+}
