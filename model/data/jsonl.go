@@ -70,8 +70,9 @@ type lineFile struct {
 	reading
 	r     *bufio.Reader
 	line  int
-	long  []byte     // a line that is longer than the reader's buffer
-	array *jsonArray // if the file is an array instead of lines
+	long  []byte       // a line that is longer than the reader's buffer
+	array *jsonArray   // if the file is an array instead of lines
+	flat  []jsonMember // of the present line
 }
 
 func (c CSV) openLines(r io.Reader, name string, s *Schema) (*lineFile, error) {
@@ -140,11 +141,36 @@ func (f *lineFile) read() ([]byte, error) {
 
 // object reads a line of JSON.
 func (f *lineFile) object(line []byte, row Row) error {
+	given := make([]bool, len(f.schema.Columns))
+	if err := f.members(line, row, given); err != nil {
+		return err
+	}
+	for k := range given {
+		if given[k] || f.schema.Columns[k].Of != "" {
+			continue
+		}
+		if err := f.setText(row, k, ""); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// members reads all keys and values of a line.
+func (f *lineFile) members(line []byte, row Row, given []bool) error {
+	var flat bool
+	if f.flat, flat = flatMembers(f.flat[:0], line); flat {
+		for _, m := range f.flat {
+			if err := f.setMember(m.name, m.value, row, given); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
 	d := json.NewDecoder(bytes.NewReader(line))
 	if t, err := d.Token(); err != nil || t != json.Delim('{') {
 		return jsonError(d, err, "the line is not a JSON object")
 	}
-	given := make([]bool, len(f.schema.Columns))
 	for d.More() {
 		if err := f.member(d, line, row, given); err != nil {
 			return err
@@ -155,14 +181,6 @@ func (f *lineFile) object(line []byte, row Row) error {
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
 		return fmt.Errorf("text after the object, at byte %d", d.InputOffset()+1)
-	}
-	for k := range given {
-		if given[k] || f.schema.Columns[k].Of != "" {
-			continue
-		}
-		if err := f.setText(row, k, ""); err != nil {
-			return err
-		}
 	}
 	return nil
 }
@@ -178,6 +196,11 @@ func (f *lineFile) member(d *json.Decoder, line []byte, row Row, given []bool) e
 	if err != nil {
 		return fmt.Errorf("key %s: %w", core.Quoted(name), jsonError(d, err, ""))
 	}
+	return f.setMember(name, v, row, given)
+}
+
+// setMember writes the value of a key into the row.
+func (f *lineFile) setMember(name string, v any, row Row, given []bool) error {
 	name = core.Composed(name)
 	k := core.FieldIndex(f.schema, name)
 	switch {
