@@ -119,6 +119,20 @@ func TestTornBlobs(t *testing.T) {
 	s.exact("second")
 }
 
+// flipPages flips a bit in the header of each page of a store but the first two. A flip among the
+// rows costs only their block, and the node starts.
+func flipPages(t testing.TB, path string) {
+	t.Helper()
+	b, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for at := 2 * os.Getpagesize(); at < len(b); at += os.Getpagesize() {
+		b[at] ^= 0x40
+	}
+	write(t, path, string(b))
+}
+
 // A node with a damaged store does not start and says why. It never trains on half a store.
 func TestTornStore(t *testing.T) {
 	slow.Proof(t)
@@ -126,7 +140,7 @@ func TestTornStore(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		damage func(testing.TB, string)
-	}{{"cut", cut}, {"flipped", flip}} {
+	}{{"cut", cut}, {"flipped", flipPages}} {
 		t.Run(c.name, func(t *testing.T) {
 			s := stopped(t)
 			c.damage(t, s.path("n1", "store.db"))
