@@ -64,6 +64,9 @@ type Config struct {
 	// serves /metrics to collectors on other machines; zero: off
 	Metrics scrape.Config
 
+	// how long rows are kept, at least an hour; 0: for ever. Deps.KeepTables has exceptions.
+	Keep time.Duration
+
 	Policy Policy // in which jobs the node takes part; zero: all
 
 	// the models whose releases the node fetches and serves, separated by commas, at most 64; empty: all
@@ -99,6 +102,9 @@ func (c Config) check() error {
 	}
 	if names := model.Variants(); !slices.Contains(names, c.Variant) {
 		return setting.Errorf("Variant", " is %q, want one of %s", c.Variant, strings.Join(names, ", "))
+	}
+	if c.Keep != 0 && c.Keep < store.MinKeep {
+		return setting.Errorf("Keep", " is %v, want at least 1h, such as 90d", c.Keep)
 	}
 	if err := c.checkModels(); err != nil {
 		return err
@@ -171,6 +177,8 @@ type Deps struct {
 	Observe Observer
 	Version string        // of the program, for display
 	Trainer TrainerConfig // of external models; the zero value for none
+	// how long some tables keep their rows, by name, in place of Config.Keep; may be nil
+	KeepTables map[string]time.Duration
 	// takes the place of the port Config.HTTP, and is closed with the node; may be nil
 	Listener net.Listener
 
@@ -196,7 +204,7 @@ func (d Deps) dataKey(dir string) (*seal.Box, error) {
 func DataKey(dir string, open func(keys string) (*seal.Box, error)) (*seal.Box, error) {
 	keys := filepath.Join(dir, "keys")
 	if err := seal.KeyLost(keys, dir, identityFile, store.FileName, store.KeysFileName, "spool/*",
-		"carry/*", store.TablesDir+"/*/"+store.FileName,
+		"carry/*", store.ErasedFileName, store.TablesDir+"/*/"+store.FileName,
 		rootsFile, officersFile, rosterFile); err != nil {
 		return nil, fmt.Errorf("%w: this node's identity and data are lost unless you put back a copy of %s; otherwise start again with an empty directory, another name and a new token, and restore a data backup", err, keys)
 	}

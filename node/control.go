@@ -79,6 +79,7 @@ func (n *Node) controlHandler() http.Handler {
 		answering(func(*http.Request) (any, error) { return n.runningStatus() }))
 	mux.HandleFunc("POST /v1/feedback", answering(n.takeFeedback))
 	n.serveData(mux)
+	n.serveRetention(mux)
 	return mux
 }
 

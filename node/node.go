@@ -21,6 +21,7 @@ import (
 	"choir.example/internal/leaf/pause"
 	"choir.example/internal/leaf/scrape"
 	"choir.example/node/inference"
+	"choir.example/node/internal/retention"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -41,6 +42,7 @@ type Node struct {
 	health  *health           // nil without Health
 	scraped *scrape.Server    // nil without Metrics
 
+	keeper   *retention.Keeper
 	journal  *journal
 	worths   *worths
 	progress progress
@@ -122,6 +124,7 @@ func (n *Node) open(box *seal.Box) (err error) {
 		n.spool.keepInMemory()
 		n.journal.noSync = true
 	}
+	machine := n.deps.Now
 	if err := n.openClock(); err != nil {
 		return err
 	}
@@ -156,6 +159,9 @@ func (n *Node) open(box *seal.Box) (err error) {
 			return err
 		}
 		n.trainer.pause = n.server.Pauser()
+	}
+	if err := n.openKeeper(machine); err != nil {
+		return err
 	}
 	if n.cfg.Health != "" {
 		if n.health, err = n.newHealth(n.cfg.Health); err != nil {
@@ -245,6 +251,7 @@ func (n *Node) Run(ctx context.Context) error {
 		n.deps.Log.Warn("the policy admits private jobs of any epsilon; policy.epsilon sets a limit")
 	}
 	defer context.AfterFunc(ctx, n.trainer.programs.stopStarting)()
+	defer n.keepRows(ctx)()
 	n.loadReleases()
 	stop, err := n.serveAll()
 	if err != nil {

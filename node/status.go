@@ -24,6 +24,10 @@ type Status struct {
 	Schema             string             `json:"schema,omitempty"` // name of the only table
 	Rows               map[store.Part]int `json:"rows"`             // in all tables, by part
 	Tables             []store.Table      `json:"tables"`           // sorted by name
+	// tables whose rows expire, with the rows that are hidden and why
+	Expiry []store.Expiry `json:"expiry,omitempty"`
+	// whether the erasure of an owner is ordered and not finished
+	Erasing bool `json:"erasing,omitempty"`
 	// damage in the store, and what to do
 	Damaged string                 `json:"damaged,omitempty"`
 	Resting string                 `json:"resting,omitempty"` // why the node takes no tasks now
@@ -78,6 +82,7 @@ func (n *Node) Status() (*Status, error) {
 	if only, err := n.tables.Find(""); err == nil {
 		s.Schema = only.Schema().Name
 	}
+	s.Expiry, s.Erasing = n.keeper.Expiries(), n.tables.Erasing()
 	s.Tables, s.OnlyModels = n.tables.List(), n.cfg.models()
 	s.Rows = rowsOf(s.Tables)
 	waiting, err := n.spool.names()

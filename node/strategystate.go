@@ -9,8 +9,10 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 
 	"choir.example/fedavg"
+	"choir.example/internal/leaf/shred"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -23,6 +25,10 @@ type strategyState struct {
 	box *seal.Box
 	// by job: the attempt with new state that is not settled yet
 	unsettled map[string]*choirv1.RoundKey
+
+	mu      sync.Mutex // held while state is written or dropped; guards the fields below
+	erasing bool       // between dropAll and its resume
+	stale   bool       // the present task may have read rows that are erased
 }
 
 // openStrategyState opens the directory. Only one process may have it open.
@@ -77,7 +83,7 @@ const privateMark = "private "
 func (c *strategyState) load(job *choirv1.JobSpec, n, length int) ([][]float32, error) {
 	body, err := c.read(jobFile(job.Name))
 	body, own := bytes.CutPrefix(body, guardOf(job).mark(job))
-	if err != nil || body == nil || !own || bytes.HasPrefix(body, []byte(privateMark)) {
+	if err != nil || body == nil || !own || isNoised(body) {
 		return nil, err
 	}
 	vectors, err := fedavg.DecodeState(body, n, length)
@@ -89,8 +95,10 @@ func (c *strategyState) load(job *choirv1.JobSpec, n, length int) ([][]float32, 
 
 // savePending saves new state from an attempt's update until the attempt is settled.
 func (c *strategyState) savePending(t *choirv1.Task, vectors [][]float32) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	k, body := t.Key, append(guardOf(t.Job).mark(t.Job), fedavg.EncodeState(vectors)...)
-	if err := c.discard(k.Job); err != nil {
+	if err := c.discard(k.Job); err != nil || c.stale && !isNoised(body) {
 		return err
 	}
 	if err := c.write(attemptFile(k), body); err != nil {
@@ -98,6 +106,41 @@ func (c *strategyState) savePending(t *choirv1.Task, vectors [][]float32) error 
 	}
 	c.unsettled[k.Job] = k
 	return nil
+}
+
+func isNoised(state []byte) bool { return bytes.HasPrefix(state, []byte(privateMark)) }
+
+// beginTask is called before a task reads rows.
+func (c *strategyState) beginTask() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.stale = c.erasing
+}
+
+// dropAll destroys the state of all jobs, because rows are about to be erased; strategies then
+// start from zero. Tasks that begin before resume is called save none. The state of private jobs
+// stays: it is noised, and dropping it would tell whether a customer had rows. So do personal
+// tensors, which are part of a model.
+func (c *strategyState) dropAll() (resume func(), err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.erasing, c.stale = true, true
+	entries, err := os.ReadDir(c.dir)
+	if errors.Is(err, os.ErrNotExist) {
+		err = nil
+	}
+	for _, e := range entries {
+		if name := e.Name(); !strings.HasPrefix(name, personalFile("")) && name[0] != '.' {
+			if state, _ := c.read(name); !isNoised(state) { // a damaged file goes, too
+				err = errors.Join(err, shred.File(filepath.Join(c.dir, name)))
+			}
+		}
+	}
+	return func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.erasing = false
+	}, err
 }
 
 // unsettledKeys returns the attempts with unsettled state, sorted by job.
@@ -111,6 +154,8 @@ func (c *strategyState) unsettledKeys() (keys []*choirv1.RoundKey) {
 
 // commit replaces a job's state by the unsettled one.
 func (c *strategyState) commit(job string) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	body, err := c.read(attemptFile(c.unsettled[job]))
 	if err == nil && body != nil {
 		err = c.write(jobFile(job), body)

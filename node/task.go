@@ -114,6 +114,7 @@ func (n *Node) payload(ctx context.Context, t *choirv1.Task, h fedavg.Header) ([
 	if err := n.awaitStrategyState(ctx, t); err != nil {
 		return nil, err
 	}
+	n.trainer.strategyState.beginTask()
 	err = n.trainer.work(ctx, t, func(u *fedavg.Update, e encoding.Encoding) (err error) {
 		payload, err = e.Encode(h, u)
 		return err

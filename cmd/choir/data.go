@@ -23,6 +23,10 @@ type dataCommand struct {
 	List     dataList     `cmd:"" help:"List tables and their imports."`
 	Delete   dataDelete   `cmd:"" help:"Delete an import and destroy its key."`
 	Drop     dataDrop     `cmd:"" help:"Drop a table and destroy its keys."`
+	Show     dataShow     `cmd:"" help:"Show what the node holds about a customer."`
+	Erase    dataErase    `cmd:"" help:"Erase a customer from all tables."`
+	Lift     dataLift     `cmd:"" help:"Take rows of an erased customer again."`
+	Expire   dataExpire   `cmd:"" help:"Show expired rows that wait, or destroy them now."`
 	Schema   dataSchema   `cmd:"" help:"Show, set or draft the schema of the rows."`
 	Generate dataGenerate `cmd:"" help:"Generate data to try things out."`
 	Backup   dataBackup   `cmd:"" help:"Back up the store to an encrypted file."`

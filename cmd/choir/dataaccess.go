@@ -9,6 +9,7 @@ import (
 	"os"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/clock"
 	"choir.example/cmd/choir/internal/daemon"
 	"choir.example/model/data"
 	"choir.example/node"
@@ -62,6 +63,11 @@ func (n nodeFlag) open(
 	tables, err := store.OpenTablesLogged(file.Dir, box, slog.New(slog.NewTextHandler(t.Err, nil)))
 	if err != nil {
 		return nil, nil, err
+	}
+	err = tables.SetKeep(store.Keep{All: file.Keep, Tables: file.KeepTables, Now: clock.Now,
+		Machine: clock.Now})
+	if err != nil {
+		return nil, nil, errors.Join(err, tables.Close())
 	}
 	return stoppedStore{tables: tables, policy: file.Policy}, tables.Close, nil
 }

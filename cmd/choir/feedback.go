@@ -57,6 +57,8 @@ func (c *feedbackCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		Model     string `json:"model"`
 		Examples  int    `json:"examples"`
 		Corrected int    `json:"corrected,omitempty"`
+		Expired   int    `json:"expired,omitempty"`
+		Blocked   int    `json:"blocked,omitempty"`
 	}
 	if err := s.call(ctx, http.MethodPost, path+"/feedback", body, &taken); err != nil {
 		return err
@@ -70,6 +72,12 @@ func (c *feedbackCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	if c.Replace {
 		did += fmt.Sprintf(", %d corrected", taken.Corrected)
+	}
+	if taken.Expired > 0 {
+		did += fmt.Sprintf(", %d older than keep left out", taken.Expired)
+	}
+	if taken.Blocked > 0 {
+		did += fmt.Sprintf(", %d of erased customers blocked", taken.Blocked)
 	}
 	_, err = fmt.Fprintf(t.Out, "prediction %s of model %s: %s\n", taken.ID, taken.Model, did)
 	return err

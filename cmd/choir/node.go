@@ -6,8 +6,10 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -20,6 +22,7 @@ import (
 	"choir.example/internal/leaf/setting"
 	"choir.example/internal/leaf/tunnel"
 	"choir.example/node"
+	"choir.example/node/store"
 	"choir.example/privacy/seal"
 )
 
@@ -85,6 +88,10 @@ type nodeFile struct {
 	// how long one poll waits for work at a coordinator, 100ms to 30s
 	Poll    time.Duration      `yaml:"poll"`
 	Metrics daemon.MetricsKeys `yaml:"metrics"` // a listener for a Prometheus on another machine
+	// how long rows are kept, such as 90d, at least 1h; 0s: for ever. See docs/retention.md
+	Keep time.Duration `yaml:"keep"`
+	// the same for single tables, by name, in place of keep
+	KeepTables map[string]time.Duration `yaml:"keep_tables"`
 	// which jobs the node takes part in; see docs/privacy.md
 	Policy node.Policy `yaml:"policy"`
 	// your program that trains external models; see docs/trainer.md
@@ -139,7 +146,8 @@ func readNode(path string) (nodeFile, error) {
 			` is empty; leave it out to serve all models, or write http: "" to serve none`))
 	}
 	return f, daemon.InFile(path, f,
-		cmp.Or(f.LogKeys.Check(), f.UnsealKeys.Check(), f.checkTrainer(), f.config().Validate()))
+		cmp.Or(f.LogKeys.Check(), f.UnsealKeys.Check(), f.checkTrainer(), f.checkKeep(),
+			f.config().Validate()))
 }
 
 // checkTrainer refuses a command under the systemd unit, which promises to keep trainers from the
@@ -156,12 +164,21 @@ func (f nodeFile) checkTrainer() error {
 	return f.Trainer.Check()
 }
 
+func (f nodeFile) checkKeep() error {
+	for _, table := range slices.Sorted(maps.Keys(f.KeepTables)) {
+		if keep := f.KeepTables[table]; keep != 0 && keep < store.MinKeep {
+			return setting.Errorf("keep_tables", " has %v for %s, want at least 1h, such as 90d", keep, table)
+		}
+	}
+	return nil
+}
+
 func (f nodeFile) config() node.Config {
 	c := node.DefaultConfig()
 	c.Name, c.Dir, c.HTTP, c.Certificate, c.Key, c.Variant = f.Name, f.Dir, f.HTTP, f.Certificate,
 		f.Key, f.Variant
 	c.GRPC, c.Origins, c.ServeWorse = f.GRPC, strings.Join(f.Origins, ","), f.ServeWorse
-	c.Models = strings.Join(f.Models, ",")
+	c.Models, c.Keep = strings.Join(f.Models, ","), f.Keep
 	c.Hours, c.OnlyOnPower, c.Health, c.Poll = f.Hours, f.OnlyOnPower, f.Health, f.Poll
 	c.Metrics, c.Policy, c.Bandwidth = scrape.Config(f.Metrics), f.Policy, f.Bandwidth
 	return c
@@ -195,7 +212,8 @@ func (c *nodeRun) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	}
 	cfg, deps := file.config(),
 		node.Deps{Replies: replies, Trainer: file.Trainer, Log: log, Dial: daemon.DialOut, Now: clock.Now,
-			Rand: rand.Reader, Keys: daemon.NewKeyring(t, file.UnsealKeys).Open, Version: version}
+			Rand: rand.Reader, Keys: daemon.NewKeyring(t, file.UnsealKeys).Open, Version: version,
+			KeepTables: file.KeepTables}
 	if c.Join != "" {
 		if err := c.enrol(ctx, cfg, deps); err != nil {
 			return daemon.StartError(daemon.InFile(c.Config, file, err))

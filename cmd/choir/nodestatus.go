@@ -74,7 +74,8 @@ func openStopped(t *cli.Terminal, file nodeFile) (*node.Node, error) {
 	cfg := file.config()
 	cfg.HTTP, cfg.Health = "", ""
 	n, err := node.New(cfg, node.Deps{Log: log, Dial: daemon.DialOut, Now: clock.Now,
-		Rand: rand.Reader, Keys: daemon.NewKeyring(t, file.UnsealKeys).Open, Trainer: file.Trainer})
+		Rand: rand.Reader, Keys: daemon.NewKeyring(t, file.UnsealKeys).Open, Trainer: file.Trainer,
+		KeepTables: file.KeepTables})
 	if cure := (*cli.Hinted)(nil); errors.As(err, &cure) {
 		return nil, err
 	}
@@ -108,6 +109,10 @@ func printNode(t *cli.Terminal, s *node.Status) error {
 	printTableRows(t.Out, s.Tables)
 	if s.Damaged != "" {
 		fmt.Fprintln(t.Out, "damaged:", s.Damaged)
+	}
+	printHidden(t.Out, s.Expiry)
+	if s.Erasing {
+		fmt.Fprintln(t.Out, "an erasure is not finished; repeat choir data erase to see why")
 	}
 	if s.Spent != nil {
 		printSpent(t, s.Spent)

@@ -37,6 +37,8 @@ type FeedbackTaken struct {
 	Examples     int    `json:"examples"`      // new training rows
 	// earlier rows that got another label, or were removed from a basket
 	Corrected int `json:"corrected,omitempty"`
+	Expired   int `json:"expired,omitempty"` // rows left out, because they are older than keep
+	Blocked   int `json:"blocked,omitempty"` // rows left out, because their customer was erased
 }
 
 // ErrUnknownPrediction says that the server does not remember a prediction.
@@ -74,6 +76,9 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 	if err != nil {
 		return nil, err
 	}
+	for i, o := range outcomes {
+		outcomes[i].Undated = p.resent && p.undated[o.row]
+	}
 	taken, err := s.addOutcomes(table, own, outcomes, f.Replace, now)
 	if errors.Is(err, store.ErrAnswered) {
 		err = fmt.Errorf("%w; to correct it, send it with replace", err)
@@ -83,7 +88,8 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 	}
 	s.judge(p, own, outcomes, taken)
 	added := len(slices.Concat(taken.Added...))
-	return &FeedbackTaken{f.PredictionID, m.Name, added, taken.Corrected}, nil
+	return &FeedbackTaken{f.PredictionID, m.Name, added, taken.Corrected, taken.Expired,
+		taken.Blocked}, nil
 }
 
 // addOutcomes stores rows of the store's schema, and changes the histories of all models likewise.
@@ -149,7 +155,8 @@ func (s *Server) predicted(f Feedback, id [16]byte, now time.Time) (*prediction,
 	if err != nil {
 		return nil, err
 	}
-	p = &prediction{model: m.model, rows: rows, resent: true}
+	p = &prediction{model: m.model, rows: rows, resent: true,
+		undated: undated(m.model.Schema, rows)}
 	if err := s.readWider(p, m, all, in, odd); err != nil {
 		return nil, err
 	}

@@ -18,6 +18,7 @@ type histories struct {
 	deps      *Deps   // has the table, which may come and go
 	feeding   *feeder // of the table; taken before mu
 	fromStore lastTerms
+	lagging   atomic.Bool // requests may use holdings that are not fresh; see Forget
 
 	mu       sync.Mutex     // guards the fields below
 	holdings *data.Holdings // nil until they are read
@@ -73,8 +74,19 @@ func (h *histories) fresh() bool {
 	return behind == 0 || behind == 1 && h.feeding.writing.Load()
 }
 
-// refresh reads all rows if they changed other than through this server.
+// refresh is read, unless requests may use the holdings as they are.
 func (h *histories) refresh() error {
+	h.mu.Lock()
+	usable := h.holdings != nil && h.lagging.Load()
+	h.mu.Unlock()
+	if usable {
+		return nil
+	}
+	return h.read()
+}
+
+// read reads all rows if they changed other than through this server.
+func (h *histories) read() error {
 	if h.fresh() {
 		return nil
 	}

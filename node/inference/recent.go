@@ -23,6 +23,8 @@ type prediction struct {
 	count  int        // number of rows
 	at     time.Time
 	resent bool // it was forgotten, and its rows came with feedback
+	// if resent: for each row, whether it came without a time
+	undated []bool
 
 	wider     *data.Schema // nil unless readWider read the inputs again
 	widerRows []data.Row

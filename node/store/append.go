@@ -21,6 +21,8 @@ type Appended struct {
 	Added     int          `json:"added"`     // rows
 	Replaced  int          `json:"replaced"`  // stored rows with the same key and other values
 	Unchanged int          `json:"unchanged"` // rows that the table has already
+	Expired   int          `json:"expired"`   // rows left out: older than Keep allows
+	Blocked   int          `json:"blocked"`   // rows left out: their owner was erased
 	Already   bool         `json:"already"`   // the batch was stored before; nothing was done
 	Skipped   data.Skipped `json:"skipped"`   // bad rows, which were left out, and warnings
 
@@ -125,6 +127,9 @@ func (b *arrivals) store(ctx context.Context, s *Store) error {
 	b.From, b.To = c.base.state.revision, c.base.state.revision
 	seen, err := b.openTokens(c)
 	if err != nil || b.Already {
+		return err
+	}
+	if err := b.admit(c); err != nil || len(b.rows) == 0 {
 		return err
 	}
 	if c.schema.Keyed() {

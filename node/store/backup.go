@@ -108,6 +108,12 @@ func inBackups(name string) bool {
 }
 
 func (sn *Snapshot) writeValues(out *frameWriter) error {
+	// An erasure that finished after the snapshot was taken has ended it.
+	if stones := sn.s.forgetting.tombstones(); len(stones) > 0 {
+		var head canon.Writer
+		head.String(tombstonesValue)
+		out.write(frameValue, head.Buf, stones.Encode())
+	}
 	for _, v := range sn.state.values {
 		if !inBackups(v.name) {
 			continue

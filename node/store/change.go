@@ -9,6 +9,7 @@ import (
 
 	"choir.example/internal/leaf/kind"
 	"choir.example/model/data"
+	"choir.example/node/store/internal/forget"
 
 	"go.etcd.io/bbolt"
 )
@@ -22,6 +23,7 @@ type change struct {
 	base   *Snapshot    // what it changes
 	schema *data.Schema // nil if the store has none
 	shape  *shape
+	stones *forget.Tombstones // the node's, when the change began
 
 	// What differs from base; nil for what was removed.
 	written map[uint64]*block  // by place
@@ -81,6 +83,7 @@ func (s *Store) begin() *change {
 func (s *Store) newChange() *change {
 	base := s.snapshot(true)
 	return &change{s: s, base: base, schema: base.state.schema, shape: base.state.shape,
+		stones:  s.forgetting.stones.Load(),
 		written: map[uint64]*block{}, imports: map[string]*record{}, values: map[string]*value{},
 		hints: map[digest]uint64{}, staged: map[uint64]bool{}, pending: map[uint64][]byte{}}
 }

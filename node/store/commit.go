@@ -28,6 +28,9 @@ func (c *change) commit() error {
 	if err := c.lock(context.Background()); err != nil {
 		return err
 	}
+	if err := c.keepErasedOut(); err != nil {
+		return err
+	}
 	next, err := c.nextState()
 	if err != nil {
 		return err

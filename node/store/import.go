@@ -13,6 +13,7 @@ import (
 
 	"choir.example/internal/leaf/kind"
 	"choir.example/model/data"
+	"choir.example/node/store/internal/forget"
 )
 
 // Source says what to import, and how.
@@ -53,6 +54,8 @@ type Imported struct {
 	Unchanged int `json:"unchanged"` // rows with a key that the table has already
 	// stored rows without a key that equal rows of the file, and have got their keys
 	Recognised int `json:"recognised"`
+	Expired    int `json:"expired"` // rows left out, because they are older than Keep allows
+	Blocked    int `json:"blocked"` // rows left out, because their owner was erased
 	// a warning about rows that count twice, with the cure; mostly empty
 	Overlap string `json:"overlap,omitempty"`
 }
@@ -76,7 +79,7 @@ func (i Imported) String() string {
 	if i.Skipped.Rows > 0 {
 		text += fmt.Sprintf(", %d bad rows left out", i.Skipped.Rows)
 	}
-	return text
+	return text + forgottenText(i.Expired, i.Blocked)
 }
 
 // Import adds the rows of a file in the source's format. It adds all of them, or none if one does
@@ -167,14 +170,17 @@ func (s *Store) load(
 	defer f.close()
 	skipped, err := read(f.add)
 	var done Imported
-	if err = errors.Join(err, ctx.Err()); err == nil && f.file.rows == 0 {
+	if err = errors.Join(err, ctx.Err()); err == nil && f.file.rows+f.gate.Expired+f.gate.Blocked == 0 {
 		err = noRows(src.Name, skipped)
 	}
-	if err == nil {
+	if done.Skipped = skipped; err == nil && f.file.rows > 0 {
 		done, err = f.commit(ctx, digest(), skipped)
 	}
 	if err != nil {
 		return Imported{}, kind.Of(fmt.Errorf("import into %s: %w", s.path, err), ErrNotImported)
+	}
+	if !done.Already {
+		done.Expired, done.Blocked = f.gate.Expired, f.gate.Blocked
 	}
 	return done, nil
 }
@@ -193,6 +199,7 @@ type importWriter struct {
 	c     *change
 	src   Source
 	file  stagedRows
+	gate  *forget.Gate
 	part  Part    // of all rows; empty if keys or the file's digest deal them
 	keyed *upsert // nil without a key
 }
@@ -208,7 +215,12 @@ func (s *Store) beginImport(src Source) (*importWriter, error) {
 		c.abort()
 		return nil, fmt.Errorf("%w; set one first", ErrNoSchema)
 	}
-	f := &importWriter{c: c, src: src, part: shares.only(),
+	gate, err := c.gate()
+	if err != nil {
+		c.abort()
+		return nil, err
+	}
+	f := &importWriter{c: c, src: src, gate: gate, part: shares.only(),
 		file: stagedRows{to: c.newImport(src.Name, shares)}}
 	if c.schema.Keyed() {
 		f.keyed, f.file.to.record.ByKey = c.newUpsert(src.Name), true
@@ -225,6 +237,9 @@ func (f *importWriter) close() {
 
 // add adds one row.
 func (f *importWriter) add(line int, row data.Row) error {
+	if !f.gate.Admit(row, false) {
+		return nil
+	}
 	if f.keyed == nil {
 		return f.file.add(row, f.part)
 	}

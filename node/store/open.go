@@ -28,6 +28,9 @@ const (
 
 func openStore(path string, box *seal.Box, log *slog.Logger) (*Store, error) {
 	s := newStore(path, box, log)
+	if err := s.forgetting.load(); err != nil {
+		return nil, err
+	}
 	if err := s.start(); err != nil {
 		return nil, err
 	}
@@ -38,7 +41,7 @@ func newStore(path string, box *seal.Box, log *slog.Logger) *Store {
 	return &Store{path: path, box: box, now: time.Now, changed: make(chan struct{}, 1),
 		log: cmp.Or(log, slog.New(slog.DiscardHandler)), beforeWrite: func() error { return nil },
 		largest: largestStore(), edits: make(chan struct{}, 1), snapshots: map[*Snapshot]struct{}{},
-		era: newEra()}
+		era: newEra(), forgetting: newForgetting(filepath.Dir(path), box)}
 }
 
 // start opens the files.

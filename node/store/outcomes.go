@@ -17,6 +17,8 @@ type Outcome struct {
 	// The row with its label. A basket has it once for each item; only the labels differ.
 	Rows   []data.Row
 	Basket bool // further items may come later
+	// The row's time was filled in after the prediction, so a tombstone takes it as an earlier row.
+	Undated bool
 }
 
 // Taken says what AddOutcomes has changed.
@@ -25,6 +27,8 @@ type Taken struct {
 	Corrected int          // number of rows that got another label or were removed
 	// all rows of the outcomes that changed, as they were and as they are
 	Before, After []data.Row
+	// rows that were left out: older than Keep allows, or of an erased owner
+	Expired, Blocked int
 }
 
 // AddOutcomes stores outcomes as training rows of the import FeedbackID, all of them or none. It
@@ -44,7 +48,7 @@ func (s *Store) AddOutcomes(outcomes []Outcome, replace bool, at time.Time) (Tak
 	defer plan.keys.close()
 	err = c.planOutcomes(plan, outcomes, replace)
 	if err == nil && len(plan.writes)+plan.Corrected > 0 {
-		err = c.carryOut(plan, at)
+		err = c.carryOut(plan, s.forgetting.arrival(at))
 	}
 	if err != nil {
 		return Taken{}, fmt.Errorf("add feedback to %s: %w", s.path, err)
@@ -85,11 +89,19 @@ func (c *change) planOutcomes(plan *feedbackPlan, outcomes []Outcome, replace bo
 	if err := c.s.mendAnswers(); err != nil {
 		return err
 	}
+	gate, err := c.gate()
+	if err != nil {
+		return err
+	}
 	var rows Batch
 	seen := map[string]bool{}
 	for _, o := range outcomes {
 		if err := o.check(plan.schema, seen); err != nil {
 			return err
+		}
+		if !o.admit(gate) {
+			plan.Added = append(plan.Added, nil)
+			continue
 		}
 		known, err := c.answersTo(o.ID, &rows)
 		if err == nil {
@@ -102,7 +114,8 @@ func (c *change) planOutcomes(plan *feedbackPlan, outcomes []Outcome, replace bo
 			return err
 		}
 	}
-	return onlyIf(!replace && len(plan.writes) == 0, ErrAnswered)
+	plan.Expired, plan.Blocked = gate.Expired, gate.Blocked
+	return onlyIf(!replace && len(plan.writes)+plan.Expired+plan.Blocked == 0, ErrAnswered)
 }
 
 // check returns an error for an outcome that cannot be stored. It adds its id to seen.

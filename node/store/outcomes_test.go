@@ -65,7 +65,8 @@ func TestBasketShrinksBetweenTwoPieces(t *testing.T) {
 	must(t, s.SetSchema(schema))
 	var baskets []Outcome
 	for i := range feedbackRows {
-		baskets = append(baskets, Outcome{fmt.Sprint(i), []data.Row{{1, 0, 1, 0}, {1, 0, 2, 0}}, true})
+		baskets = append(baskets, Outcome{ID: fmt.Sprint(i),
+			Rows: []data.Row{{1, 0, 1, 0}, {1, 0, 2, 0}}, Basket: true})
 	}
 	_, err := s.AddOutcomes(baskets, false, time.Time{})
 	must(t, err)

@@ -61,6 +61,8 @@ type Store struct {
 	now     func() time.Time
 	log     *slog.Logger
 	changed chan struct{} // holds a value after rows or schema changed
+	// tombstones and keep, which all tables of a node share
+	forgetting *forgetting
 	// is called before each write that lasts, and can make it fail; tests inject faults with it
 	beforeWrite func() error
 	// bbolt panicked and may still hold its locks, or the file is not what state says

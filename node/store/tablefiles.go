@@ -2,6 +2,7 @@ package store
 
 import (
 	"cmp"
+	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -48,9 +49,14 @@ func OpenTablesLogged(dir string, dataKey *seal.Box, log *slog.Logger) (*Tables,
 	t := &Tables{dir: dir, key: dataKey, log: log, unlock: unlock, changed: make(chan struct{}, 1)}
 	t.slots.Store(new([]*slot))
 	t.latest.Store(new(string))
-	if err := t.openAll(); err != nil {
+	t.forgetting = newForgetting(dir, dataKey.Sub("store"))
+	if err = t.forgetting.load(); err == nil {
+		err = t.openAll()
+	}
+	if err != nil {
 		return nil, errors.Join(err, t.Close())
 	}
+	_ = t.FinishErasures(context.Background()) // Erasing tells of a failure
 	return t, nil
 }
 
@@ -145,7 +151,7 @@ func (t *Tables) take(s *slot) error {
 func (t *Tables) openSlot(dir string) *slot {
 	s, err := openLogged(dir, t.key, t.log)
 	if err == nil {
-		s.changed = t.changed
+		s.changed, s.forgetting, s.now = t.changed, t.forgetting, t.forgetting.now
 	}
 	return &slot{dir, dir == t.dir, s, err}
 }

@@ -33,6 +33,8 @@ type Tables struct {
 	first   *Store                  // in dir itself; nil if it could not be opened
 	latest  atomic.Pointer[string]  // see Find
 
+	forgetting *forgetting // of all stores
+
 	mu sync.Mutex // held while tables are made, dropped or restored
 }
 

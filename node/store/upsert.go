@@ -22,7 +22,8 @@ var ErrRepeatedKey = errors.New("two rows have the same key")
 // index, and sorts the found ones by block to compare them with the stored rows. So it reads each
 // page of the index and each block once, whatever the order of the rows, and holds a bit for each.
 //
-// A changed row is replaced where it is. It keeps its import, part, arrival and first period.
+// A changed row is replaced where it is. It keeps its import, part and first period. It arrives anew,
+// or its newer time would look like one in the future, and it would expire early.
 type upsert struct {
 	c       *change
 	name    string // of the file, for errors
@@ -183,7 +184,7 @@ func (u *upsert) full() bool { return len(u.pending)*(u.c.shape.width()+6) >= 1<
 
 // replace carries out the pending replacements. newKeys says that the stored rows had no keys.
 func (u *upsert) replace(newKeys bool) error {
-	all := u.pending
+	all, now := u.pending, u.c.s.now().Unix()
 	slices.SortFunc(all, func(a, b replacement) int { return cmp.Compare(a.n, b.n) })
 	for i := range all {
 		row, err := u.row(all[i].n)
@@ -205,6 +206,8 @@ func (u *upsert) replace(newKeys bool) error {
 			if copy(rows.Row(r.i), r.row); newKeys {
 				key, _ := rowKeyOf(u.keys, r.row)
 				err = u.index.note(key, place, rows.Meta[r.i].FirstSeen)
+			} else {
+				rows.Meta[r.i].Arrived = now
 			}
 		}
 		if err == nil {

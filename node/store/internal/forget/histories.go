@@ -2,6 +2,7 @@ package forget
 
 import (
 	"math"
+	"slices"
 
 	"choir.example/model/data"
 )
@@ -27,6 +28,13 @@ func HistoriesOf(s *data.Schema) *Histories {
 		}
 	}
 	return h
+}
+
+// SharesHistories reports whether a row's history may hold rows of another owner.
+func SharesHistories(s *data.Schema) bool {
+	owners := OwnersOf(s)
+	return slices.ContainsFunc(s.Columns,
+		func(c data.Column) bool { return c.By != "" && (len(owners) != 1 || c.By != owners[0].Name) })
 }
 
 // Note remembers that a row is forgotten.

@@ -1,0 +1,90 @@
+package inference
+
+import (
+	"encoding/hex"
+	"math"
+	"slices"
+	"time"
+
+	"choir.example/model/data"
+	"choir.example/node/store"
+)
+
+// FindOwner adds an owner's remembered predictions to what the tables hold.
+func (s *Server) FindOwner(o *store.Owned) { s.recent.search(o, s.deps.Now(), false) }
+
+// Forget runs a change that hides or destroys rows. Predictions do not wait for it: they use the
+// histories from before, until those have been read again. When Forget returns, the server has
+// nothing of the rows in its histories, and remembers no prediction of the erased owner, who may be
+// nil. Only one call may run at a time.
+func (s *Server) Forget(erased *store.Owned, change func() error) error {
+	var all []*histories
+	for _, m := range s.models() {
+		if m.histories != nil {
+			m.histories.lagging.Store(true)
+			all = append(all, m.histories)
+		}
+	}
+	err := change()
+	for _, h := range all {
+		_ = h.read() // requests try again, and report the error
+		h.lagging.Store(false)
+	}
+	if erased != nil {
+		s.recent.erasing.Lock()
+		defer s.recent.erasing.Unlock()
+		s.recent.search(erased, s.deps.Now(), true)
+	}
+	return err
+}
+
+// searchStep is the number of predictions that search looks at while new ones wait.
+const searchStep = 512
+
+// search adds an owner's predictions to o. With erase it forgets them, and overwrites their inputs.
+func (m *recentPredictions) search(o *store.Owned, now time.Time, erase bool) {
+	tests := map[knownModel]func(id func() string, at time.Time, row data.Row) bool{}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.forget(now)
+	for n, end := m.first, m.next; n < end; n++ {
+		if n%searchStep == 0 {
+			m.mu.Unlock()
+			m.mu.Lock()
+		}
+		r := &m.ring[n%uint64(len(m.ring))]
+		if at, has := m.order[r.id]; !has || at != n || r.width == 0 {
+			continue
+		}
+		k, values := m.models[r.model], m.values(r)
+		schema := k.model.Schema
+		if k.live = 0; k.wider != nil { // it knows owners that the release does not
+			schema, values = k.wider, values[r.count*r.width:]
+		}
+		if tests[k] == nil {
+			tests[k] = o.InPredictions(k.model.Name, schema)
+		}
+		found, id := false, func() string { return hex.EncodeToString(r.id[:]) }
+		for row := range slices.Chunk(values, len(values)/int(r.count)) {
+			found = tests[k](id, time.Unix(0, r.at), row) || found
+		}
+		if found && erase {
+			delete(m.order, r.id)
+			clear(m.values(r))
+		}
+	}
+}
+
+// undated reports for each row whether it lacks the time that its schema has a column for.
+func undated(schema *data.Schema, rows []data.Row) []bool {
+	lacks := make([]bool, len(rows))
+	for _, c := range schema.Columns {
+		if c.Kind == data.Time {
+			at, _ := schema.Place(c.Name)
+			for i, row := range rows {
+				lacks[i] = math.IsNaN(row[at])
+			}
+		}
+	}
+	return lacks
+}

@@ -1,0 +1,167 @@
+package inference
+
+import (
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"choir.example/node/store"
+	"choir.example/privacy/seal"
+)
+
+// shopWithTables is shopOf with the rows of a file in a table.
+func shopWithTables(t testing.TB, length int, rows string) *Server {
+	t.Helper()
+	s, dir := shopOf(t, length, "a", "b", "c", "d", "e"), t.TempDir()
+	box, err := seal.OpenKeys(filepath.Join(dir, "keys"), rand.Reader)
+	if err == nil {
+		s.deps.Tables, err = store.OpenTables(dir, box)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = s.deps.Tables.Close() })
+	s.deps.Store, err = s.deps.Tables.SetSchema("", s.deps.Store.Schema())
+	for _, file := range strings.Split(rows, "\f") {
+		if err == nil {
+			_, err = s.deps.Store.Import(t.Context(), strings.NewReader("customer,order,item\n"+file),
+				store.Source{})
+		}
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+// recommend returns the id and the warnings of a prediction for a customer.
+func recommend(t testing.TB, s *Server, customer string) (id, warnings string) {
+	w := ask(s.handler(), "POST", inferPath, strings.Replace(askCustomer, "7", customer, 1)+"}", nil)
+	var got struct{ Parameters map[string]string }
+	if err := json.Unmarshal(w.Body.Bytes(), &got); err != nil || w.Code != 200 {
+		t.Errorf("%d %s", w.Code, w.Body)
+	}
+	return got.Parameters["prediction_id"], got.Parameters["warnings"]
+}
+
+// eraseCustomer calls meanwhile after the tables have changed, and before the server has.
+func eraseCustomer(t testing.TB, s *Server, id string, meanwhile func()) *store.Owned {
+	t.Helper()
+	o, err := s.deps.Tables.FindOwner(t.Context(), id, false)
+	if err == nil {
+		err = s.Forget(o, func() error {
+			defer meanwhile()
+			return s.deps.Tables.Erase(t.Context(), o)
+		})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return o
+}
+
+func TestErasureReachesHistoriesAndRememberedPredictions(t *testing.T) {
+	s := shopWithTables(t, 2, "7,1,b\n7,2,c\n8,3,a\n")
+	his, _ := recommend(t, s, "7")
+	other, _ := recommend(t, s, "8")
+	shown, _ := s.deps.Tables.FindOwner(t.Context(), "7", true)
+	if s.FindOwner(shown); len(shown.Predictions) != 1 || shown.Predictions[0].Rows[0].From != his ||
+		fmt.Sprint(shown.Predictions[0].Rows[0].Values["history"]) != "[b c]" {
+		t.Errorf("shown: %+v", shown.Predictions)
+	}
+	var during string
+	eraseCustomer(t, s, "7", func() {
+		feeder := s.feederOf(s.deps.Store.Schema())
+		feeder.Lock() // a request that read the rows again would wait
+		defer feeder.Unlock()
+		during, _ = recommend(t, s, "7")
+	})
+	holdings := s.models()["toy"].histories.holdings
+	if items, _ := holdings.Complete([]float64{7, 9, 0, 0, 0}, 0); items != nil {
+		t.Errorf("the server still has the items %v", items)
+	}
+	for _, id := range []string{his, during} {
+		_, err := s.addFeedback(Feedback{PredictionID: id, Outcome: "d"})
+		if !errors.Is(err, ErrUnknownPrediction) {
+			t.Errorf("feedback on an earlier prediction: %v", err)
+		}
+	}
+	s.token = "0123456789abcdef0123456789abcdef"
+	w := ask(s.handler(), "POST", "/v2/tables/purchases/rows", "customer,order,item\n7,1,b\n9,1,b\n",
+		s.token.show)
+	if got := w.Body.String(); !strings.Contains(got, `"added":1`) ||
+		!strings.Contains(got, `"blocked":1`) {
+		t.Errorf("old rows by HTTP: %s", got)
+	}
+	s.deps.Now = func() time.Time { return time.Now().Add(time.Hour) }
+	fresh, warnings := recommend(t, s, "7")
+	if !strings.Contains(warnings, "no rows of it") {
+		t.Errorf("warnings: %q", warnings)
+	}
+	for _, c := range []struct {
+		body           string
+		added, blocked int
+	}{
+		{askCustomer + `,"model":"toy","prediction_id":"` + his + `"`, 0, 1},
+		{`{"prediction_id":"` + other + `"`, 1, 0},
+		{`{"prediction_id":"` + fresh + `"`, 1, 0},
+	} {
+		taken, err := s.TakeFeedback(strings.NewReader(c.body + `,"outcome":"d"}`))
+		if err != nil || taken.Examples != c.added || taken.Blocked != c.blocked {
+			t.Errorf("%s: %+v, %v", c.body, taken, err)
+		}
+	}
+}
+
+var eraseRows = flag.Int("erase-rows", 0, "rows for TestEraseSpeed; 0 skips it")
+
+// The customer has 1,000 rows, spread over the whole table, so nearly every block is rewritten.
+func TestEraseSpeed(t *testing.T) {
+	if *eraseRows == 0 {
+		t.Skip("it needs -erase-rows")
+	}
+	var rows strings.Builder
+	for i := range *eraseRows {
+		customer := 10 + i%50_000
+		if i%max(*eraseRows/1000, 1) == 0 {
+			customer = 7
+		}
+		if i > 0 && i%100_000 == 0 {
+			rows.WriteByte('\f')
+		}
+		fmt.Fprintf(&rows, "%d,%d,%c\n", customer, 1_700_000_000+i, 'a'+i%5)
+	}
+	s := shopWithTables(t, 20, rows.String())
+	recommend(t, s, "10")
+	var done atomic.Bool
+	var waits []time.Duration
+	var caller sync.WaitGroup
+	caller.Go(func() {
+		for next := time.Tick(time.Millisecond); !done.Load(); <-next {
+			asked := time.Now()
+			recommend(t, s, "10")
+			waits = append(waits, time.Since(asked))
+		}
+	})
+	start, cpu := time.Now(), processorTime(t)
+	o := eraseCustomer(t, s, "7", func() {})
+	took := time.Since(start)
+	done.Store(true)
+	caller.Wait()
+	slices.Sort(waits)
+	t.Logf("%d of %d rows erased in %v (%v of CPU); %d predictions meanwhile, p99 %v, longest %v",
+		o.Count(), *eraseRows, took, processorTime(t)-cpu, len(waits), quantile(waits, .99),
+		waits[len(waits)-1])
+	if took > 10*time.Second {
+		t.Error("that is more than 10 s")
+	}
+}

@@ -1,0 +1,159 @@
+// Package retention lets a node forget: it expires rows while the node runs, and shows or erases an
+// owner in all places that hold something of the rows. Package store does the work in the tables.
+// No function here logs an owner's id or puts it into an error.
+package retention
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"choir.example/internal/leaf/pause"
+	"choir.example/node/inference"
+	"choir.example/node/store"
+)
+
+// Keeper has the parts of a node that hold rows, or something that derives from them. It is safe
+// for concurrent use.
+type Keeper struct {
+	Tables *store.Tables
+	Server *inference.Server // nil if the node serves no predictions
+	Log    *slog.Logger
+	Now    func() time.Time // the node's time
+	Busy   func() bool      // reports whether the node works on a round
+	// DropState destroys what the node has computed from its rows and keeps on the disk. It keeps
+	// no more of that until resume is called.
+	DropState func() (resume func(), err error)
+
+	mu    sync.Mutex // held while rows go; guards the field below
+	swept time.Time  // of the last sweep, for its running time; zero before the first
+}
+
+// Show returns what the node holds about an owner.
+func (k *Keeper) Show(ctx context.Context, id string) (*store.Owned, error) {
+	found, err := k.Tables.FindOwner(ctx, id, true)
+	if err == nil && k.Server != nil {
+		k.Server.FindOwner(found)
+	}
+	return found, err
+}
+
+// Erase destroys what the node holds about an owner, and returns how much that was. Once the order
+// is durable, the end of ctx does not stop it.
+func (k *Keeper) Erase(ctx context.Context, id string) (*store.Owned, error) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	found, err := k.Tables.FindOwner(ctx, id, false)
+	if err != nil {
+		return nil, fmt.Errorf("nothing was erased: %w", err)
+	}
+	if found.Count() > 0 || found.Err() != nil { // first, because a restart finishes only the tables
+		resume, err := k.DropState()
+		defer resume()
+		if err != nil {
+			return nil, fmt.Errorf("no row was erased: %w", err)
+		}
+	}
+	err = k.change(found, func() error { return k.Tables.Erase(context.WithoutCancel(ctx), found) })
+	if err != nil {
+		k.Log.Error("an erasure failed", "error", err)
+		return nil, err
+	}
+	for i := range found.Predictions {
+		found.Predictions[i].Rows = nil
+	}
+	k.Log.Info("an owner was erased", "rows", found.Count())
+	return found, nil
+}
+
+// change runs a change of the tables, during which predictions go on. erased may be nil.
+func (k *Keeper) change(erased *store.Owned, do func() error) error {
+	if k.Server == nil {
+		return do()
+	}
+	return k.Server.Forget(erased, do)
+}
+
+// Sweep expires rows. It fills in how.Ran.
+func (k *Keeper) Sweep(ctx context.Context, how store.Sweep) (all []store.Expiry, err error) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	now := time.Now()
+	how.Ran, k.swept = now.Sub(cmp.Or(k.swept, now)), now
+	before, _ := k.Tables.Expiries()
+	err = k.change(nil, func() error {
+		if how.Destroy {
+			err = k.Tables.FinishErasures(ctx)
+		}
+		var failed error
+		all, failed = k.Tables.Expire(ctx, how)
+		return errors.Join(err, failed)
+	})
+	k.tell(before, all)
+	return all, err
+}
+
+// tell logs destroyed rows, and tables that begin to hide rows.
+func (k *Keeper) tell(before, now []store.Expiry) {
+	hid := map[string]bool{}
+	for _, e := range before {
+		hid[e.Table] = e.Hidden > 0
+	}
+	for _, e := range now {
+		if e.Destroyed > 0 {
+			k.Log.Info("expired rows were destroyed", "table", e.Table, "rows", e.Destroyed)
+		}
+		if e.Hidden > 0 && !hid[e.Table] {
+			k.Log.Warn("expired rows are hidden", "table", e.Table, "rows", e.Hidden, "reason", e.Why)
+		}
+	}
+}
+
+// Expiries returns the result of the last sweep. On a node that does not run, it first hides the
+// expired rows.
+func (k *Keeper) Expiries() []store.Expiry {
+	all, ok := k.Tables.Expiries()
+	if !ok {
+		all, _ = k.Sweep(context.Background(), store.Sweep{}) // Why has a table's error
+	}
+	return all
+}
+
+const (
+	sweepEvery = time.Hour
+	look       = time.Minute // how often to check whether the clock has stepped
+	// A sweep that finds rows makes a round start again, so it waits for the round, but not for ever.
+	patience = 6 * time.Hour
+)
+
+// Start sweeps once, so that nothing uses expired rows. It then sweeps every hour, and after a step
+// of the clock, until ctx ends or the returned function is called.
+func (k *Keeper) Start(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var swept, said time.Time // the last sweep by running time, and by the node's time
+	sweep := func() {
+		swept, said = time.Now(), k.Now().Round(0)
+		if _, err := k.Sweep(ctx, store.Sweep{Destroy: true}); err != nil && ctx.Err() == nil {
+			k.Log.Error("rows were not forgotten", "error", err)
+		}
+	}
+	sweep()
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		for pause.For(ctx, look) == nil {
+			ran := time.Since(swept)
+			stepped := (k.Now().Sub(said) - ran).Abs() > look
+			if ran >= patience || (ran >= sweepEvery || stepped) && !k.Busy() {
+				sweep()
+			}
+		}
+	})
+	return func() {
+		cancel()
+		wg.Wait()
+	}
+}

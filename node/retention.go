@@ -1,0 +1,113 @@
+package node
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"net/http"
+	"time"
+
+	"choir.example/node/internal/retention"
+	"choir.example/node/store"
+)
+
+// openKeeper sets the tables' clocks, and joins the parts of the node that hold something of the
+// rows. machine is the machine's own clock.
+func (n *Node) openKeeper(machine func() time.Time) error {
+	n.keeper = &retention.Keeper{Tables: n.tables, Server: n.server, Log: n.deps.Log, Now: n.deps.Now,
+		Busy: n.trainer.busy.Load, DropState: n.trainer.strategyState.dropAll}
+	return n.tables.SetKeep(store.Keep{All: n.cfg.Keep, Tables: n.deps.KeepTables, Now: n.deps.Now,
+		Machine: machine})
+}
+
+// keepRows expires rows now, and again and again until the returned function is called. Nodes of an
+// experiment keep all rows.
+func (n *Node) keepRows(ctx context.Context) (stop func()) {
+	if n.deps.Lab != nil {
+		return func() {}
+	}
+	return n.keeper.Start(ctx)
+}
+
+// ShowOwner returns what the node holds about an owner of rows, such as a customer: rows in all
+// tables with an owner column, and remembered predictions.
+func (n *Node) ShowOwner(ctx context.Context, id string) (*store.Owned, error) {
+	return n.keeper.Show(ctx, id)
+}
+
+// EraseOwner destroys what ShowOwner returns, and keeps the owner's earlier rows out from then on.
+// It returns their numbers. The node need not run. See docs/retention.md for what remains.
+func (n *Node) EraseOwner(ctx context.Context, id string) (*store.Owned, error) {
+	return n.keeper.Erase(ctx, id)
+}
+
+// LiftTombstone lets rows of an erased owner in again. See store.Tables.Lift.
+func (n *Node) LiftTombstone(_ context.Context, id string, earlier bool) (*store.Tombstone, error) {
+	return n.tables.Lift(id, earlier)
+}
+
+// Expire hides expired rows now. With confirm it destroys them, whatever the node was waiting for.
+func (n *Node) Expire(ctx context.Context, confirm bool) ([]store.Expiry, error) {
+	return n.keeper.Sweep(ctx, store.Sweep{Confirm: confirm})
+}
+
+// forgetRequest is the body of the requests below. An id is never part of a URL.
+type forgetRequest struct {
+	Owner   string `json:"owner,omitempty"`
+	Earlier bool   `json:"earlier,omitempty"`
+	Confirm bool   `json:"confirm,omitempty"`
+}
+
+// serveRetention adds the handlers that show, erase and expire rows.
+func (n *Node) serveRetention(mux *http.ServeMux) {
+	handle := func(name string, f func(context.Context, forgetRequest) (any, error)) {
+		mux.HandleFunc("POST /v1/data/"+name, answering(func(r *http.Request) (any, error) {
+			var q forgetRequest
+			if _, _, err := ordered(r, &q); err != nil {
+				return nil, err
+			}
+			return f(r.Context(), q)
+		}))
+	}
+	handle("show",
+		func(ctx context.Context, q forgetRequest) (any, error) { return n.ShowOwner(ctx, q.Owner) })
+	handle("erase",
+		func(ctx context.Context, q forgetRequest) (any, error) { return n.EraseOwner(ctx, q.Owner) })
+	handle("lift", func(ctx context.Context, q forgetRequest) (any, error) {
+		return n.LiftTombstone(ctx, q.Owner, q.Earlier)
+	})
+	handle("expire",
+		func(ctx context.Context, q forgetRequest) (any, error) { return n.Expire(ctx, q.Confirm) })
+}
+
+func askToForget[T any](
+	ctx context.Context, c *Controller, name string, q forgetRequest,
+) (out T, err error) {
+	body, err := json.Marshal(q)
+	if err == nil {
+		err = c.call(ctx, http.MethodPost, "/v1/data/"+name, bytes.NewReader(append(body, '\n')), &out)
+	}
+	return out, err
+}
+
+// ShowOwner is Node.ShowOwner for a running node.
+func (c *Controller) ShowOwner(ctx context.Context, id string) (*store.Owned, error) {
+	return askToForget[*store.Owned](ctx, c, "show", forgetRequest{Owner: id})
+}
+
+// EraseOwner is Node.EraseOwner for a running node.
+func (c *Controller) EraseOwner(ctx context.Context, id string) (*store.Owned, error) {
+	return askToForget[*store.Owned](ctx, c, "erase", forgetRequest{Owner: id})
+}
+
+// LiftTombstone is Node.LiftTombstone for a running node.
+func (c *Controller) LiftTombstone(
+	ctx context.Context, id string, earlier bool,
+) (*store.Tombstone, error) {
+	return askToForget[*store.Tombstone](ctx, c, "lift", forgetRequest{Owner: id, Earlier: earlier})
+}
+
+// Expire is Node.Expire for a running node.
+func (c *Controller) Expire(ctx context.Context, confirm bool) ([]store.Expiry, error) {
+	return askToForget[[]store.Expiry](ctx, c, "expire", forgetRequest{Confirm: confirm})
+}
