@@ -21,10 +21,11 @@ type Appended struct {
 	Added     int          `json:"added"`     // rows
 	Replaced  int          `json:"replaced"`  // stored rows with the same key and other values
 	Unchanged int          `json:"unchanged"` // rows that the table has already
-	Expired   int          `json:"expired"`   // rows left out: older than Keep allows
-	Blocked   int          `json:"blocked"`   // rows left out: their owner was erased
 	Already   bool         `json:"already"`   // the batch was stored before; nothing was done
 	Skipped   data.Skipped `json:"skipped"`   // bad rows, which were left out, and warnings
+
+	Expired int `json:"expired,omitempty"` // rows left out: older than Keep allows
+	Blocked int `json:"blocked,omitempty"` // rows left out: their owner was erased
 
 	// the replaced rows as they were, and the replaced and added rows as they are
 	Before, After []data.Row `json:"-"`
