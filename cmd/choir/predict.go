@@ -297,7 +297,7 @@ func (s *server) inputs(ctx context.Context, path string, values []string) (a as
 	var meta struct {
 		Inputs     []tensorView `json:"inputs"`
 		Outputs    []tensorName `json:"outputs"`
-		Properties struct{ Labels string }
+		Properties struct{ Labels, Identity string }
 	}
 	err = s.call(ctx, http.MethodGet, path, nil, &meta)
 	var missing *notFoundError
@@ -318,6 +318,13 @@ func (s *server) inputs(ctx context.Context, path string, values []string) (a as
 	}
 	// leave out the input that has all features in one
 	columns := slices.DeleteFunc(meta.Inputs, func(in tensorView) bool { return len(in.Shape) > 1 })
+	var further []string // the table's keys and owners, for feedback
+	if err := json.Unmarshal([]byte(cmp.Or(meta.Properties.Identity, "[]")), &further); err != nil {
+		return a, fmt.Errorf("keys of the model's table: %w", err)
+	}
+	for _, name := range further {
+		columns = append(columns, tensorView{Name: name, Datatype: "BYTES"})
+	}
 	a.columns, err = parseInputs(columns, values)
 	return a, err
 }

@@ -140,7 +140,7 @@ func (g *grpcServer) ModelMetadata(
 	}
 	out := &inference.ModelMetadataResponse{
 		Name: m.model.Name, Versions: []string{strconv.FormatUint(m.version, 10)}, Platform: platform,
-		Properties: m.properties(), Inputs: tensorMetadata(m.inputs()),
+		Properties: g.properties(m), Inputs: tensorMetadata(m.inputs()),
 		Outputs: tensorMetadata(m.described()),
 	}
 	return out, nil

@@ -175,6 +175,7 @@ const platform = "choir_mlp"
 var datatypes = map[data.Kind]string{
 	data.Numeric: "FP64", data.Category: "BYTES", data.Boolean: "BOOL",
 	data.ID: "INT64", data.Text: "BYTES", data.Sequence: "BYTES", data.Time: "FP64",
+	data.Key: "BYTES",
 }
 
 // inputs returns the model's inputs, one for each column. Together they make a valid request. If
@@ -198,7 +199,8 @@ func (m *release) inputs() (inputs []Tensor) {
 
 // properties returns what the protocol has no field for: the required inputs as a JSON array, and
 // the labels that probabilities belong to, and the shape of the tensor that can replace all inputs.
-func (m *release) properties() map[string]string {
+// "identity" lists further inputs that a request may have: the table's keys and owners.
+func (s *Server) properties(m *release) map[string]string {
 	required := []string{}
 	for _, c := range m.model.Schema.Columns {
 		if c.Required && c.Feature() && c.Name != m.model.Schema.Label {
@@ -210,6 +212,10 @@ func (m *release) properties() map[string]string {
 	if labels := m.labels(); labels != nil {
 		names, _ = json.Marshal(labels)
 		p["labels"] = string(names)
+	}
+	if further := s.furtherInputs(m); further != nil {
+		names, _ = json.Marshal(further)
+		p["identity"] = string(names)
 	}
 	if !hasColumn(m.model.Schema, featuresInput) {
 		p[featuresInput] = fmt.Sprintf("FP32 [-1,%d]", m.model.Network.Inputs())
@@ -232,7 +238,7 @@ func (s *Server) metadata(w http.ResponseWriter, _ *http.Request, m *release) {
 		"inputs":     m.inputs(),
 		"outputs":    m.described(),
 		"parameters": map[string]string{"digest": m.digest, "variant": m.model.Variant},
-		"properties": m.properties(),
+		"properties": s.properties(m),
 	})
 }
 

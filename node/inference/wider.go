@@ -62,6 +62,16 @@ func (s *Server) widerOf(m *release) *data.Schema {
 	return m.wider.of(m.model.Schema, table.Schema())
 }
 
+// furtherInputs returns the names of the table's keys and owners that the release lacks.
+func (s *Server) furtherInputs(m *release) (names []string) {
+	if wider := s.widerOf(m); wider != nil {
+		for _, c := range wider.Columns[len(m.model.Schema.Columns):] {
+			names = append(names, c.Name)
+		}
+	}
+	return names
+}
+
 // forRelease returns the inputs without the table's keys and owners that the release lacks.
 func (s *Server) forRelease(m *release, in inputs) inputs {
 	m.wider.once.Do(func() {
