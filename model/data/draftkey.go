@@ -35,9 +35,9 @@ func (d *drafting) key(s *Schema) []string {
 			tries = append(tries, []*observed{id, line})
 		}
 	}
-	if i := slices.IndexFunc(s.Columns, func(c Column) bool { return c.By != "" }); i >= 0 {
-		item := d.columns[d.byColumn(s.Label)]
-		tries = append(tries, []*observed{d.columns[d.byColumn(s.Columns[i].By)], d.when(item), item})
+	if s.Gathers() {
+		tries = append(tries, slices.DeleteFunc(slices.Clone(d.columns),
+			func(o *observed) bool { return slices.Contains(s.Ignore, o.name) }))
 	}
 	for _, columns := range tries {
 		if names := identifying(columns); names != nil {
@@ -45,10 +45,6 @@ func (d *drafting) key(s *Schema) []string {
 		}
 	}
 	return nil
-}
-
-func (d *drafting) byColumn(name string) int {
-	return slices.IndexFunc(d.columns, func(o *observed) bool { return o.name == name })
 }
 
 // mayBeKey reports whether every row has the column, and a schema can make it a part of the key.

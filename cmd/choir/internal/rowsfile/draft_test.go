@@ -9,6 +9,17 @@ import (
 	"choir.example/model/data"
 )
 
+func TestDraftOfALogSuggestsItsColumnsAsKey(t *testing.T) {
+	file := "customer_id,day,item\n"
+	for i := range 300 {
+		file += fmt.Sprintf("c%d,%d,p%d\n", i%30, i/10, i*7%23)
+	}
+	d, err := data.FormatCSV.Draft(strings.NewReader(file), "log.csv", data.CSV{})
+	if err != nil || !slices.Equal(d.Key, []string{"customer_id", "day", "item"}) {
+		t.Fatalf("%+v, %v", d, err)
+	}
+}
+
 func TestDraftSuggestsKeyAndOwner(t *testing.T) {
 	for _, c := range []struct {
 		header string
