@@ -59,11 +59,13 @@ type Work struct {
 	// what the node kept from the last round in which its update was counted; nil before that
 	Memory [][]float32
 	X, Y   []float32 // the node's examples
-	Seed   uint64    // of this node in this round
-	Round  uint64    // number of the training round, from 1
-	Epochs int       // in place of the algorithm's; 0 for the algorithm's
-	Pause  func()    // called before each step
-	Cache  *Cache    // of X and Y, which the client changes; may be nil
+	// in place of X and Y, for examples that do not fit into memory; may be nil
+	Source model.Source
+	Seed   uint64 // of this node in this round
+	Round  uint64 // number of the training round, from 1
+	Epochs int    // in place of the algorithm's; 0 for the algorithm's
+	Pause  func() // called before each step
+	Cache  *Cache // of X and Y, which the client changes; may be nil
 
 	Private  *model.Private // of DP-SGD; nil for plain training
 	Examples int            // with Private, the noised count that stands in for the exact one
@@ -82,6 +84,7 @@ type Cache = family.Cache
 // next call; its Evaluations are empty. The error is model.ErrDiverged if training, or what the
 // strategy makes of it, yields numbers that are not finite.
 func (c *Client) Update(ctx context.Context, w Work) (*Update, error) {
+	defer func() { w = Work{} }() // the client must not keep the examples alive
 	if err := c.begin(ctx, &w); err != nil {
 		return nil, err
 	}
@@ -165,6 +168,9 @@ func (c *Client) begin(ctx context.Context, w *Work) error {
 	l.Global, l.Shared, l.work = w.Global[:len(l.Params)], w.Shared, w
 	l.Scale, l.Examples, l.Epochs, l.Config = 1, len(w.X)/c.a.Network.Inputs(), c.a.Local.Epochs,
 		c.a.Local
+	if w.Source != nil {
+		l.Examples = w.Source.Len()
+	}
 	l.train = func(cfg model.TrainConfig) (model.Training, error) { return c.engine.train(ctx, cfg) }
 	l.loss = func() (float64, error) { return c.engine.loss(ctx) }
 	if w.Private != nil {

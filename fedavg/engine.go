@@ -44,10 +44,16 @@ func (native) apart(part []float32) []float32 { return part }
 func (c native) train(ctx context.Context, cfg model.TrainConfig) (model.Training, error) {
 	w := c.local.work
 	cfg.Private = w.Private // no strategy can leave it out
+	if w.Source != nil {
+		return c.trainer.TrainFrom(ctx, c.local.Params, w.Source, cfg)
+	}
 	return c.trainer.Train(ctx, c.local.Params, w.X, w.Y, cfg)
 }
 
 func (c native) loss(context.Context) (float64, error) {
+	if from := c.local.work.Source; from != nil {
+		return c.trainer.LossFrom(c.local.Global, from)
+	}
 	return c.trainer.Loss(c.local.Global, c.local.work.X, c.local.work.Y)
 }
 

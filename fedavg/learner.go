@@ -76,8 +76,13 @@ type tally struct{ family.Tally }
 func (t tally) shape() Shape                  { return Shape{Vectors: []int{t.Len()}, WeightCap: 1} }
 func (t tally) changed(*Client) []model.Range { return []model.Range{{To: t.Len()}} }
 
-func (t tally) contribute(c *Client, w *Work) (*Update, error) {
-	vector, err := t.Contribute(w.Global, w.X, w.Y, w.Cache)
+func (t tally) contribute(c *Client, w *Work) (_ *Update, err error) {
+	var vector []int32
+	if w.Source != nil {
+		vector, err = t.ContributeFrom(w.Global, w.Source, w.Cache)
+	} else {
+		vector, err = t.Contribute(w.Global, w.X, w.Y, w.Cache)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("count: %w", err)
 	}

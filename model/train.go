@@ -42,6 +42,9 @@ type Schedule = nn.Schedule
 // A schedule counts each step as an epoch.
 type Private = nn.Private
 
+// Source hands out examples a few at a time, so that they need not all be in memory.
+type Source = family.Source
+
 // DivergedError is a Trainer's ErrDiverged. It says where numbers stopped being finite.
 type DivergedError = nn.DivergedError
 
@@ -92,18 +95,52 @@ func (t *Trainer) Train(
 	if t.tally == nil {
 		return t.gradients.Train(ctx, params, x, y, cfg)
 	}
+	if t.takesRounds() {
+		digest := 31*maphash.Bytes(t.seed, raw.Bytes(x)) + maphash.Bytes(t.seed, raw.Bytes(y))
+		if digest != t.digest {
+			t.cache, t.digest = family.Cache{}, digest
+		}
+	}
+	return t.count(ctx, params, cfg,
+		func() ([]int32, error) { return t.tally.Contribute(params, x, y, &t.cache) },
+		func(trained []float32) (Training, error) { return t.gradients.Train(ctx, trained, x, y, cfg) })
+}
+
+// TrainFrom is Train for the examples of a source. It gives the same bits if the source shuffles
+// all examples with rng.Shuffle. A private training gets its examples from Private.Draw instead.
+func (t *Trainer) TrainFrom(
+	ctx context.Context, params []float32, from Source, cfg TrainConfig,
+) (Training, error) {
+	train := func(params []float32) (Training, error) {
+		return t.gradients.TrainFrom(ctx, params, from, cfg)
+	}
+	if t.tally == nil {
+		return train(params)
+	}
+	return t.count(ctx, params, cfg,
+		func() ([]int32, error) { return t.tally.ContributeFrom(params, from, &t.cache) }, train)
+}
+
+// takesRounds reports whether each epoch is a round of the tally.
+func (t *Trainer) takesRounds() bool { return t.gradients == nil && t.network.c.Part.Rounds != 1 }
+
+// count trains a model that has a tally.
+func (t *Trainer) count(
+	ctx context.Context, params []float32, cfg TrainConfig,
+	contribute func() ([]int32, error), train func(trained []float32) (Training, error),
+) (done Training, err error) {
 	if len(params) != t.network.Size() {
 		return done, fmt.Errorf("train: %d parameters, want %d", len(params), t.network.Size())
 	}
 	if cfg.Private != nil {
 		return done, fmt.Errorf("train: %w", t.network.CheckPrivate())
 	}
-	if t.gradients == nil && t.network.c.Part.Rounds != 1 {
-		return t.rounds(ctx, params, x, y, cfg)
+	if t.takesRounds() {
+		return t.rounds(ctx, params, cfg, contribute)
 	}
-	vector, err := t.tally.Contribute(params, x, y, nil)
+	vector, err := contribute()
 	if err == nil && t.gradients != nil {
-		done, err = t.gradients.Train(ctx, params[:t.network.Trained().Size()], x, y, cfg)
+		done, err = train(params[:t.network.Trained().Size()])
 	}
 	if err == nil {
 		families.Advance(t.tally, params, vector)
@@ -113,18 +150,14 @@ func (t *Trainer) Train(
 
 // rounds takes a round of the tally for each epoch.
 func (t *Trainer) rounds(
-	ctx context.Context, params, x, y []float32, cfg TrainConfig,
+	ctx context.Context, params []float32, cfg TrainConfig, contribute func() ([]int32, error),
 ) (done Training, err error) {
-	digest := 31*maphash.Bytes(t.seed, raw.Bytes(x)) + maphash.Bytes(t.seed, raw.Bytes(y))
-	if digest != t.digest {
-		t.cache, t.digest = family.Cache{}, digest
-	}
 	before := slices.Clone(params)
 	for ; done.Steps < max(cfg.Epochs, 1); done.Steps++ {
 		if cfg.Pause != nil {
 			cfg.Pause()
 		}
-		vector, err := t.tally.Contribute(params, x, y, &t.cache)
+		vector, err := contribute()
 		if err := cmp.Or(ctx.Err(), err); err != nil {
 			copy(params, before)
 			return Training{}, err
@@ -138,10 +171,21 @@ func (t *Trainer) rounds(
 // neither, and returns the same errors as Train for invalid input.
 func (t *Trainer) Loss(params, x, y []float32) (float64, error) {
 	if t.tally != nil {
-		return 0, errors.New("loss: counts and trees take no steps on batches; use a trainer of Network.Trained")
+		return 0, errNoLoss
 	}
 	return t.gradients.Loss(params, x, y)
 }
+
+// LossFrom is Loss for the examples of a source.
+func (t *Trainer) LossFrom(params []float32, from Source) (float64, error) {
+	if t.tally != nil {
+		return 0, errNoLoss
+	}
+	return t.gradients.LossFrom(params, from)
+}
+
+var errNoLoss = errors.New(
+	"loss: counts and trees take no steps on batches; use a trainer of Network.Trained")
 
 // Touched returns the ranges of the parameters that the last Train may have changed, in order:
 // everything except the embedding rows that no example read. It is valid until the next call.

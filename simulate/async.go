@@ -318,7 +318,7 @@ func (w *worker) trainTask(ctx context.Context, f *asyncTask) error {
 	t := w.trial
 	w.gather("train", f.node, t.parts[f.node])
 	u, err := w.update(ctx, f.node, fedavg.Work{
-		Global: f.model, X: w.x, Y: w.y, Epochs: f.epochs,
+		Global: f.model, X: w.x, Y: w.y, Source: w.source, Epochs: f.epochs,
 		Seed: seeds.Derive("choir/node/v1", t.cfg.Seed, f.name, f.number),
 	})
 	if ctx.Err() != nil {

@@ -100,8 +100,12 @@ func (t *trial) validate(
 	g.SetLimit(t.cfg.Workers)
 	for i, n := range nodes {
 		g.Go(func() error {
-			s := &v.sets[n.node]
-			each[i] = task.Evaluate(judge, p, t.algorithm.Network.Outputs(), s.x, s.y, s.has...)
+			s, outputs := &v.sets[n.node], t.algorithm.Network.Outputs()
+			if s.rows != nil {
+				each[i] = task.EvaluateByBatch(judge, p, outputs, t.data.Statistics, s.rows, s.has...)
+			} else {
+				each[i] = task.Evaluate(judge, p, outputs, s.x, s.y, s.has...)
+			}
 			return p.Err()
 		})
 	}

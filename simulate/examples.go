@@ -15,9 +15,9 @@ func (t *trial) appendExamples(
 	part string, node int, examples []int32, x, y []float32,
 ) ([]float32, []float32) {
 	set := &t.data.Train
-	n, k, from, labels := set.Values(), set.Targets, len(x), len(y)
+	k, from, labels := set.Targets, len(x), len(y)
 	for _, e := range examples {
-		x = append(x, set.X[int(e)*n:][:n]...)
+		x = t.appendFeatures(x, e)
 		y = append(y, set.Y[int(e)*k:][:k]...)
 	}
 	if t.distorter != nil {
@@ -28,6 +28,21 @@ func (t *trial) appendExamples(
 	}
 	return x, y
 }
+
+// appendFeatures appends the features of a training example to x.
+func (t *trial) appendFeatures(x []float32, example int32) []float32 {
+	d, n := t.data, t.data.Train.Values()
+	if !d.ByBatch() {
+		return append(x, d.Train.X[int(example)*n:][:n]...)
+	}
+	x = append(x, make([]float32, n)...)
+	d.Statistics.Features(d.TrainRows[example], x[len(x)-n:])
+	return x
+}
+
+// needsMatrix reports whether the experiment reads its examples in a way that cannot make their
+// features by batch.
+func (t *trial) needsMatrix() bool { return t.result.Fidelity == System || t.x.Privacy.Protects() }
 
 // distort changes examples to what the node sees.
 func (t *trial) distort(set string, node int, x []float32) {

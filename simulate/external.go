@@ -148,7 +148,7 @@ func (w *worker) update(
 	defer cancel()
 	err = w.trial.withSession(w.program, work.Global, node, work.Round,
 		func(s *trainer.Session) error {
-			s.X, s.Y, work.Trainer = work.X, work.Y, s
+			s.X, s.Y, s.Source, work.Trainer = work.X, work.Y, work.Source, s
 			u, err = w.client.Update(ctx, work)
 			w.trial.trainers.personal.Store(node, s.Personal)
 			return err

@@ -9,6 +9,8 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/job/trainer"
 	"choir.example/internal/leaf/seeds"
+	"choir.example/model"
+	"choir.example/model/data"
 )
 
 // math runs the trial by calling the functions that nodes and coordinators call.
@@ -174,7 +176,7 @@ func (w *worker) trusted(ctx context.Context, work fedavg.Work) (*fedavg.Update,
 	t, set := w.trial, &w.trial.data.Train
 	w.x, w.y = w.x[:0], w.y[:0]
 	for _, e := range t.root {
-		w.x = append(w.x, set.X[int(e)*set.Values():][:set.Values()]...)
+		w.x = t.appendFeatures(w.x, e)
 		w.y = append(w.y, set.Y[int(e)*set.Targets:][:set.Targets]...)
 	}
 	work.X, work.Y = w.x, w.y
@@ -192,6 +194,7 @@ type worker struct {
 	program *trainer.Program // of an external model; nil for other models
 	sum     *fedavg.Sum
 	x, y    []float32
+	source  model.Source // in place of x and y, if features are made by batch
 }
 
 // train takes nodes until none is left, and returns the sum of their updates. After a failure it
@@ -208,7 +211,7 @@ func (w *worker) train(ctx context.Context, m *mathRound) *fedavg.Sum {
 		w.gather("train", p.node, w.trial.parts[p.node])
 		u, err := w.update(ctx, p.node, fedavg.Work{
 			Global: m.global, Shared: m.shared, Memory: m.memories.of(p.node), X: w.x, Y: w.y,
-			Epochs: p.epochs, Round: uint64(m.number), Cache: &m.caches[p.node],
+			Source: w.source, Epochs: p.epochs, Round: uint64(m.number), Cache: &m.caches[p.node],
 			Seed: seeds.Derive("choir/node/v1", m.seed, p.name, uint64(m.number)),
 		})
 		if err == nil && w.trial.attack == nil { // otherwise the liars must see all updates first
@@ -228,9 +231,15 @@ func (w *worker) train(ctx context.Context, m *mathRound) *fedavg.Sum {
 	}
 }
 
-// gather copies examples of a node, as the node sees them, into the worker's x and y.
+// gather copies examples of a node, as the node sees them, into the worker's x and y. If
+// features are made by batch, its training examples become the worker's source.
 func (w *worker) gather(part string, node int, examples []int32) {
 	if w.trial.x.ownData() {
+		return
+	}
+	w.source = nil
+	if t := w.trial; t.data.ByBatch() && part == "train" && !t.lies(node) {
+		w.x, w.y, w.source = w.x[:0], w.y[:0], data.NewSource(t.data.Statistics, t.rowsOf(node))
 		return
 	}
 	w.x, w.y = w.trial.appendExamples(part, node, examples, w.x[:0], w.y[:0])

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"choir.example/internal/seam/family"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"
@@ -43,7 +44,7 @@ func (t *trial) measure(ctx context.Context, params []float32) (Measured, error)
 	parts, out := make([]Measured, chunks(n)), make([]float32, len(set.Y)*classes)
 	t.inChunks(n, func(i, from, to int) {
 		mine := out[from*network.Outputs() : to*network.Outputs()]
-		p.Predict(set.X[from*set.Values():to*set.Values()], mine)
+		p.Predict(t.data.TestFeatures(from, to), mine)
 		parts[i] = t.score(mine, classes, set.Y[from*set.Targets:to*set.Targets])
 	})
 	var sum Measured
@@ -90,7 +91,15 @@ func (t *trial) figures(ctx context.Context) (map[string]float64, error) {
 	}
 	out := make([]float32, set.Len()*network.Outputs())
 	p := t.predictor(ctx, t.lastModel, nobody)
-	task.Outputs(asked, p).Predict(set.X, out)
+	step := set.Len()
+	if t.data.ByBatch() {
+		step = family.ChunkRows(set.Values())
+	}
+	for from := 0; from < set.Len(); from += step {
+		to := min(from+step, set.Len())
+		task.Outputs(asked, p).Predict(t.data.TestFeatures(from, to),
+			out[from*network.Outputs():to*network.Outputs()])
+	}
 	task.LeaveOut(out, task.RuledOut(asked, t.data.TestHas))
 	values, err := asked.Score(out, set.Y)
 	if err != nil || p.Err() != nil {
@@ -149,7 +158,7 @@ func (t *trial) backdoorSuccess(p task.Predictor, a attack.Triggered, classes in
 	n := set.Len()
 	parts := make([][2]int, chunks(n)) // successes, and examples of other classes
 	t.inChunks(n, func(i, from, to int) {
-		x := slices.Clone(set.X[from*set.Values() : to*set.Values()])
+		x := slices.Clone(t.data.TestFeatures(from, to))
 		for e := range to - from {
 			a.Mark(x[e*set.Values() : (e+1)*set.Values()])
 		}

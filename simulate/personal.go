@@ -102,7 +102,7 @@ func (w *worker) personal(
 	if w.program == nil {
 		if params, err = w.client.Personal(ctx, fedavg.Work{
 			Global: e.global, Shared: t.algorithm.Shared(e.state), Memory: e.memories.of(node), X: w.x,
-			Y:    w.y,
+			Y: w.y, Source: w.source,
 			Seed: seeds.Derive("choir/personal/v1", t.cfg.Seed, federation.NodeName(node), 0),
 		}, t.x.Evaluation.Personal.Epochs); err != nil {
 			return 0, 0, err

@@ -44,8 +44,7 @@ func (t *trial) setPublicAside() error {
 		return err
 	}
 	for _, e := range public {
-		t.algorithm.Public = append(t.algorithm.Public,
-			set.X[int(e)*set.Values():(int(e)+1)*set.Values()]...)
+		t.algorithm.Public = t.appendFeatures(t.algorithm.Public, e)
 	}
 	return nil
 }

@@ -115,7 +115,7 @@ func (t *trial) load() (err error) {
 func (t *trial) makeFeatures() error {
 	view, err := jobspec.View(t.x.settings(), t.data.Schema)
 	if err == nil && view != nil {
-		t.data, err = t.data.WithInputs(view.Inputs())
+		t.data, err = t.data.WithInputsByBatch(view.Inputs())
 	}
 	if note := jobspec.Unread(view); note != "" {
 		t.result.Notes = append(t.result.Notes, note)
@@ -190,6 +190,11 @@ func (t *trial) deal() (err error) {
 	for i := range t.parts {
 		t.names = append(t.names, federation.NodeName(i))
 		t.nodeIndex[federation.NodeName(i)] = i
+	}
+	if _, distorts := p.(partition.Distorter); t.data.ByBatch() && (distorts || t.needsMatrix()) {
+		if t.data, err = t.data.WithInputs(t.data.Schema.Inputs()); err != nil {
+			return err
+		}
 	}
 	return t.distortTest(p)
 }

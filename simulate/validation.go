@@ -6,13 +6,15 @@ import (
 
 	"choir.example/internal/leaf/seeds"
 	"choir.example/internal/leaf/setting"
+	"choir.example/model/data"
 	"choir.example/simulate/partition"
 )
 
 // validationSet holds the validation examples of one node, as the node sees them.
 type validationSet struct {
 	x, y []float32
-	has  [][]int32 // see task.LeaveOut
+	rows []data.Row // in place of x, if features are made by batch
+	has  [][]int32  // see task.LeaveOut
 }
 
 // dealValidation gives each node its validation examples: its share of the data set's validation
@@ -22,17 +24,19 @@ func (t *trial) dealValidation() ([]validationSet, error) {
 	if d.ValidationRows == nil {
 		return sets, t.holdOutValidation(sets)
 	}
-	x, y := d.Statistics.Matrix(d.ValidationRows)
-	width := d.Train.Values()
+	y := make([]float32, len(d.ValidationRows))
+	d.Statistics.RowLabels(d.ValidationRows, y)
 	for i, node := range t.validationNodes(y) {
 		s := &sets[node]
-		s.x, s.y = append(s.x, x[i*width:][:width]...), append(s.y, y[i])
+		s.rows = append(s.rows, d.ValidationRows[i])
 		if d.ValidationHas != nil {
 			s.has = append(s.has, d.ValidationHas[i])
 		}
 	}
-	if t.distorter != nil {
-		for node, s := range sets {
+	for node := 0; node < len(sets) && !d.ByBatch(); node++ {
+		s := &sets[node]
+		s.x, s.y = d.Statistics.Matrix(s.rows)
+		if s.rows = nil; t.distorter != nil {
 			t.distort("validation", node, s.x)
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"fmt"
 	"sync/atomic"
 
+	"choir.example/internal/seam/family"
 	"choir.example/model"
 	"choir.example/model/internal/data"
 )
@@ -184,6 +185,23 @@ func Evaluate(
 		has = has[min(n, len(has)):]
 		sum.Add(t.Measure(out[:n*outputs], y[:n]))
 		x, y = x[n*width:], y[n:]
+	}
+	return sum
+}
+
+// EvaluateByBatch is Evaluate for rows, whose features it makes a few at a time.
+func EvaluateByBatch(
+	t Task, p Predictor, outputs int, stats *data.Statistics, rows []data.Row, has ...[]int32,
+) (sum model.Evaluation) {
+	width := stats.Schema().Features()
+	batch := min(len(rows), family.ChunkRows(max(width, outputs)))
+	x, y := make([]float32, batch*width), make([]float32, batch)
+	for len(rows) > 0 {
+		n := min(len(rows), batch)
+		stats.RowFeatures(rows[:n], x[:n*width])
+		stats.RowLabels(rows[:n], y[:n])
+		sum.Add(Evaluate(t, p, outputs, x[:n*width], y[:n], has[:min(n, len(has))]...))
+		rows, has = rows[n:], has[min(n, len(has)):]
 	}
 	return sum
 }

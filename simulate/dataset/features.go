@@ -33,7 +33,31 @@ func labels(s *data.Schema, parts data.Parts) (train, test data.Set, err error) 
 
 // WithInputs returns the data set with features of a kind that data.Schema.WithInputs takes. They
 // follow from the statistics of the training rows. The result is shared and read-only.
-func (d *Dataset) WithInputs(inputs string) (*Dataset, error) {
+func (d *Dataset) WithInputs(inputs string) (*Dataset, error) { return d.with(inputs, false) }
+
+// WithInputsByBatch is WithInputs, but makes no features that would take much memory. ByBatch then
+// reports true, and the caller makes them from the rows when it needs them.
+func (d *Dataset) WithInputsByBatch(inputs string) (*Dataset, error) { return d.with(inputs, true) }
+
+// ByBatch reports whether Train and Test lack X, which follows from Statistics and the rows.
+func (d *Dataset) ByBatch() bool {
+	return d.Train.X == nil && d.TrainRows != nil && d.Statistics != nil
+}
+
+// TestFeatures returns the features of the test examples in [from, to). They are read-only.
+func (d *Dataset) TestFeatures(from, to int) []float32 {
+	if d.ByBatch() {
+		x, _ := d.Statistics.Matrix(d.TestRows[from:to])
+		return x
+	}
+	return d.Test.X[from*d.Test.Values() : to*d.Test.Values()]
+}
+
+// mostFeatures is the size in bytes from which features are made by batch. A simulation holds
+// several copies of them.
+const mostFeatures = 256 << 20
+
+func (d *Dataset) with(inputs string, mayBatch bool) (*Dataset, error) {
 	if d.Schema == nil {
 		return d, nil
 	}
@@ -41,8 +65,16 @@ func (d *Dataset) WithInputs(inputs string) (*Dataset, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := d.features
-	if f == nil {
+	rows := len(d.TrainRows) + len(d.ValidationRows) + len(d.TestRows)
+	f, large := d.features, 4*int64(rows)*int64(view.Features()) > mostFeatures
+	switch same := view.Inputs() == d.Schema.Inputs(); {
+	case same && d.ByBatch() && mayBatch:
+		return d, nil
+	case same && d.ByBatch():
+		return d.expand(view)
+	case mayBatch && large && d.TrainRows != nil && (f != nil || !same):
+		return d.unexpanded(view)
+	case f == nil:
 		return d.again(view)
 	}
 	f.mu.Lock()
@@ -85,4 +117,17 @@ func (d *Dataset) expand(view *data.Schema) (_ *Dataset, err error) {
 		return nil, setting.In("data", fmt.Errorf("%s: %w", view.Name, err))
 	}
 	return &e, nil
+}
+
+// unexpanded returns a copy of the data set with the statistics and labels of its rows.
+func (d *Dataset) unexpanded(view *data.Schema) (_ *Dataset, err error) {
+	e := *d
+	e.Schema, e.features = view, nil
+	if e.Statistics, err = data.NewStatistics(view, data.Collect(view, d.TrainRows)); err != nil {
+		return nil, setting.In("data", fmt.Errorf("%s: %w", view.Name, err))
+	}
+	e.Train, e.Test, err = labels(view, data.Parts{Train: d.TrainRows, Held: d.TestRows})
+	e.Statistics.RowLabels(d.TrainRows, e.Train.Y)
+	e.Statistics.RowLabels(d.TestRows, e.Test.Y)
+	return &e, err
 }

@@ -2,6 +2,8 @@ package protect
 
 import (
 	"cmp"
+	"crypto/aes"
+	"encoding/binary"
 	"fmt"
 	"math"
 	"slices"
@@ -65,10 +67,57 @@ func Enter(p fedavg.Privacy, units int, sums *data.Bounded, chance Chance) Entry
 
 // EnterRows is Enter for rows of a schema.
 func EnterRows(p fedavg.Privacy, s *data.Schema, rows []data.Row, chance Chance) Entry {
+	sums := NewSums(p, s)
+	sums.Add(rows)
+	return sums.Enter(chance)
+}
+
+// Sums adds up what EnterRows noises, for rows that come a part at a time.
+type Sums struct {
+	privacy fedavg.Privacy
+	schema  *data.Schema
+	units   int
+	bounded *data.Bounded
+}
+
+// NewSums returns the sums of no rows.
+func NewSums(p fedavg.Privacy, s *data.Schema) *Sums {
 	// Never histograms: the noise is not made for them. Standard inputs suit every schema.
 	s, _ = s.WithInputs(data.InputsStandard)
-	users := s.Users(rows, p.User)
-	return Enter(p, cmp.Or(len(users), len(rows)), data.CollectBounded(s, rows, users), chance)
+	return &Sums{privacy: p, schema: s, bounded: data.CollectBounded(s, nil, nil)}
+}
+
+// Add adds whole units: all rows of a user must come in one call.
+func (s *Sums) Add(rows []data.Row) {
+	users := s.schema.Users(rows, s.privacy.User)
+	s.units += cmp.Or(len(users), len(rows))
+	for i, v := range data.CollectBounded(s.schema, rows, users).Sums {
+		s.bounded.Sums[i] += v
+	}
+}
+
+// Enter noises the sums.
+func (s *Sums) Enter(chance Chance) Entry { return Enter(s.privacy, s.units, s.bounded, chance) }
+
+// SampleUsers is Poisson sampling of users who are too many to be numbered. Each call of the result
+// begins a step, and returns who is in it. A user is in it if AES of the user's id, under a secret
+// key of that step, is below the rate. So the draws are as independent as those of Entry.Train,
+// which come from a cipher, too.
+func SampleUsers(p fedavg.Privacy, round uint64, chance Chance) func() func(user uint64) bool {
+	source, threshold := chance.source("users", round), uint64(min(p.SampleRate, 1)*0x1p63)
+	return func() func(uint64) bool {
+		key, block := make([]byte, 32), make([]byte, aes.BlockSize)
+		for _, bit := range source.Poisson(8*len(key), .5, nil) {
+			key[bit/8] |= 1 << (bit % 8)
+		}
+		cipher, _ := aes.NewCipher(key) // the length is valid
+		return func(user uint64) bool {
+			clear(block)
+			binary.LittleEndian.PutUint64(block, user)
+			cipher.Encrypt(block, block)
+			return binary.LittleEndian.Uint64(block)>>1 < threshold
+		}
+	}
 }
 
 // Enough returns an error if a step would have less than one unit on average, or the node fewer

@@ -11,14 +11,16 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/leaf/raw"
+	"choir.example/internal/seam/family"
 	"choir.example/model"
 )
 
 // Session is one model in a file that a trainer can reach. It implements fedavg.Trainer. Only
 // Predict is safe for concurrent use.
 type Session struct {
-	X, Y     []float32 // rows to train on; nil if the trainer has data of its own
-	Personal []byte    // the node's personal tensors, which Train replaces; nil before the first
+	X, Y     []float32    // rows to train on; nil if the trainer has data of its own
+	Source   model.Source // in place of X and Y; may be nil
+	Personal []byte       // the node's personal tensors, which Train replaces; nil before the first
 
 	program *Program
 	who     Who
@@ -69,11 +71,11 @@ func (s *Session) Close() { remove(s.file) }
 // Job is the job under which the node keeps its personal tensors.
 func (s *Session) Job() string { return s.who.Job }
 
-// request returns a request about the model and the rows of x.
-func (s *Session) request(do string, x []float32) *request {
+// request returns a request about the model and so many rows.
+func (s *Session) request(do string, rows int) *request {
 	q := &request{Do: do, Who: s.who, Model: s.file.Name(), body: s.Personal}
-	if n := s.model.Network; len(x) > 0 {
-		q.Rows, q.Input, q.Outputs, q.Loss = len(x)/n.Inputs(), n.Spec().Input, n.Outputs(), n.Spec().Loss
+	if n := s.model.Network; rows > 0 {
+		q.Rows, q.Input, q.Outputs, q.Loss = rows, n.Spec().Input, n.Outputs(), n.Spec().Loss
 	}
 	return q
 }
@@ -83,7 +85,7 @@ func (s *Session) Predict(ctx context.Context, x, out []float32) error {
 	if len(out) == 0 {
 		return nil
 	}
-	q := s.request("predict", x)
+	q := s.request("predict", len(x)/s.model.Network.Inputs())
 	q.most = 4 * len(out)
 	return s.program.do(ctx, s.who, func(c *process) error {
 		r, err := c.ask(ctx, q, &stream{x: x, rows: q.Rows})
@@ -110,7 +112,7 @@ func (s *Session) Probe(ctx context.Context) error {
 // Evaluate lets a trainer measure the model on data of its own.
 func (s *Session) Evaluate(ctx context.Context) (e model.Evaluation, err error) {
 	err = s.program.do(ctx, s.who, func(c *process) error {
-		r, err := c.ask(ctx, s.request("evaluate", nil), nil)
+		r, err := c.ask(ctx, s.request("evaluate", 0), nil)
 		if err != nil {
 			return err
 		}
@@ -126,6 +128,9 @@ func (s *Session) Evaluate(ctx context.Context) (e model.Evaluation, err error) 
 
 // Loss implements fedavg.Trainer. A trainer with data of its own tells the loss that it evaluates.
 func (s *Session) Loss(ctx context.Context) (float64, error) {
+	if s.Source != nil {
+		return s.sourceLoss(ctx)
+	}
 	if s.X == nil {
 		e, err := s.Evaluate(ctx)
 		return e.MeanLoss(), err
@@ -138,11 +143,32 @@ func (s *Session) Loss(ctx context.Context) (float64, error) {
 	return n.LossOf(out, s.Y), nil
 }
 
+func (s *Session) sourceLoss(ctx context.Context) (mean float64, err error) {
+	n := s.model.Network
+	err = family.EachChunk(s.Source, n.Inputs(), family.ChunkRows(max(n.Inputs(), n.Outputs())),
+		func(x, y []float32) error {
+			out := make([]float32, len(y)*n.Outputs())
+			err := s.Predict(ctx, x, out)
+			mean += n.LossOf(out, y) * float64(len(y)) / float64(s.Source.Len())
+			return err
+		})
+	return mean, err
+}
+
+// examples returns the rows to train on.
+func (s *Session) examples(seed uint64) *stream {
+	width := s.model.Network.Inputs()
+	if s.Source != nil {
+		return &stream{source: s.Source, width: width, rows: s.Source.Len(), seed: seed}
+	}
+	return &stream{x: s.X, y: s.Y, rows: len(s.X) / width, seed: seed}
+}
+
 // Train implements fedavg.Trainer. Afterwards the session holds the trained model.
 func (s *Session) Train(
 	ctx context.Context, l fedavg.Lesson, take func(at int, params []float32),
 ) (steps, examples int, err error) {
-	q := s.request("train", s.X)
+	q := s.request("train", s.examples(l.Seed).rows)
 	q.Seed, q.Epochs, q.Batch = uint32(l.Seed), l.Epochs, cmp.Or(l.Batch, q.Rows, math.MaxInt32)
 	q.Rate, q.Mu, q.most = l.Rate, l.Mu, maxPersonal
 	if l.Shift != nil {
@@ -160,7 +186,7 @@ func (s *Session) Train(
 		return 0, 0, err
 	}
 	err = s.program.do(ctx, s.who, func(c *process) error {
-		r, err := c.ask(ctx, q, &stream{x: s.X, y: s.Y, rows: q.Rows, seed: l.Seed})
+		r, err := c.ask(ctx, q, s.examples(l.Seed))
 		if err != nil {
 			return err
 		}

@@ -8,11 +8,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"time"
-
-	"choir.example/internal/leaf/raw"
 )
 
 const (
@@ -113,11 +110,9 @@ func (c *process) exchange(q *request, rows *stream) (*reply, error) {
 		if err != nil || r.Read == nil {
 			return r, err
 		}
-		body, err := rows.read(*r.Read)
-		if err != nil {
+		if next, err = rows.read(*r.Read, c.conn); err != nil {
 			return nil, err
 		}
-		next = net.Buffers{fmt.Appendf(nil, `{"bytes":%d}`+"\n", len(body)), body}
 	}
 }
 
@@ -139,37 +134,4 @@ func (c *process) receive(most int) (*reply, error) {
 		return nil, errEnded
 	}
 	return r, nil
-}
-
-// stream gives a trainer rows as it asks for them. They never touch a disk.
-type stream struct {
-	x, y []float32 // y is nil for predictions
-	rows int
-	seed uint64
-
-	epoch  uint64 // of order
-	order  []int
-	buffer []float32
-}
-
-// read returns the features of some rows, and then their labels. It is valid until the next call.
-func (s *stream) read(r read) ([]byte, error) {
-	if s == nil || r.From < 0 || r.Count < 1 || r.From > s.rows-r.Count {
-		return nil, fmt.Errorf("it asked for %d rows from row %d on, which it was not offered", r.Count,
-			r.From)
-	}
-	if r.Epoch > 0 && r.Epoch != s.epoch {
-		s.epoch, s.order = r.Epoch, rand.New(rand.NewPCG(s.seed, r.Epoch)).Perm(s.rows)
-	}
-	s.buffer = s.buffer[:0]
-	for _, values := range [][]float32{s.x, s.y} {
-		width := len(values) / s.rows
-		for i := range r.Count {
-			if i += r.From; r.Epoch > 0 {
-				i = s.order[i]
-			}
-			s.buffer = append(s.buffer, values[i*width:][:width]...)
-		}
-	}
-	return raw.Bytes(s.buffer), nil
 }

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"math"
 	"os"
+	"path"
 	"runtime"
 	"strconv"
 	"strings"
@@ -30,6 +31,14 @@ func Fits(bytes int64) (ok bool, most int64) {
 	return bytes <= most, most
 }
 
+// Available returns the memory of the machine or container, without swap, or the unused address
+// space if that is less. It reports false if the system does not say.
+func Available() (bytes int64, known bool) {
+	root := os.DirFS("/")
+	bytes = min(physical(root), room(root))
+	return bytes, bytes < unlimited/2
+}
+
 // room is the least of the memory and the unused address space (ulimit -v).
 func room(root fs.FS) int64 {
 	addresses := number(root, "proc/self/limits", "Max address space", unlimited)
@@ -38,16 +47,30 @@ func room(root fs.FS) int64 {
 
 // total is the memory of the machine or container, with swap.
 func total(root fs.FS) int64 {
-	machine := number(root, "proc/meminfo", "MemTotal:", unlimited>>10) << 10
-	container := number(root, "sys/fs/cgroup/memory.max", "", unlimited)
-	return min(machine, container) + number(root, "proc/meminfo", "SwapTotal:", 0)<<10
+	return physical(root) + number(root, "proc/meminfo", "SwapTotal:", 0)<<10
+}
+
+// physical is the least of the machine's memory and the limits of the process's control groups. A
+// container sees its own group as the root, and a service's lies below it.
+func physical(root fs.FS) int64 {
+	least := min(number(root, "proc/meminfo", "MemTotal:", unlimited>>10)<<10,
+		number(root, "sys/fs/cgroup/memory/memory.limit_in_bytes", "", unlimited))
+	groups, _ := fs.ReadFile(root, "proc/self/cgroup") // without it there is only the root
+	_, group, _ := strings.Cut(string(groups), "0::")
+	group, _, _ = strings.Cut(group, "\n")
+	for group = path.Clean("/" + group); ; group = path.Dir(group) {
+		least = min(least, number(root, path.Join("sys/fs/cgroup", group, "memory.max"), "", unlimited))
+		if group == "/" {
+			return least
+		}
+	}
 }
 
 const unlimited = 1 << 60
 
 // number returns the number behind a key in a file, or otherwise if there is none.
-func number(root fs.FS, path, key string, otherwise int64) int64 {
-	b, _ := fs.ReadFile(root, path) // other systems have no such files
+func number(root fs.FS, file, key string, otherwise int64) int64 {
+	b, _ := fs.ReadFile(root, file) // other systems have no such files
 	_, rest, _ := strings.Cut(string(b), key)
 	if words := strings.Fields(rest); len(words) > 0 {
 		if n, err := strconv.ParseInt(words[0], 10, 64); err == nil {

@@ -15,7 +15,10 @@ func TestRoomIsTheLeastLimit(t *testing.T) {
 		{"proc/meminfo", "MemTotal:   800 kB\nMemFree: 1 kB\nSwapTotal: 100 kB\n", 900 << 10},
 		{"sys/fs/cgroup/memory.max", "max\n", 900 << 10},
 		{"sys/fs/cgroup/memory.max", "409600\n", 500 << 10},
-		{"proc/self/limits", "Max address space   unlimited   unlimited   bytes\n", 500 << 10},
+		{"proc/self/cgroup", "0::/system.slice/choir.service\n", 500 << 10},
+		{"sys/fs/cgroup/system.slice/memory.max", "358400\n", 450 << 10},
+		{"sys/fs/cgroup/memory/memory.limit_in_bytes", "307200\n", 400 << 10},
+		{"proc/self/limits", "Max address space   unlimited   unlimited   bytes\n", 400 << 10},
 		{"proc/self/limits", "Max address space   307200   unlimited   bytes\n", 300 << 10},
 		{"proc/self/status", "VmPeak:\t 250 kB\nVmSize:\t 200 kB\n", 100 << 10},
 	} {

@@ -7,7 +7,11 @@
 // are in model/internal/families.
 package family
 
-import "choir.example/internal/seam/parts"
+import (
+	"math/rand/v2"
+
+	"choir.example/internal/seam/parts"
+)
 
 // Family is a compiled architecture. It is immutable, and safe for concurrent use. A model's
 // parameters are one flat slice, in which those that learn by gradients come first.
@@ -34,9 +38,61 @@ type Tally interface {
 	// Contribute turns examples x with targets y into a new vector of values within ±2^23. cache
 	// belongs to these examples, or is nil. It saves time, and never changes the vector.
 	Contribute(params, x, y []float32, cache *Cache) ([]int32, error)
+	// ContributeFrom returns the same vector as Contribute, for the examples of a source. cache may
+	// have served other examples, or be nil. It stays within the source's Room.
+	ContributeFrom(params []float32, from Source, cache *Cache) ([]int32, error)
 	// Advance changes params into the next model's, with the same bits on every processor. It
 	// must bear any sum, because nodes may lie.
 	Advance(params []float32, sum []int64)
+}
+
+// Source hands out examples a few at a time, so that they need not all be in memory. Every pass has
+// the same examples. It is not for concurrent use.
+type Source interface {
+	// Len is the number of examples.
+	Len() int
+	// Begin starts a pass. If rng is nil, the examples come in their own order. Otherwise they come
+	// in a random one, which follows from rng and the calls of Begin since the last with nil.
+	Begin(rng *rand.Rand)
+	// Read writes the next examples to x, one after the other, and their targets to y. The length
+	// of x says how many. A pass must have that many left.
+	Read(x, y []float32) error
+}
+
+// Room returns how many bytes a cache may keep about the examples of a source. A source says so by
+// a method of this name.
+func Room(s Source) int64 {
+	if s, ok := s.(interface{ Room() int64 }); ok {
+		return s.Room()
+	}
+	return 1 << 62
+}
+
+// EachChunk reads a source in its own order, and calls do with at most rows examples at a time. An
+// example has width values and one target. do must not keep x and y.
+func EachChunk(s Source, width, rows int, do func(x, y []float32) error) error {
+	rows = min(rows, s.Len())
+	x, y := make([]float32, rows*width), make([]float32, rows)
+	s.Begin(nil)
+	for left := s.Len(); left > 0; left -= rows {
+		n := min(left, rows)
+		if err := s.Read(x[:n*width], y[:n]); err != nil {
+			return err
+		}
+		if err := do(x[:n*width], y[:n]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// ChunkRows is how many examples of so many values make a chunk of at most a megabyte.
+func ChunkRows(values int) int {
+	rows := min(max(1<<18/max(values, 1), 1), 4096)
+	if rows > 64 { // predictors work on 64 at a time
+		rows -= rows % 64
+	}
+	return rows
 }
 
 // Cache is what a tally keeps about a node's examples from round to round. Whoever holds examples

@@ -427,14 +427,21 @@ func (t *Statistics) Matrix(rows []Row) (x, y []float32) {
 	n := t.schema.Features()
 	x, y = make([]float32, len(rows)*n), make([]float32, len(rows))
 	t.RowFeatures(rows, x)
-	if t.schema.LabelColumn().Kind == Numeric {
-		t.target.features(t.schema.LabelColumn(), rows, t.schema.labelPlace(), 1, y, 1)
-		return x, y
+	t.RowLabels(rows, y)
+	return x, y
+}
+
+// RowLabels writes the label of each row to y, as Matrix returns them.
+func (t *Statistics) RowLabels(rows []Row, y []float32) {
+	label, place := t.schema.LabelColumn(), t.schema.labelPlace()
+	if label.Kind == Numeric {
+		clear(y)
+		t.target.features(label, rows, place, 1, y, 1)
+		return
 	}
 	for i, row := range rows {
-		y[i] = row.Label(t.schema)
+		y[i] = float32(row[place])
 	}
-	return x, y
 }
 
 // TargetScale returns how Value scales a standardised label: y·scale + shift, before the inverse of

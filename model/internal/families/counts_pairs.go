@@ -31,7 +31,7 @@ func (p pairs) Len() int { return p.items * p.items }
 // next items y. Row a of the square table says what followed item a, and row 0 how often each item
 // came at all. The tables of several nodes add up exactly.
 func (p pairs) Contribute(_, x, y []float32, _ *family.Cache) ([]int32, error) {
-	items, width := p.items, len(p.votes)
+	width := len(p.votes)
 	if len(y) == 0 {
 		return nil, flat.ErrEmpty
 	}
@@ -40,23 +40,47 @@ func (p pairs) Contribute(_, x, y []float32, _ *family.Cache) ([]int32, error) {
 			width)
 	}
 	table := make([]int32, p.Len())
+	if err := p.count(table, 0, x, y); err != nil {
+		return nil, err
+	}
+	return table, nil
+}
+
+func (p pairs) ContributeFrom(_ []float32, from family.Source, _ *family.Cache) ([]int32, error) {
+	if from.Len() == 0 {
+		return nil, flat.ErrEmpty
+	}
+	table, counted, width := make([]int32, p.Len()), 0, len(p.votes)
+	err := family.EachChunk(from, width, family.ChunkRows(width), func(x, y []float32) error {
+		counted += len(y)
+		return p.count(table, counted-len(y), x, y)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return table, nil
+}
+
+// count adds examples to the table. Errors number them from first on.
+func (p pairs) count(table []int32, first int, x, y []float32) error {
+	items, width := p.items, len(p.votes)
 	add := func(at int, weight int32) { table[at] = min(table[at]+weight, maxPair) }
 	for i, target := range y {
 		if nn.ID(target, items) < 0 || target != float32(int(target)) {
-			return nil, fmt.Errorf("example %d: target %v, want a class, 0 to %d: %w", i, target, items-1,
-				nn.ErrTarget)
+			return fmt.Errorf("example %d: target %v, want a class, 0 to %d: %w", first+i, target,
+				items-1, nn.ErrTarget)
 		}
 		add(int(target), 1)
 		for back, weight := range pairWeights[:min(width, len(pairWeights))] {
 			v := x[(i+1)*width-1-back]
 			if item := nn.ID(v, items); item < 0 {
-				return nil, fmt.Errorf("example %d: item %v, want 0 to %d: %w", i, v, items-1, nn.ErrID)
+				return fmt.Errorf("example %d: item %v, want 0 to %d: %w", first+i, v, items-1, nn.ErrID)
 			} else if item > 0 {
 				add(item*items+int(target), weight)
 			}
 		}
 	}
-	return table, nil
+	return nil
 }
 
 func (p pairs) Advance(params []float32, table []int64) { setCounts(p, params, table) }

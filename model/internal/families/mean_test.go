@@ -38,6 +38,15 @@ func (mean) Contribute(_, _, y []float32, _ *family.Cache) ([]int32, error) {
 	return counts, nil
 }
 
+func (m mean) ContributeFrom(_ []float32, from family.Source, _ *family.Cache) ([]int32, error) {
+	x, y := make([]float32, from.Len()), make([]float32, from.Len())
+	from.Begin(nil)
+	if err := from.Read(x, y); err != nil {
+		return nil, err
+	}
+	return m.Contribute(nil, x, y, nil)
+}
+
 func (mean) Advance(params []float32, sum []int64) {
 	params[0] = float32(math.Log(float64(max(sum[1], 1)) / float64(max(sum[0], 1))))
 }

@@ -188,6 +188,21 @@ func (b boosted) Contribute(params, x, y []float32, cache *family.Cache) (_ []in
 	return b.Ensemble.Contribute(params, rows)
 }
 
+func (b boosted) ContributeFrom(
+	params []float32, from family.Source, cache *family.Cache,
+) ([]int32, error) {
+	if from.Len() == 0 {
+		return nil, flat.ErrEmpty
+	}
+	cache = cmp.Or(cache, &family.Cache{})
+	scores, ok := family.Kept(cache).(*trees.Scores)
+	if !ok || !scores.Of(b.Ensemble) {
+		scores = b.NewScores()
+		family.Keep(cache, scores)
+	}
+	return scores.Contribute(params, from)
+}
+
 func (b boosted) Predictor(params []float32) family.Predictor { return summing{b.Ensemble, params} }
 
 // summing is the predictor of trees.

@@ -19,17 +19,28 @@ type adjusted struct {
 // absent is the shift of a class without examples. Its probability rounds to 0.
 const absent = -1e9
 
-// Adjust returns the loss for examples with the targets y.
-func (l Softmax) Adjust(y []float32) Loss {
-	counts := make([]int, l.classes)
+// Count adds the targets y to the counts of their classes, which may be nil.
+func (l Softmax) Count(counts []int, y []float32) []int {
+	if counts == nil {
+		counts = make([]int, l.classes)
+	}
 	for _, class := range y {
 		counts[int(class)]++
+	}
+	return counts
+}
+
+// Adjust returns the loss for examples of which each class has so many.
+func (l Softmax) Adjust(counts []int) Loss {
+	all := 0
+	for _, n := range counts {
+		all += n
 	}
 	a := adjusted{l, make([]float32, l.classes)}
 	for class, n := range counts {
 		a.shift[class] = absent
 		if n > 0 {
-			a.shift[class] = float32(math.Log(float64(n) / float64(len(y))))
+			a.shift[class] = float32(math.Log(float64(n) / float64(all)))
 		}
 	}
 	return a

@@ -60,7 +60,7 @@ func TestAdjustedLossByHand(t *testing.T) {
 		t.Fatal(err)
 	}
 	dout := make([]float32, 6)
-	got := l.(losses.Softmax).Adjust([]float32{0, 1, 0, 0}).Gradient(2, []float32{0, 0, 9, 0, 1, -9},
+	got := l.(losses.Softmax).Adjust([]int{3, 1, 0}).Gradient(2, []float32{0, 0, 9, 0, 1, -9},
 		[]float32{1, 0}, dout)
 	second := math.E / (3 + math.E) // probability of class 1 in the second row
 	if want := (math.Log(4) - math.Log(1-second)) / 2; math.Abs(got-want) > 1e-6 {

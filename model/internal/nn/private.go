@@ -28,6 +28,10 @@ type Private struct {
 	Units [][]int32
 	// Sample returns the distinct units of the next step, possibly none. Train only reads them.
 	Sample func(units int) []int32
+	// Draw replaces Sample, Units and the examples, if these do not fit into memory. It samples the
+	// units of the next step and passes them to add, some whole units at a time; units is as Units.
+	// An error of Draw ends the training.
+	Draw func(add func(x, y []float32, units [][]int32)) error
 	// Noise changes the sum of the clipped gradients, a value for every parameter, in place.
 	Noise   func(sum []float32)
 	Divisor float64 // public; the step's gradient is sum/Divisor
@@ -44,7 +48,7 @@ func (p *Private) validate(cfg *TrainConfig) error {
 		return fmt.Errorf("private clip %v, want %v to %v", p.Clip, least, most)
 	case !(p.Divisor >= least && p.Divisor <= most):
 		return fmt.Errorf("private divisor %v, want %v to %v", p.Divisor, least, most)
-	case p.Sample == nil || p.Noise == nil:
+	case p.Sample == nil && p.Draw == nil || p.Noise == nil:
 		return errors.New("private training needs Sample and Noise")
 	case cfg.LogitAdjustment:
 		return setting.Errorf("logit_adjustment", " cannot be private: it counts all examples' classes")
@@ -114,11 +118,9 @@ func (t *Trainer) privateSteps(
 		if cfg.Pause != nil {
 			cfg.Pause()
 		}
-		sample := p.Sample(t.clipper.units)
-		if !t.clipper.distinct(t.clipper.units, sample) {
-			return done, errors.New("a sampled unit occurs twice, or does not exist")
+		if err := t.clipper.step(t.grad, x, y, p); err != nil {
+			return done, err
 		}
-		t.clipper.sum(t.grad, x, y, sample, p.Units)
 		p.Noise(t.grad)
 		kernel.Scale(t.grad, float32(1/p.Divisor))
 		t.update(params, cfg.Rate*cfg.Schedule.at(done.Steps, p.Steps, 1), done.Steps+1, cfg)

@@ -78,18 +78,65 @@ func (c *clipper) distinct(n int, lists ...[]int32) bool {
 	return true
 }
 
+// step samples units, and writes the sum of their clipped gradients.
+func (c *clipper) step(sum, x, y []float32, p *Private) error {
+	if p.Draw != nil {
+		return c.sumDrawn(sum, p)
+	}
+	sample := p.Sample(c.units)
+	if !c.distinct(c.units, sample) {
+		return errors.New("a sampled unit occurs twice, or does not exist")
+	}
+	c.sum(sum, x, y, sample, p.Units)
+	return nil
+}
+
+// sumDrawn is sum for the units that Private.Draw brings.
+func (c *clipper) sumDrawn(sum []float32, p *Private) error {
+	c.reset(sum)
+	clear(c.total)
+	n, valid, all := c.chunk.network, true, []int32(nil)
+	err := p.Draw(func(x, y []float32, units [][]int32) {
+		examples := len(x) / n.Inputs()
+		if valid = valid && len(y) == examples*n.Targets() && c.distinct(examples, units...); !valid {
+			return
+		}
+		if units != nil {
+			examples = len(units)
+		}
+		all = inOrder(all, examples)
+		c.carry(sum, x, y, all, units)
+	})
+	if !valid {
+		return errors.New("a drawn example occurs twice, does not exist, or has no target")
+	}
+	c.round(sum)
+	return err
+}
+
 // sum writes the sum of the sample's clipped gradients. units is Private.Units.
 func (c *clipper) sum(sum, x, y []float32, sample []int32, units [][]int32) {
-	for i := range c.layers {
-		c.layers[i].transpose()
-	}
-	clear(sum)
+	c.reset(sum)
 	if len(sample) <= carryEvery {
 		c.add(sum, x, y, sample, units)
 		return
 	}
+	clear(c.total)
+	c.carry(sum, x, y, sample, units)
+	c.round(sum)
+}
+
+// reset begins a step.
+func (c *clipper) reset(sum []float32) {
+	for i := range c.layers {
+		c.layers[i].transpose()
+	}
+	clear(sum)
+}
+
+// carry adds the sample's clipped gradients to the total. sum is zero before and afterwards.
+func (c *clipper) carry(sum, x, y []float32, sample []int32, units [][]int32) {
 	total := c.total[:len(sum)]
-	clear(total)
 	for part := range slices.Chunk(sample, carryEvery) {
 		c.add(sum, x, y, part, units)
 		for i, v := range sum {
@@ -97,7 +144,11 @@ func (c *clipper) sum(sum, x, y []float32, sample []int32, units [][]int32) {
 		}
 		clear(sum)
 	}
-	for i, v := range total {
+}
+
+// round writes the total to sum.
+func (c *clipper) round(sum []float32) {
+	for i, v := range c.total[:len(sum)] {
 		sum[i] = float32(v)
 	}
 }

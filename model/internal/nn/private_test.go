@@ -54,7 +54,7 @@ func privateSpecs() map[string]Spec {
 	}
 }
 
-func everyUnit(n int) []int32 { return new(Trainer).inOrder(n) }
+func everyUnit(n int) []int32 { return inOrder(nil, n) }
 
 func noiseless(clip float64) *Private {
 	return &Private{Steps: 1, Clip: clip, Divisor: 1, Sample: everyUnit, Noise: func([]float32) {}}

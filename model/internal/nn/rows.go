@@ -88,11 +88,11 @@ func (n *Network) BadID(x []float32) (at, rows int) {
 }
 
 // checkIDs returns an error for an id that is not in its table.
-func (t *Trainer) checkIDs(x []float32) error {
+func (t *Trainer) checkIDs(first int, x []float32) error {
 	if at, rows := t.network.BadID(x); at >= 0 {
 		w := t.network.Inputs()
 		return fmt.Errorf("example %d: value %d is %v, want a whole number of 0 to %d: %w",
-			at/w, at%w, x[at], rows-1, ErrID)
+			first+at/w, at%w, x[at], rows-1, ErrID)
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 
 	"choir.example/internal/leaf/setting"
+	"choir.example/internal/seam/family"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/losses"
 )
@@ -64,6 +65,9 @@ func (cfg *TrainConfig) fused() bool {
 	return cfg.Optimiser.plain() && cfg.Clip == 0 && cfg.Adjust == nil
 }
 
+// countsClasses reports whether training needs the number of examples of each class.
+func (cfg *TrainConfig) countsClasses() bool { return cfg.LogitAdjustment || cfg.Negatives > 0 }
+
 // Training is the result of a training.
 type Training struct {
 	Steps int
@@ -85,7 +89,7 @@ type Trainer struct {
 	stepped []flat.Range // parameters with a gradient in this step
 	// copy of the touched parameters before training, to restore them after an error
 	before []float32
-	order  []int32
+	matrix inMemory // the examples of Train
 	pcg    rand.PCG
 	rng    *rand.Rand
 	state  // for everything but plain SGD
@@ -166,8 +170,22 @@ func (t *Trainer) Train(
 		return Training{}, fmt.Errorf("train: %w", err)
 	}
 	t.touch(x, cfg.Redraw != nil)
+	var counts []int
+	if l, ok := t.network.loss.(losses.Softmax); ok && cfg.countsClasses() {
+		counts = l.Count(nil, y)
+	}
+	t.begin(params, examples, counts, &cfg)
+	defer t.matrix.release()
+	return t.run(ctx, params, t.matrix.of(t.network, x, y), x, &cfg)
+}
+
+// run trains after begin, and restores params if that fails. x is nil unless the examples are a
+// matrix.
+func (t *Trainer) run(
+	ctx context.Context, params []float32, from family.Source, x []float32, cfg *TrainConfig,
+) (Training, error) {
 	t.Reset(t.before, params)
-	done, err = t.epochs(ctx, params, x, y, examples, &cfg)
+	done, err := t.epochs(ctx, params, from, x, cfg)
 	if err == nil || errors.Is(err, ErrDiverged) {
 		err = t.explain(err, params, x, done)
 	}
@@ -179,10 +197,10 @@ func (t *Trainer) Train(
 }
 
 func (t *Trainer) epochs(
-	ctx context.Context, params, x, y []float32, examples int, cfg *TrainConfig,
+	ctx context.Context, params []float32, from family.Source, x []float32, cfg *TrainConfig,
 ) (done Training, err error) {
-	t.begin(params, y, cfg)
-	order, batch := t.inOrder(examples), t.batch
+	from.Begin(nil)
+	examples, batch := from.Len(), t.batch
 	if cfg.Optimiser.Kind == "gd" {
 		batch = examples
 	}
@@ -190,13 +208,13 @@ func (t *Trainer) epochs(
 	for epoch := range cfg.Epochs {
 		if cfg.Redraw != nil {
 			cfg.Redraw(epoch)
-			if err := t.checkIDs(x); err != nil {
+			if err := t.checkIDs(0, x); err != nil {
 				return done, fmt.Errorf("epoch %d: %w", epoch+1, err)
 			}
 		}
-		t.rng.Shuffle(len(order), func(i, j int) { order[i], order[j] = order[j], order[i] })
+		from.Begin(t.rng)
 		sum := 0.0
-		for at := 0; at < len(order); at += batch {
+		for at := 0; at < examples; at += batch {
 			if err := ctx.Err(); err != nil {
 				return done, fmt.Errorf("stopped after %d steps: %w", done.Steps, err)
 			}
@@ -204,29 +222,34 @@ func (t *Trainer) epochs(
 				cfg.Pause()
 			}
 			rate := cfg.Rate * cfg.Schedule.at(done.Steps, cfg.Epochs*perEpoch, perEpoch)
-			rows := order[at:min(at+batch, len(order))]
-			loss := t.step(params, x, y, rows, rate, done.Steps+1, cfg)
+			rows := min(batch, examples-at)
+			loss, err := t.step(params, from, rows, rate, done.Steps+1, cfg)
+			if err != nil {
+				return done, err
+			}
 			if math.IsNaN(loss) || math.IsInf(loss, 0) {
 				return done, &DivergedError{fmt.Sprintf("loss is %v at step %d, in epoch %d",
 					loss, done.Steps+1, epoch+1)}
 			}
 			done.Steps++
-			sum += loss * float64(len(rows))
+			sum += loss * float64(rows)
 		}
 		done.Loss = sum / float64(examples)
 	}
 	return done, nil
 }
 
-// begin resets the trainer and connects the layers to the parameters.
-func (t *Trainer) begin(params, y []float32, cfg *TrainConfig) {
+// begin resets the trainer and connects the layers to the parameters. counts has the number of
+// examples of each class, if cfg needs it.
+func (t *Trainer) begin(params []float32, examples int, counts []int, cfg *TrainConfig) {
 	t.pcg.Seed(cfg.Seed, 0x747261696e)
 	t.loss = t.network.loss
 	if l, ok := t.loss.(losses.Softmax); ok && cfg.LogitAdjustment {
-		t.loss = l.Adjust(y)
+		t.loss = l.Adjust(counts)
 	}
 	if t.sampled = nil; cfg.Negatives > 0 {
-		t.sampled = newSampledOutput(t.network.last().layer.(*dense), cfg.Negatives, t.batch, y)
+		t.sampled = newSampledOutput(t.network.last().layer.(*dense), cfg.Negatives, t.batch,
+			examples, counts)
 	}
 	if !cfg.fused() {
 		t.state.begin(len(params), t.touched, cfg.Optimiser)
@@ -240,18 +263,6 @@ func (t *Trainer) begin(params, y []float32, cfg *TrainConfig) {
 	}
 }
 
-// inOrder returns the order of the examples before shuffling.
-func (t *Trainer) inOrder(examples int) []int32 {
-	if cap(t.order) < examples {
-		t.order = make([]int32, examples)
-	}
-	order := t.order[:examples]
-	for i := range order {
-		order[i] = int32(i)
-	}
-	return order
-}
-
 // load copies one batch into the buffers.
 func (t *Trainer) load(x, y []float32, rows []int32) int {
 	w, k := t.network.Inputs(), t.network.Targets()
@@ -262,20 +273,29 @@ func (t *Trainer) load(x, y []float32, rows []int32) int {
 	return len(rows)
 }
 
-// step takes one step on the rows: during the backward pass for plain SGD, or otherwise by the
+// read reads the next n examples of a source into the buffers.
+func (t *Trainer) read(from family.Source, n int) error {
+	return from.Read(t.x[:n*t.network.Inputs()], t.y[:n*t.network.Targets()])
+}
+
+// step takes one step on the next rows: during the backward pass for plain SGD, or otherwise by the
 // optimiser after the gradient is complete.
 func (t *Trainer) step(
-	params, x, y []float32, rows []int32, rate float64, number int, cfg *TrainConfig,
-) (loss float64) {
+	params []float32, from family.Source, rows int, rate float64, number int, cfg *TrainConfig,
+) (loss float64, err error) {
 	if !cfg.fused() {
-		loss = t.gradient(x, y, rows)
-		t.update(params, rate, number, cfg)
-		return loss
+		if loss, err = t.gradient(from, rows); err == nil {
+			t.update(params, rate, number, cfg)
+		}
+		return loss, err
+	}
+	if err := t.read(from, rows); err != nil {
+		return 0, err
 	}
 	for i := range t.passes {
 		t.passes[i].rate = float32(rate)
 	}
-	return t.propagate(t.load(x, y, rows))
+	return t.propagate(rows), nil
 }
 
 // propagate runs the n loaded examples forward, and the gradient of their mean loss backward.

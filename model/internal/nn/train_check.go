@@ -24,33 +24,45 @@ func (e *DivergedError) Unwrap() error { return ErrDiverged }
 // are not finite, which would take a tenth of a small training: explain does so if the loss is not
 // finite.
 func (t *Trainer) check(params, x, y []float32, cfg *TrainConfig) (examples int, err error) {
-	n := t.network
 	if examples, err = t.checkShapes(params, x, y); err != nil {
 		return 0, err
 	}
-	if examples == 0 {
-		return 0, flat.ErrEmpty
-	}
-	if err := cfg.Validate(); err != nil {
+	if err := t.checkConfig(examples, cfg); err != nil {
 		return 0, err
 	}
+	return examples, t.checkExamples(0, x, y)
+}
+
+// checkConfig returns an error if the network cannot train so.
+func (t *Trainer) checkConfig(examples int, cfg *TrainConfig) error {
+	if examples == 0 {
+		return flat.ErrEmpty
+	}
+	if err := cfg.Validate(); err != nil {
+		return err
+	}
 	if cfg.LogitAdjustment {
-		if err := n.spec.CheckLogitAdjustment(); err != nil {
-			return 0, err
+		if err := t.network.spec.CheckLogitAdjustment(); err != nil {
+			return err
 		}
 	}
 	if cfg.Negatives > 0 {
-		if err := n.CheckNegatives(); err != nil {
-			return 0, err
-		}
+		return t.network.CheckNegatives()
 	}
+	return nil
+}
+
+// checkExamples returns an error for a target or an id out of range. It numbers the examples from
+// first on.
+func (t *Trainer) checkExamples(first int, x, y []float32) error {
+	n := t.network
 	for i, v := range y {
 		if !n.loss.Accepts(v) {
-			return 0, fmt.Errorf("example %d: target %v, want %s: %w",
-				i/n.Targets(), v, n.loss.Wants(), ErrTarget)
+			return fmt.Errorf("example %d: target %v, want %s: %w",
+				first+i/n.Targets(), v, n.loss.Wants(), ErrTarget)
 		}
 	}
-	return examples, t.checkIDs(x)
+	return t.checkIDs(first, x)
 }
 
 // checkShapes returns the number of examples, or an error if a length does not fit the network.

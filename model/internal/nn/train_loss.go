@@ -3,25 +3,36 @@ package nn
 import (
 	"fmt"
 
+	"choir.example/internal/seam/family"
 	"choir.example/model/internal/flat"
 )
 
 func (t *Trainer) Loss(params, x, y []float32) (float64, error) {
-	examples, err := t.check(params, x, y, &TrainConfig{})
-	if err != nil {
+	if _, err := t.check(params, x, y, &TrainConfig{}); err != nil {
 		return 0, fmt.Errorf("loss: %w", err)
 	}
+	defer t.matrix.release()
+	return t.meanLoss(params, t.matrix.of(t.network, x, y))
+}
+
+func (t *Trainer) meanLoss(params []float32, from family.Source) (float64, error) {
 	t.loss = t.network.loss
 	for i := range t.passes {
 		t.passes[i].params, t.passes[i].train = t.network.nodes[i].of(params), false
 	}
-	sum, order := 0.0, t.inOrder(examples)
+	defer func() {
+		for i := range t.passes {
+			t.passes[i].train = true
+		}
+	}()
+	sum, examples := 0.0, from.Len()
+	from.Begin(nil)
 	for at := 0; at < examples; at += t.batch {
-		rows := order[at:min(at+t.batch, examples)]
-		sum += t.forward(t.load(x, y, rows)) * float64(len(rows))
-	}
-	for i := range t.passes {
-		t.passes[i].train = true
+		rows := min(t.batch, examples-at)
+		if err := t.read(from, rows); err != nil {
+			return 0, fmt.Errorf("loss: %w", err)
+		}
+		sum += t.forward(rows) * float64(rows)
 	}
 	if sum-sum != 0 {
 		return 0, fmt.Errorf("loss: it is %v: %w", sum, flat.ErrNaN)

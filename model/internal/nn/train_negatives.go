@@ -3,6 +3,7 @@ package nn
 import (
 	"errors"
 	"math"
+	"math/rand/v2"
 
 	"choir.example/model/internal/losses"
 	"choir.example/model/kernel"
@@ -36,8 +37,8 @@ func (n *Network) CheckNegatives() error {
 	return nil
 }
 
-// newSampledOutput prepares steps on batches of the targets y.
-func newSampledOutput(whole *dense, negatives, batch int, y []float32) *sampledOutput {
+// newSampledOutput prepares steps on batches of examples, of which each class has so many.
+func newSampledOutput(whole *dense, negatives, batch, examples int, counts []int) *sampledOutput {
 	classes := whole.outputs
 	size := (whole.inputs + 1) * min(classes, batch+negatives)
 	s := &sampledOutput{
@@ -45,12 +46,9 @@ func newSampledOutput(whole *dense, negatives, batch int, y []float32) *sampledO
 		chosen: rowSet{mark: make([]uint32, classes)}, place: make([]int32, classes),
 		params: make([]float32, size), grad: make([]float32, size),
 	}
-	for _, target := range y {
-		s.correction[int(target)]++
-	}
 	notDrawn := math.Pow(1-1/float64(classes), float64(negatives))
-	for class, n := range s.correction {
-		notTarget := math.Pow(1-float64(min(batch, len(y)))/float64(len(y)), float64(n))
+	for class, n := range counts {
+		notTarget := math.Pow(1-float64(min(batch, examples))/float64(examples), float64(n))
 		s.correction[class] = float32(-math.Log(1 - notTarget*notDrawn))
 	}
 	return s
@@ -100,5 +98,17 @@ func (s *sampledOutput) choose(p *pass, y []float32) {
 	}
 	for range s.negatives {
 		s.chosen.add(p.rng.IntN(s.whole.outputs))
+	}
+}
+
+func DrawNegatives(x []float32, width, chosen, items int, rng *rand.Rand) {
+	for ; len(x) > 0; x = x[width:] {
+		for i := chosen + 1; i < width; i++ {
+			item := rng.IntN(items - 1)
+			if item >= int(x[chosen]) {
+				item++
+			}
+			x[i] = float32(item)
+		}
 	}
 }

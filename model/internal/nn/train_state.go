@@ -3,6 +3,7 @@ package nn
 import (
 	"math"
 
+	"choir.example/internal/seam/family"
 	"choir.example/model/internal/flat"
 	"choir.example/model/kernel"
 )
@@ -39,17 +40,23 @@ func zero(x []float32, ranges []flat.Range) {
 
 // gradient writes the mean gradient of the rows to grad, sets stepped to the ranges that have one,
 // and returns the mean loss. Rows beyond a batch are processed in chunks, whose gradients add up.
-func (t *Trainer) gradient(x, y []float32, rows []int32) (loss float64) {
-	if len(rows) <= t.batch {
-		loss = t.propagate(t.load(x, y, rows))
+func (t *Trainer) gradient(from family.Source, rows int) (loss float64, err error) {
+	if rows <= t.batch {
+		if err := t.read(from, rows); err != nil {
+			return 0, err
+		}
+		loss = t.propagate(rows)
 		t.stepped = t.ranges(t.stepped[:0], batchRows)
-		return loss
+		return loss, nil
 	}
 	zero(t.part, t.touched)
-	for at := 0; at < len(rows); at += t.batch {
-		chunk := rows[at:min(at+t.batch, len(rows))]
-		share := float64(len(chunk)) / float64(len(rows))
-		loss += share * t.propagate(t.load(x, y, chunk))
+	for at := 0; at < rows; at += t.batch {
+		chunk := min(t.batch, rows-at)
+		if err := t.read(from, chunk); err != nil {
+			return 0, err
+		}
+		share := float64(chunk) / float64(rows)
+		loss += share * t.propagate(chunk)
 		t.stepped = t.ranges(t.stepped[:0], batchRows)
 		for _, r := range t.stepped {
 			kernel.Axpy(t.part[r.From:r.To], float32(share), t.grad[r.From:r.To])
@@ -59,7 +66,7 @@ func (t *Trainer) gradient(x, y []float32, rows []int32) (loss float64) {
 	for _, r := range t.stepped {
 		copy(t.grad[r.From:r.To], t.part[r.From:r.To])
 	}
-	return loss
+	return loss, nil
 }
 
 // update turns the gradient into a step: it is adjusted, clipped and passed to the optimiser.

@@ -29,11 +29,30 @@ type workspace struct {
 
 // Contribute returns the vector of some rows for the next step of a model.
 func (e *Ensemble) Contribute(params []float32, rows *Rows) ([]int32, error) {
-	m := e.model(params)
-	w := e.spaces.Get().(*workspace)
-	defer e.spaces.Put(w)
-	p := m.plan()
-	w.begin(m, p)
+	s := e.newStep(params)
+	s.add(rows)
+	return s.finish()
+}
+
+// step adds up the vector of one step, over any number of Rows.
+type step struct {
+	*model
+	w      *workspace
+	p      plan
+	vector []int32
+	d      digits
+	packed int // blocks in the workspace's histograms
+}
+
+func (e *Ensemble) newStep(params []float32) *step {
+	s := &step{model: e.model(params), w: e.spaces.Get().(*workspace), vector: make([]int32, e.Len())}
+	s.p, s.d = s.plan(), digits{low: s.vector[:e.Len()/2], high: s.vector[e.Len()/2:]}
+	s.w.begin(s.model, s.p)
+	return s
+}
+
+func (s *step) add(rows *Rows) {
+	m, e, w := s.model, rows.of, s.w
 	rows.follow(m, &w.router)
 	var places [MaxDepth][]uint8
 	for level := range e.Depth {
@@ -42,8 +61,6 @@ func (e *Ensemble) Contribute(params []float32, rows *Rows) ([]int32, error) {
 		}
 	}
 	leafOf := rows.places(m, &w.router, m.finishing(), e.Depth)
-	vector := make([]int32, e.Len())
-	d := digits{low: vector[:len(vector)/2], high: vector[len(vector)/2:]}
 	for i, b := range rows.blocks {
 		from, to := i*blockRows, i*blockRows+b.rows
 		w.derivatives = sized(w.derivatives, b.rows*e.outputs)
@@ -52,29 +69,36 @@ func (e *Ensemble) Contribute(params []float32, rows *Rows) ([]int32, error) {
 			w.holdOut(e.outputs, rows.held[from:to])
 		}
 		w.addLeaves(e.outputs, leafOf[from:to])
-		fractions, wholes := w.pack(e, p, b.rows)
-		d.add(0, fractions)
-		d.add(1, wholes)
+		fractions, wholes := w.pack(e, s.p, b.rows)
+		s.d.add(0, fractions)
+		s.d.add(1, wholes)
 		w.group(e, b)
-		for level, histograms := range p.levels {
+		for level, histograms := range s.p.levels {
 			if len(histograms) > 0 {
 				w.addLevel(e, level, histograms, places[level][from:to])
 			}
 		}
-		if (i+1)%packedBlocks == 0 || i+1 == len(rows.blocks) {
-			w.unpack(e, &d, p.cells)
+		if s.packed++; s.packed == packedBlocks {
+			w.unpack(e, &s.d, s.p.cells)
+			s.packed = 0
 		}
 	}
 	for i, n := range rows.parts {
-		d.add(atParts+i, n)
+		s.d.add(atParts+i, n)
 	}
-	for i, sum := range w.leaves {
-		d.add(e.atLeaves()+i, sum)
+}
+
+// finish returns the vector, and gives the workspace back.
+func (s *step) finish() ([]int32, error) {
+	defer s.spaces.Put(s.w)
+	s.w.unpack(s.Ensemble, &s.d, s.p.cells)
+	for i, sum := range s.w.leaves {
+		s.d.add(s.atLeaves()+i, sum)
 	}
-	if d.overflow {
+	if s.d.overflow {
 		return nil, errTooLarge
 	}
-	return vector, nil
+	return s.vector, nil
 }
 
 // begin prepares the buffers for a step.

@@ -14,14 +14,18 @@ type Rows struct {
 	of       *Ensemble
 	blocks   []block
 	y        []float32
-	held     []bool  // see calibrationRows
-	parts    []int64 // for each input and part of its bins, the number of rows
-	outputs  []float32
+	held     []bool    // see calibrationRows
+	parts    []int64   // for each input and part of its bins, the number of rows
 	descents []descent // one for each tree in the pipeline
-	// The outputs are those of the first trees of a model. The digest tells whether a later model
-	// still has these trees: a job may go back, and leaves may be fitted again.
+	seed     maphash.Seed
+	scored
+}
+
+// scored has the outputs of the first trees of a model for some rows. The digest tells whether a
+// later model still has these trees: a job may go back, and leaves may be fitted again.
+type scored struct {
+	outputs         []float32
 	trees, setWords int
-	seed            maphash.Seed
 	digest          uint64
 }
 
@@ -31,30 +35,43 @@ const blockRows = 8192
 
 // Prepare checks and copies examples x with targets y.
 func (e *Ensemble) Prepare(x, y []float32) (*Rows, error) {
-	width := len(e.Inputs)
+	r := e.newRows()
+	if err := r.fill(0, x, y); err != nil {
+		return nil, err
+	}
+	r.outputs = make([]float32, len(y)*e.outputs)
+	return r, nil
+}
+
+func (e *Ensemble) newRows() *Rows {
+	return &Rows{of: e, parts: make([]int64, marks*len(e.Inputs)),
+		descents: make([]descent, e.Depth+1), seed: maphash.MakeSeed()}
+}
+
+// fill replaces the examples, but not their outputs. Errors number them from first on.
+func (r *Rows) fill(first int, x, y []float32) error {
+	e, width := r.of, len(r.of.Inputs)
 	if len(x) != len(y)*width {
-		return nil, fmt.Errorf("%d values and %d targets, want %d and 1 an example", len(x), len(y),
-			width)
+		return fmt.Errorf("%d values and %d targets, want %d and 1 an example", len(x), len(y), width)
 	}
 	for i, target := range y {
 		if !e.Objective.accepts(target) {
-			return nil, fmt.Errorf("example %d: target %v does not suit the loss", i, target)
+			return fmt.Errorf("example %d: target %v does not suit the loss", first+i, target)
 		}
 	}
-	r := &Rows{of: e, y: append([]float32(nil), y...), parts: make([]int64, marks*width),
-		outputs: make([]float32, len(y)*e.outputs), descents: make([]descent, e.Depth+1),
-		seed: maphash.MakeSeed()}
-	for from := 0; from < len(x); from += blockRows * width {
-		var b block
-		if at := b.fill(e, x[from:min(from+blockRows*width, len(x))]); at >= 0 {
-			return nil, fmt.Errorf("example %d: input %d is %v, want a bin from 0 to %d", (from+at)/width,
-				at%width, x[from+at], e.Inputs[at%width].Bins)
+	r.y, r.blocks = append(r.y[:0], y...), sized(r.blocks, (len(y)+blockRows-1)/blockRows)
+	clear(r.parts)
+	r.forgetDescents()
+	for i := range r.blocks {
+		from := i * blockRows * width
+		if at := r.blocks[i].fill(e, x[from:min(from+blockRows*width, len(x))]); at >= 0 {
+			return fmt.Errorf("example %d: input %d is %v, want a bin from 0 to %d",
+				first+(from+at)/width, at%width, x[from+at], e.Inputs[at%width].Bins)
 		}
-		r.blocks = append(r.blocks, b)
-		r.countParts(b)
+		r.countParts(r.blocks[i])
 	}
 	r.held = e.calibrationRows(x, y)
-	return r, nil
+	return nil
 }
 
 // Of reports whether the rows were prepared by e.
@@ -81,7 +98,7 @@ func (r *Rows) follow(m *model, router *router) {
 	if r.trees > m.finished() || r.digestOf(m) != r.digest {
 		r.trees = 0
 		clear(r.outputs)
-		clear(r.descents)
+		r.forgetDescents()
 	}
 	for ; r.trees < m.finished(); r.trees++ {
 		places, leaves := r.places(m, router, r.trees, m.Depth), m.leavesOf(r.trees)
@@ -106,6 +123,12 @@ func (r *Rows) follow(m *model, router *router) {
 type descent struct {
 	codes  []float32 // of the levels that they have passed
 	places []uint8
+}
+
+func (r *Rows) forgetDescents() {
+	for i := range r.descents {
+		r.descents[i].codes = r.descents[i].codes[:0]
+	}
 }
 
 // places returns the place of each row in a level of a tree. Those in the trees of one step stay

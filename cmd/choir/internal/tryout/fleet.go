@@ -136,6 +136,10 @@ func pick[T any](all []T, places []int) (some []T) {
 }
 
 func pickExamples(set data.Set, places []int) data.Set {
+	if set.X == nil { // features are made by batch
+		set.Y = pick(set.Y, places)
+		return set
+	}
 	x, width := make([]float32, 0, len(places)*set.Values()), set.Values()
 	for _, i := range places {
 		x = append(x, set.X[i*width:][:width]...)

@@ -65,7 +65,8 @@ func (t *trial) measure(r *Result) *Model {
 	}
 	var federated, alone model.Evaluation
 	for i, n := range t.nodes {
-		own := &dataset.Dataset{Test: pickExamples(d.Test, n.test), TestHas: pick(d.TestHas, n.test)}
+		own := &dataset.Dataset{Statistics: d.Statistics, Test: pickExamples(d.Test, n.test),
+			TestRows: pick(d.TestRows, n.test), TestHas: pick(d.TestHas, n.test)}
 		with, without := onTest(asked, p, outputs, own), t.alone[i]
 		if without.Examples == 0 {
 			without = onTest(asked, trivial, outputs, own)
@@ -79,13 +80,16 @@ func (t *trial) measure(r *Result) *Model {
 	}
 	m.Federated, m.Alone = figuresOf(asked, federated), figuresOf(asked, alone)
 	m.Pooled = figuresOf(asked, onTest(asked, t.pooled.model.Predictor(), outputs, d))
-	x, y := d.Statistics.Matrix(d.ValidationRows)
-	m.Validation = figuresOf(asked, task.Evaluate(asked, p, outputs, x, y, d.ValidationHas...))
+	m.Validation = figuresOf(asked,
+		task.EvaluateByBatch(asked, p, outputs, d.Statistics, d.ValidationRows, d.ValidationHas...))
 	r.Metric, r.Trivial = asked.Figures()[0].Key, figuresOf(asked, onTest(asked, trivial, outputs, d))
 	return m
 }
 
 func onTest(t task.Task, p task.Predictor, outputs int, d *dataset.Dataset) model.Evaluation {
+	if d.Test.X == nil {
+		return task.EvaluateByBatch(t, p, outputs, d.Statistics, d.TestRows, d.TestHas...)
+	}
 	return task.Evaluate(t, p, outputs, d.Test.X, d.Test.Y, d.TestHas...)
 }
 

@@ -93,7 +93,7 @@ func newTrial(c Config, f *fleet, one candidate) (*trial, error) {
 		}
 	}
 	t.alone = make([]model.Evaluation, len(t.nodes))
-	t.data, err = f.data.WithInputs(view.Inputs())
+	t.data, err = f.data.WithInputsByBatch(view.Inputs())
 	return t, err
 }
 

@@ -1,0 +1,144 @@
+package nn
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+
+	"choir.example/internal/seam/family"
+	"choir.example/model/internal/flat"
+	"choir.example/model/internal/losses"
+)
+
+// TrainFrom is Train for the examples of a source.
+func (t *Trainer) TrainFrom(
+	ctx context.Context, params []float32, from family.Source, cfg TrainConfig,
+) (Training, error) {
+	checked, err := t.checkSource(params, from, &cfg)
+	if err != nil {
+		return Training{}, fmt.Errorf("train: %w", err)
+	}
+	var counts []int
+	if l, ok := t.network.loss.(losses.Softmax); ok && cfg.countsClasses() {
+		checked.Begin(nil)
+		for left := from.Len(); left > 0; left -= t.batch {
+			n := min(left, t.batch)
+			if err := t.read(checked, n); err != nil {
+				return Training{}, fmt.Errorf("train: %w", err)
+			}
+			counts = l.Count(counts, t.y[:n*t.network.Targets()])
+		}
+	}
+	t.touch(nil, false)
+	t.touched, checked.touching = append(t.touched[:0], flat.Range{To: len(params)}), true
+	t.begin(params, from.Len(), counts, &cfg)
+	return t.run(ctx, params, checked, nil, &cfg)
+}
+
+// LossFrom is Loss for the examples of a source.
+func (t *Trainer) LossFrom(params []float32, from family.Source) (float64, error) {
+	checked, err := t.checkSource(params, from, &TrainConfig{})
+	if err != nil {
+		return 0, fmt.Errorf("loss: %w", err)
+	}
+	return t.meanLoss(params, checked)
+}
+
+func (t *Trainer) checkSource(
+	params []float32, from family.Source, cfg *TrainConfig,
+) (*checking, error) {
+	if _, err := t.checkShapes(params, nil, nil); err != nil {
+		return nil, err
+	}
+	if cfg.Private != nil || cfg.Redraw != nil {
+		return nil, errors.New("a source goes with neither Private nor Redraw; see Private.Draw")
+	}
+	return &checking{Source: from, t: t}, t.checkConfig(from.Len(), cfg)
+}
+
+// checking checks examples as they are read, which saves a pass over them.
+type checking struct {
+	family.Source
+	t    *Trainer
+	read int // examples of this pass
+	// While touching, the rows of tables that examples read are still being found, and all
+	// parameters count as touched. It ends with the pass.
+	touching bool
+}
+
+func (c *checking) Begin(rng *rand.Rand) {
+	c.read = 0
+	c.Source.Begin(rng)
+}
+
+func (c *checking) Read(x, y []float32) error {
+	if err := c.Source.Read(x, y); err != nil {
+		return err
+	}
+	t := c.t
+	if err := t.checkExamples(c.read, x, y); err != nil {
+		return err
+	}
+	if c.read += len(x) / t.network.Inputs(); !c.touching {
+		return nil
+	}
+	c.touching = c.read < c.Len()
+	for i := range t.network.nodes {
+		if l := t.network.nodes[i].table; l != nil {
+			if l.read(x, &t.tables[i].training); !c.touching {
+				slices.Sort(t.tables[i].training.list)
+			}
+		}
+	}
+	if !c.touching {
+		t.touched = t.ranges(t.touched[:0], trainingRows)
+	}
+	return nil
+}
+
+// inMemory is the source of examples that are all in memory.
+type inMemory struct {
+	x, y           []float32
+	width, targets int // of an example
+	order, left    []int32
+}
+
+func (m *inMemory) of(n *Network, x, y []float32) *inMemory {
+	m.x, m.y, m.width, m.targets = x, y, n.Inputs(), n.Targets()
+	return m
+}
+
+// release lets go of the examples, which belong to the caller.
+func (m *inMemory) release() { m.x, m.y = nil, nil }
+
+func (m *inMemory) Len() int { return len(m.x) / m.width }
+
+func (m *inMemory) Begin(rng *rand.Rand) {
+	if order := m.order; rng == nil {
+		m.order = inOrder(order, m.Len())
+	} else {
+		rng.Shuffle(len(order), func(i, j int) { order[i], order[j] = order[j], order[i] })
+	}
+	m.left = m.order
+}
+
+func (m *inMemory) Read(x, y []float32) error {
+	w, k, n := m.width, m.targets, len(x)/m.width
+	for i, r := range m.left[:n] {
+		copy(x[i*w:(i+1)*w], m.x[int(r)*w:(int(r)+1)*w])
+		copy(y[i*k:(i+1)*k], m.y[int(r)*k:(int(r)+1)*k])
+	}
+	m.left = m.left[n:]
+	return nil
+}
+
+// inOrder returns the numbers below n, in the memory of order if that is enough.
+func inOrder(order []int32, n int) []int32 {
+	order = slices.Grow(order[:0], n)[:n]
+	for i := range order {
+		order[i] = int32(i)
+	}
+	return order
+}
