@@ -148,7 +148,8 @@ func (r byTrainer) update(
 	ctx context.Context, client *fedavg.Client, work fedavg.Work,
 ) (*fedavg.Update, error) {
 	s := r.session
-	s.X, s.Y, work.Trainer, work.Spend = work.X, work.Y, s, r.w.algorithm == nil
+	s.X, s.Y, s.Source = work.X, work.Y, work.Source
+	work.Trainer, work.Spend = s, r.w.algorithm == nil
 	u, err := client.Update(ctx, work)
 	if err != nil || len(s.Personal) == 0 {
 		return u, err

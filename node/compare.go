@@ -2,9 +2,9 @@ package node
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
-	"encoding/binary"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -17,6 +17,7 @@ import (
 	"choir.example/model/data"
 	"choir.example/node/inference"
 	"choir.example/node/internal/compare"
+	"choir.example/node/internal/examples"
 	"choir.example/node/store"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -57,42 +58,41 @@ func (n *Node) whyWorse(m *model.Model) string {
 	if old == nil {
 		return ""
 	}
-	oldRows, err := n.validation(old.Schema)
-	if err != nil { // the status names the damage
-		return ""
+	before, now, err := n.measureBoth(old, m)
+	for tries := 1; errors.Is(err, store.ErrErased) && tries < erasureTries; tries++ {
+		before, now, err = n.measureBoth(old, m)
 	}
-	rows, err := n.validation(m.Schema)
-	if err != nil {
-		return ""
-	}
-	before, now := compare.Measure(old, oldRows), compare.Measure(m, rows)
-	if !now.ClearlyWorse(before) {
+	if err != nil || !now.ClearlyWorse(before) { // the status names damage
 		return ""
 	}
 	return fmt.Sprintf("its %s on this node's validation rows is %s, that of release %d in use is %s",
 		now.Figure().Title, short(*now.Value()), version, short(*before.Value()))
 }
 
-// rowsFor returns the rows of a part that a model of a schema takes, as many as a round uses.
-func (n *Node) rowsFor(schema *data.Schema, part store.Part) ([]data.Row, error) {
+// measureBoth measures two models on one snapshot of the validation rows.
+func (n *Node) measureBoth(old, m *model.Model) (before, now compare.Measured, err error) {
+	rows, err := n.rowsFor(m.Schema)
+	if err != nil {
+		return before, now, err
+	}
+	defer rows.Close()
+	oldRows, err := rows.As(old.Schema)
+	if err == nil {
+		before, err = compare.Measure(old, oldRows)
+	}
+	if err == nil {
+		now, err = compare.Measure(m, rows)
+	}
+	return before, now, err
+}
+
+// rowsFor returns the rows that a model of a schema takes, as many as a round uses.
+func (n *Node) rowsFor(schema *data.Schema) (*examples.Reader, error) {
 	table, err := n.tables.For(schema)
 	if err != nil {
 		return nil, err
 	}
-	rows, err := table.RowsAs(schema, part)
-	return usedRows(rows, schema, part), err
-}
-
-// validation returns the rows that models of a schema are measured on.
-func (n *Node) validation(schema *data.Schema) (v compare.Validation, err error) {
-	table, err := n.tables.For(schema)
-	if err != nil {
-		return v, err
-	}
-	if v.Rows, err = n.rowsFor(schema, store.Validation); err == nil {
-		v.Owned, err = table.Holdings(schema)
-	}
-	return v, err
+	return n.trainer.examples.Aside(table, schema)
 }
 
 // changeWorth saves what the node found out about a model.
@@ -124,7 +124,7 @@ func (n *Node) compare(ctx context.Context) {
 			}
 			var err error
 			inBackground(func() { err = n.compareAlone(ctx, used.Name) })
-			if err != nil && ctx.Err() == nil {
+			if err != nil && ctx.Err() == nil && !errors.Is(err, store.ErrErased) {
 				n.deps.Log.Warn("release not compared with a model trained alone", "model", used.Name,
 					"version", used.Version, "error", err)
 				wait = compareAgain
@@ -151,18 +151,21 @@ func (n *Node) comparable(used inference.ModelInUse) bool {
 // compareAlone measures the release in use, and a model that the node trains on its own rows.
 func (n *Node) compareAlone(ctx context.Context, name string) error {
 	m, version := n.server.Model(name)
-	rows, err := n.validation(m.Schema)
+	rows, err := n.rowsFor(m.Schema)
 	if err != nil {
 		return err
 	}
-	others := compare.Measure(m, rows)
+	others, err := compare.Measure(m, rows)
+	if rows.Close(); err != nil {
+		return err
+	}
 	n.changeWorth(name, func(w *savedWorth) {
 		w.Figure, w.Release, w.Others = others.Figure().Title, version, others.Value()
 	})
 	if n.worths.of(name).Job != nil {
 		err = n.trainAlone(ctx, name)
 	}
-	if ctx.Err() == nil {
+	if ctx.Err() == nil && !errors.Is(err, store.ErrErased) {
 		n.changeWorth(name, func(w *savedWorth) { w.Done = version })
 	}
 	return err
@@ -179,21 +182,23 @@ func (n *Node) trainAlone(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	train, err := n.rowsFor(job.Schema, store.Train)
+	rows, err := n.rowsFor(job.Schema)
 	if err != nil {
 		return err
 	}
-	validation, err := n.validation(job.Schema)
-	if err != nil {
+	defer rows.Close()
+	ctx, stop := rows.Watch(ctx)
+	defer stop()
+	from, err := digestOf(&job, rows)
+	if err != nil || from == known.Trained {
 		return err
 	}
-	from := digestOf(&job, train, validation.Rows)
-	if from == known.Trained {
-		return nil
+	var alone *float64
+	if err = n.trainer.examples.Budget().CheckModel(job.Algorithm, 1); err == nil {
+		alone, err = compare.Alone(ctx, &job, spec.Seed, rows, n.aside(ctx))
 	}
-	alone, err := compare.Alone(ctx, &job, spec.Seed, train, validation, n.aside(ctx))
-	if ctx.Err() != nil {
-		return ctx.Err()
+	if stopped := cmp.Or(rows.Err(), ctx.Err()); stopped != nil {
+		return stopped
 	}
 	n.changeWorth(name, func(w *savedWorth) { w.Trained, w.Alone = from, alone })
 	n.deps.Log.Info("trained a model alone", "model", name)
@@ -212,14 +217,9 @@ func (n *Node) aside(ctx context.Context) func() {
 }
 
 // digestOf identifies what a model that is trained alone follows from.
-func digestOf(job *jobspec.Job, parts ...[]data.Row) string {
+func digestOf(job *jobspec.Job, rows *examples.Reader) (string, error) {
 	h := sha256.New()
 	fmt.Fprintf(h, "%x %+v %+v %d", job.Schema.Digest(), job.Network.Spec(), job.Local, job.Batch)
-	for _, rows := range parts {
-		fmt.Fprintf(h, " %d", len(rows))
-		for _, row := range rows {
-			_ = binary.Write(h, binary.LittleEndian, row) // a hash takes everything
-		}
-	}
-	return hex.EncodeToString(h.Sum(nil))
+	err := rows.Digest(h)
+	return hex.EncodeToString(h.Sum(nil)), err
 }

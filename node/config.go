@@ -19,6 +19,7 @@ import (
 	"choir.example/internal/leaf/setting"
 	"choir.example/model"
 	"choir.example/node/inference"
+	"choir.example/node/internal/examples"
 	"choir.example/node/store"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
@@ -53,6 +54,13 @@ type Config struct {
 	// most that the node sends to coordinators, and most that it receives, such as "256kbit/s"; empty:
 	// no limit
 	Bandwidth string
+
+	// memory that the node stays within, such as "64MiB", at least 48MiB; empty: half of the machine's
+	// or container's. Rows that do not fit are read from the store in each round. See also SoftLimit.
+	Memory string
+	// most rows of a table that a round trains on, the newest; 0: 1,048,576. Recommenders and private
+	// jobs train on all.
+	RoundRows int
 
 	// hours of the day in which it trains, in local time, such as "22-6"; empty: all
 	Hours       string
@@ -115,6 +123,9 @@ func (c Config) check() error {
 	if _, err := parseBandwidth(c.Bandwidth); err != nil {
 		return setting.Errorf("Bandwidth", " is %q, %w", c.Bandwidth, err)
 	}
+	if _, err := c.budget(); err != nil {
+		return err
+	}
 	if c.Health != "" {
 		if loopback, err := inference.IsLoopbackAddress(c.Health); err != nil || !loopback {
 			return setting.Errorf("Health", " is %s, want a loopback address such as 127.0.0.1:9102",
@@ -153,6 +164,25 @@ func (c Config) checkModels() error {
 		return setting.Errorf("Models", " has %d names, want at most %d", n, maxModels)
 	}
 	return nil
+}
+
+func (c Config) budget() (examples.Budget, error) {
+	b, err := examples.NewBudget(c.Memory, c.RoundRows)
+	switch {
+	case err != nil:
+		return b, setting.Errorf("Memory", " is %q, %w", c.Memory, err)
+	case c.RoundRows < 0 || c.RoundRows > 1<<30:
+		return b, setting.Errorf("RoundRows", " is %d, want 1 to %d, or 0 for %d", c.RoundRows, 1<<30,
+			examples.UsualRows)
+	}
+	return b, nil
+}
+
+// SoftLimit returns the value for debug.SetMemoryLimit that keeps garbage within a valid Memory, if
+// the node is alone in its process. The node does not set it, because it holds for all of a program.
+func (c Config) SoftLimit() int64 {
+	b, _ := c.budget()
+	return b.SoftLimit()
 }
 
 // server returns the configuration of the prediction server.

@@ -56,6 +56,12 @@ func (plain) mark(*choirv1.JobSpec) []byte                           { return ni
 
 func (plain) checkCount(w *trainer, job *choirv1.JobSpec, schema *data.Schema) error {
 	n, err := w.countRows(schema, store.Train)
+	if most := w.examples.Budget().Limit(schema, store.Train); err == nil &&
+		int64(most) < job.MinimumExamples {
+		return &unfitError{fmt.Sprintf("job %s needs at least %d training examples, but round_rows in "+
+			"this node's configuration is %d", job.Name, job.MinimumExamples, most),
+			fmt.Sprintf("it trains on fewer than %d examples", job.MinimumExamples)}
+	}
 	if err == nil && int64(n) < job.MinimumExamples {
 		err = &unfitError{fmt.Sprintf("job %s needs at least %d training examples, but this node has %d",
 			job.Name, job.MinimumExamples, n),
@@ -91,7 +97,7 @@ func (plain) compute(
 ) (*fedavg.Update, error) {
 	switch t.Kind {
 	case choirv1.RoundKind_ROUND_KIND_STATISTICS:
-		return w.statistics(t.Job, s.Schema)
+		return w.statistics(t.Job)
 	case choirv1.RoundKind_ROUND_KIND_EVALUATE:
 		return w.evaluate(ctx, t, s)
 	}

@@ -21,6 +21,7 @@ import (
 	"choir.example/internal/leaf/pause"
 	"choir.example/internal/leaf/scrape"
 	"choir.example/node/inference"
+	"choir.example/node/internal/examples"
 	"choir.example/node/internal/retention"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
@@ -132,8 +133,13 @@ func (n *Node) open(box *seal.Box) (err error) {
 	if err := n.client.line.limit(n.cfg.Bandwidth); err != nil {
 		return err
 	}
+	budget, err := n.cfg.budget()
+	if err != nil {
+		return err
+	}
 	n.trainer = &trainer{tables: n.tables, fetch: n.fetchForTask, name: n.id.name, testbed: n.deps.Lab,
-		algorithm: n.deps.Algorithm, policy: n.cfg.Policy, chance: n.deps.Chance}
+		algorithm: n.deps.Algorithm, policy: n.cfg.Policy, chance: n.deps.Chance,
+		examples: examples.NewPool(budget)}
 	if n.trainer.ledger, err = openLedger(n.cfg.Dir, n.box); err != nil {
 		return err
 	}
@@ -154,7 +160,8 @@ func (n *Node) open(box *seal.Box) (err error) {
 	if n.cfg.HTTP != "" {
 		n.server, err = inference.New(n.cfg.server(), inference.Deps{Log: n.deps.Log, Now: n.deps.Now,
 			Rand: n.deps.Rand, Tables: n.tables, Metrics: n.metrics.predictions,
-			Replies: n.deps.Replies, Listener: n.deps.Listener})
+			Replies: n.deps.Replies, Listener: n.deps.Listener,
+			HistoryRows: budget.HistoryRows(), RememberedBytes: budget.RememberedBytes()})
 		if err != nil {
 			return err
 		}

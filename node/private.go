@@ -14,14 +14,15 @@ import (
 	"choir.example/internal/seam/mechanism"
 	"choir.example/model"
 	"choir.example/model/data"
+	"choir.example/node/internal/examples"
 	"choir.example/node/store"
 	"choir.example/privacy/dp"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// private is the guard of a job with differential privacy. Its rows are read in this file alone, and
-// reach the outside only through package protect. No refusal depends on them other than by the
-// noised count, so checkCount leaves that to admit.
+// private is the guard of a job with differential privacy. It reads its rows by examples.Private
+// alone, and they reach the outside only through package protect. No refusal depends on them
+// other than by the noised count, so checkCount leaves that to admit.
 type private struct{}
 
 func (private) checkCount(*trainer, *choirv1.JobSpec, *data.Schema) error { return nil }
@@ -105,31 +106,29 @@ func unusable(err error) error {
 }
 
 // privateRows returns the rows of a private job; nil in an experiment.
-func (w *trainer) privateRows(s *parsedJob) ([]data.Row, error) {
+func (w *trainer) privateRows(s *parsedJob) (*examples.Private, error) {
 	if s.Schema == nil {
 		return nil, nil
 	}
 	if err := w.checkImports(s.Privacy, s.Schema); err != nil {
 		return nil, err
 	}
-	table, err := w.table(s.Schema)
-	if err != nil {
-		return nil, err
-	}
-	rows, err := table.UndealtRows(s.Schema)
+	rows, err := w.rows.Private(s.Privacy)
 	return rows, unusable(err)
 }
 
 // enter returns the node's account in a job. It draws and pays it the first time.
-func (w *trainer) enter(job *choirv1.JobSpec, s *parsedJob, rows []data.Row) (account, error) {
+func (w *trainer) enter(
+	job *choirv1.JobSpec, s *parsedJob, rows *examples.Private,
+) (_ account, err error) {
 	a, entered := w.ledger.read().Jobs[accountKey(job)]
 	if entered {
 		return a, nil
 	}
 	if a.Model, a.User = job.Model, s.Privacy.User; s.Schema == nil {
 		a.Entry = protect.Enter(s.Privacy, len(w.slot.X)/s.Network.Inputs(), nil, w.chance)
-	} else {
-		a.Entry = protect.EnterRows(s.Privacy, s.Schema, rows, w.chance)
+	} else if a.Entry, err = rows.Enter(w.chance); err != nil {
+		return a, err
 	}
 	price, _ := dp.Prices(s.Privacy)
 	if err := w.ledger.pay(price, accountKey(job), a); err != nil {
@@ -170,7 +169,8 @@ func (private) compute(
 
 // beginPrivate prepares DP-SGD.
 func (w *trainer) beginPrivate(
-	ctx context.Context, t *choirv1.Task, s *parsedJob, a account, rows []data.Row, work *fedavg.Work,
+	ctx context.Context, t *choirv1.Task, s *parsedJob, a account, rows *examples.Private,
+	work *fedavg.Work,
 ) error {
 	if err := w.checkBudget(t.Job); err != nil {
 		return err
@@ -179,11 +179,12 @@ func (w *trainer) beginPrivate(
 	if err != nil {
 		return err
 	}
-	work.Global, work.X, work.Y = m.Params, w.slot.X, w.slot.Y
-	if s.Schema != nil {
-		work.X, work.Y = m.Statistics.Matrix(rows)
+	if work.Global = m.Params; s.Schema == nil {
+		work.X, work.Y = w.slot.X, w.slot.Y
+		a.Train(work, s.Privacy, nil, w.chance)
+	} else if err := rows.Train(a.Entry, m.Statistics, work, w.chance); err != nil {
+		return err
 	}
-	a.Train(work, s.Privacy, s.Schema.Users(rows, s.Privacy.User), w.chance)
 	return w.handOver(t, s, m)
 }
 

@@ -27,7 +27,10 @@ type Status struct {
 	// tables whose rows expire, with the rows that are hidden and why
 	Expiry []store.Expiry `json:"expiry,omitempty"`
 	// whether the erasure of an owner is ordered and not finished
-	Erasing bool `json:"erasing,omitempty"`
+	Erasing bool  `json:"erasing,omitempty"`
+	Memory  int64 `json:"memory"` // bytes that it stays within
+	// which rows it leaves out, and what sets the limit
+	Cuts []string `json:"cuts,omitempty"`
 	// damage in the store, and what to do
 	Damaged string                 `json:"damaged,omitempty"`
 	Resting string                 `json:"resting,omitempty"` // why the node takes no tasks now
@@ -85,6 +88,12 @@ func (n *Node) Status() (*Status, error) {
 	s.Expiry, s.Erasing = n.keeper.Expiries(), n.tables.Erasing()
 	s.Tables, s.OnlyModels = n.tables.List(), n.cfg.models()
 	s.Rows = rowsOf(s.Tables)
+	budget := n.trainer.examples.Budget()
+	s.Memory = budget.Memory
+	tables, _ := n.tables.All() // Damaged names the others
+	for _, table := range tables {
+		s.Cuts = append(s.Cuts, budget.Cuts(table)...)
+	}
 	waiting, err := n.spool.names()
 	s.Waiting = len(waiting)
 	if n.server != nil {

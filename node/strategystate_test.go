@@ -266,6 +266,7 @@ func TestTestbedDecidesTraining(t *testing.T) {
 	lab := &fakeTestbed{x: []float32{0, 1, 1, 0, 1, 1}, y: []float32{0, 1, 2}}
 	b := &testTrainer{t: t, models: map[string][]byte{"id": body}}
 	b.trainer = &trainer{tables: storetest.Tables(t, t.TempDir()), name: "node-01", testbed: lab,
+		examples: usualPool(),
 		fetch: func(_ context.Context, id []byte) ([]byte, error) {
 			return b.models[string(id)], nil
 		}}

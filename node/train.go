@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"
+	"choir.example/node/internal/examples"
 	"choir.example/node/store"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -43,12 +45,10 @@ type trainer struct {
 	programs      programs
 	runner        runner // has the model of the present task; may be nil
 	ownSlot       Place
-	slot          *Place                  // slot of the present task
-	setsKey       string                  // schema and statistics of sets
-	setsTable     *store.Store            // that sets were made from
-	setsRevision  uint64                  // its revision then
-	sets          map[store.Part]examples // cached features and labels
-	cache         fedavg.Cache            // of the training examples
+	slot          *Place       // slot of the present task
+	cache         fedavg.Cache // of the slot's examples
+	examples      *examples.Pool
+	rows          *examples.Reader // of the present task; nil if its job has no schema
 }
 
 // parsedJob is a parsed job.
@@ -76,12 +76,6 @@ func (w *trainer) parseJob(job *choirv1.JobSpec) (*parsedJob, error) {
 	return s, nil
 }
 
-// examples are rows of features, one after the other, and their labels.
-type examples struct {
-	x, y []float32
-	has  [][]int32 // see task.LeaveOut
-}
-
 // work computes the update for a task and calls use with it and the round's encoding. The update is
 // valid until use returns.
 func (w *trainer) work(
@@ -105,7 +99,7 @@ func (w *trainer) work(
 	w.busy.Store(true)
 	bounded, cancel := s.backend.bound(ctx, t)
 	defer cancel()
-	do(func() { u, err = s.guard.compute(bounded, w, t, s) })
+	do(func() { u, err = w.compute(bounded, t, s) })
 	w.busy.Store(false)
 	if lie := w.reportUpdate(t, u, err); lie != nil {
 		leave()
@@ -119,6 +113,67 @@ func (w *trainer) work(
 		return fmt.Errorf("round %d of job %s: %w", t.Key.GetRound(), t.Job.Name, err)
 	}
 	return nil
+}
+
+// erasureTries is how often a node begins a piece of work whose rows are erased meanwhile.
+const erasureTries = 20
+
+// compute makes a task's update from one snapshot of the job's table. If rows are erased or expire
+// meanwhile, it starts again without them.
+func (w *trainer) compute(
+	ctx context.Context, t *choirv1.Task, s *parsedJob,
+) (u *fedavg.Update, err error) {
+	if s.Schema == nil {
+		return s.guard.compute(ctx, w, t, s)
+	}
+	for range erasureTries {
+		if u, err = w.computeOnce(ctx, t, s); !errors.Is(err, store.ErrErased) {
+			break
+		}
+	}
+	return u, refusalOf(err)
+}
+
+func (w *trainer) computeOnce(
+	ctx context.Context, t *choirv1.Task, s *parsedJob,
+) (*fedavg.Update, error) {
+	table, err := w.table(s.Schema)
+	if err != nil {
+		return nil, err
+	}
+	rows, err := w.examples.Round(table, s.Schema)
+	if err != nil {
+		return nil, err
+	}
+	ctx, stop := rows.Watch(ctx)
+	defer func() {
+		stop()
+		rows.Close()
+		w.rows = nil
+	}()
+	w.rows = rows
+	u, err := s.guard.compute(ctx, w, t, s)
+	if erased := rows.Err(); erased != nil {
+		return nil, erased
+	}
+	return u, err
+}
+
+// refusalOf turns an error about the node's rows or memory into a refusal.
+func refusalOf(err error) error {
+	var short *examples.ShortError
+	var read *examples.ReadError
+	switch {
+	case errors.Is(err, store.ErrErased):
+		return err
+	case errors.Is(err, examples.ErrNone):
+		return errNoExamples
+	case errors.As(err, &short):
+		return &unfitError{short.Error(), "the job does not fit into its memory"}
+	case errors.As(err, &read):
+		return unreadable(read)
+	}
+	return err
 }
 
 // check refuses a task that this node cannot or may not do, before any work.
@@ -151,7 +206,10 @@ func (w *trainer) check(t *choirv1.Task) (*parsedJob, error) {
 	if s.Schema == nil && t.Kind == choirv1.RoundKind_ROUND_KIND_STATISTICS {
 		return s, fmt.Errorf("job %s has no schema to gather statistics of", t.Job.Name)
 	}
-	return s, nil
+	if t.Kind == choirv1.RoundKind_ROUND_KIND_EVALUATE {
+		return s, nil
+	}
+	return s, refusalOf(w.examples.Budget().CheckModel(s.Algorithm, max(t.Key.GetRound(), 1)))
 }
 
 // checkData explains why the node's data do not suit a job. schema is the job's, nil if it needs
@@ -189,22 +247,12 @@ func unreadable(err error) error {
 }
 
 // statistics sums up what preprocessing needs to know about the training rows.
-func (w *trainer) statistics(job *choirv1.JobSpec, schema *data.Schema) (*fedavg.Update, error) {
-	table, err := w.table(schema)
+func (w *trainer) statistics(job *choirv1.JobSpec) (*fedavg.Update, error) {
+	sums, rows, err := w.rows.Statistics(job.WeightCap)
 	if err != nil {
 		return nil, err
 	}
-	rows, err := table.RowsAs(schema, store.Train)
-	if err != nil {
-		return nil, unreadable(err)
-	}
-	if len(rows) == 0 {
-		return nil, errNoExamples
-	}
-	if rows = usedRows(rows, schema, store.Train); int64(len(rows)) > job.WeightCap {
-		rows = rows[:job.WeightCap]
-	}
-	return &fedavg.Update{Scalars: data.Collect(schema, rows), Weight: int64(len(rows))}, nil
+	return &fedavg.Update{Scalars: sums, Weight: rows}, nil
 }
 
 // train trains on the model and the examples that begin puts into the work, and has measured. It
@@ -215,8 +263,7 @@ func (w *trainer) train(
 	begin func(*fedavg.Work) (model.Evaluation, error),
 ) (*fedavg.Update, error) {
 	w.epochTimes.begin()
-	work := fedavg.Work{Seed: nodeSeed(t, w.name), Round: t.Key.Round, Pause: w.pause,
-		Cache: &w.cache}
+	work := fedavg.Work{Seed: nodeSeed(t, w.name), Round: t.Key.Round, Pause: w.pause}
 	before, err := begin(&work)
 	if err != nil {
 		return nil, err
@@ -238,6 +285,9 @@ func (w *trainer) train(
 		work.Epochs = w.epochTimes.plan(t, s)
 	}
 	u, err := w.runner.update(ctx, client, work)
+	if w.rows != nil && w.rows.Err() != nil {
+		return nil, w.rows.Err() // the outcome is dropped unseen, so it costs nothing
+	}
 	if err := s.guard.settle(ctx, w, t, s, err); err != nil {
 		return nil, err
 	}
@@ -267,11 +317,10 @@ func (w *trainer) fromRows(
 	if err != nil {
 		return before, err
 	}
-	set, err := w.examples(store.Train, m.Statistics)
-	if err != nil {
+	if err := w.rows.Train(m.Statistics, work, s.Counts(t.Key.Round)); err != nil {
 		return before, err
 	}
-	work.Global, work.X, work.Y = m.Params, set.x, set.y
+	work.Global = m.Params
 	return w.measure(ctx, t, s, m)
 }
 
@@ -286,21 +335,17 @@ func (w *trainer) measure(
 	if s.Schema == nil {
 		return w.runner.evaluateOwn(ctx)
 	}
-	set, err := w.examples(store.Validation, m.Statistics)
-	if err != nil {
-		return e, err
-	}
 	judge, err := task.OfModel(&model.Model{Network: m.Network, Schema: s.Schema,
 		Statistics: m.Statistics})
 	if err != nil {
 		return e, err
 	}
 	p := &task.Asking{Ask: w.runner.predictor(ctx)}
-	e = task.Evaluate(judge, p, m.Network.Outputs(), set.x, set.y, set.has...)
+	e, err = w.rows.Evaluate(m.Statistics, judge, p, m.Network.Outputs())
 	if t.Protocol < protocol.V2 {
 		e.Sums = nil // an older coordinator cannot read them
 	}
-	return e, p.Err()
+	return e, cmp.Or(err, p.Err())
 }
 
 // globalModel fetches the model to train. In protocol V1 a model of several classes has its
@@ -335,7 +380,7 @@ func (w *trainer) fromTensors(
 	if err != nil {
 		return none, err
 	}
-	work.Global, work.X, work.Y = m.Params, w.slot.X, w.slot.Y
+	work.Global, work.X, work.Y, work.Cache = m.Params, w.slot.X, w.slot.Y, &w.cache
 	if w.testbed == nil {
 		return w.measure(ctx, t, s, m)
 	}
@@ -414,60 +459,4 @@ func (w *trainer) model(
 			m.Schema.Name)
 	}
 	return m, nil
-}
-
-// examples returns a part as features, in terms of the statistics' schema. It caches them until the
-// statistics or rows change.
-func (w *trainer) examples(part store.Part, t *data.Statistics) (examples, error) {
-	table, err := w.table(t.Schema())
-	if err != nil {
-		return examples{}, err
-	}
-	imports := table.Revision()
-	digest := t.Schema().Digest()
-	if key := string(digest[:]) + string(t.Encode()); key != w.setsKey || imports != w.setsRevision ||
-		table != w.setsTable {
-		w.setsKey, w.setsRevision, w.sets = key, imports, map[store.Part]examples{}
-		w.setsTable, w.cache = table, fedavg.Cache{}
-	}
-	if set, ok := w.sets[part]; ok {
-		return set, nil
-	}
-	rows, err := table.RowsAs(t.Schema(), part)
-	if err != nil {
-		return examples{}, unreadable(err)
-	}
-	rows = usedRows(rows, t.Schema(), part)
-	if part == store.Train && len(rows) == 0 {
-		return examples{}, errNoExamples
-	}
-	var owned *data.Holdings
-	if part == store.Validation {
-		if owned, err = table.Holdings(t.Schema()); err != nil {
-			return examples{}, unreadable(err)
-		}
-	}
-	if err := checkMemory(t.Schema(), rows); err != nil {
-		return examples{}, err
-	}
-	x, y := t.Matrix(rows)
-	w.sets[part] = examples{x, y, owned.Before(rows)}
-	return w.sets[part], nil
-}
-
-// checkMemory refuses rows whose features would end the node for lack of memory.
-func checkMemory(schema *data.Schema, rows []data.Row) error {
-	if err := data.CheckMemory(schema, len(rows)); err != nil {
-		return &unfitError{err.Error(), "the job's features do not fit into its memory"}
-	}
-	return nil
-}
-
-// usedRows returns the rows of a part that a round uses: those that arrived last, to bound its
-// memory. A recommender trains on all, because counts must be whole.
-func usedRows(rows []data.Row, schema *data.Schema, part store.Part) []data.Row {
-	if part == store.Train && schema.LabelColumn().Kind == data.ID {
-		return rows
-	}
-	return rows[max(0, len(rows)-fedavg.MaxExamples):]
 }

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -18,6 +19,7 @@ import (
 	"choir.example/model"
 	"choir.example/model/codec"
 	"choir.example/model/data"
+	"choir.example/node/internal/examples"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/store"
@@ -40,7 +42,7 @@ func newTestTrainer(t testing.TB, name string, train, validation int) *testTrain
 	if validation > 0 {
 		storetest.Import(t, s, store.Validation, nodetest.CSV(validation))
 	}
-	b.trainer = &trainer{tables: tables, name: name,
+	b.trainer = &trainer{tables: tables, name: name, examples: usualPool(),
 		fetch: func(_ context.Context, id []byte) ([]byte, error) {
 			body, ok := b.models[string(id)]
 			if !ok {
@@ -49,6 +51,11 @@ func newTestTrainer(t testing.TB, name string, train, validation int) *testTrain
 			return body, nil
 		}}
 	return b
+}
+
+func usualPool() *examples.Pool {
+	budget, _ := examples.NewBudget("", 0)
+	return examples.NewPool(budget)
 }
 
 // publish makes a model available to fetch.
@@ -112,7 +119,8 @@ func TestStatisticsByHand(t *testing.T) {
 		"age,colour,size,member,y\n25,blue,-1,yes,true\n50,red,,no,false\n")
 	// counts for nothing
 	storetest.Import(t, s, store.Validation, "age,colour,size,member,y\n99,green,1,yes,true\n")
-	w := &testTrainer{trainer: &trainer{tables: tables, name: "node-01"}, t: t}
+	w := &testTrainer{trainer: &trainer{tables: tables, name: "node-01", examples: usualPool()},
+		t: t}
 	job := toyJob(t)
 	job.Schema = schema.Encode()
 	task := &choirv1.Task{Kind: choirv1.RoundKind_ROUND_KIND_STATISTICS, Job: job}
@@ -387,7 +395,8 @@ func TestNodeWithoutExamples(t *testing.T) {
 	if u.Evaluations[0].Examples != 5 {
 		t.Errorf("it can still evaluate: %+v", u)
 	}
-	w := &testTrainer{trainer: &trainer{tables: storetest.Tables(t, t.TempDir())}, t: t}
+	w := &testTrainer{trainer: &trainer{tables: storetest.Tables(t, t.TempDir()),
+		examples: usualPool()}, t: t}
 	_, err = w.work(t.Context(), b.task(nil))
 	nodetest.WantError(t, err, "is for schema toy, but this node has no data")
 }
@@ -508,14 +517,28 @@ func TestNewValuesAreMissingInOlderJobs(t *testing.T) {
 	}
 }
 
-func TestLargeStoresUseTheirNewestRows(t *testing.T) {
-	rows := append(make([]data.Row, fedavg.MaxExamples), data.Row{1})
-	got := usedRows(rows, nodetest.Schema(t), store.Train)
-	if len(got) != fedavg.MaxExamples || got[len(got)-1] == nil {
-		t.Errorf("%d rows, the last is %v", len(got), got[len(got)-1])
+func TestRoundsUseTheNewestRows(t *testing.T) {
+	b := newTestTrainer(t, "node-01", 50, 30)
+	budget, _ := examples.NewBudget("", 20)
+	b.examples = examples.NewPool(budget)
+	if u := b.do(b.task(nil)); u.Weight != 20 || u.Evaluations[0].Examples != 20 {
+		t.Errorf("%d rows trained and %d were evaluated, want 20", u.Weight, u.Evaluations[0].Examples)
 	}
-	if got := usedRows(rows, new(data.Purchases).Schema(1), store.Train); len(got) != len(rows) {
-		t.Errorf("a recommender counts %d of %d rows", len(got), len(rows))
+	_, err := b.work(t.Context(), b.task(func(t *choirv1.Task) { t.Job.MinimumExamples = 21 }))
+	nodetest.WantError(t, err, "at least 21", "round_rows in this node's configuration is 20")
+}
+
+// An update never holds what was learnt from rows that were erased while it was computed.
+func TestErasureRestartsTheRound(t *testing.T) {
+	b, without := newTestTrainer(t, "node-01", 50, 0), newTestTrainer(t, "node-01", 50, 0)
+	gone, err := b.store.Import(t.Context(), strings.NewReader(nodetest.CSV(7)),
+		store.Source{Name: "gone.csv", Part: store.Train})
+	if err != nil {
+		t.Fatal(err)
+	}
+	b.pause = sync.OnceFunc(func() { _, err = b.store.Delete(gone.ID) })
+	if bytesOf(b.do(b.task(nil))) != bytesOf(without.do(without.task(nil))) || err != nil {
+		t.Errorf("the update is not that of the remaining rows (%v)", err)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"time"
@@ -81,6 +82,11 @@ type nodeFile struct {
 	// YAML file with your own reply text for each class; "" is for answers without a class
 	Replies string `yaml:"replies"`
 	Hours   string `yaml:"hours"` // local hours in which the node trains, such as 22-6; default: all
+	// memory that the node stays within, such as 64MiB, at least 48MiB; default: half of the machine's
+	// or container's; see docs/memory.md
+	Memory string `yaml:"memory"`
+	// most rows of a table that a round trains on, the newest; default: 1048576
+	RoundRows int `yaml:"round_rows"`
 	// limit on traffic with coordinators in each direction, at least 32kbit/s; default: no limit
 	Bandwidth   string `yaml:"bandwidth"`
 	OnlyOnPower bool   `yaml:"only_on_power"` // train only while the machine is not on battery
@@ -180,6 +186,7 @@ func (f nodeFile) config() node.Config {
 	c.GRPC, c.Origins, c.ServeWorse = f.GRPC, strings.Join(f.Origins, ","), f.ServeWorse
 	c.Models, c.Keep = strings.Join(f.Models, ","), f.Keep
 	c.Hours, c.OnlyOnPower, c.Health, c.Poll = f.Hours, f.OnlyOnPower, f.Health, f.Poll
+	c.Memory, c.RoundRows = f.Memory, f.RoundRows
 	c.Metrics, c.Policy, c.Bandwidth = scrape.Config(f.Metrics), f.Policy, f.Bandwidth
 	return c
 }
@@ -214,6 +221,9 @@ func (c *nodeRun) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		node.Deps{Replies: replies, Trainer: file.Trainer, Log: log, Dial: daemon.DialOut, Now: clock.Now,
 			Rand: rand.Reader, Keys: daemon.NewKeyring(t, file.UnsealKeys).Open, Version: version,
 			KeepTables: file.KeepTables}
+	before := debug.SetMemoryLimit(-1) // GOMEMLIMIT may ask for less
+	debug.SetMemoryLimit(min(before, cfg.SoftLimit()))
+	defer debug.SetMemoryLimit(before)
 	if c.Join != "" {
 		if err := c.enrol(ctx, cfg, deps); err != nil {
 			return daemon.StartError(daemon.InFile(c.Config, file, err))

@@ -107,6 +107,9 @@ func printNode(t *cli.Terminal, s *node.Status) error {
 	}
 	fmt.Fprintln(t.Out)
 	printTableRows(t.Out, s.Tables)
+	for _, cut := range s.Cuts {
+		fmt.Fprintln(t.Out, cut)
+	}
 	if s.Damaged != "" {
 		fmt.Fprintln(t.Out, "damaged:", s.Damaged)
 	}

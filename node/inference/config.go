@@ -35,6 +35,10 @@ type Deps struct {
 	// takes the place of the port Config.HTTP, and is closed with the server; may be nil
 	Listener net.Listener
 	Tables   *store.Tables // stores feedback and rows; may be nil
+	// number of a table's newest rows from which it completes histories; 0: all
+	HistoryRows int
+	// memory for the predictions that feedback may name; 0: for 100,000 rows of any size
+	RememberedBytes int64
 }
 
 // table returns the store for the rows of a schema. It is nil, without an error, if there is none.

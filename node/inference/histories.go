@@ -99,7 +99,7 @@ func (h *histories) read() error {
 	table, err := h.deps.table(h.schema)
 	if table != nil {
 		revision = table.Revision()
-		holdings, err = table.Holdings(h.schema)
+		holdings, err = table.NewestHoldings(h.schema, h.deps.HistoryRows)
 	}
 	if err != nil {
 		return fmt.Errorf("read histories: %w", err)

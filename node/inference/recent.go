@@ -34,6 +34,7 @@ type prediction struct {
 // contain no pointers, so that the garbage collector, which runs often while the server is busy,
 // need not scan them.
 type recentPredictions struct {
+	room    int64        // bytes; 0: no limit
 	erasing sync.RWMutex // feedback holds it for reading, from find until its rows are stored
 
 	mu     sync.Mutex // guards the fields below
@@ -161,12 +162,19 @@ func (m *recentPredictions) grow() {
 func (m *recentPredictions) forget(now time.Time) {
 	for m.first < m.next {
 		r := &m.ring[m.first%uint64(len(m.ring))]
-		if m.rows <= recentRows && now.UnixNano()-r.at <= int64(recentTime) {
+		if m.rows <= recentRows && m.fit() && now.UnixNano()-r.at <= int64(recentTime) {
 			return
 		}
 		m.first++
 		m.drop(r)
 	}
+}
+
+// fit reports whether the predictions are within their room. The newest always is.
+func (m *recentPredictions) fit() bool {
+	const entry = 160 // bytes in ring and order, which both grow by doubling
+	n := int64(m.next - m.first)
+	return m.room == 0 || n <= 1 || n*entry+int64(len(m.blocks)-1)*8*blockValues <= m.room
 }
 
 // drop forgets one prediction.

@@ -75,3 +75,15 @@ func TestRecentPredictionsKeepTheirRows(t *testing.T) {
 		t.Errorf("a model nobody asked for is kept, or %d blocks are", len(m.blocks))
 	}
 }
+
+func TestRecentPredictionsStayWithinTheirRoom(t *testing.T) {
+	m, now := newRecentPredictions(), time.Unix(1, 0)
+	m.room = 1 << 20
+	for i := range 5000 {
+		m.remember(&prediction{id: [16]byte{byte(i), byte(i >> 8)}, count: 1,
+			rows: []data.Row{make(data.Row, 100)}, at: now})
+	}
+	if bytes := 800 * m.rows; bytes > 1<<20 || bytes < 1<<19 {
+		t.Errorf("%d bytes of rows in a megabyte", bytes)
+	}
+}

@@ -82,6 +82,7 @@ func New(cfg Config, deps Deps) (*Server, error) {
 	}
 	s := &Server{deps: deps, recent: newRecentPredictions(),
 		skipped: map[string]uint64{}}
+	s.recent.room = deps.RememberedBytes
 	s.current.Store(&map[string]*release{})
 	loopback, err := IsLoopbackAddress(cfg.HTTP)
 	if err != nil {

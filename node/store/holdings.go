@@ -9,22 +9,34 @@ import (
 // Holdings returns which items each owner has by the rows of all parts, in terms of a schema. It is
 // nil unless the schema is that of a recommender. An unrelated store has no owners.
 func (s *Store) Holdings(schema *data.Schema) (*data.Holdings, error) {
+	return s.NewestHoldings(schema, 0)
+}
+
+// NewestHoldings is Holdings by the rows that arrived last, at most so many; 0 means all. It holds
+// one block of rows at a time.
+func (s *Store) NewestHoldings(schema *data.Schema, most int) (*data.Holdings, error) {
 	sn := s.snapshot(true)
 	defer sn.Close()
-	none, own := data.NewHoldings(schema, nil), sn.Schema()
-	if none == nil || own == nil {
-		return none, nil
+	h, own := data.NewHoldings(schema, nil), sn.Schema()
+	if h == nil || own == nil {
+		return h, nil
 	}
-	terms := data.NewTerms(own, schema)
+	terms, converted := data.NewTerms(own, schema), make(data.Row, schema.Values())
 	if !terms.Related() {
-		return none, nil
+		return h, nil
 	}
-	rows, err := sn.copyRows(nil, nil)
-	if err != nil {
+	skip := 0
+	if most > 0 {
+		skip = sn.Count(Train) + sn.Count(Validation) + sn.Count(Held) - most
+	}
+	if err := sn.Scan(func(row data.Row, _ *Meta) error {
+		if skip--; skip < 0 {
+			terms.Into(converted, row) // a row that lacks other values still tells an item
+			h.Add(converted)
+		}
+		return nil
+	}); err != nil {
 		return nil, fmt.Errorf("read rows of %s: %w", s.path, err)
 	}
-	for i, row := range rows {
-		rows[i] = terms.Convert(row)
-	}
-	return data.NewHoldings(schema, rows), nil
+	return h, nil
 }

@@ -64,9 +64,18 @@ func (s *Store) CountAs(schema *data.Schema, part Part) (int, error) {
 	if n, known := s.counts.known[key]; known {
 		return n, nil
 	}
-	rows, err := sn.rowsIn(schema, terms, part)
+	n, converted, err := 0, make(data.Row, schema.Values()), part.check()
 	if err == nil {
-		s.counts.known[key] = len(rows)
+		err = sn.Scan(func(row data.Row, m *Meta) error {
+			if m.Part == part && terms.Into(converted, row) {
+				n++
+			}
+			return nil
+		})
 	}
-	return len(rows), err
+	if err != nil {
+		return 0, fmt.Errorf("read %s rows of %s: %w", part, s.path, err)
+	}
+	s.counts.known[key] = n
+	return n, nil
 }

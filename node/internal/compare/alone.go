@@ -2,12 +2,15 @@ package compare
 
 import (
 	"context"
+	"math"
 	"time"
 
+	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"
+	"choir.example/node/internal/examples"
 )
 
 const (
@@ -23,12 +26,13 @@ const (
 // the validation rows, which flatters this model a little; nil if the rows do not tell. It calls
 // pause before each step.
 func Alone(
-	ctx context.Context, job *jobspec.Job, seed uint64, train []data.Row, v Validation, pause func(),
+	ctx context.Context, job *jobspec.Job, seed uint64, rows *examples.Reader, pause func(),
 ) (*float64, error) {
-	if err := data.CheckMemory(job.Schema, len(train)+len(v.Rows)); err != nil {
+	sums, _, err := rows.Statistics(math.MaxInt64)
+	if err != nil {
 		return nil, err
 	}
-	own, err := data.NewStatistics(job.Schema, data.Collect(job.Schema, train))
+	own, err := data.NewStatistics(job.Schema, sums)
 	if err != nil {
 		return nil, err
 	}
@@ -41,9 +45,10 @@ func Alone(
 		return nil, err
 	}
 	params := job.Initial(own, seed)
-	x, y := own.Matrix(train)
-	checkX, checkY := own.Matrix(v.Rows)
-	has := v.Owned.Before(v.Rows)
+	var work fedavg.Work
+	if err := rows.Train(own, &work, job.Counts(1)); err != nil {
+		return nil, err
+	}
 	start, paused, best := time.Now(), time.Duration(0), int64(task.Unknown)
 	cfg := job.Local
 	cfg.Epochs, cfg.LogitAdjustment = max(1, cfg.Epochs), false // the rows' own frequencies help here
@@ -54,11 +59,19 @@ func Alone(
 	}
 	for stale := 0; stale < alonePatience && time.Since(start)-paused < aloneWork; stale++ {
 		cfg.Seed++
-		if _, err := trainer.Train(ctx, params, x, y, cfg); err != nil {
+		if work.Source != nil {
+			_, err = trainer.TrainFrom(ctx, params, work.Source, cfg)
+		} else {
+			_, err = trainer.Train(ctx, params, work.X, work.Y, cfg)
+		}
+		if err != nil {
 			return value(best), err
 		}
-		e := task.Evaluate(judge, model.NewPredictor(job.Network, params), job.Network.Outputs(), checkX,
-			checkY, has...)
+		e, err := rows.Evaluate(own, judge, model.NewPredictor(job.Network, params),
+			job.Network.Outputs())
+		if err != nil {
+			return value(best), err
+		}
 		if now := first(judge, &e); better(judge.Figures()[0], now, best) {
 			best, stale = now, -1
 		}

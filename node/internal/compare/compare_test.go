@@ -3,6 +3,7 @@ package compare
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"testing"
 
@@ -10,9 +11,11 @@ import (
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/leaf/slow"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/model/task"
+	"choir.example/node/internal/examples"
 	"choir.example/node/internal/nodetest"
+	"choir.example/node/internal/storetest"
+	"choir.example/node/store"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -93,30 +96,42 @@ func TestAlone(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	rows := func(n int) (all []data.Row) { // members buy
-		for i := range n {
-			member := float64(i % 2)
-			all = append(all, data.Row{float64(i % 100), float64(i), float64(i % 3), member, member})
+	budget, _ := examples.NewBudget("64MiB", 0)
+	rows := func(train, validation int) *examples.Reader { // members buy
+		s := storetest.New(t, t.TempDir(), 0)
+		for part, n := range map[store.Part]int{store.Train: train, store.Validation: validation} {
+			csv := nodetest.Header
+			for i := range n {
+				csv += fmt.Sprintf("%d,%d,%s,%d,%d\n", i%100, i, schema.Columns[2].Categories[i%3], i%2, i%2)
+			}
+			if n > 0 {
+				storetest.Import(t, s, part, csv)
+			}
 		}
-		return all
+		r, err := examples.NewPool(budget).Aside(s, job.Schema)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(r.Close)
+		return r
 	}
 	steps := 0
-	got, err := Alone(t.Context(), &job, 1, rows(200), Validation{Rows: rows(100)}, func() { steps++ })
+	got, err := Alone(t.Context(), &job, 1, rows(200, 100), func() { steps++ })
 	if err != nil || got == nil || *got < .99 {
 		t.Errorf("AUC %v, %v", got, err)
 	}
 	if passes := steps / 50; steps%50 != 0 || passes <= alonePatience || passes > 100 {
 		t.Errorf("%d steps", steps)
 	}
-	got, err = Alone(t.Context(), &job, 1, rows(200), Validation{Rows: rows(1)}, func() {})
+	got, err = Alone(t.Context(), &job, 1, rows(200, 1), func() {})
 	if got != nil || err != nil {
 		t.Errorf("one row gives AUC %v, %v", got, err)
 	}
-	if _, err = Alone(t.Context(), &job, 1, nil, Validation{Rows: rows(100)}, func() {}); err == nil {
+	if _, err = Alone(t.Context(), &job, 1, rows(0, 100), func() {}); err == nil {
 		t.Error("nothing to train on, and no error")
 	}
 	ctx, stop := context.WithCancel(t.Context())
-	_, err = Alone(ctx, &job, 1, rows(200), Validation{Rows: rows(100)}, stop)
+	_, err = Alone(ctx, &job, 1, rows(200, 100), stop)
 	if !errors.Is(err, context.Canceled) {
 		t.Errorf("stopped: %v", err)
 	}

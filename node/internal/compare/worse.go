@@ -1,9 +1,10 @@
 // Package compare says how models do on a node's own rows: whether a release does clearly worse
 // than the one in use, and how good a model is that was trained on these rows alone.
 //
-//	now, next := compare.Measure(served, rows), compare.Measure(released, rows)
+//	now, err := compare.Measure(served, rows)
+//	next, err := compare.Measure(released, rows)
 //	if next.ClearlyWorse(now) { … }
-//	figure, err := compare.Alone(ctx, job, training, rows, pause)
+//	figure, err := compare.Alone(ctx, job, seed, rows, pause)
 package compare
 
 import (
@@ -12,6 +13,7 @@ import (
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"
+	"choir.example/node/internal/examples"
 )
 
 const (
@@ -33,23 +35,23 @@ type Measured struct {
 	groups []model.Evaluation // of consecutive rows
 }
 
-// Validation has the rows that models are measured on.
-type Validation struct {
-	Rows  []data.Row
-	Owned *data.Holdings // what a recommender must not offer again; nil for other models
-}
-
-// Measure measures a model on rows of its schema.
-func Measure(m *model.Model, v Validation) Measured {
+// Measure measures a model on the validation rows of a reader for its schema.
+func Measure(m *model.Model, from *examples.Reader) (Measured, error) {
 	judge, _ := task.OfModel(m) // a model in use passed this
-	r, p := Measured{task: judge}, m.Predictor()
-	for i := range groups {
-		rows := v.Rows[i*len(v.Rows)/groups : (i+1)*len(v.Rows)/groups]
-		x, y := m.Statistics.Matrix(rows)
-		r.groups = append(r.groups,
-			task.Evaluate(judge, p, m.Network.Outputs(), x, y, v.Owned.Before(rows)...))
-	}
-	return r
+	r, p := Measured{judge, make([]model.Evaluation, groups)}, m.Predictor()
+	group, at := 0, 0
+	err := from.Validation(func(rows []data.Row, has [][]int32, all int) {
+		for len(rows) > 0 {
+			for group < groups-1 && at >= (group+1)*all/groups {
+				group++
+			}
+			n := min(len(rows), max((group+1)*all/groups-at, 1))
+			r.groups[group].Add(task.EvaluateByBatch(judge, p, m.Network.Outputs(), m.Statistics,
+				rows[:n], has[:min(n, len(has))]...))
+			rows, has, at = rows[n:], has[min(n, len(has)):], at+n
+		}
+	})
+	return r, err
 }
 
 // Figure is the figure that models are compared by.

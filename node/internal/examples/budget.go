@@ -1,0 +1,151 @@
+// Package examples turns a table's rows into what a job learns from, within a budget of memory.
+// Examples that fit are kept between rounds. Others are read from the store again for each pass, a
+// window at a time. docs/memory.md says what that means for each way of learning.
+//
+//	pool := examples.NewPool(budget)
+//	r, err := pool.Round(table, schema)     // one snapshot
+//	defer r.Close()
+//	sums, err := r.Evaluate(stats, judge, predictor, outputs)
+//	err = r.Train(stats, &work, false)
+package examples
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+
+	"choir.example/fedavg"
+	"choir.example/internal/leaf/memory"
+	"choir.example/internal/seam/family"
+	"choir.example/internal/seam/parts"
+)
+
+const (
+	mib = 1 << 20
+	// LeastMemory is the smallest budget: the program, a small model, and some megabytes of rows.
+	LeastMemory = 48 * mib
+	// program is what a node needs without rows and models, with room for its garbage.
+	program = 32 * mib
+	// outsideGo is the memory of a node that Go's runtime does not count, and a margin.
+	outsideGo = 12 * mib
+	// unknownMachine is the budget where the system does not say how much memory it has. A process
+	// with 32 bits has no more by default, because it must also map its store.
+	unknownMachine = 1 << 30
+
+	// UsualRows is the default limit of rows in a round.
+	UsualRows = fedavg.MaxExamples
+)
+
+// Budget bounds what a node's rounds and comparisons use, over all its tables and jobs.
+type Budget struct {
+	Memory int64 // bytes of the whole process
+	Named  bool  // whether the owner chose Memory; if not, what cannot stream may exceed it
+	Rows   int   // most rows of a part in a round
+}
+
+// NewBudget returns the budget for a size such as "64MiB" and a number of rows. An empty size is
+// half of the machine's or container's memory, and 0 rows are UsualRows.
+func NewBudget(size string, rows int) (b Budget, err error) {
+	b = Budget{Named: size != "", Rows: cmp.Or(rows, UsualRows)}
+	if b.Named {
+		b.Memory, err = parseSize(size)
+		return b, err
+	}
+	all, known := memory.Available()
+	if b.Memory = max(all/2, LeastMemory); !known {
+		b.Memory = unknownMachine
+	}
+	if strconv.IntSize == 32 {
+		b.Memory = min(b.Memory, unknownMachine)
+	}
+	return b, nil
+}
+
+func parseSize(text string) (int64, error) {
+	unit := strings.TrimLeft(text, "0123456789.")
+	number, err := strconv.ParseFloat(strings.TrimSuffix(text, unit), 64)
+	bytes, known := map[string]float64{"kb": 1e3, "mb": 1e6, "gb": 1e9, "tb": 1e12, "kib": 1 << 10,
+		"mib": 1 << 20, "gib": 1 << 30, "tib": 1 << 40}[strings.ToLower(strings.TrimSpace(unit))]
+	switch size := number * bytes; {
+	case err != nil || !known:
+		return 0, errors.New("want a size with a unit, such as 64MiB or 2GiB")
+	case size < LeastMemory:
+		return 0, fmt.Errorf("want at least %s, which the program and a small model need",
+			Size(LeastMemory))
+	default:
+		return int64(min(size, math.MaxInt, 1<<50)), nil
+	}
+}
+
+// Size writes bytes as a size that NewBudget reads, rounded up.
+func Size(bytes int64) string { return fmt.Sprintf("%dMiB", (bytes+mib-1)/mib) }
+
+// SoftLimit is the limit for Go's runtime that keeps the process within the budget.
+func (b Budget) SoftLimit() int64 { return b.Memory - outsideGo }
+
+// forRows is the memory for rows and examples. The rest is for models and for garbage.
+func (b Budget) forRows() int64 { return (b.Memory - program) / 8 * 5 }
+
+// forRounds is the share of rounds, which run one at a time.
+func (b Budget) forRounds() int64 { return b.forRows() / 4 * 3 }
+
+// aside is the share of the node's comparisons, which may run beside a round.
+func (b Budget) aside() int64 { return b.forRows() / 4 }
+
+// ShortError says that something cannot stream, and does not fit into the budget.
+type ShortError struct{ text string }
+
+func (e *ShortError) Error() string { return e.text }
+
+// short returns the error for something that needs so many bytes, and would fit a budget of enough.
+func (b Budget) short(what string, need, enough int64, otherwise string) error {
+	if !b.Named {
+		return &ShortError{fmt.Sprintf("%s: about %s, too much for this machine; %s", what, Size(need),
+			otherwise)}
+	}
+	return &ShortError{fmt.Sprintf("%s: about %s, too much for this node's memory of %s; "+
+		"set memory: %s in its configuration, or %s", what, Size(need), Size(b.Memory), Size(enough),
+		otherwise)}
+}
+
+// CheckModel refuses a job whose model cannot fit, by the least that a training round needs.
+func (b Budget) CheckModel(a *fedavg.Algorithm, round uint64) error {
+	f, needs := family.Part(a.Network.Family()), a.Strategy.Needs()
+	values := int64(a.Network.Size())
+	if f.Has(parts.Gradients | parts.Native) { // the trained model, and a copy to go back to
+		values += int64(a.Size()) * int64(2+needs.Memory+needs.Shared)
+	}
+	for i, n := range a.ShapeIn(round).Vectors {
+		if i > 0 || f.Has(parts.Native) { // a trainer's delta takes the model's place
+			values += int64(n)
+		}
+	}
+	bytes := 4 * values
+	if fits, _ := memory.Fits(bytes); fits && (!b.Named || bytes <= (b.Memory-program)/16*11) {
+		return nil
+	}
+	return b.short("the model and its update", bytes, program+(bytes/11+1)*16, "train a smaller model")
+}
+
+// HistoryRows is the number of a table's newest rows from which predictions know what customers
+// have; 0 means all.
+func (b Budget) HistoryRows() int {
+	if !b.Named {
+		return 0
+	}
+	return int(min(b.forRows()/2/heldBytes, allRows))
+}
+
+// RememberedBytes is the memory for predictions that wait for feedback; 0 means no limit.
+func (b Budget) RememberedBytes() int64 {
+	if !b.Named {
+		return 0
+	}
+	return b.forRows() / 4
+}
+
+// heldBytes is what data.Holdings needs for a row, if an owner has about five.
+const heldBytes = 40

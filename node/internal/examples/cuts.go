@@ -1,0 +1,58 @@
+package examples
+
+import (
+	"fmt"
+
+	"choir.example/fedavg"
+	"choir.example/model/data"
+	"choir.example/node/store"
+)
+
+const allRows = 1<<31 - 1
+
+// Limit is the number of a part's rows that a round uses: the newest. A recommender trains on all,
+// because counts must be whole.
+func (b Budget) Limit(schema *data.Schema, part store.Part) int {
+	switch {
+	case part != store.Train:
+		return min(b.Rows, fedavg.MaxExamples)
+	case schema.LabelColumn().Kind == data.ID:
+		return allRows
+	}
+	return b.Rows
+}
+
+// Cuts says which rows of a table the node leaves out, and what sets the limit.
+func (b Budget) Cuts(table *store.Store) (cuts []string) {
+	sn := table.Snapshot()
+	defer sn.Close()
+	schema := sn.Schema()
+	if schema == nil {
+		return nil
+	}
+	cut := func(who string, most, n int, rows, why string) {
+		if n > most {
+			cuts = append(cuts, fmt.Sprintf("%s use the newest %d of the %d %s of %s; %s", who, most, n,
+				rows, schema.Name, why))
+		}
+	}
+	why := "round_rows in the node's configuration sets the limit"
+	cut("rounds", b.Limit(schema, store.Train), sn.Count(store.Train), "training rows", why)
+	if b.Rows >= fedavg.MaxExamples {
+		why = "no round can evaluate more"
+	}
+	cut("rounds", b.Limit(schema, store.Validation), sn.Count(store.Validation), "validation rows", why)
+	if most := b.HistoryRows(); most > 0 && data.NewHoldings(schema, nil) != nil {
+		cut("histories in predictions", most, countAll(sn), "rows",
+			"memory in the node's configuration sets the limit")
+	}
+	return cuts
+}
+
+// countAll counts the rows of all parts.
+func countAll(sn *store.Snapshot) (n int) {
+	for _, part := range store.Parts() {
+		n += sn.Count(part)
+	}
+	return n
+}

@@ -1,0 +1,124 @@
+package examples
+
+import (
+	"sync"
+
+	"choir.example/fedavg"
+	"choir.example/model/data"
+	"choir.example/node/store"
+)
+
+// Pool shares a budget among a node's tables and jobs. It keeps the examples of each table's last
+// round while there is room, and drops them when rows are erased or expire. It is safe for
+// concurrent use, with one Round at a time.
+type Pool struct {
+	budget Budget
+
+	mu   sync.Mutex // guards the map, and the bytes of its values
+	kept map[*store.Store]*kept
+}
+
+// kept are the examples of a table, for one schema with statistics.
+type kept struct {
+	key      string
+	revision uint64
+	changes  bool // whether the table changed between two rounds with this key
+	sets     map[store.Part]*set
+	cache    fedavg.Cache // of the training examples
+	streamed bool         // whether the cache is a source's, which outlasts changes of the rows
+	tallied  bool         // whether bytes include that cache
+
+	bytes int64
+	stop  func() bool // ends the wait for an erasure
+}
+
+// NewPool returns a pool without examples.
+func NewPool(b Budget) *Pool { return &Pool{budget: b, kept: map[*store.Store]*kept{}} }
+
+// Budget returns the pool's budget.
+func (p *Pool) Budget() Budget { return p.budget }
+
+// Bytes returns the size of the examples that the pool keeps.
+func (p *Pool) Bytes() (bytes int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, k := range p.kept {
+		bytes += k.bytes
+	}
+	return bytes
+}
+
+// Round returns a reader of the table's present rows, in terms of a job's schema.
+func (p *Pool) Round(table *store.Store, schema *data.Schema) (*Reader, error) {
+	r, err := p.reader(table.Snapshot(), schema, p.budget.forRounds())
+	if err != nil {
+		return nil, err
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if k := p.kept[table]; k != nil && k.stop() {
+		r.kept = k
+	}
+	k := r.kept
+	p.kept[table] = k
+	k.stop = r.snapshot.AfterErase(func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if p.kept[table] == k {
+			delete(p.kept, table)
+		}
+	})
+	r.shared = true
+	return r, nil
+}
+
+// Aside is Round for the node's own comparisons. The reader has a smaller share of the budget, and
+// the pool keeps nothing of it.
+func (p *Pool) Aside(table *store.Store, schema *data.Schema) (*Reader, error) {
+	return p.reader(table.Snapshot(), schema, p.budget.aside())
+}
+
+// reserve records that a round is about to hold so many bytes, of which some stay. It drops the
+// examples of other tables if all would be too much.
+func (r *Reader) reserve(stay, passing int64) {
+	p := r.pool
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	r.kept.bytes += stay
+	all := passing
+	for _, k := range p.kept {
+		all += k.bytes
+	}
+	for table, k := range p.kept {
+		if r.shared && all > r.room && k != r.kept {
+			all -= k.bytes
+			k.stop()
+			delete(p.kept, table)
+		}
+	}
+}
+
+// keptFor returns what is kept for the reader's rows with these statistics.
+func (r *Reader) keptFor(stats *data.Statistics) *kept {
+	digest := r.schema.Digest()
+	k, key, revision := r.kept, string(digest[:])+string(stats.Encode()), r.snapshot.Revision()
+	if key == k.key && revision == k.revision {
+		return k
+	}
+	changes, cache, streamed := key == k.key, k.cache, k.streamed
+	r.release()
+	if k.key, k.revision, k.changes = key, revision, changes; changes && streamed {
+		k.cache, k.streamed = cache, true
+	}
+	return k
+}
+
+// release drops what is kept of the reader's table.
+func (r *Reader) release() {
+	k := r.kept
+	k.key, k.sets, k.cache = "", map[store.Part]*set{}, fedavg.Cache{}
+	k.streamed, k.tallied = false, false
+	r.pool.mu.Lock()
+	defer r.pool.mu.Unlock()
+	k.bytes = 0
+}

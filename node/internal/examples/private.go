@@ -1,0 +1,154 @@
+package examples
+
+import (
+	"choir.example/fedavg"
+	"choir.example/internal/job/protect"
+	"choir.example/internal/seam/family"
+	"choir.example/model/data"
+)
+
+// Private has the rows of a private job. Their number and size decide only how they are read, and
+// never whether: nothing here fails for lack of memory, and no limit of rows applies.
+//
+// A user counts with the first MostOfUser rows. That number follows from the budget and the schema,
+// so what a user adds still depends on nobody else's rows. Rows that are read at once are no more,
+// so the rule holds for them, too.
+type Private struct {
+	*rows
+	privacy fedavg.Privacy
+	most    int
+}
+
+// MostOfUser is the number of a user's rows that a private job of a schema uses.
+func (r *Reader) MostOfUser() int {
+	each := r.rowBytes() + ownedBytes + 4*int64(r.schema.Features()) + 4
+	return int(min(max(r.room/8*7/each, 1), 1<<30))
+}
+
+// Private returns the rows of a private job. The error wraps store.ErrDealt if an import does not
+// suit it.
+func (r *Reader) Private(p fedavg.Privacy) (*Private, error) {
+	if err := r.snapshot.CheckUndealt(); err != nil {
+		return nil, err
+	}
+	s, err := r.rowsOf("", allRows)
+	if err != nil {
+		return nil, err
+	}
+	r.release()
+	r.reserve(0, min(r.room, r.room/int64(r.MostOfUser())*int64(s.n)))
+	return &Private{s, p, r.MostOfUser()}, nil
+}
+
+// users returns windows of whole users, for about a share of them.
+func (p *Private) users(share float64) *owners {
+	place, _ := p.schema.Place(p.privacy.User)
+	o := p.byOwner(place, min(p.most, p.n), share*float64(p.n))
+	o.cut = true
+	return o
+}
+
+// eachUsers calls do for each window of a pass.
+func eachUsers(o *owners, do func([]data.Row)) error {
+	for o.begin(0); !o.done; {
+		if err := o.fill(); err != nil {
+			return err
+		}
+		do(o.gathered())
+	}
+	return nil
+}
+
+// Enter returns the node's noised count and statistics.
+func (p *Private) Enter(chance protect.Chance) (protect.Entry, error) {
+	sums, err := protect.NewSums(p.privacy, p.schema), error(nil)
+	if p.privacy.User != "" {
+		err = eachUsers(p.users(1), sums.Add)
+	} else {
+		err = p.inOrder(p.fit(p.passing()), func(rows []data.Row) error { sums.Add(rows); return nil })
+	}
+	if err != nil {
+		return protect.Entry{}, err
+	}
+	return sums.Enter(chance), nil
+}
+
+// Train makes the work that of DP-SGD on these rows.
+func (p *Private) Train(
+	e protect.Entry, stats *data.Statistics, work *fedavg.Work, chance protect.Chance,
+) error {
+	user := p.privacy.User
+	if p.n <= p.most {
+		var all []data.Row
+		var err error
+		if user != "" {
+			err = eachUsers(p.users(1), func(rows []data.Row) { all = rows }) // in one window
+		} else {
+			err = p.inOrder(p.n, func(rows []data.Row) error { all = rows; return nil })
+		}
+		work.X, work.Y = stats.Matrix(all)
+		e.Train(work, p.privacy, p.schema.Users(all, user), chance)
+		return err
+	}
+	e.Train(work, p.privacy, nil, chance)
+	if user != "" {
+		work.Private.Draw = p.drawUsers(stats, protect.SampleUsers(p.privacy, work.Round, chance))
+	} else {
+		work.Private.Draw = p.drawRows(stats, work.Private.Sample)
+	}
+	return nil
+}
+
+// adder takes sampled examples, see model.Private.
+type adder = func(x, y []float32, units [][]int32)
+
+// drawRows samples block by block. Each row has a draw of its own, so these are the rows that one
+// sample of all would have.
+func (p *Private) drawRows(stats *data.Statistics, sample func(int) []int32) func(adder) error {
+	width := stats.Schema().Features()
+	w := newWindow(family.ChunkRows(max(width, 2*p.values)), p.values)
+	x, y := make([]float32, cap(w.rows)*width), make([]float32, cap(w.rows))
+	return func(add adder) error {
+		flush := func() {
+			n := len(w.rows)
+			stats.RowFeatures(w.rows, x[:n*width])
+			stats.RowLabels(w.rows, y[:n])
+			add(x[:n*width], y[:n], nil)
+			w.reset()
+		}
+		for block, n := range p.counts {
+			drawn, at := sample(int(n)), int32(-1)
+			if len(drawn) == 0 {
+				continue
+			}
+			if err := p.read(block, func(row data.Row, _ bool) {
+				if at++; len(drawn) > 0 && drawn[0] == at {
+					if drawn = drawn[1:]; w.add(row) {
+						flush()
+					}
+				}
+			}); err != nil {
+				return err
+			}
+		}
+		flush()
+		return nil
+	}
+}
+
+// drawUsers reads the users of a step, with all their rows.
+func (p *Private) drawUsers(
+	stats *data.Statistics, sample func() func(uint64) bool,
+) func(adder) error {
+	o, width := p.users(p.privacy.SampleRate), stats.Schema().Features()
+	x, y := make([]float32, p.most*width), make([]float32, p.most)
+	return func(add adder) error {
+		o.pick = sample()
+		return eachUsers(o, func(rows []data.Row) {
+			n := len(rows)
+			stats.RowFeatures(rows, x[:n*width])
+			stats.RowLabels(rows, y[:n])
+			add(x[:n*width], y[:n], p.schema.Users(rows, p.privacy.User))
+		})
+	}
+}

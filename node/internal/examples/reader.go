@@ -1,0 +1,282 @@
+package examples
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash"
+	"math"
+
+	"choir.example/fedavg"
+	"choir.example/model"
+	"choir.example/model/data"
+	"choir.example/model/task"
+	"choir.example/node/store"
+)
+
+// ErrNone says that a table has no training rows.
+var ErrNone = errors.New("there are no training rows")
+
+// Reader reads one snapshot of a table, in terms of a schema. How it holds examples follows from
+// the budget and the rows alone, so a seed gives the same model whatever else the node does. It is
+// not for concurrent use.
+type Reader struct {
+	pool     *Pool
+	snapshot *store.Snapshot
+	schema   *data.Schema
+	terms    *data.Terms // nil if the table has this schema
+	values   int         // of a row
+	gathers  bool
+	room     int64 // bytes
+	kept     *kept
+	shared   bool // whether kept is the pool's
+
+	batch     store.Batch
+	converted data.Row
+}
+
+// set has the examples of a part: as features, or else as rows, or else not at all.
+type set struct {
+	x, y []float32
+	has  [][]int32 // see task.LeaveOut
+	rows []data.Row
+}
+
+// reader takes over the snapshot.
+func (p *Pool) reader(sn *store.Snapshot, schema *data.Schema, room int64) (*Reader, error) {
+	r := &Reader{pool: p, snapshot: sn, room: room}
+	r, err := r.As(schema)
+	if err != nil {
+		sn.Close()
+	}
+	return r, err
+}
+
+// As returns a reader of the same snapshot for another schema. Closing one closes both.
+func (r *Reader) As(schema *data.Schema) (*Reader, error) {
+	other := &Reader{pool: r.pool, snapshot: r.snapshot, schema: schema, values: schema.Values(),
+		gathers: schema.Gathers(), room: r.room, kept: &kept{}}
+	switch own := r.snapshot.Schema(); {
+	case own == nil:
+		return nil, &ReadError{store.ErrNoSchema}
+	case own.Digest() == schema.Digest():
+	case !own.Covers(schema):
+		return nil, &ReadError{fmt.Errorf("the table has rows of another schema than %s: %s", schema.Name,
+			store.SchemaDifference(own, schema, "job"))}
+	default:
+		other.terms, other.converted = data.NewTerms(own, schema), make(data.Row, other.values)
+	}
+	return other, nil
+}
+
+// Close ends the snapshot.
+func (r *Reader) Close() { r.snapshot.Close() }
+
+// Err returns store.ErrErased if rows were erased or have expired since the snapshot. Whatever was
+// computed from the reader must then be dropped.
+func (r *Reader) Err() error { return r.snapshot.Err() }
+
+// Watch returns a context that also ends as soon as Err is not nil.
+func (r *Reader) Watch(ctx context.Context) (_ context.Context, stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	unwatch := r.snapshot.AfterErase(cancel)
+	return ctx, func() {
+		unwatch()
+		cancel()
+	}
+}
+
+// used returns the rows of a part that a round uses.
+func (r *Reader) used(part store.Part) (*rows, error) {
+	s, err := r.rowsOf(part, r.pool.budget.Limit(r.schema, part))
+	if err == nil && part == store.Train && s.n == 0 {
+		err = ErrNone
+	}
+	return s, err
+}
+
+// Statistics sums up the first training rows, at most so many. Of more rows than the usual limit
+// it takes every few, because the first may be those of one year or one class.
+func (r *Reader) Statistics(most int64) (sums []int64, summed int64, err error) {
+	s, err := r.used(store.Train)
+	if err != nil {
+		return nil, 0, err
+	}
+	all, at := int64(s.n), int64(0)
+	if most = min(most, all); all <= UsualRows || r.schema.LabelColumn().Kind == data.ID {
+		all = most
+	}
+	sums = make([]int64, r.schema.StatLen())
+	err = s.inOrder(r.fit(min(r.room/8, inOrderBytes)), func(rows []data.Row) error {
+		taken := rows[:0]
+		for _, row := range rows {
+			if at++; summed < most && at*most/all > summed {
+				taken, summed = append(taken, row), summed+1
+			}
+		}
+		for i, v := range data.Collect(r.schema, taken) {
+			sums[i] += v
+		}
+		return nil
+	})
+	return sums, summed, err
+}
+
+// Train gives a work the training examples and their cache. A tally reads examples in their order,
+// and keeps something about each.
+func (r *Reader) Train(stats *data.Statistics, work *fedavg.Work, tally bool) error {
+	k := r.keptFor(stats)
+	s, err := r.used(store.Train)
+	if err != nil {
+		return err
+	}
+	room, each := r.room/8*5, 4*int64(stats.Schema().Features())+8
+	if r.gathers {
+		room = r.room / 8 * 3 // beside a window
+	}
+	if tally {
+		each += each/2 + 16 + 4*int64(r.schema.Classes())
+	}
+	kept, n := k.sets[store.Train], int64(s.n)
+	switch {
+	case kept != nil:
+	case n*each <= room && !(tally && k.changes): // only a source's cache outlasts changes
+		r.reserve(n*each, r.passing())
+		kept, err = s.matrix(stats, false)
+	case n*(r.rowBytes()+4) <= room && !tally:
+		r.reserve(n*(r.rowBytes()+4), r.passing())
+		kept, err = s.copied()
+	default:
+		if !k.streamed {
+			k.cache, k.streamed = fedavg.Cache{}, true
+		}
+		if tally && !k.tallied {
+			r.reserve(min(r.room/2, 4*n*int64(max(r.schema.Classes(), 3))), 0)
+		}
+		k.tallied = k.tallied || tally
+		r.reserve(0, r.room/2)
+		work.Cache = &k.cache
+		work.Source, err = s.stream(stats)
+		return err
+	}
+	if err != nil {
+		return err
+	}
+	k.sets[store.Train], k.streamed = kept, false
+	if work.X, work.Y, work.Cache = kept.x, kept.y, &k.cache; kept.rows != nil {
+		work.Source = data.NewSource(stats, kept.rows)
+	}
+	return nil
+}
+
+// passing is the size of the window through which a pass in order reads.
+func (r *Reader) passing() int64 {
+	if r.gathers {
+		return r.room / 2
+	}
+	return min(r.room/8, inOrderBytes)
+}
+
+// Evaluate measures a predictor with so many outputs on the validation rows.
+func (r *Reader) Evaluate(
+	stats *data.Statistics, judge task.Task, p task.Predictor, outputs int,
+) (sum model.Evaluation, err error) {
+	k := r.keptFor(stats)
+	if k.sets[store.Validation] == nil {
+		s, err := r.used(store.Validation)
+		if err != nil {
+			return sum, err
+		}
+		n, room := int64(s.n), r.room/4
+		bytes := n*(4*int64(stats.Schema().Features())+28) + min(4*n*int64(outputs), 16*mib)
+		if r.gathers { // beside a window, and with the items that owners have
+			room, bytes = r.room/8, bytes+8*int64(r.snapshot.Count(store.Train))
+		}
+		if bytes > room {
+			r.reserve(0, r.passing())
+			err := s.each(true, func(rows []data.Row, has [][]int32) error {
+				sum.Add(task.EvaluateByBatch(judge, p, outputs, stats, rows, has...))
+				return nil
+			})
+			return sum, err
+		}
+		r.reserve(bytes, r.passing())
+		if k.sets[store.Validation], err = s.matrix(stats, true); err != nil {
+			return sum, err
+		}
+	}
+	v := k.sets[store.Validation]
+	return task.Evaluate(judge, p, outputs, v.x, v.y, v.has...), nil
+}
+
+// Validation calls do with the validation rows, a window at a time, and with the items that each
+// row's owner had already. all is the number of rows in all windows.
+func (r *Reader) Validation(do func(rows []data.Row, has [][]int32, all int)) error {
+	s, err := r.used(store.Validation)
+	if err != nil {
+		return err
+	}
+	return s.each(true, func(rows []data.Row, has [][]int32) error {
+		do(rows, has, s.n)
+		return nil
+	})
+}
+
+// Digest writes the training and validation rows to a hash.
+func (r *Reader) Digest(h hash.Hash) error {
+	for _, part := range []store.Part{store.Train, store.Validation} {
+		s, err := r.rowsOf(part, r.pool.budget.Limit(r.schema, part))
+		if err != nil {
+			return err
+		}
+		fmt.Fprintf(h, " %d", s.n)
+		var b []byte
+		if err := s.inOrder(r.fit(mib/8), func(rows []data.Row) error {
+			for _, row := range rows {
+				for _, v := range row {
+					b = binary.LittleEndian.AppendUint64(b, math.Float64bits(v))
+				}
+			}
+			_, err := h.Write(b)
+			b = b[:0]
+			return err
+		}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// matrix returns the features of the rows. held is as in each.
+func (s *rows) matrix(stats *data.Statistics, held bool) (*set, error) {
+	width, at := stats.Schema().Features(), 0
+	m := &set{x: make([]float32, s.n*width), y: make([]float32, s.n)}
+	err := s.each(held, func(rows []data.Row, has [][]int32) error {
+		if at += len(rows); at <= s.n {
+			stats.RowFeatures(rows, m.x[(at-len(rows))*width:at*width])
+			stats.RowLabels(rows, m.y[at-len(rows):at])
+		}
+		m.has = append(m.has, has...)
+		return nil
+	})
+	if err == nil && at != s.n {
+		err = errMiscounted(s.n)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return m, nil
+}
+
+// copied returns copies of the rows.
+func (s *rows) copied() (*set, error) {
+	w := newWindow(s.n, s.values)
+	err := s.each(false, func(rows []data.Row, _ [][]int32) error {
+		for _, row := range rows {
+			w.add(row)
+		}
+		return nil
+	})
+	return &set{rows: w.rows}, err
+}

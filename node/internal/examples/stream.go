@@ -1,0 +1,137 @@
+package examples
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+
+	"choir.example/model/data"
+)
+
+// stream is the model.Source of rows that stay in the store. A random pass takes blocks from all
+// over the table into a window, and shuffles that (Xu et al. 2022, "In-Database Machine Learning
+// with CorgiPile"). Unlike there, every stretch of the table gives each window its share of blocks.
+// So a table that is sorted by time or label trains like a shuffled one.
+type stream struct {
+	*rows
+	stats  *data.Statistics
+	width  int
+	owners *owners // nil unless the schema has histories
+	w      *window // otherwise
+
+	rng    *rand.Rand // nil in the rows' own order
+	blocks []int32    // that this pass has not read
+	left   []data.Row // of the window
+}
+
+// shuffleBytes is the largest window of a random pass. It holds some hundred blocks.
+const shuffleBytes = 16 * mib
+
+func (s *rows) stream(stats *data.Statistics) (_ *stream, err error) {
+	st := &stream{rows: s, stats: stats, width: stats.Schema().Features()}
+	if s.gathers {
+		st.owners, err = s.histories()
+	}
+	return st, err
+}
+
+func (s *stream) Len() int { return s.n }
+
+// Room leaves a tally's cache what the window does not need.
+func (s *stream) Room() int64 { return s.room / 2 }
+
+func (s *stream) Begin(rng *rand.Rand) {
+	s.rng, s.left, s.blocks = nil, nil, nil
+	seed := uint64(0)
+	if rng != nil {
+		seed = rng.Uint64()
+		s.rng = rand.New(rand.NewPCG(seed, 0x77696e646f77))
+	}
+	if s.owners != nil {
+		s.owners.begin(seed)
+		return
+	}
+	largest := 0
+	for block, n := range s.counts {
+		if largest = max(largest, int(n)); n > 0 {
+			s.blocks = append(s.blocks, int32(block))
+		}
+	}
+	size := largest
+	if rng != nil {
+		size = min(max(size, s.fit(min(s.room/2, shuffleBytes))), s.n)
+		s.blocks = spread(s.blocks, (s.n+size-1)/size, s.rng)
+	}
+	if s.w == nil || cap(s.w.rows) < size {
+		s.w = newWindow(size, s.values)
+	}
+}
+
+// spread orders blocks for so many windows: each gets one of every run of that many blocks.
+func spread(blocks []int32, windows int, rng *rand.Rand) []int32 {
+	shuffle := func(b []int32) { rng.Shuffle(len(b), func(i, j int) { b[i], b[j] = b[j], b[i] }) }
+	for run := range slices.Chunk(blocks, windows) {
+		shuffle(run)
+	}
+	order := make([]int32, 0, len(blocks))
+	for first := range windows {
+		from := len(order)
+		for i := first; i < len(blocks); i += windows {
+			order = append(order, blocks[i])
+		}
+		shuffle(order[from:]) // a window may end before or after these
+	}
+	return order
+}
+
+func (s *stream) Read(x, y []float32) error {
+	if len(x) != len(y)*s.width {
+		return fmt.Errorf("read %d values and %d labels of rows with %d features", len(x), len(y),
+			s.width)
+	}
+	for len(y) > 0 {
+		if len(s.left) == 0 {
+			if err := s.fill(); err != nil {
+				return err
+			}
+		}
+		n := min(len(y), len(s.left))
+		s.stats.RowFeatures(s.left[:n], x[:n*s.width])
+		s.stats.RowLabels(s.left[:n], y[:n])
+		s.left, x, y = s.left[n:], x[n*s.width:], y[n:]
+	}
+	return nil
+}
+
+// fill reads the next window, which may be empty.
+func (s *stream) fill() error {
+	switch o := s.owners; {
+	case o == nil && len(s.blocks) > 0:
+		if err := s.fillBlocks(); err != nil {
+			return err
+		}
+	case o != nil && !o.done:
+		if err := o.fill(); err != nil {
+			return err
+		}
+		s.left = o.gathered()
+	default:
+		return errMiscounted(s.n)
+	}
+	if rows := s.left; s.rng != nil {
+		s.rng.Shuffle(len(rows), func(i, j int) { rows[i], rows[j] = rows[j], rows[i] })
+	}
+	return nil
+}
+
+func (s *stream) fillBlocks() error {
+	s.w.reset()
+	for len(s.blocks) > 0 && len(s.w.rows)+int(s.counts[s.blocks[0]]) <= cap(s.w.rows) {
+		if err := s.read(int(s.blocks[0]), func(row data.Row, _ bool) { s.w.add(row) }); err != nil {
+			return err
+		}
+		s.blocks = s.blocks[1:]
+	}
+	s.left = s.w.rows
+	return nil
+}
