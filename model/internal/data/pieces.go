@@ -21,6 +21,8 @@ type Pieces struct {
 
 	// shares of the values at each edge, and between it and the next one, in turns
 	shares []float32
+	// for each edge, the inputs of all ramps there. Up to the next edge only one of them changes.
+	atEdges []float32
 }
 
 // binsOf returns at most n bins.
@@ -71,7 +73,22 @@ func rampsOf(atoms []atom, n int, height float64) *Pieces {
 		p.Slopes = append(p.Slopes, float32(min(height/float64(edges[k+1]-edges[k]), maxSlope)))
 	}
 	p.share(atoms)
+	p.tabulate()
 	return p
+}
+
+// tabulate fills atEdges.
+func (p *Pieces) tabulate() {
+	for _, edge := range p.Edges {
+		for k := range p.Slopes {
+			p.atEdges = append(p.atEdges, p.ramp(k, edge))
+		}
+	}
+}
+
+// ramp returns the input of ramp k for a position.
+func (p *Pieces) ramp(k int, at float32) float32 {
+	return (min(max(at, p.Edges[k]), p.Edges[k+1]) - p.Centres[k]) * p.Slopes[k]
 }
 
 // stretched returns where an outer ramp has outerHeight.
@@ -113,9 +130,9 @@ func (p *Pieces) bin(x float32) int {
 	return k
 }
 
-// writeBins is write for bins and a column of at most chunkRows rows. It searches for all of them
-// at once and without a branch, which is several times as fast.
-func (p *Pieces) writeBins(rows []Row, from int, x []float32, width int) {
+// writeRows is write for a column of at most chunkRows rows, whose values may be missing. It searches
+// for all of them at once and without a branch, which is several times as fast.
+func (p *Pieces) writeRows(v view, rows []Row, from int, x []float32, width int) {
 	var at [chunkRows]float32
 	var found [chunkRows]uint8
 	for i, row := range rows {
@@ -131,9 +148,19 @@ func (p *Pieces) writeBins(rows []Row, from int, x []float32, width int) {
 			found[i] += half & -step
 		}
 	}
-	for i, v := range at[:len(rows)] {
-		if v == v { // not missing
-			x[i*width] = float32(found[i] + 1)
+	ramps := len(p.Slopes)
+	for i, value := range at[:len(rows)] {
+		switch k, x := int(found[i]), x[i*width:]; {
+		case value != value:
+			if v.ramps > 0 {
+				x[v.ramps] = p.Missing
+			}
+		case v.bins > 0:
+			x[0] = float32(k + 1)
+		default:
+			if copy(x, p.atEdges[k*ramps:][:ramps]); k < ramps {
+				x[k] = p.ramp(k, value)
+			}
 		}
 	}
 }
@@ -144,8 +171,8 @@ func (p *Pieces) write(v view, at float32, x []float32) {
 		x[0] = float32(p.bin(at) + 1)
 		return
 	}
-	for k, slope := range p.Slopes {
-		x[k] = (min(max(at, p.Edges[k]), p.Edges[k+1]) - p.Centres[k]) * slope
+	for k := range p.Slopes {
+		x[k] = p.ramp(k, at)
 	}
 }
 

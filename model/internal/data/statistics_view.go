@@ -138,7 +138,11 @@ func (t *Statistics) readPieces(r *canon.Reader) error {
 		if r.Err() != nil {
 			return nil, r.Err()
 		}
-		return p, p.check(t.schema.view)
+		if err := p.check(t.schema.view); err != nil {
+			return nil, err
+		}
+		p.tabulate()
+		return p, nil
 	})
 }
 
@@ -162,19 +166,12 @@ func (s *Schema) changes(c *Column) bool {
 
 // viewFeatures is features for a column that the view changes.
 func (cs *columnStats) viewFeatures(v view, rows []Row, from int, x []float32, width int) {
-	if v.bins > 0 && cs.pieces != nil {
-		cs.pieces.writeBins(rows, from, x, width)
+	if cs.pieces != nil {
+		cs.pieces.writeRows(v, rows, from, x, width)
 		return
 	}
 	for k, row := range rows {
-		switch value, p := row[from], cs.pieces; {
-		case math.IsNaN(value):
-			if p != nil && v.ramps > 0 {
-				x[k*width+v.ramps] = p.Missing
-			}
-		case p != nil:
-			p.write(v, position(value, p.Origin), x[k*width:])
-		default:
+		if value := row[from]; !math.IsNaN(value) {
 			v.choose(int(value), x[k*width:])
 		}
 	}
