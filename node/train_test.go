@@ -536,7 +536,7 @@ func TestErasureRestartsTheRound(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b.pause = sync.OnceFunc(func() { _, err = b.store.Delete(gone.ID) })
+	b.pause = sync.OnceFunc(func() { _, err = b.store.Delete(gone.Import.ID) })
 	if bytesOf(b.do(b.task(nil))) != bytesOf(without.do(without.task(nil))) || err != nil {
 		t.Errorf("the update is not that of the remaining rows (%v)", err)
 	}

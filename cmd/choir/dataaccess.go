@@ -60,16 +60,22 @@ func (n nodeFlag) open(
 	if err != nil {
 		return nil, nil, err
 	}
+	undo := file.limitMemory()
 	tables, err := store.OpenTablesLogged(file.Dir, box, slog.New(slog.NewTextHandler(t.Err, nil)))
 	if err != nil {
+		undo()
 		return nil, nil, err
+	}
+	done = func() error {
+		defer undo()
+		return tables.Close()
 	}
 	err = tables.SetKeep(store.Keep{All: file.Keep, Tables: file.KeepTables, Now: clock.Now,
 		Machine: clock.Now})
 	if err != nil {
-		return nil, nil, errors.Join(err, tables.Close())
+		return nil, nil, errors.Join(err, done())
 	}
-	return stoppedStore{tables: tables, policy: file.Policy}, tables.Close, nil
+	return stoppedStore{tables: tables, policy: file.Policy}, done, nil
 }
 
 // runningNode is the data of a node that runs.

@@ -191,6 +191,14 @@ func (f nodeFile) config() node.Config {
 	return c
 }
 
+// limitMemory makes the garbage collector keep this process within the node's memory, or within
+// GOMEMLIMIT if that is less.
+func (f nodeFile) limitMemory() (undo func()) {
+	before := debug.SetMemoryLimit(-1)
+	debug.SetMemoryLimit(min(before, f.config().SoftLimit()))
+	return func() { debug.SetMemoryLimit(before) }
+}
+
 // readReplies reads the owner's texts for the labels that models name.
 func readReplies(path string) (replies map[string]string, err error) {
 	if path != "" {
@@ -221,9 +229,7 @@ func (c *nodeRun) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		node.Deps{Replies: replies, Trainer: file.Trainer, Log: log, Dial: daemon.DialOut, Now: clock.Now,
 			Rand: rand.Reader, Keys: daemon.NewKeyring(t, file.UnsealKeys).Open, Version: version,
 			KeepTables: file.KeepTables}
-	before := debug.SetMemoryLimit(-1) // GOMEMLIMIT may ask for less
-	debug.SetMemoryLimit(min(before, cfg.SoftLimit()))
-	defer debug.SetMemoryLimit(before)
+	defer file.limitMemory()()
 	if c.Join != "" {
 		if err := c.enrol(ctx, cfg, deps); err != nil {
 			return daemon.StartError(daemon.InFile(c.Config, file, err))

@@ -1,0 +1,193 @@
+//go:build linux
+
+package live_test
+
+import (
+	"bytes"
+	"flag"
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+)
+
+var (
+	memoryRows = flag.Int("rows", 0, "rows of the node in TestMemory, such as 1000000")
+	memoryJob  = flag.String("job", "", "further lines of the job in TestMemory")
+)
+
+// A node with memory: 64MiB stays within it from the import to its own comparison, and its rounds
+// take at most twice as long as those of a node that holds its examples. Both train on all rows.
+//
+//	go test ./live -run 'TestMemory$' -rows 1000000 -v -timeout 1h
+func TestMemory(t *testing.T) {
+	if *memoryRows == 0 {
+		t.Skip("needs -rows N; a million take a minute")
+	}
+	peak, streamed := lifeOfANode(t, "memory: 64MiB", `"alone"`)
+	_, held := lifeOfANode(t, "# default memory", `"others"`)
+	t.Logf("%d rows: %.1f MiB; a round takes %.2f times the processor time in memory", *memoryRows,
+		float64(peak)/(1<<20), streamed.Seconds()/held.Seconds())
+	if peak > 64<<20 || streamed > 2*held {
+		t.Error("want at most 64 MiB, and twice the time")
+	}
+}
+
+// lifeOfANode returns the peak of a node's anonymous memory, and the processor time of a round. The
+// node lives until its status has the key last.
+func lifeOfANode(t *testing.T, key, last string) (peak int64, round time.Duration) {
+	const patience = time.Hour
+	s := newSite(t)
+	write(t, s.path("pass"), "a phrase for a trial\n")
+	write(t, s.path("c.yaml"), s.move("name: c\ncluster: shop\ndir: c\naddress: 127.0.0.1:7001\n"))
+	write(t, s.path("n.yaml"), s.move(fmt.Sprintf("name: n\ndir: n\nhttp: 127.0.0.1:8081\n"+
+		"round_rows: %d\n%s\n", *memoryRows, key)))
+	write(t, s.path("job.yaml"), "name: purchase\nschema: some/shop.yaml\nrounds: 4\n"+
+		"minimum_cohort: 1\nduration: 1h\n"+*memoryJob+"\n")
+	s.manyRows("many.csv", *memoryRows)
+	defer os.Remove(s.path("many.csv"))
+	defer s.start("c", "coordinator", "--bootstrap", "--config", "c.yaml", "--root-key", "root.key",
+		"--passphrase-file", "pass").kill()
+	s.until(time.Minute, "", "token", "create", "--out", "n.token")
+	n := s.start("n", "node", "--join-file", "n.token", "--config", "n.yaml")
+	defer n.kill()
+	g := watch(n.cmd.Process.Pid)
+	defer g.stop()
+	stage := func(name string) {
+		most := g.peak()
+		peak = max(peak, most)
+		t.Logf("%s: %s: %.1f MiB", key, name, float64(most)/(1<<20))
+	}
+	eventually(t, time.Minute, "the node runs", func() error {
+		_, err := os.Stat(s.path("n", "node.sock"))
+		return err
+	})
+	stage("start")
+	p := s.start("import", "data", "import", "--config", "n.yaml", "--schema", "some/shop.yaml",
+		"many.csv")
+	if p.wait(t, patience) != 0 {
+		t.Fatal(p.log)
+	}
+	stage("import")
+	s.choir("job", "submit", "job.yaml")
+	if p := s.start("watch", "job", "watch", "purchase"); p.wait(t, patience) != 0 {
+		t.Fatal(p.log)
+	}
+	stage("statistics, rounds and evaluation")
+	status := s.until(patience, last, "node", "status", "--config", "n.yaml", "-o", "json")
+	stage("release and comparison, up to " + last)
+	return peak, g.roundIn(t, status)
+}
+
+// until repeats a command until it succeeds and prints a text.
+func (s *site) until(atMost time.Duration, text string, args ...string) (out string) {
+	eventually(s.t, atMost, strings.Join(args, " "), func() error {
+		var errs string
+		var code int
+		if out, errs, code = s.try(args...); code != 0 || !strings.Contains(out, text) {
+			time.Sleep(time.Second) // asking costs the node's time
+			return fmt.Errorf("exit %d: %s%s", code, out, errs)
+		}
+		return nil
+	})
+	return out
+}
+
+// manyRows repeats the rows of a made-up shop until a file has so many.
+func (s *site) manyRows(name string, rows int) {
+	s.choir("data", "generate", "shop", "--seed", "9", "--sessions", "50000", "--to", "some")
+	lines := slices.Collect(strings.Lines(read(s.t, s.path("some", "sessions.csv"))))
+	f, err := os.Create(s.path(name))
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	defer f.Close()
+	_, err = f.WriteString(lines[0])
+	for lines = lines[1:]; rows > 0 && err == nil; rows -= len(lines) {
+		_, err = f.WriteString(strings.Join(lines[:min(rows, len(lines))], ""))
+	}
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// gauge samples a process's anonymous memory and processor time. Linux keeps no peak of that memory.
+type gauge struct {
+	stop func()
+
+	mu    sync.Mutex // guards the fields below
+	most  int64
+	times []time.Time
+	used  []time.Duration
+}
+
+var rssAnon = regexp.MustCompile(`RssAnon:\s*(\d+)`)
+
+func watch(pid int) *gauge {
+	done, ended := make(chan struct{}), make(chan struct{})
+	g := &gauge{stop: func() { close(done); <-ended }}
+	go func() {
+		defer close(ended)
+		for tick := time.Tick(10 * time.Millisecond); ; {
+			select {
+			case <-done:
+				return
+			case <-tick:
+				g.sample(pid)
+			}
+		}
+	}()
+	return g
+}
+
+func (g *gauge) sample(pid int) {
+	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	anon, fields := rssAnon.FindSubmatch(status), bytes.Fields(stat[bytes.LastIndexByte(stat, ')')+1:])
+	if anon == nil || len(fields) < 13 {
+		return // it has ended
+	}
+	number := func(b []byte) int64 { n, _ := strconv.ParseInt(string(b), 10, 64); return n }
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.most, g.times = max(g.most, number(anon[1])<<10), append(g.times, time.Now())
+	g.used = append(g.used, time.Duration(number(fields[11])+number(fields[12]))*10*time.Millisecond)
+}
+
+// peak returns the most memory since the last call.
+func (g *gauge) peak() (most int64) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	most, g.most = g.most, 0
+	return most
+}
+
+// roundIn returns the mean processor time from one training update in a node's status to the next.
+// That leaves out the first round, in which a node fills its memory.
+func (g *gauge) roundIn(t *testing.T, status string) time.Duration {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	var at []int
+	for _, sent := range decode[struct {
+		Sent []struct {
+			Kind string
+			Time time.Time
+		}
+	}](t, status).Sent {
+		if i, _ := slices.BinarySearchFunc(g.times, sent.Time, time.Time.Compare); sent.Kind == "train" {
+			at = append(at, min(i, len(g.times)-1))
+		}
+	}
+	if len(at) < 2 {
+		t.Fatalf("%d training rounds:\n%s", len(at), status)
+	}
+	from, to, rounds := at[0], at[len(at)-1], time.Duration(len(at)-1)
+	t.Logf("a round: %v of processor time, %v in all", (g.used[to]-g.used[from])/rounds,
+		(g.times[to].Sub(g.times[from]) / rounds).Round(time.Millisecond))
+	return (g.used[to] - g.used[from]) / rounds
+}
