@@ -50,10 +50,10 @@ type change struct {
 }
 
 // flushBytes is how much data goes into one transaction.
-const flushBytes = 2 << 20
+const flushBytes = 1 << 20
 
 // mappedBytes is how much of the file a change keeps in resident memory.
-const mappedBytes = 8 << 20
+const mappedBytes = 4 << 20
 
 // errNoBlock says that there is no block at a place.
 var errNoBlock = errors.New("there is no such block")

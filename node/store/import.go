@@ -157,7 +157,7 @@ func (s *Store) alreadyImported(old *Import, src Source, err error) (Imported, e
 // rowAdder takes a row of a file.
 type rowAdder = func(line int, row data.Row) error
 
-// load writes rows in transactions of a few MiB. The last one makes them visible.
+// load writes rows in many transactions. The last one makes them visible.
 func (s *Store) load(
 	ctx context.Context, src Source, read func(add rowAdder) (data.Skipped, error),
 	digest func() string,

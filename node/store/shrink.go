@@ -106,7 +106,7 @@ func (s *Store) compact(old *bbolt.DB) (*bbolt.DB, error) {
 	return next, nil
 }
 
-// copyStore copies everything, in transactions of a few MiB.
+// copyStore copies everything, in many transactions.
 func copyStore(next, old *bbolt.DB) error {
 	return old.View(func(from *bbolt.Tx) (err error) {
 		c := &copier{db: next}
