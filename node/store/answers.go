@@ -11,8 +11,8 @@ import (
 )
 
 // A row of feedback carries the digest of the prediction that it answers. The bucket of answers
-// leads from that digest to the row's block. Its entries are only hints: a prediction is answered if
-// the block has the row. So the bucket may lag behind a large change, and can be made again.
+// leads from that digest to the row's block. Its entries are only hints: a prediction is answered
+// if the block has the row. So the bucket may lag behind a large change, and can be made again.
 //
 // Store.drift is the sum of hintSum over the bucket, less that over all rows. It is 0 when the two
 // agree.
@@ -129,8 +129,8 @@ const (
 	hintsInWrite = 1 << 14 // neighbouring hints that one transaction looks at
 )
 
-// mendAnswers makes the bucket of answers agree with the rows, if it does not. It reads the feedback
-// once for each range of digests. The caller holds the edit lock.
+// mendAnswers makes the bucket of answers agree with the rows, if it does not. It reads the
+// feedback once for each range of digests. The caller holds the edit lock.
 func (s *Store) mendAnswers() error {
 	if s.drift == 0 {
 		return nil

@@ -14,9 +14,9 @@ import (
 )
 
 // A backup is one age file. Its plaintext is backupMagic and then the stream of a table, which is
-// frames. A frame is a letter, the length of its body as a uvarint, and the body. The frames are the
-// schema; the named values; for each import its record and blocks; and last the number of rows. A
-// later version adds to a backup by values, which this one keeps unread. A backup has none of the
+// frames. A frame is a letter, the length of its body as a uvarint, and the body. The frames are
+// the schema; the named values; for each import its record and blocks; and last the number of rows.
+// A later version adds to a backup by values, which this one keeps unread. A backup has none of the
 // keys that seal the store: a restored store gets new ones.
 const (
 	backupMagic = "choir backup 2\n"

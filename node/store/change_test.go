@@ -114,7 +114,10 @@ func (m *listModel) each(f func(*listed)) {
 // step does one random thing to a change and to the model.
 func (m *listModel) step(c *change, rng *rand.Rand) error {
 	from, every := rng.IntN(m.next+1), 1+rng.IntN(3)
-	hit := func(income float64) bool { n := int(income) - from; return n >= 0 && n < 1500 && n%every == 0 }
+	hit := func(income float64) bool {
+		n := int(income) - from
+		return n >= 0 && n < 1500 && n%every == 0
+	}
 	edit := func(f func(age *float64, m *Meta), store func(*Batch) error) error {
 		m.each(func(r *listed) {
 			if hit(r.income) {
@@ -201,7 +204,8 @@ func TestChangesAgainstAList(t *testing.T) {
 			values[name], err = s.value(name)
 			must(t, err)
 		}
-		if !slices.Equal(listOf(t, now), m.visible()) || !maps.EqualFunc(values, m.values, bytes.Equal) {
+		if !slices.Equal(listOf(t, now), m.visible()) ||
+			!maps.EqualFunc(values, m.values, bytes.Equal) {
 			t.Fatalf("seed %d, step %d: the store differs from the list", seed, step)
 		}
 		now.Close()
@@ -269,7 +273,8 @@ func TestSmallAppendsDoNotPileUp(t *testing.T) {
 	}
 }
 
-// Destroying or hiding rows ends snapshots and tells who has copied from one. Hiding writes no rows.
+// Destroying or hiding rows ends snapshots and tells who has copied from one. Hiding writes no
+// rows.
 func TestSnapshotEndsWithErasure(t *testing.T) {
 	s := toyStore(t, t.TempDir(), 10)
 	mark := func(hidden uint8) error {
@@ -323,7 +328,9 @@ func TestOlderBlocksAreWidened(t *testing.T) {
 	check(restored)
 	s = reopen(t, s)
 	check(s)
-	must(t, commitEdit(t, s, func(c *change) error { return editBlocks(c, func(*Batch) {}, c.rewrite) }))
+	must(t, commitEdit(t, s, func(c *change) error {
+		return editBlocks(c, func(*Batch) {}, c.rewrite)
+	}))
 	check(s)
 }
 

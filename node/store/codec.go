@@ -10,7 +10,8 @@ import (
 
 // The plaintext of a block is the number of its rows and then its columns: part, arrival, first
 // seen, keys, answers and one for each value of a row. A column of numbers starts with its form,
-// the narrowest that keeps every bit. Each form is also the number of bytes that it takes for a row.
+// the narrowest that keeps every bit. Each form is also the number of bytes that it takes for a
+// row.
 const (
 	formConstant = 0 // one float64 for all rows
 	formByte     = 1 // whole numbers; the largest stands for a missing value

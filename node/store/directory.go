@@ -95,8 +95,8 @@ func (s *Store) loadSchema(tx *bbolt.Tx, st *state) error {
 	return nil
 }
 
-// loadDirectory reads the entries into a state that has its root and schema, and checks that nothing
-// is missing.
+// loadDirectory reads the entries into a state that has its root and schema, and checks that
+// nothing is missing.
 func (s *Store) loadDirectory(tx *bbolt.Tx, st *state) error {
 	wrap, err := s.keys.open(st.key.String())
 	if wrap == nil {

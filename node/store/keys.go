@@ -23,8 +23,8 @@ import (
 // while.) Its user holds the edit lock.
 //
 // The file also has a spare wrapping key, so that rows can be removed while it cannot be written.
-// Until the next destruction it keeps keys that it does not know: their store may only have been put
-// away.
+// Until the next destruction it keeps keys that it does not know: their store may only have been
+// put away.
 type keyFile struct {
 	path        string
 	box         *seal.Box
@@ -55,15 +55,16 @@ func openKeyFile(path string, box *seal.Box) (*keyFile, error) {
 		beforeWrite: func() error { return nil }}
 	sealed, err := seal.ReadPrivate(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return k, fmt.Errorf("the keys of its imports are missing: %w; put %s back, or restore a backup",
-			err, path)
+		return k, fmt.Errorf("the keys of its imports are missing: %w; "+
+			"put %s back, or restore a backup", err, path)
 	}
 	if err != nil {
 		return nil, err
 	}
 	plain, err := k.box.Open([]byte("keys"), sealed)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w: it is damaged, or was sealed under other keys than those beside it", path, err)
+		return nil, fmt.Errorf("%s: %w: it is damaged, or was sealed under other keys than those "+
+			"beside it", path, err)
 	}
 	r := canon.NewReader(plain)
 	if v := r.Uint(); r.Err() == nil && v != keysOfLayout2 && v != keysOfLayout3 {

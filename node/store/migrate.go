@@ -145,7 +145,8 @@ func migrationError(err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("convert it to the layout of this version, which the next start resumes: %w", err)
+	return fmt.Errorf("convert it to the layout of this version, which the next start resumes: %w",
+		err)
 }
 
 // migrationReports is the time between two reports of progress.

@@ -53,8 +53,8 @@ func unpack(t *testing.T, fixture string) (dir string) {
 	}
 }
 
-// Stores and backups of released versions give the imports, rows and parts that they gave there. The
-// digests are those of contents with the code of layout 2.
+// Stores and backups of released versions give the imports, rows and parts that they gave there.
+// The digests are those of contents with the code of layout 2.
 func TestReleasedStoresOpenWhole(t *testing.T) {
 	slow.Test(t)
 	for fixture, stores := range map[string]map[string]string{
@@ -203,9 +203,10 @@ func copyFiles(t *testing.T, from string) (path string) {
 	return filepath.Join(dir, FileName)
 }
 
-// atEachWrite runs work on copies of a store's files. The first run counts the writes that last, and
-// keeps the files that a crash before each would leave. In each further run the disk is full from
-// one of the writes on. check gets every outcome, opened anew, and whether work was without error.
+// atEachWrite runs work on copies of a store's files. The first run counts the writes that last,
+// and keeps the files that a crash before each would leave. In each further run the disk is full
+// from one of the writes on. check gets every outcome, opened anew, and whether work was without
+// error.
 func atEachWrite(
 	t *testing.T, dir string, box *seal.Box, work func(*Store) error, check func(s *Store, done bool),
 ) (writes int) {
@@ -290,11 +291,12 @@ func TestMigrationIsTold(t *testing.T) {
 	must(t, s.start())
 	o.check(t, s)
 	must(t, s.Close())
-	nodetest.WantError(t, errors.New(log.String()), "older versions cannot open it", "done=10 rows=13",
-		"store converted")
+	nodetest.WantError(t, errors.New(log.String()), "older versions cannot open it",
+		"done=10 rows=13", "store converted")
 	sealed, err := os.ReadFile(s.keys.path)
 	must(t, err)
-	if plain, err := s.keys.box.Open([]byte("keys"), sealed); err != nil || plain[0] == keysOfLayout2 {
+	plain, err := s.keys.box.Open([]byte("keys"), sealed)
+	if err != nil || plain[0] == keysOfLayout2 {
 		t.Errorf("older programs would read the keys; error %v", err)
 	}
 	must(t, os.Rename(before, s.path))
@@ -331,7 +333,9 @@ func TestMigrationOfADamagedStore(t *testing.T) {
 func TestNewerLayoutIsLeftAlone(t *testing.T) {
 	dir := t.TempDir()
 	must(t, toyStore(t, dir, 1).Close())
-	raw(t, dir, func(tx *bbolt.Tx) error { return tx.Bucket(bucketMeta).Put(metaLayout, []byte("4")) })
+	raw(t, dir, func(tx *bbolt.Tx) error {
+		return tx.Bucket(bucketMeta).Put(metaLayout, []byte("4"))
+	})
 	_, err := openIn(dir)
 	nodetest.WantError(t, err, `its layout is "4"`, newerCure)
 }

@@ -63,7 +63,8 @@ func (s *Store) start() error {
 func openError(path string, err error) error {
 	switch {
 	case errors.Is(err, berrors.ErrTimeout):
-		return kind.Of(fmt.Errorf("open store %s: another process uses this directory; stop that process, or use another directory", path), berrors.ErrTimeout)
+		return kind.Of(fmt.Errorf("open store %s: another process uses this directory; "+
+			"stop that process, or use another directory", path), berrors.ErrTimeout)
 	case isTooLarge(err):
 		return fmt.Errorf("open store %s: %w; %s", path, diskError(err), tooLargeCure)
 	case errors.Is(err, errDamaged):
@@ -128,8 +129,8 @@ func isAt(f *os.File, path string) bool {
 	return err == nil && os.SameFile(opened, found)
 }
 
-// prepare completes a new store, loads the directory, and finishes interrupted work. A store of this
-// layout opens even if the disk is too full for that.
+// prepare completes a new store, loads the directory, and finishes interrupted work. A store of
+// this layout opens even if the disk is too full for that.
 func (s *Store) prepare(fresh bool) error {
 	var missing error
 	s.keys, missing = openKeyFile(filepath.Join(filepath.Dir(s.path), KeysFileName), s.box)

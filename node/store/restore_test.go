@@ -120,7 +120,8 @@ func TestRestoreSurvivesAFaultAtEachWrite(t *testing.T) {
 	must(t, from.writeBackup(t.Context(), &plain, nil))
 	empty := openTestStore(t, dir)
 	must(t, empty.Close())
-	atEachWrite(t, dir, empty.box, func(s *Store) error { return restoreStream(s, "", plain.Bytes()) },
+	atEachWrite(t, dir, empty.box,
+		func(s *Store) error { return restoreStream(s, "", plain.Bytes()) },
 		func(s *Store, done bool) {
 			if s.Schema() == nil && !done {
 				wantNothing(t, s, 0)

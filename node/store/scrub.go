@@ -200,8 +200,8 @@ func (s *Store) Damage() string {
 		return "the store is damaged; " + damageCure
 	}
 	if err := s.damages.writable(); err != nil {
-		return fmt.Sprintf("the store takes no more rows: %v; make a backup if that still works, then %s",
-			err, damageCure)
+		return fmt.Sprintf("the store takes no more rows: %v; make a backup if that still works, "+
+			"then %s", err, damageCure)
 	}
 	st := s.state.Load()
 	found := s.damages.in(st)

@@ -27,7 +27,8 @@ func TestScrubCountsDamagedRows(t *testing.T) {
 	}
 	flipBlock(t, s, 3)
 	flipBlock(t, s, 1)
-	if err := s.Scrub(t.Context()); err != nil || !strings.Contains(s.Damage(), "1030 rows of import") ||
+	if err := s.Scrub(t.Context()); err != nil ||
+		!strings.Contains(s.Damage(), "1030 rows of import") ||
 		!strings.Contains(s.Damage(), "the first is row 1025") || s.DamagedRows() != 1030 {
 		t.Errorf("%v, %s", err, s.Damage())
 	}

@@ -15,9 +15,9 @@ import (
 // a new one and starts again.
 var ErrErased = errors.New("rows were deleted in the meantime")
 
-// Snapshot is the rows of a store at one moment, as a list of blocks. Rows that are added or replaced
-// later do not change it; destroying or hiding rows ends it with ErrErased. It reads each block in
-// a transaction of its own, so it can stay open for hours. It is safe for concurrent use.
+// Snapshot is the rows of a store at one moment, as a list of blocks. Rows that are added or
+// replaced later do not change it; destroying or hiding rows ends it with ErrErased. It reads each
+// block in a transaction of its own, so it can stay open for hours. It is safe for concurrent use.
 //
 // Its rows are in terms of Schema, and their histories are not gathered.
 type Snapshot struct {
@@ -65,8 +65,8 @@ func (sn *Snapshot) Close() {
 	delete(sn.s.snapshots, sn)
 }
 
-// Err returns ErrErased once rows were destroyed or hidden after the snapshot was taken, and another
-// error once the store is closed. Close does not affect it.
+// Err returns ErrErased once rows were destroyed or hidden after the snapshot was taken, and
+// another error once the store is closed. Close does not affect it.
 func (sn *Snapshot) Err() error { return context.Cause(sn.era.over) }
 
 // AfterErase calls f in a goroutine of its own as soon as Err is not nil, also after Close. Whoever

@@ -17,8 +17,8 @@ func sessionStore(b *testing.B) *Store {
 	header, body, _ := bytes.Cut(csv, []byte("\n"))
 	s := openTestStore(b, b.TempDir())
 	must(b, s.SetSchema(schema))
-	_, err := s.Import(b.Context(), &sessionsReader{rest: append(bytes.Clone(header), '\n'), line: body,
-		left: int64(*benchRows) * int64(len(body)) / 12_330}, Source{Name: "sessions.csv"})
+	_, err := s.Import(b.Context(), &sessionsReader{rest: append(bytes.Clone(header), '\n'),
+		line: body, left: int64(*benchRows) * int64(len(body)) / 12_330}, Source{Name: "sessions.csv"})
 	must(b, err)
 	return s
 }

@@ -41,16 +41,16 @@ const (
 // Parts returns all parts.
 func Parts() []Part { return []Part{Train, Validation, Held} }
 
-// Store is one table of a node's private data, in a bbolt file of mode 0600. Its rows lie in blocks,
-// each sealed under a random key. A directory lists the blocks with their keys, and is sealed under a
-// wrapping key. That key is in a second file, sealed under the node's data key. Deleting rows
-// replaces the wrapping key, so that no copy of the first file gives them back. A Store is safe for
-// concurrent use. Only one process at a time may open it.
+// Store is one table of a node's private data, in a bbolt file of mode 0600. Its rows lie in
+// blocks, each sealed under a random key. A directory lists the blocks with their keys, and is
+// sealed under a wrapping key. That key is in a second file, sealed under the node's data key.
+// Deleting rows replaces the wrapping key, so that no copy of the first file gives them back. A
+// Store is safe for concurrent use. Only one process at a time may open it.
 //
 //	buckets  meta       "layout"; "schema" and "root", sealed under the data key
 //	         directory  slot → block, import or value, sealed under the wrapping key
 //	         blobs      number → rows of a block, or a large value, sealed under a key of its own
-//	         answered   digest of a prediction's id, row and place in a basket → place of its block
+//	         answered   digest of a prediction's id, row and item → place of its block
 type Store struct {
 	path    string
 	largest int64                    // size in bytes up to which it takes rows
@@ -182,8 +182,8 @@ func (s *Store) update(f func(tx *bbolt.Tx) error) error {
 	})
 }
 
-// exclusively calls f while nobody else writes or closes the store. It refuses a closed store, whose
-// files may belong to another process by now.
+// exclusively calls f while nobody else writes or closes the store. It refuses a closed store,
+// whose files may belong to another process by now.
 func (s *Store) exclusively(f func() error) error {
 	return s.catchDamage(func() error {
 		s.writes.Lock()
