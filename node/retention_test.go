@@ -52,7 +52,10 @@ func TestRunningNodeExpiresRowsByItsOwnClock(t *testing.T) {
 			}
 		}
 		after(time.Hour, 5, 0)
-		after(time.Hour, 4, 0)
+		done := n.keeper.Delay()
+		after(2*time.Hour, 5, 0)
+		done()
+		after(time.Minute, 4, 0)
 		jump.Store(int64(50 * time.Hour))
 		after(time.Minute, 3, 1)
 		jump.Store(0)

@@ -211,8 +211,10 @@ func (b *arrivals) merge(ctx context.Context, c *change) error {
 	u := c.newUpsert(b.src.Name)
 	defer u.close()
 	u.row = func(n int) (data.Row, error) { return b.rows[n], nil }
-	u.replaced = func(before, after data.Row) {
-		b.Before, b.After = append(b.Before, before), append(b.After, after)
+	u.replaced = func(before, after data.Row, wasHidden bool) {
+		if b.After = append(b.After, after); !wasHidden {
+			b.Before = append(b.Before, before)
+		}
 	}
 	for n, row := range b.rows {
 		if _, err := u.arrive(b.lines[n], row); err != nil {

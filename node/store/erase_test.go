@@ -11,9 +11,11 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
+	"choir.example/internal/leaf/slow"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 	"choir.example/privacy/seal"
@@ -221,6 +223,7 @@ func TestOldFileGivesNothingWithTheKeysAfterAnErasure(t *testing.T) {
 // Every write of an erasure follows a seal, so the directory is copied at each one, as a killed
 // process would leave it.
 func TestErasureSurvivesAKillAtAnyPoint(t *testing.T) {
+	slow.Proof(t)
 	f := threeTables(t)
 	var crashes []string
 	var last map[string][]byte
@@ -266,6 +269,48 @@ func filesBelow(t *testing.T, dir string) map[string][]byte {
 		t.Fatal(err)
 	}
 	return files
+}
+
+func TestErasureGoesOnBesideAFailure(t *testing.T) {
+	f := threeTables(t)
+	f.add("b", "77@-5=5")
+	flipBlock(t, f.named("b"), 1)
+	writes := 0
+	f.named("a").beforeWrite = func() error { // the disk is full after the rows are hidden
+		writes++
+		return onlyIf(writes > 1, syscall.ENOSPC)
+	}
+	o := f.owner("77")
+	nodetest.WantError(t, o.Err(), "table b")
+	nodetest.WantError(t, f.Erase(t.Context(), o), "ordered but not finished", "table a", "table b")
+	f.want("a", "2 4")
+	left := f.owner("77")
+	if a := left.Tables[0]; left.Count() != 2 || a.Count != 2 || !a.Rows[0].Hidden {
+		t.Errorf("left: %+v, want two hidden rows in table a", left.Tables)
+	}
+	if _, err := f.Lift("77", true); err == nil || f.add("c", "77@0.5=6").Blocked != 1 {
+		t.Error("an unfinished erasure lets rows in")
+	}
+	_, err := f.named("b").Delete(f.named("b").List()[1].ID)
+	f.ok(err)
+	if f.restart(); f.Erasing() || f.owner("77").Count() > 0 {
+		t.Error("the next start has not finished the erasure")
+	}
+}
+
+func TestRowsFromBeforeTheOwnerColumnAreCounted(t *testing.T) {
+	f := newForgetful(t)
+	s, err := f.SetSchema("", nodetest.Schema(t))
+	f.ok(err)
+	_, err = s.Import(t.Context(), strings.NewReader(nodetest.CSV(3)), Source{})
+	f.ok(err)
+	grown := nodetest.Schema(t)
+	grown.Columns = append(grown.Columns, data.Column{Name: "who", Owner: true})
+	grown.Complete()
+	f.ok(s.SetSchema(grown))
+	if got := f.erase("77").Tables[0]; got.Ownerless != 3 || got.Count != 0 || s.List()[0].Rows != 3 {
+		t.Errorf("%+v, want three rows without an owner", got)
+	}
 }
 
 func TestOwnersInASmallRangeAreRefused(t *testing.T) {

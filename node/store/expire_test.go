@@ -171,4 +171,9 @@ func TestReplacedRowAgesAnew(t *testing.T) {
 	f.add("a", "5@80=3")
 	f.run(11)
 	f.want("a", "3")
+	f.run(80) // it is all that the table has, so it is only hidden
+	got, err := f.named("a").Append(t.Context(), strings.NewReader(f.csv("5@170=4")), Source{}, "")
+	if f.want("a", "4"); err != nil || got.Replaced != 1 || len(got.Before) != 0 {
+		t.Errorf("%+v, %v; want a replaced row that histories did not have", got, err)
+	}
 }

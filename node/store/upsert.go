@@ -34,7 +34,7 @@ type upsert struct {
 	// row returns an arriving row by its number from 0, valid until the next call. It is fast for
 	// rising numbers.
 	row      func(n int) (data.Row, error)
-	replaced func(before, after data.Row) // may be nil
+	replaced func(before, after data.Row, wasHidden bool) // may be nil
 
 	byKey     *sorter.Sorter // key and number, hash of the content, line
 	had       []uint64       // a bit for each arriving row that the table has
@@ -201,13 +201,13 @@ func (u *upsert) replace(newKeys bool) error {
 		for ; err == nil && len(all) > 0 && all[0].place == place; all = all[1:] {
 			r := &all[0]
 			if u.replaced != nil {
-				u.replaced(slices.Clone(rows.Row(r.i)), r.row)
+				u.replaced(slices.Clone(rows.Row(r.i)), r.row, rows.Meta[r.i].Hidden != 0)
 			}
 			if copy(rows.Row(r.i), r.row); newKeys {
 				key, _ := rowKeyOf(u.keys, r.row)
 				err = u.index.note(key, place, rows.Meta[r.i].FirstSeen)
 			} else {
-				rows.Meta[r.i].Arrived = now
+				rows.Meta[r.i].Arrived, rows.Meta[r.i].Hidden = now, 0
 			}
 		}
 		if err == nil {

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"choir.example/internal/leaf/pause"
@@ -28,6 +29,8 @@ type Keeper struct {
 	// DropState destroys what the node has computed from its rows and keeps on the disk. It keeps
 	// no more of that until resume is called.
 	DropState func() (resume func(), err error)
+
+	delays atomic.Int32
 
 	mu    sync.Mutex // held while rows go; guards the field below
 	swept time.Time  // of the last sweep, for its running time; zero before the first
@@ -130,6 +133,12 @@ const (
 	patience = 6 * time.Hour
 )
 
+// Delay makes sweeps wait as for a round, until done is called. A sweep would end a backup.
+func (k *Keeper) Delay() (done func()) {
+	k.delays.Add(1)
+	return func() { k.delays.Add(-1) }
+}
+
 // Start sweeps once, so that nothing uses expired rows. It then sweeps every hour, and after a step
 // of the clock, until ctx ends or the returned function is called.
 func (k *Keeper) Start(ctx context.Context) (stop func()) {
@@ -147,7 +156,7 @@ func (k *Keeper) Start(ctx context.Context) (stop func()) {
 		for pause.For(ctx, look) == nil {
 			ran := time.Since(swept)
 			stepped := (k.Now().Sub(said) - ran).Abs() > look
-			if ran >= patience || (ran >= sweepEvery || stepped) && !k.Busy() {
+			if ran >= patience || (ran >= sweepEvery || stepped) && !k.Busy() && k.delays.Load() == 0 {
 				sweep()
 			}
 		}
