@@ -111,6 +111,9 @@ func (n *Node) deleteImport(r *http.Request) (any, error) {
 }
 
 func (n *Node) dropTable(r *http.Request) (any, error) {
+	if r.URL.Query().Has("empty") {
+		return n.tables.DropEmpty(r.Context(), tableOf(r))
+	}
 	if n.server == nil {
 		return n.tables.Drop(tableOf(r))
 	}
@@ -247,6 +250,12 @@ func (c *Controller) Tables(ctx context.Context) (all []store.Table, err error) 
 // Drop destroys the table. See Tables.Drop.
 func (c *Controller) Drop(ctx context.Context) (gone store.Table, err error) {
 	err = c.call(ctx, http.MethodPost, c.path("drop"), nil, &gone)
+	return gone, err
+}
+
+// DropEmpty destroys the table if it has no imports. See Tables.DropEmpty.
+func (c *Controller) DropEmpty(ctx context.Context) (gone store.Table, err error) {
+	err = c.call(ctx, http.MethodPost, c.path("drop")+"&empty", nil, &gone)
 	return gone, err
 }
 

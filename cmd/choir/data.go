@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
 	"strconv"
 
 	"choir.example/cmd/choir/internal/cli"
@@ -146,22 +147,36 @@ func (c *dataImport) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, done()) }()
+	before, err := h.Tables(ctx)
+	if err != nil {
+		return err
+	}
 	h, schema, err := c.choose(ctx, t, h)
 	if err != nil {
 		return tableHint(err)
 	}
+	err = c.load(ctx, t, h, schema, file, src)
+	endTable(ctx, t, h, schema.Name, before, err != nil)
+	return err
+}
+
+// load imports the file into a table.
+func (c *dataImport) load(
+	ctx context.Context, t *cli.Terminal, h nodeData, schema *data.Schema, file io.ReadSeeker,
+	src node.Source,
+) (err error) {
 	if c.BadRows != "" {
 		if err := c.listBad(t, file, schema, src); err != nil {
 			return importHint(err)
 		}
 	}
 	shown := cli.NewMeter(t.Err, "importing "+src.Name)
-	watched := &watchedFile{file: file, shown: shown, size: uint64(size)}
+	watched := &watchedFile{file: file, shown: shown, size: uint64(src.Size)}
 	var got node.Imported
 	if c.Labels == "" {
 		got, err = h.Import(ctx, watched, src)
 	} else {
-		got, err = c.importIDX(ctx, h, watched, size, src)
+		got, err = c.importIDX(ctx, h, watched, src.Size, src)
 	}
 	shown.Finish()
 	if ctx.Err() != nil {
@@ -193,7 +208,8 @@ func (c *dataImport) report(
 		}{file.Name, got, table})
 	}
 	where := "node " + file.Name
-	if all, _ := h.Tables(ctx); len(all) > 1 { // the rows are in, whether this fails or not
+	all, _ := h.Tables(ctx) // the rows are in, whether this fails or not
+	if slices.ContainsFunc(all, func(t store.Table) bool { return t.Name != table && rowsIn(t) > 0 }) {
 		where += ", table " + table
 	}
 	_, err = fmt.Fprintf(t.Out, "%s: %s\n", where, got)

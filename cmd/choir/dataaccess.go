@@ -24,6 +24,7 @@ type nodeData interface {
 	table(name string) nodeData
 	Tables(ctx context.Context) ([]store.Table, error)
 	Drop(ctx context.Context) (store.Table, error)
+	DropEmpty(ctx context.Context) (store.Table, error)
 	SetSchema(ctx context.Context, s *data.Schema) error
 	Schema(ctx context.Context) (*data.Schema, error)
 	List(ctx context.Context) ([]node.Import, error)
@@ -94,6 +95,10 @@ func (s stoppedStore) table(name string) nodeData { return stoppedStore{s.tables
 
 func (s stoppedStore) Tables(context.Context) ([]store.Table, error) { return s.tables.List(), nil }
 func (s stoppedStore) Drop(context.Context) (store.Table, error)     { return s.tables.Drop(s.name) }
+
+func (s stoppedStore) DropEmpty(ctx context.Context) (store.Table, error) {
+	return s.tables.DropEmpty(ctx, s.name)
+}
 
 func (s stoppedStore) SetSchema(_ context.Context, schema *data.Schema) error {
 	_, err := s.tables.SetSchema(s.name, schema)

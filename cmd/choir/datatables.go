@@ -61,8 +61,7 @@ func (f tableFlag) setSchema(
 		return nil, err
 	}
 	name := cmp.Or(f.Table, schema.Name)
-	known := slices.ContainsFunc(all, func(table store.Table) bool { return table.Name == name })
-	if widen && known && name != schema.Name {
+	if widen && hasTable(all, name) && name != schema.Name {
 		held, err := h.Schema(ctx)
 		if err != nil {
 			return nil, err
@@ -82,10 +81,34 @@ func (f tableFlag) setSchema(
 	if all, err = h.Tables(ctx); err != nil || len(all) == 1 {
 		return h, err // an older node knows no names
 	}
-	if !known {
-		fmt.Fprintf(t.Err, "table %s is new; the node has %d tables\n", name, len(all))
-	}
 	return h.table(name), nil
+}
+
+// endTable ends an import into a table that may be new beside others. It tells of the table, or
+// takes it back after a failure, because commands would need --table from then on. A node without
+// rows keeps the schema for the next try.
+func endTable(
+	ctx context.Context, t *cli.Terminal, h nodeData, name string, before []store.Table, failed bool,
+) {
+	hasRows := func(table store.Table) bool { return rowsIn(table) > 0 }
+	switch {
+	case len(before) == 0 || hasTable(before, name):
+	case failed && slices.ContainsFunc(before, hasRows):
+		if _, err := h.DropEmpty(context.WithoutCancel(ctx)); err == nil {
+			return
+		}
+		fallthrough
+	default:
+		fmt.Fprintf(t.Err, "table %s is new; the node has %d tables\n", name, len(before)+1)
+	}
+}
+
+func hasTable(all []store.Table, name string) bool {
+	return slices.ContainsFunc(all, func(table store.Table) bool { return table.Name == name })
+}
+
+func rowsIn(table store.Table) int {
+	return table.Rows[node.Train] + table.Rows[node.Validation] + table.Rows[node.Held]
 }
 
 // choose returns the table of an import, and its schema.
@@ -176,8 +199,8 @@ func printData(
 	if out.JSON() {
 		return cli.PrintJSON(t.Out, map[string]any{"imports": imports, "tables": tables})
 	}
-	from := 1 // one table needs no column
-	if len(tables) > 1 {
+	from := 1 // the imports of one table need no column for it
+	if len(imports) > 0 && imports[0].Table != imports[len(imports)-1].Table {
 		from = 0
 	}
 	tab := cli.NewTable([]string{"TABLE", "IMPORT", "FILE", "TIME", "ROWS", "TRAIN", "VALIDATION",
@@ -250,8 +273,7 @@ func (c *dataDrop) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	case len(gone.Rows) == 0:
 		_, err = fmt.Fprintf(t.Out, "table %s is dropped\n", gone.Name)
 	default:
-		_, err = fmt.Fprintf(t.Out, "table %s is dropped: %d rows\n", gone.Name,
-			gone.Rows[node.Train]+gone.Rows[node.Validation]+gone.Rows[node.Held])
+		_, err = fmt.Fprintf(t.Out, "table %s is dropped: %d rows\n", gone.Name, rowsIn(gone))
 	}
 	return err
 }

@@ -8,6 +8,7 @@ import (
 	"net/url"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/node"
 )
 
 // feedbackCommand is `choir feedback`.
@@ -17,7 +18,7 @@ type feedbackCommand struct {
 	ID      string   `arg:"" help:"The prediction's id."`
 	Outcome string   `arg:"" help:"What really happened: yes or no, the label, the number, or the item."`
 	Values  []string `arg:"" optional:"" help:"KEY=VALUE for each input, if the node no longer remembers the prediction." placeholder:"KEY=VALUE"`
-	Model   string   `help:"The model that made the prediction. Default: the node's only model." placeholder:"NAME"`
+	Model   string   `help:"The model that made the prediction. Needed with inputs, if the node serves several." placeholder:"NAME"`
 	And     []string `help:"Further items of the same basket." placeholder:"ITEM"`
 	Row     int      `help:"The row of a prediction for several rows, from 1." placeholder:"N"`
 	Replace bool     `help:"Correct earlier feedback: this outcome or basket takes its place."`
@@ -39,28 +40,17 @@ func (c *feedbackCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	name, err := c.model(ctx, t)
+	names, err := c.models(ctx, t)
 	if err != nil {
 		return err
 	}
-	path := "/v2/models/" + url.PathEscape(name)
-	body := c.body()
-	if len(c.Values) > 0 {
-		inputs, err := s.inputs(ctx, path, c.Values)
-		if err != nil {
-			return err
+	var taken node.FeedbackTaken
+	for _, name := range names { // only the model that made the prediction remembers it
+		if err = c.send(ctx, s, name, &taken); !errors.Is(err, node.ErrUnknownPrediction) {
+			break
 		}
-		body["inputs"] = inputs.columns
 	}
-	var taken struct {
-		ID        string `json:"prediction_id"`
-		Model     string `json:"model"`
-		Examples  int    `json:"examples"`
-		Corrected int    `json:"corrected,omitempty"`
-		Expired   int    `json:"expired,omitempty"`
-		Blocked   int    `json:"blocked,omitempty"`
-	}
-	if err := s.call(ctx, http.MethodPost, path+"/feedback", body, &taken); err != nil {
+	if err != nil {
 		return err
 	}
 	if c.JSON() {
@@ -79,8 +69,22 @@ func (c *feedbackCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if taken.Blocked > 0 {
 		did += fmt.Sprintf(", %d of erased customers blocked", taken.Blocked)
 	}
-	_, err = fmt.Fprintf(t.Out, "prediction %s of model %s: %s\n", taken.ID, taken.Model, did)
+	_, err = fmt.Fprintf(t.Out, "prediction %s of model %s: %s\n", taken.PredictionID, taken.Model,
+		did)
 	return err
+}
+
+// send sends the outcome to a model.
+func (c *feedbackCommand) send(ctx context.Context, s *server, model string, taken any) error {
+	path, body := "/v2/models/"+url.PathEscape(model), c.body()
+	if len(c.Values) > 0 {
+		inputs, err := s.inputs(ctx, path, c.Values)
+		if err != nil {
+			return err
+		}
+		body["inputs"] = inputs.columns
+	}
+	return s.call(ctx, http.MethodPost, path+"/feedback", body, taken)
 }
 
 // body returns the feedback without inputs. It has only the keys in use, because an older node
@@ -99,26 +103,28 @@ func (c *feedbackCommand) body() map[string]any {
 	return body
 }
 
-// model returns --model, or the node's only model.
-func (c *feedbackCommand) model(ctx context.Context, t *cli.Terminal) (string, error) {
+// models returns --model, or the node's models that may have made the prediction.
+func (c *feedbackCommand) models(ctx context.Context, t *cli.Terminal) (names []string, _ error) {
 	if c.Model != "" {
-		return c.Model, nil
+		return []string{c.Model}, nil
 	}
 	file, err := c.file()
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	status, err := nodeStatusOf(ctx, t, file)
-	if err != nil {
-		return "", err
-	}
-	switch len(status.Models) {
-	case 0:
-		return "", cli.WithHint(errors.New("the node serves no model"),
+	switch {
+	case err != nil:
+		return nil, err
+	case len(status.Models) == 0:
+		return nil, cli.WithHint(errors.New("the node serves no model"),
 			"choir node status shows what the node does; give the model with --model")
-	case 1:
-		return status.Models[0].Name, nil
+	case len(status.Models) > 1 && len(c.Values) > 0:
+		return nil, cli.Usage("the node serves several models",
+			"give the model that made the prediction with --model")
 	}
-	return "", cli.Usage("the node serves several models",
-		"give the model that made the prediction with --model")
+	for _, m := range status.Models {
+		names = append(names, m.Name)
+	}
+	return names, nil
 }

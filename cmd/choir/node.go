@@ -148,7 +148,7 @@ func readNode(path string) (nodeFile, error) {
 			"choir", "node")
 	}
 	if f.Models != nil && strings.Join(f.Models, "") == "" {
-		return f, daemon.InFile(path, f, setting.Errorf("models",
+		return f, daemon.InFile(path, f, setting.Errorf("Models",
 			` is empty; leave it out to serve all models, or write http: "" to serve none`))
 	}
 	return f, daemon.InFile(path, f,

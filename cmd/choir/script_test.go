@@ -5,7 +5,9 @@ import (
 	"encoding/json"
 	"flag"
 	"fmt"
+	"io"
 	"maps"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -51,6 +53,10 @@ func TestScripts(t *testing.T) {
 			env.Setenv("HOME", env.WorkDir)
 			env.Setenv("USER", "ada")
 			env.Setenv("SAMPLES", samples)
+			examples, err := filepath.Abs("../../examples")
+			if env.Setenv("EXAMPLES", examples); err != nil {
+				return err
+			}
 			return os.WriteFile(env.WorkDir+"/pass", []byte("many voices, one song\n"), 0o600)
 		},
 		Condition: func(cond string) (bool, error) {
@@ -64,7 +70,7 @@ func TestScripts(t *testing.T) {
 		},
 		Cmds: map[string]func(ts *testscript.TestScript, neg bool, args []string){
 			"ports": ports(t), "fill": fill, "until": until, "capture": capture,
-			"foreign": foreign,
+			"foreign": foreign, "post": post,
 		},
 	})
 }
@@ -109,6 +115,19 @@ func until(ts *testscript.TestScript, _ bool, args []string) {
 		time.Sleep(max(100*time.Millisecond, 4*time.Since(start)))
 	}
 	ts.Fatalf("%s never printed %q; last it said\n%s", strings.Join(args[1:], " "), args[0], said)
+}
+
+// post URL FILE sends a file with the bearer token $TOKEN, and prints the status and the answer.
+func post(ts *testscript.TestScript, _ bool, args []string) {
+	r, err := http.NewRequest("POST", args[0], strings.NewReader(ts.ReadFile(args[1])))
+	ts.Check(err)
+	r.Header.Set("Authorization", "Bearer "+ts.Getenv("TOKEN"))
+	reply, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(r)
+	ts.Check(err)
+	defer reply.Body.Close()
+	body, err := io.ReadAll(reply.Body)
+	ts.Check(err)
+	fmt.Fprintf(ts.Stdout(), "%d %s\n", reply.StatusCode, body)
 }
 
 // foreign FROM TO copies a model file as another program would write it: without our metadata, and

@@ -12,10 +12,14 @@ import (
 // could bring its rows back: all for the import of feedback, and otherwise those whose histories
 // came from the store.
 func (s *Server) DeleteImport(id string) (store.Import, error) {
-	if s.deps.Tables != nil {
-		return s.DeleteImportOf(s.deps.Tables.Main(), id)
+	if s.deps.Tables == nil {
+		return s.DeleteImportOf(s.deps.Store, id)
 	}
-	return s.DeleteImportOf(s.deps.Store, id)
+	table, err := s.deps.Tables.Find("")
+	if err != nil {
+		return store.Import{}, err
+	}
+	return s.DeleteImportOf(table, id)
 }
 
 // DeleteImportOf is DeleteImport for one of several tables. Predictions for other tables stay.

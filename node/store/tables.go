@@ -2,6 +2,7 @@ package store
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -364,6 +365,29 @@ func (t *Tables) Drop(name string) (Table, error) {
 	if err != nil {
 		return Table{}, err
 	}
+	return t.drop(s)
+}
+
+// DropEmpty is Drop for a table without imports. For another one the error is ErrHoldsRows.
+func (t *Tables) DropEmpty(ctx context.Context, name string) (Table, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	s, err := t.Find(name)
+	if err != nil {
+		return Table{}, err
+	}
+	c, err := s.edit(ctx) // no row may arrive from now on
+	if err != nil {
+		return Table{}, err
+	}
+	defer c.abort()
+	if len(c.allImports()) > 0 {
+		return Table{}, kind.Of(fmt.Errorf("table %s holds rows", short(c.schema.Name)), ErrHoldsRows)
+	}
+	return t.drop(t.named(c.schema.Name))
+}
+
+func (t *Tables) drop(s *slot) (Table, error) {
 	gone := s.describe()
 	if err := markDropped(s.dir); err != nil {
 		return Table{}, fmt.Errorf("drop table %s: %w", gone.Name, err)

@@ -189,6 +189,8 @@ func TestDropDestroysOneTable(t *testing.T) {
 	s.want("a 7, b 7, c 3")
 	_, err := s.Drop("")
 	wantIs(t, err, store.ErrWhichTable)
+	_, err = s.DropEmpty(t.Context(), "c")
+	wantIs(t, err, store.ErrHoldsRows)
 }
 
 // The process may die after each step of making or dropping a table.
