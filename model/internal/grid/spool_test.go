@@ -5,8 +5,16 @@ import (
 	"io"
 	"math/rand/v2"
 	"os"
+	"runtime/debug"
 	"testing"
 )
+
+func TestRoomFollowsTheMemoryLimit(t *testing.T) {
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(60 << 20))
+	if got := (Room{}).Bytes(); got != 20<<20 {
+		t.Error(got)
+	}
+}
 
 func TestSpoolKeepsNothingInClear(t *testing.T) {
 	text := bytes.Repeat([]byte("jane@example.com,42\n"), 5*spoolBlock/20+100)
