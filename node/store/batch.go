@@ -9,10 +9,9 @@ import (
 // Meta is what the store knows about a row, apart from its values.
 type Meta struct {
 	Part      Part
-	Arrived   int64    // when the store got the row, in seconds since 1970
-	FirstSeen int64    // when it first got a row with this key; without a key, Arrived
-	Key       [16]byte // keyed hash of the row's key columns; zero without any
-	Hidden    uint8    // a bit for each reason to hide the row; a Snapshot shows no such row
+	Arrived   int64 // when the store got the row, in seconds since 1970
+	FirstSeen int64 // when it first got a row with this key; without a key, Arrived
+	Hidden    uint8 // a bit for each reason to hide the row; a Snapshot shows no such row
 
 	answer digest // of the prediction that a row of feedback answers; zero for other rows
 }

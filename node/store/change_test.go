@@ -142,7 +142,7 @@ func (m *listModel) step(c *change, rng *rand.Rand) error {
 		}
 		return dropRows(c, func(row data.Row, _ *Meta) bool { return hit(row[1]) })
 	case 1:
-		return edit(func(age *float64, m *Meta) { *age, m.Key[x] = float64(x)/3, 7 }, c.rewrite)
+		return edit(func(age *float64, m *Meta) { *age, m.Arrived = float64(x)/3, 7 }, c.rewrite)
 	case 2:
 		return edit(func(_ *float64, m *Meta) { m.Hidden = uint8(x) }, c.hide)
 	case 3:
@@ -383,7 +383,7 @@ func TestColumnsKeepEveryBit(t *testing.T) {
 		for _, y := range edges {
 			in := Batch{width: 2}
 			in.add(data.Row{x, 3}, Meta{Part: Held, Arrived: -62135596800, FirstSeen: 1<<32 + 1})
-			in.add(data.Row{y, x}, Meta{Part: Train, Key: [16]byte{15: 1}, answer: digest{2}})
+			in.add(data.Row{y, x}, Meta{Part: Train, answer: digest{2}})
 			must(t, out.decode(in.encode(), 2, nil))
 			if !slices.Equal(in.Meta, out.Meta) || !slices.EqualFunc(in.values, out.values,
 				func(a, b float64) bool { return math.Float64bits(orMissing(a)) == math.Float64bits(b) }) {

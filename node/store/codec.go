@@ -9,7 +9,7 @@ import (
 )
 
 // The plaintext of a block is the number of its rows and then its columns: part, arrival, first
-// seen, keys, answers and one for each value of a row. A column of numbers starts with its form,
+// seen, answers and one for each value of a row. A column of numbers starts with its form,
 // the narrowest that keeps every bit. Each form is also the number of bytes that it takes for a
 // row.
 const (
@@ -50,8 +50,7 @@ func (b *Batch) encode() []byte {
 		}
 		out = appendColumn(out, b.column)
 	}
-	out = appendHashes(out, b.Meta, keyOfRow)
-	out = appendHashes(out, b.Meta, answerOfRow)
+	out = appendAnswers(out, b.Meta)
 	for k := range b.width {
 		for i := range b.column {
 			if b.column[i] = b.values[i*b.width+k]; math.IsNaN(b.column[i]) {
@@ -64,21 +63,14 @@ func (b *Batch) encode() []byte {
 	return out
 }
 
-func keyOfRow(m *Meta) *[16]byte    { return &m.Key }
-func answerOfRow(m *Meta) *[16]byte { return &m.answer }
-
-// appendHashes appends whether any row has a hash, and if so those of all rows.
-func appendHashes(out []byte, meta []Meta, of func(*Meta) *[16]byte) []byte {
-	some := false
-	for i := range meta {
-		some = some || *of(&meta[i]) != [16]byte{}
-	}
-	if !some {
+// appendAnswers appends whether any row answers a prediction, and if so the digests of all rows.
+func appendAnswers(out []byte, meta []Meta) []byte {
+	if !slices.ContainsFunc(meta, func(m Meta) bool { return m.answer != digest{} }) {
 		return append(out, 0)
 	}
 	out = append(out, 1)
 	for i := range meta {
-		out = append(out, of(&meta[i])[:]...)
+		out = append(out, meta[i].answer[:]...)
 	}
 	return out
 }
@@ -169,11 +161,9 @@ func (b *Batch) decodeMeta(r *canon.Reader) {
 		b.Meta[i] = Meta{Part: partCodes[int(code)], Arrived: int64(b.column[n+i]),
 			FirstSeen: int64(b.column[2*n+i])}
 	}
-	for _, of := range []func(*Meta) *[16]byte{keyOfRow, answerOfRow} {
-		if r.Bool() {
-			for i := range b.Meta {
-				copy(of(&b.Meta[i])[:], r.Fixed(16))
-			}
+	if r.Bool() {
+		for i := range b.Meta {
+			copy(b.Meta[i].answer[:], r.Fixed(len(digest{})))
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/leaf/slow"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 )
@@ -396,4 +397,51 @@ func TestBatchesAreSafeToRepeat(t *testing.T) {
 	_, err := s.Delete(s.List()[0].ID)
 	must(t, err)
 	send(ordersFrom(0, 3), "", 3)
+}
+
+func TestKeyKeepsItsFirstPeriodThroughErasureAndExpiry(t *testing.T) {
+	f := newForgetful(t)
+	schema := f.table("a", hashedOwner).Schema()
+	keyed := *schema
+	keyed.Columns = slices.Clone(schema.Columns)
+	keyed.Columns[2].Key = true
+	must(t, f.named("a").SetSchema(&keyed))
+	f.keep.All = 10 * oneDay
+	f.restart()
+	f.add("a", "77@-1=1 5@-9=2 5@-1=3 5@-1=4 5@-1=5")
+	f.erase("77")
+	f.now = f.now.Add(2 * oneDay)
+	_, err := f.Expire(t.Context(), Sweep{Destroy: true, Confirm: true})
+	must(t, err)
+	f.want("a", "3 4 5")
+	f.restart()
+	if got := f.add("a", "77@-1=1 5@-9=2 5@-1=3"); got.Blocked != 1 || got.Expired != 1 || got.Added != 0 {
+		t.Errorf("the old export: %s", got)
+	}
+	wantImported(t, f.add("a", "77@1=1 5@1=2 5@1=3 5@1=6"), 3, 1, 0, 0)
+	for n, o := range ordersIn(t, f.named("a")) {
+		if old := o.first == f.start.Unix(); old != (n < 6) {
+			t.Errorf("row %d was first seen at %d", n, o.first)
+		}
+	}
+}
+
+func TestKeyedImportSurvivesCrashesAndAFullDisk(t *testing.T) {
+	slow.Proof(t)
+	dir := t.TempDir()
+	s := openTestStore(t, dir)
+	must(t, s.SetSchema(ordersSchema(orderKey)))
+	importOrders(t, s, ordersFrom(0, 2000), Source{})
+	must(t, s.Close())
+	file := orderLines(numbersFrom(1000, 3000), func(int) int { return 999 })
+	atEachWrite(t, dir, s.box, func(s *Store) error {
+		_, err := s.Import(t.Context(), strings.NewReader(file), Source{})
+		return err
+	}, func(s *Store, done bool) {
+		if done = done || len(s.List()) == 2; done {
+			wantImported(t, importOrders(t, s, file, Source{}), 0, 0, 2000, 0)
+		} else {
+			wantImported(t, importOrders(t, s, file, Source{}), 1000, 1000, 0, 0)
+		}
+	})
 }
