@@ -18,7 +18,7 @@ import (
 
 var (
 	memoryRows = flag.Int("rows", 0, "rows of the node in TestMemory, such as 1000000")
-	memoryJob  = flag.String("job", "", "further lines of the job in TestMemory")
+	memoryJob  = flag.String("job", "", "further lines of TestMemory's job, such as its architecture")
 )
 
 // A node with memory: 64MiB stays within it from the import to its own comparison, and its rounds
@@ -27,7 +27,7 @@ var (
 //	go test ./live -run 'TestMemory$' -rows 1000000 -v -timeout 1h
 func TestMemory(t *testing.T) {
 	if *memoryRows == 0 {
-		t.Skip("needs -rows N; a million take a minute")
+		t.Skip("needs -rows N; a million take two minutes")
 	}
 	peak, streamed := lifeOfANode(t, "memory: 64MiB", `"alone"`)
 	_, held := lifeOfANode(t, "# default memory", `"others"`)
@@ -116,7 +116,8 @@ func (s *site) manyRows(name string, rows int) {
 	}
 }
 
-// gauge samples a process's anonymous memory and processor time. Linux keeps no peak of that memory.
+// gauge samples a process's anonymous memory and processor time. Linux keeps no peak of the
+// former.
 type gauge struct {
 	stop func()
 
@@ -148,7 +149,8 @@ func watch(pid int) *gauge {
 func (g *gauge) sample(pid int) {
 	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	anon, fields := rssAnon.FindSubmatch(status), bytes.Fields(stat[bytes.LastIndexByte(stat, ')')+1:])
+	anon := rssAnon.FindSubmatch(status)
+	fields := bytes.Fields(stat[bytes.LastIndexByte(stat, ')')+1:])
 	if anon == nil || len(fields) < 13 {
 		return // it has ended
 	}
@@ -179,7 +181,8 @@ func (g *gauge) roundIn(t *testing.T, status string) time.Duration {
 			Time time.Time
 		}
 	}](t, status).Sent {
-		if i, _ := slices.BinarySearchFunc(g.times, sent.Time, time.Time.Compare); sent.Kind == "train" {
+		if sent.Kind == "train" {
+			i, _ := slices.BinarySearchFunc(g.times, sent.Time, time.Time.Compare)
 			at = append(at, min(i, len(g.times)-1))
 		}
 	}

@@ -55,8 +55,9 @@ type Config struct {
 	// no limit
 	Bandwidth string
 
-	// memory that the node stays within, such as "64MiB", at least 48MiB; empty: half of the machine's
-	// or container's. Rows that do not fit are read from the store in each round. See also SoftLimit.
+	// memory that the node stays within, such as "64MiB", at least 48MiB; empty: half of the
+	// machine's or container's. Rows that do not fit are read from the store in each round. See also
+	// SoftLimit.
 	Memory string
 	// most rows of a table that a round trains on, the newest; 0: 1,048,576. Recommenders and private
 	// jobs train on all.
@@ -179,7 +180,7 @@ func (c Config) budget() (examples.Budget, error) {
 }
 
 // SoftLimit returns the value for debug.SetMemoryLimit that keeps garbage within a valid Memory, if
-// the node is alone in its process. The node does not set it, because it holds for all of a program.
+// the node is alone in its process. The node does not set it, because it binds the whole program.
 func (c Config) SoftLimit() int64 {
 	b, _ := c.budget()
 	return b.SoftLimit()

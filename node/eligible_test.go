@@ -190,3 +190,19 @@ func TestOnBattery(t *testing.T) {
 		}
 	}
 }
+
+func TestStatusSaysWhenRowsAreCut(t *testing.T) {
+	p := newTestFederation(t, "test")
+	p.coordinator("c1", newPublisher().service())
+	n := p.node(t.TempDir(), func(c *Config, _ *Deps) { c.Memory, c.RoundRows = "64MiB", 3 }, "c1")
+	if err := n.Store().SetSchema(nodetest.Schema(t)); err != nil {
+		t.Fatal(err)
+	}
+	storetest.Import(t, n.Store(), store.Train, nodetest.CSV(5))
+	const want = "rounds use the newest 3 of the 5 training rows of toy; " +
+		"round_rows in the node's configuration sets the limit"
+	s, err := n.Status()
+	if err != nil || s.Memory != 64<<20 || len(s.Cuts) != 1 || s.Cuts[0] != want {
+		t.Errorf("%+v, %v", s, err)
+	}
+}

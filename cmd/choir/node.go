@@ -82,8 +82,8 @@ type nodeFile struct {
 	// YAML file with your own reply text for each class; "" is for answers without a class
 	Replies string `yaml:"replies"`
 	Hours   string `yaml:"hours"` // local hours in which the node trains, such as 22-6; default: all
-	// memory that the node stays within, such as 64MiB, at least 48MiB; default: half of the machine's
-	// or container's; see docs/memory.md
+	// memory that the node stays within, such as 64MiB, at least 48MiB; default: half of the
+	// machine's or container's; see docs/memory.md
 	Memory string `yaml:"memory"`
 	// most rows of a table that a round trains on, the newest; default: 1048576
 	RoundRows int `yaml:"round_rows"`

@@ -130,8 +130,8 @@ func (p *Pieces) bin(x float32) int {
 	return k
 }
 
-// writeRows is write for a column of at most chunkRows rows, whose values may be missing. It searches
-// for all of them at once and without a branch, which is several times as fast.
+// writeRows is write for a column of at most chunkRows rows, whose values may be missing. It
+// searches for all of them at once and without a branch, which is several times as fast.
 func (p *Pieces) writeRows(v view, rows []Row, from int, x []float32, width int) {
 	var at [chunkRows]float32
 	var found [chunkRows]uint8

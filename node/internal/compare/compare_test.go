@@ -102,7 +102,8 @@ func TestAlone(t *testing.T) {
 		for part, n := range map[store.Part]int{store.Train: train, store.Validation: validation} {
 			csv := nodetest.Header
 			for i := range n {
-				csv += fmt.Sprintf("%d,%d,%s,%d,%d\n", i%100, i, schema.Columns[2].Categories[i%3], i%2, i%2)
+				csv += fmt.Sprintf("%d,%d,%s,%d,%d\n", i%100, i, schema.Columns[2].Categories[i%3],
+					i%2, i%2)
 			}
 			if n > 0 {
 				storetest.Import(t, s, part, csv)

@@ -12,7 +12,7 @@ import (
 	"choir.example/node/store"
 )
 
-// BenchmarkRound trains the default network on 100,000 sessions of a shop, for each way to hold them.
+// BenchmarkRound trains the default network on 100,000 sessions, for each way to hold them.
 func BenchmarkRound(b *testing.B) {
 	shop, err := data.GenerateShop(1, 1000, 250, 100_000)
 	check(b, err)
@@ -24,7 +24,8 @@ func BenchmarkRound(b *testing.B) {
 	check(b, table.SetSchema(schema))
 	storetest.Import(b, table, store.Train, csv.String())
 	l := lessonOf(b, table, defaults.For(schema, fedavg.Settings{}).Settings)
-	for name, room := range map[string]int64{"features": plenty, "rows": 24 << 20, "stream": 15 << 20} {
+	for name, room := range map[string]int64{"features": plenty, "rows": 24 << 20,
+		"stream": 15 << 20} {
 		p := poolOf(room)
 		l.work(p, 1)
 		b.Run(name, func(b *testing.B) {

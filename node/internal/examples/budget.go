@@ -127,7 +127,8 @@ func (b Budget) CheckModel(a *fedavg.Algorithm, round uint64) error {
 	if fits, _ := memory.Fits(bytes); fits && (!b.Named || bytes <= (b.Memory-program)/16*11) {
 		return nil
 	}
-	return b.short("the model and its update", bytes, program+(bytes/11+1)*16, "train a smaller model")
+	return b.short("the model and its update", bytes, program+(bytes/11+1)*16,
+		"train a smaller model")
 }
 
 // HistoryRows is the number of a table's newest rows from which predictions know what customers

@@ -41,7 +41,8 @@ func (b Budget) Cuts(table *store.Store) (cuts []string) {
 	if b.Rows >= fedavg.MaxExamples {
 		why = "no round can evaluate more"
 	}
-	cut("rounds", b.Limit(schema, store.Validation), sn.Count(store.Validation), "validation rows", why)
+	cut("rounds", b.Limit(schema, store.Validation), sn.Count(store.Validation), "validation rows",
+		why)
 	if most := b.HistoryRows(); most > 0 && data.NewHoldings(schema, nil) != nil {
 		cut("histories in predictions", most, countAll(sn), "rows",
 			"memory in the node's configuration sets the limit")

@@ -22,7 +22,7 @@ type Pool struct {
 type kept struct {
 	key      string
 	revision uint64
-	changes  bool // whether the table changed between two rounds with this key
+	changes  bool // whether the table changed since the last training with this key
 	sets     map[store.Part]*set
 	cache    fedavg.Cache // of the training examples
 	streamed bool         // whether the cache is a source's, which outlasts changes of the rows

@@ -54,7 +54,8 @@ func TestPrivateRowsStream(t *testing.T) {
 			}
 			for i := range got {
 				if d := got[i] - want[i]; !streams && d != 0 || user == "" && max(d, -d) > 1 {
-					t.Fatalf("user %q in %d bytes: coordinate %d is %d, want %d", user, room, i, got[i], want[i])
+					t.Fatalf("user %q in %d bytes: coordinate %d is %d, want %d", user, room, i,
+						got[i], want[i])
 				}
 			}
 		}

@@ -62,8 +62,8 @@ func (r *Reader) As(schema *data.Schema) (*Reader, error) {
 		return nil, &ReadError{store.ErrNoSchema}
 	case own.Digest() == schema.Digest():
 	case !own.Covers(schema):
-		return nil, &ReadError{fmt.Errorf("the table has rows of another schema than %s: %s", schema.Name,
-			store.SchemaDifference(own, schema, "job"))}
+		return nil, &ReadError{fmt.Errorf("the table has rows of another schema than %s: %s",
+			schema.Name, store.SchemaDifference(own, schema, "job"))}
 	default:
 		other.terms, other.converted = data.NewTerms(own, schema), make(data.Row, other.values)
 	}
@@ -138,10 +138,11 @@ func (r *Reader) Train(stats *data.Statistics, work *fedavg.Work, tally bool) er
 	if tally {
 		each += each/2 + 16 + 4*int64(r.schema.Classes())
 	}
-	kept, n := k.sets[store.Train], int64(s.n)
+	kept, n, changes := k.sets[store.Train], int64(s.n), k.changes
+	k.changes = false // the next round may find the table as it is now
 	switch {
 	case kept != nil:
-	case n*each <= room && !(tally && k.changes): // only a source's cache outlasts changes
+	case n*each <= room && !(tally && changes): // only a source's cache outlasts changes
 		r.reserve(n*each, r.passing())
 		kept, err = s.matrix(stats, false)
 	case n*(r.rowBytes()+4) <= room && !tally:

@@ -29,7 +29,8 @@ func poolOf(room int64) *Pool {
 const plenty = 1 << 28
 
 const salesSchema = `{"name":"sales","unit":"row","label":"y","columns":[
-	{"name":"n","kind":"numeric","min":0,"max":1e6},{"name":"price","kind":"numeric","min":-9,"max":9},
+	{"name":"n","kind":"numeric","min":0,"max":1e6},
+	{"name":"price","kind":"numeric","min":-9,"max":9},
 	{"name":"shelf","kind":"id","min":1,"max":500},
 	{"name":"user","kind":"id","min":1,"max":1000,"owner":true,"required":true},
 	{"name":"y","kind":"category","categories":["a","b","c"]}]}`
@@ -122,7 +123,8 @@ func (l *lesson) advance(u *fedavg.Update, round uint64) {
 	sum := fedavg.NewSum(l.ShapeIn(round))
 	err := sum.Add(u)
 	check(l.t, err)
-	l.params, err = l.Combine(l.params, l.FirstState(), fedavg.Counted{Sum: sum, Fleet: 1, Round: round})
+	l.params, err = l.Combine(l.params, l.FirstState(),
+		fedavg.Counted{Sum: sum, Fleet: 1, Round: round})
 	check(l.t, err)
 }
 
@@ -143,7 +145,8 @@ func (l *lesson) evaluate(p *Pool) model.Evaluation {
 }
 
 func network(strategy string) fedavg.Settings {
-	return fedavg.Settings{Inputs: data.InputsPiecewise, Strategy: fedavg.StrategySettings{Name: strategy},
+	return fedavg.Settings{Inputs: data.InputsPiecewise,
+		Strategy:     fedavg.StrategySettings{Name: strategy},
 		Architecture: model.Architecture{Name: model.WideDeepName, Hidden: []int{8}},
 		Local:        fedavg.LocalSettings{Epochs: 2, Batch: 32, LearningRate: .05}}
 }
@@ -245,7 +248,8 @@ func TestTreesStream(t *testing.T) {
 	p := poolOf(250_000) // room for the scores of one chunk
 	for round := uint64(1); round <= 7; round++ {
 		if round%3 == 0 {
-			storetest.Import(t, l.table, store.Train, fmt.Sprintf("n,price,shelf,user,y\n%d,1,1,1,a\n", round))
+			storetest.Import(t, l.table, store.Train,
+				fmt.Sprintf("n,price,shelf,user,y\n%d,1,1,1,a\n", round))
 		}
 		w := l.work(p, round)
 		u := l.update(w)
@@ -256,11 +260,28 @@ func TestTreesStream(t *testing.T) {
 	}
 }
 
+// The matrix's cache does not outlast new rows, so trees stream while rows arrive, and only then.
+func TestTreesStreamWhileRowsArrive(t *testing.T) {
+	l := lessonOf(t, sales(t, 100, 0),
+		fedavg.Settings{Architecture: model.Architecture{Name: "trees"}})
+	p := poolOf(plenty)
+	for round, arrive := range []bool{false, true, true, false} {
+		if arrive {
+			storetest.Import(t, l.table, store.Train,
+				fmt.Sprintf("n,price,shelf,user,y\n%d,1,1,1,a\n", round))
+		}
+		if w := l.work(p, 1); (w.Source != nil) != arrive {
+			t.Errorf("round %d: the source is %T", round, w.Source)
+		}
+	}
+}
+
 // purchases returns a recommender's table, out of order in time. Customer 1 has so many rows.
 func purchases(t testing.TB, rows, ofFirst int) *store.Store {
 	s, rng := storetest.Open(t, t.TempDir()), rand.New(rand.NewPCG(2, 2))
-	check(t, s.SetSchema(nodetest.ParseSchema(t, `{"name":"bought","unit":"row","label":"item","columns":[
-		{"name":"user","kind":"id","min":1,"max":1000,"owner":true,"required":true},{"name":"at","kind":"time","required":true},
+	check(t, s.SetSchema(nodetest.ParseSchema(t, `{"name":"bought","unit":"row","label":"item",
+		"columns":[{"name":"user","kind":"id","min":1,"max":1000,"owner":true,"required":true},
+		{"name":"at","kind":"time","required":true},
 		{"name":"before","kind":"sequence","of":"item","by":"user","length":3,"max":40},
 		{"name":"item","kind":"id","min":1,"max":40}]}`)))
 	for i, part := range []store.Part{store.Train, store.Validation, store.Train} {

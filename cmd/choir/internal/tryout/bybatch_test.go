@@ -1,0 +1,49 @@
+package tryout
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"reflect"
+	"testing"
+
+	"choir.example/model/data"
+)
+
+// Features that are made by batch change no figure.
+func TestFeaturesByBatchGiveTheSameFigures(t *testing.T) {
+	csv := []byte("n,y\n")
+	for i := range 200 {
+		csv = fmt.Appendf(csv, "%d,%v\n", i, i+i%7*20 > 150)
+	}
+	c := Config{File: filepath.Join(t.TempDir(), "rows.csv"), Schema: &data.Schema{Name: "rows",
+		Unit: "row", Label: "y", Columns: []data.Column{{Name: "n", Kind: data.Numeric, Max: 200},
+			{Name: "y", Kind: data.Boolean}}}}
+	if err := os.WriteFile(c.File, csv, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	f, err := deal(c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	one := candidates(f.data)[0]
+	try := func() []any {
+		r := &Result{}
+		m, err := r.try(t.Context(), c, f, one)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return []any{m.Federated.values, m.Alone.values, m.Pooled.values, m.Validation.values,
+			r.Trivial.values}
+	}
+	want := try()
+	whole, err := newTrial(c, f, one)
+	if err != nil {
+		t.Fatal(err)
+	}
+	f.data = whole.data
+	f.data.Train.X, f.data.Test.X = nil, nil
+	if got := try(); !reflect.DeepEqual(got, want) || !f.data.ByBatch() {
+		t.Errorf("by batch %v, want %v", got, want)
+	}
+}
