@@ -2,7 +2,6 @@ package store
 
 import (
 	"encoding/binary"
-	"math"
 
 	"choir.example/internal/leaf/canon"
 )
@@ -17,42 +16,26 @@ type block struct {
 	body  blob
 	shape uint64
 
-	size     int32    // rows
-	counts   [3]int32 // visible rows, by the code of their part
-	hidden   int32    // rows
-	marks    []byte   // Meta.Hidden of the rows, as pairs of a count and a mark; nil if all are 0
-	arrived  span
-	times    span   // of the time column's values, as rows hold them
-	timeless bool   // a row has no time
-	answers  uint64 // sum of hintSum over the rows of feedback
+	size    int32    // rows
+	counts  [3]int32 // visible rows, by the code of their part
+	hidden  int32    // rows
+	marks   []byte   // Meta.Hidden of the rows, as pairs of a count and a mark; nil if all are 0
+	answers uint64   // sum of hintSum over the rows of feedback
 }
-
-// span is a range of numbers. It is empty if min is above max.
-type span struct{ min, max float64 }
-
-func emptySpan() span { return span{math.Inf(1), math.Inf(-1)} }
-
-func (s *span) add(x float64) { s.min, s.max = min(s.min, x), max(s.max, x) }
 
 // rows returns the number of rows, with hidden ones.
 func (b *block) rows() int { return int(b.size) }
 
 // describe fills in what the directory says about the rows.
-func (b *block) describe(rows *Batch, sh *shape) {
-	b.size, b.counts, b.hidden, b.answers = int32(rows.Len()), [3]int32{}, 0, 0
-	b.arrived, b.times, b.timeless, b.marks = emptySpan(), emptySpan(), false, marksOf(rows.Meta)
-	for i := range rows.Meta {
-		m := &rows.Meta[i]
+func (b *block) describe(meta []Meta) {
+	b.size, b.counts, b.hidden, b.answers = int32(len(meta)), [3]int32{}, 0, 0
+	b.marks = marksOf(meta)
+	for i := range meta {
+		m := &meta[i]
 		if code := m.Part.code(); m.Hidden != 0 {
 			b.hidden++
 		} else if code >= 0 && code < len(b.counts) {
 			b.counts[code]++
-		}
-		b.arrived.add(float64(m.Arrived))
-		if sh.time < 0 || math.IsNaN(rows.Row(i)[sh.time]) {
-			b.timeless = true
-		} else {
-			b.times.add(rows.Row(i)[sh.time])
 		}
 		if m.answer != (digest{}) {
 			b.answers += hintSum(m.answer, b.place)
@@ -105,10 +88,6 @@ func (b *block) encode() []byte {
 		w.Uint(uint64(n))
 	}
 	w.Bytes(b.marks)
-	for _, x := range []float64{b.arrived.min, b.arrived.max, b.times.min, b.times.max} {
-		w.Uint(math.Float64bits(x))
-	}
-	w.Bool(b.timeless)
 	w.Uint(b.answers)
 	return w.Buf
 }
@@ -120,9 +99,6 @@ func decodeBlock(place uint64, plain []byte) (*block, error) {
 		*n = int32(r.Uint())
 	}
 	b.marks = append(b.marks, r.Bytes()...)
-	for _, x := range []*float64{&b.arrived.min, &b.arrived.max, &b.times.min, &b.times.max} {
-		*x = math.Float64frombits(r.Uint())
-	}
-	b.timeless, b.answers = r.Bool(), r.Uint()
+	b.answers = r.Uint()
 	return b, r.Close()
 }

@@ -189,7 +189,7 @@ func (c *change) hide(rows *Batch) error {
 		return errors.New("hide rows: some of their block are missing")
 	}
 	b := *old
-	b.describe(rows, c.shape)
+	b.describe(rows.Meta)
 	c.written[b.place] = &b
 	return nil
 }
@@ -211,7 +211,7 @@ func (c *change) write(owner string, rows *Batch) error {
 		return err
 	}
 	b := &block{place: rows.place, owner: owner, body: body, shape: c.shape.id}
-	b.describe(rows, c.shape)
+	b.describe(rows.Meta)
 	c.setBlock(b.place, b)
 	rows.blob = body.id
 	return nil

@@ -318,8 +318,7 @@ func (a *appender) addDamaged(m Meta) error {
 	body.key = [keyBytes]byte{}
 	a.place = a.c.s.lastPlace.Add(1)
 	b := &block{place: a.place, owner: a.record.ID, body: body, shape: a.c.shape.id}
-	m.Arrived = a.now
-	b.describe(&Batch{Meta: []Meta{m}, values: a.c.shape.blank, width: a.c.shape.width()}, a.c.shape)
+	b.describe([]Meta{m})
 	a.c.setBlock(b.place, b)
 	return nil
 }

@@ -18,7 +18,6 @@ type shape struct {
 	encoded []byte            // name and width of each column
 	columns map[string][2]int // start and width, by name
 	blank   data.Row          // a row whose values are all missing
-	time    int               // index of the time in a row; -1 without a time column
 }
 
 // shapePrefix starts the names of the values that hold shapes.
@@ -27,7 +26,7 @@ const shapePrefix = "shape/"
 func shapeName(id uint64) string { return fmt.Sprintf("%s%016x", shapePrefix, id) }
 
 func shapeOf(schema *data.Schema) *shape {
-	sh := &shape{columns: map[string][2]int{}, time: -1}
+	sh := &shape{columns: map[string][2]int{}}
 	var w canon.Writer
 	for i := range schema.Columns {
 		c, start := &schema.Columns[i], len(sh.blank)
@@ -36,9 +35,6 @@ func shapeOf(schema *data.Schema) *shape {
 			sh.blank = append(sh.blank, make(data.Row, c.Length)...)
 		case data.Key:
 			sh.blank = append(sh.blank, math.NaN(), math.NaN())
-		case data.Time:
-			sh.time = start
-			fallthrough
 		default:
 			sh.blank = append(sh.blank, math.NaN())
 		}

@@ -94,21 +94,6 @@ func (c *change) findValue(name string) *value {
 	return c.base.state.value(name)
 }
 
-// names returns the sorted names of values that have a prefix, as the change has left them.
-func (c *change) names(prefix string) []string {
-	names := slices.DeleteFunc(c.base.state.names(prefix), func(name string) bool {
-		_, changed := c.values[name]
-		return changed
-	})
-	for name, v := range c.values {
-		if v != nil && strings.HasPrefix(name, prefix) {
-			names = append(names, name)
-		}
-	}
-	slices.Sort(names)
-	return names
-}
-
 // put sets a value to a copy of b.
 func (c *change) put(name string, b []byte) (err error) {
 	if len(b) > maxValue {
