@@ -78,7 +78,8 @@ type Config struct {
 
 	Policy Policy // in which jobs the node takes part; zero: all
 
-	// the models whose releases the node fetches and serves, separated by commas, at most 64; empty: all
+	// the models whose releases the node fetches and serves, separated by commas, at most 64; empty:
+	// all
 	Models string
 }
 

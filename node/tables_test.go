@@ -35,7 +35,8 @@ func TestAJobFindsItsTable(t *testing.T) {
 	statistics := func() *choirv1.Task {
 		return b.task(func(t *choirv1.Task) { t.Kind = choirv1.RoundKind_ROUND_KIND_STATISTICS })
 	}
-	if toy, other := b.do(statistics()), b.do(other(statistics())); toy.Weight != 5 || other.Weight != 8 {
+	if toy, other := b.do(statistics()), b.do(other(statistics())); toy.Weight != 5 ||
+		other.Weight != 8 {
 		t.Errorf("statistics of %d and %d rows, want 5 and 8", toy.Weight, other.Weight)
 	}
 	b.addTable("third", 1)
@@ -62,8 +63,8 @@ func TestANewTableHasNewExamples(t *testing.T) {
 	}
 }
 
-// A customer may be in every table, so epsilon that one has cost is spent for all, and dropping that
-// table gives nothing back.
+// A customer may be in every table, so epsilon that one has cost is spent for all, and dropping
+// that table gives nothing back.
 func TestThePolicyCoversAllTables(t *testing.T) {
 	b := newPrivateTrainer(t, 300, .5)
 	other := b.addTable("other", 300)
@@ -83,8 +84,8 @@ func TestThePolicyCoversAllTables(t *testing.T) {
 	b.do(other(b.round(0, 0)))
 }
 
-// A release of a model that the owner has left out is neither fetched nor asked for again, and is no
-// trouble. A saved one is not served.
+// A release of a model that the owner has left out is neither fetched nor asked for again, and is
+// no trouble. A saved one is not served.
 func TestModelsLimitReleases(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		toy, wanted := nodetest.Model(t, "toy", 1), nodetest.Model(t, "wanted", 2)
@@ -116,7 +117,8 @@ func TestModelsLimitReleases(t *testing.T) {
 	})
 }
 
-// While rows arrive, the node looks again at a job that wants more a few times a second, not for each.
+// While rows arrive, the node looks again at a job that wants more a few times a second, not for
+// each.
 func TestUnfitJobsAreCheckedAtAPace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, heard := newTestFederation(t, "test"), &polls{}
@@ -129,7 +131,8 @@ func TestUnfitJobsAreCheckedAtAPace(t *testing.T) {
 		defer started(t, n)()
 		time.Sleep(time.Second)
 		for i := range 3 {
-			storetest.Import(t, n.Store(), store.Train, fmt.Sprintf("%s%d,1,red,1,1\n", nodetest.Header, i))
+			storetest.Import(t, n.Store(), store.Train,
+				fmt.Sprintf("%s%d,1,red,1,1\n", nodetest.Header, i))
 			time.Sleep(20 * time.Millisecond)
 		}
 		if len(heard.last().Unfit) != 1 {

@@ -209,7 +209,8 @@ func (c *dataImport) report(
 	}
 	where := "node " + file.Name
 	all, _ := h.Tables(ctx) // the rows are in, whether this fails or not
-	if slices.ContainsFunc(all, func(t store.Table) bool { return t.Name != table && rowsIn(t) > 0 }) {
+	if slices.ContainsFunc(all,
+		func(t store.Table) bool { return t.Name != table && rowsIn(t) > 0 }) {
 		where += ", table " + table
 	}
 	_, err = fmt.Fprintf(t.Out, "%s: %s\n", where, got)

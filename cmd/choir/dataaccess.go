@@ -33,7 +33,8 @@ type nodeData interface {
 	ImportIDX(ctx context.Context, images io.Reader, length int64, labels io.Reader,
 		src node.Source) (node.Imported, error)
 	Backup(ctx context.Context, w io.Writer, lock seal.Lock) error
-	Restore(ctx context.Context, file io.Reader, unlock seal.Unlock, size int64) ([]node.Import, error)
+	Restore(ctx context.Context, file io.Reader, unlock seal.Unlock,
+		size int64) ([]node.Import, error)
 }
 
 // open opens the node's data. Call done at the end.
@@ -94,7 +95,9 @@ type stoppedStore struct {
 func (s stoppedStore) table(name string) nodeData { return stoppedStore{s.tables, name, s.policy} }
 
 func (s stoppedStore) Tables(context.Context) ([]store.Table, error) { return s.tables.List(), nil }
-func (s stoppedStore) Drop(context.Context) (store.Table, error)     { return s.tables.Drop(s.name) }
+func (s stoppedStore) Drop(context.Context) (store.Table, error) {
+	return s.tables.Drop(s.name)
+}
 
 func (s stoppedStore) DropEmpty(ctx context.Context) (store.Table, error) {
 	return s.tables.DropEmpty(ctx, s.name)

@@ -67,7 +67,8 @@ func (f tableFlag) setSchema(
 			return nil, err
 		}
 		if store.SameColumns(held, schema) {
-			fmt.Fprintf(t.Err, "table %s keeps its schema; only new categories and wider ranges of %s are added\n",
+			fmt.Fprintf(t.Err,
+				"table %s keeps its schema; only new categories and wider ranges of %s are added\n",
 				name, schema.Name)
 			schema = rowsfile.Widen(held, schema)
 		}
@@ -136,7 +137,8 @@ func listData(ctx context.Context, h nodeData, only string) ([]store.Table, []ta
 		return nil, nil, err
 	}
 	several, imports := len(tables) > 1, []tableImport{}
-	tables = slices.DeleteFunc(tables, func(t store.Table) bool { return only != "" && t.Name != only })
+	tables = slices.DeleteFunc(tables,
+		func(t store.Table) bool { return only != "" && t.Name != only })
 	if only != "" && len(tables) == 0 {
 		_, err := h.table(only).List(ctx) // its error lists the tables
 		return nil, nil, tableHint(err)
@@ -157,8 +159,8 @@ func listData(ctx context.Context, h nodeData, only string) ([]store.Table, []ta
 	return tables, imports, nil
 }
 
-// tableOfImport returns the table that has an import with exactly this id. It is empty for feedback,
-// which all tables may have, and if there is no choice.
+// tableOfImport returns the table that has an import with exactly this id. It is empty for
+// feedback, which all tables may have, and if there is no choice.
 func tableOfImport(ctx context.Context, h nodeData, id string) string {
 	tables, imports, _ := listData(ctx, h, "") // the deletion reports errors
 	imports = slices.DeleteFunc(imports, func(i tableImport) bool { return i.ID != id })
@@ -229,8 +231,8 @@ func printTableRows(w io.Writer, tables []store.Table) {
 		case len(table.Rows) == 0:
 			fmt.Fprintf(w, "table %s: cannot be opened\n", table.Name)
 		default:
-			fmt.Fprintf(w, "table %s: %d rows for training, %d for validation, %d held back\n", table.Name,
-				table.Rows[node.Train], table.Rows[node.Validation], table.Rows[node.Held])
+			fmt.Fprintf(w, "table %s: %d rows for training, %d for validation, %d held back\n",
+				table.Name, table.Rows[node.Train], table.Rows[node.Validation], table.Rows[node.Held])
 		}
 	}
 }
@@ -245,8 +247,8 @@ type dataDrop struct {
 
 // Help is the text of --help.
 func (dataDrop) Help() string {
-	return `Removes a table with its schema, imports and feedback, also a damaged one, and destroys its keys.
-Backups that were written before still hold the rows. The node goes on serving the table's models.
+	return `Removes a table with its schema, imports and feedback, also a damaged one, and destroys its
+keys. Backups that were written before still hold the rows. The node goes on serving its models.
 
 Example: choir data drop visits --yes`
 }

@@ -58,8 +58,8 @@ func newHistories(schema *data.Schema, deps *Deps, feeding *feeder) *histories {
 	return h
 }
 
-// fresh reports whether the holdings are those of the store, or about to be: a request need not wait
-// for rows whose sender has no answer yet.
+// fresh reports whether the holdings are those of the store, or about to be: a request need not
+// wait for rows whose sender has no answer yet.
 func (h *histories) fresh() bool {
 	table, err := h.deps.table(h.schema)
 	h.mu.Lock()
@@ -132,8 +132,8 @@ func (h *histories) complete(
 	return has, nil
 }
 
-// stored follows feedback or rows that the store has just taken, which saves reading all rows again. own is
-// the store's schema, and before its revision without them.
+// stored follows feedback or rows that the store has just taken, which saves reading all rows
+// again. own is the store's schema, and before its revision without them.
 func (h *histories) stored(table *store.Store, own *data.Schema, taken store.Taken, before uint64) {
 	if h == nil || own.Name != h.schema.Name {
 		return

@@ -47,7 +47,8 @@ func (s *Server) takeRows(w http.ResponseWriter, r *http.Request) {
 		}
 		src, err := sourceOf(r.URL.RawQuery, body)
 		if err == nil {
-			taken.Appended, err = s.addRows(r.Context(), table, body, src, r.Header.Get("Idempotency-Key"))
+			taken.Appended, err = s.addRows(r.Context(), table, body, src,
+				r.Header.Get("Idempotency-Key"))
 		}
 		return err
 	})
@@ -82,7 +83,7 @@ var packed = []string{"\x1f\x8b", "PK\x03\x04", "PAR1"}
 // sourceOf returns how to read a body. The query has the flags of choir data import.
 func sourceOf(query string, body []byte) (src store.Source, err error) {
 	if slices.ContainsFunc(packed, func(p string) bool { return bytes.HasPrefix(body, []byte(p)) }) {
-		return src, errors.New("body: want JSON lines or CSV; gzip needs the header Content-Encoding, " +
+		return src, errors.New("body: want JSON lines or CSV; gzip needs Content-Encoding, " +
 			"other files need choir data import")
 	}
 	var o data.Options
@@ -133,7 +134,8 @@ var rowRefusals = []struct {
 	{store.ErrNoTable, http.StatusNotFound, "choir data schema FILE makes a table"},
 	{store.ErrTooManyRows, http.StatusRequestEntityTooLarge, "send smaller batches"},
 	{store.ErrTokenReused, http.StatusUnprocessableEntity, ""},
-	{store.ErrDiskFull, http.StatusServiceUnavailable, "make room on the node, and send the batch again"},
+	{store.ErrDiskFull, http.StatusServiceUnavailable,
+		"make room on the node, and send the batch again"},
 	{store.ErrNotStored, http.StatusServiceUnavailable,
 		"send the batch again later; choir node status names damage"},
 	{data.ErrThousands, 0, "say how 1249.5 is written, such as ?numbers=1,249.5"},

@@ -21,9 +21,9 @@ var (
 	rowsHeld = flag.Int("rows-held", 1_000_000, "first rows of BenchmarkRowsByHTTP")
 )
 
-// BenchmarkRowsByHTTP sends batches of 100 rows in JSON lines over one connection, while the table's model
-// answers 500 requests a second. It reports their 99th percentile without rows, at 5,000 rows a
-// second, and at as many as the node takes.
+// BenchmarkRowsByHTTP sends batches of 100 rows in JSON lines over one connection, while the
+// table's model answers 500 requests a second. It reports their 99th percentile without rows, at
+// 5,000 rows a second, and at as many as the node takes.
 func BenchmarkRowsByHTTP(b *testing.B) {
 	for _, name := range []string{"plain", "key", "recommender", "recommender-key"} {
 		b.Run(name, func(b *testing.B) {
@@ -74,7 +74,8 @@ func newFeed(b *testing.B, name string) *feed {
 		}
 		_ = w.Close()
 	}()
-	if _, err := f.s.deps.Tables.Main().Import(b.Context(), file, store.Source{Name: "held"}); err != nil {
+	if _, err := f.s.deps.Tables.Main().Import(b.Context(), file,
+		store.Source{Name: "held"}); err != nil {
 		b.Fatal(err)
 	}
 	f.s.Swap(m, 1, [32]byte{})
@@ -114,8 +115,9 @@ func (f *feed) batch() (b []byte) {
 	return b
 }
 
-// phase sends rows at a rate: as fast as it can if that is 0, and none if it is negative. It returns
-// rows a second, this process's microseconds for each, and the predictions' p99 in milliseconds.
+// phase sends rows at a rate: as fast as it can if that is 0, and none if it is negative. It
+// returns rows a second, this process's microseconds for each, and the predictions' p99 in
+// milliseconds.
 func (f *feed) phase(rate float64) (rows, cpu, p99 float64) {
 	ctx, stop := context.WithCancel(f.b.Context())
 	before, start, made := processorTime(f.b), time.Now(), f.made
@@ -124,15 +126,16 @@ func (f *feed) phase(rate float64) (rows, cpu, p99 float64) {
 		defer close(done)
 		for rate >= 0 && ctx.Err() == nil && !f.b.Failed() {
 			if f.post(f.batch()); rate > 0 {
-				time.Sleep(time.Duration(float64(f.made-made)/rate*float64(time.Second)) - time.Since(start))
+				due := time.Duration(float64(f.made-made) / rate * float64(time.Second))
+				time.Sleep(due - time.Since(start))
 			}
 		}
 	}()
 	took := load(f.b, f.address, "/v2/models/"+f.model+"/infer", []byte(f.asked), 4, 500, *rowsFor)
 	stop()
 	<-done
-	sent := float64(f.made - made)
-	return sent / time.Since(start).Seconds(), float64((processorTime(f.b) - before).Microseconds()) / sent,
+	sent, spent := float64(f.made-made), processorTime(f.b)-before
+	return sent / time.Since(start).Seconds(), float64(spent.Microseconds()) / sent,
 		quantile(took, .99).Seconds() * 1000
 }
 

@@ -9,10 +9,10 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// The plaintext of a backup of several tables is tablesMagic and then frames: the name of each table;
-// named sections about the whole node; frameEnd; and for each table the plaintext of its own backup,
-// in pieces of which the last is empty. A restore refuses a section that it does not know. A backup of
-// one table is that of its Store.
+// The plaintext of a backup of several tables is tablesMagic and then frames: the name of each
+// table; named sections about the whole node; frameEnd; and for each table the plaintext of its own
+// backup, in pieces of which the last is empty. A restore refuses a section that it does not know.
+// A backup of one table is that of its Store.
 const (
 	tablesMagic  = "choir tables 1\n"
 	frameTable   = 'T'

@@ -78,8 +78,8 @@ func TestABackupHoldsAllTables(t *testing.T) {
 // A program that knows one store reads the backup of a node with one table.
 func TestABackupOfOneTableIsThatOfItsStore(t *testing.T) {
 	b := newShop(t, "a").backup("")
-	imports, err := storetest.Open(t, t.TempDir()).Restore(t.Context(), bytes.NewReader(b.file), b.unlock,
-		0, nil)
+	imports, err := storetest.Open(t, t.TempDir()).Restore(t.Context(), bytes.NewReader(b.file),
+		b.unlock, 0, nil)
 	if err != nil || len(imports) != 1 {
 		t.Errorf("%v, %v", imports, err)
 	}

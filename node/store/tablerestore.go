@@ -109,7 +109,7 @@ func (b *tableBackup) readHead() error {
 		case kind == frameSection:
 			r := canon.NewReader(body)
 			if name := r.String(); name != sectionLatest {
-				return fmt.Errorf("the backup has a section %q; restore it with the newer choir that made it",
+				return fmt.Errorf("the backup has a section %q; use the newer choir that made it",
 					short(name))
 			}
 			b.latest = r.String()

@@ -277,7 +277,7 @@ func (t *Tables) SetSchema(name string, schema *data.Schema) (*Store, error) {
 // set sets the schema of a table. It makes one if known is nil. The caller holds mu.
 func (t *Tables) set(known *slot, schema *data.Schema) (*Store, error) {
 	if s := t.nameless(); known == nil && s != nil {
-		return nil, fmt.Errorf("make table %s: table %s may have this name; repair or drop it first: %w",
+		return nil, fmt.Errorf("make table %s: %s may have this name; repair or drop it first: %w",
 			short(schema.Name), s.name(), s.err)
 	}
 	if known = cmp.Or(known, t.unused()); known != nil {
@@ -394,7 +394,8 @@ func (t *Tables) drop(s *slot) (Table, error) {
 	}
 	t.replace([]*slot{s})
 	if err := t.destroy(s); err != nil {
-		return gone, fmt.Errorf("table %s is dropped; the next start removes its files: %w", gone.Name, err)
+		return gone, fmt.Errorf("table %s is dropped; the next start removes its files: %w", gone.Name,
+			err)
 	}
 	return gone, nil
 }

@@ -122,7 +122,8 @@ func TestADraftStartsNoSecondTable(t *testing.T) {
 	draft := named(t, "tuesday")
 	draft.Columns, draft.Ignore = draft.Columns[1:], []string{"Age", "note"}
 	_, err := s.SetSchema("", draft)
-	wantIs(t, err, store.ErrWhichTable, "tuesday would start a new table with the columns of table monday")
+	wantIs(t, err, store.ErrWhichTable,
+		"tuesday would start a new table with the columns of table monday")
 	_, err = s.SetSchema("monday", named(t, "tuesday"))
 	s.ok(err)
 	s.want("monday 1")

@@ -93,5 +93,6 @@ func (e *ends) check() error {
 		return nil
 	}
 	return cli.WithHint(errors.New("standard input ends in the middle of a line"),
-		"nothing was imported; did the program before the | fail? If not, end its output with a line break")
+		"nothing was imported; did the program before the | fail? "+
+			"If not, end its output with a line break")
 }
