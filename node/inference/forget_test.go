@@ -75,7 +75,8 @@ func TestErasureReachesHistoriesAndRememberedPredictions(t *testing.T) {
 	other, _ := recommend(t, s, "8")
 	shown, _ := s.deps.Tables.FindOwner(t.Context(), "7", true)
 	if s.FindOwner(shown); len(shown.Predictions) != 1 || shown.Predictions[0].Rows[0].From != his ||
-		fmt.Sprint(shown.Predictions[0].Rows[0].Values["history"]) != "[b c]" {
+		fmt.Sprint(shown.Predictions[0].Rows[0].Values["history"]) != "[b c]" ||
+		shown.Predictions[0].Rows[0].Values["item"] != nil {
 		t.Errorf("shown: %+v", shown.Predictions)
 	}
 	var during string

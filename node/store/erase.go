@@ -48,8 +48,8 @@ func (t *Tables) FinishErasures(ctx context.Context) error {
 	}
 	t.mu.Lock() // a restore under way may bring further tables
 	defer t.mu.Unlock()
-	_ = t.hideOrdered(ctx, orders) // destroying may succeed all the same, or names the cause
-	if err := t.destroyOrdered(ctx, orders); err != nil {
+	hidden := t.hideOrdered(ctx, orders) == nil // if not, destroying may succeed, or names the cause
+	if err := t.destroyOrdered(ctx, orders, hidden); err != nil {
 		return fmt.Errorf("the erasure is ordered but not finished; the node tries again at its "+
 			"start and every hour: %w", err)
 	}
@@ -62,10 +62,12 @@ func (t *Tables) hideOrdered(ctx context.Context, orders forget.Tombstones) erro
 }
 
 // destroyOrdered renews the keys of a table without such rows, too: it may have had some that were
-// replaced.
-func (t *Tables) destroyOrdered(ctx context.Context, orders forget.Tombstones) error {
+// replaced. hidden says that all rows of the orders are hidden, so the others need no test.
+func (t *Tables) destroyOrdered(ctx context.Context, orders forget.Tombstones, hidden bool) error {
 	err := t.withOrdered(ctx, orders, func(v *sieve, ordered choice) error {
-		_, err := v.destroyAll(ordered)
+		_, err := v.destroyAll(func(row data.Row, m *Meta) bool {
+			return (!hidden || m.Hidden&hiddenErased != 0) && ordered(row, m)
+		})
 		return err
 	})
 	if err != nil {

@@ -160,8 +160,10 @@ func (o *Owned) InPredictions(
 			i, o.Predictions = len(o.Predictions), append(o.Predictions, OwnedRows{Name: model})
 		}
 		found := &o.Predictions[i]
-		found.Count, found.Rows = found.Count+1, append(found.Rows,
-			OwnedRow{From: id(), Arrived: at.UTC(), Values: found.describe(schema).Values(row)})
+		values := found.describe(schema).Values(row)
+		values[schema.Label] = nil // its place holds no value yet
+		found.Count++
+		found.Rows = append(found.Rows, OwnedRow{From: id(), Arrived: at.UTC(), Values: values})
 		return true
 	}
 }
