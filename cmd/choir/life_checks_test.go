@@ -39,6 +39,7 @@ type lifeModel struct {
 	restores  int
 	values    [][]string // categories or items of each schema, by its growth
 	customers int64
+	ids       int64 // of rows
 	jobs      map[string]lifeJob
 	states    map[string]lifeJobState
 	answers   map[string]map[*rawRow]servedAnswer // by the digest of the served model
@@ -362,9 +363,10 @@ func (l *life) checkBetter(r lifeRelease) {
 func (l *life) checkRows(s *lifeShop) {
 	status, err := s.node.Status()
 	l.must(err)
-	if status.Rows[store.Train] != len(s.train) || status.Rows[store.Validation] != len(s.validation) {
-		l.failf(rulePrinted, "%s has rows %v, want %d and %d", s.name, status.Rows, len(s.train),
-			len(s.validation))
+	if status.Rows[store.Train] != len(s.train) || status.Rows[store.Validation] != len(s.validation) ||
+		status.Rows[store.Held] != len(s.notes) {
+		l.failf(rulePrinted, "%s has rows %v, want %d, %d and %d", s.name, status.Rows, len(s.train),
+			len(s.validation), len(s.notes))
 	}
 	if l.kind.label != nil || len(status.Models) == 0 {
 		return

@@ -51,7 +51,7 @@ func (l *life) feedbackInParts() bool {
 	if s == nil {
 		return false
 	}
-	first, second := *pick(l, s.train...), *pick(l, s.train...)
+	first, second := l.anotherLike(s), l.anotherLike(s)
 	asked, wrong := []*rawRow{&first, &second}, any(pick(l, s.train...).label)
 	if l.kind.label == nil {
 		l.customers++

@@ -8,9 +8,10 @@ import (
 	"strings"
 )
 
-// rawRow is a row as a shop's export has it. A table has x, z, way and a label; a purchase has a
-// customer, the earlier purchases, and an item as its label.
+// rawRow is a row as a shop's export has it, with an id, a customer and a time. A table has x, z, way
+// and a label; a purchase has the earlier purchases, and an item as its label.
 type rawRow struct {
+	id, at   int64 // 0 in feedback
 	x, z     float64
 	way      string
 	customer int64
@@ -37,7 +38,8 @@ func (a servedAnswer) number(output string) float64 { return a[output][0].(float
 
 func tableSchema(label string) func([]string) string {
 	return func(values []string) string {
-		return strings.ReplaceAll(`{name: orders, unit: order, label: y, columns: [
+		return strings.ReplaceAll(`{name: orders, unit: order, label: y, ID
+  {name: customer, owner: true}, {name: at, kind: time},
   {name: x, kind: numeric, max: 1}, {name: z, kind: numeric, max: 1},
   {name: way, kind: category, categories: [VALUES]}, {name: y, required: true, `+label+"}]}\n",
 			"VALUES", strings.Join(values, ", "))
@@ -45,7 +47,7 @@ func tableSchema(label string) func([]string) string {
 }
 
 func purchaseSchema(items []string) string {
-	return fmt.Sprintf(`{name: sales, unit: purchase, label: item, columns: [
+	return fmt.Sprintf(`{name: sales, unit: purchase, label: item, ID
   {name: customer, kind: id, hashed: true, owner: true, required: true},
   {name: at, kind: time, required: true},
   {name: history, kind: sequence, length: 6, max: %d, of: item, by: customer},
@@ -119,7 +121,6 @@ func (l *life) drawRows(n, growth int, wrong bool) (rows []*rawRow, file string)
 	if wrong {
 		sign = -1
 	}
-	var b strings.Builder
 	for l.kind.label == nil && len(rows) < n { // a customer buys four items in their order
 		var history []string
 		l.customers++
@@ -127,20 +128,37 @@ func (l *life) drawRows(n, growth int, wrong bool) (rows []*rawRow, file string)
 			r := &rawRow{customer: 1234567890123456000 + l.customers, history: slices.Clone(history),
 				label: fmt.Sprint("v", (first+sign*k)%values)}
 			rows, history = append(rows, r), append(history, r.label.(string))
-			fmt.Fprintf(&b, "%d,%d,%s\n", r.customer, 1750000000+k, r.label)
 		}
 	}
-	if len(rows) > 0 {
-		return rows, "customer,at,item\n" + b.String()
-	}
-	for range n {
+	for len(rows) < n {
+		if len(rows)%4 == 0 {
+			l.customers++
+		}
 		way := l.rng.IntN(values)
-		r := &rawRow{x: l.rng.Float64(), z: l.rng.Float64(), way: fmt.Sprint("v", way)}
+		r := &rawRow{customer: l.customers, x: l.rng.Float64(), z: l.rng.Float64(), way: fmt.Sprint("v", way)}
 		r.label = l.kind.label(r, float64(sign)*(r.x-r.z+float64(way%2)-1+l.rng.Float64()))
 		rows = append(rows, r)
-		fmt.Fprintf(&b, "%v,%v,%s,%v\n", r.x, r.z, r.way, r.label)
 	}
-	return rows, "x,z,way,y\n" + b.String()
+	for k, r := range rows {
+		l.ids++
+		r.id, r.at = l.ids, 1750000000+int64(k%4)
+	}
+	return rows, l.export(rows)
+}
+
+// export returns the file of rows.
+func (l *life) export(rows []*rawRow) string {
+	var b strings.Builder
+	for _, r := range rows {
+		if fmt.Fprintf(&b, "%d,%d,%d,", r.id, r.customer, r.at); l.kind.label != nil {
+			fmt.Fprintf(&b, "%v,%v,%s,", r.x, r.z, r.way)
+		}
+		fmt.Fprintln(&b, r.label)
+	}
+	if l.kind.label == nil {
+		return "id,customer,at,item\n" + b.String()
+	}
+	return "id,customer,at,x,z,way,y\n" + b.String()
 }
 
 // servedReply is a node's reply to a prediction.

@@ -66,7 +66,9 @@ type lifeShop struct {
 	growth            int    // of its schema
 	train, validation []*rawRow
 	imports           []lifeImport // of training rows
-	erased            *rawRow      // a row of the last deleted import, or nil
+	erased            *rawRow      // a row of the last deleted import or erased customer, or nil
+	blocked           []*rawRow    // of erased customers
+	notes             []int64      // customers of the rows in its second table
 }
 
 type lifeImport struct {
@@ -204,7 +206,8 @@ func (l *life) found() {
 	for i, variant := range []string{"float32", "float32", "float32", "int8"} {
 		s := &lifeShop{name: fmt.Sprint("n", i+1)}
 		l.shops = append(l.shops, s)
-		l.write(s.name+".yaml", "name: %[1]s\ndir: %[1]s\nvariant: %s\n", s.name, variant)
+		l.write(s.name+".yaml", "name: %[1]s\ndir: %[1]s\nvariant: %s\nkeep: %dd\nmemory: %dMiB\n", s.name,
+			variant, lifeKeep/(24*time.Hour), 48<<i)
 		l.switchOn(s)
 		l.setSchema(s)
 		l.importRows(s, store.Train, 160, false)
@@ -274,7 +277,12 @@ func (l *life) running() []*lifeShop {
 }
 
 func (l *life) writeSchema() {
-	l.write(fmt.Sprintf("schema-%d.yaml", l.growth()), "%s", l.kind.schema(l.values[l.growth()]))
+	id := "ignore: [id], columns: ["
+	if l.keyed() {
+		id = "columns: [{name: id, key: true},"
+	}
+	l.write(fmt.Sprintf("schema-%d.yaml", l.growth()), "%s",
+		strings.Replace(l.kind.schema(l.values[l.growth()]), "ID", id, 1))
 }
 
 // setSchema gives a shop the newest schema. A running node has no control socket here, so this and
@@ -286,36 +294,44 @@ func (l *life) setSchema(s *lifeShop) {
 		l.choir("data schema --config ./%s.yaml %s", s.name, path)
 		return
 	}
-	schema, err := rowsfile.ReadSchema(path)
+	schema, err := rowsfile.ReadTableSchema(path)
 	l.must(err)
 	l.must(s.node.Store().SetSchema(schema))
 }
 
 func (l *life) importRows(s *lifeShop, part store.Part, n int, wrong bool) {
 	rows, text := l.drawRows(n, s.growth, wrong)
-	var done store.Imported
-	var err error
-	if s.node == nil {
-		err = json.Unmarshal([]byte(l.choir("data import --config ./%s.yaml --part %s -o json %s", s.name,
-			part, l.write("rows.csv", "%s", text))), &done)
-	} else {
-		done, err = s.node.Store().Import(l.t.Context(), strings.NewReader(text),
-			store.Source{Name: "rows.csv", Part: part})
-	}
-	if l.must(err); part == store.Train {
+	if done := l.importFile(s, l.table(), part, text); part == store.Train {
 		s.train, s.imports = append(s.train, rows...), append(s.imports, lifeImport{done.Import.ID, rows})
 	} else {
 		s.validation = append(s.validation, rows...)
 	}
 }
 
+func (l *life) importFile(s *lifeShop, name string, part store.Part, text string) (done store.Imported) {
+	if s.node == nil {
+		l.must(json.Unmarshal([]byte(l.choir("data import --config ./%s.yaml --table %s --part %s -o json %s",
+			s.name, name, part, l.write("rows.csv", "%s", text))), &done))
+		return done
+	}
+	table, err := s.node.Tables().Find(name)
+	l.must(err)
+	done, err = table.Import(l.t.Context(), strings.NewReader(text), store.Source{Name: "rows.csv", Part: part})
+	l.must(err)
+	return done
+}
+
 // post calls a shop's prediction server about the model. It returns the text of an error.
 func (l *life) post(s *lifeShop, route string, body, into any) (refusal string) {
 	text, err := json.Marshal(body)
 	l.must(err)
+	return l.send(s, "models/m/"+route, text, into)
+}
+
+func (l *life) send(s *lifeShop, route string, text []byte, into any) (refusal string) {
 	token, err := os.ReadFile(l.path(s.name + "/http.token"))
 	l.must(err)
-	req, _ := http.NewRequest("POST", "http://localhost/v2/models/m/"+route, bytes.NewReader(text))
+	req, _ := http.NewRequest("POST", "http://localhost/v2/"+route, bytes.NewReader(text))
 	req.Header.Set("Authorization", "Bearer "+strings.TrimSpace(string(token)))
 	reply, err := (&http.Transport{DisableKeepAlives: true, DisableCompression: true,
 		DialContext: func(context.Context, string, string) (net.Conn, error) { return s.port.Dial() },

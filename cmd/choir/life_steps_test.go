@@ -28,6 +28,11 @@ var lifeOperations = []lifeOperation{
 	{"wait", 4, (*life).wait},
 	{"import", 3, (*life).importSome},
 	{"delete an import", 1, (*life).deleteImport},
+	{"export again", 2, (*life).exportAgain},
+	{"post rows", 2, (*life).postRows},
+	{"fill another table", 1, (*life).fillAnotherTable},
+	{"erase a customer", 2, (*life).eraseCustomer},
+	{"let rows expire", 1, (*life).letRowsExpire},
 	{"grow the schema", 3, (*life).grow},
 	{"push", 3, (*life).push},
 	{"promote", 2, (*life).promote},
@@ -129,7 +134,7 @@ func (l *life) deleteImport() bool {
 	i := 1 + l.rng.IntN(len(s.imports)-1)
 	gone := s.imports[i]
 	if l.tell("   %d rows at %s", len(gone.rows), s.name); s.node == nil {
-		l.choir("data delete --config ./%s.yaml --yes %s", s.name, gone.id)
+		l.choir("data delete --config ./%s.yaml --table %s --yes %s", s.name, l.table(), gone.id)
 	} else {
 		_, err := s.node.Store().Delete(gone.id)
 		l.must(err)
@@ -252,13 +257,22 @@ func (l *life) decide(decision, job string) bool {
 	return ok
 }
 
+// anotherLike returns a row for feedback. Only a recommender is told whose it is.
+func (l *life) anotherLike(s *lifeShop) rawRow {
+	row := *pick(l, s.train...)
+	if row.id, row.at = 0, 0; l.kind.label != nil {
+		row.customer = 0
+	}
+	return row
+}
+
 // feedback tells the outcome of a prediction, which becomes a training row.
 func (l *life) feedback() bool {
 	s := l.servingShop()
 	if s == nil {
 		return false
 	}
-	row := *pick(l, s.train...)
+	row := l.anotherLike(s)
 	if l.kind.label == nil {
 		row.history, row.label = s.nextPurchase(row.customer).history, pick(l, l.values[s.growth]...)
 	}

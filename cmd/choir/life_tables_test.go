@@ -1,0 +1,159 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/node/store"
+)
+
+// lifeKeep is so long that only the rows of letRowsExpire grow too old.
+const lifeKeep = 7300 * 24 * time.Hour
+
+// keyed reports whether the rows of this life have a key.
+func (l *life) keyed() bool { return l.seed/uint64(len(labelKinds))%2 == 0 }
+
+// table returns the name of the table that jobs train on.
+func (l *life) table() string {
+	if l.kind.label == nil {
+		return "sales"
+	}
+	return "orders"
+}
+
+// exportAgain imports some rows that a shop has, those of its erased customers, and new ones. Of the
+// known rows of a table, one has changed.
+func (l *life) exportAgain() bool {
+	s := pick(l, l.shops...)
+	added, _ := l.drawRows(8, s.growth, false)
+	var known []*rawRow
+	want := store.Imported{Added: len(added), Blocked: len(s.blocked)}
+	if l.keyed() {
+		known = slices.DeleteFunc(slices.Clone(s.train[l.rng.IntN(len(s.train)/2):]),
+			func(r *rawRow) bool { return r.id == 0 })
+		if want.Unchanged = len(known); l.kind.label != nil {
+			known[0].z, want.Replaced, want.Unchanged = l.rng.Float64(), 1, len(known)-1
+		}
+	}
+	l.tell("   at %s, %d known and %d erased rows", s.name, len(known), len(s.blocked))
+	got := l.importFile(s, l.table(), store.Train, l.export(slices.Concat(known, s.blocked, added)))
+	if got.Added != want.Added || got.Replaced != want.Replaced || got.Unchanged != want.Unchanged ||
+		got.Blocked != want.Blocked {
+		l.failf(rulePrinted, "%s imports %+v, want %+v", s.name, got, want)
+	}
+	s.train = append(s.train, added...)
+	return true
+}
+
+// postRows sends new rows and those of erased customers, and sends them again.
+func (l *life) postRows() bool {
+	s := pick(l, l.running()...)
+	if s == nil {
+		return false
+	}
+	rows, _ := l.drawRows(8, s.growth, false)
+	text := l.export(slices.Concat(s.blocked, rows))
+	for _, want := range []int{len(rows), 0} {
+		var got struct{ Added int }
+		refusal := l.send(s, "tables/"+l.table()+"/rows?part=train", []byte(text), &got)
+		if refusal != "" || got.Added != want {
+			l.failf(rulePrinted, "%s adds %d rows, want %d %s", s.name, got.Added, want, refusal)
+		}
+	}
+	l.tell("   at %s", s.name)
+	s.train = append(s.train, rows...)
+	return true
+}
+
+// fillAnotherTable adds a note about each of a shop's first customers to a table that no job reads.
+func (l *life) fillAnotherTable() bool {
+	s := pick(l, l.shops...)
+	path := l.write("notes.yaml", `{name: notes, unit: note, label: kind, columns: [
+  {name: who, owner: true}, {name: stars, kind: numeric, max: 1}, {name: kind, kind: boolean}]}`)
+	if l.tell("   at %s", s.name); s.node == nil {
+		l.choir("data schema --config ./%s.yaml %s", s.name, path)
+	} else {
+		schema, err := rowsfile.ReadTableSchema(path)
+		l.must(err)
+		_, err = s.node.Tables().SetSchema("", schema)
+		l.must(err)
+	}
+	text := "who,stars,kind\n"
+	for _, r := range s.train[:8] {
+		s.notes = append(s.notes, r.customer)
+		text += fmt.Sprintf("%d,%v,yes\n", r.customer, l.rng.Float64())
+	}
+	l.importFile(s, "notes", store.Held, text)
+	return true
+}
+
+// owned runs data show or data erase, and returns the number of rows that it names.
+func (l *life) owned(s *lifeShop, command string, customer int64) (rows int) {
+	owned, err := new(store.Owned), error(nil)
+	switch id := fmt.Sprint(customer); {
+	case s.node == nil:
+		err = json.Unmarshal([]byte(l.choir("data %s --config ./%s.yaml --owner %s -o json", command,
+			s.name, id)), owned)
+	case command == "show":
+		owned, err = s.node.ShowOwner(l.t.Context(), id)
+	default:
+		owned, err = s.node.EraseOwner(l.t.Context(), id)
+	}
+	l.must(err)
+	for _, table := range owned.Tables {
+		rows += table.Count
+	}
+	return rows
+}
+
+// eraseCustomer erases the first customer of a shop, or the last, who may have given feedback.
+func (l *life) eraseCustomer() bool {
+	s := pick(l, l.shops...)
+	gone := pick(l, s.train[0], s.train[len(s.train)-1])
+	if gone.customer == 0 {
+		return false
+	}
+	before := len(s.train) + len(s.notes)
+	s.notes = slices.DeleteFunc(s.notes, func(customer int64) bool { return customer == gone.customer })
+	s.train = slices.DeleteFunc(s.train, func(r *rawRow) bool {
+		if r.customer == gone.customer && r.id != 0 {
+			s.blocked = append(s.blocked, r)
+		}
+		return r.customer == gone.customer
+	})
+	want := before - len(s.train) - len(s.notes)
+	l.tell("   %d with %d rows at %s", gone.customer, want, s.name)
+	shown, erased := l.owned(s, "show", gone.customer), l.owned(s, "erase --yes", gone.customer)
+	if left := l.owned(s, "show", gone.customer); shown != want || erased != want || left != 0 {
+		l.failf(rulePrinted, "%s shows %d rows, erases %d and keeps %d", s.name, shown, erased, left)
+	}
+	s.erased = gone
+	return true
+}
+
+// letRowsExpire imports a customer's rows a minute before they are too old.
+func (l *life) letRowsExpire() bool {
+	s := pick(l, l.shops...)
+	rows, _ := l.drawRows(4, s.growth, false)
+	for _, r := range rows {
+		r.at = time.Now().Add(time.Minute - lifeKeep).Unix()
+	}
+	added := l.importFile(s, l.table(), store.Train, l.export(rows)).Added
+	l.tell("   at %s", s.name)
+	s.train = append(s.train, rows...)
+	l.wait()
+	if s.node == nil {
+		l.choir("data expire --config ./%s.yaml --yes", s.name)
+	} else {
+		_, err := s.node.Expire(l.t.Context(), true)
+		l.must(err)
+	}
+	s.train, s.erased = s.train[:len(s.train)-len(rows)], rows[0]
+	if left := l.owned(s, "show", rows[0].customer); added != len(rows) || left != 0 {
+		l.failf(rulePrinted, "%s adds %d of %d rows, and keeps %d too long", s.name, added, len(rows), left)
+	}
+	return true
+}
