@@ -10,8 +10,8 @@ import (
 )
 
 // A release replaces values that it does not know. The store's schema may have grown to know them,
-// and may have a key and an owner that the release lacks. Feedback must store all these as an import
-// would. So such inputs are read twice.
+// and may have a key and an owner that the release lacks. Feedback must store all these as an
+// import would. So such inputs are read twice.
 
 // widerSchema caches a release's schema with the columns that have grown in the store, followed by
 // the store's further keys and owners.

@@ -53,7 +53,9 @@ const (
 // A caller may repeat itself. Keys work as in Import, except that rows from before the key are not
 // recognised. A batch is skipped if its token was used in the last seven days. In a table without a
 // key, the digest of the batch takes the place of an empty token.
-func (s *Store) Append(ctx context.Context, r io.Reader, src Source, token string) (Appended, error) {
+func (s *Store) Append(
+	ctx context.Context, r io.Reader, src Source, token string,
+) (Appended, error) {
 	src.Name = cmp.Or(src.Name, "rows")
 	b := &arrivals{src: &src, token: token}
 	err := b.read(ctx, r, s)
@@ -224,7 +226,8 @@ func (b *arrivals) merge(ctx context.Context, c *change) error {
 	if err := u.match(ctx); err != nil {
 		return err
 	}
-	if b.Added, b.Replaced, b.Unchanged = u.left(), u.counts.replaced, u.counts.unchanged; b.Added == 0 {
+	b.Added, b.Replaced, b.Unchanged = u.left(), u.counts.replaced, u.counts.unchanged
+	if b.Added == 0 {
 		return nil
 	}
 	a, err := c.openImport(b.importName(), b.shares)

@@ -170,7 +170,8 @@ func (s *Store) load(
 	defer f.close()
 	skipped, err := read(f.add)
 	var done Imported
-	if err = errors.Join(err, ctx.Err()); err == nil && f.file.rows+f.gate.Expired+f.gate.Blocked == 0 {
+	err = errors.Join(err, ctx.Err())
+	if err == nil && f.file.rows+f.gate.Expired+f.gate.Blocked == 0 {
 		err = noRows(src.Name, skipped)
 	}
 	if done.Skipped = skipped; err == nil && f.file.rows > 0 {

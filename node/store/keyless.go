@@ -97,7 +97,8 @@ func (c *change) checkOverlap(ctx context.Context, file *stagedRows, src *Source
 	}
 	text := fmt.Sprintf("%s overlaps %s (import %s): %d of its %d rows equal rows there", src.Name,
 		most.File, most.public().ID, equal, file.rows)
-	const cure = "; give the column that identifies a row key: true in the schema, or export only new rows"
+	const cure = "; give the column that identifies a row key: true in the schema, " +
+		"or export only new rows"
 	if src.Overlap == OverlapRefuse {
 		return "", kind.Of(errors.New(text+", and each copy of a row would cost privacy again"+cure),
 			ErrOverlap)

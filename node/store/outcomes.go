@@ -243,8 +243,8 @@ func (c *change) carryOut(p *feedbackPlan, at time.Time) error {
 	return c.commit()
 }
 
-// store appends a row if it is new, and adds its key to the index. The key of a corrected row is new
-// if it includes the label.
+// store appends a row if it is new, and adds its key to the index. The key of a corrected row is
+// new if it includes the label.
 func (p *feedbackPlan) store(to *appender, a answer) error {
 	if a.row == nil {
 		return nil

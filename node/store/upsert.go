@@ -22,8 +22,8 @@ var ErrRepeatedKey = errors.New("two rows have the same key")
 // index, and sorts the found ones by block to compare them with the stored rows. So it reads each
 // page of the index and each block once, whatever the order of the rows, and holds a bit for each.
 //
-// A changed row is replaced where it is. It keeps its import, part and first period. It arrives anew,
-// or its newer time would look like one in the future, and it would expire early.
+// A changed row is replaced where it is. It keeps its import, part and first period. It arrives
+// anew, or its newer time would look like one in the future, and it would expire early.
 type upsert struct {
 	c       *change
 	name    string // of the file, for errors

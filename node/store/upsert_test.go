@@ -115,7 +115,8 @@ func TestOverlappingExportsAreOneExport(t *testing.T) {
 	daily, once := ordersStore(t, orderKey), ordersStore(t, orderKey)
 	wantImported(t, importOrders(t, daily, ordersFrom(0, 700), Source{}), 700, 0, 0, 0)
 	for day := 1; day < 30; day++ {
-		wantImported(t, importOrders(t, daily, ordersFrom(100*day, 100*day+700), Source{}), 100, 0, 600, 0)
+		got := importOrders(t, daily, ordersFrom(100*day, 100*day+700), Source{})
+		wantImported(t, got, 100, 0, 600, 0)
 	}
 	importOrders(t, once, ordersFrom(0, 3600), Source{})
 	for _, part := range Parts() {
@@ -194,7 +195,8 @@ func sendOrders(t *testing.T, s *Store, file string, part Part, batch bool) (Imp
 		got := importOrders(t, s, file, Source{Part: part})
 		return got, got.Import.ID
 	}
-	got, err := s.Append(t.Context(), strings.NewReader(file), Source{Name: string(part), Part: part}, "")
+	src := Source{Name: string(part), Part: part}
+	got, err := s.Append(t.Context(), strings.NewReader(file), src, "")
 	must(t, err)
 	id := ""
 	for _, i := range s.List() {
@@ -235,7 +237,8 @@ func TestRowsFromBeforeTheKeyAreRecognised(t *testing.T) {
 	wantImported(t, importOrders(t, s, ordersFrom(1000, 1600), Source{}), 100, 0, 0, 500)
 	wantImported(t, importOrders(t, s, ordersFrom(0, 1600), Source{}), 0, 0, 600, 1000)
 	got := ordersIn(t, s)
-	if maps.DeleteFunc(got, func(n int, _ storedOrder) bool { return n >= 1500 }); !maps.Equal(got, want) {
+	maps.DeleteFunc(got, func(n int, _ storedOrder) bool { return n >= 1500 })
+	if !maps.Equal(got, want) {
 		t.Error("old rows have changed their part or their first period")
 	}
 	rows, err := s.RowsAs(old, Train)
@@ -254,7 +257,8 @@ func TestCopiesFromBeforeTheKeyAreNamed(t *testing.T) {
 	importOrders(t, s, ordersFrom(0, 110), Source{})
 	must(t, s.SetSchema(ordersSchema(orderKey)))
 	got := importOrders(t, s, ordersFrom(0, 120), Source{})
-	if wantImported(t, got, 10, 0, 0, 110); !strings.HasPrefix(got.Overlap, "100 rows were stored more") {
+	wantImported(t, got, 10, 0, 0, 110)
+	if !strings.HasPrefix(got.Overlap, "100 rows were stored more") {
 		t.Errorf("it says %q", got.Overlap)
 	}
 }
@@ -340,7 +344,8 @@ func orderRow(t *testing.T, s *Store, n int, paid bool) (row data.Row) {
 func TestFeedbackAndExportAreOneRow(t *testing.T) {
 	s := ordersStore(t, orderKey)
 	answer := func(id string, n int, paid, replace bool) (Taken, error) {
-		return s.AddOutcomes([]Outcome{{ID: id, Rows: []data.Row{orderRow(t, s, n, paid)}}}, replace, s.now())
+		rows := []data.Row{orderRow(t, s, n, paid)}
+		return s.AddOutcomes([]Outcome{{ID: id, Rows: rows}}, replace, s.now())
 	}
 	first := onDay(s, 0)
 	for n, paid := range []bool{true, true} { // the export knows better about order 1
@@ -385,7 +390,8 @@ func TestBatchesAreSafeToRepeat(t *testing.T) {
 	send(ordersFrom(0, 3), "one", 0)
 	for file, want := range map[string]error{ordersFrom(3, 5): ErrTokenReused,
 		ordersFrom(3, 5) + "x,c,1,bad,1\n": ErrNotImported} {
-		if _, err := s.Append(t.Context(), strings.NewReader(file), Source{}, "one"); !errors.Is(err, want) {
+		_, err := s.Append(t.Context(), strings.NewReader(file), Source{}, "one")
+		if !errors.Is(err, want) {
 			t.Errorf("%v, want %v", err, want)
 		}
 	}
@@ -415,7 +421,8 @@ func TestKeyKeepsItsFirstPeriodThroughErasureAndExpiry(t *testing.T) {
 	must(t, err)
 	f.want("a", "3 4 5")
 	f.restart()
-	if got := f.add("a", "77@-1=1 5@-9=2 5@-1=3"); got.Blocked != 1 || got.Expired != 1 || got.Added != 0 {
+	got := f.add("a", "77@-1=1 5@-9=2 5@-1=3")
+	if got.Blocked != 1 || got.Expired != 1 || got.Added != 0 {
 		t.Errorf("the old export: %s", got)
 	}
 	wantImported(t, f.add("a", "77@1=1 5@1=2 5@1=3 5@1=6"), 3, 1, 0, 0)

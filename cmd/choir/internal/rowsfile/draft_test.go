@@ -49,7 +49,8 @@ func TestDraftSuggestsKeyAndOwner(t *testing.T) {
 		if c.owner == "" {
 			continue
 		}
-		followed := strings.NewReplacer("  # - ", "  - ", "  - customer_id ", "  # ").Replace(string(text))
+		followed := strings.NewReplacer("  # - ", "  - ", "  - customer_id ", "  # ").
+			Replace(string(text))
 		s, err := schemaText(t, followed)
 		if err == nil {
 			_, err = data.FormatCSV.Check(strings.NewReader(file), "orders.csv", s, data.CSV{})

@@ -35,7 +35,7 @@ func ReadSchema(path string) (*data.Schema, error) {
 	return s.WithoutKeys(), nil
 }
 
-// ReadTableSchema reads a schema file for a node's store, and fills in values that it may leave out.
+// ReadTableSchema reads a schema file for a node's store, and fills in what it may leave out.
 func ReadTableSchema(path string) (*data.Schema, error) {
 	s := &data.Schema{}
 	if err := yamlfile.Read(path, s); err != nil {
