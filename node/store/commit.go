@@ -28,7 +28,7 @@ func (c *change) commit() error {
 	if err := c.lock(context.Background()); err != nil {
 		return err
 	}
-	if err := c.keepErasedOut(); err != nil {
+	if err := errors.Join(c.keepErasedOut(), c.uncoverCopies()); err != nil {
 		return err
 	}
 	next, err := c.nextState()

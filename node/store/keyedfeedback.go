@@ -17,7 +17,7 @@ type feedbackKeys struct {
 	keys   *data.Keys               // nil if the table has none
 	index  *keyIndex                // nil until a row has a key
 	labels map[keyindex.Key]float64 // of the keys of this request
-	rows   Batch
+	rows   Batch                    // the block that was read last, with its corrections
 }
 
 func (c *change) newFeedbackKeys() *feedbackKeys {
@@ -63,7 +63,7 @@ func (f *feedbackKeys) others(
 		if ok && twice && label != row[at] {
 			err = fmt.Errorf("%w, and other outcomes", ErrRepeatedKey)
 		}
-		had := ok && twice
+		had := ok && twice && !f.among(known, key)
 		if ok && !twice {
 			f.labels[key] = row[at]
 			had, err = f.elsewhere(key, row[at], known, replace, taken)
@@ -76,6 +76,14 @@ func (f *feedbackKeys) others(
 		}
 	}
 	return rows, nil
+}
+
+// among reports whether one of some rows has a key.
+func (f *feedbackKeys) among(known []answer, key keyindex.Key) bool {
+	return slices.ContainsFunc(known, func(a answer) bool {
+		own, ok := rowKeyOf(f.keys, a.row)
+		return ok && own == key
+	})
 }
 
 // elsewhere reports whether a row other than the known ones has a key.

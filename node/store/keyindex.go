@@ -28,6 +28,8 @@ type keyCover struct {
 	Columns []string `json:"columns"` // of the key
 	// the last place with rows from before these columns that lack a key; 0 if there is none
 	Keyless uint64 `json:"keyless"`
+	// number of stored rows with the key of an earlier one, which alone is in the index
+	Copies int `json:"copies,omitempty"`
 }
 
 // keyIndex is the index of keys within a change that holds the lock.
@@ -37,8 +39,6 @@ type keyIndex struct {
 	c     *change
 	keys  *data.Keys
 	fresh *sorter.Sorter // entries for flush: key, place, first seen
-	// number of stored rows that turned out to have the key of an earlier one
-	copies int
 }
 
 // changeValues are the values of a change, for package keyindex.
@@ -78,6 +78,19 @@ func keyColumns(schema *data.Schema) []string {
 // changeKey notes that the index is out of date, if the next schema has another key.
 func (c *change) changeKey(next *data.Schema) error {
 	if slices.Equal(keyColumns(c.schema), keyColumns(next)) {
+		return nil
+	}
+	return c.put(keyCoverName, nil)
+}
+
+// uncoverCopies notes that the index is out of date, if a destruction may leave only such rows of a
+// key as are not in it. A damaged cover must not keep rows from being destroyed.
+func (c *change) uncoverCopies() error {
+	if !c.destroys {
+		return nil
+	}
+	var cover keyCover
+	if b, _ := c.value(keyCoverName); json.Unmarshal(b, &cover) != nil || cover.Copies == 0 {
 		return nil
 	}
 	return c.put(keyCoverName, nil)
@@ -141,7 +154,7 @@ func (x *keyIndex) flush() error {
 		return x.fresh.Each(func(r *sorter.Record) error {
 			key, _ := splitKey(r[0], r[1])
 			if started && key == last {
-				x.copies++
+				x.Copies++
 				return nil
 			}
 			last, started = key, true

@@ -115,8 +115,11 @@ func (k *keyFile) renew(name keyName) error {
 	keys := maps.Clone(k.keys)
 	keys[name.String()] = k.box.NewKey()
 	err := k.write(keys)
-	if errors.Is(err, errKeysAsBefore) && IsDiskFull(err) && k.keys[name.String()] != nil {
+	switch asBefore := errors.Is(err, errKeysAsBefore); {
+	case asBefore && IsDiskFull(err) && k.keys[name.String()] != nil:
 		return nil
+	case err != nil && !asBefore: // the file may have lost the spare key, so nothing may use it
+		delete(k.keys, name.String())
 	}
 	return err
 }

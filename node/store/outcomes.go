@@ -93,7 +93,6 @@ func (c *change) planOutcomes(plan *feedbackPlan, outcomes []Outcome, replace bo
 	if err != nil {
 		return err
 	}
-	var rows Batch
 	seen := map[string]bool{}
 	for _, o := range outcomes {
 		if err := o.check(plan.schema, seen); err != nil {
@@ -103,7 +102,7 @@ func (c *change) planOutcomes(plan *feedbackPlan, outcomes []Outcome, replace bo
 			plan.Added = append(plan.Added, nil)
 			continue
 		}
-		known, err := c.answersTo(o.ID, &rows)
+		known, err := c.answersTo(o.ID, &plan.keys.rows)
 		if err == nil {
 			o.Rows, err = plan.keys.others(o, known, replace, &plan.Taken)
 		}

@@ -76,7 +76,7 @@ func (u *upsert) mergeFile(ctx context.Context, file *stagedRows, done *Imported
 	}
 	done.Added, done.Replaced, done.Unchanged, done.Recognised = u.left(), u.counts.replaced,
 		u.counts.unchanged, u.counts.recognised
-	if copies += u.index.copies; copies > 0 {
+	if copies += u.index.Copies; copies > 0 {
 		done.Overlap = fmt.Sprintf("%d rows were stored more than once before the table had the key %s, "+
 			"and still count twice; delete the earlier imports, and import their files again",
 			copies, strings.Join(u.index.Columns, ", "))

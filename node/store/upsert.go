@@ -11,6 +11,7 @@ import (
 
 	"choir.example/internal/leaf/kind"
 	"choir.example/model/data"
+	"choir.example/node/store/internal/forget"
 	"choir.example/node/store/internal/keyindex"
 	"choir.example/node/store/internal/sorter"
 )
@@ -29,7 +30,10 @@ type upsert struct {
 	name    string // of the file, for errors
 	keys    *data.Keys
 	content *content
-	index   *keyIndex // nil before match
+	times   forget.Times
+	// Rows are stored without these. A copy in another row would outlive a replaced row.
+	histories *forget.Histories
+	index     *keyIndex // nil before match
 
 	// row returns an arriving row by its number from 0, valid until the next call. It is fast for
 	// rising numbers.
@@ -45,6 +49,7 @@ type upsert struct {
 
 func (c *change) newUpsert(name string) *upsert {
 	return &upsert{c: c, name: name, keys: data.NewKeys(c.schema), byKey: c.newSorter(),
+		times: forget.TimesOf(c.schema), histories: forget.HistoriesOf(c.schema),
 		returning: c.newSorter(), content: newContent(c.schema, func(*data.Column) bool { return true })}
 }
 
@@ -56,12 +61,13 @@ func (u *upsert) close() {
 	}
 }
 
-// arrive notes the next row, and returns its key.
+// arrive notes the next row, empties its gathered histories, and returns its key.
 func (u *upsert) arrive(line int, row data.Row) (keyindex.Key, error) {
 	key, ok := rowKeyOf(u.keys, row)
 	if !ok {
 		return key, errors.New("the key is missing")
 	}
+	u.histories.Empty(row)
 	n := u.byKey.Len()
 	if n%64 == 0 {
 		u.had = append(u.had, 0)
@@ -151,7 +157,7 @@ func (u *upsert) compare(group []sorter.Record, rows *Batch) error {
 			if arriving != key || u.has(n) {
 				continue
 			}
-			if u.mark(n); u.content.hash(rows.Row(i))[0] == group[at][3] {
+			if u.mark(n); u.content.hash(rows.Row(i))[0] == group[at][3] && !u.revives(rows, i) {
 				u.counts.unchanged++
 			} else {
 				u.counts.replaced++
@@ -170,6 +176,17 @@ func (u *upsert) compare(group []sorter.Record, rows *Batch) error {
 		return nil
 	}
 	return u.replace(false)
+}
+
+// revives reports whether a stored row has expired by its arrival. Arriving again gives it a new
+// life, as it would once the row is destroyed.
+func (u *upsert) revives(rows *Batch, i int) bool {
+	m := &rows.Meta[i]
+	if m.Hidden&hiddenExpired == 0 {
+		return false
+	}
+	_, dated := u.times.Of(rows.Row(i), m.Arrived)
+	return !dated
 }
 
 // replacement says that arriving row n takes the place of row i of a block.

@@ -46,6 +46,13 @@ func (h *Histories) Note(row data.Row) {
 	}
 }
 
+// Empty empties all histories of a row.
+func (h *Histories) Empty(row data.Row) {
+	for _, c := range h.columns {
+		clear(row[c.from:c.to])
+	}
+}
+
 // Blank empties the histories of a row that may hold a noted row, and reports whether it changed
 // the row.
 func (h *Histories) Blank(row data.Row) (changed bool) {

@@ -21,8 +21,8 @@ import (
 	"choir.example/model/data"
 )
 
-// Person is an owner of rows: the hashes of the spellings of an id. Every owner column that Check
-// accepts yields the same hash for the same id, so one Person serves all tables.
+// Person is an owner of rows: the hashes of the spellings of an id, and its number. Every owner
+// column that Check accepts yields one of these for the id, so one Person serves all tables.
 type Person []float64
 
 // wholeNumber matches 77, and 77.0 as pandas writes it beside a missing value.
@@ -36,10 +36,17 @@ func Named(id string) (Person, error) {
 	who := Person{data.HashOwner(id)}
 	if m := wholeNumber.FindStringSubmatch(id); m != nil {
 		who = append(who, data.HashOwner(m[1]), data.HashOwner(m[1]+".0"))
+		if n, err := strconv.ParseUint(m[1], 10, 32); err == nil {
+			who = append(who, numbered(float64(n)))
+		}
 	}
 	slices.Sort(who)
 	return slices.Compact(who), nil
 }
+
+// numbered stands for an id in a column of numbers, which reads 0077 as 77. It equals no hash: in
+// other columns these are two owners.
+func numbered(id float64) float64 { return data.OwnerHashes + 1 + id }
 
 // placed is a column with the place of its values in a row.
 type placed struct {
@@ -97,7 +104,7 @@ func (o Owners) of(row data.Row) iter.Seq[float64] {
 			case len(c.Categories) > 0:
 				x = data.HashOwner(c.Categories[int(x)-1])
 			case !c.Hashed:
-				x = data.HashOwner(strconv.Itoa(int(x)))
+				x = numbered(x)
 			}
 			if !yield(x) {
 				return
