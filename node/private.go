@@ -28,7 +28,7 @@ type private struct{}
 func (private) checkCount(*trainer, *choirv1.JobSpec, *data.Schema) error { return nil }
 
 func (private) checkRows(w *trainer, of dataNeeds) error {
-	return w.checkImports(of.privacy, of.schema)
+	return w.checkImports(of.schema)
 }
 
 func (private) tell(*trainer, string) string { return askTheOwner }
@@ -82,14 +82,12 @@ func (w *trainer) checkBudget(job *choirv1.JobSpec) error {
 	return nil
 }
 
-// checkImports refuses a private job that the node's schema or imports do not suit.
-func (w *trainer) checkImports(p fedavg.Privacy, schema *data.Schema) error {
+// checkImports refuses a private job that the node's imports do not suit. The job's own schema has
+// its user as a required owner, so rows from before the table had that column are left out.
+func (w *trainer) checkImports(schema *data.Schema) error {
 	table, err := w.table(schema)
 	if err != nil {
 		return err
-	}
-	if err := protect.CheckSchema(p, table.Schema()); err != nil {
-		return &unfitError{err.Error(), "its schema does not suit the job's privacy.user"}
 	}
 	return unusable(table.CheckUndealt())
 }
@@ -110,7 +108,10 @@ func (w *trainer) privateRows(s *parsedJob) (*examples.Private, error) {
 	if s.Schema == nil {
 		return nil, nil
 	}
-	if err := w.checkImports(s.Privacy, s.Schema); err != nil {
+	if err := protect.CheckSchema(s.Privacy, s.Schema); err != nil {
+		return nil, err
+	}
+	if err := w.checkImports(s.Schema); err != nil {
 		return nil, err
 	}
 	rows, err := w.rows.Private(s.Privacy)

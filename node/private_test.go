@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"math"
 	"path/filepath"
 	"reflect"
@@ -18,6 +19,7 @@ import (
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
+	"choir.example/node/internal/storetest"
 	"choir.example/node/store"
 	"choir.example/privacy/dp"
 	"choir.example/privacy/seal"
@@ -257,6 +259,29 @@ func TestPolicy(t *testing.T) {
 	b.refuses(again, "measures nothing")
 }
 
+// A table that gained its owner later takes part with the rows that have one. A job cannot name a
+// user that only the table has.
+func TestUserOfGrownTable(t *testing.T) {
+	b := newPrivateTrainer(t, 1000, .5)
+	b.chance, b.settings.Privacy.User = protect.Seeded(1, b.name), "customer"
+	owned := nodetest.Schema(t)
+	owned.Columns = append(owned.Columns,
+		data.Column{Name: "customer", Kind: data.ID, Min: 1, Max: 1000, Owner: true, Required: true})
+	owned = nodetest.ParseSchema(t, string(owned.Encode()))
+	b.ok(b.store.SetSchema(owned))
+	csv := "customer," + nodetest.Header
+	for i := range 900 {
+		csv += fmt.Sprintf("%d,30,%d,red,true,%v\n", 1+i%300, i, i%2 == 0)
+	}
+	storetest.Import(t, b.store, store.Train, csv)
+	task := b.round(0, 0)
+	b.refuses(task, "owner: true and required: true")
+	task.Job.Schema = owned.Encode()
+	if users := b.do(task).Weight; users < 200 || users > 400 { // the noise has a deviation of 20
+		t.Errorf("counted %d users, want about 300", users)
+	}
+}
+
 func TestTooFewRowsForRate(t *testing.T) {
 	b := newPrivateTrainer(t, 30, .001)
 	for range 2 {
@@ -280,7 +305,7 @@ func TestPrivateRowsAreNotDealt(t *testing.T) {
 	}
 	deal(101, store.Shares{Train: 80, Held: 20})
 	b.refuses(b.round(0, 0), "--part")
-	polled := dataNeeds{b.round(0, 0).Job, nodetest.Schema(t), b.settings.Privacy}
+	polled := dataNeeds{b.round(0, 0).Job, nodetest.Schema(t)}
 	nodetest.WantError(t, b.checkExamples(polled), "--part") // so that it is not invited again
 }
 

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/fedavg"
 	"choir.example/internal/leaf/pause"
 	"choir.example/model"
 	"choir.example/model/data"
@@ -20,9 +19,8 @@ import (
 
 // dataNeeds is what a job needs of the node's data.
 type dataNeeds struct {
-	job     *choirv1.JobSpec
-	schema  *data.Schema // of the job; nil if it needs tensors
-	privacy fedavg.Privacy
+	job    *choirv1.JobSpec
+	schema *data.Schema // of the job; nil if it needs tensors
 }
 
 // maxUnfit is the maximum number of unsuitable jobs in a poll.
@@ -39,7 +37,7 @@ func (n *Node) rememberUnfit(t *choirv1.Task) {
 	n.unfitJobs = slices.DeleteFunc(n.unfitJobs,
 		func(w dataNeeds) bool { return w.job.Name == t.Job.Name })
 	n.unfitJobs = append(n.unfitJobs[max(0, len(n.unfitJobs)-maxUnfit+1):],
-		dataNeeds{t.Job, s.Schema, s.Privacy})
+		dataNeeds{t.Job, s.Schema})
 }
 
 // checkUnfitJobs returns the remembered jobs that the node's data or policy still do not suit,
