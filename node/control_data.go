@@ -10,6 +10,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"strings"
 
 	"choir.example/internal/leaf/kind"
 	"choir.example/model/data"
@@ -261,8 +262,12 @@ func (c *Controller) DropEmpty(ctx context.Context) (gone store.Table, err error
 
 // SetSchema sets the schema of a table. See Tables.SetSchema.
 func (c *Controller) SetSchema(ctx context.Context, schema *data.Schema) error {
-	return c.call(ctx, http.MethodPost, c.path("schema"), bytes.NewReader(schema.Encode()),
+	err := c.call(ctx, http.MethodPost, c.path("schema"), bytes.NewReader(schema.Encode()),
 		&struct{}{})
+	if err != nil && strings.Contains(err.Error(), "parse schema: unknown field") { // such as key
+		return fmt.Errorf("the node in %s answered %w: %w", c.dir, err, errOlderNode)
+	}
+	return err
 }
 
 // List returns the imports. See Store.List.

@@ -30,7 +30,7 @@ All keys of a [job](#job), a [node](#node) and a [coordinator](#coordinator). [d
 example of each. [Schemas](data.md#schema) and [experiments](simulate.md#the-file) have their own pages, and
 [combinations](combinations.md) says which settings work together.
 
-The files are YAML. An unknown key is an error. Paths are relative to the file. Durations are written as 500ms, 30s or 24h.
+The files are YAML. An unknown key is an error. Paths are relative to the file. Durations are written as 500ms, 30s, 24h or 90d.
 `
 
 // docs/reference.md has every key with its type, its default and the comment of its field.

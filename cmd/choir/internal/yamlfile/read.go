@@ -249,7 +249,7 @@ func (w decoder) scalar(key string, n *yaml.Node, v reflect.Value) error {
 func typeName(v reflect.Value) string {
 	switch {
 	case v.Type() == DurationType:
-		return "a duration such as 500ms, 30s or 2h"
+		return "a duration such as 500ms, 30s, 2h or 90d"
 	case v.Kind() == reflect.String:
 		return "a text"
 	case v.Kind() == reflect.Bool:
