@@ -68,7 +68,9 @@ func writeText(t *testing.T, path, text string) {
 func (s *site) splits(node string) []int {
 	sums := make([]int, 2)
 	list := s.choir("data", "list", "--config", node+".yaml", "-o", "json")
-	for _, i := range decode[struct{ Imports []struct{ Train, Validation int } }](s.t, list).Imports {
+	for _, i := range decode[struct {
+		Imports []struct{ Train, Validation int }
+	}](s.t, list).Imports {
 		sums[0], sums[1] = sums[0]+i.Train, sums[1]+i.Validation
 	}
 	return sums

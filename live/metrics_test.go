@@ -151,9 +151,12 @@ func (s *site) addUp() {
 				s.t.Errorf("%s counts %v rounds that were %s, and there are %v", c, seen, end, rounds[end])
 			}
 		}
-		if present := m["choir_coordinator_nodes_present"]; present != 3 {
-			s.t.Errorf("%s sees %v nodes, and 3 are there", c, present)
-		}
+		eventually(s.t, 20*time.Second, c+" learns of the nodes that poll others", func() error {
+			if present := s.metrics(c)["choir_coordinator_nodes_present"]; present != 3 {
+				return fmt.Errorf("it sees %v nodes, and 3 are there", present)
+			}
+			return nil
+		})
 	}
 	// A batch with an unknown result is given up, for instance when the leader changes. Its updates
 	// may still count.

@@ -82,8 +82,8 @@ func wrongValues(t reflect.Type) []string {
 		return []string{"1", "{a: 1}", "[[[]]]", "[many]"}
 	case t.Kind() == reflect.Slice:
 		return []string{"1", "{a: 1}", "[[[]]]", "[1.5]"}
-	case t.Kind() == reflect.Struct:
-		return []string{"1", "many", "[1]"}
+	case t.Kind() == reflect.Map:
+		return []string{"1", "many", "[1]", "{a: [1]}"}
 	case t.Kind() == reflect.Float64:
 		return []string{"much", `"1"`, ".nan", ".inf", "[1]"}
 	case t.Kind() == reflect.Uint32, t.Kind() == reflect.Uint64:
