@@ -17,7 +17,7 @@ func inShops(t *testing.T, story func(l *life)) {
 	slow.Proof(t)
 	synctest.Test(t, func(t *testing.T) {
 		items := slices.IndexFunc(labelKinds, func(k labelKind) bool { return k.label == nil })
-		l := newLife(t, uint64(items))
+		l := newLife(t, uint64(items+len(labelKinds))) // a seed without keys
 		defer l.end()
 		if l.fault = faultOf(func() { l.found(); story(l) }); l.fault != nil {
 			t.Errorf("%s: %s\n%s", l.fault.rule, l.fault.text, strings.Join(l.story, "\n"))

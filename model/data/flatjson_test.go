@@ -30,8 +30,9 @@ func FuzzFlatMembers(f *testing.F) {
 		}
 		var want []jsonMember
 		d := json.NewDecoder(bytes.NewReader(line))
-		for _, err := d.Token(); d.More(); {
+		for _, _ = d.Token(); d.More(); {
 			var m jsonMember
+			var err error
 			name, _ := d.Token()
 			m.name, _ = name.(string)
 			if m.value, err = exact.Next(d, line); err != nil {

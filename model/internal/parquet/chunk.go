@@ -211,6 +211,7 @@ func (c *chunk) begin(entries int32, encoding format.Encoding, page []byte) (err
 		return grid.ErrDamaged
 	}
 	c.entries, c.left = int(entries), c.left-int64(entries)
+	//lint:ignore SA1019 files of format version 1 have this encoding
 	if encoding == format.PlainDictionary || encoding == format.RLEDictionary {
 		c.values = c.lookUp(page)
 		return nil
