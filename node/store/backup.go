@@ -118,7 +118,7 @@ func (sn *Snapshot) writeValues(out *frameWriter) error {
 		if !inBackups(v.name) {
 			continue
 		}
-		b, err := v.read(sn.readBlob)
+		b, err := v.read(nil, sn.readBlob)
 		if err != nil {
 			return err
 		}

@@ -44,7 +44,10 @@ type keyIndex struct {
 // changeValues are the values of a change, for package keyindex.
 type changeValues struct{ c *change }
 
-func (v changeValues) Get(name string) ([]byte, error) { return v.c.value(name) }
+func (v changeValues) Get(room []byte, name string) ([]byte, error) {
+	return v.c.findValue(name).read(room[:0], v.c.readBlob)
+}
+
 func (v changeValues) Put(name string, b []byte) error { return v.c.put(name, b) }
 func (v changeValues) Remove(name string)              { v.c.remove(name) }
 

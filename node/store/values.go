@@ -51,14 +51,14 @@ func decodeValue(id uint64, plain []byte) (*value, error) {
 }
 
 // read returns a copy of the bytes. It is nil only if v is.
-func (v *value) read(from blobReader) ([]byte, error) {
+func (v *value) read(dst []byte, from blobReader) ([]byte, error) {
 	switch {
 	case v == nil:
 		return nil, nil
 	case v.body.id == 0:
 		return append([]byte{}, v.inline...), nil
 	}
-	b, err := from(nil, v.body)
+	b, err := from(dst, v.body)
 	if isUnsealed(err) {
 		return nil, damagef("its part %q: %v", v.name, err)
 	}
@@ -81,11 +81,13 @@ func (s *Store) names(prefix string) []string { return s.state.Load().names(pref
 func (s *Store) value(name string) ([]byte, error) {
 	sn := s.snapshot(true)
 	defer sn.Close()
-	return sn.state.value(name).read(s.readBlob)
+	return sn.state.value(name).read(nil, s.readBlob)
 }
 
 // value returns the value of a name as the change has left it, nil if there is none.
-func (c *change) value(name string) ([]byte, error) { return c.findValue(name).read(c.readBlob) }
+func (c *change) value(name string) ([]byte, error) {
+	return c.findValue(name).read(nil, c.readBlob)
+}
 
 func (c *change) findValue(name string) *value {
 	if v, changed := c.values[name]; changed {

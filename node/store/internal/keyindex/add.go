@@ -65,7 +65,7 @@ func (w *writer) fill(r *reader) (err error) {
 		w.values.Remove(w.fencesName(r.run))
 		return nil
 	}
-	r.left, err = w.Index.page(r.run, r.next)
+	r.left, err = w.Index.page(nil, r.run, r.next)
 	w.values.Remove(w.pageName(r.run, r.next))
 	r.next++
 	return err

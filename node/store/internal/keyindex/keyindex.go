@@ -21,8 +21,9 @@ import (
 
 // Values holds named values.
 type Values interface {
-	// Get returns nil if there is no such value. The caller may keep the result.
-	Get(name string) ([]byte, error)
+	// Get returns nil if there is no such value. It may overwrite room, and return it. The caller
+	// may keep the result.
+	Get(room []byte, name string) ([]byte, error)
 	// Put may keep the value.
 	Put(name string, value []byte) error
 	Remove(name string)
@@ -103,7 +104,7 @@ func (x *Index) pageName(r *run, page int) string {
 
 // Open opens the index of this name. It is empty if there is none.
 func Open(values Values, name string) (*Index, error) {
-	b, err := values.Get(name)
+	b, err := values.Get(nil, name)
 	if err != nil {
 		return nil, err
 	}
@@ -143,26 +144,26 @@ func search(b []byte, size int, key Key) int {
 // turnTo reads the only page of a run that can have the key.
 func (x *Index) turnTo(r *run, key Key) (err error) {
 	if r.fences == nil {
-		if r.fences, err = x.get(x.fencesName(r), keyBytes*r.pages()); err != nil {
+		if r.fences, err = x.get(nil, x.fencesName(r), keyBytes*r.pages()); err != nil {
 			return err
 		}
 	}
 	at := min(search(r.fences, keyBytes, key), r.pages()-1)
 	if r.page == nil || r.at != at {
 		r.at = at
-		r.page, err = x.page(r, at)
+		r.page, err = x.page(r.page, r, at) // a batch would otherwise leave megabytes of garbage
 	}
 	return err
 }
 
-func (x *Index) page(r *run, page int) ([]byte, error) {
+func (x *Index) page(room []byte, r *run, page int) ([]byte, error) {
 	entries := min(pageEntries, r.entries-uint64(page)*pageEntries)
-	return x.get(x.pageName(r, page), entryBytes*int(entries))
+	return x.get(room, x.pageName(r, page), entryBytes*int(entries))
 }
 
 // get returns a value that must have this length.
-func (x *Index) get(name string, length int) ([]byte, error) {
-	b, err := x.values.Get(name)
+func (x *Index) get(room []byte, name string, length int) ([]byte, error) {
+	b, err := x.values.Get(room, name)
 	if err == nil && len(b) != length {
 		return nil, fmt.Errorf("%w: %s has %d bytes, want %d", ErrDamaged, name, len(b), length)
 	}

@@ -10,7 +10,10 @@ import (
 
 type inMemory map[string][]byte
 
-func (m inMemory) Get(name string) ([]byte, error) { return m[name], nil }
+func (m inMemory) Get(room []byte, name string) ([]byte, error) {
+	return append(room[:0], m[name]...), nil
+}
+
 func (m inMemory) Put(name string, b []byte) error { m[name] = b; return nil }
 func (m inMemory) Remove(name string)              { delete(m, name) }
 
