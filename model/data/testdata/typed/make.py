@@ -75,13 +75,17 @@ for name, options in ("report.xlsx", {}), ("report-1904.xlsx", {"date_1904": Tru
     lists = book.add_worksheet("Lists")
     lists.write(0, 0, "Ulm")
     lists.hide()
-    style = lambda code: book.add_format({"num_format": code})
+
+    def style(code: object) -> object:
+        return book.add_format({"num_format": code})
+
     sheet.write_row(0, 0, ["Sales", "March"])
     sheet.write_row(2, 0, "at day clock price share zip id note paid".split())
-    for row, values in enumerate([
+    cells: list[list[object]] = [
         [at, at.date(), dt.time(16, 30), 2.39, 0.07, 1067, "1234567890123456789", "a\r\n_x0041_ <b>", True],
         [dt.datetime(1999, 12, 31, 23, 59, 59), None, None, -1249.125, 1.255, 89073, 77, None, False],
-    ], 3):
+    ]
+    for row, values in enumerate(cells, 3):
         for column, (value, code) in enumerate(zip(values, [
                 'yyyy"年"m"月"d"日" h:mm', 14, "[$-409]h:mm AM/PM", "[$€-407] #,##0.00;[Red]-0.00", 9,
                 "00000", '0 "days"', "@", "General"])):
@@ -96,6 +100,6 @@ book.active.append([1234567890123456789, True])
 for name, rows in {"Formula": [["id", "paid"], ["=1+1", True]],
                    "German": [["price", "paid"], [1.125, True], ["1.249,5", False], ["#N/A", True]]}.items():
     sheet = book.create_sheet(name)
-    for row in rows:
-        sheet.append(row)
+    for line in rows:
+        sheet.append(line)
 book.save("sheets.xlsx")
