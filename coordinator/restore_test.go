@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/leaf/slow"
 	"choir.example/internal/wire/rpc"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
@@ -52,6 +53,7 @@ func (n *testNode) outcome(coordinator string, r audit.Receipt) *choirv1.Outcome
 // that was open is tried again, and coordinators that were not lost after all find out and end,
 // even a majority of them.
 func TestFederationIsRestored(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	f := startOnDisk(t)
 	f.join("c2")

@@ -76,7 +76,7 @@ func TestAdaptiveServersAreAhead(t *testing.T) {
 // Li 2022, Table 3: with two labels for each node, all strategies are close, except SCAFFOLD, which
 // is ahead on a smooth task.
 func TestStrategiesWithFewLabels(t *testing.T) {
-	slow.Test(t)
+	slow.Proof(t)
 	t.Parallel()
 	x := claimed()
 	x.Partition = partition.Settings{Kind: "labels", Labels: 2, Nodes: 10}

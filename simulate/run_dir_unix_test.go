@@ -165,7 +165,7 @@ func brokenRun(name string) (Experiment, RunConfig) {
 // A run of fidelity system that is killed or stopped during rounds, when some updates count
 // already, resumes to the same models and results as a run without interruptions.
 func TestSystemResumes(t *testing.T) {
-	slow.Test(t)
+	slow.Proof(t)
 	t.Parallel()
 	for name, c := range brokenRuns {
 		t.Run(name, func(t *testing.T) {

@@ -61,7 +61,7 @@ func TestStoreGivesSpaceBack(t *testing.T) {
 // Readers during the replacement see the old data. Later writes go to the new file. No other
 // process can open the directory in between.
 func TestReadersGoOnWhileTheStoreShrinks(t *testing.T) {
-	slow.Test(t)
+	slow.Proof(t)
 	s := bulkyStore(t, t.TempDir(), 100)
 	importCSV(t, s, Train, bulkyCSV(manyRows))
 	big := s.List()[1].ID

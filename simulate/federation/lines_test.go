@@ -60,6 +60,7 @@ func TestFleetsOnPoorLines(t *testing.T) {
 // Cuts cost little time and few bytes, in both directions. The round could close without the slow node,
 // but waits for it.
 func TestTransfersResumeAfterCuts(t *testing.T) {
+	slow.Proof(t)
 	withShops(t, 1, 3, 3, func(s *shops) {
 		s.lines[far].Set(slowline.Shape{Up: 256, Down: 256, RoundTrip: 300 * time.Millisecond})
 		s.cutEvery(far, 25*time.Second, 0)
@@ -194,6 +195,7 @@ func TestBandwidthIsCapped(t *testing.T) {
 // An idle node moves at most 3 MB a day, also one that cannot take a release. That one tells the centre
 // why, and takes the release when it can.
 func TestIdleNodesAreQuiet(t *testing.T) {
+	slow.Proof(t)
 	withShops(t, 1, 1, 2, func(s *shops) {
 		inTheWay := filepath.Join(s.cfg.Dir, far, fmt.Sprintf("release-%x.choir.new", "visits"))
 		s.must(os.MkdirAll(filepath.Join(inTheWay, "file"), 0o700))

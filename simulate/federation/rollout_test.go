@@ -19,6 +19,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/slow"
 	"choir.example/internal/wire/rpc"
 	"choir.example/model"
 	"choir.example/model/compress"
@@ -242,6 +243,7 @@ func (f *servingFleet) split(t *testing.T, canary uint64) (some, others []string
 // A job's second release goes to some nodes first. It is promoted only when the nodes' own figures
 // say that it does no worse than the first one.
 func TestCanary(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	f, spec := startServing(t, 3, 5)
 	spec.CanaryPercent = 10
