@@ -264,7 +264,8 @@ func (c *Controller) DropEmpty(ctx context.Context) (gone store.Table, err error
 func (c *Controller) SetSchema(ctx context.Context, schema *data.Schema) error {
 	err := c.call(ctx, http.MethodPost, c.path("schema"), bytes.NewReader(schema.Encode()),
 		&struct{}{})
-	if err != nil && strings.Contains(err.Error(), "parse schema: unknown field") { // such as key
+	// A node of an earlier version answers a field such as key with this text, and with no code.
+	if err != nil && strings.Contains(err.Error(), "parse schema: unknown field") {
 		return fmt.Errorf("the node in %s answered %w: %w", c.dir, err, errOlderNode)
 	}
 	return err
