@@ -114,6 +114,27 @@ var fieldVersions = map[protoreflect.FullName]uint32{
 	"choir.v1.SignRoster.version":            protocol.V3,
 	"choir.v1.SignRoster.signer":             protocol.V3,
 	"choir.v1.SignRoster.signature":          protocol.V3,
+
+	"choir.v1.Command.fix_groups":    protocol.V3,
+	"choir.v1.FixGroups.key":         protocol.V3,
+	"choir.v1.FixGroups.term":        protocol.V3,
+	"choir.v1.FixGroups.blob":        protocol.V3,
+	"choir.v1.FixGroups.group_of":    protocol.V3,
+	"choir.v1.FixGroups.groups":      protocol.V3,
+	"choir.v1.FixGroups.unit":        protocol.V3,
+	"choir.v1.GroupTerms.threshold":  protocol.V3,
+	"choir.v1.GroupTerms.hide_among": protocol.V3,
+	"choir.v1.GroupTerms.colluders":  protocol.V3,
+	"choir.v1.Command.fix_sharers":   protocol.V3,
+	"choir.v1.FixSharers.key":        protocol.V3,
+	"choir.v1.FixSharers.term":       protocol.V3,
+	"choir.v1.FixSharers.blob":       protocol.V3,
+	"choir.v1.FixSharers.sharers":    protocol.V3,
+	"choir.v1.Charge.confirmations":  protocol.V3,
+	"choir.v1.Charge.confirmed":      protocol.V3,
+	"choir.v1.CloseRound.counted":    protocol.V3,
+	"choir.v1.AbandonRound.waits":    protocol.V3,
+	"choir.v1.AbandonRound.skip":     protocol.V3,
 }
 
 // Needs returns the oldest protocol version that has all fields of a command. An older program

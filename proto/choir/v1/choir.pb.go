@@ -137,6 +137,65 @@ func (Stage) EnumDescriptor() ([]byte, []int) {
 	return file_choir_v1_choir_proto_rawDescGZIP(), []int{1}
 }
 
+// Step is how far a masked round is.
+type Step int32
+
+const (
+	Step_STEP_UNSPECIFIED Step = 0
+	Step_STEP_KEYS        Step = 1 // nodes do the task, and announce keys
+	Step_STEP_SHARES      Step = 2 // members of groups share their seeds
+	Step_STEP_INPUT       Step = 3 // sharers upload their masked updates
+	Step_STEP_CONFIRM     Step = 4 // survivors sign who survived
+	Step_STEP_UNMASK      Step = 5 // survivors return shares
+)
+
+// Enum value maps for Step.
+var (
+	Step_name = map[int32]string{
+		0: "STEP_UNSPECIFIED",
+		1: "STEP_KEYS",
+		2: "STEP_SHARES",
+		3: "STEP_INPUT",
+		4: "STEP_CONFIRM",
+		5: "STEP_UNMASK",
+	}
+	Step_value = map[string]int32{
+		"STEP_UNSPECIFIED": 0,
+		"STEP_KEYS":        1,
+		"STEP_SHARES":      2,
+		"STEP_INPUT":       3,
+		"STEP_CONFIRM":     4,
+		"STEP_UNMASK":      5,
+	}
+)
+
+func (x Step) Enum() *Step {
+	p := new(Step)
+	*p = x
+	return p
+}
+
+func (x Step) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Step) Descriptor() protoreflect.EnumDescriptor {
+	return file_choir_v1_choir_proto_enumTypes[2].Descriptor()
+}
+
+func (Step) Type() protoreflect.EnumType {
+	return &file_choir_v1_choir_proto_enumTypes[2]
+}
+
+func (x Step) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Step.Descriptor instead.
+func (Step) EnumDescriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{2}
+}
+
 type EnrolRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	TokenId       string                 `protobuf:"bytes,1,opt,name=token_id,json=tokenId,proto3" json:"token_id,omitempty"`
@@ -1561,6 +1620,7 @@ type Decline struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           *RoundKey              `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"` // for the operator, at most 200 bytes; it reveals nothing about any row
+	Used          bool                   `protobuf:"varint,3,opt,name=used,proto3" json:"used,omitempty"`    // the node has helped to unmask this round before, and never will again
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1607,6 +1667,13 @@ func (x *Decline) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *Decline) GetUsed() bool {
+	if x != nil {
+		return x.Used
+	}
+	return false
 }
 
 type PollReply struct {
@@ -1756,9 +1823,11 @@ func (x *PollReply) GetCanaries() []*ReleaseRef {
 }
 
 type RoundEnd struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Key           *RoundKey              `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	Closed        bool                   `protobuf:"varint,2,opt,name=closed,proto3" json:"closed,omitempty"` // true: the round closed and keeps what it counted; false: it was abandoned
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Key   *RoundKey              `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	// true: the round closed and keeps what it counted; false: it was abandoned, or it is masked and
+	// closed without this node
+	Closed        bool `protobuf:"varint,2,opt,name=closed,proto3" json:"closed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1930,7 +1999,9 @@ type Task struct {
 	// blob id of the strategy's server state, if nodes need it; absent in the first round
 	StrategyState []byte `protobuf:"bytes,13,opt,name=strategy_state,json=strategyState,proto3" json:"strategy_state,omitempty"`
 	// version to write the update in: the newest that the node and all coordinators speak
-	Protocol      uint32 `protobuf:"varint,14,opt,name=protocol,proto3" json:"protocol,omitempty"`
+	Protocol uint32 `protobuf:"varint,14,opt,name=protocol,proto3" json:"protocol,omitempty"`
+	// the groups of a masked round are fixed. A node without its secrets can only send a stored payload.
+	Grouped       bool `protobuf:"varint,15,opt,name=grouped,proto3" json:"grouped,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2063,6 +2134,246 @@ func (x *Task) GetProtocol() uint32 {
 	return 0
 }
 
+func (x *Task) GetGrouped() bool {
+	if x != nil {
+		return x.Grouped
+	}
+	return false
+}
+
+type ExchangeRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Key   *RoundKey              `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Step  Step                   `protobuf:"varint,2,opt,name=step,proto3,enum=choir.v1.Step" json:"step,omitempty"`
+	// canonical (privacy/secagg); empty in the step input. Returned shares are sealed to the task's keys.
+	Message       []byte `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
+	WaitMs        uint64 `protobuf:"varint,4,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"` // how long the coordinator may hold the call; at most 30,000
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExchangeRequest) Reset() {
+	*x = ExchangeRequest{}
+	mi := &file_choir_v1_choir_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExchangeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExchangeRequest) ProtoMessage() {}
+
+func (x *ExchangeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExchangeRequest.ProtoReflect.Descriptor instead.
+func (*ExchangeRequest) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *ExchangeRequest) GetKey() *RoundKey {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *ExchangeRequest) GetStep() Step {
+	if x != nil {
+		return x.Step
+	}
+	return Step_STEP_UNSPECIFIED
+}
+
+func (x *ExchangeRequest) GetMessage() []byte {
+	if x != nil {
+		return x.Message
+	}
+	return nil
+}
+
+func (x *ExchangeRequest) GetWaitMs() uint64 {
+	if x != nil {
+		return x.WaitMs
+	}
+	return 0
+}
+
+type ExchangeReply struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Step          Step                   `protobuf:"varint,1,opt,name=step,proto3,enum=choir.v1.Step" json:"step,omitempty"` // what is asked now. If it is the request's, the node calls again.
+	Question      []byte                 `protobuf:"bytes,2,opt,name=question,proto3" json:"question,omitempty"`             // of a later step (canonical, privacy/secagg)
+	Over          bool                   `protobuf:"varint,3,opt,name=over,proto3" json:"over,omitempty"`                    // the attempt needs nothing more from this node
+	Reason        string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`                 // with over: why it does not count the node; empty if it does
+	BusyMs        uint32                 `protobuf:"varint,5,opt,name=busy_ms,json=busyMs,proto3" json:"busy_ms,omitempty"`  // as in PollReply
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExchangeReply) Reset() {
+	*x = ExchangeReply{}
+	mi := &file_choir_v1_choir_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExchangeReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExchangeReply) ProtoMessage() {}
+
+func (x *ExchangeReply) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExchangeReply.ProtoReflect.Descriptor instead.
+func (*ExchangeReply) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *ExchangeReply) GetStep() Step {
+	if x != nil {
+		return x.Step
+	}
+	return Step_STEP_UNSPECIFIED
+}
+
+func (x *ExchangeReply) GetQuestion() []byte {
+	if x != nil {
+		return x.Question
+	}
+	return nil
+}
+
+func (x *ExchangeReply) GetOver() bool {
+	if x != nil {
+		return x.Over
+	}
+	return false
+}
+
+func (x *ExchangeReply) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *ExchangeReply) GetBusyMs() uint32 {
+	if x != nil {
+		return x.BusyMs
+	}
+	return 0
+}
+
+type RelayRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Request       *ExchangeRequest       `protobuf:"bytes,2,opt,name=request,proto3" json:"request,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RelayRequest) Reset() {
+	*x = RelayRequest{}
+	mi := &file_choir_v1_choir_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RelayRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RelayRequest) ProtoMessage() {}
+
+func (x *RelayRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RelayRequest.ProtoReflect.Descriptor instead.
+func (*RelayRequest) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *RelayRequest) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *RelayRequest) GetRequest() *ExchangeRequest {
+	if x != nil {
+		return x.Request
+	}
+	return nil
+}
+
+type RelayReply struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RelayReply) Reset() {
+	*x = RelayReply{}
+	mi := &file_choir_v1_choir_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RelayReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RelayReply) ProtoMessage() {}
+
+func (x *RelayReply) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RelayReply.ProtoReflect.Descriptor instead.
+func (*RelayReply) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{28}
+}
+
 // JobSpec says what to train and how. A field must not be zero unless its comment says what zero
 // means.
 //
@@ -2156,7 +2467,7 @@ type JobSpec struct {
 
 func (x *JobSpec) Reset() {
 	*x = JobSpec{}
-	mi := &file_choir_v1_choir_proto_msgTypes[25]
+	mi := &file_choir_v1_choir_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2168,7 +2479,7 @@ func (x *JobSpec) String() string {
 func (*JobSpec) ProtoMessage() {}
 
 func (x *JobSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[25]
+	mi := &file_choir_v1_choir_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2181,7 +2492,7 @@ func (x *JobSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobSpec.ProtoReflect.Descriptor instead.
 func (*JobSpec) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{25}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *JobSpec) GetName() string {
@@ -2588,7 +2899,7 @@ type Examples struct {
 
 func (x *Examples) Reset() {
 	*x = Examples{}
-	mi := &file_choir_v1_choir_proto_msgTypes[26]
+	mi := &file_choir_v1_choir_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2600,7 +2911,7 @@ func (x *Examples) String() string {
 func (*Examples) ProtoMessage() {}
 
 func (x *Examples) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[26]
+	mi := &file_choir_v1_choir_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2613,7 +2924,7 @@ func (x *Examples) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Examples.ProtoReflect.Descriptor instead.
 func (*Examples) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{26}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Examples) GetInput() []uint32 {
@@ -2648,7 +2959,7 @@ type LabelMatch struct {
 
 func (x *LabelMatch) Reset() {
 	*x = LabelMatch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[27]
+	mi := &file_choir_v1_choir_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2660,7 +2971,7 @@ func (x *LabelMatch) String() string {
 func (*LabelMatch) ProtoMessage() {}
 
 func (x *LabelMatch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[27]
+	mi := &file_choir_v1_choir_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2673,7 +2984,7 @@ func (x *LabelMatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LabelMatch.ProtoReflect.Descriptor instead.
 func (*LabelMatch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{27}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *LabelMatch) GetLabel() string {
@@ -2703,7 +3014,7 @@ type UploadRequest struct {
 
 func (x *UploadRequest) Reset() {
 	*x = UploadRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[28]
+	mi := &file_choir_v1_choir_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2715,7 +3026,7 @@ func (x *UploadRequest) String() string {
 func (*UploadRequest) ProtoMessage() {}
 
 func (x *UploadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[28]
+	mi := &file_choir_v1_choir_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2728,7 +3039,7 @@ func (x *UploadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadRequest.ProtoReflect.Descriptor instead.
 func (*UploadRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{28}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *UploadRequest) GetBody() isUploadRequest_Body {
@@ -2785,7 +3096,7 @@ type UploadHeader struct {
 
 func (x *UploadHeader) Reset() {
 	*x = UploadHeader{}
-	mi := &file_choir_v1_choir_proto_msgTypes[29]
+	mi := &file_choir_v1_choir_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2797,7 +3108,7 @@ func (x *UploadHeader) String() string {
 func (*UploadHeader) ProtoMessage() {}
 
 func (x *UploadHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[29]
+	mi := &file_choir_v1_choir_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2810,7 +3121,7 @@ func (x *UploadHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadHeader.ProtoReflect.Descriptor instead.
 func (*UploadHeader) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{29}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *UploadHeader) GetKey() *RoundKey {
@@ -2863,7 +3174,7 @@ type UploadReply struct {
 
 func (x *UploadReply) Reset() {
 	*x = UploadReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[30]
+	mi := &file_choir_v1_choir_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2875,7 +3186,7 @@ func (x *UploadReply) String() string {
 func (*UploadReply) ProtoMessage() {}
 
 func (x *UploadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[30]
+	mi := &file_choir_v1_choir_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2888,7 +3199,7 @@ func (x *UploadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadReply.ProtoReflect.Descriptor instead.
 func (*UploadReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{30}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *UploadReply) GetBody() isUploadReply_Body {
@@ -2972,7 +3283,7 @@ type OutcomeRequest struct {
 
 func (x *OutcomeRequest) Reset() {
 	*x = OutcomeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[31]
+	mi := &file_choir_v1_choir_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2984,7 +3295,7 @@ func (x *OutcomeRequest) String() string {
 func (*OutcomeRequest) ProtoMessage() {}
 
 func (x *OutcomeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[31]
+	mi := &file_choir_v1_choir_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2997,7 +3308,7 @@ func (x *OutcomeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutcomeRequest.ProtoReflect.Descriptor instead.
 func (*OutcomeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{31}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *OutcomeRequest) GetKey() *RoundKey {
@@ -3029,7 +3340,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_choir_v1_choir_proto_msgTypes[32]
+	mi := &file_choir_v1_choir_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3041,7 +3352,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[32]
+	mi := &file_choir_v1_choir_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3054,7 +3365,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{32}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Outcome) GetBody() isOutcome_Body {
@@ -3125,7 +3436,7 @@ type Receipt struct {
 
 func (x *Receipt) Reset() {
 	*x = Receipt{}
-	mi := &file_choir_v1_choir_proto_msgTypes[33]
+	mi := &file_choir_v1_choir_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3137,7 +3448,7 @@ func (x *Receipt) String() string {
 func (*Receipt) ProtoMessage() {}
 
 func (x *Receipt) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[33]
+	mi := &file_choir_v1_choir_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3150,7 +3461,7 @@ func (x *Receipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Receipt.ProtoReflect.Descriptor instead.
 func (*Receipt) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{33}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Receipt) GetBody() []byte {
@@ -3186,7 +3497,7 @@ type Refusal struct {
 
 func (x *Refusal) Reset() {
 	*x = Refusal{}
-	mi := &file_choir_v1_choir_proto_msgTypes[34]
+	mi := &file_choir_v1_choir_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3198,7 +3509,7 @@ func (x *Refusal) String() string {
 func (*Refusal) ProtoMessage() {}
 
 func (x *Refusal) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[34]
+	mi := &file_choir_v1_choir_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3211,7 +3522,7 @@ func (x *Refusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refusal.ProtoReflect.Descriptor instead.
 func (*Refusal) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{34}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Refusal) GetBody() []byte {
@@ -3245,7 +3556,7 @@ type BlobRequest struct {
 
 func (x *BlobRequest) Reset() {
 	*x = BlobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[35]
+	mi := &file_choir_v1_choir_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3257,7 +3568,7 @@ func (x *BlobRequest) String() string {
 func (*BlobRequest) ProtoMessage() {}
 
 func (x *BlobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[35]
+	mi := &file_choir_v1_choir_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3270,7 +3581,7 @@ func (x *BlobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlobRequest.ProtoReflect.Descriptor instead.
 func (*BlobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{35}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *BlobRequest) GetId() []byte {
@@ -3299,7 +3610,7 @@ type BlobChunk struct {
 
 func (x *BlobChunk) Reset() {
 	*x = BlobChunk{}
-	mi := &file_choir_v1_choir_proto_msgTypes[36]
+	mi := &file_choir_v1_choir_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3311,7 +3622,7 @@ func (x *BlobChunk) String() string {
 func (*BlobChunk) ProtoMessage() {}
 
 func (x *BlobChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[36]
+	mi := &file_choir_v1_choir_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3324,7 +3635,7 @@ func (x *BlobChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlobChunk.ProtoReflect.Descriptor instead.
 func (*BlobChunk) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{36}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *BlobChunk) GetData() []byte {
@@ -3363,7 +3674,7 @@ type PutBlobReply struct {
 
 func (x *PutBlobReply) Reset() {
 	*x = PutBlobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[37]
+	mi := &file_choir_v1_choir_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3375,7 +3686,7 @@ func (x *PutBlobReply) String() string {
 func (*PutBlobReply) ProtoMessage() {}
 
 func (x *PutBlobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[37]
+	mi := &file_choir_v1_choir_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3388,7 +3699,7 @@ func (x *PutBlobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutBlobReply.ProtoReflect.Descriptor instead.
 func (*PutBlobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{37}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{41}
 }
 
 type ReleaseRequest struct {
@@ -3403,7 +3714,7 @@ type ReleaseRequest struct {
 
 func (x *ReleaseRequest) Reset() {
 	*x = ReleaseRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[38]
+	mi := &file_choir_v1_choir_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3415,7 +3726,7 @@ func (x *ReleaseRequest) String() string {
 func (*ReleaseRequest) ProtoMessage() {}
 
 func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[38]
+	mi := &file_choir_v1_choir_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3428,7 +3739,7 @@ func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{38}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ReleaseRequest) GetModel() string {
@@ -3486,7 +3797,7 @@ type Release struct {
 
 func (x *Release) Reset() {
 	*x = Release{}
-	mi := &file_choir_v1_choir_proto_msgTypes[39]
+	mi := &file_choir_v1_choir_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3498,7 +3809,7 @@ func (x *Release) String() string {
 func (*Release) ProtoMessage() {}
 
 func (x *Release) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[39]
+	mi := &file_choir_v1_choir_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3511,7 +3822,7 @@ func (x *Release) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Release.ProtoReflect.Descriptor instead.
 func (*Release) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{39}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Release) GetModel() string {
@@ -3627,7 +3938,7 @@ type Canary struct {
 
 func (x *Canary) Reset() {
 	*x = Canary{}
-	mi := &file_choir_v1_choir_proto_msgTypes[40]
+	mi := &file_choir_v1_choir_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3639,7 +3950,7 @@ func (x *Canary) String() string {
 func (*Canary) ProtoMessage() {}
 
 func (x *Canary) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[40]
+	mi := &file_choir_v1_choir_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3652,7 +3963,7 @@ func (x *Canary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Canary.ProtoReflect.Descriptor instead.
 func (*Canary) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{40}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Canary) GetPercent() uint32 {
@@ -3708,7 +4019,7 @@ type ServingSum struct {
 
 func (x *ServingSum) Reset() {
 	*x = ServingSum{}
-	mi := &file_choir_v1_choir_proto_msgTypes[41]
+	mi := &file_choir_v1_choir_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3720,7 +4031,7 @@ func (x *ServingSum) String() string {
 func (*ServingSum) ProtoMessage() {}
 
 func (x *ServingSum) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[41]
+	mi := &file_choir_v1_choir_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3733,7 +4044,7 @@ func (x *ServingSum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServingSum.ProtoReflect.Descriptor instead.
 func (*ServingSum) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{41}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ServingSum) GetNodes() uint32 {
@@ -3801,7 +4112,7 @@ type Variant struct {
 
 func (x *Variant) Reset() {
 	*x = Variant{}
-	mi := &file_choir_v1_choir_proto_msgTypes[42]
+	mi := &file_choir_v1_choir_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3813,7 +4124,7 @@ func (x *Variant) String() string {
 func (*Variant) ProtoMessage() {}
 
 func (x *Variant) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[42]
+	mi := &file_choir_v1_choir_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3826,7 +4137,7 @@ func (x *Variant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Variant.ProtoReflect.Descriptor instead.
 func (*Variant) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{42}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Variant) GetName() string {
@@ -3899,7 +4210,7 @@ type EvaluationSum struct {
 
 func (x *EvaluationSum) Reset() {
 	*x = EvaluationSum{}
-	mi := &file_choir_v1_choir_proto_msgTypes[43]
+	mi := &file_choir_v1_choir_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3911,7 +4222,7 @@ func (x *EvaluationSum) String() string {
 func (*EvaluationSum) ProtoMessage() {}
 
 func (x *EvaluationSum) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[43]
+	mi := &file_choir_v1_choir_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3924,7 +4235,7 @@ func (x *EvaluationSum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EvaluationSum.ProtoReflect.Descriptor instead.
 func (*EvaluationSum) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{43}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *EvaluationSum) GetNodes() uint64 {
@@ -4010,7 +4321,7 @@ type Figure struct {
 
 func (x *Figure) Reset() {
 	*x = Figure{}
-	mi := &file_choir_v1_choir_proto_msgTypes[44]
+	mi := &file_choir_v1_choir_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4022,7 +4333,7 @@ func (x *Figure) String() string {
 func (*Figure) ProtoMessage() {}
 
 func (x *Figure) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[44]
+	mi := &file_choir_v1_choir_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4035,7 +4346,7 @@ func (x *Figure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Figure.ProtoReflect.Descriptor instead.
 func (*Figure) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{44}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Figure) GetKey() string {
@@ -4079,7 +4390,7 @@ type CreateTokenRequest struct {
 
 func (x *CreateTokenRequest) Reset() {
 	*x = CreateTokenRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[45]
+	mi := &file_choir_v1_choir_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4091,7 +4402,7 @@ func (x *CreateTokenRequest) String() string {
 func (*CreateTokenRequest) ProtoMessage() {}
 
 func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[45]
+	mi := &file_choir_v1_choir_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4104,7 +4415,7 @@ func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateTokenRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{45}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *CreateTokenRequest) GetLifetimeMs() uint64 {
@@ -4153,7 +4464,7 @@ type CreateTokenReply struct {
 
 func (x *CreateTokenReply) Reset() {
 	*x = CreateTokenReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[46]
+	mi := &file_choir_v1_choir_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4165,7 +4476,7 @@ func (x *CreateTokenReply) String() string {
 func (*CreateTokenReply) ProtoMessage() {}
 
 func (x *CreateTokenReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[46]
+	mi := &file_choir_v1_choir_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4178,7 +4489,7 @@ func (x *CreateTokenReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenReply.ProtoReflect.Descriptor instead.
 func (*CreateTokenReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{46}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *CreateTokenReply) GetToken() string {
@@ -4214,7 +4525,7 @@ type ListTokensRequest struct {
 
 func (x *ListTokensRequest) Reset() {
 	*x = ListTokensRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[47]
+	mi := &file_choir_v1_choir_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4226,7 +4537,7 @@ func (x *ListTokensRequest) String() string {
 func (*ListTokensRequest) ProtoMessage() {}
 
 func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[47]
+	mi := &file_choir_v1_choir_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4239,7 +4550,7 @@ func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensRequest.ProtoReflect.Descriptor instead.
 func (*ListTokensRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{47}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ListTokensRequest) GetPageSize() uint32 {
@@ -4266,7 +4577,7 @@ type ListTokensReply struct {
 
 func (x *ListTokensReply) Reset() {
 	*x = ListTokensReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[48]
+	mi := &file_choir_v1_choir_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4278,7 +4589,7 @@ func (x *ListTokensReply) String() string {
 func (*ListTokensReply) ProtoMessage() {}
 
 func (x *ListTokensReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[48]
+	mi := &file_choir_v1_choir_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4291,7 +4602,7 @@ func (x *ListTokensReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensReply.ProtoReflect.Descriptor instead.
 func (*ListTokensReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{48}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ListTokensReply) GetTokens() []*TokenStatus {
@@ -4325,7 +4636,7 @@ type TokenStatus struct {
 
 func (x *TokenStatus) Reset() {
 	*x = TokenStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[49]
+	mi := &file_choir_v1_choir_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4337,7 +4648,7 @@ func (x *TokenStatus) String() string {
 func (*TokenStatus) ProtoMessage() {}
 
 func (x *TokenStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[49]
+	mi := &file_choir_v1_choir_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4350,7 +4661,7 @@ func (x *TokenStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenStatus.ProtoReflect.Descriptor instead.
 func (*TokenStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{49}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *TokenStatus) GetId() string {
@@ -4425,7 +4736,7 @@ type RevokeTokenRequest struct {
 
 func (x *RevokeTokenRequest) Reset() {
 	*x = RevokeTokenRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[50]
+	mi := &file_choir_v1_choir_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4437,7 +4748,7 @@ func (x *RevokeTokenRequest) String() string {
 func (*RevokeTokenRequest) ProtoMessage() {}
 
 func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[50]
+	mi := &file_choir_v1_choir_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4450,7 +4761,7 @@ func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenRequest.ProtoReflect.Descriptor instead.
 func (*RevokeTokenRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{50}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *RevokeTokenRequest) GetId() string {
@@ -4468,7 +4779,7 @@ type RevokeTokenReply struct {
 
 func (x *RevokeTokenReply) Reset() {
 	*x = RevokeTokenReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[51]
+	mi := &file_choir_v1_choir_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4480,7 +4791,7 @@ func (x *RevokeTokenReply) String() string {
 func (*RevokeTokenReply) ProtoMessage() {}
 
 func (x *RevokeTokenReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[51]
+	mi := &file_choir_v1_choir_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4493,7 +4804,7 @@ func (x *RevokeTokenReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenReply.ProtoReflect.Descriptor instead.
 func (*RevokeTokenReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{51}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{55}
 }
 
 type ListNodesRequest struct {
@@ -4506,7 +4817,7 @@ type ListNodesRequest struct {
 
 func (x *ListNodesRequest) Reset() {
 	*x = ListNodesRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[52]
+	mi := &file_choir_v1_choir_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4518,7 +4829,7 @@ func (x *ListNodesRequest) String() string {
 func (*ListNodesRequest) ProtoMessage() {}
 
 func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[52]
+	mi := &file_choir_v1_choir_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4531,7 +4842,7 @@ func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesRequest.ProtoReflect.Descriptor instead.
 func (*ListNodesRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{52}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ListNodesRequest) GetPageSize() uint32 {
@@ -4558,7 +4869,7 @@ type ListNodesReply struct {
 
 func (x *ListNodesReply) Reset() {
 	*x = ListNodesReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[53]
+	mi := &file_choir_v1_choir_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4570,7 +4881,7 @@ func (x *ListNodesReply) String() string {
 func (*ListNodesReply) ProtoMessage() {}
 
 func (x *ListNodesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[53]
+	mi := &file_choir_v1_choir_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4583,7 +4894,7 @@ func (x *ListNodesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesReply.ProtoReflect.Descriptor instead.
 func (*ListNodesReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{53}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ListNodesReply) GetNodes() []*NodeStatus {
@@ -4625,7 +4936,7 @@ type NodeStatus struct {
 
 func (x *NodeStatus) Reset() {
 	*x = NodeStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[54]
+	mi := &file_choir_v1_choir_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4637,7 +4948,7 @@ func (x *NodeStatus) String() string {
 func (*NodeStatus) ProtoMessage() {}
 
 func (x *NodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[54]
+	mi := &file_choir_v1_choir_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4650,7 +4961,7 @@ func (x *NodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatus.ProtoReflect.Descriptor instead.
 func (*NodeStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{54}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *NodeStatus) GetName() string {
@@ -4781,7 +5092,7 @@ type Uptake struct {
 
 func (x *Uptake) Reset() {
 	*x = Uptake{}
-	mi := &file_choir_v1_choir_proto_msgTypes[55]
+	mi := &file_choir_v1_choir_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4793,7 +5104,7 @@ func (x *Uptake) String() string {
 func (*Uptake) ProtoMessage() {}
 
 func (x *Uptake) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[55]
+	mi := &file_choir_v1_choir_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4806,7 +5117,7 @@ func (x *Uptake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Uptake.ProtoReflect.Descriptor instead.
 func (*Uptake) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{55}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Uptake) GetModel() string {
@@ -4871,7 +5182,7 @@ type UptakeGroup struct {
 
 func (x *UptakeGroup) Reset() {
 	*x = UptakeGroup{}
-	mi := &file_choir_v1_choir_proto_msgTypes[56]
+	mi := &file_choir_v1_choir_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4883,7 +5194,7 @@ func (x *UptakeGroup) String() string {
 func (*UptakeGroup) ProtoMessage() {}
 
 func (x *UptakeGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[56]
+	mi := &file_choir_v1_choir_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4896,7 +5207,7 @@ func (x *UptakeGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UptakeGroup.ProtoReflect.Descriptor instead.
 func (*UptakeGroup) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{56}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *UptakeGroup) GetUptake() *Uptake {
@@ -4937,7 +5248,7 @@ type JobDecline struct {
 
 func (x *JobDecline) Reset() {
 	*x = JobDecline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[57]
+	mi := &file_choir_v1_choir_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4949,7 +5260,7 @@ func (x *JobDecline) String() string {
 func (*JobDecline) ProtoMessage() {}
 
 func (x *JobDecline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[57]
+	mi := &file_choir_v1_choir_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4962,7 +5273,7 @@ func (x *JobDecline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobDecline.ProtoReflect.Descriptor instead.
 func (*JobDecline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{57}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *JobDecline) GetJob() string {
@@ -4988,7 +5299,7 @@ type RevokeNodeRequest struct {
 
 func (x *RevokeNodeRequest) Reset() {
 	*x = RevokeNodeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[58]
+	mi := &file_choir_v1_choir_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5000,7 +5311,7 @@ func (x *RevokeNodeRequest) String() string {
 func (*RevokeNodeRequest) ProtoMessage() {}
 
 func (x *RevokeNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[58]
+	mi := &file_choir_v1_choir_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5013,7 +5324,7 @@ func (x *RevokeNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNodeRequest.ProtoReflect.Descriptor instead.
 func (*RevokeNodeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{58}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *RevokeNodeRequest) GetName() string {
@@ -5031,7 +5342,7 @@ type RevokeNodeReply struct {
 
 func (x *RevokeNodeReply) Reset() {
 	*x = RevokeNodeReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[59]
+	mi := &file_choir_v1_choir_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5043,7 +5354,7 @@ func (x *RevokeNodeReply) String() string {
 func (*RevokeNodeReply) ProtoMessage() {}
 
 func (x *RevokeNodeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[59]
+	mi := &file_choir_v1_choir_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5056,7 +5367,7 @@ func (x *RevokeNodeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNodeReply.ProtoReflect.Descriptor instead.
 func (*RevokeNodeReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{59}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{63}
 }
 
 type RevokePersonRequest struct {
@@ -5068,7 +5379,7 @@ type RevokePersonRequest struct {
 
 func (x *RevokePersonRequest) Reset() {
 	*x = RevokePersonRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[60]
+	mi := &file_choir_v1_choir_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5080,7 +5391,7 @@ func (x *RevokePersonRequest) String() string {
 func (*RevokePersonRequest) ProtoMessage() {}
 
 func (x *RevokePersonRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[60]
+	mi := &file_choir_v1_choir_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5093,7 +5404,7 @@ func (x *RevokePersonRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePersonRequest.ProtoReflect.Descriptor instead.
 func (*RevokePersonRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{60}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *RevokePersonRequest) GetFingerprint() string {
@@ -5111,7 +5422,7 @@ type RevokePersonReply struct {
 
 func (x *RevokePersonReply) Reset() {
 	*x = RevokePersonReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[61]
+	mi := &file_choir_v1_choir_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5123,7 +5434,7 @@ func (x *RevokePersonReply) String() string {
 func (*RevokePersonReply) ProtoMessage() {}
 
 func (x *RevokePersonReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[61]
+	mi := &file_choir_v1_choir_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5136,7 +5447,7 @@ func (x *RevokePersonReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePersonReply.ProtoReflect.Descriptor instead.
 func (*RevokePersonReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{61}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{65}
 }
 
 type ListJoinsRequest struct {
@@ -5147,7 +5458,7 @@ type ListJoinsRequest struct {
 
 func (x *ListJoinsRequest) Reset() {
 	*x = ListJoinsRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[62]
+	mi := &file_choir_v1_choir_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5159,7 +5470,7 @@ func (x *ListJoinsRequest) String() string {
 func (*ListJoinsRequest) ProtoMessage() {}
 
 func (x *ListJoinsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[62]
+	mi := &file_choir_v1_choir_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5172,7 +5483,7 @@ func (x *ListJoinsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJoinsRequest.ProtoReflect.Descriptor instead.
 func (*ListJoinsRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{62}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{66}
 }
 
 type ListJoinsReply struct {
@@ -5184,7 +5495,7 @@ type ListJoinsReply struct {
 
 func (x *ListJoinsReply) Reset() {
 	*x = ListJoinsReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[63]
+	mi := &file_choir_v1_choir_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5196,7 +5507,7 @@ func (x *ListJoinsReply) String() string {
 func (*ListJoinsReply) ProtoMessage() {}
 
 func (x *ListJoinsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[63]
+	mi := &file_choir_v1_choir_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5209,7 +5520,7 @@ func (x *ListJoinsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJoinsReply.ProtoReflect.Descriptor instead.
 func (*ListJoinsReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{63}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ListJoinsReply) GetJoins() []*JoinStatus {
@@ -5232,7 +5543,7 @@ type JoinStatus struct {
 
 func (x *JoinStatus) Reset() {
 	*x = JoinStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[64]
+	mi := &file_choir_v1_choir_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5244,7 +5555,7 @@ func (x *JoinStatus) String() string {
 func (*JoinStatus) ProtoMessage() {}
 
 func (x *JoinStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[64]
+	mi := &file_choir_v1_choir_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5257,7 +5568,7 @@ func (x *JoinStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinStatus.ProtoReflect.Descriptor instead.
 func (*JoinStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{64}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *JoinStatus) GetName() string {
@@ -5306,7 +5617,7 @@ type ApproveCoordinatorRequest struct {
 
 func (x *ApproveCoordinatorRequest) Reset() {
 	*x = ApproveCoordinatorRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[65]
+	mi := &file_choir_v1_choir_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5318,7 +5629,7 @@ func (x *ApproveCoordinatorRequest) String() string {
 func (*ApproveCoordinatorRequest) ProtoMessage() {}
 
 func (x *ApproveCoordinatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[65]
+	mi := &file_choir_v1_choir_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5331,7 +5642,7 @@ func (x *ApproveCoordinatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinatorRequest.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinatorRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{65}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ApproveCoordinatorRequest) GetName() string {
@@ -5363,7 +5674,7 @@ type ApproveCoordinatorReply struct {
 
 func (x *ApproveCoordinatorReply) Reset() {
 	*x = ApproveCoordinatorReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[66]
+	mi := &file_choir_v1_choir_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5375,7 +5686,7 @@ func (x *ApproveCoordinatorReply) String() string {
 func (*ApproveCoordinatorReply) ProtoMessage() {}
 
 func (x *ApproveCoordinatorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[66]
+	mi := &file_choir_v1_choir_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5388,7 +5699,7 @@ func (x *ApproveCoordinatorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinatorReply.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinatorReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{66}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{70}
 }
 
 type RemoveCoordinatorRequest struct {
@@ -5400,7 +5711,7 @@ type RemoveCoordinatorRequest struct {
 
 func (x *RemoveCoordinatorRequest) Reset() {
 	*x = RemoveCoordinatorRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[67]
+	mi := &file_choir_v1_choir_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5412,7 +5723,7 @@ func (x *RemoveCoordinatorRequest) String() string {
 func (*RemoveCoordinatorRequest) ProtoMessage() {}
 
 func (x *RemoveCoordinatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[67]
+	mi := &file_choir_v1_choir_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5425,7 +5736,7 @@ func (x *RemoveCoordinatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinatorRequest.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinatorRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{67}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *RemoveCoordinatorRequest) GetName() string {
@@ -5443,7 +5754,7 @@ type RemoveCoordinatorReply struct {
 
 func (x *RemoveCoordinatorReply) Reset() {
 	*x = RemoveCoordinatorReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[68]
+	mi := &file_choir_v1_choir_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5455,7 +5766,7 @@ func (x *RemoveCoordinatorReply) String() string {
 func (*RemoveCoordinatorReply) ProtoMessage() {}
 
 func (x *RemoveCoordinatorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[68]
+	mi := &file_choir_v1_choir_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5468,7 +5779,7 @@ func (x *RemoveCoordinatorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinatorReply.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinatorReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{68}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{72}
 }
 
 type ListCertificatesRequest struct {
@@ -5479,7 +5790,7 @@ type ListCertificatesRequest struct {
 
 func (x *ListCertificatesRequest) Reset() {
 	*x = ListCertificatesRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[69]
+	mi := &file_choir_v1_choir_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5491,7 +5802,7 @@ func (x *ListCertificatesRequest) String() string {
 func (*ListCertificatesRequest) ProtoMessage() {}
 
 func (x *ListCertificatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[69]
+	mi := &file_choir_v1_choir_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5504,7 +5815,7 @@ func (x *ListCertificatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCertificatesRequest.ProtoReflect.Descriptor instead.
 func (*ListCertificatesRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{69}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{73}
 }
 
 type ListCertificatesReply struct {
@@ -5521,7 +5832,7 @@ type ListCertificatesReply struct {
 
 func (x *ListCertificatesReply) Reset() {
 	*x = ListCertificatesReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[70]
+	mi := &file_choir_v1_choir_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5533,7 +5844,7 @@ func (x *ListCertificatesReply) String() string {
 func (*ListCertificatesReply) ProtoMessage() {}
 
 func (x *ListCertificatesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[70]
+	mi := &file_choir_v1_choir_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5546,7 +5857,7 @@ func (x *ListCertificatesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCertificatesReply.ProtoReflect.Descriptor instead.
 func (*ListCertificatesReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{70}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ListCertificatesReply) GetRoots() []*RootStatus {
@@ -5589,7 +5900,7 @@ type RootStatus struct {
 
 func (x *RootStatus) Reset() {
 	*x = RootStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[71]
+	mi := &file_choir_v1_choir_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5601,7 +5912,7 @@ func (x *RootStatus) String() string {
 func (*RootStatus) ProtoMessage() {}
 
 func (x *RootStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[71]
+	mi := &file_choir_v1_choir_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5614,7 +5925,7 @@ func (x *RootStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RootStatus.ProtoReflect.Descriptor instead.
 func (*RootStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{71}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *RootStatus) GetCertificate() []byte {
@@ -5649,7 +5960,7 @@ type OfficerStatus struct {
 
 func (x *OfficerStatus) Reset() {
 	*x = OfficerStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[72]
+	mi := &file_choir_v1_choir_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5661,7 +5972,7 @@ func (x *OfficerStatus) String() string {
 func (*OfficerStatus) ProtoMessage() {}
 
 func (x *OfficerStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[72]
+	mi := &file_choir_v1_choir_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5674,7 +5985,7 @@ func (x *OfficerStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfficerStatus.ProtoReflect.Descriptor instead.
 func (*OfficerStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{72}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *OfficerStatus) GetKey() []byte {
@@ -5711,7 +6022,7 @@ type RotateRootRequest struct {
 
 func (x *RotateRootRequest) Reset() {
 	*x = RotateRootRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[73]
+	mi := &file_choir_v1_choir_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5723,7 +6034,7 @@ func (x *RotateRootRequest) String() string {
 func (*RotateRootRequest) ProtoMessage() {}
 
 func (x *RotateRootRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[73]
+	mi := &file_choir_v1_choir_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5736,7 +6047,7 @@ func (x *RotateRootRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRootRequest.ProtoReflect.Descriptor instead.
 func (*RotateRootRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{73}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *RotateRootRequest) GetOld() []byte {
@@ -5782,7 +6093,7 @@ type RotateRootReply struct {
 
 func (x *RotateRootReply) Reset() {
 	*x = RotateRootReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[74]
+	mi := &file_choir_v1_choir_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5794,7 +6105,7 @@ func (x *RotateRootReply) String() string {
 func (*RotateRootReply) ProtoMessage() {}
 
 func (x *RotateRootReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[74]
+	mi := &file_choir_v1_choir_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5807,7 +6118,7 @@ func (x *RotateRootReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRootReply.ProtoReflect.Descriptor instead.
 func (*RotateRootReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{74}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{78}
 }
 
 type RenewCoordinatorRequest struct {
@@ -5819,7 +6130,7 @@ type RenewCoordinatorRequest struct {
 
 func (x *RenewCoordinatorRequest) Reset() {
 	*x = RenewCoordinatorRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[75]
+	mi := &file_choir_v1_choir_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5831,7 +6142,7 @@ func (x *RenewCoordinatorRequest) String() string {
 func (*RenewCoordinatorRequest) ProtoMessage() {}
 
 func (x *RenewCoordinatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[75]
+	mi := &file_choir_v1_choir_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5844,7 +6155,7 @@ func (x *RenewCoordinatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinatorRequest.ProtoReflect.Descriptor instead.
 func (*RenewCoordinatorRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{75}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *RenewCoordinatorRequest) GetCoordinator() *CertifiedCoordinator {
@@ -5862,7 +6173,7 @@ type RenewCoordinatorReply struct {
 
 func (x *RenewCoordinatorReply) Reset() {
 	*x = RenewCoordinatorReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[76]
+	mi := &file_choir_v1_choir_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5874,7 +6185,7 @@ func (x *RenewCoordinatorReply) String() string {
 func (*RenewCoordinatorReply) ProtoMessage() {}
 
 func (x *RenewCoordinatorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[76]
+	mi := &file_choir_v1_choir_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5887,7 +6198,7 @@ func (x *RenewCoordinatorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinatorReply.ProtoReflect.Descriptor instead.
 func (*RenewCoordinatorReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{76}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{80}
 }
 
 type AdmitOfficerRequest struct {
@@ -5902,7 +6213,7 @@ type AdmitOfficerRequest struct {
 
 func (x *AdmitOfficerRequest) Reset() {
 	*x = AdmitOfficerRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[77]
+	mi := &file_choir_v1_choir_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5914,7 +6225,7 @@ func (x *AdmitOfficerRequest) String() string {
 func (*AdmitOfficerRequest) ProtoMessage() {}
 
 func (x *AdmitOfficerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[77]
+	mi := &file_choir_v1_choir_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5927,7 +6238,7 @@ func (x *AdmitOfficerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficerRequest.ProtoReflect.Descriptor instead.
 func (*AdmitOfficerRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{77}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *AdmitOfficerRequest) GetKey() []byte {
@@ -5966,7 +6277,7 @@ type AdmitOfficerReply struct {
 
 func (x *AdmitOfficerReply) Reset() {
 	*x = AdmitOfficerReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[78]
+	mi := &file_choir_v1_choir_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5978,7 +6289,7 @@ func (x *AdmitOfficerReply) String() string {
 func (*AdmitOfficerReply) ProtoMessage() {}
 
 func (x *AdmitOfficerReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[78]
+	mi := &file_choir_v1_choir_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5991,7 +6302,7 @@ func (x *AdmitOfficerReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficerReply.ProtoReflect.Descriptor instead.
 func (*AdmitOfficerReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{78}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{82}
 }
 
 type ListJobsRequest struct {
@@ -6004,7 +6315,7 @@ type ListJobsRequest struct {
 
 func (x *ListJobsRequest) Reset() {
 	*x = ListJobsRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[79]
+	mi := &file_choir_v1_choir_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6016,7 +6327,7 @@ func (x *ListJobsRequest) String() string {
 func (*ListJobsRequest) ProtoMessage() {}
 
 func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[79]
+	mi := &file_choir_v1_choir_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6029,7 +6340,7 @@ func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsRequest.ProtoReflect.Descriptor instead.
 func (*ListJobsRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{79}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *ListJobsRequest) GetPageSize() uint32 {
@@ -6056,7 +6367,7 @@ type ListJobsReply struct {
 
 func (x *ListJobsReply) Reset() {
 	*x = ListJobsReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[80]
+	mi := &file_choir_v1_choir_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6068,7 +6379,7 @@ func (x *ListJobsReply) String() string {
 func (*ListJobsReply) ProtoMessage() {}
 
 func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[80]
+	mi := &file_choir_v1_choir_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6081,7 +6392,7 @@ func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsReply.ProtoReflect.Descriptor instead.
 func (*ListJobsReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{80}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *ListJobsReply) GetJobs() []*JobStatus {
@@ -6110,7 +6421,7 @@ type ControlJobRequest struct {
 
 func (x *ControlJobRequest) Reset() {
 	*x = ControlJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[81]
+	mi := &file_choir_v1_choir_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6122,7 +6433,7 @@ func (x *ControlJobRequest) String() string {
 func (*ControlJobRequest) ProtoMessage() {}
 
 func (x *ControlJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[81]
+	mi := &file_choir_v1_choir_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6135,7 +6446,7 @@ func (x *ControlJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJobRequest.ProtoReflect.Descriptor instead.
 func (*ControlJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{81}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *ControlJobRequest) GetName() string {
@@ -6175,7 +6486,7 @@ type ControlJobReply struct {
 
 func (x *ControlJobReply) Reset() {
 	*x = ControlJobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[82]
+	mi := &file_choir_v1_choir_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6187,7 +6498,7 @@ func (x *ControlJobReply) String() string {
 func (*ControlJobReply) ProtoMessage() {}
 
 func (x *ControlJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[82]
+	mi := &file_choir_v1_choir_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6200,7 +6511,7 @@ func (x *ControlJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJobReply.ProtoReflect.Descriptor instead.
 func (*ControlJobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{82}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ControlJobReply) GetRounds() uint64 {
@@ -6219,7 +6530,7 @@ type DeleteJobRequest struct {
 
 func (x *DeleteJobRequest) Reset() {
 	*x = DeleteJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[83]
+	mi := &file_choir_v1_choir_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6231,7 +6542,7 @@ func (x *DeleteJobRequest) String() string {
 func (*DeleteJobRequest) ProtoMessage() {}
 
 func (x *DeleteJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[83]
+	mi := &file_choir_v1_choir_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6244,7 +6555,7 @@ func (x *DeleteJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJobRequest.ProtoReflect.Descriptor instead.
 func (*DeleteJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{83}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *DeleteJobRequest) GetName() string {
@@ -6262,7 +6573,7 @@ type DeleteJobReply struct {
 
 func (x *DeleteJobReply) Reset() {
 	*x = DeleteJobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[84]
+	mi := &file_choir_v1_choir_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6274,7 +6585,7 @@ func (x *DeleteJobReply) String() string {
 func (*DeleteJobReply) ProtoMessage() {}
 
 func (x *DeleteJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[84]
+	mi := &file_choir_v1_choir_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6287,7 +6598,7 @@ func (x *DeleteJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJobReply.ProtoReflect.Descriptor instead.
 func (*DeleteJobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{84}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{88}
 }
 
 type DeleteReleaseRequest struct {
@@ -6300,7 +6611,7 @@ type DeleteReleaseRequest struct {
 
 func (x *DeleteReleaseRequest) Reset() {
 	*x = DeleteReleaseRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[85]
+	mi := &file_choir_v1_choir_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6312,7 +6623,7 @@ func (x *DeleteReleaseRequest) String() string {
 func (*DeleteReleaseRequest) ProtoMessage() {}
 
 func (x *DeleteReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[85]
+	mi := &file_choir_v1_choir_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6325,7 +6636,7 @@ func (x *DeleteReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteReleaseRequest.ProtoReflect.Descriptor instead.
 func (*DeleteReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{85}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *DeleteReleaseRequest) GetModel() string {
@@ -6350,7 +6661,7 @@ type DeleteReleaseReply struct {
 
 func (x *DeleteReleaseReply) Reset() {
 	*x = DeleteReleaseReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[86]
+	mi := &file_choir_v1_choir_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6362,7 +6673,7 @@ func (x *DeleteReleaseReply) String() string {
 func (*DeleteReleaseReply) ProtoMessage() {}
 
 func (x *DeleteReleaseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[86]
+	mi := &file_choir_v1_choir_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6375,7 +6686,7 @@ func (x *DeleteReleaseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteReleaseReply.ProtoReflect.Descriptor instead.
 func (*DeleteReleaseReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{86}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{90}
 }
 
 type PushRequest struct {
@@ -6391,7 +6702,7 @@ type PushRequest struct {
 
 func (x *PushRequest) Reset() {
 	*x = PushRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[87]
+	mi := &file_choir_v1_choir_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6403,7 +6714,7 @@ func (x *PushRequest) String() string {
 func (*PushRequest) ProtoMessage() {}
 
 func (x *PushRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[87]
+	mi := &file_choir_v1_choir_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6416,7 +6727,7 @@ func (x *PushRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushRequest.ProtoReflect.Descriptor instead.
 func (*PushRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{87}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *PushRequest) GetBody() isPushRequest_Body {
@@ -6470,7 +6781,7 @@ type PromoteRequest struct {
 
 func (x *PromoteRequest) Reset() {
 	*x = PromoteRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[88]
+	mi := &file_choir_v1_choir_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6482,7 +6793,7 @@ func (x *PromoteRequest) String() string {
 func (*PromoteRequest) ProtoMessage() {}
 
 func (x *PromoteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[88]
+	mi := &file_choir_v1_choir_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6495,7 +6806,7 @@ func (x *PromoteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRequest.ProtoReflect.Descriptor instead.
 func (*PromoteRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{88}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *PromoteRequest) GetModel() string {
@@ -6523,7 +6834,7 @@ type RollBackRequest struct {
 
 func (x *RollBackRequest) Reset() {
 	*x = RollBackRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[89]
+	mi := &file_choir_v1_choir_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6535,7 +6846,7 @@ func (x *RollBackRequest) String() string {
 func (*RollBackRequest) ProtoMessage() {}
 
 func (x *RollBackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[89]
+	mi := &file_choir_v1_choir_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6548,7 +6859,7 @@ func (x *RollBackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBackRequest.ProtoReflect.Descriptor instead.
 func (*RollBackRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{89}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *RollBackRequest) GetModel() string {
@@ -6582,7 +6893,7 @@ type ListReleasesRequest struct {
 
 func (x *ListReleasesRequest) Reset() {
 	*x = ListReleasesRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[90]
+	mi := &file_choir_v1_choir_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6594,7 +6905,7 @@ func (x *ListReleasesRequest) String() string {
 func (*ListReleasesRequest) ProtoMessage() {}
 
 func (x *ListReleasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[90]
+	mi := &file_choir_v1_choir_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6607,7 +6918,7 @@ func (x *ListReleasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReleasesRequest.ProtoReflect.Descriptor instead.
 func (*ListReleasesRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{90}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *ListReleasesRequest) GetPageSize() uint32 {
@@ -6634,7 +6945,7 @@ type ListReleasesReply struct {
 
 func (x *ListReleasesReply) Reset() {
 	*x = ListReleasesReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[91]
+	mi := &file_choir_v1_choir_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6646,7 +6957,7 @@ func (x *ListReleasesReply) String() string {
 func (*ListReleasesReply) ProtoMessage() {}
 
 func (x *ListReleasesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[91]
+	mi := &file_choir_v1_choir_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6659,7 +6970,7 @@ func (x *ListReleasesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReleasesReply.ProtoReflect.Descriptor instead.
 func (*ListReleasesReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{91}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *ListReleasesReply) GetReleases() []*Release {
@@ -6690,7 +7001,7 @@ type SubmitJobRequest struct {
 
 func (x *SubmitJobRequest) Reset() {
 	*x = SubmitJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[92]
+	mi := &file_choir_v1_choir_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6702,7 +7013,7 @@ func (x *SubmitJobRequest) String() string {
 func (*SubmitJobRequest) ProtoMessage() {}
 
 func (x *SubmitJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[92]
+	mi := &file_choir_v1_choir_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6715,7 +7026,7 @@ func (x *SubmitJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJobRequest.ProtoReflect.Descriptor instead.
 func (*SubmitJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{92}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *SubmitJobRequest) GetSpec() *JobSpec {
@@ -6755,7 +7066,7 @@ type SubmitJobReply struct {
 
 func (x *SubmitJobReply) Reset() {
 	*x = SubmitJobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[93]
+	mi := &file_choir_v1_choir_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6767,7 +7078,7 @@ func (x *SubmitJobReply) String() string {
 func (*SubmitJobReply) ProtoMessage() {}
 
 func (x *SubmitJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[93]
+	mi := &file_choir_v1_choir_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6780,7 +7091,7 @@ func (x *SubmitJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJobReply.ProtoReflect.Descriptor instead.
 func (*SubmitJobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{93}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *SubmitJobReply) GetName() string {
@@ -6803,7 +7114,7 @@ type GetJobRequest struct {
 
 func (x *GetJobRequest) Reset() {
 	*x = GetJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[94]
+	mi := &file_choir_v1_choir_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6815,7 +7126,7 @@ func (x *GetJobRequest) String() string {
 func (*GetJobRequest) ProtoMessage() {}
 
 func (x *GetJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[94]
+	mi := &file_choir_v1_choir_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6828,7 +7139,7 @@ func (x *GetJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetJobRequest.ProtoReflect.Descriptor instead.
 func (*GetJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{94}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *GetJobRequest) GetName() string {
@@ -6894,7 +7205,7 @@ type JobStatus struct {
 
 func (x *JobStatus) Reset() {
 	*x = JobStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[95]
+	mi := &file_choir_v1_choir_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6906,7 +7217,7 @@ func (x *JobStatus) String() string {
 func (*JobStatus) ProtoMessage() {}
 
 func (x *JobStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[95]
+	mi := &file_choir_v1_choir_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6919,7 +7230,7 @@ func (x *JobStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobStatus.ProtoReflect.Descriptor instead.
 func (*JobStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{95}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *JobStatus) GetName() string {
@@ -7102,7 +7413,7 @@ type SlowNode struct {
 
 func (x *SlowNode) Reset() {
 	*x = SlowNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[96]
+	mi := &file_choir_v1_choir_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7114,7 +7425,7 @@ func (x *SlowNode) String() string {
 func (*SlowNode) ProtoMessage() {}
 
 func (x *SlowNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[96]
+	mi := &file_choir_v1_choir_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7127,7 +7438,7 @@ func (x *SlowNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlowNode.ProtoReflect.Descriptor instead.
 func (*SlowNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{96}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *SlowNode) GetNode() string {
@@ -7182,7 +7493,7 @@ type RoundStatus struct {
 
 func (x *RoundStatus) Reset() {
 	*x = RoundStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[97]
+	mi := &file_choir_v1_choir_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7194,7 +7505,7 @@ func (x *RoundStatus) String() string {
 func (*RoundStatus) ProtoMessage() {}
 
 func (x *RoundStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[97]
+	mi := &file_choir_v1_choir_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7207,7 +7518,7 @@ func (x *RoundStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoundStatus.ProtoReflect.Descriptor instead.
 func (*RoundStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{97}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *RoundStatus) GetRound() uint64 {
@@ -7318,7 +7629,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[98]
+	mi := &file_choir_v1_choir_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7330,7 +7641,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[98]
+	mi := &file_choir_v1_choir_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7343,7 +7654,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{98}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *StatusRequest) GetUnconfirmed() bool {
@@ -7385,7 +7696,7 @@ type StatusReply struct {
 
 func (x *StatusReply) Reset() {
 	*x = StatusReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[99]
+	mi := &file_choir_v1_choir_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7397,7 +7708,7 @@ func (x *StatusReply) String() string {
 func (*StatusReply) ProtoMessage() {}
 
 func (x *StatusReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[99]
+	mi := &file_choir_v1_choir_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7410,7 +7721,7 @@ func (x *StatusReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusReply.ProtoReflect.Descriptor instead.
 func (*StatusReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{99}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *StatusReply) GetCluster() string {
@@ -7530,7 +7841,7 @@ type ReplicaStatus struct {
 
 func (x *ReplicaStatus) Reset() {
 	*x = ReplicaStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[100]
+	mi := &file_choir_v1_choir_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7542,7 +7853,7 @@ func (x *ReplicaStatus) String() string {
 func (*ReplicaStatus) ProtoMessage() {}
 
 func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[100]
+	mi := &file_choir_v1_choir_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7555,7 +7866,7 @@ func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaStatus.ProtoReflect.Descriptor instead.
 func (*ReplicaStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{100}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *ReplicaStatus) GetName() string {
@@ -7636,7 +7947,7 @@ type BundleRequest struct {
 
 func (x *BundleRequest) Reset() {
 	*x = BundleRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[101]
+	mi := &file_choir_v1_choir_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7648,7 +7959,7 @@ func (x *BundleRequest) String() string {
 func (*BundleRequest) ProtoMessage() {}
 
 func (x *BundleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[101]
+	mi := &file_choir_v1_choir_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7661,7 +7972,7 @@ func (x *BundleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BundleRequest.ProtoReflect.Descriptor instead.
 func (*BundleRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{101}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{105}
 }
 
 type PolicyRequest struct {
@@ -7672,7 +7983,7 @@ type PolicyRequest struct {
 
 func (x *PolicyRequest) Reset() {
 	*x = PolicyRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[102]
+	mi := &file_choir_v1_choir_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7684,7 +7995,7 @@ func (x *PolicyRequest) String() string {
 func (*PolicyRequest) ProtoMessage() {}
 
 func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[102]
+	mi := &file_choir_v1_choir_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7697,7 +8008,7 @@ func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyRequest.ProtoReflect.Descriptor instead.
 func (*PolicyRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{102}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{106}
 }
 
 type Policy struct {
@@ -7712,7 +8023,7 @@ type Policy struct {
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_choir_v1_choir_proto_msgTypes[103]
+	mi := &file_choir_v1_choir_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7724,7 +8035,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[103]
+	mi := &file_choir_v1_choir_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7737,7 +8048,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{103}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *Policy) GetOfficerRequired() bool {
@@ -7777,7 +8088,7 @@ type DecideRequest struct {
 
 func (x *DecideRequest) Reset() {
 	*x = DecideRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[104]
+	mi := &file_choir_v1_choir_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7789,7 +8100,7 @@ func (x *DecideRequest) String() string {
 func (*DecideRequest) ProtoMessage() {}
 
 func (x *DecideRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[104]
+	mi := &file_choir_v1_choir_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7802,7 +8113,7 @@ func (x *DecideRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideRequest.ProtoReflect.Descriptor instead.
 func (*DecideRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{104}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *DecideRequest) GetRecord() []byte {
@@ -7820,7 +8131,7 @@ type DecideReply struct {
 
 func (x *DecideReply) Reset() {
 	*x = DecideReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[105]
+	mi := &file_choir_v1_choir_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7832,7 +8143,7 @@ func (x *DecideReply) String() string {
 func (*DecideReply) ProtoMessage() {}
 
 func (x *DecideReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[105]
+	mi := &file_choir_v1_choir_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7845,7 +8156,7 @@ func (x *DecideReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideReply.ProtoReflect.Descriptor instead.
 func (*DecideReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{105}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{109}
 }
 
 type ProposeRequest struct {
@@ -7857,7 +8168,7 @@ type ProposeRequest struct {
 
 func (x *ProposeRequest) Reset() {
 	*x = ProposeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[106]
+	mi := &file_choir_v1_choir_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7869,7 +8180,7 @@ func (x *ProposeRequest) String() string {
 func (*ProposeRequest) ProtoMessage() {}
 
 func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[106]
+	mi := &file_choir_v1_choir_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7882,7 +8193,7 @@ func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeRequest.ProtoReflect.Descriptor instead.
 func (*ProposeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{106}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *ProposeRequest) GetCommand() []byte {
@@ -7904,7 +8215,7 @@ type ProposeReply struct {
 
 func (x *ProposeReply) Reset() {
 	*x = ProposeReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[107]
+	mi := &file_choir_v1_choir_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7916,7 +8227,7 @@ func (x *ProposeReply) String() string {
 func (*ProposeReply) ProtoMessage() {}
 
 func (x *ProposeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[107]
+	mi := &file_choir_v1_choir_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7929,7 +8240,7 @@ func (x *ProposeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeReply.ProtoReflect.Descriptor instead.
 func (*ProposeReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{107}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *ProposeReply) GetIndex() uint64 {
@@ -7974,7 +8285,7 @@ type PresenceRequest struct {
 
 func (x *PresenceRequest) Reset() {
 	*x = PresenceRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[108]
+	mi := &file_choir_v1_choir_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7986,7 +8297,7 @@ func (x *PresenceRequest) String() string {
 func (*PresenceRequest) ProtoMessage() {}
 
 func (x *PresenceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[108]
+	mi := &file_choir_v1_choir_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7999,7 +8310,7 @@ func (x *PresenceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceRequest.ProtoReflect.Descriptor instead.
 func (*PresenceRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{108}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *PresenceRequest) GetDeclined() *RoundKey {
@@ -8068,7 +8379,7 @@ type PresenceReply struct {
 
 func (x *PresenceReply) Reset() {
 	*x = PresenceReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[109]
+	mi := &file_choir_v1_choir_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8080,7 +8391,7 @@ func (x *PresenceReply) String() string {
 func (*PresenceReply) ProtoMessage() {}
 
 func (x *PresenceReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[109]
+	mi := &file_choir_v1_choir_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8093,7 +8404,7 @@ func (x *PresenceReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceReply.ProtoReflect.Descriptor instead.
 func (*PresenceReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{109}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *PresenceReply) GetNodes() []string {
@@ -8205,7 +8516,7 @@ type NodeServing struct {
 
 func (x *NodeServing) Reset() {
 	*x = NodeServing{}
-	mi := &file_choir_v1_choir_proto_msgTypes[110]
+	mi := &file_choir_v1_choir_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8217,7 +8528,7 @@ func (x *NodeServing) String() string {
 func (*NodeServing) ProtoMessage() {}
 
 func (x *NodeServing) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[110]
+	mi := &file_choir_v1_choir_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8230,7 +8541,7 @@ func (x *NodeServing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeServing.ProtoReflect.Descriptor instead.
 func (*NodeServing) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{110}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *NodeServing) GetNode() string {
@@ -8275,7 +8586,7 @@ type Sighting struct {
 
 func (x *Sighting) Reset() {
 	*x = Sighting{}
-	mi := &file_choir_v1_choir_proto_msgTypes[111]
+	mi := &file_choir_v1_choir_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8287,7 +8598,7 @@ func (x *Sighting) String() string {
 func (*Sighting) ProtoMessage() {}
 
 func (x *Sighting) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[111]
+	mi := &file_choir_v1_choir_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8300,7 +8611,7 @@ func (x *Sighting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sighting.ProtoReflect.Descriptor instead.
 func (*Sighting) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{111}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *Sighting) GetNode() string {
@@ -8397,7 +8708,7 @@ type NodeDecline struct {
 
 func (x *NodeDecline) Reset() {
 	*x = NodeDecline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[112]
+	mi := &file_choir_v1_choir_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8409,7 +8720,7 @@ func (x *NodeDecline) String() string {
 func (*NodeDecline) ProtoMessage() {}
 
 func (x *NodeDecline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[112]
+	mi := &file_choir_v1_choir_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8422,7 +8733,7 @@ func (x *NodeDecline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDecline.ProtoReflect.Descriptor instead.
 func (*NodeDecline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{112}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *NodeDecline) GetNode() string {
@@ -8449,7 +8760,7 @@ type SignHeadRequest struct {
 
 func (x *SignHeadRequest) Reset() {
 	*x = SignHeadRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[113]
+	mi := &file_choir_v1_choir_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8461,7 +8772,7 @@ func (x *SignHeadRequest) String() string {
 func (*SignHeadRequest) ProtoMessage() {}
 
 func (x *SignHeadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[113]
+	mi := &file_choir_v1_choir_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8474,7 +8785,7 @@ func (x *SignHeadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignHeadRequest.ProtoReflect.Descriptor instead.
 func (*SignHeadRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{113}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *SignHeadRequest) GetSize() uint64 {
@@ -8501,7 +8812,7 @@ type SignHeadReply struct {
 
 func (x *SignHeadReply) Reset() {
 	*x = SignHeadReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[114]
+	mi := &file_choir_v1_choir_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8513,7 +8824,7 @@ func (x *SignHeadReply) String() string {
 func (*SignHeadReply) ProtoMessage() {}
 
 func (x *SignHeadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[114]
+	mi := &file_choir_v1_choir_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8526,7 +8837,7 @@ func (x *SignHeadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignHeadReply.ProtoReflect.Descriptor instead.
 func (*SignHeadReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{114}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *SignHeadReply) GetSignature() *Signature {
@@ -8551,7 +8862,7 @@ type CommittedRequest struct {
 
 func (x *CommittedRequest) Reset() {
 	*x = CommittedRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[115]
+	mi := &file_choir_v1_choir_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8563,7 +8874,7 @@ func (x *CommittedRequest) String() string {
 func (*CommittedRequest) ProtoMessage() {}
 
 func (x *CommittedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[115]
+	mi := &file_choir_v1_choir_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8576,7 +8887,7 @@ func (x *CommittedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommittedRequest.ProtoReflect.Descriptor instead.
 func (*CommittedRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{115}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{119}
 }
 
 type CommittedReply struct {
@@ -8588,7 +8899,7 @@ type CommittedReply struct {
 
 func (x *CommittedReply) Reset() {
 	*x = CommittedReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[116]
+	mi := &file_choir_v1_choir_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8600,7 +8911,7 @@ func (x *CommittedReply) String() string {
 func (*CommittedReply) ProtoMessage() {}
 
 func (x *CommittedReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[116]
+	mi := &file_choir_v1_choir_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8613,7 +8924,7 @@ func (x *CommittedReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommittedReply.ProtoReflect.Descriptor instead.
 func (*CommittedReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{116}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *CommittedReply) GetIndex() uint64 {
@@ -8661,6 +8972,8 @@ type Command struct {
 	//	*Command_Decide
 	//	*Command_RequireOfficer
 	//	*Command_SignRoster
+	//	*Command_FixGroups
+	//	*Command_FixSharers
 	Body          isCommand_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -8668,7 +8981,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_choir_v1_choir_proto_msgTypes[117]
+	mi := &file_choir_v1_choir_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8680,7 +8993,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[117]
+	mi := &file_choir_v1_choir_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8693,7 +9006,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{117}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *Command) GetVersion() uint32 {
@@ -9007,6 +9320,24 @@ func (x *Command) GetSignRoster() *SignRoster {
 	return nil
 }
 
+func (x *Command) GetFixGroups() *FixGroups {
+	if x != nil {
+		if x, ok := x.Body.(*Command_FixGroups); ok {
+			return x.FixGroups
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetFixSharers() *FixSharers {
+	if x != nil {
+		if x, ok := x.Body.(*Command_FixSharers); ok {
+			return x.FixSharers
+		}
+	}
+	return nil
+}
+
 type isCommand_Body interface {
 	isCommand_Body()
 }
@@ -9143,6 +9474,14 @@ type Command_SignRoster struct {
 	SignRoster *SignRoster `protobuf:"bytes,45,opt,name=sign_roster,json=signRoster,proto3,oneof"`
 }
 
+type Command_FixGroups struct {
+	FixGroups *FixGroups `protobuf:"bytes,46,opt,name=fix_groups,json=fixGroups,proto3,oneof"`
+}
+
+type Command_FixSharers struct {
+	FixSharers *FixSharers `protobuf:"bytes,47,opt,name=fix_sharers,json=fixSharers,proto3,oneof"`
+}
+
 func (*Command_Genesis) isCommand_Body() {}
 
 func (*Command_AnnounceEpoch) isCommand_Body() {}
@@ -9209,6 +9548,10 @@ func (*Command_RequireOfficer) isCommand_Body() {}
 
 func (*Command_SignRoster) isCommand_Body() {}
 
+func (*Command_FixGroups) isCommand_Body() {}
+
+func (*Command_FixSharers) isCommand_Body() {}
+
 // RestoreCluster replaces all coordinators, which are lost, by one new coordinator.
 type RestoreCluster struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -9219,7 +9562,7 @@ type RestoreCluster struct {
 
 func (x *RestoreCluster) Reset() {
 	*x = RestoreCluster{}
-	mi := &file_choir_v1_choir_proto_msgTypes[118]
+	mi := &file_choir_v1_choir_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9231,7 +9574,7 @@ func (x *RestoreCluster) String() string {
 func (*RestoreCluster) ProtoMessage() {}
 
 func (x *RestoreCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[118]
+	mi := &file_choir_v1_choir_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9244,7 +9587,7 @@ func (x *RestoreCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreCluster.ProtoReflect.Descriptor instead.
 func (*RestoreCluster) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{118}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *RestoreCluster) GetRecord() []byte {
@@ -9267,7 +9610,7 @@ type Genesis struct {
 
 func (x *Genesis) Reset() {
 	*x = Genesis{}
-	mi := &file_choir_v1_choir_proto_msgTypes[119]
+	mi := &file_choir_v1_choir_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9279,7 +9622,7 @@ func (x *Genesis) String() string {
 func (*Genesis) ProtoMessage() {}
 
 func (x *Genesis) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[119]
+	mi := &file_choir_v1_choir_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9292,7 +9635,7 @@ func (x *Genesis) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Genesis.ProtoReflect.Descriptor instead.
 func (*Genesis) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{119}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *Genesis) GetCluster() string {
@@ -9341,7 +9684,7 @@ type CoordinatorEntry struct {
 
 func (x *CoordinatorEntry) Reset() {
 	*x = CoordinatorEntry{}
-	mi := &file_choir_v1_choir_proto_msgTypes[120]
+	mi := &file_choir_v1_choir_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9353,7 +9696,7 @@ func (x *CoordinatorEntry) String() string {
 func (*CoordinatorEntry) ProtoMessage() {}
 
 func (x *CoordinatorEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[120]
+	mi := &file_choir_v1_choir_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9366,7 +9709,7 @@ func (x *CoordinatorEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CoordinatorEntry.ProtoReflect.Descriptor instead.
 func (*CoordinatorEntry) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{120}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *CoordinatorEntry) GetName() string {
@@ -9399,7 +9742,7 @@ type AnnounceEpoch struct {
 
 func (x *AnnounceEpoch) Reset() {
 	*x = AnnounceEpoch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[121]
+	mi := &file_choir_v1_choir_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9411,7 +9754,7 @@ func (x *AnnounceEpoch) String() string {
 func (*AnnounceEpoch) ProtoMessage() {}
 
 func (x *AnnounceEpoch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[121]
+	mi := &file_choir_v1_choir_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9424,7 +9767,7 @@ func (x *AnnounceEpoch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnnounceEpoch.ProtoReflect.Descriptor instead.
 func (*AnnounceEpoch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{121}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *AnnounceEpoch) GetKey() *EpochKey {
@@ -9448,7 +9791,7 @@ type CreateToken struct {
 
 func (x *CreateToken) Reset() {
 	*x = CreateToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[122]
+	mi := &file_choir_v1_choir_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9460,7 +9803,7 @@ func (x *CreateToken) String() string {
 func (*CreateToken) ProtoMessage() {}
 
 func (x *CreateToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[122]
+	mi := &file_choir_v1_choir_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9473,7 +9816,7 @@ func (x *CreateToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateToken.ProtoReflect.Descriptor instead.
 func (*CreateToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{122}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *CreateToken) GetId() string {
@@ -9531,7 +9874,7 @@ type Enrol struct {
 
 func (x *Enrol) Reset() {
 	*x = Enrol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[123]
+	mi := &file_choir_v1_choir_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9543,7 +9886,7 @@ func (x *Enrol) String() string {
 func (*Enrol) ProtoMessage() {}
 
 func (x *Enrol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[123]
+	mi := &file_choir_v1_choir_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9556,7 +9899,7 @@ func (x *Enrol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Enrol.ProtoReflect.Descriptor instead.
 func (*Enrol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{123}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *Enrol) GetTokenId() string {
@@ -9607,7 +9950,7 @@ type SubmitJob struct {
 
 func (x *SubmitJob) Reset() {
 	*x = SubmitJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[124]
+	mi := &file_choir_v1_choir_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9619,7 +9962,7 @@ func (x *SubmitJob) String() string {
 func (*SubmitJob) ProtoMessage() {}
 
 func (x *SubmitJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[124]
+	mi := &file_choir_v1_choir_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9632,7 +9975,7 @@ func (x *SubmitJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJob.ProtoReflect.Descriptor instead.
 func (*SubmitJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{124}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *SubmitJob) GetSpec() *JobSpec {
@@ -9682,7 +10025,7 @@ type Prices struct {
 
 func (x *Prices) Reset() {
 	*x = Prices{}
-	mi := &file_choir_v1_choir_proto_msgTypes[125]
+	mi := &file_choir_v1_choir_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9694,7 +10037,7 @@ func (x *Prices) String() string {
 func (*Prices) ProtoMessage() {}
 
 func (x *Prices) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[125]
+	mi := &file_choir_v1_choir_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9707,7 +10050,7 @@ func (x *Prices) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Prices.ProtoReflect.Descriptor instead.
 func (*Prices) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{125}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *Prices) GetEntry() []int64 {
@@ -9752,7 +10095,7 @@ type OpenRound struct {
 
 func (x *OpenRound) Reset() {
 	*x = OpenRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[126]
+	mi := &file_choir_v1_choir_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9764,7 +10107,7 @@ func (x *OpenRound) String() string {
 func (*OpenRound) ProtoMessage() {}
 
 func (x *OpenRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[126]
+	mi := &file_choir_v1_choir_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9777,7 +10120,7 @@ func (x *OpenRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenRound.ProtoReflect.Descriptor instead.
 func (*OpenRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{126}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *OpenRound) GetKey() *RoundKey {
@@ -9857,6 +10200,222 @@ func (x *OpenRound) GetTimeMs() int64 {
 	return 0
 }
 
+// FixGroups ends the step keys of a masked round.
+type FixGroups struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Key   *RoundKey              `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Term  uint64                 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
+	Blob  []byte                 `protobuf:"bytes,3,opt,name=blob,proto3" json:"blob,omitempty"` // blob id of the members' signed keys
+	// for each node of the cohort, in order: the number of its group, from 1; 0: it has none
+	GroupOf       []uint32      `protobuf:"varint,4,rep,packed,name=group_of,json=groupOf,proto3" json:"group_of,omitempty"`
+	Groups        []*GroupTerms `protobuf:"bytes,5,rep,name=groups,proto3" json:"groups,omitempty"`
+	Unit          int64         `protobuf:"varint,6,opt,name=unit,proto3" json:"unit,omitempty"` // the weight that one step of the masked integers stands for, a power of two
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FixGroups) Reset() {
+	*x = FixGroups{}
+	mi := &file_choir_v1_choir_proto_msgTypes[131]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FixGroups) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FixGroups) ProtoMessage() {}
+
+func (x *FixGroups) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[131]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FixGroups.ProtoReflect.Descriptor instead.
+func (*FixGroups) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{131}
+}
+
+func (x *FixGroups) GetKey() *RoundKey {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *FixGroups) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+func (x *FixGroups) GetBlob() []byte {
+	if x != nil {
+		return x.Blob
+	}
+	return nil
+}
+
+func (x *FixGroups) GetGroupOf() []uint32 {
+	if x != nil {
+		return x.GroupOf
+	}
+	return nil
+}
+
+func (x *FixGroups) GetGroups() []*GroupTerms {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
+func (x *FixGroups) GetUnit() int64 {
+	if x != nil {
+		return x.Unit
+	}
+	return 0
+}
+
+type GroupTerms struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Threshold     uint32                 `protobuf:"varint,1,opt,name=threshold,proto3" json:"threshold,omitempty"`
+	HideAmong     uint32                 `protobuf:"varint,2,opt,name=hide_among,json=hideAmong,proto3" json:"hide_among,omitempty"`
+	Colluders     uint32                 `protobuf:"varint,3,opt,name=colluders,proto3" json:"colluders,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GroupTerms) Reset() {
+	*x = GroupTerms{}
+	mi := &file_choir_v1_choir_proto_msgTypes[132]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GroupTerms) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GroupTerms) ProtoMessage() {}
+
+func (x *GroupTerms) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[132]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GroupTerms.ProtoReflect.Descriptor instead.
+func (*GroupTerms) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{132}
+}
+
+func (x *GroupTerms) GetThreshold() uint32 {
+	if x != nil {
+		return x.Threshold
+	}
+	return 0
+}
+
+func (x *GroupTerms) GetHideAmong() uint32 {
+	if x != nil {
+		return x.HideAmong
+	}
+	return 0
+}
+
+func (x *GroupTerms) GetColluders() uint32 {
+	if x != nil {
+		return x.Colluders
+	}
+	return 0
+}
+
+// FixSharers ends the step shares of a masked round.
+type FixSharers struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Key   *RoundKey              `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Term  uint64                 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
+	Blob  []byte                 `protobuf:"bytes,3,opt,name=blob,proto3" json:"blob,omitempty"` // blob id of the sealed shares
+	// for each group a bit for each member, in order of their names; 0: the group is left out
+	Sharers       []uint64 `protobuf:"fixed64,4,rep,packed,name=sharers,proto3" json:"sharers,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FixSharers) Reset() {
+	*x = FixSharers{}
+	mi := &file_choir_v1_choir_proto_msgTypes[133]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FixSharers) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FixSharers) ProtoMessage() {}
+
+func (x *FixSharers) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[133]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FixSharers.ProtoReflect.Descriptor instead.
+func (*FixSharers) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{133}
+}
+
+func (x *FixSharers) GetKey() *RoundKey {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *FixSharers) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+func (x *FixSharers) GetBlob() []byte {
+	if x != nil {
+		return x.Blob
+	}
+	return nil
+}
+
+func (x *FixSharers) GetSharers() []uint64 {
+	if x != nil {
+		return x.Sharers
+	}
+	return nil
+}
+
 type AcceptBatch struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           *RoundKey              `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
@@ -9872,7 +10431,7 @@ type AcceptBatch struct {
 
 func (x *AcceptBatch) Reset() {
 	*x = AcceptBatch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[127]
+	mi := &file_choir_v1_choir_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9884,7 +10443,7 @@ func (x *AcceptBatch) String() string {
 func (*AcceptBatch) ProtoMessage() {}
 
 func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[127]
+	mi := &file_choir_v1_choir_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9897,7 +10456,7 @@ func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptBatch.ProtoReflect.Descriptor instead.
 func (*AcceptBatch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{127}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *AcceptBatch) GetKey() *RoundKey {
@@ -9960,7 +10519,7 @@ type Accepted struct {
 
 func (x *Accepted) Reset() {
 	*x = Accepted{}
-	mi := &file_choir_v1_choir_proto_msgTypes[128]
+	mi := &file_choir_v1_choir_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9972,7 +10531,7 @@ func (x *Accepted) String() string {
 func (*Accepted) ProtoMessage() {}
 
 func (x *Accepted) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[128]
+	mi := &file_choir_v1_choir_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9985,7 +10544,7 @@ func (x *Accepted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accepted.ProtoReflect.Descriptor instead.
 func (*Accepted) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{128}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *Accepted) GetNode() string {
@@ -10019,7 +10578,7 @@ type CutRound struct {
 
 func (x *CutRound) Reset() {
 	*x = CutRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[129]
+	mi := &file_choir_v1_choir_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10031,7 +10590,7 @@ func (x *CutRound) String() string {
 func (*CutRound) ProtoMessage() {}
 
 func (x *CutRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[129]
+	mi := &file_choir_v1_choir_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10044,7 +10603,7 @@ func (x *CutRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CutRound.ProtoReflect.Descriptor instead.
 func (*CutRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{129}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *CutRound) GetKey() *RoundKey {
@@ -10066,13 +10625,15 @@ type Charge struct {
 	Key           *RoundKey              `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	Mechanism     string                 `protobuf:"bytes,2,opt,name=mechanism,proto3" json:"mechanism,omitempty"` // "none"
 	Term          uint64                 `protobuf:"varint,3,opt,name=term,proto3" json:"term,omitempty"`
+	Confirmations []byte                 `protobuf:"bytes,4,opt,name=confirmations,proto3" json:"confirmations,omitempty"` // masked: blob id of the survivors' signatures
+	Confirmed     []byte                 `protobuf:"bytes,5,opt,name=confirmed,proto3" json:"confirmed,omitempty"`         // masked: bitmap of the groups that have enough of them
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Charge) Reset() {
 	*x = Charge{}
-	mi := &file_choir_v1_choir_proto_msgTypes[130]
+	mi := &file_choir_v1_choir_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10084,7 +10645,7 @@ func (x *Charge) String() string {
 func (*Charge) ProtoMessage() {}
 
 func (x *Charge) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[130]
+	mi := &file_choir_v1_choir_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10097,7 +10658,7 @@ func (x *Charge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Charge.ProtoReflect.Descriptor instead.
 func (*Charge) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{130}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *Charge) GetKey() *RoundKey {
@@ -10121,6 +10682,20 @@ func (x *Charge) GetTerm() uint64 {
 	return 0
 }
 
+func (x *Charge) GetConfirmations() []byte {
+	if x != nil {
+		return x.Confirmations
+	}
+	return nil
+}
+
+func (x *Charge) GetConfirmed() []byte {
+	if x != nil {
+		return x.Confirmed
+	}
+	return nil
+}
+
 type CloseRound struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	Key         *RoundKey              `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
@@ -10134,13 +10709,14 @@ type CloseRound struct {
 	// share of the updates' coordinates that were cut because they were outside the grid's range, in
 	// millionths (train)
 	CutPpm        uint32 `protobuf:"varint,8,opt,name=cut_ppm,json=cutPpm,proto3" json:"cut_ppm,omitempty"`
+	Counted       []byte `protobuf:"bytes,9,opt,name=counted,proto3" json:"counted,omitempty"` // masked: bitmap of the groups that are in the sum
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CloseRound) Reset() {
 	*x = CloseRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[131]
+	mi := &file_choir_v1_choir_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10152,7 +10728,7 @@ func (x *CloseRound) String() string {
 func (*CloseRound) ProtoMessage() {}
 
 func (x *CloseRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[131]
+	mi := &file_choir_v1_choir_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10165,7 +10741,7 @@ func (x *CloseRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseRound.ProtoReflect.Descriptor instead.
 func (*CloseRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{131}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *CloseRound) GetKey() *RoundKey {
@@ -10224,20 +10800,30 @@ func (x *CloseRound) GetCutPpm() uint32 {
 	return 0
 }
 
+func (x *CloseRound) GetCounted() []byte {
+	if x != nil {
+		return x.Counted
+	}
+	return nil
+}
+
 type AbandonRound struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Key    *RoundKey              `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	Reason string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
 	Term   uint64                 `protobuf:"varint,3,opt,name=term,proto3" json:"term,omitempty"`
 	// an invited node had spent its privacy budget, so the attempt does not count toward max_attempts
-	Spent         bool `protobuf:"varint,4,opt,name=spent,proto3" json:"spent,omitempty"`
+	Spent bool `protobuf:"varint,4,opt,name=spent,proto3" json:"spent,omitempty"`
+	// members of fixed groups were missing, so the attempt does not count toward max_attempts
+	Waits         bool `protobuf:"varint,5,opt,name=waits,proto3" json:"waits,omitempty"`
+	Skip          bool `protobuf:"varint,6,opt,name=skip,proto3" json:"skip,omitempty"` // nodes unmasked this round before a restore, so the job goes on with the next
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AbandonRound) Reset() {
 	*x = AbandonRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[132]
+	mi := &file_choir_v1_choir_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10249,7 +10835,7 @@ func (x *AbandonRound) String() string {
 func (*AbandonRound) ProtoMessage() {}
 
 func (x *AbandonRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[132]
+	mi := &file_choir_v1_choir_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10262,7 +10848,7 @@ func (x *AbandonRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbandonRound.ProtoReflect.Descriptor instead.
 func (*AbandonRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{132}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *AbandonRound) GetKey() *RoundKey {
@@ -10293,6 +10879,20 @@ func (x *AbandonRound) GetSpent() bool {
 	return false
 }
 
+func (x *AbandonRound) GetWaits() bool {
+	if x != nil {
+		return x.Waits
+	}
+	return false
+}
+
+func (x *AbandonRound) GetSkip() bool {
+	if x != nil {
+		return x.Skip
+	}
+	return false
+}
+
 type PublishRelease struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Job   string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
@@ -10312,7 +10912,7 @@ type PublishRelease struct {
 
 func (x *PublishRelease) Reset() {
 	*x = PublishRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[133]
+	mi := &file_choir_v1_choir_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10324,7 +10924,7 @@ func (x *PublishRelease) String() string {
 func (*PublishRelease) ProtoMessage() {}
 
 func (x *PublishRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[133]
+	mi := &file_choir_v1_choir_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10337,7 +10937,7 @@ func (x *PublishRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishRelease.ProtoReflect.Descriptor instead.
 func (*PublishRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{133}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *PublishRelease) GetJob() string {
@@ -10416,7 +11016,7 @@ type RecordIncident struct {
 
 func (x *RecordIncident) Reset() {
 	*x = RecordIncident{}
-	mi := &file_choir_v1_choir_proto_msgTypes[134]
+	mi := &file_choir_v1_choir_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10428,7 +11028,7 @@ func (x *RecordIncident) String() string {
 func (*RecordIncident) ProtoMessage() {}
 
 func (x *RecordIncident) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[134]
+	mi := &file_choir_v1_choir_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10441,7 +11041,7 @@ func (x *RecordIncident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordIncident.ProtoReflect.Descriptor instead.
 func (*RecordIncident) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{134}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *RecordIncident) GetKey() *RoundKey {
@@ -10488,7 +11088,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[135]
+	mi := &file_choir_v1_choir_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10500,7 +11100,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[135]
+	mi := &file_choir_v1_choir_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10513,7 +11113,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{135}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *RevokeToken) GetId() string {
@@ -10532,7 +11132,7 @@ type RevokeNode struct {
 
 func (x *RevokeNode) Reset() {
 	*x = RevokeNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[136]
+	mi := &file_choir_v1_choir_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10544,7 +11144,7 @@ func (x *RevokeNode) String() string {
 func (*RevokeNode) ProtoMessage() {}
 
 func (x *RevokeNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[136]
+	mi := &file_choir_v1_choir_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10557,7 +11157,7 @@ func (x *RevokeNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNode.ProtoReflect.Descriptor instead.
 func (*RevokeNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{136}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *RevokeNode) GetName() string {
@@ -10576,7 +11176,7 @@ type RevokePerson struct {
 
 func (x *RevokePerson) Reset() {
 	*x = RevokePerson{}
-	mi := &file_choir_v1_choir_proto_msgTypes[137]
+	mi := &file_choir_v1_choir_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10588,7 +11188,7 @@ func (x *RevokePerson) String() string {
 func (*RevokePerson) ProtoMessage() {}
 
 func (x *RevokePerson) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[137]
+	mi := &file_choir_v1_choir_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10601,7 +11201,7 @@ func (x *RevokePerson) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePerson.ProtoReflect.Descriptor instead.
 func (*RevokePerson) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{137}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *RevokePerson) GetFingerprint() []byte {
@@ -10626,7 +11226,7 @@ type RequestJoin struct {
 
 func (x *RequestJoin) Reset() {
 	*x = RequestJoin{}
-	mi := &file_choir_v1_choir_proto_msgTypes[138]
+	mi := &file_choir_v1_choir_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10638,7 +11238,7 @@ func (x *RequestJoin) String() string {
 func (*RequestJoin) ProtoMessage() {}
 
 func (x *RequestJoin) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[138]
+	mi := &file_choir_v1_choir_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10651,7 +11251,7 @@ func (x *RequestJoin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestJoin.ProtoReflect.Descriptor instead.
 func (*RequestJoin) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{138}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *RequestJoin) GetTokenId() string {
@@ -10715,7 +11315,7 @@ type ApproveCoordinator struct {
 
 func (x *ApproveCoordinator) Reset() {
 	*x = ApproveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[139]
+	mi := &file_choir_v1_choir_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10727,7 +11327,7 @@ func (x *ApproveCoordinator) String() string {
 func (*ApproveCoordinator) ProtoMessage() {}
 
 func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[139]
+	mi := &file_choir_v1_choir_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10740,7 +11340,7 @@ func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinator.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{139}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *ApproveCoordinator) GetName() string {
@@ -10781,7 +11381,7 @@ type RemoveCoordinator struct {
 
 func (x *RemoveCoordinator) Reset() {
 	*x = RemoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[140]
+	mi := &file_choir_v1_choir_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10793,7 +11393,7 @@ func (x *RemoveCoordinator) String() string {
 func (*RemoveCoordinator) ProtoMessage() {}
 
 func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[140]
+	mi := &file_choir_v1_choir_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10806,7 +11406,7 @@ func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinator.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{140}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *RemoveCoordinator) GetName() string {
@@ -10835,7 +11435,7 @@ type SignRoster struct {
 
 func (x *SignRoster) Reset() {
 	*x = SignRoster{}
-	mi := &file_choir_v1_choir_proto_msgTypes[141]
+	mi := &file_choir_v1_choir_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10847,7 +11447,7 @@ func (x *SignRoster) String() string {
 func (*SignRoster) ProtoMessage() {}
 
 func (x *SignRoster) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[141]
+	mi := &file_choir_v1_choir_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10860,7 +11460,7 @@ func (x *SignRoster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignRoster.ProtoReflect.Descriptor instead.
 func (*SignRoster) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{141}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *SignRoster) GetVersion() uint64 {
@@ -10899,7 +11499,7 @@ type ControlJob struct {
 
 func (x *ControlJob) Reset() {
 	*x = ControlJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[142]
+	mi := &file_choir_v1_choir_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10911,7 +11511,7 @@ func (x *ControlJob) String() string {
 func (*ControlJob) ProtoMessage() {}
 
 func (x *ControlJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[142]
+	mi := &file_choir_v1_choir_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10924,7 +11524,7 @@ func (x *ControlJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJob.ProtoReflect.Descriptor instead.
 func (*ControlJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{142}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *ControlJob) GetJob() string {
@@ -10988,7 +11588,7 @@ type EndJob struct {
 
 func (x *EndJob) Reset() {
 	*x = EndJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[143]
+	mi := &file_choir_v1_choir_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11000,7 +11600,7 @@ func (x *EndJob) String() string {
 func (*EndJob) ProtoMessage() {}
 
 func (x *EndJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[143]
+	mi := &file_choir_v1_choir_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11013,7 +11613,7 @@ func (x *EndJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndJob.ProtoReflect.Descriptor instead.
 func (*EndJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{143}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *EndJob) GetJob() string {
@@ -11063,7 +11663,7 @@ type RotateRoot struct {
 
 func (x *RotateRoot) Reset() {
 	*x = RotateRoot{}
-	mi := &file_choir_v1_choir_proto_msgTypes[144]
+	mi := &file_choir_v1_choir_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11075,7 +11675,7 @@ func (x *RotateRoot) String() string {
 func (*RotateRoot) ProtoMessage() {}
 
 func (x *RotateRoot) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[144]
+	mi := &file_choir_v1_choir_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11088,7 +11688,7 @@ func (x *RotateRoot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRoot.ProtoReflect.Descriptor instead.
 func (*RotateRoot) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{144}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *RotateRoot) GetOld() []byte {
@@ -11145,7 +11745,7 @@ type CertifiedCoordinator struct {
 
 func (x *CertifiedCoordinator) Reset() {
 	*x = CertifiedCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[145]
+	mi := &file_choir_v1_choir_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11157,7 +11757,7 @@ func (x *CertifiedCoordinator) String() string {
 func (*CertifiedCoordinator) ProtoMessage() {}
 
 func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[145]
+	mi := &file_choir_v1_choir_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11170,7 +11770,7 @@ func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertifiedCoordinator.ProtoReflect.Descriptor instead.
 func (*CertifiedCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{145}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *CertifiedCoordinator) GetName() string {
@@ -11205,7 +11805,7 @@ type RenewCoordinator struct {
 
 func (x *RenewCoordinator) Reset() {
 	*x = RenewCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[146]
+	mi := &file_choir_v1_choir_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11217,7 +11817,7 @@ func (x *RenewCoordinator) String() string {
 func (*RenewCoordinator) ProtoMessage() {}
 
 func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[146]
+	mi := &file_choir_v1_choir_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11230,7 +11830,7 @@ func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinator.ProtoReflect.Descriptor instead.
 func (*RenewCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{146}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *RenewCoordinator) GetCoordinator() *CertifiedCoordinator {
@@ -11260,7 +11860,7 @@ type AdmitOfficer struct {
 
 func (x *AdmitOfficer) Reset() {
 	*x = AdmitOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[147]
+	mi := &file_choir_v1_choir_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11272,7 +11872,7 @@ func (x *AdmitOfficer) String() string {
 func (*AdmitOfficer) ProtoMessage() {}
 
 func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[147]
+	mi := &file_choir_v1_choir_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11285,7 +11885,7 @@ func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficer.ProtoReflect.Descriptor instead.
 func (*AdmitOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{147}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *AdmitOfficer) GetKey() []byte {
@@ -11327,7 +11927,7 @@ type DeleteJob struct {
 
 func (x *DeleteJob) Reset() {
 	*x = DeleteJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[148]
+	mi := &file_choir_v1_choir_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11339,7 +11939,7 @@ func (x *DeleteJob) String() string {
 func (*DeleteJob) ProtoMessage() {}
 
 func (x *DeleteJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[148]
+	mi := &file_choir_v1_choir_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11352,7 +11952,7 @@ func (x *DeleteJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJob.ProtoReflect.Descriptor instead.
 func (*DeleteJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{148}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *DeleteJob) GetJob() string {
@@ -11381,7 +11981,7 @@ type DeleteRelease struct {
 
 func (x *DeleteRelease) Reset() {
 	*x = DeleteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[149]
+	mi := &file_choir_v1_choir_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11393,7 +11993,7 @@ func (x *DeleteRelease) String() string {
 func (*DeleteRelease) ProtoMessage() {}
 
 func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[149]
+	mi := &file_choir_v1_choir_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11406,7 +12006,7 @@ func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRelease.ProtoReflect.Descriptor instead.
 func (*DeleteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{149}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *DeleteRelease) GetModel() string {
@@ -11443,7 +12043,7 @@ type RollBack struct {
 
 func (x *RollBack) Reset() {
 	*x = RollBack{}
-	mi := &file_choir_v1_choir_proto_msgTypes[150]
+	mi := &file_choir_v1_choir_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11455,7 +12055,7 @@ func (x *RollBack) String() string {
 func (*RollBack) ProtoMessage() {}
 
 func (x *RollBack) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[150]
+	mi := &file_choir_v1_choir_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11468,7 +12068,7 @@ func (x *RollBack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBack.ProtoReflect.Descriptor instead.
 func (*RollBack) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{150}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *RollBack) GetModel() string {
@@ -11512,7 +12112,7 @@ type PromoteRelease struct {
 
 func (x *PromoteRelease) Reset() {
 	*x = PromoteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[151]
+	mi := &file_choir_v1_choir_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11524,7 +12124,7 @@ func (x *PromoteRelease) String() string {
 func (*PromoteRelease) ProtoMessage() {}
 
 func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[151]
+	mi := &file_choir_v1_choir_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11537,7 +12137,7 @@ func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRelease.ProtoReflect.Descriptor instead.
 func (*PromoteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{151}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *PromoteRelease) GetModel() string {
@@ -11579,7 +12179,7 @@ type Decide struct {
 
 func (x *Decide) Reset() {
 	*x = Decide{}
-	mi := &file_choir_v1_choir_proto_msgTypes[152]
+	mi := &file_choir_v1_choir_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11591,7 +12191,7 @@ func (x *Decide) String() string {
 func (*Decide) ProtoMessage() {}
 
 func (x *Decide) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[152]
+	mi := &file_choir_v1_choir_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11604,7 +12204,7 @@ func (x *Decide) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decide.ProtoReflect.Descriptor instead.
 func (*Decide) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{152}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *Decide) GetRecord() []byte {
@@ -11631,7 +12231,7 @@ type RequireOfficer struct {
 
 func (x *RequireOfficer) Reset() {
 	*x = RequireOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[153]
+	mi := &file_choir_v1_choir_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11643,7 +12243,7 @@ func (x *RequireOfficer) String() string {
 func (*RequireOfficer) ProtoMessage() {}
 
 func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[153]
+	mi := &file_choir_v1_choir_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11656,7 +12256,7 @@ func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequireOfficer.ProtoReflect.Descriptor instead.
 func (*RequireOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{153}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *RequireOfficer) GetCoordinator() string {
@@ -11679,7 +12279,7 @@ type AdoptProtocol struct {
 
 func (x *AdoptProtocol) Reset() {
 	*x = AdoptProtocol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[154]
+	mi := &file_choir_v1_choir_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11691,7 +12291,7 @@ func (x *AdoptProtocol) String() string {
 func (*AdoptProtocol) ProtoMessage() {}
 
 func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[154]
+	mi := &file_choir_v1_choir_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11704,7 +12304,7 @@ func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptProtocol.ProtoReflect.Descriptor instead.
 func (*AdoptProtocol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{154}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *AdoptProtocol) GetVersion() uint32 {
@@ -11730,7 +12330,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[155]
+	mi := &file_choir_v1_choir_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11742,7 +12342,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[155]
+	mi := &file_choir_v1_choir_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11755,7 +12355,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{155}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *BackupRequest) GetUnconfirmed() bool {
@@ -11776,7 +12376,7 @@ type RestorationRequest struct {
 
 func (x *RestorationRequest) Reset() {
 	*x = RestorationRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[156]
+	mi := &file_choir_v1_choir_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11788,7 +12388,7 @@ func (x *RestorationRequest) String() string {
 func (*RestorationRequest) ProtoMessage() {}
 
 func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[156]
+	mi := &file_choir_v1_choir_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11801,7 +12401,7 @@ func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationRequest.ProtoReflect.Descriptor instead.
 func (*RestorationRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{156}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *RestorationRequest) GetLater() uint64 {
@@ -11821,7 +12421,7 @@ type RestorationReply struct {
 
 func (x *RestorationReply) Reset() {
 	*x = RestorationReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[157]
+	mi := &file_choir_v1_choir_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11833,7 +12433,7 @@ func (x *RestorationReply) String() string {
 func (*RestorationReply) ProtoMessage() {}
 
 func (x *RestorationReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[157]
+	mi := &file_choir_v1_choir_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11846,7 +12446,7 @@ func (x *RestorationReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationReply.ProtoReflect.Descriptor instead.
 func (*RestorationReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{157}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *RestorationReply) GetRecord() []byte {
@@ -11869,7 +12469,7 @@ type Baseline struct {
 
 func (x *Baseline) Reset() {
 	*x = Baseline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[158]
+	mi := &file_choir_v1_choir_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11881,7 +12481,7 @@ func (x *Baseline) String() string {
 func (*Baseline) ProtoMessage() {}
 
 func (x *Baseline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[158]
+	mi := &file_choir_v1_choir_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11894,7 +12494,7 @@ func (x *Baseline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Baseline.ProtoReflect.Descriptor instead.
 func (*Baseline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{158}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *Baseline) GetVersion() uint64 {
@@ -12048,10 +12648,11 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x05Unfit\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x14\n" +
-	"\x05spent\x18\x03 \x01(\bR\x05spent\"G\n" +
+	"\x05spent\x18\x03 \x01(\bR\x05spent\"[\n" +
 	"\aDecline\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xc0\x03\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x12\n" +
+	"\x04used\x18\x03 \x01(\bR\x04used\"\xc0\x03\n" +
 	"\tPollReply\x12\"\n" +
 	"\x04task\x18\x01 \x01(\v2\x0e.choir.v1.TaskR\x04task\x125\n" +
 	"\taddresses\x18\x02 \x03(\v2\x17.choir.v1.UploadAddressR\taddresses\x12 \n" +
@@ -12077,7 +12678,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
 	"ReleaseRef\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\x04R\aversion\"\xd5\x03\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\"\xef\x03\n" +
 	"\x04Task\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12'\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x13.choir.v1.RoundKindR\x04kind\x12\x12\n" +
@@ -12099,7 +12700,24 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"statistics\x18\f \x01(\fR\n" +
 	"statistics\x12%\n" +
 	"\x0estrategy_state\x18\r \x01(\fR\rstrategyState\x12\x1a\n" +
-	"\bprotocol\x18\x0e \x01(\rR\bprotocol\"\x8f\x0e\n" +
+	"\bprotocol\x18\x0e \x01(\rR\bprotocol\x12\x18\n" +
+	"\agrouped\x18\x0f \x01(\bR\agrouped\"\x8e\x01\n" +
+	"\x0fExchangeRequest\x12$\n" +
+	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\"\n" +
+	"\x04step\x18\x02 \x01(\x0e2\x0e.choir.v1.StepR\x04step\x12\x18\n" +
+	"\amessage\x18\x03 \x01(\fR\amessage\x12\x17\n" +
+	"\await_ms\x18\x04 \x01(\x04R\x06waitMs\"\x94\x01\n" +
+	"\rExchangeReply\x12\"\n" +
+	"\x04step\x18\x01 \x01(\x0e2\x0e.choir.v1.StepR\x04step\x12\x1a\n" +
+	"\bquestion\x18\x02 \x01(\fR\bquestion\x12\x12\n" +
+	"\x04over\x18\x03 \x01(\bR\x04over\x12\x16\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x17\n" +
+	"\abusy_ms\x18\x05 \x01(\rR\x06busyMs\"W\n" +
+	"\fRelayRequest\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x123\n" +
+	"\arequest\x18\x02 \x01(\v2\x19.choir.v1.ExchangeRequestR\arequest\"\f\n" +
+	"\n" +
+	"RelayReply\"\x8f\x0e\n" +
 	"\aJobSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05model\x18\x02 \x01(\tR\x05model\x12\x16\n" +
@@ -12649,7 +13267,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x05chain\x18\x02 \x03(\fR\x05chain\"\x12\n" +
 	"\x10CommittedRequest\"&\n" +
 	"\x0eCommittedReply\x12\x14\n" +
-	"\x05index\x18\x01 \x01(\x04R\x05index\"\xe3\x0f\n" +
+	"\x05index\x18\x01 \x01(\x04R\x05index\"\xd2\x10\n" +
 	"\aCommand\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12-\n" +
 	"\agenesis\x18\x02 \x01(\v2\x11.choir.v1.GenesisH\x00R\agenesis\x12@\n" +
@@ -12693,7 +13311,11 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x06decide\x18+ \x01(\v2\x10.choir.v1.DecideH\x00R\x06decide\x12C\n" +
 	"\x0frequire_officer\x18, \x01(\v2\x18.choir.v1.RequireOfficerH\x00R\x0erequireOfficer\x127\n" +
 	"\vsign_roster\x18- \x01(\v2\x14.choir.v1.SignRosterH\x00R\n" +
-	"signRosterB\x06\n" +
+	"signRoster\x124\n" +
+	"\n" +
+	"fix_groups\x18. \x01(\v2\x13.choir.v1.FixGroupsH\x00R\tfixGroups\x127\n" +
+	"\vfix_sharers\x18/ \x01(\v2\x14.choir.v1.FixSharersH\x00R\n" +
+	"fixSharersB\x06\n" +
 	"\x04body\"(\n" +
 	"\x0eRestoreCluster\x12\x16\n" +
 	"\x06record\x18\x01 \x01(\fR\x06record\"\xac\x01\n" +
@@ -12754,7 +13376,26 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04term\x18\t \x01(\x04R\x04term\x12%\n" +
 	"\x0estrategy_state\x18\n" +
 	" \x01(\fR\rstrategyState\x12\x17\n" +
-	"\atime_ms\x18\v \x01(\x03R\x06timeMs\"\xdf\x01\n" +
+	"\atime_ms\x18\v \x01(\x03R\x06timeMs\"\xb6\x01\n" +
+	"\tFixGroups\x12$\n" +
+	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x12\n" +
+	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x12\n" +
+	"\x04blob\x18\x03 \x01(\fR\x04blob\x12\x19\n" +
+	"\bgroup_of\x18\x04 \x03(\rR\agroupOf\x12,\n" +
+	"\x06groups\x18\x05 \x03(\v2\x14.choir.v1.GroupTermsR\x06groups\x12\x12\n" +
+	"\x04unit\x18\x06 \x01(\x03R\x04unit\"g\n" +
+	"\n" +
+	"GroupTerms\x12\x1c\n" +
+	"\tthreshold\x18\x01 \x01(\rR\tthreshold\x12\x1d\n" +
+	"\n" +
+	"hide_among\x18\x02 \x01(\rR\thideAmong\x12\x1c\n" +
+	"\tcolluders\x18\x03 \x01(\rR\tcolluders\"t\n" +
+	"\n" +
+	"FixSharers\x12$\n" +
+	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x12\n" +
+	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x12\n" +
+	"\x04blob\x18\x03 \x01(\fR\x04blob\x12\x18\n" +
+	"\asharers\x18\x04 \x03(\x06R\asharers\"\xdf\x01\n" +
 	"\vAcceptBatch\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x14\n" +
 	"\x05batch\x18\x02 \x01(\fR\x05batch\x12.\n" +
@@ -12769,11 +13410,13 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x06weight\x18\x03 \x01(\x03R\x06weight\"D\n" +
 	"\bCutRound\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x12\n" +
-	"\x04term\x18\x02 \x01(\x04R\x04term\"`\n" +
+	"\x04term\x18\x02 \x01(\x04R\x04term\"\xa4\x01\n" +
 	"\x06Charge\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x1c\n" +
 	"\tmechanism\x18\x02 \x01(\tR\tmechanism\x12\x12\n" +
-	"\x04term\x18\x03 \x01(\x04R\x04term\"\x89\x02\n" +
+	"\x04term\x18\x03 \x01(\x04R\x04term\x12$\n" +
+	"\rconfirmations\x18\x04 \x01(\fR\rconfirmations\x12\x1c\n" +
+	"\tconfirmed\x18\x05 \x01(\fR\tconfirmed\"\xa3\x02\n" +
 	"\n" +
 	"CloseRound\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x10\n" +
@@ -12785,12 +13428,15 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\vevaluations\x18\x05 \x03(\v2\x17.choir.v1.EvaluationSumR\vevaluations\x12%\n" +
 	"\x0estrategy_state\x18\x06 \x01(\fR\rstrategyState\x12\x12\n" +
 	"\x04term\x18\a \x01(\x04R\x04term\x12\x17\n" +
-	"\acut_ppm\x18\b \x01(\rR\x06cutPpm\"v\n" +
+	"\acut_ppm\x18\b \x01(\rR\x06cutPpm\x12\x18\n" +
+	"\acounted\x18\t \x01(\fR\acounted\"\xa0\x01\n" +
 	"\fAbandonRound\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x12\n" +
 	"\x04term\x18\x03 \x01(\x04R\x04term\x12\x14\n" +
-	"\x05spent\x18\x04 \x01(\bR\x05spent\"\xaf\x02\n" +
+	"\x05spent\x18\x04 \x01(\bR\x05spent\x12\x14\n" +
+	"\x05waits\x18\x05 \x01(\bR\x05waits\x12\x12\n" +
+	"\x04skip\x18\x06 \x01(\bR\x04skip\"\xaf\x02\n" +
 	"\x0ePublishRelease\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x14\n" +
 	"\x05round\x18\x02 \x01(\x04R\x05round\x122\n" +
@@ -12927,7 +13573,15 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x11STAGE_DOWNLOADING\x10\x01\x12\x13\n" +
 	"\x0fSTAGE_COMPUTING\x10\x02\x12\x11\n" +
 	"\rSTAGE_TRAINER\x10\x03\x12\x13\n" +
-	"\x0fSTAGE_UPLOADING\x10\x042\xf3\x01\n" +
+	"\x0fSTAGE_UPLOADING\x10\x04*o\n" +
+	"\x04Step\x12\x14\n" +
+	"\x10STEP_UNSPECIFIED\x10\x00\x12\r\n" +
+	"\tSTEP_KEYS\x10\x01\x12\x0f\n" +
+	"\vSTEP_SHARES\x10\x02\x12\x0e\n" +
+	"\n" +
+	"STEP_INPUT\x10\x03\x12\x10\n" +
+	"\fSTEP_CONFIRM\x10\x04\x12\x0f\n" +
+	"\vSTEP_UNMASK\x10\x052\xf3\x01\n" +
 	"\tEnrolment\x125\n" +
 	"\x05Enrol\x12\x16.choir.v1.EnrolRequest\x1a\x14.choir.v1.EnrolReply\x125\n" +
 	"\x05Renew\x12\x16.choir.v1.RenewRequest\x1a\x14.choir.v1.EnrolReply\x122\n" +
@@ -12941,7 +13595,9 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"GetOutcome\x12\x18.choir.v1.OutcomeRequest\x1a\x11.choir.v1.Outcome\x127\n" +
 	"\aGetBlob\x12\x15.choir.v1.BlobRequest\x1a\x13.choir.v1.BlobChunk0\x01\x129\n" +
 	"\n" +
-	"GetRelease\x12\x18.choir.v1.ReleaseRequest\x1a\x11.choir.v1.Release2\xed\f\n" +
+	"GetRelease\x12\x18.choir.v1.ReleaseRequest\x1a\x11.choir.v1.Release2I\n" +
+	"\aMasking\x12>\n" +
+	"\bExchange\x12\x19.choir.v1.ExchangeRequest\x1a\x17.choir.v1.ExchangeReply2\xed\f\n" +
 	"\tOperators\x12G\n" +
 	"\vCreateToken\x12\x1c.choir.v1.CreateTokenRequest\x1a\x1a.choir.v1.CreateTokenReply\x12D\n" +
 	"\n" +
@@ -12992,7 +13648,9 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\tFetchBlob\x12\x15.choir.v1.BlobRequest\x1a\x13.choir.v1.BlobChunk0\x01\x12>\n" +
 	"\bPresence\x12\x19.choir.v1.PresenceRequest\x1a\x17.choir.v1.PresenceReply\x12>\n" +
 	"\bSignHead\x12\x19.choir.v1.SignHeadRequest\x1a\x17.choir.v1.SignHeadReply\x12A\n" +
-	"\tCommitted\x12\x1a.choir.v1.CommittedRequest\x1a\x18.choir.v1.CommittedReplyB&Z$choir.example/proto/choir/v1;choirv1b\x06proto3"
+	"\tCommitted\x12\x1a.choir.v1.CommittedRequest\x1a\x18.choir.v1.CommittedReply2?\n" +
+	"\x06Relays\x125\n" +
+	"\x05Relay\x12\x16.choir.v1.RelayRequest\x1a\x14.choir.v1.RelayReplyB&Z$choir.example/proto/choir/v1;choirv1b\x06proto3"
 
 var (
 	file_choir_v1_choir_proto_rawDescOnce sync.Once
@@ -13006,415 +13664,436 @@ func file_choir_v1_choir_proto_rawDescGZIP() []byte {
 	return file_choir_v1_choir_proto_rawDescData
 }
 
-var file_choir_v1_choir_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 164)
+var file_choir_v1_choir_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
+var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 171)
 var file_choir_v1_choir_proto_goTypes = []any{
 	(RoundKind)(0),                    // 0: choir.v1.RoundKind
 	(Stage)(0),                        // 1: choir.v1.Stage
-	(*EnrolRequest)(nil),              // 2: choir.v1.EnrolRequest
-	(*EnrolReply)(nil),                // 3: choir.v1.EnrolReply
-	(*RenewRequest)(nil),              // 4: choir.v1.RenewRequest
-	(*MembershipRequest)(nil),         // 5: choir.v1.MembershipRequest
-	(*MembershipReply)(nil),           // 6: choir.v1.MembershipReply
-	(*CatchUpRequest)(nil),            // 7: choir.v1.CatchUpRequest
-	(*CatchUpReply)(nil),              // 8: choir.v1.CatchUpReply
-	(*RosterLink)(nil),                // 9: choir.v1.RosterLink
-	(*JoinRequest)(nil),               // 10: choir.v1.JoinRequest
-	(*JoinReply)(nil),                 // 11: choir.v1.JoinReply
-	(*Signature)(nil),                 // 12: choir.v1.Signature
-	(*EpochKey)(nil),                  // 13: choir.v1.EpochKey
-	(*RoundKey)(nil),                  // 14: choir.v1.RoundKey
-	(*PollRequest)(nil),               // 15: choir.v1.PollRequest
-	(*Progress)(nil),                  // 16: choir.v1.Progress
-	(*NodeReport)(nil),                // 17: choir.v1.NodeReport
-	(*ModelReport)(nil),               // 18: choir.v1.ModelReport
-	(*Serving)(nil),                   // 19: choir.v1.Serving
-	(*Unfit)(nil),                     // 20: choir.v1.Unfit
-	(*Decline)(nil),                   // 21: choir.v1.Decline
-	(*PollReply)(nil),                 // 22: choir.v1.PollReply
-	(*RoundEnd)(nil),                  // 23: choir.v1.RoundEnd
-	(*UploadAddress)(nil),             // 24: choir.v1.UploadAddress
-	(*ReleaseRef)(nil),                // 25: choir.v1.ReleaseRef
-	(*Task)(nil),                      // 26: choir.v1.Task
-	(*JobSpec)(nil),                   // 27: choir.v1.JobSpec
-	(*Examples)(nil),                  // 28: choir.v1.Examples
-	(*LabelMatch)(nil),                // 29: choir.v1.LabelMatch
-	(*UploadRequest)(nil),             // 30: choir.v1.UploadRequest
-	(*UploadHeader)(nil),              // 31: choir.v1.UploadHeader
-	(*UploadReply)(nil),               // 32: choir.v1.UploadReply
-	(*OutcomeRequest)(nil),            // 33: choir.v1.OutcomeRequest
-	(*Outcome)(nil),                   // 34: choir.v1.Outcome
-	(*Receipt)(nil),                   // 35: choir.v1.Receipt
-	(*Refusal)(nil),                   // 36: choir.v1.Refusal
-	(*BlobRequest)(nil),               // 37: choir.v1.BlobRequest
-	(*BlobChunk)(nil),                 // 38: choir.v1.BlobChunk
-	(*PutBlobReply)(nil),              // 39: choir.v1.PutBlobReply
-	(*ReleaseRequest)(nil),            // 40: choir.v1.ReleaseRequest
-	(*Release)(nil),                   // 41: choir.v1.Release
-	(*Canary)(nil),                    // 42: choir.v1.Canary
-	(*ServingSum)(nil),                // 43: choir.v1.ServingSum
-	(*Variant)(nil),                   // 44: choir.v1.Variant
-	(*EvaluationSum)(nil),             // 45: choir.v1.EvaluationSum
-	(*Figure)(nil),                    // 46: choir.v1.Figure
-	(*CreateTokenRequest)(nil),        // 47: choir.v1.CreateTokenRequest
-	(*CreateTokenReply)(nil),          // 48: choir.v1.CreateTokenReply
-	(*ListTokensRequest)(nil),         // 49: choir.v1.ListTokensRequest
-	(*ListTokensReply)(nil),           // 50: choir.v1.ListTokensReply
-	(*TokenStatus)(nil),               // 51: choir.v1.TokenStatus
-	(*RevokeTokenRequest)(nil),        // 52: choir.v1.RevokeTokenRequest
-	(*RevokeTokenReply)(nil),          // 53: choir.v1.RevokeTokenReply
-	(*ListNodesRequest)(nil),          // 54: choir.v1.ListNodesRequest
-	(*ListNodesReply)(nil),            // 55: choir.v1.ListNodesReply
-	(*NodeStatus)(nil),                // 56: choir.v1.NodeStatus
-	(*Uptake)(nil),                    // 57: choir.v1.Uptake
-	(*UptakeGroup)(nil),               // 58: choir.v1.UptakeGroup
-	(*JobDecline)(nil),                // 59: choir.v1.JobDecline
-	(*RevokeNodeRequest)(nil),         // 60: choir.v1.RevokeNodeRequest
-	(*RevokeNodeReply)(nil),           // 61: choir.v1.RevokeNodeReply
-	(*RevokePersonRequest)(nil),       // 62: choir.v1.RevokePersonRequest
-	(*RevokePersonReply)(nil),         // 63: choir.v1.RevokePersonReply
-	(*ListJoinsRequest)(nil),          // 64: choir.v1.ListJoinsRequest
-	(*ListJoinsReply)(nil),            // 65: choir.v1.ListJoinsReply
-	(*JoinStatus)(nil),                // 66: choir.v1.JoinStatus
-	(*ApproveCoordinatorRequest)(nil), // 67: choir.v1.ApproveCoordinatorRequest
-	(*ApproveCoordinatorReply)(nil),   // 68: choir.v1.ApproveCoordinatorReply
-	(*RemoveCoordinatorRequest)(nil),  // 69: choir.v1.RemoveCoordinatorRequest
-	(*RemoveCoordinatorReply)(nil),    // 70: choir.v1.RemoveCoordinatorReply
-	(*ListCertificatesRequest)(nil),   // 71: choir.v1.ListCertificatesRequest
-	(*ListCertificatesReply)(nil),     // 72: choir.v1.ListCertificatesReply
-	(*RootStatus)(nil),                // 73: choir.v1.RootStatus
-	(*OfficerStatus)(nil),             // 74: choir.v1.OfficerStatus
-	(*RotateRootRequest)(nil),         // 75: choir.v1.RotateRootRequest
-	(*RotateRootReply)(nil),           // 76: choir.v1.RotateRootReply
-	(*RenewCoordinatorRequest)(nil),   // 77: choir.v1.RenewCoordinatorRequest
-	(*RenewCoordinatorReply)(nil),     // 78: choir.v1.RenewCoordinatorReply
-	(*AdmitOfficerRequest)(nil),       // 79: choir.v1.AdmitOfficerRequest
-	(*AdmitOfficerReply)(nil),         // 80: choir.v1.AdmitOfficerReply
-	(*ListJobsRequest)(nil),           // 81: choir.v1.ListJobsRequest
-	(*ListJobsReply)(nil),             // 82: choir.v1.ListJobsReply
-	(*ControlJobRequest)(nil),         // 83: choir.v1.ControlJobRequest
-	(*ControlJobReply)(nil),           // 84: choir.v1.ControlJobReply
-	(*DeleteJobRequest)(nil),          // 85: choir.v1.DeleteJobRequest
-	(*DeleteJobReply)(nil),            // 86: choir.v1.DeleteJobReply
-	(*DeleteReleaseRequest)(nil),      // 87: choir.v1.DeleteReleaseRequest
-	(*DeleteReleaseReply)(nil),        // 88: choir.v1.DeleteReleaseReply
-	(*PushRequest)(nil),               // 89: choir.v1.PushRequest
-	(*PromoteRequest)(nil),            // 90: choir.v1.PromoteRequest
-	(*RollBackRequest)(nil),           // 91: choir.v1.RollBackRequest
-	(*ListReleasesRequest)(nil),       // 92: choir.v1.ListReleasesRequest
-	(*ListReleasesReply)(nil),         // 93: choir.v1.ListReleasesReply
-	(*SubmitJobRequest)(nil),          // 94: choir.v1.SubmitJobRequest
-	(*SubmitJobReply)(nil),            // 95: choir.v1.SubmitJobReply
-	(*GetJobRequest)(nil),             // 96: choir.v1.GetJobRequest
-	(*JobStatus)(nil),                 // 97: choir.v1.JobStatus
-	(*SlowNode)(nil),                  // 98: choir.v1.SlowNode
-	(*RoundStatus)(nil),               // 99: choir.v1.RoundStatus
-	(*StatusRequest)(nil),             // 100: choir.v1.StatusRequest
-	(*StatusReply)(nil),               // 101: choir.v1.StatusReply
-	(*ReplicaStatus)(nil),             // 102: choir.v1.ReplicaStatus
-	(*BundleRequest)(nil),             // 103: choir.v1.BundleRequest
-	(*PolicyRequest)(nil),             // 104: choir.v1.PolicyRequest
-	(*Policy)(nil),                    // 105: choir.v1.Policy
-	(*DecideRequest)(nil),             // 106: choir.v1.DecideRequest
-	(*DecideReply)(nil),               // 107: choir.v1.DecideReply
-	(*ProposeRequest)(nil),            // 108: choir.v1.ProposeRequest
-	(*ProposeReply)(nil),              // 109: choir.v1.ProposeReply
-	(*PresenceRequest)(nil),           // 110: choir.v1.PresenceRequest
-	(*PresenceReply)(nil),             // 111: choir.v1.PresenceReply
-	(*NodeServing)(nil),               // 112: choir.v1.NodeServing
-	(*Sighting)(nil),                  // 113: choir.v1.Sighting
-	(*NodeDecline)(nil),               // 114: choir.v1.NodeDecline
-	(*SignHeadRequest)(nil),           // 115: choir.v1.SignHeadRequest
-	(*SignHeadReply)(nil),             // 116: choir.v1.SignHeadReply
-	(*CommittedRequest)(nil),          // 117: choir.v1.CommittedRequest
-	(*CommittedReply)(nil),            // 118: choir.v1.CommittedReply
-	(*Command)(nil),                   // 119: choir.v1.Command
-	(*RestoreCluster)(nil),            // 120: choir.v1.RestoreCluster
-	(*Genesis)(nil),                   // 121: choir.v1.Genesis
-	(*CoordinatorEntry)(nil),          // 122: choir.v1.CoordinatorEntry
-	(*AnnounceEpoch)(nil),             // 123: choir.v1.AnnounceEpoch
-	(*CreateToken)(nil),               // 124: choir.v1.CreateToken
-	(*Enrol)(nil),                     // 125: choir.v1.Enrol
-	(*SubmitJob)(nil),                 // 126: choir.v1.SubmitJob
-	(*Prices)(nil),                    // 127: choir.v1.Prices
-	(*OpenRound)(nil),                 // 128: choir.v1.OpenRound
-	(*AcceptBatch)(nil),               // 129: choir.v1.AcceptBatch
-	(*Accepted)(nil),                  // 130: choir.v1.Accepted
-	(*CutRound)(nil),                  // 131: choir.v1.CutRound
-	(*Charge)(nil),                    // 132: choir.v1.Charge
-	(*CloseRound)(nil),                // 133: choir.v1.CloseRound
-	(*AbandonRound)(nil),              // 134: choir.v1.AbandonRound
-	(*PublishRelease)(nil),            // 135: choir.v1.PublishRelease
-	(*RecordIncident)(nil),            // 136: choir.v1.RecordIncident
-	(*RevokeToken)(nil),               // 137: choir.v1.RevokeToken
-	(*RevokeNode)(nil),                // 138: choir.v1.RevokeNode
-	(*RevokePerson)(nil),              // 139: choir.v1.RevokePerson
-	(*RequestJoin)(nil),               // 140: choir.v1.RequestJoin
-	(*ApproveCoordinator)(nil),        // 141: choir.v1.ApproveCoordinator
-	(*RemoveCoordinator)(nil),         // 142: choir.v1.RemoveCoordinator
-	(*SignRoster)(nil),                // 143: choir.v1.SignRoster
-	(*ControlJob)(nil),                // 144: choir.v1.ControlJob
-	(*EndJob)(nil),                    // 145: choir.v1.EndJob
-	(*RotateRoot)(nil),                // 146: choir.v1.RotateRoot
-	(*CertifiedCoordinator)(nil),      // 147: choir.v1.CertifiedCoordinator
-	(*RenewCoordinator)(nil),          // 148: choir.v1.RenewCoordinator
-	(*AdmitOfficer)(nil),              // 149: choir.v1.AdmitOfficer
-	(*DeleteJob)(nil),                 // 150: choir.v1.DeleteJob
-	(*DeleteRelease)(nil),             // 151: choir.v1.DeleteRelease
-	(*RollBack)(nil),                  // 152: choir.v1.RollBack
-	(*PromoteRelease)(nil),            // 153: choir.v1.PromoteRelease
-	(*Decide)(nil),                    // 154: choir.v1.Decide
-	(*RequireOfficer)(nil),            // 155: choir.v1.RequireOfficer
-	(*AdoptProtocol)(nil),             // 156: choir.v1.AdoptProtocol
-	(*BackupRequest)(nil),             // 157: choir.v1.BackupRequest
-	(*RestorationRequest)(nil),        // 158: choir.v1.RestorationRequest
-	(*RestorationReply)(nil),          // 159: choir.v1.RestorationReply
-	(*Baseline)(nil),                  // 160: choir.v1.Baseline
-	nil,                               // 161: choir.v1.PollRequest.VersionsEntry
-	nil,                               // 162: choir.v1.CreateTokenRequest.LabelsEntry
-	nil,                               // 163: choir.v1.TokenStatus.LabelsEntry
-	nil,                               // 164: choir.v1.NodeStatus.LabelsEntry
-	nil,                               // 165: choir.v1.CreateToken.LabelsEntry
+	(Step)(0),                         // 2: choir.v1.Step
+	(*EnrolRequest)(nil),              // 3: choir.v1.EnrolRequest
+	(*EnrolReply)(nil),                // 4: choir.v1.EnrolReply
+	(*RenewRequest)(nil),              // 5: choir.v1.RenewRequest
+	(*MembershipRequest)(nil),         // 6: choir.v1.MembershipRequest
+	(*MembershipReply)(nil),           // 7: choir.v1.MembershipReply
+	(*CatchUpRequest)(nil),            // 8: choir.v1.CatchUpRequest
+	(*CatchUpReply)(nil),              // 9: choir.v1.CatchUpReply
+	(*RosterLink)(nil),                // 10: choir.v1.RosterLink
+	(*JoinRequest)(nil),               // 11: choir.v1.JoinRequest
+	(*JoinReply)(nil),                 // 12: choir.v1.JoinReply
+	(*Signature)(nil),                 // 13: choir.v1.Signature
+	(*EpochKey)(nil),                  // 14: choir.v1.EpochKey
+	(*RoundKey)(nil),                  // 15: choir.v1.RoundKey
+	(*PollRequest)(nil),               // 16: choir.v1.PollRequest
+	(*Progress)(nil),                  // 17: choir.v1.Progress
+	(*NodeReport)(nil),                // 18: choir.v1.NodeReport
+	(*ModelReport)(nil),               // 19: choir.v1.ModelReport
+	(*Serving)(nil),                   // 20: choir.v1.Serving
+	(*Unfit)(nil),                     // 21: choir.v1.Unfit
+	(*Decline)(nil),                   // 22: choir.v1.Decline
+	(*PollReply)(nil),                 // 23: choir.v1.PollReply
+	(*RoundEnd)(nil),                  // 24: choir.v1.RoundEnd
+	(*UploadAddress)(nil),             // 25: choir.v1.UploadAddress
+	(*ReleaseRef)(nil),                // 26: choir.v1.ReleaseRef
+	(*Task)(nil),                      // 27: choir.v1.Task
+	(*ExchangeRequest)(nil),           // 28: choir.v1.ExchangeRequest
+	(*ExchangeReply)(nil),             // 29: choir.v1.ExchangeReply
+	(*RelayRequest)(nil),              // 30: choir.v1.RelayRequest
+	(*RelayReply)(nil),                // 31: choir.v1.RelayReply
+	(*JobSpec)(nil),                   // 32: choir.v1.JobSpec
+	(*Examples)(nil),                  // 33: choir.v1.Examples
+	(*LabelMatch)(nil),                // 34: choir.v1.LabelMatch
+	(*UploadRequest)(nil),             // 35: choir.v1.UploadRequest
+	(*UploadHeader)(nil),              // 36: choir.v1.UploadHeader
+	(*UploadReply)(nil),               // 37: choir.v1.UploadReply
+	(*OutcomeRequest)(nil),            // 38: choir.v1.OutcomeRequest
+	(*Outcome)(nil),                   // 39: choir.v1.Outcome
+	(*Receipt)(nil),                   // 40: choir.v1.Receipt
+	(*Refusal)(nil),                   // 41: choir.v1.Refusal
+	(*BlobRequest)(nil),               // 42: choir.v1.BlobRequest
+	(*BlobChunk)(nil),                 // 43: choir.v1.BlobChunk
+	(*PutBlobReply)(nil),              // 44: choir.v1.PutBlobReply
+	(*ReleaseRequest)(nil),            // 45: choir.v1.ReleaseRequest
+	(*Release)(nil),                   // 46: choir.v1.Release
+	(*Canary)(nil),                    // 47: choir.v1.Canary
+	(*ServingSum)(nil),                // 48: choir.v1.ServingSum
+	(*Variant)(nil),                   // 49: choir.v1.Variant
+	(*EvaluationSum)(nil),             // 50: choir.v1.EvaluationSum
+	(*Figure)(nil),                    // 51: choir.v1.Figure
+	(*CreateTokenRequest)(nil),        // 52: choir.v1.CreateTokenRequest
+	(*CreateTokenReply)(nil),          // 53: choir.v1.CreateTokenReply
+	(*ListTokensRequest)(nil),         // 54: choir.v1.ListTokensRequest
+	(*ListTokensReply)(nil),           // 55: choir.v1.ListTokensReply
+	(*TokenStatus)(nil),               // 56: choir.v1.TokenStatus
+	(*RevokeTokenRequest)(nil),        // 57: choir.v1.RevokeTokenRequest
+	(*RevokeTokenReply)(nil),          // 58: choir.v1.RevokeTokenReply
+	(*ListNodesRequest)(nil),          // 59: choir.v1.ListNodesRequest
+	(*ListNodesReply)(nil),            // 60: choir.v1.ListNodesReply
+	(*NodeStatus)(nil),                // 61: choir.v1.NodeStatus
+	(*Uptake)(nil),                    // 62: choir.v1.Uptake
+	(*UptakeGroup)(nil),               // 63: choir.v1.UptakeGroup
+	(*JobDecline)(nil),                // 64: choir.v1.JobDecline
+	(*RevokeNodeRequest)(nil),         // 65: choir.v1.RevokeNodeRequest
+	(*RevokeNodeReply)(nil),           // 66: choir.v1.RevokeNodeReply
+	(*RevokePersonRequest)(nil),       // 67: choir.v1.RevokePersonRequest
+	(*RevokePersonReply)(nil),         // 68: choir.v1.RevokePersonReply
+	(*ListJoinsRequest)(nil),          // 69: choir.v1.ListJoinsRequest
+	(*ListJoinsReply)(nil),            // 70: choir.v1.ListJoinsReply
+	(*JoinStatus)(nil),                // 71: choir.v1.JoinStatus
+	(*ApproveCoordinatorRequest)(nil), // 72: choir.v1.ApproveCoordinatorRequest
+	(*ApproveCoordinatorReply)(nil),   // 73: choir.v1.ApproveCoordinatorReply
+	(*RemoveCoordinatorRequest)(nil),  // 74: choir.v1.RemoveCoordinatorRequest
+	(*RemoveCoordinatorReply)(nil),    // 75: choir.v1.RemoveCoordinatorReply
+	(*ListCertificatesRequest)(nil),   // 76: choir.v1.ListCertificatesRequest
+	(*ListCertificatesReply)(nil),     // 77: choir.v1.ListCertificatesReply
+	(*RootStatus)(nil),                // 78: choir.v1.RootStatus
+	(*OfficerStatus)(nil),             // 79: choir.v1.OfficerStatus
+	(*RotateRootRequest)(nil),         // 80: choir.v1.RotateRootRequest
+	(*RotateRootReply)(nil),           // 81: choir.v1.RotateRootReply
+	(*RenewCoordinatorRequest)(nil),   // 82: choir.v1.RenewCoordinatorRequest
+	(*RenewCoordinatorReply)(nil),     // 83: choir.v1.RenewCoordinatorReply
+	(*AdmitOfficerRequest)(nil),       // 84: choir.v1.AdmitOfficerRequest
+	(*AdmitOfficerReply)(nil),         // 85: choir.v1.AdmitOfficerReply
+	(*ListJobsRequest)(nil),           // 86: choir.v1.ListJobsRequest
+	(*ListJobsReply)(nil),             // 87: choir.v1.ListJobsReply
+	(*ControlJobRequest)(nil),         // 88: choir.v1.ControlJobRequest
+	(*ControlJobReply)(nil),           // 89: choir.v1.ControlJobReply
+	(*DeleteJobRequest)(nil),          // 90: choir.v1.DeleteJobRequest
+	(*DeleteJobReply)(nil),            // 91: choir.v1.DeleteJobReply
+	(*DeleteReleaseRequest)(nil),      // 92: choir.v1.DeleteReleaseRequest
+	(*DeleteReleaseReply)(nil),        // 93: choir.v1.DeleteReleaseReply
+	(*PushRequest)(nil),               // 94: choir.v1.PushRequest
+	(*PromoteRequest)(nil),            // 95: choir.v1.PromoteRequest
+	(*RollBackRequest)(nil),           // 96: choir.v1.RollBackRequest
+	(*ListReleasesRequest)(nil),       // 97: choir.v1.ListReleasesRequest
+	(*ListReleasesReply)(nil),         // 98: choir.v1.ListReleasesReply
+	(*SubmitJobRequest)(nil),          // 99: choir.v1.SubmitJobRequest
+	(*SubmitJobReply)(nil),            // 100: choir.v1.SubmitJobReply
+	(*GetJobRequest)(nil),             // 101: choir.v1.GetJobRequest
+	(*JobStatus)(nil),                 // 102: choir.v1.JobStatus
+	(*SlowNode)(nil),                  // 103: choir.v1.SlowNode
+	(*RoundStatus)(nil),               // 104: choir.v1.RoundStatus
+	(*StatusRequest)(nil),             // 105: choir.v1.StatusRequest
+	(*StatusReply)(nil),               // 106: choir.v1.StatusReply
+	(*ReplicaStatus)(nil),             // 107: choir.v1.ReplicaStatus
+	(*BundleRequest)(nil),             // 108: choir.v1.BundleRequest
+	(*PolicyRequest)(nil),             // 109: choir.v1.PolicyRequest
+	(*Policy)(nil),                    // 110: choir.v1.Policy
+	(*DecideRequest)(nil),             // 111: choir.v1.DecideRequest
+	(*DecideReply)(nil),               // 112: choir.v1.DecideReply
+	(*ProposeRequest)(nil),            // 113: choir.v1.ProposeRequest
+	(*ProposeReply)(nil),              // 114: choir.v1.ProposeReply
+	(*PresenceRequest)(nil),           // 115: choir.v1.PresenceRequest
+	(*PresenceReply)(nil),             // 116: choir.v1.PresenceReply
+	(*NodeServing)(nil),               // 117: choir.v1.NodeServing
+	(*Sighting)(nil),                  // 118: choir.v1.Sighting
+	(*NodeDecline)(nil),               // 119: choir.v1.NodeDecline
+	(*SignHeadRequest)(nil),           // 120: choir.v1.SignHeadRequest
+	(*SignHeadReply)(nil),             // 121: choir.v1.SignHeadReply
+	(*CommittedRequest)(nil),          // 122: choir.v1.CommittedRequest
+	(*CommittedReply)(nil),            // 123: choir.v1.CommittedReply
+	(*Command)(nil),                   // 124: choir.v1.Command
+	(*RestoreCluster)(nil),            // 125: choir.v1.RestoreCluster
+	(*Genesis)(nil),                   // 126: choir.v1.Genesis
+	(*CoordinatorEntry)(nil),          // 127: choir.v1.CoordinatorEntry
+	(*AnnounceEpoch)(nil),             // 128: choir.v1.AnnounceEpoch
+	(*CreateToken)(nil),               // 129: choir.v1.CreateToken
+	(*Enrol)(nil),                     // 130: choir.v1.Enrol
+	(*SubmitJob)(nil),                 // 131: choir.v1.SubmitJob
+	(*Prices)(nil),                    // 132: choir.v1.Prices
+	(*OpenRound)(nil),                 // 133: choir.v1.OpenRound
+	(*FixGroups)(nil),                 // 134: choir.v1.FixGroups
+	(*GroupTerms)(nil),                // 135: choir.v1.GroupTerms
+	(*FixSharers)(nil),                // 136: choir.v1.FixSharers
+	(*AcceptBatch)(nil),               // 137: choir.v1.AcceptBatch
+	(*Accepted)(nil),                  // 138: choir.v1.Accepted
+	(*CutRound)(nil),                  // 139: choir.v1.CutRound
+	(*Charge)(nil),                    // 140: choir.v1.Charge
+	(*CloseRound)(nil),                // 141: choir.v1.CloseRound
+	(*AbandonRound)(nil),              // 142: choir.v1.AbandonRound
+	(*PublishRelease)(nil),            // 143: choir.v1.PublishRelease
+	(*RecordIncident)(nil),            // 144: choir.v1.RecordIncident
+	(*RevokeToken)(nil),               // 145: choir.v1.RevokeToken
+	(*RevokeNode)(nil),                // 146: choir.v1.RevokeNode
+	(*RevokePerson)(nil),              // 147: choir.v1.RevokePerson
+	(*RequestJoin)(nil),               // 148: choir.v1.RequestJoin
+	(*ApproveCoordinator)(nil),        // 149: choir.v1.ApproveCoordinator
+	(*RemoveCoordinator)(nil),         // 150: choir.v1.RemoveCoordinator
+	(*SignRoster)(nil),                // 151: choir.v1.SignRoster
+	(*ControlJob)(nil),                // 152: choir.v1.ControlJob
+	(*EndJob)(nil),                    // 153: choir.v1.EndJob
+	(*RotateRoot)(nil),                // 154: choir.v1.RotateRoot
+	(*CertifiedCoordinator)(nil),      // 155: choir.v1.CertifiedCoordinator
+	(*RenewCoordinator)(nil),          // 156: choir.v1.RenewCoordinator
+	(*AdmitOfficer)(nil),              // 157: choir.v1.AdmitOfficer
+	(*DeleteJob)(nil),                 // 158: choir.v1.DeleteJob
+	(*DeleteRelease)(nil),             // 159: choir.v1.DeleteRelease
+	(*RollBack)(nil),                  // 160: choir.v1.RollBack
+	(*PromoteRelease)(nil),            // 161: choir.v1.PromoteRelease
+	(*Decide)(nil),                    // 162: choir.v1.Decide
+	(*RequireOfficer)(nil),            // 163: choir.v1.RequireOfficer
+	(*AdoptProtocol)(nil),             // 164: choir.v1.AdoptProtocol
+	(*BackupRequest)(nil),             // 165: choir.v1.BackupRequest
+	(*RestorationRequest)(nil),        // 166: choir.v1.RestorationRequest
+	(*RestorationReply)(nil),          // 167: choir.v1.RestorationReply
+	(*Baseline)(nil),                  // 168: choir.v1.Baseline
+	nil,                               // 169: choir.v1.PollRequest.VersionsEntry
+	nil,                               // 170: choir.v1.CreateTokenRequest.LabelsEntry
+	nil,                               // 171: choir.v1.TokenStatus.LabelsEntry
+	nil,                               // 172: choir.v1.NodeStatus.LabelsEntry
+	nil,                               // 173: choir.v1.CreateToken.LabelsEntry
 }
 var file_choir_v1_choir_proto_depIdxs = []int32{
-	9,   // 0: choir.v1.CatchUpReply.chain:type_name -> choir.v1.RosterLink
-	122, // 1: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
-	14,  // 2: choir.v1.PollRequest.done:type_name -> choir.v1.RoundKey
-	161, // 3: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
-	14,  // 4: choir.v1.PollRequest.finished:type_name -> choir.v1.RoundKey
-	21,  // 5: choir.v1.PollRequest.declined:type_name -> choir.v1.Decline
-	14,  // 6: choir.v1.PollRequest.uncertain:type_name -> choir.v1.RoundKey
-	20,  // 7: choir.v1.PollRequest.unfit:type_name -> choir.v1.Unfit
-	16,  // 8: choir.v1.PollRequest.working:type_name -> choir.v1.Progress
-	17,  // 9: choir.v1.PollRequest.report:type_name -> choir.v1.NodeReport
-	19,  // 10: choir.v1.PollRequest.serving:type_name -> choir.v1.Serving
-	14,  // 11: choir.v1.Progress.key:type_name -> choir.v1.RoundKey
+	10,  // 0: choir.v1.CatchUpReply.chain:type_name -> choir.v1.RosterLink
+	127, // 1: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
+	15,  // 2: choir.v1.PollRequest.done:type_name -> choir.v1.RoundKey
+	169, // 3: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
+	15,  // 4: choir.v1.PollRequest.finished:type_name -> choir.v1.RoundKey
+	22,  // 5: choir.v1.PollRequest.declined:type_name -> choir.v1.Decline
+	15,  // 6: choir.v1.PollRequest.uncertain:type_name -> choir.v1.RoundKey
+	21,  // 7: choir.v1.PollRequest.unfit:type_name -> choir.v1.Unfit
+	17,  // 8: choir.v1.PollRequest.working:type_name -> choir.v1.Progress
+	18,  // 9: choir.v1.PollRequest.report:type_name -> choir.v1.NodeReport
+	20,  // 10: choir.v1.PollRequest.serving:type_name -> choir.v1.Serving
+	15,  // 11: choir.v1.Progress.key:type_name -> choir.v1.RoundKey
 	1,   // 12: choir.v1.Progress.stage:type_name -> choir.v1.Stage
-	18,  // 13: choir.v1.NodeReport.models:type_name -> choir.v1.ModelReport
-	14,  // 14: choir.v1.Decline.key:type_name -> choir.v1.RoundKey
-	26,  // 15: choir.v1.PollReply.task:type_name -> choir.v1.Task
-	24,  // 16: choir.v1.PollReply.addresses:type_name -> choir.v1.UploadAddress
-	25,  // 17: choir.v1.PollReply.releases:type_name -> choir.v1.ReleaseRef
-	23,  // 18: choir.v1.PollReply.ended:type_name -> choir.v1.RoundEnd
-	25,  // 19: choir.v1.PollReply.canaries:type_name -> choir.v1.ReleaseRef
-	14,  // 20: choir.v1.RoundEnd.key:type_name -> choir.v1.RoundKey
-	14,  // 21: choir.v1.Task.key:type_name -> choir.v1.RoundKey
+	19,  // 13: choir.v1.NodeReport.models:type_name -> choir.v1.ModelReport
+	15,  // 14: choir.v1.Decline.key:type_name -> choir.v1.RoundKey
+	27,  // 15: choir.v1.PollReply.task:type_name -> choir.v1.Task
+	25,  // 16: choir.v1.PollReply.addresses:type_name -> choir.v1.UploadAddress
+	26,  // 17: choir.v1.PollReply.releases:type_name -> choir.v1.ReleaseRef
+	24,  // 18: choir.v1.PollReply.ended:type_name -> choir.v1.RoundEnd
+	26,  // 19: choir.v1.PollReply.canaries:type_name -> choir.v1.ReleaseRef
+	15,  // 20: choir.v1.RoundEnd.key:type_name -> choir.v1.RoundKey
+	15,  // 21: choir.v1.Task.key:type_name -> choir.v1.RoundKey
 	0,   // 22: choir.v1.Task.kind:type_name -> choir.v1.RoundKind
-	27,  // 23: choir.v1.Task.job:type_name -> choir.v1.JobSpec
-	13,  // 24: choir.v1.Task.keys:type_name -> choir.v1.EpochKey
-	12,  // 25: choir.v1.Task.signatures:type_name -> choir.v1.Signature
-	29,  // 26: choir.v1.JobSpec.where:type_name -> choir.v1.LabelMatch
-	28,  // 27: choir.v1.JobSpec.examples:type_name -> choir.v1.Examples
-	25,  // 28: choir.v1.JobSpec.start:type_name -> choir.v1.ReleaseRef
-	31,  // 29: choir.v1.UploadRequest.header:type_name -> choir.v1.UploadHeader
-	14,  // 30: choir.v1.UploadHeader.key:type_name -> choir.v1.RoundKey
-	34,  // 31: choir.v1.UploadReply.outcome:type_name -> choir.v1.Outcome
-	14,  // 32: choir.v1.OutcomeRequest.key:type_name -> choir.v1.RoundKey
-	35,  // 33: choir.v1.Outcome.receipt:type_name -> choir.v1.Receipt
-	36,  // 34: choir.v1.Outcome.refusal:type_name -> choir.v1.Refusal
-	12,  // 35: choir.v1.Receipt.signatures:type_name -> choir.v1.Signature
-	12,  // 36: choir.v1.Refusal.signatures:type_name -> choir.v1.Signature
-	44,  // 37: choir.v1.Release.variants:type_name -> choir.v1.Variant
-	12,  // 38: choir.v1.Release.signatures:type_name -> choir.v1.Signature
-	42,  // 39: choir.v1.Release.canary:type_name -> choir.v1.Canary
-	58,  // 40: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
-	43,  // 41: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
-	43,  // 42: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
-	45,  // 43: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
-	46,  // 44: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
-	162, // 45: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
-	51,  // 46: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
-	163, // 47: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
-	56,  // 48: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
-	164, // 49: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
-	59,  // 50: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
-	17,  // 51: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
-	57,  // 52: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
-	57,  // 53: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
-	66,  // 54: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
-	73,  // 55: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
-	147, // 56: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	74,  // 57: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
-	147, // 58: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	147, // 59: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	97,  // 60: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
-	94,  // 61: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
-	38,  // 62: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
-	41,  // 63: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
-	27,  // 64: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
-	99,  // 65: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
-	114, // 66: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
-	44,  // 67: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
-	98,  // 68: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
-	16,  // 69: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
-	0,   // 70: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
-	45,  // 71: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
-	102, // 72: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
-	14,  // 73: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
-	25,  // 74: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
-	114, // 75: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
-	113, // 76: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
-	112, // 77: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
-	19,  // 78: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
-	16,  // 79: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
-	17,  // 80: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
-	12,  // 81: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
-	121, // 82: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
-	123, // 83: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
-	124, // 84: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
-	125, // 85: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
-	126, // 86: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
-	128, // 87: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
-	129, // 88: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
-	131, // 89: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
-	132, // 90: choir.v1.Command.charge:type_name -> choir.v1.Charge
-	133, // 91: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
-	134, // 92: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
-	135, // 93: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
-	136, // 94: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
-	145, // 95: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
-	137, // 96: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
-	138, // 97: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
-	139, // 98: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
-	140, // 99: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
-	141, // 100: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
-	142, // 101: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
-	144, // 102: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
-	146, // 103: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
-	148, // 104: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
-	149, // 105: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
-	156, // 106: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
-	150, // 107: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
-	151, // 108: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
-	120, // 109: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
-	152, // 110: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
-	153, // 111: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
-	154, // 112: choir.v1.Command.decide:type_name -> choir.v1.Decide
-	155, // 113: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
-	143, // 114: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
-	122, // 115: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
-	13,  // 116: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
-	165, // 117: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
-	27,  // 118: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
-	127, // 119: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
-	160, // 120: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
-	14,  // 121: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
-	0,   // 122: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
-	14,  // 123: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
-	130, // 124: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
-	14,  // 125: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
-	14,  // 126: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
-	14,  // 127: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
-	45,  // 128: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
-	14,  // 129: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
-	14,  // 130: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
-	44,  // 131: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
-	45,  // 132: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
-	14,  // 133: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
-	160, // 134: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
-	147, // 135: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	147, // 136: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	2,   // 137: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
-	4,   // 138: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
-	10,  // 139: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
-	5,   // 140: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
-	15,  // 141: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
-	30,  // 142: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
-	33,  // 143: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
-	37,  // 144: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
-	40,  // 145: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
-	47,  // 146: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
-	49,  // 147: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
-	52,  // 148: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
-	54,  // 149: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
-	60,  // 150: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
-	62,  // 151: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
-	64,  // 152: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
-	67,  // 153: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
-	71,  // 154: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
-	75,  // 155: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
-	77,  // 156: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
-	79,  // 157: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
-	69,  // 158: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
-	81,  // 159: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
-	83,  // 160: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
-	92,  // 161: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
-	94,  // 162: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
-	96,  // 163: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
-	96,  // 164: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
-	40,  // 165: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
-	37,  // 166: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
-	100, // 167: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
-	103, // 168: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
-	85,  // 169: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
-	87,  // 170: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
-	157, // 171: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
-	91,  // 172: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
-	90,  // 173: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
-	89,  // 174: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
-	104, // 175: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
-	106, // 176: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
-	158, // 177: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
-	7,   // 178: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
-	108, // 179: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
-	38,  // 180: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
-	37,  // 181: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
-	110, // 182: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
-	115, // 183: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
-	117, // 184: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
-	3,   // 185: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
-	3,   // 186: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
-	11,  // 187: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
-	6,   // 188: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
-	22,  // 189: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
-	32,  // 190: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
-	34,  // 191: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
-	38,  // 192: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
-	41,  // 193: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
-	48,  // 194: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
-	50,  // 195: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
-	53,  // 196: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
-	55,  // 197: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
-	61,  // 198: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
-	63,  // 199: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
-	65,  // 200: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
-	68,  // 201: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
-	72,  // 202: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
-	76,  // 203: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
-	78,  // 204: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
-	80,  // 205: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
-	70,  // 206: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
-	82,  // 207: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
-	84,  // 208: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
-	93,  // 209: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
-	95,  // 210: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
-	97,  // 211: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
-	97,  // 212: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
-	41,  // 213: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
-	38,  // 214: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
-	101, // 215: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
-	38,  // 216: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
-	86,  // 217: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
-	88,  // 218: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
-	38,  // 219: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
-	41,  // 220: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
-	41,  // 221: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
-	95,  // 222: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
-	105, // 223: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
-	107, // 224: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
-	159, // 225: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
-	8,   // 226: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
-	109, // 227: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
-	39,  // 228: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
-	38,  // 229: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
-	111, // 230: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
-	116, // 231: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
-	118, // 232: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
-	185, // [185:233] is the sub-list for method output_type
-	137, // [137:185] is the sub-list for method input_type
-	137, // [137:137] is the sub-list for extension type_name
-	137, // [137:137] is the sub-list for extension extendee
-	0,   // [0:137] is the sub-list for field type_name
+	32,  // 23: choir.v1.Task.job:type_name -> choir.v1.JobSpec
+	14,  // 24: choir.v1.Task.keys:type_name -> choir.v1.EpochKey
+	13,  // 25: choir.v1.Task.signatures:type_name -> choir.v1.Signature
+	15,  // 26: choir.v1.ExchangeRequest.key:type_name -> choir.v1.RoundKey
+	2,   // 27: choir.v1.ExchangeRequest.step:type_name -> choir.v1.Step
+	2,   // 28: choir.v1.ExchangeReply.step:type_name -> choir.v1.Step
+	28,  // 29: choir.v1.RelayRequest.request:type_name -> choir.v1.ExchangeRequest
+	34,  // 30: choir.v1.JobSpec.where:type_name -> choir.v1.LabelMatch
+	33,  // 31: choir.v1.JobSpec.examples:type_name -> choir.v1.Examples
+	26,  // 32: choir.v1.JobSpec.start:type_name -> choir.v1.ReleaseRef
+	36,  // 33: choir.v1.UploadRequest.header:type_name -> choir.v1.UploadHeader
+	15,  // 34: choir.v1.UploadHeader.key:type_name -> choir.v1.RoundKey
+	39,  // 35: choir.v1.UploadReply.outcome:type_name -> choir.v1.Outcome
+	15,  // 36: choir.v1.OutcomeRequest.key:type_name -> choir.v1.RoundKey
+	40,  // 37: choir.v1.Outcome.receipt:type_name -> choir.v1.Receipt
+	41,  // 38: choir.v1.Outcome.refusal:type_name -> choir.v1.Refusal
+	13,  // 39: choir.v1.Receipt.signatures:type_name -> choir.v1.Signature
+	13,  // 40: choir.v1.Refusal.signatures:type_name -> choir.v1.Signature
+	49,  // 41: choir.v1.Release.variants:type_name -> choir.v1.Variant
+	13,  // 42: choir.v1.Release.signatures:type_name -> choir.v1.Signature
+	47,  // 43: choir.v1.Release.canary:type_name -> choir.v1.Canary
+	63,  // 44: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
+	48,  // 45: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
+	48,  // 46: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
+	50,  // 47: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
+	51,  // 48: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
+	170, // 49: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
+	56,  // 50: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
+	171, // 51: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
+	61,  // 52: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
+	172, // 53: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
+	64,  // 54: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
+	18,  // 55: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
+	62,  // 56: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
+	62,  // 57: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
+	71,  // 58: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
+	78,  // 59: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
+	155, // 60: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	79,  // 61: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
+	155, // 62: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	155, // 63: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	102, // 64: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
+	99,  // 65: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
+	43,  // 66: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
+	46,  // 67: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
+	32,  // 68: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
+	104, // 69: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
+	119, // 70: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
+	49,  // 71: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
+	103, // 72: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
+	17,  // 73: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
+	0,   // 74: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
+	50,  // 75: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
+	107, // 76: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
+	15,  // 77: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
+	26,  // 78: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
+	119, // 79: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
+	118, // 80: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
+	117, // 81: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
+	20,  // 82: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
+	17,  // 83: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
+	18,  // 84: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
+	13,  // 85: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
+	126, // 86: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
+	128, // 87: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
+	129, // 88: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
+	130, // 89: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
+	131, // 90: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
+	133, // 91: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
+	137, // 92: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
+	139, // 93: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
+	140, // 94: choir.v1.Command.charge:type_name -> choir.v1.Charge
+	141, // 95: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
+	142, // 96: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
+	143, // 97: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
+	144, // 98: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
+	153, // 99: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
+	145, // 100: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
+	146, // 101: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
+	147, // 102: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
+	148, // 103: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
+	149, // 104: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
+	150, // 105: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
+	152, // 106: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
+	154, // 107: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
+	156, // 108: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
+	157, // 109: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
+	164, // 110: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
+	158, // 111: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
+	159, // 112: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
+	125, // 113: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
+	160, // 114: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
+	161, // 115: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
+	162, // 116: choir.v1.Command.decide:type_name -> choir.v1.Decide
+	163, // 117: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
+	151, // 118: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
+	134, // 119: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
+	136, // 120: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
+	127, // 121: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
+	14,  // 122: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
+	173, // 123: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
+	32,  // 124: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
+	132, // 125: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
+	168, // 126: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
+	15,  // 127: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
+	0,   // 128: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
+	15,  // 129: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
+	135, // 130: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
+	15,  // 131: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
+	15,  // 132: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
+	138, // 133: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
+	15,  // 134: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
+	15,  // 135: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
+	15,  // 136: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
+	50,  // 137: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
+	15,  // 138: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
+	15,  // 139: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
+	49,  // 140: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
+	50,  // 141: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
+	15,  // 142: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
+	168, // 143: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
+	155, // 144: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	155, // 145: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	3,   // 146: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
+	5,   // 147: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
+	11,  // 148: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
+	6,   // 149: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
+	16,  // 150: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
+	35,  // 151: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
+	38,  // 152: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
+	42,  // 153: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
+	45,  // 154: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
+	28,  // 155: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
+	52,  // 156: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
+	54,  // 157: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
+	57,  // 158: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
+	59,  // 159: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
+	65,  // 160: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
+	67,  // 161: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
+	69,  // 162: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
+	72,  // 163: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
+	76,  // 164: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
+	80,  // 165: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
+	82,  // 166: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
+	84,  // 167: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
+	74,  // 168: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
+	86,  // 169: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
+	88,  // 170: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
+	97,  // 171: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
+	99,  // 172: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
+	101, // 173: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
+	101, // 174: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
+	45,  // 175: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
+	42,  // 176: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
+	105, // 177: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
+	108, // 178: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
+	90,  // 179: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
+	92,  // 180: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
+	165, // 181: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
+	96,  // 182: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
+	95,  // 183: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
+	94,  // 184: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
+	109, // 185: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
+	111, // 186: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
+	166, // 187: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
+	8,   // 188: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
+	113, // 189: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
+	43,  // 190: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
+	42,  // 191: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
+	115, // 192: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
+	120, // 193: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
+	122, // 194: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
+	30,  // 195: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
+	4,   // 196: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
+	4,   // 197: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
+	12,  // 198: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
+	7,   // 199: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
+	23,  // 200: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
+	37,  // 201: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
+	39,  // 202: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
+	43,  // 203: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
+	46,  // 204: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
+	29,  // 205: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
+	53,  // 206: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
+	55,  // 207: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
+	58,  // 208: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
+	60,  // 209: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
+	66,  // 210: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
+	68,  // 211: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
+	70,  // 212: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
+	73,  // 213: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
+	77,  // 214: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
+	81,  // 215: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
+	83,  // 216: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
+	85,  // 217: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
+	75,  // 218: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
+	87,  // 219: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
+	89,  // 220: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
+	98,  // 221: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
+	100, // 222: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
+	102, // 223: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
+	102, // 224: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
+	46,  // 225: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
+	43,  // 226: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
+	106, // 227: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
+	43,  // 228: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
+	91,  // 229: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
+	93,  // 230: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
+	43,  // 231: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
+	46,  // 232: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
+	46,  // 233: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
+	100, // 234: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
+	110, // 235: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
+	112, // 236: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
+	167, // 237: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
+	9,   // 238: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
+	114, // 239: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
+	44,  // 240: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
+	43,  // 241: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
+	116, // 242: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
+	121, // 243: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
+	123, // 244: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
+	31,  // 245: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
+	196, // [196:246] is the sub-list for method output_type
+	146, // [146:196] is the sub-list for method input_type
+	146, // [146:146] is the sub-list for extension type_name
+	146, // [146:146] is the sub-list for extension extendee
+	0,   // [0:146] is the sub-list for field type_name
 }
 
 func init() { file_choir_v1_choir_proto_init() }
@@ -13422,26 +14101,26 @@ func file_choir_v1_choir_proto_init() {
 	if File_choir_v1_choir_proto != nil {
 		return
 	}
-	file_choir_v1_choir_proto_msgTypes[28].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[32].OneofWrappers = []any{
 		(*UploadRequest_Header)(nil),
 		(*UploadRequest_Chunk)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[30].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[34].OneofWrappers = []any{
 		(*UploadReply_Acknowledged)(nil),
 		(*UploadReply_Outcome)(nil),
 		(*UploadReply_Offset)(nil),
 		(*UploadReply_Wait)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[32].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[36].OneofWrappers = []any{
 		(*Outcome_Receipt)(nil),
 		(*Outcome_Refusal)(nil),
 		(*Outcome_Pending)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[87].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[91].OneofWrappers = []any{
 		(*PushRequest_Job)(nil),
 		(*PushRequest_Model)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[117].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[121].OneofWrappers = []any{
 		(*Command_Genesis)(nil),
 		(*Command_AnnounceEpoch)(nil),
 		(*Command_CreateToken)(nil),
@@ -13475,16 +14154,18 @@ func file_choir_v1_choir_proto_init() {
 		(*Command_Decide)(nil),
 		(*Command_RequireOfficer)(nil),
 		(*Command_SignRoster)(nil),
+		(*Command_FixGroups)(nil),
+		(*Command_FixSharers)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_choir_v1_choir_proto_rawDesc), len(file_choir_v1_choir_proto_rawDesc)),
-			NumEnums:      2,
-			NumMessages:   164,
+			NumEnums:      3,
+			NumMessages:   171,
 			NumExtensions: 0,
-			NumServices:   9,
+			NumServices:   11,
 		},
 		GoTypes:           file_choir_v1_choir_proto_goTypes,
 		DependencyIndexes: file_choir_v1_choir_proto_depIdxs,

@@ -528,6 +528,116 @@ var Nodes_ServiceDesc = grpc.ServiceDesc{
 }
 
 const (
+	Masking_Exchange_FullMethodName = "/choir.v1.Masking/Exchange"
+)
+
+// MaskingClient is the client API for Masking service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// Masking carries the small messages of secure aggregation. Any coordinator answers.
+type MaskingClient interface {
+	// Exchange takes a node's message for one step of a masked round. It replies when the round has
+	// reached a later step, is over, or the time is up.
+	Exchange(ctx context.Context, in *ExchangeRequest, opts ...grpc.CallOption) (*ExchangeReply, error)
+}
+
+type maskingClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewMaskingClient(cc grpc.ClientConnInterface) MaskingClient {
+	return &maskingClient{cc}
+}
+
+func (c *maskingClient) Exchange(ctx context.Context, in *ExchangeRequest, opts ...grpc.CallOption) (*ExchangeReply, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ExchangeReply)
+	err := c.cc.Invoke(ctx, Masking_Exchange_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// MaskingServer is the server API for Masking service.
+// All implementations must embed UnimplementedMaskingServer
+// for forward compatibility.
+//
+// Masking carries the small messages of secure aggregation. Any coordinator answers.
+type MaskingServer interface {
+	// Exchange takes a node's message for one step of a masked round. It replies when the round has
+	// reached a later step, is over, or the time is up.
+	Exchange(context.Context, *ExchangeRequest) (*ExchangeReply, error)
+	mustEmbedUnimplementedMaskingServer()
+}
+
+// UnimplementedMaskingServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedMaskingServer struct{}
+
+func (UnimplementedMaskingServer) Exchange(context.Context, *ExchangeRequest) (*ExchangeReply, error) {
+	return nil, status.Error(codes.Unimplemented, "method Exchange not implemented")
+}
+func (UnimplementedMaskingServer) mustEmbedUnimplementedMaskingServer() {}
+func (UnimplementedMaskingServer) testEmbeddedByValue()                 {}
+
+// UnsafeMaskingServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to MaskingServer will
+// result in compilation errors.
+type UnsafeMaskingServer interface {
+	mustEmbedUnimplementedMaskingServer()
+}
+
+func RegisterMaskingServer(s grpc.ServiceRegistrar, srv MaskingServer) {
+	// If the following call panics, it indicates UnimplementedMaskingServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&Masking_ServiceDesc, srv)
+}
+
+func _Masking_Exchange_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ExchangeRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(MaskingServer).Exchange(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Masking_Exchange_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(MaskingServer).Exchange(ctx, req.(*ExchangeRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// Masking_ServiceDesc is the grpc.ServiceDesc for Masking service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var Masking_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "choir.v1.Masking",
+	HandlerType: (*MaskingServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "Exchange",
+			Handler:    _Masking_Exchange_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
+	Metadata: "choir/v1/choir.proto",
+}
+
+const (
 	Operators_CreateToken_FullMethodName        = "/choir.v1.Operators/CreateToken"
 	Operators_ListTokens_FullMethodName         = "/choir.v1.Operators/ListTokens"
 	Operators_RevokeToken_FullMethodName        = "/choir.v1.Operators/RevokeToken"
@@ -2563,5 +2673,113 @@ var Peers_ServiceDesc = grpc.ServiceDesc{
 			ServerStreams: true,
 		},
 	},
+	Metadata: "choir/v1/choir.proto",
+}
+
+const (
+	Relays_Relay_FullMethodName = "/choir.v1.Relays/Relay"
+)
+
+// RelaysClient is the client API for Relays service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// Relays has the calls between coordinators during masked rounds.
+type RelaysClient interface {
+	// Relay hands a node's message to the leader, which keeps it in memory.
+	Relay(ctx context.Context, in *RelayRequest, opts ...grpc.CallOption) (*RelayReply, error)
+}
+
+type relaysClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewRelaysClient(cc grpc.ClientConnInterface) RelaysClient {
+	return &relaysClient{cc}
+}
+
+func (c *relaysClient) Relay(ctx context.Context, in *RelayRequest, opts ...grpc.CallOption) (*RelayReply, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RelayReply)
+	err := c.cc.Invoke(ctx, Relays_Relay_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// RelaysServer is the server API for Relays service.
+// All implementations must embed UnimplementedRelaysServer
+// for forward compatibility.
+//
+// Relays has the calls between coordinators during masked rounds.
+type RelaysServer interface {
+	// Relay hands a node's message to the leader, which keeps it in memory.
+	Relay(context.Context, *RelayRequest) (*RelayReply, error)
+	mustEmbedUnimplementedRelaysServer()
+}
+
+// UnimplementedRelaysServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedRelaysServer struct{}
+
+func (UnimplementedRelaysServer) Relay(context.Context, *RelayRequest) (*RelayReply, error) {
+	return nil, status.Error(codes.Unimplemented, "method Relay not implemented")
+}
+func (UnimplementedRelaysServer) mustEmbedUnimplementedRelaysServer() {}
+func (UnimplementedRelaysServer) testEmbeddedByValue()                {}
+
+// UnsafeRelaysServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to RelaysServer will
+// result in compilation errors.
+type UnsafeRelaysServer interface {
+	mustEmbedUnimplementedRelaysServer()
+}
+
+func RegisterRelaysServer(s grpc.ServiceRegistrar, srv RelaysServer) {
+	// If the following call panics, it indicates UnimplementedRelaysServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&Relays_ServiceDesc, srv)
+}
+
+func _Relays_Relay_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RelayRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RelaysServer).Relay(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Relays_Relay_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RelaysServer).Relay(ctx, req.(*RelayRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// Relays_ServiceDesc is the grpc.ServiceDesc for Relays service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var Relays_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "choir.v1.Relays",
+	HandlerType: (*RelaysServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "Relay",
+			Handler:    _Relays_Relay_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
 	Metadata: "choir/v1/choir.proto",
 }
