@@ -83,8 +83,13 @@ func (m trainerFormat) encode() ([]byte, error) {
 
 // ExternalFile returns the file of an external model in parts that share the model's memory. The
 // first part is the header; the parameters follow it.
-func (m *Model) ExternalFile() ([][]byte, error) {
-	if m.External == nil || !m.Network.IsExternal() || len(m.Params) != m.Network.Size() {
+func (m *Model) ExternalFile() ([][]byte, error) { return m.format().externalFile() }
+
+func (m trainerFormat) externalFile() ([][]byte, error) {
+	if err := m.Network.offers(trainerFile); err != nil {
+		return nil, err
+	}
+	if len(m.Params) != m.Network.Size() {
 		return nil, fmt.Errorf("%d parameters do not fit an external architecture", len(m.Params))
 	}
 	err := m.External.CheckFinite(0, m.Params)

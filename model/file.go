@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 
+	"choir.example/internal/seam/parts"
+	"choir.example/model/internal/data"
 	"choir.example/model/internal/external"
 	"choir.example/model/internal/safetensors"
 )
@@ -14,10 +16,20 @@ import (
 type format interface {
 	predictor() *Predictor
 	native() (*Model, error)
+	carryOver(*data.Schema, *Network) (*Model, error)
 	encode() ([]byte, error)
+	externalFile() ([][]byte, error)
 	export() ([]byte, error)
 	onnx() ([]byte, error)
 }
+
+// What each format needs of a model's family.
+var (
+	ownFile = parts.Part{Name: "a file without the names of a trainer's tensors",
+		Needs: parts.Native, Instead: "take the file of a release"}
+	trainerFile = parts.Part{Name: "a file of a trainer's tensors",
+		Needs: parts.Trainer, Instead: "encode it without them"}
+)
 
 func (m *Model) format() format {
 	if m.External != nil {
@@ -73,8 +85,8 @@ func decode(b []byte) (*Model, error) {
 	if err := cmp.Or(f.CheckCanonical(), err); err != nil {
 		return nil, err
 	}
-	if m.Network.IsExternal() {
-		return nil, errors.New("an external model without the names of its tensors")
+	if err := m.Network.offers(ownFile); err != nil {
+		return nil, err
 	}
 	m.Params, m.Quantised, err = m.Network.c.Tensors.FromFile(safetensors.ByName(f.Tensors))
 	if err == nil && m.Schema != nil {
@@ -99,11 +111,21 @@ func CheckFile(b []byte) error {
 	return err
 }
 
+// offers returns an error unless the network's family has what a format needs. The error is about
+// a file, so it names no key of a job.
+func (n *Network) offers(format parts.Part) error {
+	return errors.Unwrap(parts.Check(format, n.c.Part))
+}
+
 // ownFormat is the format of models that choir runs by itself.
 type ownFormat struct{ *Model }
 
 func (m ownFormat) native() (*Model, error) { return m.Model, nil }
 func (m ownFormat) export() ([]byte, error) { return m.encode() }
+
+func (m ownFormat) externalFile() ([][]byte, error) {
+	return nil, errors.New("the model has no tensors of a trainer")
+}
 
 func (m ownFormat) predictor() *Predictor {
 	if m.Quantised != nil {

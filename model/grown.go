@@ -14,9 +14,17 @@ import (
 // ignored columns. CarryOver returns m itself if there is nothing to change, or the schemas differ
 // in anything else.
 func (m *Model) CarryOver(schema *data.Schema, network *Network) (*Model, error) {
-	if schema == nil || m.Schema == nil || m.External != nil || m.Params == nil {
+	if schema == nil || m.Schema == nil || m.Params == nil {
 		return m, nil
 	}
+	return m.format().carryOver(schema, network)
+}
+
+// carryOver changes nothing: only the trainer knows what its tensors mean.
+func (m trainerFormat) carryOver(*data.Schema, *Network) (*Model, error) { return m.Model, nil }
+
+func (f ownFormat) carryOver(schema *data.Schema, network *Network) (*Model, error) {
+	m := f.Model
 	ids := data.Renumbering(schema, m.Schema)
 	if ids == nil && schema.Digest() != m.Schema.Digest() && data.SameInputs(schema, m.Schema) {
 		same := *m

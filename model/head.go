@@ -79,9 +79,6 @@ func (h Head) Spec(a Architecture, input []int, outputs int, ids ...int) (Spec, 
 		a.Loss = WindowLoss(h.Quantiles[0], h.Quantiles[1])
 	}
 	spec, err := a.Spec(input, outputs, ids...)
-	if err == nil {
-		err = h.checkInit(spec)
-	}
 	switch {
 	case err != nil:
 		return spec, err
@@ -91,6 +88,9 @@ func (h Head) Spec(a Architecture, input []int, outputs int, ids ...int) (Spec, 
 		return spec, setting.Errorf("recommend", " is %.40q, want neural, counts or both", h.Recommend)
 	case h.Recency != 0:
 		return spec, setting.Errorf("recency", " is for recommend: counts or both")
+	}
+	if err == nil {
+		err = h.checkInit(spec)
 	}
 	if err == nil && h.Repeats {
 		spec.Layers = slices.Clone(spec.Layers)
@@ -112,10 +112,10 @@ func (h Head) checkInit(spec Spec) error {
 	switch {
 	case err != nil:
 		return err
-	case c.Net == nil || h.Recommend == RecommendCounts:
+	case c.Trained == nil || c.Trained.Net == nil:
 		return setting.Errorf("init", " is %s, which is for neural networks; leave init out", h.Init)
 	}
-	if err := c.Net.CheckBaseRate(); err != nil {
+	if err := c.Trained.Net.CheckBaseRate(); err != nil {
 		return setting.Errorf("init", " is %s, which %w; add one, or leave init out", h.Init, err)
 	}
 	return nil

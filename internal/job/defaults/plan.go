@@ -8,6 +8,7 @@ import (
 	"choir.example/internal/job/stopping"
 	"choir.example/internal/leaf/setting"
 	"choir.example/internal/seam/family"
+	"choir.example/internal/seam/mechanism"
 	"choir.example/internal/seam/parts"
 	"choir.example/model"
 	"choir.example/model/data"
@@ -94,7 +95,8 @@ func (p Plan) withLength(bound uint64, patience uint32) Plan {
 		return p
 	}
 	f := family.Part(p.Family(p.Architecture))
-	if f.UsualRounds > 0 && !p.Privacy.Protects() { // or a refusal would name stop_early
+	// Stopping early needs evaluations. Without them a refusal would name a key that nobody set.
+	if f.UsualRounds > 0 && mechanism.Of(p.Privacy).Part.Has(parts.Evaluations) {
 		bound, patience = f.UsualRounds, f.Patience
 	}
 	switch {

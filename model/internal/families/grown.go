@@ -9,10 +9,25 @@ import (
 	"choir.example/model/internal/nn"
 )
 
-// renumbered is a family with parameters of its own for each item, behind those that it trains.
-type renumbered interface {
-	// renumber fills these parameters from those of an older model of the family.
-	renumber(params []float32, old *Compiled, oldParams []float32, ids []int)
+// itemised is a family with parameters of its own for each item, behind those that it trains.
+type itemised interface {
+	itemTable(params []float32) itemTable
+}
+
+// itemTable is a view of these parameters.
+type itemTable struct {
+	kept               int // neighbours of each item
+	shares, neighbours []float32
+	popularity         []float32
+}
+
+// itemTable returns the family's table, or false if it has none.
+func (c *Compiled) itemTable(params []float32) (itemTable, bool) {
+	f, ok := c.Family.(itemised)
+	if !ok {
+		return itemTable{}, false
+	}
+	return f.itemTable(params), true
 }
 
 // Inherit returns a recommender's parameters from those of an older one with the same layers and
@@ -32,8 +47,9 @@ func (c *Compiled) Inherit(old *Compiled, oldParams []float32, ids []int) ([]flo
 			return nil, err
 		}
 	}
-	if f, ok := c.Family.(renumbered); ok {
-		f.renumber(params, old, oldParams, ids)
+	if was, ok := old.itemTable(oldParams); ok {
+		now, _ := c.itemTable(params) // the layers are the same
+		now.inherit(was, ids)
 	}
 	return params, nil
 }
@@ -97,17 +113,20 @@ func spread(into, old []float32, stride int, ids []int) {
 	}
 }
 
-// renumber gives new items no neighbours and no popularity, until a round counts them.
-func (c *counts) renumber(params []float32, old *Compiled, oldParams []float32, ids []int) {
-	was := old.Family.(*counts) // the layers are the same
-	shares, neighbours, popularity := c.split(params[c.at:])
-	oldShares, oldNeighbours, oldPopularity := was.split(oldParams[was.at:])
+func (c *counts) itemTable(params []float32) itemTable {
+	t := itemTable{kept: c.kept}
+	t.shares, t.neighbours, t.popularity = c.split(params[c.at:])
+	return t
+}
+
+// inherit gives new items no neighbours and no popularity, until a round counts them.
+func (t itemTable) inherit(old itemTable, ids []int) {
 	for id, now := range ids {
-		popularity[now] = oldPopularity[id]
-		for k := range min(c.kept, was.kept) {
-			if next := nn.ID(oldNeighbours[id*was.kept+k], len(ids)); next >= 0 {
-				neighbours[now*c.kept+k] = float32(ids[next])
-				shares[now*c.kept+k] = oldShares[id*was.kept+k]
+		t.popularity[now] = old.popularity[id]
+		for k := range min(t.kept, old.kept) {
+			if next := nn.ID(old.neighbours[id*old.kept+k], len(ids)); next >= 0 {
+				t.neighbours[now*t.kept+k] = float32(ids[next])
+				t.shares[now*t.kept+k] = old.shares[id*old.kept+k]
 			}
 		}
 	}
