@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"choir.example/internal/leaf/canon"
+	"choir.example/internal/leaf/protocol"
 	"choir.example/privacy/dp"
 	"choir.example/privacy/seal"
 )
@@ -39,6 +40,10 @@ type Decision struct {
 	// policy: the cap of each node over all jobs, as decimal numbers and as a dp.Price; empty: none
 	Epsilon, Delta string
 	Cap            []int64
+	// policy: the least masks that each round needs from now on, or that it needs none. With neither
+	// the last decision on masks holds, so a program that knows no masks cannot lift them
+	Masks      Masks
+	LiftsMasks bool
 
 	Officer   string // name
 	TimeMS    int64  // by the officer's clock
@@ -49,7 +54,22 @@ type Decision struct {
 func (r *Decision) visit(v visitor) {
 	r.statement(v)
 	v.bytes(&r.Signature)
+	r.addition(v)
 }
+
+// addition visits what older records do not have. It is signed after the statement.
+func (r *Decision) addition(v visitor) {
+	if !v.more(r.DecidesMasks()) {
+		return
+	}
+	r.Masks.visit(v)
+	if v.bool(&r.LiftsMasks); !r.DecidesMasks() {
+		v.fail("an empty decision on masks")
+	}
+}
+
+// DecidesMasks reports whether Masks replaces what the policy required before.
+func (r *Decision) DecidesMasks() bool { return r.LiftsMasks || r.Masks != Masks{} }
 
 func (r *Decision) statement(v visitor) {
 	v.str(&r.Cluster)
@@ -70,6 +90,7 @@ func (r *Decision) statement(v visitor) {
 func (r *Decision) message() []byte {
 	var w canon.Writer
 	r.statement(&writer{&w})
+	r.addition(&writer{&w})
 	return w.Buf
 }
 
@@ -88,6 +109,13 @@ func (r *Decision) Policy() string {
 	if r.Epsilon != "" {
 		limit = fmt.Sprintf("each node may spend epsilon %s at delta %s over all jobs",
 			r.Epsilon, r.Delta)
+	}
+	switch {
+	case r.LiftsMasks:
+		limit += "; masks: optional"
+	case r.DecidesMasks():
+		limit += fmt.Sprintf("; masks: required, with at least hide_among %d and colluders %d",
+			r.Masks.HideAmong, r.Masks.Colluders)
 	}
 	return "officer: " + officer + "; " + limit
 }
@@ -124,6 +152,10 @@ func (r *Decision) Check(cluster string, next uint64, terms [32]byte, isOfficer 
 		return errors.New("want each text as one line of UTF-8")
 	case (r.Epsilon == "") != (len(r.Cap) == 0), len(r.Cap) > 0 && len(r.Cap) != dp.Orders:
 		return fmt.Errorf("want a cap with epsilon and %d orders, or none", dp.Orders)
+	case r.DecidesMasks() && !policy, r.LiftsMasks && r.Masks != Masks{}:
+		return errors.New("only a policy decides on masks, and it requires or lifts them")
+	case r.Masks != Masks{}:
+		return r.Masks.Check()
 	}
 	return nil
 }
@@ -162,10 +194,16 @@ func (h *history) decide(r *Decision) error {
 	if err == nil {
 		err = r.checkCap()
 	}
+	if err == nil && r.DecidesMasks() && h.protocol < protocol.V3 {
+		err = fmt.Errorf("it decides on masks before protocol %d", protocol.V3)
+	}
 	if err != nil {
 		return fmt.Errorf("%v: %w", r.Kind(), err)
 	}
 	h.decided = r.Number
+	if r.DecidesMasks() {
+		h.masks = r.Masks
+	}
 	if r.Action == DecidePolicy {
 		h.required = r.Required
 	} else {

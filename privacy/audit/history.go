@@ -49,6 +49,7 @@ type history struct {
 	ledger    Ledger
 	uncharged map[string]bool // private jobs that are still to be written off after a restore
 	required  bool            // whether every job needs an approval
+	masks     Masks           // least that officers require of each round
 	decided   uint64          // number of the last decision of an officer
 }
 

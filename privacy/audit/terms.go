@@ -31,6 +31,7 @@ type JobTerms struct {
 	// each a dp.Price, or empty without protection: what a node pays once, what it pays for each
 	// training round, and the most that it may pay in this job
 	EntryPrice, RoundPrice, Budget []int64
+	Masks                          Masks // zero if the job's updates are plain
 }
 
 func (r *JobTerms) visit(v visitor) {
@@ -44,6 +45,57 @@ func (r *JobTerms) visit(v visitor) {
 	list(v, &r.EntryPrice, v.int)
 	list(v, &r.RoundPrice, v.int)
 	list(v, &r.Budget, v.int)
+	if v.more(r.Masks != Masks{}) {
+		if r.Masks.visit(v); r.Masks.HideAmong == 0 {
+			v.fail("masks that hide among nobody")
+		}
+	}
+}
+
+// Masks are the thresholds of secure aggregation, which a job has or a policy demands. The zero
+// value stands for plain updates.
+type Masks struct {
+	HideAmong uint32 // least number of honest nodes in a sum
+	Colluders uint32 // number of nodes in a group that may help lying coordinators
+}
+
+func (m *Masks) visit(v visitor) {
+	v.uint32(&m.HideAmong)
+	v.uint32(&m.Colluders)
+}
+
+// Meets reports whether the thresholds are at least those that are demanded.
+func (m Masks) Meets(least Masks) bool {
+	return m.HideAmong >= least.HideAmong && m.Colluders >= least.Colluders
+}
+
+// String describes the updates for people.
+func (m Masks) String() string {
+	if m == (Masks{}) {
+		return "plain updates"
+	}
+	return fmt.Sprintf("masked updates (hide_among %d, colluders %d)", m.HideAmong, m.Colluders)
+}
+
+// largestGroup is the number of nodes that a group of a masked round has at most.
+const largestGroup = 64
+
+// Check refuses thresholds that no group can meet, and those of plain updates.
+func (m Masks) Check() error {
+	if m.HideAmong < 2 || uint64(m.HideAmong)+uint64(m.Colluders) > largestGroup {
+		return fmt.Errorf("hide_among is %d and colluders %d; want hide_among of at least 2, "+
+			"and together at most %d, the size of the largest group",
+			m.HideAmong, m.Colluders, largestGroup)
+	}
+	return nil
+}
+
+// Masking returns the job's thresholds, and whether its updates are masked. r may be nil.
+func (r *JobTerms) Masking() (m Masks, masked bool) {
+	if r == nil {
+		return m, false
+	}
+	return r.Masks, r.Masks != Masks{}
 }
 
 // Protects reports whether the job is private. r may be nil.
@@ -75,15 +127,22 @@ func (r *JobTerms) String() string {
 		purpose = fmt.Sprintf("purpose %q", r.Purpose)
 	}
 	p, _ := r.Mechanism() // the log refuses settings that cannot be read
-	return fmt.Sprintf("%s, %s, minimum cohort %d", purpose, mechanism.Of(p).Promise(p),
+	text := fmt.Sprintf("%s, %s, minimum cohort %d", purpose, mechanism.Of(p).Promise(p),
 		r.MinimumCohort)
+	if m, masked := r.Masking(); masked {
+		text += ", " + m.String()
+	}
+	return text
 }
 
 // Unit says what a private job hides. p is a fedavg.Privacy.
 func Unit(p mechanism.Privacy) string { return mechanism.Unit(p) }
 
-// Check checks what integers can tell about the prices.
+// Check checks the thresholds of masks, and what integers can tell about the prices.
 func (r *JobTerms) Check() error {
+	if m, masked := r.Masking(); masked && m.Check() != nil {
+		return m.Check()
+	}
 	want := 0
 	if r.Protects() {
 		want = dp.Orders
@@ -154,7 +213,10 @@ func (h *history) permit(j *jobHistory, r *RoundOpened) error {
 	}
 	p, _ := j.terms.Mechanism() // setTerms has read it
 	evaluation := parts.Setting("round", r.RoundKind == roundEvaluation, parts.Evaluations)
+	masks, _ := j.terms.Masking()
 	switch {
+	case !masks.Meets(h.masks):
+		return fmt.Errorf("it has %v, and an officer requires %v", masks, h.masks)
 	case j.terms != nil && r.MinimumCohort != j.terms.MinimumCohort:
 		return errors.New("its minimum cohort is not that of the job's terms")
 	case parts.Check(mechanism.Of(p).Part, evaluation) != nil:

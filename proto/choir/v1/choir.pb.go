@@ -8017,6 +8017,8 @@ type Policy struct {
 	Epsilon         string                 `protobuf:"bytes,2,opt,name=epsilon,proto3" json:"epsilon,omitempty"` // cap of each node over all jobs, a decimal number; empty: none
 	Delta           string                 `protobuf:"bytes,3,opt,name=delta,proto3" json:"delta,omitempty"`
 	NextDecision    uint64                 `protobuf:"varint,4,opt,name=next_decision,json=nextDecision,proto3" json:"next_decision,omitempty"` // number that the next decision must have
+	HideAmong       uint32                 `protobuf:"varint,5,opt,name=hide_among,json=hideAmong,proto3" json:"hide_among,omitempty"`          // rounds need masked updates with at least this; 0: plain ones will do
+	Colluders       uint32                 `protobuf:"varint,6,opt,name=colluders,proto3" json:"colluders,omitempty"`                           // with hide_among: the least number that the masks must withstand
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -8075,6 +8077,20 @@ func (x *Policy) GetDelta() string {
 func (x *Policy) GetNextDecision() uint64 {
 	if x != nil {
 		return x.NextDecision
+	}
+	return 0
+}
+
+func (x *Policy) GetHideAmong() uint32 {
+	if x != nil {
+		return x.HideAmong
+	}
+	return 0
+}
+
+func (x *Policy) GetColluders() uint32 {
+	if x != nil {
+		return x.Colluders
 	}
 	return 0
 }
@@ -13195,12 +13211,15 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"disk_bytes\x18\t \x01(\x04R\tdiskBytes\x12\x18\n" +
 	"\atrouble\x18\f \x01(\tR\atrouble\"\x0f\n" +
 	"\rBundleRequest\"\x0f\n" +
-	"\rPolicyRequest\"\x88\x01\n" +
+	"\rPolicyRequest\"\xc5\x01\n" +
 	"\x06Policy\x12)\n" +
 	"\x10officer_required\x18\x01 \x01(\bR\x0fofficerRequired\x12\x18\n" +
 	"\aepsilon\x18\x02 \x01(\tR\aepsilon\x12\x14\n" +
 	"\x05delta\x18\x03 \x01(\tR\x05delta\x12#\n" +
-	"\rnext_decision\x18\x04 \x01(\x04R\fnextDecision\"'\n" +
+	"\rnext_decision\x18\x04 \x01(\x04R\fnextDecision\x12\x1d\n" +
+	"\n" +
+	"hide_among\x18\x05 \x01(\rR\thideAmong\x12\x1c\n" +
+	"\tcolluders\x18\x06 \x01(\rR\tcolluders\"'\n" +
 	"\rDecideRequest\x12\x16\n" +
 	"\x06record\x18\x01 \x01(\fR\x06record\"\r\n" +
 	"\vDecideReply\"*\n" +
