@@ -7486,7 +7486,8 @@ type RoundStatus struct {
 	Deleted    bool                   `protobuf:"varint,14,opt,name=deleted,proto3" json:"deleted,omitempty"`      // the job's retention has deleted that model
 	// share of the updates' coordinates that were cut because they were outside the grid's range, in
 	// millionths
-	CutPpm        uint32 `protobuf:"varint,13,opt,name=cut_ppm,json=cutPpm,proto3" json:"cut_ppm,omitempty"`
+	CutPpm        uint32         `protobuf:"varint,13,opt,name=cut_ppm,json=cutPpm,proto3" json:"cut_ppm,omitempty"`
+	Masking       *MaskingStatus `protobuf:"bytes,15,opt,name=masking,proto3" json:"masking,omitempty"` // absent in plain rounds
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7619,6 +7620,166 @@ func (x *RoundStatus) GetCutPpm() uint32 {
 	return 0
 }
 
+func (x *RoundStatus) GetMasking() *MaskingStatus {
+	if x != nil {
+		return x.Masking
+	}
+	return nil
+}
+
+// MaskingStatus describes the secure aggregation of one attempt.
+type MaskingStatus struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Step          Step                   `protobuf:"varint,1,opt,name=step,proto3,enum=choir.v1.Step" json:"step,omitempty"` // unspecified when the attempt is over
+	Groups        []*GroupStatus         `protobuf:"bytes,2,rep,name=groups,proto3" json:"groups,omitempty"`                 // empty before they are fixed
+	Void          bool                   `protobuf:"varint,3,opt,name=void,proto3" json:"void,omitempty"`                    // the round was charged and gave no sum
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MaskingStatus) Reset() {
+	*x = MaskingStatus{}
+	mi := &file_choir_v1_choir_proto_msgTypes[102]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MaskingStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MaskingStatus) ProtoMessage() {}
+
+func (x *MaskingStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[102]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MaskingStatus.ProtoReflect.Descriptor instead.
+func (*MaskingStatus) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{102}
+}
+
+func (x *MaskingStatus) GetStep() Step {
+	if x != nil {
+		return x.Step
+	}
+	return Step_STEP_UNSPECIFIED
+}
+
+func (x *MaskingStatus) GetGroups() []*GroupStatus {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
+func (x *MaskingStatus) GetVoid() bool {
+	if x != nil {
+		return x.Void
+	}
+	return false
+}
+
+type GroupStatus struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Threshold     uint32                 `protobuf:"varint,1,opt,name=threshold,proto3" json:"threshold,omitempty"`
+	HideAmong     uint32                 `protobuf:"varint,2,opt,name=hide_among,json=hideAmong,proto3" json:"hide_among,omitempty"`
+	Colluders     uint32                 `protobuf:"varint,3,opt,name=colluders,proto3" json:"colluders,omitempty"`
+	Members       uint32                 `protobuf:"varint,4,opt,name=members,proto3" json:"members,omitempty"`
+	Sharers       uint32                 `protobuf:"varint,5,opt,name=sharers,proto3" json:"sharers,omitempty"`
+	Survivors     uint32                 `protobuf:"varint,6,opt,name=survivors,proto3" json:"survivors,omitempty"`
+	Counted       bool                   `protobuf:"varint,7,opt,name=counted,proto3" json:"counted,omitempty"` // the round is closed, and the group is in its sum
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GroupStatus) Reset() {
+	*x = GroupStatus{}
+	mi := &file_choir_v1_choir_proto_msgTypes[103]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GroupStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GroupStatus) ProtoMessage() {}
+
+func (x *GroupStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[103]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GroupStatus.ProtoReflect.Descriptor instead.
+func (*GroupStatus) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{103}
+}
+
+func (x *GroupStatus) GetThreshold() uint32 {
+	if x != nil {
+		return x.Threshold
+	}
+	return 0
+}
+
+func (x *GroupStatus) GetHideAmong() uint32 {
+	if x != nil {
+		return x.HideAmong
+	}
+	return 0
+}
+
+func (x *GroupStatus) GetColluders() uint32 {
+	if x != nil {
+		return x.Colluders
+	}
+	return 0
+}
+
+func (x *GroupStatus) GetMembers() uint32 {
+	if x != nil {
+		return x.Members
+	}
+	return 0
+}
+
+func (x *GroupStatus) GetSharers() uint32 {
+	if x != nil {
+		return x.Sharers
+	}
+	return 0
+}
+
+func (x *GroupStatus) GetSurvivors() uint32 {
+	if x != nil {
+		return x.Survivors
+	}
+	return 0
+}
+
+func (x *GroupStatus) GetCounted() bool {
+	if x != nil {
+		return x.Counted
+	}
+	return false
+}
+
 type StatusRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Unconfirmed   bool                   `protobuf:"varint,1,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`                 // answer even if no leader confirms that the answer is up to date
@@ -7629,7 +7790,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[102]
+	mi := &file_choir_v1_choir_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7641,7 +7802,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[102]
+	mi := &file_choir_v1_choir_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7654,7 +7815,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{102}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *StatusRequest) GetUnconfirmed() bool {
@@ -7696,7 +7857,7 @@ type StatusReply struct {
 
 func (x *StatusReply) Reset() {
 	*x = StatusReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[103]
+	mi := &file_choir_v1_choir_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7708,7 +7869,7 @@ func (x *StatusReply) String() string {
 func (*StatusReply) ProtoMessage() {}
 
 func (x *StatusReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[103]
+	mi := &file_choir_v1_choir_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7721,7 +7882,7 @@ func (x *StatusReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusReply.ProtoReflect.Descriptor instead.
 func (*StatusReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{103}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *StatusReply) GetCluster() string {
@@ -7841,7 +8002,7 @@ type ReplicaStatus struct {
 
 func (x *ReplicaStatus) Reset() {
 	*x = ReplicaStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[104]
+	mi := &file_choir_v1_choir_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7853,7 +8014,7 @@ func (x *ReplicaStatus) String() string {
 func (*ReplicaStatus) ProtoMessage() {}
 
 func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[104]
+	mi := &file_choir_v1_choir_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7866,7 +8027,7 @@ func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaStatus.ProtoReflect.Descriptor instead.
 func (*ReplicaStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{104}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *ReplicaStatus) GetName() string {
@@ -7947,7 +8108,7 @@ type BundleRequest struct {
 
 func (x *BundleRequest) Reset() {
 	*x = BundleRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[105]
+	mi := &file_choir_v1_choir_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7959,7 +8120,7 @@ func (x *BundleRequest) String() string {
 func (*BundleRequest) ProtoMessage() {}
 
 func (x *BundleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[105]
+	mi := &file_choir_v1_choir_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7972,7 +8133,7 @@ func (x *BundleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BundleRequest.ProtoReflect.Descriptor instead.
 func (*BundleRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{105}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{107}
 }
 
 type PolicyRequest struct {
@@ -7983,7 +8144,7 @@ type PolicyRequest struct {
 
 func (x *PolicyRequest) Reset() {
 	*x = PolicyRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[106]
+	mi := &file_choir_v1_choir_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7995,7 +8156,7 @@ func (x *PolicyRequest) String() string {
 func (*PolicyRequest) ProtoMessage() {}
 
 func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[106]
+	mi := &file_choir_v1_choir_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8008,7 +8169,7 @@ func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyRequest.ProtoReflect.Descriptor instead.
 func (*PolicyRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{106}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{108}
 }
 
 type Policy struct {
@@ -8025,7 +8186,7 @@ type Policy struct {
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_choir_v1_choir_proto_msgTypes[107]
+	mi := &file_choir_v1_choir_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8037,7 +8198,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[107]
+	mi := &file_choir_v1_choir_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8050,7 +8211,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{107}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *Policy) GetOfficerRequired() bool {
@@ -8104,7 +8265,7 @@ type DecideRequest struct {
 
 func (x *DecideRequest) Reset() {
 	*x = DecideRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[108]
+	mi := &file_choir_v1_choir_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8116,7 +8277,7 @@ func (x *DecideRequest) String() string {
 func (*DecideRequest) ProtoMessage() {}
 
 func (x *DecideRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[108]
+	mi := &file_choir_v1_choir_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8129,7 +8290,7 @@ func (x *DecideRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideRequest.ProtoReflect.Descriptor instead.
 func (*DecideRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{108}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *DecideRequest) GetRecord() []byte {
@@ -8147,7 +8308,7 @@ type DecideReply struct {
 
 func (x *DecideReply) Reset() {
 	*x = DecideReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[109]
+	mi := &file_choir_v1_choir_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8159,7 +8320,7 @@ func (x *DecideReply) String() string {
 func (*DecideReply) ProtoMessage() {}
 
 func (x *DecideReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[109]
+	mi := &file_choir_v1_choir_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8172,7 +8333,7 @@ func (x *DecideReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideReply.ProtoReflect.Descriptor instead.
 func (*DecideReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{109}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{111}
 }
 
 type ProposeRequest struct {
@@ -8184,7 +8345,7 @@ type ProposeRequest struct {
 
 func (x *ProposeRequest) Reset() {
 	*x = ProposeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[110]
+	mi := &file_choir_v1_choir_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8196,7 +8357,7 @@ func (x *ProposeRequest) String() string {
 func (*ProposeRequest) ProtoMessage() {}
 
 func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[110]
+	mi := &file_choir_v1_choir_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8209,7 +8370,7 @@ func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeRequest.ProtoReflect.Descriptor instead.
 func (*ProposeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{110}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *ProposeRequest) GetCommand() []byte {
@@ -8231,7 +8392,7 @@ type ProposeReply struct {
 
 func (x *ProposeReply) Reset() {
 	*x = ProposeReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[111]
+	mi := &file_choir_v1_choir_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8243,7 +8404,7 @@ func (x *ProposeReply) String() string {
 func (*ProposeReply) ProtoMessage() {}
 
 func (x *ProposeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[111]
+	mi := &file_choir_v1_choir_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8256,7 +8417,7 @@ func (x *ProposeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeReply.ProtoReflect.Descriptor instead.
 func (*ProposeReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{111}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *ProposeReply) GetIndex() uint64 {
@@ -8295,13 +8456,14 @@ type PresenceRequest struct {
 	Reports       bool                   `protobuf:"varint,4,opt,name=reports,proto3" json:"reports,omitempty"`             // sightings come with report and certificate_expires_ms
 	Resign        bool                   `protobuf:"varint,15,opt,name=resign,proto3" json:"resign,omitempty"`              // the called coordinator is about to be removed
 	Canary        *ReleaseRef            `protobuf:"bytes,20,opt,name=canary,proto3" json:"canary,omitempty"`               // also return what nodes reported since this release went to some of them
+	Masking       string                 `protobuf:"bytes,21,opt,name=masking,proto3" json:"masking,omitempty"`             // return only the report on this job's masked rounds
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PresenceRequest) Reset() {
 	*x = PresenceRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[112]
+	mi := &file_choir_v1_choir_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8313,7 +8475,7 @@ func (x *PresenceRequest) String() string {
 func (*PresenceRequest) ProtoMessage() {}
 
 func (x *PresenceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[112]
+	mi := &file_choir_v1_choir_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8326,7 +8488,7 @@ func (x *PresenceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceRequest.ProtoReflect.Descriptor instead.
 func (*PresenceRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{112}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *PresenceRequest) GetDeclined() *RoundKey {
@@ -8371,6 +8533,106 @@ func (x *PresenceRequest) GetCanary() *ReleaseRef {
 	return nil
 }
 
+func (x *PresenceRequest) GetMasking() string {
+	if x != nil {
+		return x.Masking
+	}
+	return ""
+}
+
+// MaskingReport is what only the leader knows of a job's masked rounds.
+type MaskingReport struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Term          uint64                 `protobuf:"varint,1,opt,name=term,proto3" json:"term,omitempty"`
+	Key           *RoundKey              `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"` // latest attempt
+	Step          Step                   `protobuf:"varint,3,opt,name=step,proto3,enum=choir.v1.Step" json:"step,omitempty"`
+	StepMs        uint64                 `protobuf:"varint,4,opt,name=step_ms,json=stepMs,proto3" json:"step_ms,omitempty"`   // time since the step began
+	Missing       []string               `protobuf:"bytes,5,rep,name=missing,proto3" json:"missing,omitempty"`                // nodes whose answers to the step are missing
+	LeftOut       []*NodeDecline         `protobuf:"bytes,6,rep,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"` // nodes that the latest groups could not take, at most 64
+	Evaluations   string                 `protobuf:"bytes,7,opt,name=evaluations,proto3" json:"evaluations,omitempty"`        // why the latest groups send zeros for them; empty if none does
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MaskingReport) Reset() {
+	*x = MaskingReport{}
+	mi := &file_choir_v1_choir_proto_msgTypes[115]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MaskingReport) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MaskingReport) ProtoMessage() {}
+
+func (x *MaskingReport) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[115]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MaskingReport.ProtoReflect.Descriptor instead.
+func (*MaskingReport) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{115}
+}
+
+func (x *MaskingReport) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+func (x *MaskingReport) GetKey() *RoundKey {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *MaskingReport) GetStep() Step {
+	if x != nil {
+		return x.Step
+	}
+	return Step_STEP_UNSPECIFIED
+}
+
+func (x *MaskingReport) GetStepMs() uint64 {
+	if x != nil {
+		return x.StepMs
+	}
+	return 0
+}
+
+func (x *MaskingReport) GetMissing() []string {
+	if x != nil {
+		return x.Missing
+	}
+	return nil
+}
+
+func (x *MaskingReport) GetLeftOut() []*NodeDecline {
+	if x != nil {
+		return x.LeftOut
+	}
+	return nil
+}
+
+func (x *MaskingReport) GetEvaluations() string {
+	if x != nil {
+		return x.Evaluations
+	}
+	return ""
+}
+
 type PresenceReply struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Nodes           []string               `protobuf:"bytes,1,rep,name=nodes,proto3" json:"nodes,omitempty"`
@@ -8389,13 +8651,15 @@ type PresenceReply struct {
 	Trouble       string         `protobuf:"bytes,14,opt,name=trouble,proto3" json:"trouble,omitempty"`
 	Resignation   []byte         `protobuf:"bytes,19,opt,name=resignation,proto3" json:"resignation,omitempty"` // after resign, as in RemoveCoordinator
 	Serving       []*NodeServing `protobuf:"bytes,20,rep,name=serving,proto3" json:"serving,omitempty"`         // what nodes reported for the requested canary
+	Used          []string       `protobuf:"bytes,21,rep,name=used,proto3" json:"used,omitempty"`               // those of declining that have unmasked the round before
+	Masking       *MaskingReport `protobuf:"bytes,22,opt,name=masking,proto3" json:"masking,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PresenceReply) Reset() {
 	*x = PresenceReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[113]
+	mi := &file_choir_v1_choir_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8407,7 +8671,7 @@ func (x *PresenceReply) String() string {
 func (*PresenceReply) ProtoMessage() {}
 
 func (x *PresenceReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[113]
+	mi := &file_choir_v1_choir_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8420,7 +8684,7 @@ func (x *PresenceReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceReply.ProtoReflect.Descriptor instead.
 func (*PresenceReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{113}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *PresenceReply) GetNodes() []string {
@@ -8521,6 +8785,20 @@ func (x *PresenceReply) GetServing() []*NodeServing {
 	return nil
 }
 
+func (x *PresenceReply) GetUsed() []string {
+	if x != nil {
+		return x.Used
+	}
+	return nil
+}
+
+func (x *PresenceReply) GetMasking() *MaskingReport {
+	if x != nil {
+		return x.Masking
+	}
+	return nil
+}
+
 type NodeServing struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
@@ -8532,7 +8810,7 @@ type NodeServing struct {
 
 func (x *NodeServing) Reset() {
 	*x = NodeServing{}
-	mi := &file_choir_v1_choir_proto_msgTypes[114]
+	mi := &file_choir_v1_choir_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8544,7 +8822,7 @@ func (x *NodeServing) String() string {
 func (*NodeServing) ProtoMessage() {}
 
 func (x *NodeServing) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[114]
+	mi := &file_choir_v1_choir_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8557,7 +8835,7 @@ func (x *NodeServing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeServing.ProtoReflect.Descriptor instead.
 func (*NodeServing) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{114}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *NodeServing) GetNode() string {
@@ -8602,7 +8880,7 @@ type Sighting struct {
 
 func (x *Sighting) Reset() {
 	*x = Sighting{}
-	mi := &file_choir_v1_choir_proto_msgTypes[115]
+	mi := &file_choir_v1_choir_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8614,7 +8892,7 @@ func (x *Sighting) String() string {
 func (*Sighting) ProtoMessage() {}
 
 func (x *Sighting) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[115]
+	mi := &file_choir_v1_choir_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8627,7 +8905,7 @@ func (x *Sighting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sighting.ProtoReflect.Descriptor instead.
 func (*Sighting) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{115}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *Sighting) GetNode() string {
@@ -8724,7 +9002,7 @@ type NodeDecline struct {
 
 func (x *NodeDecline) Reset() {
 	*x = NodeDecline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[116]
+	mi := &file_choir_v1_choir_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8736,7 +9014,7 @@ func (x *NodeDecline) String() string {
 func (*NodeDecline) ProtoMessage() {}
 
 func (x *NodeDecline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[116]
+	mi := &file_choir_v1_choir_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8749,7 +9027,7 @@ func (x *NodeDecline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDecline.ProtoReflect.Descriptor instead.
 func (*NodeDecline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{116}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *NodeDecline) GetNode() string {
@@ -8776,7 +9054,7 @@ type SignHeadRequest struct {
 
 func (x *SignHeadRequest) Reset() {
 	*x = SignHeadRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[117]
+	mi := &file_choir_v1_choir_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8788,7 +9066,7 @@ func (x *SignHeadRequest) String() string {
 func (*SignHeadRequest) ProtoMessage() {}
 
 func (x *SignHeadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[117]
+	mi := &file_choir_v1_choir_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8801,7 +9079,7 @@ func (x *SignHeadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignHeadRequest.ProtoReflect.Descriptor instead.
 func (*SignHeadRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{117}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *SignHeadRequest) GetSize() uint64 {
@@ -8828,7 +9106,7 @@ type SignHeadReply struct {
 
 func (x *SignHeadReply) Reset() {
 	*x = SignHeadReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[118]
+	mi := &file_choir_v1_choir_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8840,7 +9118,7 @@ func (x *SignHeadReply) String() string {
 func (*SignHeadReply) ProtoMessage() {}
 
 func (x *SignHeadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[118]
+	mi := &file_choir_v1_choir_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8853,7 +9131,7 @@ func (x *SignHeadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignHeadReply.ProtoReflect.Descriptor instead.
 func (*SignHeadReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{118}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *SignHeadReply) GetSignature() *Signature {
@@ -8878,7 +9156,7 @@ type CommittedRequest struct {
 
 func (x *CommittedRequest) Reset() {
 	*x = CommittedRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[119]
+	mi := &file_choir_v1_choir_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8890,7 +9168,7 @@ func (x *CommittedRequest) String() string {
 func (*CommittedRequest) ProtoMessage() {}
 
 func (x *CommittedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[119]
+	mi := &file_choir_v1_choir_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8903,7 +9181,7 @@ func (x *CommittedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommittedRequest.ProtoReflect.Descriptor instead.
 func (*CommittedRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{119}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{122}
 }
 
 type CommittedReply struct {
@@ -8915,7 +9193,7 @@ type CommittedReply struct {
 
 func (x *CommittedReply) Reset() {
 	*x = CommittedReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[120]
+	mi := &file_choir_v1_choir_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8927,7 +9205,7 @@ func (x *CommittedReply) String() string {
 func (*CommittedReply) ProtoMessage() {}
 
 func (x *CommittedReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[120]
+	mi := &file_choir_v1_choir_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8940,7 +9218,7 @@ func (x *CommittedReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommittedReply.ProtoReflect.Descriptor instead.
 func (*CommittedReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{120}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *CommittedReply) GetIndex() uint64 {
@@ -8997,7 +9275,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_choir_v1_choir_proto_msgTypes[121]
+	mi := &file_choir_v1_choir_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9009,7 +9287,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[121]
+	mi := &file_choir_v1_choir_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9022,7 +9300,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{121}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *Command) GetVersion() uint32 {
@@ -9578,7 +9856,7 @@ type RestoreCluster struct {
 
 func (x *RestoreCluster) Reset() {
 	*x = RestoreCluster{}
-	mi := &file_choir_v1_choir_proto_msgTypes[122]
+	mi := &file_choir_v1_choir_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9590,7 +9868,7 @@ func (x *RestoreCluster) String() string {
 func (*RestoreCluster) ProtoMessage() {}
 
 func (x *RestoreCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[122]
+	mi := &file_choir_v1_choir_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9603,7 +9881,7 @@ func (x *RestoreCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreCluster.ProtoReflect.Descriptor instead.
 func (*RestoreCluster) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{122}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *RestoreCluster) GetRecord() []byte {
@@ -9626,7 +9904,7 @@ type Genesis struct {
 
 func (x *Genesis) Reset() {
 	*x = Genesis{}
-	mi := &file_choir_v1_choir_proto_msgTypes[123]
+	mi := &file_choir_v1_choir_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9638,7 +9916,7 @@ func (x *Genesis) String() string {
 func (*Genesis) ProtoMessage() {}
 
 func (x *Genesis) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[123]
+	mi := &file_choir_v1_choir_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9651,7 +9929,7 @@ func (x *Genesis) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Genesis.ProtoReflect.Descriptor instead.
 func (*Genesis) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{123}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *Genesis) GetCluster() string {
@@ -9700,7 +9978,7 @@ type CoordinatorEntry struct {
 
 func (x *CoordinatorEntry) Reset() {
 	*x = CoordinatorEntry{}
-	mi := &file_choir_v1_choir_proto_msgTypes[124]
+	mi := &file_choir_v1_choir_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9712,7 +9990,7 @@ func (x *CoordinatorEntry) String() string {
 func (*CoordinatorEntry) ProtoMessage() {}
 
 func (x *CoordinatorEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[124]
+	mi := &file_choir_v1_choir_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9725,7 +10003,7 @@ func (x *CoordinatorEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CoordinatorEntry.ProtoReflect.Descriptor instead.
 func (*CoordinatorEntry) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{124}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *CoordinatorEntry) GetName() string {
@@ -9758,7 +10036,7 @@ type AnnounceEpoch struct {
 
 func (x *AnnounceEpoch) Reset() {
 	*x = AnnounceEpoch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[125]
+	mi := &file_choir_v1_choir_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9770,7 +10048,7 @@ func (x *AnnounceEpoch) String() string {
 func (*AnnounceEpoch) ProtoMessage() {}
 
 func (x *AnnounceEpoch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[125]
+	mi := &file_choir_v1_choir_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9783,7 +10061,7 @@ func (x *AnnounceEpoch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnnounceEpoch.ProtoReflect.Descriptor instead.
 func (*AnnounceEpoch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{125}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *AnnounceEpoch) GetKey() *EpochKey {
@@ -9807,7 +10085,7 @@ type CreateToken struct {
 
 func (x *CreateToken) Reset() {
 	*x = CreateToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[126]
+	mi := &file_choir_v1_choir_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9819,7 +10097,7 @@ func (x *CreateToken) String() string {
 func (*CreateToken) ProtoMessage() {}
 
 func (x *CreateToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[126]
+	mi := &file_choir_v1_choir_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9832,7 +10110,7 @@ func (x *CreateToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateToken.ProtoReflect.Descriptor instead.
 func (*CreateToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{126}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *CreateToken) GetId() string {
@@ -9890,7 +10168,7 @@ type Enrol struct {
 
 func (x *Enrol) Reset() {
 	*x = Enrol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[127]
+	mi := &file_choir_v1_choir_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9902,7 +10180,7 @@ func (x *Enrol) String() string {
 func (*Enrol) ProtoMessage() {}
 
 func (x *Enrol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[127]
+	mi := &file_choir_v1_choir_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9915,7 +10193,7 @@ func (x *Enrol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Enrol.ProtoReflect.Descriptor instead.
 func (*Enrol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{127}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *Enrol) GetTokenId() string {
@@ -9966,7 +10244,7 @@ type SubmitJob struct {
 
 func (x *SubmitJob) Reset() {
 	*x = SubmitJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[128]
+	mi := &file_choir_v1_choir_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9978,7 +10256,7 @@ func (x *SubmitJob) String() string {
 func (*SubmitJob) ProtoMessage() {}
 
 func (x *SubmitJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[128]
+	mi := &file_choir_v1_choir_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9991,7 +10269,7 @@ func (x *SubmitJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJob.ProtoReflect.Descriptor instead.
 func (*SubmitJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{128}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *SubmitJob) GetSpec() *JobSpec {
@@ -10041,7 +10319,7 @@ type Prices struct {
 
 func (x *Prices) Reset() {
 	*x = Prices{}
-	mi := &file_choir_v1_choir_proto_msgTypes[129]
+	mi := &file_choir_v1_choir_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10053,7 +10331,7 @@ func (x *Prices) String() string {
 func (*Prices) ProtoMessage() {}
 
 func (x *Prices) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[129]
+	mi := &file_choir_v1_choir_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10066,7 +10344,7 @@ func (x *Prices) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Prices.ProtoReflect.Descriptor instead.
 func (*Prices) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{129}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *Prices) GetEntry() []int64 {
@@ -10111,7 +10389,7 @@ type OpenRound struct {
 
 func (x *OpenRound) Reset() {
 	*x = OpenRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[130]
+	mi := &file_choir_v1_choir_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10123,7 +10401,7 @@ func (x *OpenRound) String() string {
 func (*OpenRound) ProtoMessage() {}
 
 func (x *OpenRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[130]
+	mi := &file_choir_v1_choir_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10136,7 +10414,7 @@ func (x *OpenRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenRound.ProtoReflect.Descriptor instead.
 func (*OpenRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{130}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *OpenRound) GetKey() *RoundKey {
@@ -10232,7 +10510,7 @@ type FixGroups struct {
 
 func (x *FixGroups) Reset() {
 	*x = FixGroups{}
-	mi := &file_choir_v1_choir_proto_msgTypes[131]
+	mi := &file_choir_v1_choir_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10244,7 +10522,7 @@ func (x *FixGroups) String() string {
 func (*FixGroups) ProtoMessage() {}
 
 func (x *FixGroups) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[131]
+	mi := &file_choir_v1_choir_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10257,7 +10535,7 @@ func (x *FixGroups) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FixGroups.ProtoReflect.Descriptor instead.
 func (*FixGroups) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{131}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *FixGroups) GetKey() *RoundKey {
@@ -10313,7 +10591,7 @@ type GroupTerms struct {
 
 func (x *GroupTerms) Reset() {
 	*x = GroupTerms{}
-	mi := &file_choir_v1_choir_proto_msgTypes[132]
+	mi := &file_choir_v1_choir_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10325,7 +10603,7 @@ func (x *GroupTerms) String() string {
 func (*GroupTerms) ProtoMessage() {}
 
 func (x *GroupTerms) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[132]
+	mi := &file_choir_v1_choir_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10338,7 +10616,7 @@ func (x *GroupTerms) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupTerms.ProtoReflect.Descriptor instead.
 func (*GroupTerms) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{132}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *GroupTerms) GetThreshold() uint32 {
@@ -10376,7 +10654,7 @@ type FixSharers struct {
 
 func (x *FixSharers) Reset() {
 	*x = FixSharers{}
-	mi := &file_choir_v1_choir_proto_msgTypes[133]
+	mi := &file_choir_v1_choir_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10388,7 +10666,7 @@ func (x *FixSharers) String() string {
 func (*FixSharers) ProtoMessage() {}
 
 func (x *FixSharers) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[133]
+	mi := &file_choir_v1_choir_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10401,7 +10679,7 @@ func (x *FixSharers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FixSharers.ProtoReflect.Descriptor instead.
 func (*FixSharers) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{133}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *FixSharers) GetKey() *RoundKey {
@@ -10447,7 +10725,7 @@ type AcceptBatch struct {
 
 func (x *AcceptBatch) Reset() {
 	*x = AcceptBatch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[134]
+	mi := &file_choir_v1_choir_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10459,7 +10737,7 @@ func (x *AcceptBatch) String() string {
 func (*AcceptBatch) ProtoMessage() {}
 
 func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[134]
+	mi := &file_choir_v1_choir_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10472,7 +10750,7 @@ func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptBatch.ProtoReflect.Descriptor instead.
 func (*AcceptBatch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{134}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *AcceptBatch) GetKey() *RoundKey {
@@ -10535,7 +10813,7 @@ type Accepted struct {
 
 func (x *Accepted) Reset() {
 	*x = Accepted{}
-	mi := &file_choir_v1_choir_proto_msgTypes[135]
+	mi := &file_choir_v1_choir_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10547,7 +10825,7 @@ func (x *Accepted) String() string {
 func (*Accepted) ProtoMessage() {}
 
 func (x *Accepted) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[135]
+	mi := &file_choir_v1_choir_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10560,7 +10838,7 @@ func (x *Accepted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accepted.ProtoReflect.Descriptor instead.
 func (*Accepted) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{135}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *Accepted) GetNode() string {
@@ -10594,7 +10872,7 @@ type CutRound struct {
 
 func (x *CutRound) Reset() {
 	*x = CutRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[136]
+	mi := &file_choir_v1_choir_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10606,7 +10884,7 @@ func (x *CutRound) String() string {
 func (*CutRound) ProtoMessage() {}
 
 func (x *CutRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[136]
+	mi := &file_choir_v1_choir_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10619,7 +10897,7 @@ func (x *CutRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CutRound.ProtoReflect.Descriptor instead.
 func (*CutRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{136}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *CutRound) GetKey() *RoundKey {
@@ -10649,7 +10927,7 @@ type Charge struct {
 
 func (x *Charge) Reset() {
 	*x = Charge{}
-	mi := &file_choir_v1_choir_proto_msgTypes[137]
+	mi := &file_choir_v1_choir_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10661,7 +10939,7 @@ func (x *Charge) String() string {
 func (*Charge) ProtoMessage() {}
 
 func (x *Charge) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[137]
+	mi := &file_choir_v1_choir_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10674,7 +10952,7 @@ func (x *Charge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Charge.ProtoReflect.Descriptor instead.
 func (*Charge) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{137}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *Charge) GetKey() *RoundKey {
@@ -10732,7 +11010,7 @@ type CloseRound struct {
 
 func (x *CloseRound) Reset() {
 	*x = CloseRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[138]
+	mi := &file_choir_v1_choir_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10744,7 +11022,7 @@ func (x *CloseRound) String() string {
 func (*CloseRound) ProtoMessage() {}
 
 func (x *CloseRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[138]
+	mi := &file_choir_v1_choir_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10757,7 +11035,7 @@ func (x *CloseRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseRound.ProtoReflect.Descriptor instead.
 func (*CloseRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{138}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *CloseRound) GetKey() *RoundKey {
@@ -10839,7 +11117,7 @@ type AbandonRound struct {
 
 func (x *AbandonRound) Reset() {
 	*x = AbandonRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[139]
+	mi := &file_choir_v1_choir_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10851,7 +11129,7 @@ func (x *AbandonRound) String() string {
 func (*AbandonRound) ProtoMessage() {}
 
 func (x *AbandonRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[139]
+	mi := &file_choir_v1_choir_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10864,7 +11142,7 @@ func (x *AbandonRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbandonRound.ProtoReflect.Descriptor instead.
 func (*AbandonRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{139}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *AbandonRound) GetKey() *RoundKey {
@@ -10928,7 +11206,7 @@ type PublishRelease struct {
 
 func (x *PublishRelease) Reset() {
 	*x = PublishRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[140]
+	mi := &file_choir_v1_choir_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10940,7 +11218,7 @@ func (x *PublishRelease) String() string {
 func (*PublishRelease) ProtoMessage() {}
 
 func (x *PublishRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[140]
+	mi := &file_choir_v1_choir_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10953,7 +11231,7 @@ func (x *PublishRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishRelease.ProtoReflect.Descriptor instead.
 func (*PublishRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{140}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *PublishRelease) GetJob() string {
@@ -11032,7 +11310,7 @@ type RecordIncident struct {
 
 func (x *RecordIncident) Reset() {
 	*x = RecordIncident{}
-	mi := &file_choir_v1_choir_proto_msgTypes[141]
+	mi := &file_choir_v1_choir_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11044,7 +11322,7 @@ func (x *RecordIncident) String() string {
 func (*RecordIncident) ProtoMessage() {}
 
 func (x *RecordIncident) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[141]
+	mi := &file_choir_v1_choir_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11057,7 +11335,7 @@ func (x *RecordIncident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordIncident.ProtoReflect.Descriptor instead.
 func (*RecordIncident) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{141}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *RecordIncident) GetKey() *RoundKey {
@@ -11104,7 +11382,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[142]
+	mi := &file_choir_v1_choir_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11116,7 +11394,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[142]
+	mi := &file_choir_v1_choir_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11129,7 +11407,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{142}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *RevokeToken) GetId() string {
@@ -11148,7 +11426,7 @@ type RevokeNode struct {
 
 func (x *RevokeNode) Reset() {
 	*x = RevokeNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[143]
+	mi := &file_choir_v1_choir_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11160,7 +11438,7 @@ func (x *RevokeNode) String() string {
 func (*RevokeNode) ProtoMessage() {}
 
 func (x *RevokeNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[143]
+	mi := &file_choir_v1_choir_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11173,7 +11451,7 @@ func (x *RevokeNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNode.ProtoReflect.Descriptor instead.
 func (*RevokeNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{143}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *RevokeNode) GetName() string {
@@ -11192,7 +11470,7 @@ type RevokePerson struct {
 
 func (x *RevokePerson) Reset() {
 	*x = RevokePerson{}
-	mi := &file_choir_v1_choir_proto_msgTypes[144]
+	mi := &file_choir_v1_choir_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11204,7 +11482,7 @@ func (x *RevokePerson) String() string {
 func (*RevokePerson) ProtoMessage() {}
 
 func (x *RevokePerson) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[144]
+	mi := &file_choir_v1_choir_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11217,7 +11495,7 @@ func (x *RevokePerson) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePerson.ProtoReflect.Descriptor instead.
 func (*RevokePerson) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{144}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *RevokePerson) GetFingerprint() []byte {
@@ -11242,7 +11520,7 @@ type RequestJoin struct {
 
 func (x *RequestJoin) Reset() {
 	*x = RequestJoin{}
-	mi := &file_choir_v1_choir_proto_msgTypes[145]
+	mi := &file_choir_v1_choir_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11254,7 +11532,7 @@ func (x *RequestJoin) String() string {
 func (*RequestJoin) ProtoMessage() {}
 
 func (x *RequestJoin) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[145]
+	mi := &file_choir_v1_choir_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11267,7 +11545,7 @@ func (x *RequestJoin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestJoin.ProtoReflect.Descriptor instead.
 func (*RequestJoin) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{145}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *RequestJoin) GetTokenId() string {
@@ -11331,7 +11609,7 @@ type ApproveCoordinator struct {
 
 func (x *ApproveCoordinator) Reset() {
 	*x = ApproveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[146]
+	mi := &file_choir_v1_choir_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11343,7 +11621,7 @@ func (x *ApproveCoordinator) String() string {
 func (*ApproveCoordinator) ProtoMessage() {}
 
 func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[146]
+	mi := &file_choir_v1_choir_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11356,7 +11634,7 @@ func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinator.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{146}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *ApproveCoordinator) GetName() string {
@@ -11397,7 +11675,7 @@ type RemoveCoordinator struct {
 
 func (x *RemoveCoordinator) Reset() {
 	*x = RemoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[147]
+	mi := &file_choir_v1_choir_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11409,7 +11687,7 @@ func (x *RemoveCoordinator) String() string {
 func (*RemoveCoordinator) ProtoMessage() {}
 
 func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[147]
+	mi := &file_choir_v1_choir_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11422,7 +11700,7 @@ func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinator.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{147}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *RemoveCoordinator) GetName() string {
@@ -11451,7 +11729,7 @@ type SignRoster struct {
 
 func (x *SignRoster) Reset() {
 	*x = SignRoster{}
-	mi := &file_choir_v1_choir_proto_msgTypes[148]
+	mi := &file_choir_v1_choir_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11463,7 +11741,7 @@ func (x *SignRoster) String() string {
 func (*SignRoster) ProtoMessage() {}
 
 func (x *SignRoster) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[148]
+	mi := &file_choir_v1_choir_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11476,7 +11754,7 @@ func (x *SignRoster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignRoster.ProtoReflect.Descriptor instead.
 func (*SignRoster) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{148}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *SignRoster) GetVersion() uint64 {
@@ -11515,7 +11793,7 @@ type ControlJob struct {
 
 func (x *ControlJob) Reset() {
 	*x = ControlJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[149]
+	mi := &file_choir_v1_choir_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11527,7 +11805,7 @@ func (x *ControlJob) String() string {
 func (*ControlJob) ProtoMessage() {}
 
 func (x *ControlJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[149]
+	mi := &file_choir_v1_choir_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11540,7 +11818,7 @@ func (x *ControlJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJob.ProtoReflect.Descriptor instead.
 func (*ControlJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{149}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *ControlJob) GetJob() string {
@@ -11604,7 +11882,7 @@ type EndJob struct {
 
 func (x *EndJob) Reset() {
 	*x = EndJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[150]
+	mi := &file_choir_v1_choir_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11616,7 +11894,7 @@ func (x *EndJob) String() string {
 func (*EndJob) ProtoMessage() {}
 
 func (x *EndJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[150]
+	mi := &file_choir_v1_choir_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11629,7 +11907,7 @@ func (x *EndJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndJob.ProtoReflect.Descriptor instead.
 func (*EndJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{150}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *EndJob) GetJob() string {
@@ -11679,7 +11957,7 @@ type RotateRoot struct {
 
 func (x *RotateRoot) Reset() {
 	*x = RotateRoot{}
-	mi := &file_choir_v1_choir_proto_msgTypes[151]
+	mi := &file_choir_v1_choir_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11691,7 +11969,7 @@ func (x *RotateRoot) String() string {
 func (*RotateRoot) ProtoMessage() {}
 
 func (x *RotateRoot) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[151]
+	mi := &file_choir_v1_choir_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11704,7 +11982,7 @@ func (x *RotateRoot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRoot.ProtoReflect.Descriptor instead.
 func (*RotateRoot) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{151}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *RotateRoot) GetOld() []byte {
@@ -11761,7 +12039,7 @@ type CertifiedCoordinator struct {
 
 func (x *CertifiedCoordinator) Reset() {
 	*x = CertifiedCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[152]
+	mi := &file_choir_v1_choir_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11773,7 +12051,7 @@ func (x *CertifiedCoordinator) String() string {
 func (*CertifiedCoordinator) ProtoMessage() {}
 
 func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[152]
+	mi := &file_choir_v1_choir_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11786,7 +12064,7 @@ func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertifiedCoordinator.ProtoReflect.Descriptor instead.
 func (*CertifiedCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{152}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *CertifiedCoordinator) GetName() string {
@@ -11821,7 +12099,7 @@ type RenewCoordinator struct {
 
 func (x *RenewCoordinator) Reset() {
 	*x = RenewCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[153]
+	mi := &file_choir_v1_choir_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11833,7 +12111,7 @@ func (x *RenewCoordinator) String() string {
 func (*RenewCoordinator) ProtoMessage() {}
 
 func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[153]
+	mi := &file_choir_v1_choir_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11846,7 +12124,7 @@ func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinator.ProtoReflect.Descriptor instead.
 func (*RenewCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{153}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *RenewCoordinator) GetCoordinator() *CertifiedCoordinator {
@@ -11876,7 +12154,7 @@ type AdmitOfficer struct {
 
 func (x *AdmitOfficer) Reset() {
 	*x = AdmitOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[154]
+	mi := &file_choir_v1_choir_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11888,7 +12166,7 @@ func (x *AdmitOfficer) String() string {
 func (*AdmitOfficer) ProtoMessage() {}
 
 func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[154]
+	mi := &file_choir_v1_choir_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11901,7 +12179,7 @@ func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficer.ProtoReflect.Descriptor instead.
 func (*AdmitOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{154}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *AdmitOfficer) GetKey() []byte {
@@ -11943,7 +12221,7 @@ type DeleteJob struct {
 
 func (x *DeleteJob) Reset() {
 	*x = DeleteJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[155]
+	mi := &file_choir_v1_choir_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11955,7 +12233,7 @@ func (x *DeleteJob) String() string {
 func (*DeleteJob) ProtoMessage() {}
 
 func (x *DeleteJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[155]
+	mi := &file_choir_v1_choir_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11968,7 +12246,7 @@ func (x *DeleteJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJob.ProtoReflect.Descriptor instead.
 func (*DeleteJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{155}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *DeleteJob) GetJob() string {
@@ -11997,7 +12275,7 @@ type DeleteRelease struct {
 
 func (x *DeleteRelease) Reset() {
 	*x = DeleteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[156]
+	mi := &file_choir_v1_choir_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12009,7 +12287,7 @@ func (x *DeleteRelease) String() string {
 func (*DeleteRelease) ProtoMessage() {}
 
 func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[156]
+	mi := &file_choir_v1_choir_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12022,7 +12300,7 @@ func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRelease.ProtoReflect.Descriptor instead.
 func (*DeleteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{156}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *DeleteRelease) GetModel() string {
@@ -12059,7 +12337,7 @@ type RollBack struct {
 
 func (x *RollBack) Reset() {
 	*x = RollBack{}
-	mi := &file_choir_v1_choir_proto_msgTypes[157]
+	mi := &file_choir_v1_choir_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12071,7 +12349,7 @@ func (x *RollBack) String() string {
 func (*RollBack) ProtoMessage() {}
 
 func (x *RollBack) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[157]
+	mi := &file_choir_v1_choir_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12084,7 +12362,7 @@ func (x *RollBack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBack.ProtoReflect.Descriptor instead.
 func (*RollBack) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{157}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *RollBack) GetModel() string {
@@ -12128,7 +12406,7 @@ type PromoteRelease struct {
 
 func (x *PromoteRelease) Reset() {
 	*x = PromoteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[158]
+	mi := &file_choir_v1_choir_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12140,7 +12418,7 @@ func (x *PromoteRelease) String() string {
 func (*PromoteRelease) ProtoMessage() {}
 
 func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[158]
+	mi := &file_choir_v1_choir_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12153,7 +12431,7 @@ func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRelease.ProtoReflect.Descriptor instead.
 func (*PromoteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{158}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *PromoteRelease) GetModel() string {
@@ -12195,7 +12473,7 @@ type Decide struct {
 
 func (x *Decide) Reset() {
 	*x = Decide{}
-	mi := &file_choir_v1_choir_proto_msgTypes[159]
+	mi := &file_choir_v1_choir_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12207,7 +12485,7 @@ func (x *Decide) String() string {
 func (*Decide) ProtoMessage() {}
 
 func (x *Decide) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[159]
+	mi := &file_choir_v1_choir_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12220,7 +12498,7 @@ func (x *Decide) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decide.ProtoReflect.Descriptor instead.
 func (*Decide) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{159}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *Decide) GetRecord() []byte {
@@ -12247,7 +12525,7 @@ type RequireOfficer struct {
 
 func (x *RequireOfficer) Reset() {
 	*x = RequireOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[160]
+	mi := &file_choir_v1_choir_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12259,7 +12537,7 @@ func (x *RequireOfficer) String() string {
 func (*RequireOfficer) ProtoMessage() {}
 
 func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[160]
+	mi := &file_choir_v1_choir_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12272,7 +12550,7 @@ func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequireOfficer.ProtoReflect.Descriptor instead.
 func (*RequireOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{160}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *RequireOfficer) GetCoordinator() string {
@@ -12295,7 +12573,7 @@ type AdoptProtocol struct {
 
 func (x *AdoptProtocol) Reset() {
 	*x = AdoptProtocol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[161]
+	mi := &file_choir_v1_choir_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12307,7 +12585,7 @@ func (x *AdoptProtocol) String() string {
 func (*AdoptProtocol) ProtoMessage() {}
 
 func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[161]
+	mi := &file_choir_v1_choir_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12320,7 +12598,7 @@ func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptProtocol.ProtoReflect.Descriptor instead.
 func (*AdoptProtocol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{161}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *AdoptProtocol) GetVersion() uint32 {
@@ -12346,7 +12624,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[162]
+	mi := &file_choir_v1_choir_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12358,7 +12636,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[162]
+	mi := &file_choir_v1_choir_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12371,7 +12649,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{162}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *BackupRequest) GetUnconfirmed() bool {
@@ -12392,7 +12670,7 @@ type RestorationRequest struct {
 
 func (x *RestorationRequest) Reset() {
 	*x = RestorationRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[163]
+	mi := &file_choir_v1_choir_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12404,7 +12682,7 @@ func (x *RestorationRequest) String() string {
 func (*RestorationRequest) ProtoMessage() {}
 
 func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[163]
+	mi := &file_choir_v1_choir_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12417,7 +12695,7 @@ func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationRequest.ProtoReflect.Descriptor instead.
 func (*RestorationRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{163}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *RestorationRequest) GetLater() uint64 {
@@ -12437,7 +12715,7 @@ type RestorationReply struct {
 
 func (x *RestorationReply) Reset() {
 	*x = RestorationReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[164]
+	mi := &file_choir_v1_choir_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12449,7 +12727,7 @@ func (x *RestorationReply) String() string {
 func (*RestorationReply) ProtoMessage() {}
 
 func (x *RestorationReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[164]
+	mi := &file_choir_v1_choir_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12462,7 +12740,7 @@ func (x *RestorationReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationReply.ProtoReflect.Descriptor instead.
 func (*RestorationReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{164}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *RestorationReply) GetRecord() []byte {
@@ -12485,7 +12763,7 @@ type Baseline struct {
 
 func (x *Baseline) Reset() {
 	*x = Baseline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[165]
+	mi := &file_choir_v1_choir_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12497,7 +12775,7 @@ func (x *Baseline) String() string {
 func (*Baseline) ProtoMessage() {}
 
 func (x *Baseline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[165]
+	mi := &file_choir_v1_choir_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12510,7 +12788,7 @@ func (x *Baseline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Baseline.ProtoReflect.Descriptor instead.
 func (*Baseline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{165}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *Baseline) GetVersion() uint64 {
@@ -13156,7 +13434,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\bprogress\x18\x02 \x01(\v2\x12.choir.v1.ProgressR\bprogress\x12\x1d\n" +
 	"\n" +
 	"stalled_ms\x18\x03 \x01(\x04R\tstalledMs\x12\x12\n" +
-	"\x04away\x18\x04 \x01(\bR\x04away\"\x90\x03\n" +
+	"\x04away\x18\x04 \x01(\bR\x04away\"\xc3\x03\n" +
 	"\vRoundStatus\x12\x14\n" +
 	"\x05round\x18\x01 \x01(\x04R\x05round\x12\x18\n" +
 	"\aattempt\x18\x02 \x01(\rR\aattempt\x12'\n" +
@@ -13174,7 +13452,21 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x05model\x18\v \x01(\fR\x05model\x12\x10\n" +
 	"\x03sum\x18\f \x01(\fR\x03sum\x12\x18\n" +
 	"\adeleted\x18\x0e \x01(\bR\adeleted\x12\x17\n" +
-	"\acut_ppm\x18\r \x01(\rR\x06cutPpm\"R\n" +
+	"\acut_ppm\x18\r \x01(\rR\x06cutPpm\x121\n" +
+	"\amasking\x18\x0f \x01(\v2\x17.choir.v1.MaskingStatusR\amasking\"v\n" +
+	"\rMaskingStatus\x12\"\n" +
+	"\x04step\x18\x01 \x01(\x0e2\x0e.choir.v1.StepR\x04step\x12-\n" +
+	"\x06groups\x18\x02 \x03(\v2\x15.choir.v1.GroupStatusR\x06groups\x12\x12\n" +
+	"\x04void\x18\x03 \x01(\bR\x04void\"\xd4\x01\n" +
+	"\vGroupStatus\x12\x1c\n" +
+	"\tthreshold\x18\x01 \x01(\rR\tthreshold\x12\x1d\n" +
+	"\n" +
+	"hide_among\x18\x02 \x01(\rR\thideAmong\x12\x1c\n" +
+	"\tcolluders\x18\x03 \x01(\rR\tcolluders\x12\x18\n" +
+	"\amembers\x18\x04 \x01(\rR\amembers\x12\x18\n" +
+	"\asharers\x18\x05 \x01(\rR\asharers\x12\x1c\n" +
+	"\tsurvivors\x18\x06 \x01(\rR\tsurvivors\x12\x18\n" +
+	"\acounted\x18\a \x01(\bR\acounted\"R\n" +
 	"\rStatusRequest\x12 \n" +
 	"\vunconfirmed\x18\x01 \x01(\bR\vunconfirmed\x12\x1f\n" +
 	"\volder_nodes\x18\x02 \x01(\bR\n" +
@@ -13231,14 +13523,23 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
 	"duplicates\x18\x03 \x03(\tR\n" +
 	"duplicates\x12\x14\n" +
-	"\x05stale\x18\x04 \x01(\bR\x05stale\"\xcc\x01\n" +
+	"\x05stale\x18\x04 \x01(\bR\x05stale\"\xe6\x01\n" +
 	"\x0fPresenceRequest\x12.\n" +
 	"\bdeclined\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\bdeclined\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x17\n" +
 	"\aseen_ms\x18\x03 \x01(\x04R\x06seenMs\x12\x18\n" +
 	"\areports\x18\x04 \x01(\bR\areports\x12\x16\n" +
 	"\x06resign\x18\x0f \x01(\bR\x06resign\x12,\n" +
-	"\x06canary\x18\x14 \x01(\v2\x14.choir.v1.ReleaseRefR\x06canary\"\xdf\x03\n" +
+	"\x06canary\x18\x14 \x01(\v2\x14.choir.v1.ReleaseRefR\x06canary\x12\x18\n" +
+	"\amasking\x18\x15 \x01(\tR\amasking\"\xf4\x01\n" +
+	"\rMaskingReport\x12\x12\n" +
+	"\x04term\x18\x01 \x01(\x04R\x04term\x12$\n" +
+	"\x03key\x18\x02 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\"\n" +
+	"\x04step\x18\x03 \x01(\x0e2\x0e.choir.v1.StepR\x04step\x12\x17\n" +
+	"\astep_ms\x18\x04 \x01(\x04R\x06stepMs\x12\x18\n" +
+	"\amissing\x18\x05 \x03(\tR\amissing\x120\n" +
+	"\bleft_out\x18\x06 \x03(\v2\x15.choir.v1.NodeDeclineR\aleftOut\x12 \n" +
+	"\vevaluations\x18\a \x01(\tR\vevaluations\"\xa6\x04\n" +
 	"\rPresenceReply\x12\x14\n" +
 	"\x05nodes\x18\x01 \x03(\tR\x05nodes\x12\x18\n" +
 	"\aapplied\x18\x02 \x01(\x04R\aapplied\x12\x16\n" +
@@ -13255,7 +13556,9 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"disk_bytes\x18\f \x01(\x04R\tdiskBytes\x12\x18\n" +
 	"\atrouble\x18\x0e \x01(\tR\atrouble\x12 \n" +
 	"\vresignation\x18\x13 \x01(\fR\vresignation\x12/\n" +
-	"\aserving\x18\x14 \x03(\v2\x15.choir.v1.NodeServingR\aserving\"e\n" +
+	"\aserving\x18\x14 \x03(\v2\x15.choir.v1.NodeServingR\aserving\x12\x12\n" +
+	"\x04used\x18\x15 \x03(\tR\x04used\x121\n" +
+	"\amasking\x18\x16 \x01(\v2\x17.choir.v1.MaskingReportR\amasking\"e\n" +
 	"\vNodeServing\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x15\n" +
 	"\x06ago_ms\x18\x02 \x01(\x04R\x05agoMs\x12+\n" +
@@ -13684,7 +13987,7 @@ func file_choir_v1_choir_proto_rawDescGZIP() []byte {
 }
 
 var file_choir_v1_choir_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 171)
+var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 174)
 var file_choir_v1_choir_proto_goTypes = []any{
 	(RoundKind)(0),                    // 0: choir.v1.RoundKind
 	(Stage)(0),                        // 1: choir.v1.Stage
@@ -13791,81 +14094,84 @@ var file_choir_v1_choir_proto_goTypes = []any{
 	(*JobStatus)(nil),                 // 102: choir.v1.JobStatus
 	(*SlowNode)(nil),                  // 103: choir.v1.SlowNode
 	(*RoundStatus)(nil),               // 104: choir.v1.RoundStatus
-	(*StatusRequest)(nil),             // 105: choir.v1.StatusRequest
-	(*StatusReply)(nil),               // 106: choir.v1.StatusReply
-	(*ReplicaStatus)(nil),             // 107: choir.v1.ReplicaStatus
-	(*BundleRequest)(nil),             // 108: choir.v1.BundleRequest
-	(*PolicyRequest)(nil),             // 109: choir.v1.PolicyRequest
-	(*Policy)(nil),                    // 110: choir.v1.Policy
-	(*DecideRequest)(nil),             // 111: choir.v1.DecideRequest
-	(*DecideReply)(nil),               // 112: choir.v1.DecideReply
-	(*ProposeRequest)(nil),            // 113: choir.v1.ProposeRequest
-	(*ProposeReply)(nil),              // 114: choir.v1.ProposeReply
-	(*PresenceRequest)(nil),           // 115: choir.v1.PresenceRequest
-	(*PresenceReply)(nil),             // 116: choir.v1.PresenceReply
-	(*NodeServing)(nil),               // 117: choir.v1.NodeServing
-	(*Sighting)(nil),                  // 118: choir.v1.Sighting
-	(*NodeDecline)(nil),               // 119: choir.v1.NodeDecline
-	(*SignHeadRequest)(nil),           // 120: choir.v1.SignHeadRequest
-	(*SignHeadReply)(nil),             // 121: choir.v1.SignHeadReply
-	(*CommittedRequest)(nil),          // 122: choir.v1.CommittedRequest
-	(*CommittedReply)(nil),            // 123: choir.v1.CommittedReply
-	(*Command)(nil),                   // 124: choir.v1.Command
-	(*RestoreCluster)(nil),            // 125: choir.v1.RestoreCluster
-	(*Genesis)(nil),                   // 126: choir.v1.Genesis
-	(*CoordinatorEntry)(nil),          // 127: choir.v1.CoordinatorEntry
-	(*AnnounceEpoch)(nil),             // 128: choir.v1.AnnounceEpoch
-	(*CreateToken)(nil),               // 129: choir.v1.CreateToken
-	(*Enrol)(nil),                     // 130: choir.v1.Enrol
-	(*SubmitJob)(nil),                 // 131: choir.v1.SubmitJob
-	(*Prices)(nil),                    // 132: choir.v1.Prices
-	(*OpenRound)(nil),                 // 133: choir.v1.OpenRound
-	(*FixGroups)(nil),                 // 134: choir.v1.FixGroups
-	(*GroupTerms)(nil),                // 135: choir.v1.GroupTerms
-	(*FixSharers)(nil),                // 136: choir.v1.FixSharers
-	(*AcceptBatch)(nil),               // 137: choir.v1.AcceptBatch
-	(*Accepted)(nil),                  // 138: choir.v1.Accepted
-	(*CutRound)(nil),                  // 139: choir.v1.CutRound
-	(*Charge)(nil),                    // 140: choir.v1.Charge
-	(*CloseRound)(nil),                // 141: choir.v1.CloseRound
-	(*AbandonRound)(nil),              // 142: choir.v1.AbandonRound
-	(*PublishRelease)(nil),            // 143: choir.v1.PublishRelease
-	(*RecordIncident)(nil),            // 144: choir.v1.RecordIncident
-	(*RevokeToken)(nil),               // 145: choir.v1.RevokeToken
-	(*RevokeNode)(nil),                // 146: choir.v1.RevokeNode
-	(*RevokePerson)(nil),              // 147: choir.v1.RevokePerson
-	(*RequestJoin)(nil),               // 148: choir.v1.RequestJoin
-	(*ApproveCoordinator)(nil),        // 149: choir.v1.ApproveCoordinator
-	(*RemoveCoordinator)(nil),         // 150: choir.v1.RemoveCoordinator
-	(*SignRoster)(nil),                // 151: choir.v1.SignRoster
-	(*ControlJob)(nil),                // 152: choir.v1.ControlJob
-	(*EndJob)(nil),                    // 153: choir.v1.EndJob
-	(*RotateRoot)(nil),                // 154: choir.v1.RotateRoot
-	(*CertifiedCoordinator)(nil),      // 155: choir.v1.CertifiedCoordinator
-	(*RenewCoordinator)(nil),          // 156: choir.v1.RenewCoordinator
-	(*AdmitOfficer)(nil),              // 157: choir.v1.AdmitOfficer
-	(*DeleteJob)(nil),                 // 158: choir.v1.DeleteJob
-	(*DeleteRelease)(nil),             // 159: choir.v1.DeleteRelease
-	(*RollBack)(nil),                  // 160: choir.v1.RollBack
-	(*PromoteRelease)(nil),            // 161: choir.v1.PromoteRelease
-	(*Decide)(nil),                    // 162: choir.v1.Decide
-	(*RequireOfficer)(nil),            // 163: choir.v1.RequireOfficer
-	(*AdoptProtocol)(nil),             // 164: choir.v1.AdoptProtocol
-	(*BackupRequest)(nil),             // 165: choir.v1.BackupRequest
-	(*RestorationRequest)(nil),        // 166: choir.v1.RestorationRequest
-	(*RestorationReply)(nil),          // 167: choir.v1.RestorationReply
-	(*Baseline)(nil),                  // 168: choir.v1.Baseline
-	nil,                               // 169: choir.v1.PollRequest.VersionsEntry
-	nil,                               // 170: choir.v1.CreateTokenRequest.LabelsEntry
-	nil,                               // 171: choir.v1.TokenStatus.LabelsEntry
-	nil,                               // 172: choir.v1.NodeStatus.LabelsEntry
-	nil,                               // 173: choir.v1.CreateToken.LabelsEntry
+	(*MaskingStatus)(nil),             // 105: choir.v1.MaskingStatus
+	(*GroupStatus)(nil),               // 106: choir.v1.GroupStatus
+	(*StatusRequest)(nil),             // 107: choir.v1.StatusRequest
+	(*StatusReply)(nil),               // 108: choir.v1.StatusReply
+	(*ReplicaStatus)(nil),             // 109: choir.v1.ReplicaStatus
+	(*BundleRequest)(nil),             // 110: choir.v1.BundleRequest
+	(*PolicyRequest)(nil),             // 111: choir.v1.PolicyRequest
+	(*Policy)(nil),                    // 112: choir.v1.Policy
+	(*DecideRequest)(nil),             // 113: choir.v1.DecideRequest
+	(*DecideReply)(nil),               // 114: choir.v1.DecideReply
+	(*ProposeRequest)(nil),            // 115: choir.v1.ProposeRequest
+	(*ProposeReply)(nil),              // 116: choir.v1.ProposeReply
+	(*PresenceRequest)(nil),           // 117: choir.v1.PresenceRequest
+	(*MaskingReport)(nil),             // 118: choir.v1.MaskingReport
+	(*PresenceReply)(nil),             // 119: choir.v1.PresenceReply
+	(*NodeServing)(nil),               // 120: choir.v1.NodeServing
+	(*Sighting)(nil),                  // 121: choir.v1.Sighting
+	(*NodeDecline)(nil),               // 122: choir.v1.NodeDecline
+	(*SignHeadRequest)(nil),           // 123: choir.v1.SignHeadRequest
+	(*SignHeadReply)(nil),             // 124: choir.v1.SignHeadReply
+	(*CommittedRequest)(nil),          // 125: choir.v1.CommittedRequest
+	(*CommittedReply)(nil),            // 126: choir.v1.CommittedReply
+	(*Command)(nil),                   // 127: choir.v1.Command
+	(*RestoreCluster)(nil),            // 128: choir.v1.RestoreCluster
+	(*Genesis)(nil),                   // 129: choir.v1.Genesis
+	(*CoordinatorEntry)(nil),          // 130: choir.v1.CoordinatorEntry
+	(*AnnounceEpoch)(nil),             // 131: choir.v1.AnnounceEpoch
+	(*CreateToken)(nil),               // 132: choir.v1.CreateToken
+	(*Enrol)(nil),                     // 133: choir.v1.Enrol
+	(*SubmitJob)(nil),                 // 134: choir.v1.SubmitJob
+	(*Prices)(nil),                    // 135: choir.v1.Prices
+	(*OpenRound)(nil),                 // 136: choir.v1.OpenRound
+	(*FixGroups)(nil),                 // 137: choir.v1.FixGroups
+	(*GroupTerms)(nil),                // 138: choir.v1.GroupTerms
+	(*FixSharers)(nil),                // 139: choir.v1.FixSharers
+	(*AcceptBatch)(nil),               // 140: choir.v1.AcceptBatch
+	(*Accepted)(nil),                  // 141: choir.v1.Accepted
+	(*CutRound)(nil),                  // 142: choir.v1.CutRound
+	(*Charge)(nil),                    // 143: choir.v1.Charge
+	(*CloseRound)(nil),                // 144: choir.v1.CloseRound
+	(*AbandonRound)(nil),              // 145: choir.v1.AbandonRound
+	(*PublishRelease)(nil),            // 146: choir.v1.PublishRelease
+	(*RecordIncident)(nil),            // 147: choir.v1.RecordIncident
+	(*RevokeToken)(nil),               // 148: choir.v1.RevokeToken
+	(*RevokeNode)(nil),                // 149: choir.v1.RevokeNode
+	(*RevokePerson)(nil),              // 150: choir.v1.RevokePerson
+	(*RequestJoin)(nil),               // 151: choir.v1.RequestJoin
+	(*ApproveCoordinator)(nil),        // 152: choir.v1.ApproveCoordinator
+	(*RemoveCoordinator)(nil),         // 153: choir.v1.RemoveCoordinator
+	(*SignRoster)(nil),                // 154: choir.v1.SignRoster
+	(*ControlJob)(nil),                // 155: choir.v1.ControlJob
+	(*EndJob)(nil),                    // 156: choir.v1.EndJob
+	(*RotateRoot)(nil),                // 157: choir.v1.RotateRoot
+	(*CertifiedCoordinator)(nil),      // 158: choir.v1.CertifiedCoordinator
+	(*RenewCoordinator)(nil),          // 159: choir.v1.RenewCoordinator
+	(*AdmitOfficer)(nil),              // 160: choir.v1.AdmitOfficer
+	(*DeleteJob)(nil),                 // 161: choir.v1.DeleteJob
+	(*DeleteRelease)(nil),             // 162: choir.v1.DeleteRelease
+	(*RollBack)(nil),                  // 163: choir.v1.RollBack
+	(*PromoteRelease)(nil),            // 164: choir.v1.PromoteRelease
+	(*Decide)(nil),                    // 165: choir.v1.Decide
+	(*RequireOfficer)(nil),            // 166: choir.v1.RequireOfficer
+	(*AdoptProtocol)(nil),             // 167: choir.v1.AdoptProtocol
+	(*BackupRequest)(nil),             // 168: choir.v1.BackupRequest
+	(*RestorationRequest)(nil),        // 169: choir.v1.RestorationRequest
+	(*RestorationReply)(nil),          // 170: choir.v1.RestorationReply
+	(*Baseline)(nil),                  // 171: choir.v1.Baseline
+	nil,                               // 172: choir.v1.PollRequest.VersionsEntry
+	nil,                               // 173: choir.v1.CreateTokenRequest.LabelsEntry
+	nil,                               // 174: choir.v1.TokenStatus.LabelsEntry
+	nil,                               // 175: choir.v1.NodeStatus.LabelsEntry
+	nil,                               // 176: choir.v1.CreateToken.LabelsEntry
 }
 var file_choir_v1_choir_proto_depIdxs = []int32{
 	10,  // 0: choir.v1.CatchUpReply.chain:type_name -> choir.v1.RosterLink
-	127, // 1: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
+	130, // 1: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
 	15,  // 2: choir.v1.PollRequest.done:type_name -> choir.v1.RoundKey
-	169, // 3: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
+	172, // 3: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
 	15,  // 4: choir.v1.PollRequest.finished:type_name -> choir.v1.RoundKey
 	22,  // 5: choir.v1.PollRequest.declined:type_name -> choir.v1.Decline
 	15,  // 6: choir.v1.PollRequest.uncertain:type_name -> choir.v1.RoundKey
@@ -13911,208 +14217,215 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	48,  // 46: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
 	50,  // 47: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
 	51,  // 48: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
-	170, // 49: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
+	173, // 49: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
 	56,  // 50: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
-	171, // 51: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
+	174, // 51: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
 	61,  // 52: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
-	172, // 53: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
+	175, // 53: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
 	64,  // 54: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
 	18,  // 55: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
 	62,  // 56: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
 	62,  // 57: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
 	71,  // 58: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
 	78,  // 59: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
-	155, // 60: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	158, // 60: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
 	79,  // 61: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
-	155, // 62: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	155, // 63: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	158, // 62: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	158, // 63: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
 	102, // 64: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
 	99,  // 65: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
 	43,  // 66: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
 	46,  // 67: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
 	32,  // 68: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
 	104, // 69: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
-	119, // 70: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
+	122, // 70: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
 	49,  // 71: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
 	103, // 72: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
 	17,  // 73: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
 	0,   // 74: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
 	50,  // 75: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
-	107, // 76: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
-	15,  // 77: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
-	26,  // 78: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
-	119, // 79: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
-	118, // 80: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
-	117, // 81: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
-	20,  // 82: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
-	17,  // 83: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
-	18,  // 84: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
-	13,  // 85: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
-	126, // 86: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
-	128, // 87: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
-	129, // 88: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
-	130, // 89: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
-	131, // 90: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
-	133, // 91: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
-	137, // 92: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
-	139, // 93: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
-	140, // 94: choir.v1.Command.charge:type_name -> choir.v1.Charge
-	141, // 95: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
-	142, // 96: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
-	143, // 97: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
-	144, // 98: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
-	153, // 99: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
-	145, // 100: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
-	146, // 101: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
-	147, // 102: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
-	148, // 103: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
-	149, // 104: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
-	150, // 105: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
-	152, // 106: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
-	154, // 107: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
-	156, // 108: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
-	157, // 109: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
-	164, // 110: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
-	158, // 111: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
-	159, // 112: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
-	125, // 113: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
-	160, // 114: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
-	161, // 115: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
-	162, // 116: choir.v1.Command.decide:type_name -> choir.v1.Decide
-	163, // 117: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
-	151, // 118: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
-	134, // 119: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
-	136, // 120: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
-	127, // 121: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
-	14,  // 122: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
-	173, // 123: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
-	32,  // 124: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
-	132, // 125: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
-	168, // 126: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
-	15,  // 127: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
-	0,   // 128: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
-	15,  // 129: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
-	135, // 130: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
-	15,  // 131: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
-	15,  // 132: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
-	138, // 133: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
-	15,  // 134: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
-	15,  // 135: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
-	15,  // 136: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
-	50,  // 137: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
-	15,  // 138: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
-	15,  // 139: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
-	49,  // 140: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
-	50,  // 141: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
-	15,  // 142: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
-	168, // 143: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
-	155, // 144: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	155, // 145: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	3,   // 146: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
-	5,   // 147: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
-	11,  // 148: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
-	6,   // 149: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
-	16,  // 150: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
-	35,  // 151: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
-	38,  // 152: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
-	42,  // 153: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
-	45,  // 154: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
-	28,  // 155: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
-	52,  // 156: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
-	54,  // 157: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
-	57,  // 158: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
-	59,  // 159: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
-	65,  // 160: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
-	67,  // 161: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
-	69,  // 162: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
-	72,  // 163: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
-	76,  // 164: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
-	80,  // 165: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
-	82,  // 166: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
-	84,  // 167: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
-	74,  // 168: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
-	86,  // 169: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
-	88,  // 170: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
-	97,  // 171: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
-	99,  // 172: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
-	101, // 173: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
-	101, // 174: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
-	45,  // 175: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
-	42,  // 176: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
-	105, // 177: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
-	108, // 178: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
-	90,  // 179: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
-	92,  // 180: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
-	165, // 181: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
-	96,  // 182: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
-	95,  // 183: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
-	94,  // 184: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
-	109, // 185: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
-	111, // 186: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
-	166, // 187: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
-	8,   // 188: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
-	113, // 189: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
-	43,  // 190: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
-	42,  // 191: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
-	115, // 192: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
-	120, // 193: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
-	122, // 194: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
-	30,  // 195: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
-	4,   // 196: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
-	4,   // 197: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
-	12,  // 198: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
-	7,   // 199: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
-	23,  // 200: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
-	37,  // 201: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
-	39,  // 202: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
-	43,  // 203: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
-	46,  // 204: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
-	29,  // 205: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
-	53,  // 206: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
-	55,  // 207: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
-	58,  // 208: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
-	60,  // 209: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
-	66,  // 210: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
-	68,  // 211: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
-	70,  // 212: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
-	73,  // 213: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
-	77,  // 214: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
-	81,  // 215: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
-	83,  // 216: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
-	85,  // 217: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
-	75,  // 218: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
-	87,  // 219: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
-	89,  // 220: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
-	98,  // 221: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
-	100, // 222: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
-	102, // 223: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
-	102, // 224: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
-	46,  // 225: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
-	43,  // 226: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
-	106, // 227: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
-	43,  // 228: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
-	91,  // 229: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
-	93,  // 230: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
-	43,  // 231: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
-	46,  // 232: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
-	46,  // 233: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
-	100, // 234: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
-	110, // 235: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
-	112, // 236: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
-	167, // 237: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
-	9,   // 238: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
-	114, // 239: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
-	44,  // 240: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
-	43,  // 241: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
-	116, // 242: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
-	121, // 243: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
-	123, // 244: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
-	31,  // 245: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
-	196, // [196:246] is the sub-list for method output_type
-	146, // [146:196] is the sub-list for method input_type
-	146, // [146:146] is the sub-list for extension type_name
-	146, // [146:146] is the sub-list for extension extendee
-	0,   // [0:146] is the sub-list for field type_name
+	105, // 76: choir.v1.RoundStatus.masking:type_name -> choir.v1.MaskingStatus
+	2,   // 77: choir.v1.MaskingStatus.step:type_name -> choir.v1.Step
+	106, // 78: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
+	109, // 79: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
+	15,  // 80: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
+	26,  // 81: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
+	15,  // 82: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
+	2,   // 83: choir.v1.MaskingReport.step:type_name -> choir.v1.Step
+	122, // 84: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
+	122, // 85: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
+	121, // 86: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
+	120, // 87: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
+	118, // 88: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
+	20,  // 89: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
+	17,  // 90: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
+	18,  // 91: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
+	13,  // 92: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
+	129, // 93: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
+	131, // 94: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
+	132, // 95: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
+	133, // 96: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
+	134, // 97: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
+	136, // 98: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
+	140, // 99: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
+	142, // 100: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
+	143, // 101: choir.v1.Command.charge:type_name -> choir.v1.Charge
+	144, // 102: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
+	145, // 103: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
+	146, // 104: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
+	147, // 105: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
+	156, // 106: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
+	148, // 107: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
+	149, // 108: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
+	150, // 109: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
+	151, // 110: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
+	152, // 111: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
+	153, // 112: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
+	155, // 113: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
+	157, // 114: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
+	159, // 115: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
+	160, // 116: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
+	167, // 117: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
+	161, // 118: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
+	162, // 119: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
+	128, // 120: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
+	163, // 121: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
+	164, // 122: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
+	165, // 123: choir.v1.Command.decide:type_name -> choir.v1.Decide
+	166, // 124: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
+	154, // 125: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
+	137, // 126: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
+	139, // 127: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
+	130, // 128: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
+	14,  // 129: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
+	176, // 130: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
+	32,  // 131: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
+	135, // 132: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
+	171, // 133: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
+	15,  // 134: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
+	0,   // 135: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
+	15,  // 136: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
+	138, // 137: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
+	15,  // 138: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
+	15,  // 139: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
+	141, // 140: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
+	15,  // 141: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
+	15,  // 142: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
+	15,  // 143: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
+	50,  // 144: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
+	15,  // 145: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
+	15,  // 146: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
+	49,  // 147: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
+	50,  // 148: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
+	15,  // 149: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
+	171, // 150: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
+	158, // 151: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	158, // 152: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	3,   // 153: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
+	5,   // 154: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
+	11,  // 155: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
+	6,   // 156: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
+	16,  // 157: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
+	35,  // 158: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
+	38,  // 159: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
+	42,  // 160: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
+	45,  // 161: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
+	28,  // 162: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
+	52,  // 163: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
+	54,  // 164: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
+	57,  // 165: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
+	59,  // 166: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
+	65,  // 167: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
+	67,  // 168: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
+	69,  // 169: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
+	72,  // 170: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
+	76,  // 171: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
+	80,  // 172: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
+	82,  // 173: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
+	84,  // 174: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
+	74,  // 175: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
+	86,  // 176: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
+	88,  // 177: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
+	97,  // 178: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
+	99,  // 179: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
+	101, // 180: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
+	101, // 181: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
+	45,  // 182: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
+	42,  // 183: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
+	107, // 184: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
+	110, // 185: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
+	90,  // 186: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
+	92,  // 187: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
+	168, // 188: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
+	96,  // 189: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
+	95,  // 190: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
+	94,  // 191: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
+	111, // 192: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
+	113, // 193: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
+	169, // 194: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
+	8,   // 195: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
+	115, // 196: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
+	43,  // 197: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
+	42,  // 198: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
+	117, // 199: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
+	123, // 200: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
+	125, // 201: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
+	30,  // 202: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
+	4,   // 203: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
+	4,   // 204: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
+	12,  // 205: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
+	7,   // 206: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
+	23,  // 207: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
+	37,  // 208: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
+	39,  // 209: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
+	43,  // 210: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
+	46,  // 211: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
+	29,  // 212: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
+	53,  // 213: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
+	55,  // 214: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
+	58,  // 215: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
+	60,  // 216: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
+	66,  // 217: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
+	68,  // 218: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
+	70,  // 219: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
+	73,  // 220: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
+	77,  // 221: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
+	81,  // 222: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
+	83,  // 223: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
+	85,  // 224: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
+	75,  // 225: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
+	87,  // 226: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
+	89,  // 227: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
+	98,  // 228: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
+	100, // 229: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
+	102, // 230: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
+	102, // 231: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
+	46,  // 232: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
+	43,  // 233: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
+	108, // 234: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
+	43,  // 235: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
+	91,  // 236: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
+	93,  // 237: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
+	43,  // 238: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
+	46,  // 239: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
+	46,  // 240: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
+	100, // 241: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
+	112, // 242: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
+	114, // 243: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
+	170, // 244: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
+	9,   // 245: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
+	116, // 246: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
+	44,  // 247: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
+	43,  // 248: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
+	119, // 249: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
+	124, // 250: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
+	126, // 251: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
+	31,  // 252: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
+	203, // [203:253] is the sub-list for method output_type
+	153, // [153:203] is the sub-list for method input_type
+	153, // [153:153] is the sub-list for extension type_name
+	153, // [153:153] is the sub-list for extension extendee
+	0,   // [0:153] is the sub-list for field type_name
 }
 
 func init() { file_choir_v1_choir_proto_init() }
@@ -14139,7 +14452,7 @@ func file_choir_v1_choir_proto_init() {
 		(*PushRequest_Job)(nil),
 		(*PushRequest_Model)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[121].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[124].OneofWrappers = []any{
 		(*Command_Genesis)(nil),
 		(*Command_AnnounceEpoch)(nil),
 		(*Command_CreateToken)(nil),
@@ -14182,7 +14495,7 @@ func file_choir_v1_choir_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_choir_v1_choir_proto_rawDesc), len(file_choir_v1_choir_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   171,
+			NumMessages:   174,
 			NumExtensions: 0,
 			NumServices:   11,
 		},
