@@ -27,7 +27,8 @@ func (c officersService) GetPolicy(
 ) (*choirv1.Policy, error) {
 	s := c.replica.State()
 	return &choirv1.Policy{OfficerRequired: s.Policy.Required,
-		Epsilon: s.Policy.Epsilon, Delta: s.Policy.Delta, NextDecision: s.NextDecision()}, nil
+		Epsilon: s.Policy.Epsilon, Delta: s.Policy.Delta, NextDecision: s.NextDecision(),
+		HideAmong: s.Policy.Masks.HideAmong, Colluders: s.Policy.Masks.Colluders}, nil
 }
 
 // Decide commits the caller's signed decision.

@@ -146,32 +146,44 @@ type clusterPolicy struct {
 	Officer string `help:"Whether every job needs an officer's approval: required or optional." placeholder:"RULE"`
 	Epsilon string `help:"The most that a node may spend over all jobs, or none." placeholder:"E"`
 	Delta   string `help:"The delta of that cap; at first 1e-5." placeholder:"D"`
+
+	Masks     string  `help:"Whether every round needs secure aggregation: required or optional." placeholder:"RULE"`
+	HideAmong *uint32 `help:"The least hide_among of jobs, if masks are required; at first 2." placeholder:"N"`
+	Colluders *uint32 `help:"The least colluders of jobs, if masks are required; at first 1." placeholder:"N"`
 }
 
 // Help is the text of --help.
 func (clusterPolicy) Help() string {
 	return `Without flags it shows the policy. Only an officer changes it; the rest stays. The cap
 counts everything that a node has ever spent. Under a cap, a job without protection always needs an
-approval.
+approval. Where masks are required, a job with plain updates or lower thresholds is refused, and one
+that is running opens no further round.
 
-Example: choir cluster policy --officer required --epsilon 8 --context olga`
+Example: choir cluster policy --officer required --epsilon 8 --masks required --context olga`
 }
 
 // Run shows or changes the policy.
 func (c *clusterPolicy) Run(ctx context.Context, t *cli.Terminal) error {
-	changes := c.Officer+c.Epsilon+c.Delta != ""
+	changes := c.Officer+c.Epsilon+c.Delta+c.Masks != "" || c.HideAmong != nil || c.Colluders != nil
 	o, err := openPolicy(ctx, t, c.ContextFlag, changes)
 	if err != nil {
 		return err
 	}
 	d, err := c.decision(o.policy)
+	if err == nil {
+		err = c.decideMasks(d, requiredMasks(o.policy))
+	}
 	if err == nil && changes {
 		err = o.decide(ctx, d)
 	}
 	if err != nil {
 		return err
 	}
-	all := map[string]any{"officer_required": d.Required}
+	masked := d.Masks != audit.Masks{}
+	all := map[string]any{"officer_required": d.Required, "masks_required": masked}
+	if masked {
+		all["hide_among"], all["colluders"] = d.Masks.HideAmong, d.Masks.Colluders
+	}
 	if d.Epsilon != "" {
 		all["epsilon"], all["delta"] = json.Number(d.Epsilon), json.Number(d.Delta)
 		epsilon, _ := strconv.ParseFloat(d.Epsilon, 64) // decision has read both
@@ -199,6 +211,34 @@ func warnIfWeak(w io.Writer, epsilon, delta float64) {
 	if why := protect.Weakness(epsilon, delta); why != "" {
 		fmt.Fprintln(w, "choir: warning:", why)
 	}
+}
+
+// requiredMasks returns the least that a policy allows, zero if it allows plain updates.
+func requiredMasks(p *choirv1.Policy) audit.Masks {
+	return audit.Masks{HideAmong: p.HideAmong, Colluders: p.Colluders}
+}
+
+// decideMasks adds the masks in force to a decision, changed by the flags. Where none are or were
+// required it adds nothing, because older coordinators could not read that.
+func (c *clusterPolicy) decideMasks(d *audit.Decision, old audit.Masks) error {
+	were := old != audit.Masks{}
+	switch {
+	case c.Masks != "" && c.Masks != "required" && c.Masks != "optional":
+		return cli.Usage(fmt.Sprintf("--masks is %q, want required or optional", c.Masks), "")
+	case c.Masks == "required" || c.Masks == "" && were:
+	case c.HideAmong != nil || c.Colluders != nil:
+		return cli.Usage("--hide-among and --colluders are for required masks", "give --masks required")
+	default:
+		d.LiftsMasks = were
+		return nil
+	}
+	m := cmp.Or(old, audit.Masks{HideAmong: 2, Colluders: 1})
+	d.Masks = audit.Masks{HideAmong: *cmp.Or(c.HideAmong, &m.HideAmong),
+		Colluders: *cmp.Or(c.Colluders, &m.Colluders)}
+	if err := d.Masks.Check(); err != nil {
+		return cli.Usage(err.Error(), "")
+	}
+	return nil
 }
 
 // decision returns the policy in force, changed by the flags.

@@ -129,7 +129,7 @@ func (t *transition) continueJob(j *Job, rounds uint64) error {
 	if t.Speaks() >= protocol.V2 {
 		j.resetAttempts(spec)
 	}
-	return nil
+	return t.permitRounds(j, spec)
 }
 
 // resetAttempts restarts the count for max_attempts. The numbers of the attempts go on.

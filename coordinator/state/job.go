@@ -364,6 +364,9 @@ func (t *transition) submitJob(c *choirv1.SubmitJob) error {
 		Name: c.Spec.Name, Spec: spec, State: JobRunning, Keep: t.modelsToKeep(c.Spec),
 		Past: uint32(audit.NumbersAfter(t.Restored.number())), Model: model, Statistics: statistics,
 	}
+	if err := t.permitRounds(t.Jobs[c.Spec.Name], c.Spec); err != nil {
+		return err
+	}
 	if c.Prices != nil { // older logs have no dates
 		t.date(c.TimeMs)
 	}

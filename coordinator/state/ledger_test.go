@@ -23,6 +23,7 @@ var privacyForm = regexp.MustCompile(`\$(price|officer|decide)\(([^)]*)\)`)
 // privacy replaces $price(10), which is 10 at every order; $officer(olga), the fingerprint of her
 // key; and $decide(olga 1 approve JOB), her decision 1. Others are "halt JOB", "cap 25", "officer
 // optional", "misread JOB", which approves other terms, and "forged JOB", a halt made an approval.
+// "masks 3+1" requires hide_among 3 and one colluder, until "masks optional".
 func (e *telling) privacy(text string) string {
 	price := func(text string) []int64 {
 		n, _ := strconv.ParseInt(text, 10, 64)
@@ -42,6 +43,9 @@ func (e *telling) privacy(text string) string {
 		switch w[2] {
 		case "cap":
 			d.Epsilon, d.Cap = w[3], price(w[3])
+		case "masks":
+			fmt.Sscanf(w[3], "%d+%d", &d.Masks.HideAmong, &d.Masks.Colluders)
+			d.LiftsMasks = w[3] == "optional"
 		case "approve":
 			d.Action, d.Job, d.Terms = audit.DecideApprove, w[3], e.before.Jobs[w[3]].Terms
 		case "misread":

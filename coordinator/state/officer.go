@@ -16,6 +16,8 @@ type Policy struct {
 	Required       bool   // every job needs an approval
 	Epsilon, Delta string // the ledger's cap, for people; empty: none
 	Decided        uint64 // number of the last decision of any kind
+
+	Masks audit.Masks `json:",omitzero"` // the least that each round needs; zero allows plain updates
 }
 
 // NextDecision is the number that an officer's next decision must have.
@@ -26,6 +28,43 @@ func (s *State) NextDecision() uint64 {
 // AwaitsApproval reports whether a job needs an approval for its next round or release.
 func (s *State) AwaitsApproval(j *Job) bool {
 	return j.Approved == "" && audit.NeedsApproval(s.Policy.Required, s.Ledger, j.Name)
+}
+
+// LacksMasks says why the policy lets a job open no round, and names the cure. It is empty if the
+// job's masks suffice.
+func (s *State) LacksMasks(j *Job) string {
+	least := s.Policy.Masks
+	if least == (audit.Masks{}) {
+		return ""
+	}
+	has := j.Stated().Masks
+	if has.Meets(least) {
+		return ""
+	}
+	return fmt.Sprintf("an officer requires masks, and the job has %v; submit a job with privacy: "+
+		"{updates: masked, hide_among: %d, colluders: %d}", has,
+		max(has.HideAmong, least.HideAmong), max(has.Colluders, least.Colluders))
+}
+
+// permitRounds refuses a job that needs a round, now or when it recurs, which the policy forbids.
+func (s *State) permitRounds(j *Job, spec *choirv1.JobSpec) error {
+	why := s.LacksMasks(j)
+	if _, _, more := j.Next(spec); why != "" && (more || spec.EveryMs > 0) {
+		return fmt.Errorf("job %s: %w: %s", j.Name, ErrState, why)
+	}
+	return nil
+}
+
+// decisionNeeds returns the oldest protocol version that can read the record of a decision.
+func decisionNeeds(c *choirv1.Decide) uint32 {
+	if c == nil {
+		return protocol.V1
+	}
+	record, _ := audit.Decode(c.Record) // decide refuses what is malformed
+	if d, ok := record.(*audit.Decision); ok && d.DecidesMasks() {
+		return protocol.V3
+	}
+	return protocol.V2
 }
 
 // decide applies an officer's signed decision.
@@ -52,6 +91,9 @@ func (t *transition) decide(c *choirv1.Decide) error {
 	switch d.Action {
 	case audit.DecidePolicy:
 		t.Policy.Required, t.Policy.Epsilon, t.Policy.Delta = d.Required, d.Epsilon, d.Delta
+		if d.DecidesMasks() {
+			t.Policy.Masks = d.Masks
+		}
 	case audit.DecideApprove:
 		j.Approved, j.Halted = d.Officer, ""
 	case audit.DecideHalt:

@@ -74,6 +74,8 @@ func (t *transition) openRound(c *choirv1.OpenRound) error {
 		return fmt.Errorf("open by the plan of term %d in term %d: %w", c.Term, t.term, ErrStale)
 	case t.AwaitsApproval(j):
 		return fmt.Errorf("open a round of job %s: %w: no officer has approved it", j.Name, ErrState)
+	case t.LacksMasks(j) != "":
+		return t.permitRounds(j, spec)
 	case len(c.NoiseSeed) > 0:
 		return fmt.Errorf("%w: a noise seed without a mechanism", ErrFormat)
 	}

@@ -141,7 +141,8 @@ var fieldVersions = map[protoreflect.FullName]uint32{
 // stops at a log entry with unknown fields. So nobody may propose the command before all
 // coordinators speak that version.
 func Needs(c *choirv1.Command) uint32 {
-	return max(needs(c.ProtoReflect()), SpecNeeds(c.GetSubmitJob().GetSpec()))
+	return max(needs(c.ProtoReflect()), SpecNeeds(c.GetSubmitJob().GetSpec()),
+		decisionNeeds(c.GetDecide()))
 }
 
 // SpecNeeds returns the oldest protocol version that nodes must speak for a job. V1 has releases of

@@ -159,7 +159,7 @@ func rivals(
 // WaitReason says what a job's next round lacks. It is empty if the round lacks nothing.
 func WaitReason(s *state.State, j *state.Job, all Sightings) string {
 	spec, kind, more := next(j)
-	if !more || s.BudgetSpent(j) != "" || s.AwaitsApproval(j) {
+	if !more || s.BudgetSpent(j) != "" || s.AwaitsApproval(j) || s.LacksMasks(j) != "" {
 		return ApprovalReason(s, j)
 	}
 	a := attend(s, j.Name, spec, kind, all)
@@ -204,6 +204,9 @@ func where(spec *choirv1.JobSpec) string {
 
 // ApprovalReason says that a job's next round or release waits for an officer, if it does.
 func ApprovalReason(s *state.State, j *state.Job) string {
+	if why := s.LacksMasks(j); why != "" && WaitsForNodes(j) {
+		return "opens no further round: " + why
+	}
 	if j.Active() != nil || !HasWork(j) || j.Wakes > 0 || !s.AwaitsApproval(j) {
 		return ""
 	}
