@@ -32,6 +32,9 @@ type JobTerms struct {
 	// training round, and the most that it may pay in this job
 	EntryPrice, RoundPrice, Budget []int64
 	Masks                          Masks // zero if the job's updates are plain
+	// with masks: whether the job's groups are fixed, and whether the sum of a training round would
+	// repeat in the next one, so that no round may be void
+	FixedGroups, Repeats bool
 }
 
 func (r *JobTerms) visit(v visitor) {
@@ -45,10 +48,13 @@ func (r *JobTerms) visit(v visitor) {
 	list(v, &r.EntryPrice, v.int)
 	list(v, &r.RoundPrice, v.int)
 	list(v, &r.Budget, v.int)
-	if v.more(r.Masks != Masks{}) {
-		if r.Masks.visit(v); r.Masks.HideAmong == 0 {
-			v.fail("masks that hide among nobody")
-		}
+	if !v.more(r.Masks != Masks{} || r.FixedGroups || r.Repeats) {
+		return
+	}
+	r.Masks.visit(v)
+	v.bool(&r.FixedGroups)
+	if v.bool(&r.Repeats); r.Masks.HideAmong == 0 {
+		v.fail("masks that hide among nobody")
 	}
 }
 
