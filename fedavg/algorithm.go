@@ -28,7 +28,7 @@ type Algorithm struct {
 	WeightCap  int64   // largest weight of an update, in [1, MaxWeight]
 	// unlabelled inputs for a strategy that needs them on the server; nil on nodes
 	Public  []float32
-	Privacy Privacy   // zero unless nodes must train with Work.Private
+	Privacy Privacy   // has only the keys of masks, unless nodes must train with Work.Private
 	Sparse  bool      // whether updates are sent without their zeros
 	Recount uint64    // rounds after which a model's counts are made anew; 0: never
 	First   []float32 // parameters of the first model; nil: Initial makes them

@@ -20,6 +20,8 @@ func (a *Algorithm) checkParts() error {
 	l := a.Local
 	return parts.Check(
 		family.Part(a.Network.Family()), mechanism.Of(a.Privacy).Part, a.strategyPart(), a.rulePart(),
+		mechanism.MasksOf(a.Privacy).Part(),
+		parts.Setting("compression.sparse", a.Sparse, parts.OwnLengths),
 		parts.Setting("privacy.clip", a.Clip > 0, parts.Deltas),
 		parts.Setting("running", len(a.running) > 0, parts.Trainer|parts.Rounds),
 		parts.Setting("local", a.written.local, parts.LocalSteps),
@@ -49,7 +51,7 @@ func (a *Algorithm) strategyPart() parts.Part {
 		p.Needs, p.Offers = p.Needs|parts.Deltas, p.Offers&^parts.Rounds
 	}
 	if needs.Each {
-		p.Needs |= parts.Deltas
+		p.Needs |= parts.Deltas | parts.SingleUpdates
 	}
 	if needs.Public { // it trains on the server
 		p.Needs |= parts.Native
@@ -57,8 +59,8 @@ func (a *Algorithm) strategyPart() parts.Part {
 	if needs.Memory > 0 {
 		p.Offers &^= parts.NoMemory
 	}
-	if _, ok := a.Strategy.(QFedAvg); ok { // it weighs a node by its loss
-		p.Needs |= parts.ExactMetrics
+	if _, ok := a.Strategy.(QFedAvg); ok { // it weighs a node by its loss, and weights are public
+		p.Needs |= parts.ExactMetrics | parts.SingleReports
 	}
 	return p
 }
@@ -70,7 +72,8 @@ func (a *Algorithm) checkUnclipped(name string) error {
 }
 
 func (a *Algorithm) rulePart() parts.Part {
-	p := parts.Setting("robust.rule", a.Rule != nil, parts.Deltas).Or("use rule mean")
+	p := parts.Setting("robust.rule", a.Rule != nil, parts.Deltas|parts.SingleUpdates).
+		Or("use rule mean")
 	if p.Name = "robust rule " + cmp.Or(a.written.rule, "of this job"); a.Trusts() {
 		// the server makes an update itself, which is never stale and has no node's memory
 		p.Needs |= parts.Native | parts.Rounds | parts.NoMemory

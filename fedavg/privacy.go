@@ -18,9 +18,22 @@ const (
 	ProtectExample = mechanism.Example
 )
 
+// UpdatesMasked is the value of Privacy.Updates that switches secure aggregation on.
+const UpdatesMasked = mechanism.Masked
+
+// NoColluders is the value of Privacy.Colluders for none, because 0 stands for the default.
+const NoColluders = mechanism.NoColluders
+
 // protect gives an algorithm with a strategy and a grid its protection. It does not check the
 // settings of the noise.
 func (s *Settings) protect(a *Algorithm) error {
+	if err := mechanism.CheckMasks(s.Privacy); err != nil {
+		return err
+	}
+	a.Privacy = mechanism.OnlyMasks(s.Privacy)
+	unprotected := a.Privacy
+	unprotected.Mechanism, unprotected.Clip = s.Privacy.Mechanism, s.Privacy.Clip
+	unprotected.Protect = s.Privacy.Protect
 	switch p := s.Privacy; {
 	case p.Mechanism != "" && p.Mechanism != "none":
 		return setting.Errorf("privacy.mechanism", " %.40q, want none", p.Mechanism)
@@ -28,7 +41,7 @@ func (s *Settings) protect(a *Algorithm) error {
 		return s.protectExamples(a)
 	case cmp.Or(p.Protect, ProtectNone) != ProtectNone:
 		return setting.Errorf("privacy.protect", " is %.40q, want example or none", p.Protect)
-	case p != Privacy{Mechanism: p.Mechanism, Clip: p.Clip, Protect: p.Protect}:
+	case p != unprotected:
 		return setting.Errorf("privacy",
 			": epsilon and the keys beside it protect nothing without protect: example")
 	case !(p.Clip >= 0 && p.Clip <= 1e9):

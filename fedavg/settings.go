@@ -7,6 +7,8 @@ import (
 
 	"choir.example/internal/leaf/setting"
 	"choir.example/internal/seam/family"
+	"choir.example/internal/seam/mechanism"
+	"choir.example/internal/seam/parts"
 	"choir.example/model"
 	"choir.example/model/codec"
 )
@@ -140,7 +142,8 @@ func (s *Settings) Algorithm(input []int, outputs int, ids ...int) (*Algorithm, 
 	if a.Network, err = spec.Compile(); err != nil {
 		return nil, setting.In("architecture", err)
 	}
-	a.Sparse = a.Sparse || family.Part(a.Network.Family()).Sparse
+	a.Sparse = a.Sparse || family.Part(a.Network.Family()).Sparse &&
+		mechanism.MasksOf(s.Privacy).Part().Has(parts.OwnLengths)
 	if a.Grid, err = s.Compression.grid(); err != nil {
 		return nil, err
 	}

@@ -32,6 +32,8 @@ type Architecture struct {
 	Bins int `json:"bins,omitempty" yaml:"bins"`
 	// for trees: learning rate, at most 1; default 0.12
 	Rate float64 `json:"rate,omitempty" yaml:"rate"`
+	// for trees: the fewest rows in a leaf; default 1, and 20 if updates are masked
+	LeafRows int `json:"leaf_rows,omitempty" yaml:"leaf_rows"`
 
 	// for external: the safetensors file that training starts from
 	Model string `json:"model,omitempty" yaml:"model"`

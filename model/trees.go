@@ -14,7 +14,8 @@ const TreesName = families.TreesKind
 // named is the layer that the architecture's name and its keys stand for, if the name is a
 // family's.
 func (a Architecture) named() LayerSpec {
-	return LayerSpec{Kind: a.Name, Trees: a.Trees, Depth: a.Depth, Bins: a.Bins, Rate: a.Rate}
+	return LayerSpec{Kind: a.Name, Trees: a.Trees, Depth: a.Depth, Bins: a.Bins, Rate: a.Rate,
+		LeafRows: a.LeafRows}
 }
 
 // withTrees replaces the name trees by their layer for a schema. It leaves what checkTrees refuses.
@@ -24,7 +25,7 @@ func (a Architecture) withTrees(s *data.Schema) Architecture {
 		return a
 	}
 	layer, loss := families.TreesLayer(a.named(), s)
-	a.Name, a.Trees, a.Depth, a.Bins, a.Rate = "", 0, 0, 0, 0
+	a.Name, a.Trees, a.Depth, a.Bins, a.Rate, a.LeafRows = "", 0, 0, 0, 0, 0
 	a.Layers, a.Loss = []LayerSpec{layer}, cmp.Or(a.Loss, loss)
 	return a
 }
@@ -34,6 +35,8 @@ func (a Architecture) checkTrees() error {
 	switch {
 	case a.Name != TreesName && (a.Trees != 0 || a.Depth != 0 || a.Bins != 0 || a.Rate != 0):
 		return setting.Errorf("architecture", ": trees, depth, bins and rate are for name: trees")
+	case a.Name != TreesName && a.LeafRows != 0:
+		return setting.Errorf("architecture.leaf_rows", " is for name: trees")
 	case a.Name != TreesName:
 		return nil
 	case a.Hidden != nil:

@@ -5,15 +5,10 @@
 // evaluations. A new encoding is a type and a case in Of.
 package encoding
 
-import (
-	"choir.example/fedavg"
-	"choir.example/internal/seam/parts"
-)
+import "choir.example/fedavg"
 
 // Encoding carries the updates of one round. It is safe for concurrent use.
 type Encoding interface {
-	// Part declares what the encoding needs and offers.
-	Part() parts.Part
 	// Encode returns the payload that a node signs. It refuses what coordinators would refuse.
 	Encode(h fedavg.Header, u *fedavg.Update) ([]byte, error)
 	// Limit is the most bytes that a payload has.
@@ -36,11 +31,6 @@ func Of(shape fedavg.Shape) Encoding {
 
 // dense sends every coordinate, at the least width in bytes that holds all of a vector.
 type dense struct{ shape fedavg.Shape }
-
-func (dense) Part() parts.Part {
-	return parts.Part{Role: parts.Encoding, Key: "compression", Name: "the plain encoding",
-		Offers: parts.SingleUpdates}
-}
 
 func (d dense) Encode(h fedavg.Header, u *fedavg.Update) ([]byte, error) {
 	p := &fedavg.Payload{Header: h, Update: *u}

@@ -24,6 +24,12 @@ type Declared struct {
 	// whether the gates compare variants on the nodes' rows, or on synthetic ones; neither if the
 	// job has public validation rows
 	NodesEvaluate, Synthetic bool
+	Masks                    mechanism.Masks
+	// whether each set of nodes whose masked sum was unmasked must stay together for the whole job
+	FixedGroups bool
+
+	exact  bool   // a node's gradients follow from the model and its rows alone
+	period uint64 // training rounds of each run of a recurring job
 }
 
 // Declare reads a specification. What it cannot read counts as a network without protection.
@@ -31,9 +37,11 @@ func Declare(spec *choirv1.JobSpec) Declared {
 	var sections struct {
 		Architecture, Privacy json.RawMessage
 		Recommend             string
+		Strategy              struct{ Name string }
+		Local                 struct{ Optimiser struct{ Kind string } }
 	}
 	var a model.Architecture
-	var privacy struct{ Protect string }
+	var privacy mechanism.Privacy
 	_ = json.Unmarshal(spec.GetAlgorithm(), &sections) // Parse refuses what is malformed
 	if json.Unmarshal(sections.Architecture, &a) != nil {
 		a = model.Architecture{}
@@ -43,11 +51,22 @@ func Declare(spec *choirv1.JobSpec) Declared {
 	d := Declared{Family: family.Part(model.Head{Recommend: sections.Recommend}.Family(a)),
 		Protection: mechanism.Of(p), Privacy: p, Terms: mechanism.None,
 		LeastEvaluated: int64(spec.GetMinimumCohort()), NodesEvaluate: unvalidated}
+	d.Masks, d.period = mechanism.MasksOf(privacy), spec.GetEveryRounds()
+	d.FixedGroups = d.Masks.On && d.Family.FixedGroups
+	d.exact = !p.Protects() &&
+		(sections.Strategy.Name == "fedsgd" || sections.Local.Optimiser.Kind == "gd")
 	if p.Protects() {
 		d.Terms, d.LeastEvaluated = string(sections.Privacy), math.MaxInt64
 		d.NodesEvaluate, d.Synthetic = false, unvalidated
 	}
 	return d
+}
+
+// Repeats reports whether nodes would send the same numbers if a round were done again under another
+// number. Two masked sums of such a round reveal a node that is missing from one.
+func (d Declared) Repeats(kind choirv1.RoundKind, round uint64) bool {
+	return kind != choirv1.RoundKind_ROUND_KIND_TRAIN || d.exact || !d.Family.Has(parts.Gradients) ||
+		d.Family.Recounts && family.Recounts(round, d.period)
 }
 
 // Check refuses the first setting that needs what the family or the protection does not offer.

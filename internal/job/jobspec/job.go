@@ -1,11 +1,12 @@
 package jobspec
 
 import (
+	"cmp"
 	"fmt"
 
 	"choir.example/fedavg"
-	"choir.example/internal/job/encoding"
 	"choir.example/internal/job/protect"
+	"choir.example/internal/leaf/setting"
 	"choir.example/internal/seam/family"
 	"choir.example/internal/seam/mechanism"
 	"choir.example/internal/seam/parts"
@@ -45,7 +46,7 @@ func Parse(spec *choirv1.JobSpec, build Builder) (j Job, err error) {
 		return j, err
 	}
 	j.Protection = protect.Of(j.Privacy)
-	if err := j.checkParts(spec); err != nil {
+	if err := cmp.Or(j.checkParts(spec), CheckCohort(spec)); err != nil {
 		return j, fmt.Errorf("job %s: %w", spec.Name, err)
 	}
 	return j, nil
@@ -54,13 +55,29 @@ func Parse(spec *choirv1.JobSpec, build Builder) (j Job, err error) {
 // checkParts compares the job's settings with the parts of its algorithm.
 func (j Job) checkParts(spec *choirv1.JobSpec) error {
 	return parts.Check(append(Evaluated(spec),
-		family.Part(j.Network.Family()), mechanism.Of(j.Privacy).Part, encoding.Of(j.Shape()).Part(),
-		parts.Setting("robust.rule", j.Rule != nil, parts.SingleUpdates),
-		parts.Setting("strategy.name", j.Strategy.Needs().Each, parts.SingleUpdates),
+		family.Part(j.Network.Family()), mechanism.Of(j.Privacy).Part, j.Masks().Part(),
+		parts.Setting("canary", spec.CanaryPercent > 0, parts.SingleReports),
 		parts.Setting("prune", spec.PrunePercent > 0, parts.Compression),
 		parts.Setting("student", len(spec.Student) > 0, parts.Compression),
 		parts.Setting("validation", len(spec.Validation) > 0, parts.Native),
 		parts.Setting("public", len(spec.Public) > 0, parts.Native))...)
+}
+
+// Masks returns the job's settings of secure aggregation.
+func (j Job) Masks() mechanism.Masks { return mechanism.MasksOf(j.Privacy) }
+
+// CheckCohort refuses a minimum cohort or a goal with which masks cannot hide a node.
+func CheckCohort(spec *choirv1.JobSpec) error {
+	m := Declare(spec).Masks
+	switch group := max(m.LeastSum(), mechanism.LeastGroup); {
+	case int64(spec.MinimumCohort) < int64(m.LeastSum()):
+		return setting.Errorf("minimum_cohort", " is %d, but a masked sum has hide_among + colluders "+
+			"nodes; want at least %d, or leave it out", spec.MinimumCohort, m.LeastSum())
+	case m.On && spec.Goal > 0 && int64(spec.Goal) < int64(group):
+		return setting.Errorf("goal", " is %d, but a masked group has at least %d nodes; "+
+			"raise it, or leave it out", spec.Goal, group)
+	}
+	return nil
 }
 
 // ShapeOf describes the updates of a round. An evaluation round measures a number of candidates.
@@ -68,7 +85,8 @@ func (j Job) ShapeOf(kind choirv1.RoundKind, round uint64, candidates int) fedav
 	switch kind {
 	case choirv1.RoundKind_ROUND_KIND_STATISTICS:
 		return fedavg.Shape{WeightCap: j.WeightCap, Scalars: j.Schema.StatLen(),
-			Sparse: j.Schema.Inputs() != data.InputsStandard} // histograms are mostly zeros
+			// histograms are mostly zeros
+			Sparse: j.Schema.Inputs() != data.InputsStandard && j.Masks().Part().Has(parts.OwnLengths)}
 	case choirv1.RoundKind_ROUND_KIND_TRAIN:
 		shape := j.ShapeIn(round)
 		shape.Evaluations, shape.Task = 1, j.Task

@@ -19,6 +19,7 @@ import (
 	"choir.example/internal/leaf/protocol"
 	"choir.example/internal/leaf/setting"
 	"choir.example/internal/seam/family"
+	"choir.example/internal/seam/mechanism"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -38,7 +39,8 @@ func Needs(s *fedavg.Settings) uint32 {
 	if layers := s.Architecture.Layers; s.Repeats || len(layers) > 0 && layers[len(layers)-1].Repeats {
 		return protocol.V3
 	}
-	if len(s.Running) > 0 || s.Inputs != "" || s.Init != "" {
+	if len(s.Running) > 0 || s.Inputs != "" || s.Init != "" ||
+		mechanism.OnlyMasks(s.Privacy) != (fedavg.Privacy{}) || s.Privacy.Noise != "" {
 		return protocol.V3
 	}
 	if s.Local.LogitAdjustment || s.Local.Negatives != 0 || s.Compression.Sparse ||

@@ -23,7 +23,15 @@ import (
 )
 
 // Plan fills in usual values, and the least noise with which so many rounds keep epsilon.
-func Plan(p fedavg.Privacy, rounds int) (fedavg.Privacy, error) { return Of(p).plan(rounds) }
+func Plan(p fedavg.Privacy, rounds int) (fedavg.Privacy, error) {
+	if p.Updates == mechanism.Plain {
+		p.Updates = "" // older programs do not know the key
+	}
+	if p.Noise == mechanism.OwnNoise {
+		p.Noise = ""
+	}
+	return Of(p).plan(rounds)
+}
 
 func (s private) plan(rounds int) (fedavg.Privacy, error) {
 	p := s.Privacy

@@ -46,6 +46,27 @@ type Tally interface {
 	Advance(params []float32, sum []int64)
 }
 
+// Recounts reports whether a training round is the first of its period.
+func Recounts(round, period uint64) bool {
+	return round == 1 || period > 0 && round > 0 && (round-1)%period == 0
+}
+
+// Bounded is a Tally that knows tighter bounds than ±2^23. Masked vectors are dense, and as wide as
+// their bounds.
+type Bounded interface {
+	// Bounds describes every coordinate of the vector of up to so many examples, at most 2^40. Only
+	// Least and Most depend on their number.
+	Bounds(examples int64) []Span
+}
+
+// Span is Len numbers from Least to Most in a vector, at At, At+Stride, and so on. Least is at most
+// 0. If High is not 0, each number has two digits: a signed one of 16 bits at its place, and the
+// rest High places later.
+type Span struct {
+	At, Len, Stride, High int
+	Least, Most           int64
+}
+
 // Source hands out examples a few at a time, so that they need not all be in memory. Every pass has
 // the same examples. It is not for concurrent use.
 type Source interface {

@@ -32,6 +32,18 @@ type Privacy struct {
 	Steps           int     `json:"steps,omitempty" yaml:"steps" usual:"20"`
 	NoiseMultiplier float64 `json:"noise_multiplier,omitempty" yaml:"noise_multiplier" usual:"what epsilon needs"` // standard deviation of the noise on gradients, as a multiple of their sensitivity
 	StatisticsNoise float64 `json:"statistics_noise,omitempty" yaml:"statistics_noise" usual:"what epsilon needs"` // standard deviation of the noise on statistics, as a multiple of their sensitivity
+	// own: each node adds all the noise; shared: the nodes of a masked sum add it together; usually own
+	Noise string `json:"noise,omitempty" yaml:"noise"`
+
+	// masked is secure aggregation: coordinators see only sums (docs/secure-aggregation.md); or
+	// plain; usually plain
+	Updates string `json:"updates,omitempty" yaml:"updates"`
+	// with masks: the fewest honest nodes in a sum, at least 2
+	HideAmong int `json:"hide_among,omitempty" yaml:"hide_among" usual:"2"`
+	// with masks: the number of nodes in a group that may help lying coordinators; may be 0
+	Colluders Colluders `json:"colluders,omitempty" yaml:"colluders" usual:"1"`
+	// what generates masks: aes, or chacha20 for processors without AES instructions; usually aes
+	Cipher string `json:"cipher,omitempty" yaml:"cipher"`
 }
 
 // Values of Privacy.Protect.

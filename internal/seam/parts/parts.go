@@ -48,6 +48,8 @@ const (
 	NoMemory
 	Clipping
 	SingleUpdates
+	SingleReports
+	OwnLengths
 	end
 )
 
@@ -71,6 +73,8 @@ var traits = []struct {
 	{NoMemory, Strategy, "updates that depend on no memory of a node"},
 	{Clipping, Strategy, "updates that keep their meaning when clipped"},
 	{SingleUpdates, Encoding, "each node's update by itself"},
+	{SingleReports, Encoding, "each node's report on its own rows"},
+	{OwnLengths, Encoding, "updates whose length depends on a node's rows"},
 }
 
 // Part is a family, protection, strategy or encoding, or a setting of a job.
@@ -90,7 +94,12 @@ type Part struct {
 	Patience    uint32
 	// of a family that reads only one kind of inputs: those of a job that names none
 	Inputs string
-	Sparse bool // of a family whose vectors are mostly zeros, and always travel without them
+	Sparse bool // of a family whose vectors are mostly zeros, and travel without them unless masked
+	// of a family whose sums hardly change between rounds, so that the difference of two would show
+	// an absent node: masked groups then keep their members
+	FixedGroups bool
+	// of a family that learns by gradients, except in the rounds that family.Recounts names
+	Recounts bool
 }
 
 // Has reports whether the part offers the traits.

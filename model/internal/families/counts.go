@@ -46,7 +46,8 @@ var (
 		Offers: parts.Native | parts.LocalSteps | parts.Compression, Protocol: protocol.V2,
 		Rounds: 1, Instead: "use recommend: neural"}
 	mixedPart = parts.Part{Role: parts.Family, Key: "recommend", Name: "recommend: both",
-		Offers: countsPart.Offers | parts.Gradients, Protocol: protocol.V2, Instead: countsPart.Instead}
+		Offers: countsPart.Offers | parts.Gradients, Protocol: protocol.V2, Recounts: true,
+		Instead: countsPart.Instead}
 )
 
 const (
@@ -120,7 +121,7 @@ func (c *counts) Init(params []float32, seed uint64) {
 
 // Tally counts in the first round of each period, or in all if there is no network.
 func (c *counts) Tally(round, period uint64) family.Tally {
-	if c.base == nil || round == 1 || period > 0 && round > 0 && (round-1)%period == 0 {
+	if c.base == nil || family.Recounts(round, period) {
 		return pairs{c}
 	}
 	return nil

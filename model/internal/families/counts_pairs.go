@@ -27,6 +27,15 @@ type pairs struct{ *counts }
 
 func (p pairs) Len() int { return p.items * p.items }
 
+// Bounds allows for examples whose history is one item, again and again.
+func (p pairs) Bounds(examples int64) []family.Span {
+	var each int64
+	for _, weight := range pairWeights {
+		each += int64(weight)
+	}
+	return []family.Span{{Len: p.Len(), Stride: 1, Most: min(examples*each, maxPair)}}
+}
+
 // Contribute counts how often each item followed each other one closely, in histories x with the
 // next items y. Row a of the square table says what followed item a, and row 0 how often each item
 // came at all. The tables of several nodes add up exactly.

@@ -34,7 +34,7 @@ type row struct {
 var table = []row{
 	{CountsKind, "units dim recency", countsPart, compileCounts},
 	{MixedKind, "units dim recency", mixedPart, compileCounts},
-	{TreesKind, "units trees depth bins rate rows columns", treesPart, compileTrees},
+	{TreesKind, "units trees depth bins rate leaf_rows rows columns", treesPart, compileTrees},
 	{ExternalKind, "units dim", externalPart, compileExternal},
 }
 

@@ -23,7 +23,7 @@ const TreesKind = "trees"
 
 var treesPart = parts.Part{Role: parts.Family, Key: "architecture", Name: "architecture trees",
 	Offers: parts.Native, Protocol: protocol.V3, Inputs: data.InputsBins, Sparse: true,
-	UsualRounds: 400, Patience: 20, Instead: "use a neural network"}
+	FixedGroups: true, UsualRounds: 400, Patience: 20, Instead: "use a neural network"}
 
 // Defaults and limits of trees. Room for trees costs memory, but nothing in files.
 const (
@@ -69,6 +69,7 @@ func CheckTrees(l nn.LayerSpec) error {
 	}
 	return cmp.Or(nn.CheckRange("trees", cmp.Or(l.Trees, usualTrees), 2, maxTrees),
 		nn.CheckRange("depth", cmp.Or(l.Depth, usualDepth), 1, trees.MaxDepth),
+		nn.CheckRange("leaf_rows", cmp.Or(l.LeafRows, 1), 1, 1_000_000),
 		nn.CheckRange("bins", cmp.Or(l.Bins, usualBins), 2, trees.MaxBins))
 }
 
@@ -96,7 +97,8 @@ func compileTrees(s nn.Spec) (*Compiled, error) {
 }
 
 func treesShape(s nn.Spec, l nn.LayerSpec) (shape trees.Shape, err error) {
-	shape = trees.Shape{Trees: l.Trees, Depth: l.Depth, Bins: l.Bins, Rate: l.Rate}
+	shape = trees.Shape{Trees: l.Trees, Depth: l.Depth, Bins: l.Bins, Rate: l.Rate,
+		LeafRows: l.LeafRows}
 	if err := cmp.Or(checkAlone(s), CheckTrees(l)); err != nil {
 		return shape, err
 	}

@@ -69,6 +69,8 @@ type LayerSpec struct {
 	Recency float64 `json:"recency,omitempty" yaml:"recency"`
 	Trees   int     `json:"trees,omitempty" yaml:"trees"` // for trees, as in the architecture trees
 	Bins    int     `json:"bins,omitempty" yaml:"bins"`   // the same
+	// for trees, as in the architecture trees
+	LeafRows int `json:"leaf_rows,omitempty" yaml:"leaf_rows"`
 	// for the last layer of a recommender, of any kind: it also offers items that a customer has
 	Repeats bool `json:"repeats,omitempty" yaml:"repeats"`
 	// parts of the input that select or an embedding bag reads, each as [first, last + 1]

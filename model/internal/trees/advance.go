@@ -12,7 +12,7 @@ func shrinkage(all float64) float64 { return min(1+math.Sqrt(all), 100) }
 // Advance takes a step: it changes params by the sum of all vectors, which may be any numbers.
 func (e *Ensemble) Advance(params []float32, sum []int64) {
 	m, t := e.model(params), total(sum)
-	s := &search{model: m, plan: m.plan(), total: t}
+	s := &search{model: m, plan: m.plan(), total: t, least: e.leastWeight()}
 	weight := m.fitLeaves(t)
 	s.shrink = shrinkage(weight / float64(m.searched))
 	s.noise = max(float64(t.at(0)/unit)+t.at(1), 0) / max(weight, 1)

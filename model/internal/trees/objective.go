@@ -12,6 +12,11 @@ type Objective interface {
 	// 1/hessianUnit. Gradients are within ±maxGradient.
 	derive(outputs, y []float32, d []derivative)
 	hessianUnit() float64
+	// largest bounds the magnitudes of what derive writes, and of its sum over any outputs of a row
+	// that are searched together.
+	largest() derivative
+	// heaviest bounds the Hessians of a row in the histograms of an input, added up.
+	heaviest() float64
 	// base writes the best constant, given the sums of all rows at outputs of 0.
 	base(all []moments, leaf []float64)
 	// step turns the Newton steps of a leaf into its values.
@@ -34,6 +39,12 @@ type Logistic struct{}
 func (Logistic) Outputs() int           { return 1 }
 func (Logistic) accepts(y float32) bool { return y >= 0 && y <= 1 }
 func (Logistic) hessianUnit() float64   { return unit }
+
+func (Logistic) largest() derivative { return derivative{unit, unit/4 + 1} }
+func (Logistic) heaviest() float64   { return .25 + roundedUp }
+
+// roundedUp is the most that histograms add to a Hessian of a class by rounding.
+const roundedUp = 1. / (unit >> coarser)
 
 func (Logistic) derive(outputs, y []float32, d []derivative) {
 	for i, z := range outputs {
@@ -62,6 +73,10 @@ type Softmax int
 
 func (s Softmax) Outputs() int       { return int(s) }
 func (Softmax) hessianUnit() float64 { return unit }
+
+// Rounding adds at most 1 for each class.
+func (s Softmax) largest() derivative { return derivative{unit + int32(s), unit + int32(s)} }
+func (s Softmax) heaviest() float64   { return 1 - 1/float64(s) + float64(float64(s)*roundedUp) }
 
 func (s Softmax) accepts(y float32) bool {
 	return y >= 0 && y < float32(s) && y == float32(int(y))
@@ -117,6 +132,9 @@ const countUnit = 1 << coarser
 func (Squared) Outputs() int           { return 1 }
 func (Squared) accepts(y float32) bool { return y-y == 0 }
 func (Squared) hessianUnit() float64   { return countUnit }
+
+func (Squared) largest() derivative { return derivative{maxGradient * unit, countUnit} }
+func (Squared) heaviest() float64   { return 1 }
 
 func (Squared) derive(outputs, y []float32, d []derivative) {
 	for i, z := range outputs {

@@ -23,6 +23,7 @@ type search struct {
 	plan
 	total
 	shrink float64 // see shrinkage
+	least  float64 // see leastWeight
 	noise  float64 // the variance of a gradient for each unit of Hessian
 
 	// Of one node and input. Gradients are centred, so that those of all cells add up to 0.
@@ -74,7 +75,7 @@ func (s *search) load(h histogram, level, place int) bool {
 		}
 		s.sums[k], s.all[k] = cells, moments{0, all.h}
 	}
-	return s.weight(&s.all) >= 2*leastChild
+	return s.weight(&s.all) >= 2*s.least
 }
 
 func (s *search) weight(side *sides) (h float64) {
@@ -94,7 +95,7 @@ func (s *search) move(side *sides, cell int) bool {
 
 // gain is twice the loss that a split with this left side saves.
 func (s *search) gain(left *sides) (gain float64) {
-	if w := s.weight(left); w < leastChild || s.weight(&s.all)-w < leastChild {
+	if w := s.weight(left); w < s.least || s.weight(&s.all)-w < s.least {
 		return 0
 	}
 	for k, l := range left[:s.searched] {

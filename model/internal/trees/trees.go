@@ -46,6 +46,8 @@ type Shape struct {
 	// Thresholds of an ordered input that one step compares. Each step draws others.
 	Bins int
 	Rate float64 // share of a Newton step that a tree takes
+	// Each side of a split has at least so many rows.
+	LeafRows int
 }
 
 // Ensemble is a shape that is ready for use. It holds no model, and is safe for concurrent use.

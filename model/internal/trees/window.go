@@ -27,7 +27,8 @@ func Window(low, high float64) Objective {
 	return w
 }
 
-func (window) Outputs() int { return 3 }
+func (window) Outputs() int      { return 3 }
+func (window) heaviest() float64 { return 3 }
 
 func (w window) derive(outputs, y []float32, d []derivative) {
 	for i, label := range y {

@@ -2,6 +2,7 @@ package yamlfile
 
 import (
 	"bytes"
+	"encoding"
 	"errors"
 	"fmt"
 	"io"
@@ -197,8 +198,8 @@ func (w decoder) scalar(key string, n *yaml.Node, v reflect.Value) error {
 		return w.fail(n, key, "want %s, not %s", want, describeNode(n))
 	}
 	bad := w.fail(n, key, "want %s, not %s", want, describeNode(n))
-	if percent, ok := v.Addr().Interface().(*cli.Percent); ok {
-		if err := percent.UnmarshalText([]byte(n.Value)); err != nil {
+	if own, ok := v.Addr().Interface().(encoding.TextUnmarshaler); ok {
+		if err := own.UnmarshalText([]byte(n.Value)); err != nil {
 			return w.fail(n, key, "%w", err)
 		}
 		return nil

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"choir.example/internal/seam/mechanism"
+
 	"go.yaml.in/yaml/v4"
 )
 
@@ -59,6 +61,8 @@ func nodeOf(v reflect.Value) *yaml.Node {
 		return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: v.String()}
 	case v.Kind() == reflect.Bool:
 		return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!bool", Value: "true"}
+	case v.Type() == reflect.TypeFor[mechanism.Colluders]():
+		return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!int", Value: fmt.Sprint(v.Interface())}
 	case v.CanInt():
 		return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!int", Value: strconv.FormatInt(v.Int(), 10)}
 	case v.CanUint():

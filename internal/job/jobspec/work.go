@@ -1,0 +1,51 @@
+package jobspec
+
+import (
+	"crypto/sha256"
+
+	"choir.example/internal/leaf/blob"
+	"choir.example/internal/leaf/canon"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/protobuf/proto"
+)
+
+// WorkDigest hashes everything in a task that a node's update follows from. Nodes of a masked round
+// sign their keys over it, so a node that got other work than its peers finds their signatures
+// false. It is the same before and after Fill, and ignores what differs from node to node.
+func WorkDigest(t *choirv1.Task) [32]byte {
+	var w canon.Writer
+	w.String("choir/work/v1")
+	w.String(t.GetCluster())
+	w.String(t.GetKey().GetJob())
+	w.Uint(t.GetKey().GetRound())
+	w.Uint(uint64(t.GetKey().GetAttempt()))
+	w.Int(int64(t.GetKind()))
+	w.Bytes(t.GetPlan())
+	w.Bytes(workOf(t.GetJob()))
+	w.Uint(t.GetSeed())
+	w.Bytes(t.GetModel())
+	w.Uint(uint64(len(t.GetCandidates())))
+	for _, id := range t.GetCandidates() {
+		w.Bytes(id)
+	}
+	w.Bytes(t.GetStatistics())
+	w.Bytes(t.GetStrategyState())
+	return sha256.Sum256(w.Buf)
+}
+
+// workOf encodes a specification with its schema's digest in place of the schema.
+func workOf(spec *choirv1.JobSpec) []byte {
+	if spec == nil {
+		return nil
+	}
+	spec = proto.CloneOf(spec)
+	if !IsOutline(spec) {
+		id := blob.ID(spec.Schema)
+		spec.SchemaBlob = id[:]
+	}
+	spec.Schema, spec.KeepModels = nil, 0 // an operator may change keep_models during a round
+	// Only a string that is not UTF-8 fails, which no decoded message has.
+	b, _ := proto.MarshalOptions{Deterministic: true}.Marshal(spec)
+	return b
+}

@@ -1,0 +1,22 @@
+package trees
+
+import "choir.example/internal/seam/family"
+
+// Bounds returns the range of each sum in the vector of up to so many rows.
+func (e *Ensemble) Bounds(rows int64) []family.Span {
+	const most = (maxDigit + 1) << digitBits
+	row, at, cells := e.Objective.largest(), e.atHistograms(), e.allCells()
+	span := func(at, n, stride int, least, perRow int64) family.Span {
+		return family.Span{At: at, Len: n, Stride: stride, High: e.Len() / 2,
+			Least: max(rows*least, -most), Most: min(rows*perRow, most)}
+	}
+	g, head := int64(row.g)>>coarser+1, int64(max(row.g, maxSearched*unit))
+	return []family.Span{span(0, at, 1, -head, head), span(at, cells, 2, -g, g),
+		span(at+1, cells, 2, 0, int64(row.h+1<<coarser-1)>>coarser)}
+}
+
+// leastWeight is the least sum of Hessians on each side of a split. Histograms count no rows, so it
+// is what LeafRows rows weigh at most.
+func (e *Ensemble) leastWeight() float64 {
+	return max(leastChild, float64(e.LeafRows)*e.Objective.heaviest())
+}
