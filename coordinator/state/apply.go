@@ -176,6 +176,10 @@ func (t *transition) apply(c *choirv1.Command) error {
 		return t.submitJob(b.SubmitJob)
 	case *choirv1.Command_OpenRound:
 		return t.openRound(b.OpenRound)
+	case *choirv1.Command_FixGroups:
+		return t.fixGroups(b.FixGroups)
+	case *choirv1.Command_FixSharers:
+		return t.fixSharers(b.FixSharers)
 	case *choirv1.Command_AcceptBatch:
 		return t.acceptBatch(b.AcceptBatch)
 	case *choirv1.Command_CutRound:
@@ -283,6 +287,7 @@ func (t *transition) editJob(name string) (*Job, error) {
 // changed.
 func (j *Job) editLastRound() *Round {
 	r := *j.Current()
+	r.Masks = r.Masks.edit()
 	j.Rounds = slices.Clone(j.Rounds)
 	j.Rounds[len(j.Rounds)-1] = &r
 	return &r

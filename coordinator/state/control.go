@@ -110,6 +110,9 @@ func (t *transition) continueJob(j *Job, rounds uint64) error {
 		return fmt.Errorf("%w: continue job %s, which is finished, for no rounds", ErrFormat, j.Name)
 	}
 	spec := j.MustSpec()
+	if err := j.checkContinue(spec, rounds); err != nil {
+		return err
+	}
 	if rounds > 0 {
 		// avoids overflow; 1<<32 is out of range, too
 		spec.Rounds = t.lastRound(j, spec) + min(rounds, 1<<32)
@@ -134,7 +137,7 @@ func (t *transition) continueJob(j *Job, rounds uint64) error {
 
 // resetAttempts restarts the count for max_attempts. The numbers of the attempts go on.
 func (j *Job) resetAttempts(spec *choirv1.JobSpec) {
-	j.Forgiven = 0
+	j.Forgiven, j.Voids = 0, 0
 	if next, _, ok := j.Next(spec); ok {
 		j.Forgiven = next.Attempt - 1
 	}

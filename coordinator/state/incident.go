@@ -10,8 +10,7 @@ import (
 )
 
 // recordIncident records a node's first refusal in an attempt and counts the refused nodes.
-// Equivocation, two different signed updates, is more serious: it is recorded even after another
-// refusal, but only once.
+// A graver incident, such as two different signed updates, is recorded even after another one.
 func (t *transition) recordIncident(c *choirv1.RecordIncident) error {
 	j, r, err := t.editRound(c.Key, PhaseOpen, PhaseCut, PhaseCharged, PhaseClosed, PhaseAbandoned)
 	if err != nil {
@@ -23,8 +22,13 @@ func (t *transition) recordIncident(c *choirv1.RecordIncident) error {
 	if !r.Invites(c.Node) {
 		return fmt.Errorf("incident of node %q, which is not in the cohort of round %d", c.Node, r.Number)
 	}
-	known, refused := r.Incidents[c.Node]
-	if known == audit.ReasonEquivocation || refused && c.Reason != audit.ReasonEquivocation {
+	if _, _, grouped := r.Masks.Place(c.Node); !grouped && audit.MaskingReason(c.Reason) {
+		return fmt.Errorf("%w: incident %s of node %s, which is in no group", ErrFormat, c.Reason, c.Node)
+	}
+	if c.Reason == audit.ReasonGroupSum {
+		return t.failGroup(j, r, c.Node)
+	}
+	if !audit.Graver(c.Reason, r.Incidents[c.Node]) {
 		return nil
 	}
 	r.Incidents = maps.Clone(r.Incidents)

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"math"
 
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/protect"
@@ -31,6 +32,9 @@ func (t *transition) recordTerms(j *Job, c *choirv1.SubmitJob) error {
 	if err := terms.Check(); err != nil {
 		return fmt.Errorf("job %s: %w", j.Name, err)
 	}
+	if _, masked := terms.Masking(); masked && c.Prices == nil {
+		return fmt.Errorf("%w: job %s has masks and no terms", ErrFormat, j.Name)
+	}
 	if c.Prices != nil { // older logs have no terms
 		j.Terms = terms.Digest()
 		t.record(terms)
@@ -41,8 +45,17 @@ func (t *transition) recordTerms(j *Job, c *choirv1.SubmitJob) error {
 // Stated returns the part of a job's terms that its specification states.
 func (j *Job) Stated() *audit.JobTerms {
 	spec := j.MustSpec()
-	return &audit.JobTerms{Job: j.Name, Spec: sha256.Sum256(j.Spec), Purpose: spec.Purpose,
-		Rounds: spec.Rounds, MinimumCohort: spec.MinimumCohort, Privacy: jobspec.Declare(spec).Terms}
+	d := jobspec.Declare(spec)
+	terms := &audit.JobTerms{Job: j.Name, Spec: sha256.Sum256(j.Spec), Purpose: spec.Purpose,
+		Rounds: spec.Rounds, MinimumCohort: spec.MinimumCohort, Privacy: d.Terms}
+	if m := d.Masks; m.On {
+		// numbers out of range stay so, and never read as plain
+		clamp := func(n, least int) uint32 { return uint32(min(max(n, least), math.MaxInt32)) }
+		terms.Masks = audit.Masks{HideAmong: clamp(m.HideAmong, 1), Colluders: clamp(m.Colluders, 0)}
+		terms.FixedGroups = d.FixedGroups
+		terms.Repeats = d.Repeats(choirv1.RoundKind_ROUND_KIND_TRAIN, 0)
+	}
+	return terms
 }
 
 // Epsilon is the most that a node has spent in a job, at the job's delta. It is only for people.

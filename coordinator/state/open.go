@@ -40,7 +40,7 @@ func (j *Job) Next(spec *choirv1.JobSpec) (key *choirv1.RoundKey, kind choirv1.R
 		number, attempt = last.Number+1, j.Past+1
 		// An abandoned evaluation is not repeated if the job got more training rounds since.
 		again := last.Kind != choirv1.RoundKind_ROUND_KIND_EVALUATE || last.Number > spec.Rounds
-		if last.Phase == PhaseAbandoned && again {
+		if last.Phase == PhaseAbandoned && again && !last.void() {
 			number, attempt = last.Number, max(last.Attempt, j.Past)+1
 		}
 	}
@@ -82,7 +82,7 @@ func (t *transition) openRound(c *choirv1.OpenRound) error {
 	r := &Round{
 		Number: key.Round, Attempt: key.Attempt, Kind: kind, Phase: PhaseOpen, Term: c.Term, Seed: c.Seed,
 		Opened: t.index, Accepted: map[string]Acceptance{}, Incidents: map[string]string{},
-		Protocol: t.Protocol,
+		Protocol: t.Protocol, Masks: newMasks(spec, c),
 	}
 	if r.Model, r.Candidates, err = t.roundModels(c); err != nil {
 		return err
@@ -103,7 +103,7 @@ func (t *transition) openRound(c *choirv1.OpenRound) error {
 		return fmt.Errorf("open round %d of job %s: its strategy's state is not the job's: %w",
 			r.Number, j.Name, ErrStale)
 	}
-	if r.Cohort, err = t.cohort(spec, kind, c); err != nil {
+	if r.Cohort, err = t.cohort(j, spec, kind, c); err != nil {
 		return fmt.Errorf("open round %d of job %s: %w", r.Number, j.Name, err)
 	}
 	if len(spec.Algorithm) > 0 {
@@ -185,13 +185,12 @@ func (n Node) Budget(spec *choirv1.JobSpec, kind choirv1.RoundKind) (left, unres
 
 // cohort draws the nodes to invite: the number that the job asks for, or all if it has no goal.
 func (t *transition) cohort(
-	spec *choirv1.JobSpec, kind choirv1.RoundKind, c *choirv1.OpenRound,
+	j *Job, spec *choirv1.JobSpec, kind choirv1.RoundKind, c *choirv1.OpenRound,
 ) ([]string, error) {
 	names := t.NodeNames()
-	if n := len(c.Available); n != (len(names)+7)/8 || n > 0 && len(names)%8 > 0 &&
-		c.Available[n-1]>>(len(names)%8) != 0 {
+	if !isBitmap(c.Available, len(names)) {
 		return nil, fmt.Errorf("%w: the availability bitmap of %d bytes is not one of %d nodes",
-			ErrFormat, n, len(names))
+			ErrFormat, len(c.Available), len(names))
 	}
 	var free []string
 	eligible, left := 0, 0 // left counts nodes with budget, even if unavailable or reserved
@@ -206,7 +205,7 @@ func (t *transition) cohort(
 			continue
 		}
 		left++
-		if available := c.Available[i/8]>>(i%8)&1 == 1; available && unreserved {
+		if bit(c.Available, i) && unreserved {
 			free = append(free, name)
 		}
 	}
@@ -218,18 +217,22 @@ func (t *transition) cohort(
 		return nil, fmt.Errorf("%w: %d available with budget, the minimum cohort is %d",
 			ErrCohort, len(free), least)
 	}
+	if len(j.Fixed) > 0 {
+		return j.drawWhole(spec, c.Seed, free)
+	}
 	return fedavg.Cohort(c.Seed, free, Invite(spec)), nil
 }
 
 // Invite is the maximum number of nodes that a round invites: the goal and the job's
 // over-selection, so that the round need not wait for nodes that stay away. It is at most
-// fedavg.MaxUpdates, the limit of a sum.
+// fedavg.MaxUpdates, the limit of a sum, or MaxMasked.
 func Invite(spec *choirv1.JobSpec) int {
+	most := mostInvited(spec)
 	if spec.Goal == 0 {
-		return fedavg.MaxUpdates
+		return int(most)
 	}
 	more := (uint64(spec.Goal)*uint64(spec.OverSelectionPercent) + 99) / 100
-	return int(min(uint64(spec.Goal)+more, fedavg.MaxUpdates))
+	return int(min(uint64(spec.Goal)+more, most))
 }
 
 // planDigest is the digest of everything about a round that a node has to trust.
@@ -273,6 +276,7 @@ func compact(rounds []*Round, number uint64) []*Round {
 		}
 		small := *r
 		small.Accepted, small.Batches, small.Cohort, small.Incidents = nil, nil, nil, nil
+		small.Masks = r.Masks.compact()
 		small.forgetCounts()
 		rounds[i] = &small
 	}

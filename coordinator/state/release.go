@@ -59,7 +59,7 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 		}
 		spent = c.Spent
 	}
-	trained := j.Trained == spec.Rounds || spent != "" && t.HasNewModel(j)
+	trained := j.Passed() == spec.Rounds && !j.barren(spec) || spent != "" && t.HasNewModel(j)
 	if !ok || j.State != JobRunning || j.Active() != nil || !trained || c.Term != t.term {
 		return fmt.Errorf("publish round %d of job %s in term %d: %w", c.Round, j.Name, c.Term, ErrStale)
 	}
@@ -73,6 +73,7 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 	if err != nil {
 		return err
 	}
+	j.Unjudged = false
 	if spec.EveryMs > 0 {
 		if err := checkTime(c.TimeMs); err != nil {
 			return err

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -44,13 +45,11 @@ func (t *transition) cutRound(c *choirv1.CutRound) error {
 	if err != nil {
 		return err
 	}
-	spec := j.MustSpec()
 	if r.Term != c.Term {
 		return fmt.Errorf("cut by the plan of term %d, not %d: %w", c.Term, r.Term, ErrStale)
 	}
-	if r.Count < spec.MinimumCohort {
-		return fmt.Errorf("%w: %d updates, the minimum cohort is %d",
-			ErrCohort, r.Count, spec.MinimumCohort)
+	if err := t.counting(j, r, j.MustSpec()).cut(); err != nil {
+		return err
 	}
 	r.Phase, r.CutAt = PhaseCut, t.index
 	t.record(&audit.RoundCut{Job: j.Name, Round: r.Number, Attempt: r.Attempt, Count: uint64(r.Count),
@@ -59,7 +58,7 @@ func (t *transition) cutRound(c *choirv1.CutRound) error {
 }
 
 // charge books the cost of a round before any of its results are released. Nodes whose updates
-// count spend the budget that they had reserved; the others get it back.
+// can be read spend the budget that they had reserved; the others get it back.
 func (t *transition) charge(c *choirv1.Charge) error {
 	j, r, err := t.editRound(c.Key, PhaseCut)
 	if err != nil {
@@ -68,16 +67,21 @@ func (t *transition) charge(c *choirv1.Charge) error {
 	if r.Term != c.Term {
 		return fmt.Errorf("charge by the plan of term %d, not %d: %w", c.Term, r.Term, ErrStale)
 	}
-	if want := Mechanism(j.MustSpec()); c.Mechanism != want {
+	spec := j.MustSpec()
+	if want := Mechanism(spec); c.Mechanism != want {
 		return fmt.Errorf("%w: mechanism %q, want %s", ErrFormat, c.Mechanism, want)
+	}
+	nodes, err := t.counting(j, r, spec).charge(c)
+	if err != nil {
+		return err
 	}
 	if r.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN {
 		t.editNodes(r.Cohort, func(n *Node) { n.Reserved-- })
-		t.editNodes(slices.Sorted(maps.Keys(r.Accepted)), func(n *Node) { n.Spent++ })
+		t.editNodes(nodes, func(n *Node) { n.Spent++ })
 	}
 	r.Phase = PhaseCharged
 	t.record(&audit.Charged{Job: j.Name, Round: r.Number, Attempt: r.Attempt, Mechanism: c.Mechanism,
-		Nodes: uint64(r.Count)})
+		Nodes: uint64(len(nodes))})
 	return nil
 }
 
@@ -93,10 +97,10 @@ func (t *transition) closeRound(c *choirv1.CloseRound) error {
 	if r.Sum, err = digest("sum", c.Sum); err != nil {
 		return err
 	}
-	if len(r.Batches) == 1 && r.Sum != r.Batches[0].Sum {
-		return fmt.Errorf("%w: sum %v is not that of the round's only batch", ErrFormat, r.Sum)
-	}
 	spec := j.MustSpec()
+	if err := t.counting(j, r, spec).close(c); err != nil {
+		return err
+	}
 	strategy, err := strategyState(spec, r, c)
 	if err != nil {
 		return err
@@ -216,16 +220,30 @@ func (t *transition) abandonRound(c *choirv1.AbandonRound) error {
 	if r.Term != c.Term {
 		return fmt.Errorf("abandon by the plan of term %d, not %d: %w", c.Term, r.Term, ErrStale)
 	}
-	if err := checkText("reason", c.Reason, MaxReason); err != nil {
+	if err := cmp.Or(checkText("reason", c.Reason, MaxReason), j.checkAbandon(r, c)); err != nil {
 		return err
 	}
 	if r.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN && r.Phase != PhaseCharged {
 		t.editNodes(r.Cohort, func(n *Node) { n.Reserved-- })
 	}
+	used := c.Skip || r.Masks != nil && r.Phase == PhaseCharged
 	r.Phase, r.Reason, r.Ended = PhaseAbandoned, c.Reason, t.index
 	t.record(&audit.RoundAbandoned{Job: j.Name, Round: r.Number, Attempt: r.Attempt, Reason: c.Reason})
+	if used {
+		err = t.useUp(j, r, spec, c.Skip)
+	} else {
+		t.countAttempt(j, r, spec, c)
+	}
+	t.roundEnded(j, r)
+	return err
+}
+
+// countAttempt counts an abandoned attempt toward max_attempts, unless it is forgiven.
+func (t *transition) countAttempt(
+	j *Job, r *Round, spec *choirv1.JobSpec, c *choirv1.AbandonRound,
+) {
 	// An honest node is invited in vain once; a lying one must not keep the job from failing.
-	if c.Spent && jobspec.Declare(spec).Privacy.Protects() &&
+	if c.Waits || c.Spent && jobspec.Declare(spec).Privacy.Protects() &&
 		int64(r.Attempt-j.Past) <= int64(len(t.Nodes)) {
 		j.Forgiven = max(j.Forgiven, j.Past) + 1
 	}
@@ -233,8 +251,6 @@ func (t *transition) abandonRound(c *choirv1.AbandonRound) error {
 		t.end(j, JobFailed,
 			fmt.Sprintf("round %d abandoned after %d attempts: %s", r.Number, tries, c.Reason))
 	}
-	t.roundEnded(j, r)
-	return nil
 }
 
 func digestBytes(ds []Digest) [][32]byte {

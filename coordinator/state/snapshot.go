@@ -113,7 +113,7 @@ func (s *State) checkJob(name string, j *Job) error {
 			return fmt.Errorf("round %d attempt %d: %w", r.Number, r.Attempt, err)
 		}
 	}
-	return nil
+	return j.checkFixed()
 }
 
 func (s *State) checkRound(r *Round) error {
@@ -125,7 +125,11 @@ func (s *State) checkRound(r *Round) error {
 	if strangers || !slices.IsSorted(r.Cohort) || r.Incidents == nil {
 		return errors.New("its cohort is not a sorted list of nodes")
 	}
-	if int(r.Count) != len(r.Accepted) {
+	leftOut := uint32(0)
+	if t := r.Masks.Totals(); r.Phase == PhaseClosed {
+		leftOut = t.Survivors - t.Counted
+	}
+	if int(r.Count+leftOut) != len(r.Accepted) {
 		return fmt.Errorf("it counts %d updates and holds %d", r.Count, len(r.Accepted))
 	}
 	for name := range r.Accepted {
@@ -136,5 +140,5 @@ func (s *State) checkRound(r *Round) error {
 	if want := r.evaluated(); r.Phase == PhaseClosed && len(r.Evaluation) != want {
 		return fmt.Errorf("it has %d evaluations, want %d", len(r.Evaluation), want)
 	}
-	return nil
+	return r.checkGroups()
 }

@@ -197,6 +197,14 @@ type Job struct {
 	Terms    Digest `json:",omitzero"`  // of its audit.JobTerms
 	Approved string `json:",omitempty"` // officer whose approval holds
 	Halted   string `json:",omitempty"` // who halted it and why, until an officer approves it
+
+	// The following fields are for jobs with masks.
+	Fixed  [][]string `json:",omitempty"` // sorted members of its fixed groups; see Whole
+	Voided uint64     `json:",omitempty"` // number of the last void round
+	Voids  uint32     `json:",omitempty"` // void rounds in a row that count toward max_attempts
+	// a training round has closed since the last evaluation or release
+	Unjudged bool   `json:",omitempty"`
+	Final    string `json:",omitempty"` // why it cannot be continued, and the cure
 }
 
 // Round phases.
@@ -208,8 +216,8 @@ const (
 	PhaseAbandoned = "abandoned"
 )
 
-// Round is one attempt at one round. After KeepRounds it loses Accepted, Cohort, Batches, Incidents
-// and the histograms.
+// Round is one attempt at one round. After KeepRounds it loses Accepted, Cohort, Batches, Incidents,
+// the histograms and the names in its groups.
 type Round struct {
 	Number     uint64
 	Attempt    uint32
@@ -248,6 +256,10 @@ type Round struct {
 	Protocol uint32 `json:",omitempty"`
 	// share of the updates' coordinates outside the grid's range, in millionths
 	CutPPM uint32 `json:",omitempty"`
+
+	// nil in a plain round. In a masked one, Goal becomes the number of members and then of sharers,
+	// and the close reduces Count and Weight to the counted groups.
+	Masks *Masks `json:",omitempty"`
 }
 
 // Acceptance is one counted update.
@@ -399,7 +411,7 @@ func (j *Job) Closed(number uint64) *Round {
 	return nil
 }
 
-// Ended reports whether the job has ended. It can still be continued.
+// Ended reports whether the job has ended. It can still be continued, unless it is Final.
 func (j *Job) Ended() bool {
 	return j == nil || j.State == JobStopped || j.State == JobFinished || j.State == JobFailed
 }

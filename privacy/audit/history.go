@@ -215,8 +215,7 @@ func (h *history) enrol(r *Enrolled) error {
 }
 
 // incident checks that a node's update was refused, which may be recorded after the end of the
-// attempt. Only the first refusal in an attempt is recorded. Two different updates are worse than a
-// refusal, and are recorded once in any case.
+// attempt. After a node's first incident in an attempt, only graver ones are recorded.
 func (h *history) incident(r *Incident) error {
 	if r.Reason == ReasonTokenReuse {
 		return h.tokenReused(r)
@@ -228,12 +227,17 @@ func (h *history) incident(r *Incident) error {
 	case j == nil || j.last == nil || j.last.Round != r.Round || j.last.Attempt != r.Attempt:
 		return fmt.Errorf("incident of node %s in round %d attempt %d of job %s, which is not its last",
 			r.Node, r.Round, r.Attempt, r.Job)
-	case !j.last.invites(r.Node):
+	case !j.last.invites(r.Node) && r.Reason != ReasonGroupSum:
 		return fmt.Errorf("incident of node %s in round %d of job %s, which is not in its cohort",
 			r.Node, r.Round, r.Job)
 	}
-	was := j.last.refused[r.Node]
-	if was == ReasonEquivocation || was != "" && r.Reason != ReasonEquivocation {
+	if MaskingReason(r.Reason) {
+		if err := j.last.maskingIncident(r); err != nil {
+			return fmt.Errorf("incident %s of %s in round %d of job %s: %w",
+				r.Reason, r.Node, r.Round, r.Job, err)
+		}
+	}
+	if !Graver(r.Reason, j.last.refused[r.Node]) {
 		return fmt.Errorf("incident of node %s in round %d of job %s: it has one already",
 			r.Node, r.Round, r.Job)
 	}

@@ -42,6 +42,11 @@ const (
 	KindReleaseDeleted
 	KindProtocolAdopted
 	KindBaseline
+	KindGroupsFixed
+	KindSharersFixed
+	KindGroupsConfirmed
+	KindGroupsCounted
+	KindRoundVoid
 )
 
 // kinds is the table of records. For a new kind, add a constant above, a type with the methods of
@@ -82,6 +87,11 @@ var kinds = [...]recordKind{
 	KindReleaseDeleted:      kindOf("release deleted", (*history).deleteRelease),
 	KindProtocolAdopted:     kindOf("protocol adopted", (*history).adopt),
 	KindBaseline:            kindOf("baseline", (*history).setBaseline),
+	KindGroupsFixed:         kindOf("groups fixed", (*history).fixGroups),
+	KindSharersFixed:        kindOf("sharers fixed", (*history).fixSharers),
+	KindGroupsConfirmed:     kindOf("groups confirmed", (*history).confirmGroups),
+	KindGroupsCounted:       kindOf("groups counted", (*history).countGroups),
+	KindRoundVoid:           kindOf("round void", (*history).void),
 }
 
 // recordKind tells how to decode and verify records of one kind.

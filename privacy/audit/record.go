@@ -161,9 +161,9 @@ type Variant struct {
 	Reason    string
 }
 
-// Incident is one of three events: the first refusal of a node's update in an attempt; two
-// different updates of a node, with both digests; or a used token that came back, without an
-// attempt, with the key it was used with and the one it came with.
+// Incident is one of four events: the first refusal of a node's update in an attempt; two
+// different updates of a node, with both digests; a fault in a masked round; or a used token that
+// came back, without an attempt, with the key it was used with and the one it came with.
 type Incident struct {
 	Job           string
 	Round         uint64
@@ -185,6 +185,13 @@ const (
 	ReasonShape        = "shape"        // wrong length, a value out of bounds, a bad weight
 	ReasonEquivocation = "equivocation" // two different updates for one attempt
 	ReasonTokenReuse   = "token-reuse"  // a used token was used again with another key
+
+	// only in masked rounds
+	ReasonWrongShare   = "wrong-share"   // it returned another share than it was given
+	ReasonWrongDealer  = "wrong-dealer"  // its shares do not give the seed that it announced
+	ReasonBoxSender    = "box-sender"    // a peer could not open its sealed shares; either may be at fault
+	ReasonBoxRecipient = "box-recipient" // it is that peer
+	ReasonGroupSum     = "group-sum"     // a group's sum failed its check; see GroupName
 )
 
 // KnownReason reports whether a reason is one of these.
@@ -194,7 +201,32 @@ func KnownReason(reason string) bool {
 		ReasonTokenReuse:
 		return true
 	}
+	return MaskingReason(reason)
+}
+
+// MaskingReason reports whether only masked rounds have incidents for a reason.
+func MaskingReason(reason string) bool {
+	switch reason {
+	case ReasonWrongShare, ReasonWrongDealer, ReasonBoxSender, ReasonBoxRecipient, ReasonGroupSum:
+		return true
+	}
 	return false
+}
+
+// Graver reports whether an incident is recorded after the node's last one in the attempt, whose
+// reason is empty if there was none.
+func Graver(reason, than string) bool { return gravity(reason) > gravity(than) }
+
+func gravity(reason string) int {
+	switch reason {
+	case "":
+		return 0
+	case ReasonWrongShare, ReasonWrongDealer:
+		return 2
+	case ReasonEquivocation:
+		return 3
+	}
+	return 1
 }
 
 func (r *Genesis) visit(v visitor) {

@@ -42,6 +42,9 @@ type jobHistory struct {
 
 	terms            *JobTerms // nil in older logs
 	approved, halted bool      // by an officer
+
+	used  bool                // whether nodes may have unmasked round next
+	fixed map[string][]string // by node: its fixed group
 }
 
 // phase is the progress of an attempt.
@@ -61,7 +64,11 @@ type attemptHistory struct {
 	batches  map[[32]byte]bool
 	sum      [32]byte        // sum of the last batch
 	accepted map[string]bool // nodes whose updates count
+	goal     int             // number of updates after which no batch is accepted
+	count    int             // with weight: of the updates that count so far
 	weight   int64
+	masks    *masking
+	void     bool
 	refused  map[string]string // reason of a node's last incident
 }
 
@@ -74,7 +81,8 @@ func (h *history) submit(r *JobSubmitted) error {
 	if h.jobs[r.Job] != nil {
 		return fmt.Errorf("job %s was submitted twice", r.Job)
 	}
-	h.jobs[r.Job] = &jobHistory{spec: r.Spec, made: map[uint64][32]byte{}}
+	h.jobs[r.Job] = &jobHistory{spec: r.Spec, made: map[uint64][32]byte{},
+		fixed: map[string][]string{}}
 	return nil
 }
 
@@ -128,6 +136,10 @@ func (h *history) open(r *RoundOpened) error {
 	if j.resting {
 		return fmt.Errorf("round %d of job %s opened while the job rested", r.Round, r.Job)
 	}
+	if j.used {
+		return fmt.Errorf("round %d of job %s opened, and nodes may have unmasked round %d, which is "+
+			"neither closed nor void", r.Round, r.Job, j.last.Round)
+	}
 	if j.last == nil && !j.given && r.Round == 1 && r.RoundKind == roundTraining {
 		// without a statistics round, this is the job's first model
 		j.next, j.model = 1, r.Model
@@ -144,7 +156,10 @@ func (h *history) open(r *RoundOpened) error {
 	}
 	j.tries = r.Attempt
 	j.last = &attemptHistory{RoundOpened: r, batches: map[[32]byte]bool{}, accepted: map[string]bool{},
-		refused: map[string]string{}}
+		refused: map[string]string{}, goal: int(r.Goal)}
+	if _, masked := j.terms.Masking(); masked {
+		j.last.masks = &masking{}
+	}
 	return nil
 }
 
@@ -220,9 +235,9 @@ func (h *history) accept(r *BatchAccepted) error {
 		return err
 	case a.batches[r.Batch]:
 		return fmt.Errorf("round %d of job %s accepts one batch twice", r.Round, r.Job)
-	case len(a.accepted) >= int(a.Goal):
+	case len(a.accepted) >= a.goal:
 		return fmt.Errorf("round %d of job %s accepts a batch beyond its goal of %d",
-			r.Round, r.Job, a.Goal)
+			r.Round, r.Job, a.goal)
 	case len(r.Accepted) == 0:
 		return fmt.Errorf("round %d of job %s accepts an empty batch", r.Round, r.Job)
 	case h.keys[r.Coordinator] == nil:
@@ -238,7 +253,7 @@ func (h *history) accept(r *BatchAccepted) error {
 			return fmt.Errorf("round %d of job %s counts node %s: %w", r.Round, r.Job, u.Node, err)
 		}
 	}
-	return nil
+	return a.survive(r)
 }
 
 // count counts one update.
@@ -258,21 +273,21 @@ func (h *history) count(a *attemptHistory, u Accepted) error {
 		return fmt.Errorf("the round's weight passes %d", int64(maxTotalWeight))
 	}
 	a.accepted[u.Node], h.updates[u.Update] = true, true
-	a.weight += u.Weight
+	a.count, a.weight = a.count+1, a.weight+u.Weight
 	return nil
 }
 
 // checkCounts checks the counts in a record against the accepted batches.
 func (a *attemptHistory) checkCounts(r Record, count uint64, weight int64) error {
-	if count != uint64(len(a.accepted)) || weight != a.weight {
+	if count != uint64(a.count) || weight != a.weight {
 		return fmt.Errorf("%v of round %d of job %s: it counts %d updates of weight %d, the accepted batches hold %d of %d",
-			r.Kind(), a.Round, a.Job, count, weight, len(a.accepted), a.weight)
+			r.Kind(), a.Round, a.Job, count, weight, a.count, a.weight)
 	}
 	return nil
 }
 
 func (h *history) cut(r *RoundCut) error {
-	_, a, err := h.at(r, r.Job, r.Round, r.Attempt, phaseOpen)
+	j, a, err := h.at(r, r.Job, r.Round, r.Attempt, phaseOpen)
 	if err != nil {
 		return err
 	}
@@ -281,7 +296,7 @@ func (h *history) cut(r *RoundCut) error {
 			a.Job, len(a.accepted), a.MinimumCohort)
 	}
 	a.phase = phaseCut
-	return a.checkCounts(r, r.Count, r.Weight)
+	return cmp.Or(j.checkViable(r), a.checkCounts(r, r.Count, r.Weight))
 }
 
 func (h *history) charge(r *Charged) error {
@@ -290,20 +305,20 @@ func (h *history) charge(r *Charged) error {
 		return err
 	}
 	a.phase = phaseCharged
-	return a.checkCounts(r, r.Nodes, a.weight)
+	return cmp.Or(a.reached(r, stepConfirmed), a.checkCounts(r, r.Nodes, a.weight))
 }
 
 // close checks the results of a round against its batches. The sum can be checked only if there was
-// a single batch.
+// a single batch, without masks.
 func (h *history) close(r *RoundClosed) error {
 	j, a, err := h.at(r, r.Job, r.Round, r.Attempt, phaseCharged)
 	if err != nil {
 		return err
 	}
-	if err := a.checkCounts(r, r.Count, r.Weight); err != nil {
+	if err := cmp.Or(a.reached(r, stepCounted), a.checkCounts(r, r.Count, r.Weight)); err != nil {
 		return err
 	}
-	if len(a.batches) == 1 && r.Sum != a.sum {
+	if len(a.batches) == 1 && a.masks == nil && r.Sum != a.sum {
 		return fmt.Errorf("round %d of job %s closed with another sum than that of its only batch",
 			r.Round, r.Job)
 	}
@@ -331,7 +346,7 @@ func (h *history) close(r *RoundClosed) error {
 		j.trained, j.strategy, j.made[r.Round] = r.Round, r.Strategy, r.Model
 	}
 	a.phase = phaseOver
-	j.next, j.tries = j.next+1, 0
+	j.next, j.tries, j.used = j.next+1, 0, false
 	h.closed++
 	return nil
 }
@@ -468,14 +483,15 @@ func (h *history) control(r *JobControlled) error {
 		j.stopping = true
 	case "continue":
 		lawful = j.ended == "stopped" || j.ended == "failed" || j.ended == "finished" && r.Rounds > 0
-		lawful = lawful && !j.halted
+		lawful = lawful && !j.halted && !j.used
 		j.continueJob(r.Rounds)
 	case "early": // the job ends after its present training round
 		lawful = lawful && j.ended == "" && j.trained > 0 && j.last.phase == phaseOver &&
 			j.last.RoundKind == roundTraining
-	case "rest": // after a release, or without one if the served model is better
-		lawful = lawful && j.ended == "" && !j.paused && !j.stopping && !j.resting &&
-			(j.trained > 0 || j.given) && (j.last == nil || j.last.phase == phaseOver)
+	case "rest": // after a release, or without one if the served model is better or rounds were void
+		judged := !j.paused && !j.stopping && (j.trained > 0 || j.given)
+		lawful = lawful && j.ended == "" && !j.resting && (j.last == nil || j.last.phase == phaseOver) &&
+			(judged || j.last != nil && j.last.void)
 		j.resting = true
 	case "again":
 		lawful = j.ended == "" && !j.paused && !j.stopping && j.resting && r.Rounds > 0

@@ -78,6 +78,13 @@ func (t *Participation) take(s *state.State, r audit.Record) {
 				t.counted[key] = append(t.counted[key], a.Node)
 			}
 		}
+	case *audit.GroupsCounted:
+		if key := (Attempt{r.Job, r.Round, r.Attempt}); t.counted[key] != nil {
+			t.counted[key] = slices.DeleteFunc(t.counted[key], func(node string) bool {
+				_, leftOut := slices.BinarySearch(r.LeftOut, node)
+				return leftOut
+			})
+		}
 	case *audit.RoundAbandoned:
 		delete(t.counted, Attempt{r.Job, r.Round, r.Attempt})
 	case *audit.RoundClosed:

@@ -1,0 +1,289 @@
+package state
+
+import (
+	"fmt"
+	"maps"
+	"math/bits"
+	"slices"
+
+	"choir.example/fedavg"
+	"choir.example/internal/job/jobspec"
+	"choir.example/privacy/audit"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// MaxMasked is the largest cohort of a masked round, whose groups have to fit into one command.
+const MaxMasked = 1 << 14
+
+// mostInvited is the largest cohort of a job.
+func mostInvited(spec *choirv1.JobSpec) uint64 {
+	if jobspec.Declare(spec).Masks.On {
+		return MaxMasked
+	}
+	return fedavg.MaxUpdates
+}
+
+// newMasks returns the Masks of a round that opens, nil if the job has none.
+func newMasks(spec *choirv1.JobSpec, c *choirv1.OpenRound) *Masks {
+	d := jobspec.Declare(spec)
+	if !d.Masks.On {
+		return nil
+	}
+	return &Masks{Step: choirv1.Step_STEP_KEYS, Repeats: d.Repeats(c.Kind, c.Key.Round), Time: c.TimeMs}
+}
+
+// counting has the rules in which masked rounds differ from plain ones: which of the accepted
+// updates count. Each method checks one command, and changes the round, which editRound returned.
+type counting interface {
+	accept(Batch) error
+	cut() error
+	// charge returns the nodes whose updates coordinators may read from now on
+	charge(*choirv1.Charge) ([]string, error)
+	close(*choirv1.CloseRound) error
+}
+
+func (t *transition) counting(j *Job, r *Round, spec *choirv1.JobSpec) counting {
+	if r.Masks == nil {
+		return plain{r, spec.MinimumCohort}
+	}
+	return masked{t, j, r, spec}
+}
+
+// plain rounds count every accepted update.
+type plain struct {
+	r       *Round
+	minimum uint32
+}
+
+func (plain) accept(Batch) error { return nil }
+
+func (p plain) cut() error {
+	if p.r.Count < p.minimum {
+		return fmt.Errorf("%w: %d updates, the minimum cohort is %d", ErrCohort, p.r.Count, p.minimum)
+	}
+	return nil
+}
+
+func (p plain) charge(c *choirv1.Charge) ([]string, error) {
+	if len(c.Confirmations)+len(c.Confirmed) > 0 {
+		return nil, fmt.Errorf("%w: confirmations in a round without masks", ErrFormat)
+	}
+	return slices.Sorted(maps.Keys(p.r.Accepted)), nil
+}
+
+func (p plain) close(c *choirv1.CloseRound) error {
+	if len(c.Counted) > 0 {
+		return fmt.Errorf("%w: groups in a round without masks", ErrFormat)
+	}
+	if len(p.r.Batches) == 1 && p.r.Sum != p.r.Batches[0].Sum {
+		return fmt.Errorf("%w: sum %v is not that of the round's only batch", ErrFormat, p.r.Sum)
+	}
+	return nil
+}
+
+// masked rounds count the survivors of the groups that were unmasked.
+type masked struct {
+	t    *transition
+	j    *Job
+	r    *Round
+	spec *choirv1.JobSpec
+}
+
+// editMasked is editRound for a command that ends a step of an open masked round.
+func (t *transition) editMasked(key *choirv1.RoundKey, term uint64, s choirv1.Step) (masked, error) {
+	j, r, err := t.editRound(key, PhaseOpen)
+	switch {
+	case err != nil:
+		return masked{}, err
+	case r.Masks == nil:
+		return masked{}, fmt.Errorf("%w: groups in a round without masks", ErrFormat)
+	case r.Term != term:
+		return masked{}, fmt.Errorf("groups by the plan of term %d, not %d: %w", term, r.Term, ErrStale)
+	}
+	m := masked{t, j, r, j.MustSpec()}
+	return m, m.at(s)
+}
+
+// at refuses a command that belongs to another step.
+func (m masked) at(s choirv1.Step) error {
+	if now := m.r.Masks.Step; now != s {
+		return fmt.Errorf("round %d attempt %d of job %s is at %v, not %v: %w",
+			m.r.Number, m.r.Attempt, m.j.Name, now, s, ErrStale)
+	}
+	return nil
+}
+
+// advance begins a step, if the nodes that go on reach the minimum cohort.
+func (m masked) advance(s choirv1.Step, nodes uint32, what string) error {
+	if nodes < m.spec.MinimumCohort {
+		return fmt.Errorf("%w: %d %s, the minimum cohort is %d",
+			ErrCohort, nodes, what, m.spec.MinimumCohort)
+	}
+	m.r.Masks.Step = s
+	return nil
+}
+
+// fixGroups ends the step keys, and with it over-selection: the round now wants all members.
+func (t *transition) fixGroups(c *choirv1.FixGroups) error {
+	m, err := t.editMasked(c.Key, c.Term, choirv1.Step_STEP_KEYS)
+	if err != nil {
+		return err
+	}
+	r, own := m.r, m.r.Masks
+	if own.Keys, err = digest("blob", c.Blob); err != nil {
+		return err
+	}
+	record := &audit.GroupsFixed{Job: m.j.Name, Round: r.Number, Attempt: r.Attempt, Keys: own.Keys,
+		Unit: c.Unit, GroupOf: c.GroupOf}
+	for _, g := range c.Groups {
+		record.Groups = append(record.Groups,
+			audit.GroupTerms{Threshold: g.Threshold, HideAmong: g.HideAmong, Colluders: g.Colluders})
+	}
+	if err := record.Check(r.Cohort, m.j.Stated().Masks); err != nil {
+		return fmt.Errorf("%w: %w", ErrFormat, err)
+	}
+	for i, members := range record.Members(r.Cohort) {
+		if k := slices.IndexFunc(members, func(n string) bool { return t.Nodes[n].Revoked }); k >= 0 {
+			return fmt.Errorf("node %s of group %d was revoked: %w", members[k], i+1, ErrStale)
+		}
+		if !m.j.Whole(members) {
+			return fmt.Errorf("%w: group %d changes a fixed group of the job", ErrFormat, i+1)
+		}
+		g := record.Groups[i]
+		own.Groups = append(own.Groups, Group{Members: members, Size: uint32(len(members)),
+			Threshold: g.Threshold, HideAmong: g.HideAmong, Colluders: g.Colluders})
+	}
+	own.Unit, r.Goal = c.Unit, own.Totals().Members
+	t.record(record)
+	return m.advance(choirv1.Step_STEP_SHARES, r.Goal, "nodes in groups")
+}
+
+// fixSharers ends the step shares. The round now wants the updates of all sharers.
+func (t *transition) fixSharers(c *choirv1.FixSharers) error {
+	m, err := t.editMasked(c.Key, c.Term, choirv1.Step_STEP_SHARES)
+	if err != nil {
+		return err
+	}
+	r, own := m.r, m.r.Masks
+	if own.Shares, err = digest("blob", c.Blob); err != nil {
+		return err
+	}
+	if len(c.Sharers) != len(own.Groups) {
+		return fmt.Errorf("%w: sharers of %d groups, want %d", ErrFormat, len(c.Sharers), len(own.Groups))
+	}
+	for i, set := range c.Sharers {
+		g := &own.Groups[i]
+		switch {
+		case bits.Len64(set) > len(g.Members):
+			return fmt.Errorf("%w: group %d has sharers that are no members", ErrFormat, i+1)
+		case set != 0 && size(set) < g.Threshold:
+			return fmt.Errorf("%w: group %d has %d sharers, its threshold is %d",
+				ErrCohort, i+1, size(set), g.Threshold)
+		case !m.j.Whole(g.Names(set)):
+			return fmt.Errorf("%w: group %d is a fixed group, and not whole", ErrCohort, i+1)
+		}
+		g.Sharers = set
+	}
+	r.Goal = own.Totals().Sharers
+	t.record(&audit.SharersFixed{Job: m.j.Name, Round: r.Number, Attempt: r.Attempt,
+		Shares: own.Shares, Sharers: c.Sharers})
+	return m.advance(choirv1.Step_STEP_INPUT, r.Goal, "sharers")
+}
+
+// accept makes the nodes of a batch survivors. A batch has one sum, so it holds one group.
+func (m masked) accept(b Batch) error {
+	if err := m.at(choirv1.Step_STEP_INPUT); err != nil {
+		return err
+	}
+	first, _, _ := m.r.Masks.Place(b.Nodes[0])
+	g := &m.r.Masks.Groups[first]
+	for _, node := range b.Nodes {
+		i, ok := slices.BinarySearch(g.Members, node)
+		if !ok || g.Sharers>>i&1 == 0 {
+			return fmt.Errorf("%w: a batch holds sharers of one group, and node %s is none", ErrFormat, node)
+		}
+		g.Survivors |= 1 << i
+	}
+	g.Viable = size(g.Survivors) >= g.Threshold && m.j.Whole(g.Names(g.Survivors))
+	return nil
+}
+
+func (m masked) cut() error {
+	if err := m.at(choirv1.Step_STEP_INPUT); err != nil {
+		return err
+	}
+	return m.advance(choirv1.Step_STEP_CONFIRM, m.r.Masks.Totals().Viable,
+		"updates in groups that can be unmasked")
+}
+
+func (m masked) charge(c *choirv1.Charge) (nodes []string, err error) {
+	own := m.r.Masks
+	if own.Confirmations, err = digest("confirmations", c.Confirmations); err != nil {
+		return nil, err
+	}
+	if !isBitmap(c.Confirmed, len(own.Groups)) {
+		return nil, fmt.Errorf("%w: confirmed is no bitmap of %d groups", ErrFormat, len(own.Groups))
+	}
+	record := &audit.GroupsConfirmed{Job: m.j.Name, Round: m.r.Number, Attempt: m.r.Attempt,
+		Confirmations: own.Confirmations, Survivors: make([]uint64, len(own.Groups))}
+	fixes := jobspec.Declare(m.spec).FixedGroups
+	for i := range own.Groups {
+		g := &own.Groups[i]
+		if g.Confirmed = bit(c.Confirmed, i); !g.Confirmed {
+			continue
+		}
+		if !g.Viable {
+			return nil, fmt.Errorf("%w: group %d has too few survivors, or is a fixed group and not whole",
+				ErrCohort, i+1)
+		}
+		survivors := g.Names(g.Survivors)
+		if nodes, record.Survivors[i] = append(nodes, survivors...), g.Survivors; fixes {
+			m.j.fix(survivors)
+		}
+	}
+	m.t.record(record)
+	return nodes, m.advance(choirv1.Step_STEP_UNMASK, uint32(len(nodes)), "updates in confirmed groups")
+}
+
+// close reduces the round's count and weight to those of the counted groups.
+func (m masked) close(c *choirv1.CloseRound) error {
+	r, own := m.r, m.r.Masks
+	if !isBitmap(c.Counted, len(own.Groups)) {
+		return fmt.Errorf("%w: counted is no bitmap of %d groups", ErrFormat, len(own.Groups))
+	}
+	record := &audit.GroupsCounted{Job: m.j.Name, Round: r.Number, Attempt: r.Attempt}
+	for i := range own.Groups {
+		g := &own.Groups[i]
+		switch g.Counted = bit(c.Counted, i); {
+		case !g.Counted:
+			record.LeftOut = append(record.LeftOut, g.Names(g.Survivors)...)
+		case !g.Confirmed || g.Failed:
+			return fmt.Errorf("%w: group %d did not confirm, or its sum failed its check", ErrFormat, i+1)
+		default:
+			record.Groups = append(record.Groups, uint32(i+1))
+		}
+	}
+	slices.Sort(record.LeftOut)
+	for _, node := range record.LeftOut {
+		r.Count, r.Weight = r.Count-1, r.Weight-r.Accepted[node].Weight
+	}
+	m.j.Voids, m.j.Unjudged = 0, r.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN
+	m.t.record(record)
+	return m.advance(own.Step, r.Count, "updates in counted groups")
+}
+
+// failGroup records once that the sum of a node's group failed its check. Nobody can tell which
+// member is at fault, so the incident names the group.
+func (t *transition) failGroup(j *Job, r *Round, node string) error {
+	i, _, _ := r.Masks.Place(node)
+	switch g := &r.Masks.Groups[i]; {
+	case g.Failed:
+	case !g.Confirmed || r.Phase != PhaseCharged:
+		return fmt.Errorf("group %d of round %d is not being unmasked: %w", i+1, r.Number, ErrStale)
+	default:
+		g.Failed = true
+		t.record(&audit.Incident{Job: j.Name, Round: r.Number, Attempt: r.Attempt,
+			Node: audit.GroupName(i + 1), Reason: audit.ReasonGroupSum})
+	}
+	return nil
+}

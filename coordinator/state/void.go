@@ -1,0 +1,86 @@
+package state
+
+import (
+	"fmt"
+
+	"choir.example/privacy/audit"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// Once a masked round is charged, nodes may have unmasked it. Another attempt with one node fewer
+// would give away that node's update, so the round's number is used up, however the round ends.
+
+// Passed returns the number of the last training round that is closed or void.
+func (j *Job) Passed() uint64 { return max(j.Trained, j.Voided) }
+
+// checkAbandon refuses flags of an abandonment that the round does not allow.
+func (j *Job) checkAbandon(r *Round, c *choirv1.AbandonRound) error {
+	switch charged := r.Phase == PhaseCharged; {
+	case c.Waits && (len(j.Fixed) == 0 || charged || c.Skip):
+		return fmt.Errorf("%w: only a job with fixed groups waits for them, before the charge", ErrFormat)
+	case c.Skip && (r.Masks == nil || j.Past == 0 || charged):
+		return fmt.Errorf("%w: only a masked round is skipped, after a restore and before the charge",
+			ErrFormat)
+	}
+	return nil
+}
+
+// useUp does what follows the abandonment of a round that nodes may have unmasked. The round is
+// void, or the job ends if its next round would repeat the sum.
+func (t *transition) useUp(j *Job, r *Round, spec *choirv1.JobSpec, skipped bool) error {
+	if r.Masks.Repeats {
+		j.Final = fmt.Sprintf("nodes may have unmasked round %d, and a second sum of the same numbers "+
+			"could reveal a node; submit a new job", r.Number)
+		if j.Stopping {
+			t.end(j, JobStopped, j.Final)
+		} else {
+			t.end(j, JobFailed, r.Reason+"; "+j.Final)
+		}
+		return nil
+	}
+	r.Masks.Void, r.Masks.Skipped = true, skipped
+	if !skipped && r.Attempt > j.Forgiven { // a restore forgives
+		j.Voids++
+	}
+	j.Voided, j.Forgiven = r.Number, 0
+	t.record(&audit.RoundVoid{Job: j.Name, Round: r.Number, Attempt: r.Attempt, Skipped: skipped})
+	barren := fmt.Sprintf("no training round closed; round %d, the last, is void: %s",
+		r.Number, r.Reason)
+	switch {
+	case j.Voids >= spec.MaxAttempts:
+		t.end(j, JobFailed, fmt.Sprintf("%d rounds in a row are void, the last is round %d: %s",
+			j.Voids, r.Number, r.Reason))
+	case j.Unjudged:
+		return t.endEarly(j, spec, r)
+	case r.Number < spec.Rounds:
+	case spec.EveryMs > 0:
+		t.beginRest(j, spec, r.Masks.Time, barren)
+	default:
+		t.end(j, JobFailed, barren+"; "+j.moreRounds())
+	}
+	return nil
+}
+
+func (j *Job) moreRounds() string {
+	return fmt.Sprintf("add rounds with choir job continue %s --rounds N", j.Name)
+}
+
+// barren reports whether the job's training rounds are used up, and void ones left it no new model.
+func (j *Job) barren(spec *choirv1.JobSpec) bool {
+	last := j.Current()
+	return last != nil && last.void() && last.Number >= spec.Rounds && !j.Unjudged
+}
+
+func (r *Round) void() bool { return r.Masks != nil && r.Masks.Void }
+
+// checkContinue refuses to continue a job that would repeat a masked sum.
+func (j *Job) checkContinue(spec *choirv1.JobSpec, rounds uint64) error {
+	switch {
+	case j.Final != "":
+		return fmt.Errorf("continue job %s: %w: %s", j.Name, ErrState, j.Final)
+	case rounds == 0 && j.Wakes == 0 && j.barren(spec):
+		return fmt.Errorf("continue job %s: %w: its last rounds are void, and it has no new model; %s",
+			j.Name, ErrState, j.moreRounds())
+	}
+	return nil
+}

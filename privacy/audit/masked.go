@@ -1,0 +1,283 @@
+package audit
+
+import (
+	"errors"
+	"fmt"
+	"math/bits"
+	"slices"
+)
+
+// step is the last record of its own that a masked attempt has.
+type step int
+
+const (
+	stepOpened step = iota
+	stepGroups
+	stepSharers
+	stepConfirmed
+	stepCounted
+)
+
+// masking is the state of a masked attempt. It is nil in a plain one.
+type masking struct {
+	step   step
+	groups []groupHistory
+	places map[string]place // of the members
+}
+
+// place is the index of a node's group, and its index in that group.
+type place struct{ group, member int }
+
+type groupHistory struct {
+	members            []string
+	threshold          int
+	sharers, survivors uint64
+	weight             int64 // of the survivors
+	confirmed, failed  bool
+}
+
+// names returns the members in a set.
+func (g *groupHistory) names(set uint64) (names []string) {
+	for i, name := range g.members {
+		if set>>i&1 == 1 {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// whole reports whether sorted nodes are one of the job's fixed groups, or belong to none.
+func (j *jobHistory) whole(nodes []string) bool {
+	for _, node := range nodes {
+		if fixed, ok := j.fixed[node]; ok {
+			return slices.Equal(fixed, nodes)
+		}
+	}
+	return true
+}
+
+// viable reports whether a group's survivors may be unmasked.
+func (j *jobHistory) viable(g *groupHistory) bool {
+	return bits.OnesCount64(g.survivors) >= g.threshold && j.whole(g.names(g.survivors))
+}
+
+// atStep is at for the records of masked rounds.
+func (h *history) atStep(
+	what Record, job string, round uint64, attempt uint32, p phase, s step,
+) (*jobHistory, *attemptHistory, error) {
+	j, a, err := h.at(what, job, round, attempt, p)
+	switch {
+	case err != nil:
+		return nil, nil, err
+	case a.masks == nil:
+		return nil, nil, fmt.Errorf("%v in job %s, whose terms have no masks", what.Kind(), job)
+	}
+	return j, a, a.reached(what, s)
+}
+
+// reached refuses a record of a masked attempt that is not at a step.
+func (a *attemptHistory) reached(what Record, s step) error {
+	if a.masks == nil || a.masks.step == s {
+		return nil
+	}
+	return a.errorf(what, "it is out of order: a masked round fixes groups and sharers before its "+
+		"batches, confirms groups before its charge, and counts groups before its close")
+}
+
+func (a *attemptHistory) errorf(what Record, format string, args ...any) error {
+	return fmt.Errorf("%v of round %d of job %s: %w", what.Kind(), a.Round, a.Job,
+		fmt.Errorf(format, args...))
+}
+
+// enough refuses a step that leaves fewer nodes than the minimum cohort.
+func (a *attemptHistory) enough(what Record, nodes int) error {
+	if int64(nodes) < int64(a.MinimumCohort) {
+		return a.errorf(what, "its groups have %d nodes, the minimum cohort is %d",
+			nodes, a.MinimumCohort)
+	}
+	return nil
+}
+
+func (h *history) fixGroups(r *GroupsFixed) error {
+	j, a, err := h.atStep(r, r.Job, r.Round, r.Attempt, phaseOpen, stepOpened)
+	if err != nil {
+		return err
+	}
+	if err := r.Check(a.Cohort, j.terms.Masks); err != nil {
+		return a.errorf(r, "%w", err)
+	}
+	m := a.masks
+	m.step, m.places = stepGroups, map[string]place{}
+	for g, members := range r.Members(a.Cohort) {
+		if !j.whole(members) {
+			return a.errorf(r, "group %d changes a fixed group of the job", g+1)
+		}
+		for i, node := range members {
+			if h.revoked[node] {
+				return a.errorf(r, "node %s was revoked", node)
+			}
+			m.places[node] = place{g, i}
+		}
+		m.groups = append(m.groups, groupHistory{members: members,
+			threshold: int(r.Groups[g].Threshold)})
+	}
+	return a.enough(r, len(m.places))
+}
+
+func (h *history) fixSharers(r *SharersFixed) error {
+	j, a, err := h.atStep(r, r.Job, r.Round, r.Attempt, phaseOpen, stepGroups)
+	if err != nil {
+		return err
+	}
+	if len(r.Sharers) != len(a.masks.groups) {
+		return a.errorf(r, "it names %d groups of %d", len(r.Sharers), len(a.masks.groups))
+	}
+	total := 0
+	for i, set := range r.Sharers {
+		g, n := &a.masks.groups[i], bits.OnesCount64(set)
+		switch {
+		case bits.Len64(set) > len(g.members):
+			return a.errorf(r, "group %d has sharers that are no members", i+1)
+		case n > 0 && n < g.threshold:
+			return a.errorf(r, "group %d has %d sharers, its threshold is %d", i+1, n, g.threshold)
+		case !j.whole(g.names(set)):
+			return a.errorf(r, "group %d is a fixed group, and not whole", i+1)
+		}
+		g.sharers, total = set, total+n
+	}
+	a.masks.step, a.goal = stepSharers, total
+	return a.enough(r, total)
+}
+
+// survive makes the nodes of a batch survivors of their group.
+func (a *attemptHistory) survive(r *BatchAccepted) error {
+	if err := a.reached(r, stepSharers); err != nil || a.masks == nil {
+		return err
+	}
+	first := a.masks.places[r.Accepted[0].Node]
+	for _, u := range r.Accepted {
+		at, ok := a.masks.places[u.Node]
+		g := &a.masks.groups[at.group]
+		switch {
+		case !ok || g.sharers>>at.member&1 == 0:
+			return a.errorf(r, "node %s is not a sharer", u.Node)
+		case at.group != first.group:
+			return a.errorf(r, "it holds more than one group")
+		}
+		g.survivors, g.weight = g.survivors|1<<at.member, g.weight+u.Weight
+	}
+	return nil
+}
+
+// checkViable refuses the cut of a masked round that could not be unmasked.
+func (j *jobHistory) checkViable(r *RoundCut) error {
+	a, total := j.last, 0
+	if err := a.reached(r, stepSharers); err != nil || a.masks == nil {
+		return err
+	}
+	for i := range a.masks.groups {
+		if g := &a.masks.groups[i]; j.viable(g) {
+			total += bits.OnesCount64(g.survivors)
+		}
+	}
+	return a.enough(r, total)
+}
+
+func (h *history) confirmGroups(r *GroupsConfirmed) error {
+	j, a, err := h.atStep(r, r.Job, r.Round, r.Attempt, phaseCut, stepSharers)
+	if err != nil {
+		return err
+	}
+	if len(r.Survivors) != len(a.masks.groups) {
+		return a.errorf(r, "it names %d groups of %d", len(r.Survivors), len(a.masks.groups))
+	}
+	a.masks.step, a.count = stepConfirmed, 0
+	for i, set := range r.Survivors {
+		g := &a.masks.groups[i]
+		switch {
+		case set == 0:
+			continue
+		case set != g.survivors:
+			return a.errorf(r, "the survivors of group %d are not its accepted nodes", i+1)
+		case !j.viable(g):
+			return a.errorf(r, "group %d has too few survivors, or is a fixed group and not whole", i+1)
+		}
+		survivors := g.names(set)
+		g.confirmed, a.count = true, a.count+len(survivors)
+		if j.terms.FixedGroups {
+			for _, node := range survivors {
+				j.fixed[node] = survivors
+			}
+		}
+	}
+	j.used = true
+	return a.enough(r, a.count)
+}
+
+func (h *history) countGroups(r *GroupsCounted) error {
+	_, a, err := h.atStep(r, r.Job, r.Round, r.Attempt, phaseCharged, stepConfirmed)
+	if err != nil {
+		return err
+	}
+	a.masks.step, a.count, a.weight = stepCounted, 0, 0
+	var leftOut []string
+	numbers := r.Groups
+	for i, g := range a.masks.groups {
+		if len(numbers) == 0 || numbers[0] != uint32(i+1) {
+			leftOut = append(leftOut, g.names(g.survivors)...)
+			continue
+		}
+		if !g.confirmed || g.failed {
+			return a.errorf(r, "group %d did not confirm, or its sum failed its check", i+1)
+		}
+		numbers, a.count, a.weight = numbers[1:], a.count+bits.OnesCount64(g.survivors), a.weight+g.weight
+	}
+	if slices.Sort(leftOut); len(numbers) > 0 || !slices.Equal(leftOut, r.LeftOut) {
+		return a.errorf(r, "it does not list its groups, and the accepted nodes of the others, in order")
+	}
+	return a.enough(r, a.count)
+}
+
+// void lets a job go on after a round that nodes may have unmasked.
+func (h *history) void(r *RoundVoid) error {
+	j, err := h.idle(r.Job)
+	if err != nil {
+		return fmt.Errorf("%v: %w", r.Kind(), err)
+	}
+	a := j.last
+	switch {
+	case a == nil || a.masks == nil || a.Round != r.Round || a.Attempt != r.Attempt || j.tries == 0:
+		return fmt.Errorf("round %d attempt %d of job %s is void, and is not its last abandoned masked "+
+			"attempt", r.Round, r.Attempt, r.Job)
+	case a.RoundKind != roundTraining || j.terms.Repeats:
+		return a.errorf(r, "the next round would repeat its sum")
+	case r.Skipped == j.used:
+		return a.errorf(r, "a charged round is void, and only another one is skipped")
+	case r.Skipped && h.restored == 0:
+		return a.errorf(r, "it is skipped, and there was no restore")
+	}
+	j.next, j.tries, j.used, a.void = j.next+1, 0, false, true
+	return nil
+}
+
+// maskingIncident checks an incident that only masked rounds have.
+func (a *attemptHistory) maskingIncident(r *Incident) error {
+	if a.masks == nil {
+		return errors.New("the round is not masked")
+	}
+	if r.Reason != ReasonGroupSum {
+		if _, ok := a.masks.places[r.Node]; !ok {
+			return errors.New("it is in no group")
+		}
+		return nil
+	}
+	for i := range a.masks.groups {
+		g := &a.masks.groups[i]
+		if r.Node == GroupName(i+1) && g.confirmed && !g.failed && a.phase == phaseCharged &&
+			a.masks.step == stepConfirmed {
+			g.failed = true
+			return nil
+		}
+	}
+	return errors.New("it is no group that is being unmasked")
+}
