@@ -5,9 +5,11 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"os"
 	"os/exec"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -199,14 +201,18 @@ type goPackage struct {
 	Deps       []string // direct or not
 }
 
+// listed is what go list says of all packages.
+var listed = sync.OnceValues(func() ([]byte, error) {
+	cmd := exec.Command("go", "list", "-json=ImportPath,Imports,Deps", "./...")
+	cmd.Stderr = os.Stderr
+	return cmd.Output()
+})
+
 func listPackages(t *testing.T) []goPackage {
 	t.Helper()
-	var stderr bytes.Buffer
-	cmd := exec.Command("go", "list", "-json=ImportPath,Imports,Deps", "./...")
-	cmd.Stderr = &stderr
-	out, err := cmd.Output()
+	out, err := listed()
 	if err != nil {
-		t.Fatalf("go list: %v\n%s", err, stderr.String())
+		t.Fatalf("go list: %v", err)
 	}
 	var all []goPackage
 	for d := json.NewDecoder(bytes.NewReader(out)); ; {

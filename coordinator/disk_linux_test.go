@@ -12,6 +12,7 @@ import (
 
 	"choir.example/coordinator/internal/fixture"
 	"choir.example/coordinator/state"
+	"choir.example/internal/leaf/slow"
 	"choir.example/internal/leaf/stopwatch"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -19,6 +20,7 @@ import (
 // A full disk is said in the log; what was asked for meanwhile fails; when there is space again the
 // coordinator goes on by itself, and its directory opens again afterwards.
 func TestFullDisk(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	root, cfg, deps := founded(t)
 	small := fixture.SmallDisk(t, 2048)

@@ -138,6 +138,7 @@ func TestLeaderThatCannotBeCalled(t *testing.T) {
 // Confirming a read needs no room on any disk. Once a write has cost the leader its place, the
 // refusal names the disk.
 func TestReadsAreConfirmedOnFullDisks(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := virtualCluster(t, 3, &sync.Map{})

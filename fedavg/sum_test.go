@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/leaf/slow"
 	"choir.example/model"
 	"choir.example/model/codec"
 )
@@ -441,6 +442,7 @@ func TestSubRefusesWhatWasNotAdded(t *testing.T) {
 }
 
 func TestEveryBitOfASumCounts(t *testing.T) {
+	slow.Test(t)
 	a, b, shape := twoNodes()
 	sum := NewSum(shape)
 	must(t, sum.Add(a))

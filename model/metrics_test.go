@@ -4,12 +4,14 @@ import (
 	"math"
 	"testing"
 
+	"choir.example/internal/leaf/slow"
 	"choir.example/model/data"
 )
 
 // TestHistogramAUCOnRealData checks that the histogram's AUC is within .0005 of the exact one on
 // the built-in data.
 func TestHistogramAUCOnRealData(t *testing.T) {
+	slow.Test(t)
 	m, held := shoppersModel(t)
 	x, y := m.Statistics.Matrix(held)
 	logits := make([]float32, len(y))

@@ -463,6 +463,7 @@ func TestEveryBitCounts(t *testing.T) {
 // TestDecodeIsBounded checks that reading a file allocates at most a small multiple of its size,
 // whatever the file claims.
 func TestDecodeIsBounded(t *testing.T) {
+	slow.Test(t)
 	header, body := split(encode(t, small(t, "float32")))
 	wide := func(hidden string) string {
 		return strings.Replace(header, `\"hidden\":[3,2]`, `\"hidden\":`+hidden, 1)

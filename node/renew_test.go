@@ -211,6 +211,7 @@ func TestTokenOfAnotherFederation(t *testing.T) {
 
 // A second process in the same directory gets a clear error, before it opens ports or the journal.
 func TestOneProcessADirectory(t *testing.T) {
+	slow.Test(t)
 	p, dir := newTestFederation(t, "test"), t.TempDir()
 	n := p.node(dir, nil, "c1")
 	_, err := New(n.cfg, p.deps())

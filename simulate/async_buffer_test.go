@@ -175,6 +175,7 @@ func TestAsynchronousRulesHold(t *testing.T) {
 // Robust rules give the same models for any number of workers and after a resume: a rule with
 // memory, one that draws at random, and one with neither, with liars and without.
 func TestAsynchronousRulesAreReproducible(t *testing.T) {
+	slow.Test(t)
 	for _, rule := range []fedavg.RobustSettings{{Rule: "centred-clipping", F: 2, Radius: .1},
 		{Rule: "median", F: 1, Bucket: 2}, {Rule: "krum", F: 1}} {
 		for _, liars := range []attack.Settings{{}, {Attack: "min-max", Share: .2}} {

@@ -66,6 +66,7 @@ func releasedBy(t *testing.T, x Experiment, f Fidelity) (*Result, *predict.Relea
 
 // One row in a hundred is a yes. A node has three of them, and the best possible AUC is .85.
 func TestRareLabelsAreLearntAndCalibrated(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	chance := func(x float64) float64 { return 1 / (1 + math.Exp(5.6-1.5*x)) }
 	x := madeUpTable(t, append(numberColumns(3, 9), data.Column{Name: "y", Kind: data.Boolean}),

@@ -111,6 +111,7 @@ func TestBackdoor(t *testing.T) {
 // Every attack runs with cohorts that may have no liar, gives the same model for any number of
 // workers, and works with strategies that send more than one vector.
 func TestEveryAttackRuns(t *testing.T) {
+	slow.Test(t)
 	for _, name := range attack.Attacks() {
 		for _, strategy := range []string{"fedavg", "scaffold", "fednova"} {
 			x := withLiars(fedavg.RobustSettings{Rule: "median"}, attack.Settings{Attack: name, Share: .2})

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/leaf/slow"
 )
 
 // framed puts the line with the digest above a state's JSON, as Encode does.
@@ -24,6 +25,7 @@ func bodyOf(t testing.TB, s *state.State) string {
 }
 
 func TestADamagedSnapshotIsRefused(t *testing.T) {
+	slow.Test(t)
 	s, _ := stateAt(t, "job", "training charged")
 	whole := []byte(snap(t, s))
 	if !bytes.Equal(whole, framed(bodyOf(t, s))) {
@@ -144,9 +146,13 @@ func FuzzRestore(f *testing.F) {
 }
 
 func FuzzDecode(f *testing.F) {
+	seeds := map[string]bool{} // transcripts share many commands
 	for _, tr := range transcripts(f) {
 		for _, e := range tr.entries(f) {
-			f.Add(e.data)
+			if !seeds[string(e.data)] && !testing.Short() {
+				seeds[string(e.data)] = true
+				f.Add(e.data)
+			}
 		}
 	}
 	for _, g := range good {

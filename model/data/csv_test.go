@@ -11,6 +11,7 @@ import (
 	"testing/iotest"
 	"time"
 
+	"choir.example/internal/leaf/slow"
 	"choir.example/internal/leaf/stopwatch"
 )
 
@@ -109,6 +110,7 @@ func TestReadCSVPassesErrors(t *testing.T) {
 // TestReadCSVSpeed reads 100,000 rows of the built-in data. This takes a core a fraction of a
 // second; the limit leaves time for a busy machine and the race detector.
 func TestReadCSVSpeed(t *testing.T) {
+	slow.Test(t)
 	s, text := manyShoppers(t, 100_000)
 	start, n := time.Now(), 0
 	if err := ReadCSV(bytes.NewReader(text), "many.csv", s,

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/leaf/slow"
 	core "choir.example/model/internal/data"
 )
 
@@ -188,6 +189,7 @@ func TestDraftOfObjects(t *testing.T) {
 // The draft for a generated shop is good enough for a network to learn from it, and its ids are
 // such that a model can predict them.
 func TestDraftOfShop(t *testing.T) {
+	slow.Test(t)
 	shop, err := GenerateShop(7, 500, 300, 8000)
 	if err != nil {
 		t.Fatal(err)
@@ -211,6 +213,7 @@ func TestDraftOfShop(t *testing.T) {
 
 // A draft keeps only a bounded part of a file, however long that is.
 func TestDraftIsBounded(t *testing.T) {
+	slow.Test(t)
 	d := &drafting{name: "long.csv", byName: map[string]int{}}
 	text := bytes.NewBufferString("code,customer,price,bought\n")
 	for i := range 200_000 {

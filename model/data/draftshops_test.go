@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/leaf/slow"
 	core "choir.example/model/internal/data"
 )
 
@@ -75,6 +76,7 @@ func oneOf(r *rand.Rand, words string) string {
 // Personal values appear nowhere, though they repeat, predict the label, and have a header that
 // says nothing. Nor can they be the label.
 func TestDraftListsNoPersonalValues(t *testing.T) {
+	slow.Test(t)
 	from := func(words string) func(int) string {
 		return func(i int) string { all := strings.Fields(words); return all[i%len(all)] }
 	}

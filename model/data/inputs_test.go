@@ -113,7 +113,7 @@ func TestUnseenIDs(t *testing.T) {
 // Rows that come in one call have the same features as each would have alone. A call without rows
 // gives none.
 func TestRowFeatures(t *testing.T) {
-	schema, rows, _, err := Shoppers()
+	schema, rows, _, err := shoppers()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -288,7 +288,7 @@ func TestPairsOfAUserWithAllItems(t *testing.T) {
 }
 
 func TestTabular(t *testing.T) {
-	s, rows, _, err := Shoppers()
+	s, rows, _, err := shoppers()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,12 +3,34 @@ package data
 import (
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	core "choir.example/model/internal/data"
 )
+
+// shoppers is Shoppers for tests of other things. It unpacks the file once, and returns copies.
+func shoppers() (*Schema, []Row, []int, error) {
+	read := readShoppers()
+	rows := make([]Row, len(read.rows))
+	for i, row := range read.rows {
+		rows[i] = slices.Clone(row)
+	}
+	s, err := ShoppersSchema()
+	return s, rows, slices.Clone(read.regions), errors.Join(read.err, err)
+}
+
+var readShoppers = sync.OnceValue(func() (read struct {
+	rows    []Row
+	regions []int
+	err     error
+}) {
+	_, read.rows, read.regions, read.err = Shoppers()
+	return read
+})
 
 func TestShoppers(t *testing.T) {
 	s, rows, regions, err := Shoppers()

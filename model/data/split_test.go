@@ -7,7 +7,7 @@ import (
 )
 
 func TestSplit(t *testing.T) {
-	s, rows, _, err := Shoppers()
+	s, rows, _, err := shoppers()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -61,7 +61,7 @@ func TestSplitSmall(t *testing.T) {
 // If there are separate test rows, nine tenths of the other rows are for training and the rest for
 // validation.
 func TestSplitForOtherRows(t *testing.T) {
-	s, rows, _, err := Shoppers()
+	s, rows, _, err := shoppers()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -52,7 +52,7 @@ func TestCollectByHand(t *testing.T) {
 // TestStatisticsAddUp checks that the sums over parts add up to the sums over all rows, exactly and
 // in any order.
 func TestStatisticsAddUp(t *testing.T) {
-	s, rows, regions, err := Shoppers()
+	s, rows, regions, err := shoppers()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -78,7 +78,7 @@ func TestStatisticsAddUp(t *testing.T) {
 // TestStatisticsAgainstFloats compares with a computation in floats that goes over the rows twice.
 // The tolerance is that of the grid: half a unit in the mean, and 1.5 units in the variance.
 func TestStatisticsAgainstFloats(t *testing.T) {
-	s, rows, _, err := Shoppers()
+	s, rows, _, err := shoppers()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -203,7 +203,7 @@ func TestNewStatisticsRefuses(t *testing.T) {
 // column has mean 0 and deviation 1. Cutting the normal distribution at the ends of the range
 // changes this by about a tenth in the two rates without a logarithm.
 func TestSynthetic(t *testing.T) {
-	s, rows, _, err := Shoppers()
+	s, rows, _, err := shoppers()
 	if err != nil {
 		t.Fatal(err)
 	}

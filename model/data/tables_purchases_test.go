@@ -4,11 +4,14 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"testing"
+
+	"choir.example/internal/leaf/slow"
 )
 
 // Both splits are those on which the figures of other recommenders in docs/results.md were
 // measured. The digests are of a line for each customer, with ids from 0.
 func TestSplitsOfPurchases(t *testing.T) {
+	slow.Test(t)
 	p, err := ReadPurchases()
 	if err != nil {
 		t.Fatal(err)

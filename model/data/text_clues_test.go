@@ -12,11 +12,14 @@ import (
 	"golang.org/x/text/encoding/korean"
 	"golang.org/x/text/encoding/simplifiedchinese"
 	"golang.org/x/text/encoding/traditionalchinese"
+
+	"choir.example/internal/leaf/slow"
 )
 
 // With any setting, a text is read as it was written or refused, and the refusal names no setting
 // but the right one.
 func TestNoAdviceGarblesText(t *testing.T) {
+	slow.Test(t)
 	s := schemaOf(t, `{"name":"s","unit":"u","label":"y","columns":[
 		{"name":"x","kind":"id","hashed":true,"min":1,"max":1000000},{"name":"y","kind":"boolean"}]}`)
 	for _, c := range []struct {

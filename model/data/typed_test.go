@@ -257,6 +257,7 @@ func TestWorkbookBeyondMemory(t *testing.T) {
 }
 
 func TestBombsAreRefusedEarly(t *testing.T) {
+	slow.Test(t)
 	s := schemaOf(t, `{"name":"s","unit":"u","label":"paid","columns":[
 		{"name":"town","kind":"id","hashed":true,"min":1,"max":9},{"name":"paid","kind":"boolean"}]}`)
 	megabyte := zipped(t, strings.Repeat("a,1\n", 1<<18))

@@ -302,6 +302,7 @@ func checkSpecial(t *testing.T, o order, act Activation, m, n, k int) {
 }
 
 func TestTranspose(t *testing.T) {
+	slow.Test(t)
 	onPaths(t, func(t *testing.T) {
 		for rows := range edge + 1 {
 			for cols := range edge + 1 {

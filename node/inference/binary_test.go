@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"testing"
 
+	"choir.example/internal/leaf/slow"
 	"choir.example/model/data"
 )
 
@@ -93,6 +94,7 @@ func requestOf(t testing.TB, s *data.Schema, rows []data.Row) (text, packed []by
 
 // Requests with binary tensors get the same predictions as JSON requests.
 func TestBinaryTensorsMatchJSON(t *testing.T) {
+	slow.Test(t)
 	m, _ := purchaseModel(t)
 	_, rows, _, err := data.Shoppers()
 	if err != nil {

@@ -166,6 +166,7 @@ func (m *listModel) step(c *change, rng *rand.Rand) error {
 // Random appends, rewrites, marks and values, with aborts, restarts and restores between them, give
 // the rows of a list that is changed likewise. A snapshot keeps its rows or says that it has ended.
 func TestChangesAgainstAList(t *testing.T) {
+	slow.Test(t)
 	const seed = 3
 	s, rng := toyStore(t, t.TempDir(), 0), rand.New(rand.NewPCG(seed, 0))
 	lock, unlock := nodetest.LockPair(t)

@@ -391,6 +391,7 @@ type atEnd func()
 func (f atEnd) Read([]byte) (int, error) { f(); return 0, io.EOF }
 
 func TestImportUnderWayBringsNoErasedRows(t *testing.T) {
+	slow.Test(t)
 	f := threeTables(t)
 	for _, id := range []string{"6", "77"} {
 		rows := f.csv(strings.Repeat("77@-3="+id+" ", 4000)) // more than a reader looks ahead

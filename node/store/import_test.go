@@ -215,6 +215,7 @@ func TestImportReadsWhatPeopleHave(t *testing.T) {
 }
 
 func TestImportTellsOfProgress(t *testing.T) {
+	slow.Test(t)
 	s := toyStore(t, t.TempDir(), 0)
 	csv := nodetest.CSV(60_000)
 	var told []int64

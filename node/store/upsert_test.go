@@ -112,6 +112,7 @@ func onDay(s *Store, day int) int64 {
 }
 
 func TestOverlappingExportsAreOneExport(t *testing.T) {
+	slow.Test(t)
 	daily, once := ordersStore(t, orderKey), ordersStore(t, orderKey)
 	wantImported(t, importOrders(t, daily, ordersFrom(0, 700), Source{}), 700, 0, 0, 0)
 	for day := 1; day < 30; day++ {
@@ -139,6 +140,7 @@ func TestOverlappingExportsAreOneExport(t *testing.T) {
 
 // TestKeyedTableIsAMap draws imports, batches, deletions, restarts and restores.
 func TestKeyedTableIsAMap(t *testing.T) {
+	slow.Test(t)
 	chance, s := rand.New(rand.NewPCG(4, 2)), ordersStore(t, orderKey)
 	want, first, from := map[int]storedOrder{}, map[int]int64{}, map[int]string{}
 	for day := range 40 {

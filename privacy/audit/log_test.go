@@ -70,6 +70,7 @@ func TestRootIsThatOfRFC6962(t *testing.T) {
 }
 
 func TestNewLogIsTheAppendedLog(t *testing.T) {
+	slow.Test(t)
 	var records [][]byte
 	for i, l := range logs(600) {
 		built := NewLog(records)

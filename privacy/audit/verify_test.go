@@ -296,6 +296,7 @@ func checkFlip(t *testing.T, f *federation, file []byte, bit int) {
 }
 
 func TestEveryTruncationIsFound(t *testing.T) {
+	slow.Test(t)
 	f := found(t, 1, "a", "b", "c")
 	file := f.bundle(f.story()).Encode()
 	for n := range file {

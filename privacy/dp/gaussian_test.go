@@ -67,6 +67,7 @@ func TestGaussianFits(t *testing.T) {
 }
 
 func TestWrongSamplersDoNotFit(t *testing.T) {
+	slow.Test(t)
 	r := rand.New(rand.NewPCG(1, 1))
 	for name, c := range map[string]struct {
 		deviation int64

@@ -29,6 +29,7 @@ func TestPLDPublished(t *testing.T) {
 // Rare large losses make round-off count most. The value .95197 is from one FFT of 2^19 points in
 // extended precision, and is good to about .0002.
 func TestPLDAtSmallRates(t *testing.T) {
+	slow.Test(t)
 	between(t, "epsilon", must(PLD(1e-12, Event{.8, 1e-4, 100_000})), .9517, .954)
 }
 
@@ -49,6 +50,7 @@ func oneStep(sigma, q, delta float64) float64 {
 }
 
 func TestPLDOfOneStep(t *testing.T) {
+	slow.Test(t)
 	for _, sigma := range []float64{.1, .8, 20} {
 		for _, q := range []float64{1e-3, .3, 1} {
 			for _, delta := range []float64{.01, 1e-6, 1e-30} {

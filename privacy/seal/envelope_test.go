@@ -142,6 +142,7 @@ func TestEveryBitOfAnEnvelopeMatters(t *testing.T) {
 // A voter can decrypt an update, so only the signatures inside protect it from a voter's changes.
 // Every change must be found.
 func TestEveryBitInsideAnEnvelopeMatters(t *testing.T) {
+	slow.Test(t)
 	signer := newKey(t)
 	keys, recipients := voters(t, 2)
 	plain, err := OpenFrom(sealUpdate(t, []byte("small"), signer, recipients), keys[0])

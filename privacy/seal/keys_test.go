@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"filippo.io/age"
+
+	"choir.example/internal/leaf/slow"
 )
 
 func openKeys(t *testing.T, dir string) *Box {
@@ -129,6 +131,7 @@ func TestOpenKeysNamesFileAndCure(t *testing.T) {
 }
 
 func TestEveryBitOfDataKeyMatters(t *testing.T) {
+	slow.Test(t)
 	dir := t.TempDir()
 	openKeys(t, dir)
 	path := filepath.Join(dir, "data.key")

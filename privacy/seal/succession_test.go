@@ -9,6 +9,8 @@ import (
 	"math/rand/v2"
 	"testing"
 	"time"
+
+	"choir.example/internal/leaf/slow"
 )
 
 // dynasty returns a root and its successors, each certified by the one before.
@@ -134,6 +136,7 @@ func TestHandshakeTeachesTheRoots(t *testing.T) {
 
 // A cross certificate only links one root to the next, and no other certificate does.
 func TestSuccessionRefuses(t *testing.T) {
+	slow.Test(t)
 	d := newDynasty(t, 2)
 	old, next := d.roots[0], d.roots[1]
 	other, foreign := d.root("shop", noon), d.root("mill", noon)

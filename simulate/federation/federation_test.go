@@ -113,6 +113,7 @@ func TestKilledCoordinatorIsForgotten(t *testing.T) {
 
 // A federation that fails to start leaves no goroutines and no open ports.
 func TestStartFails(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	schema, parts := fixture.Parts(t, 2, 0)
 	dir := t.TempDir()

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/leaf/slow"
 	"choir.example/node"
 	choirv1 "choir.example/proto/choir/v1"
 	"choir.example/simulate/internal/fixture"
@@ -16,6 +17,7 @@ import (
 // may appear after decryption. That it does not appear before shows that wire and disks are
 // encrypted.
 func TestNothingLeaks(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	schema, parts := fixture.Parts(t, 3, 0)
 	s := fixture.NewSecret(t, schema)

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"choir.example/coordinator"
+	"choir.example/internal/leaf/slow"
 	"choir.example/internal/wire/rpc"
 	"choir.example/node"
 	"choir.example/privacy/audit"
@@ -207,6 +208,7 @@ const (
 
 // The node gets its first token at every start, as from a service, unless a story gives a new one.
 func TestNodeReturnsToOtherCoordinators(t *testing.T) {
+	slow.Test(t)
 	replaceAll := func(c *centre) {
 		c.replace("c1", "c2", "127.0.0.2:1")
 		c.replace("c2", "c3", "127.0.0.1:1")

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"choir.example/internal/leaf/slow"
 )
 
 // balanced makes n examples whose classes take turns, with two columns: one of seven values, and
@@ -234,6 +236,7 @@ func TestPowerLawByHand(t *testing.T) {
 // The logarithm of a node's examples beyond the minimum has a normal distribution. For 2000 nodes
 // its deviation is within 5 % of the setting.
 func TestLogNormalSizes(t *testing.T) {
+	slow.Test(t)
 	x := balanced(4_000_000, 2)
 	p := NewPicture(divide(t, Settings{Kind: "quantity-lognormal", Sigma: .8, Least: 1, Nodes: 2000},
 		x, 5), x)

@@ -387,6 +387,7 @@ func TestACohortFetchesABlobOnce(t *testing.T) {
 }
 
 func TestConcurrentPutsOfOneBlob(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	hs := holders(t, "ada", "bob", "cyd")
 	want := body(1, blob.LeafBytes+1)

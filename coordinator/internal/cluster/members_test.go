@@ -92,6 +92,7 @@ func TestMembersFindEachOther(t *testing.T) {
 }
 
 func TestMemberLeavesAndComesBack(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	s := newSite(t, "ada", "bob", "cyd")
 	all := []*gossiper{s.gossip(t, "ada"), s.gossip(t, "bob"), s.gossip(t, "cyd")}

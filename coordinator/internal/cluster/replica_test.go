@@ -475,6 +475,7 @@ func TestDamagedSnapshotIsRefused(t *testing.T) {
 }
 
 func TestKilledSnapshotsWriteNothing(t *testing.T) {
+	slow.Test(t)
 	s := newSite(t, "ada")
 	first, _ := leader(t, s.seats(t, fixture.SteadyHeartbeat))
 	propose(t, first, s.genesis(t))

@@ -7,6 +7,7 @@ import (
 
 	"choir.example/coordinator/internal/fixture"
 	"choir.example/coordinator/state"
+	"choir.example/internal/leaf/slow"
 
 	"github.com/hashicorp/raft"
 )
@@ -57,6 +58,7 @@ func TestMessagesOfRaftAreBounded(t *testing.T) {
 
 // A follower that lacks many megabytes gets all of them.
 func TestCatchUpWithLargeEntries(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	s := newSite(t, "ada", "bob", "cyd")
 	all := s.seats(t, fixture.SteadyHeartbeat)

@@ -149,6 +149,7 @@ func TestArchitecturesDoNotAllocate(t *testing.T) {
 
 // Callers that predict at the same time each get their own answers.
 func TestArchitecturesAreShared(t *testing.T) {
+	slow.Test(t)
 	eachArchitecture(t, 6, func(t *testing.T, n *Network, x, _ []float32) {
 		for name, p := range both(t, n, n.Initial(1)) {
 			width, outputs := n.Inputs(), n.Outputs()
@@ -198,6 +199,7 @@ func TestArchitecturesAreDeterministic(t *testing.T) {
 // Plain SGD without a separate gradient gives the same steps as with one, also if rows appear twice
 // in a batch.
 func TestFusedStepsAsWritten(t *testing.T) {
+	slow.Test(t)
 	eachArchitecture(t, 20, func(t *testing.T, n *Network, x, y []float32) {
 		cfg := TrainConfig{Epochs: 2, Rate: .01, Seed: 3}
 		fused := train(t, newTrainer(t, n, 8), n.Initial(1), x, y, cfg)
@@ -241,6 +243,7 @@ func TestDeepInt8(t *testing.T) {
 // layers it would reach, and no result that it affected is kept. Ids are checked against their
 // tables first.
 func TestArchitecturesRefuseWhatIsNotFinite(t *testing.T) {
+	slow.Test(t)
 	const examples = 6
 	eachArchitecture(t, examples, func(t *testing.T, n *Network, x, y []float32) {
 		trainer, start := newTrainer(t, n, 4), n.Initial(1)

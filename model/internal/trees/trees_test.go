@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"choir.example/internal/leaf/slow"
 )
 
 // table is made-up examples.
@@ -326,6 +328,7 @@ func (r *run) sameInBatches(all table) {
 }
 
 func TestBatchesAndSingleRowsAgree(t *testing.T) {
+	slow.Test(t)
 	for _, depth := range []int{1, MaxDepth} {
 		for o, label := range objectives {
 			start(t, o, depth, 20).train(depth+3, draw(1, 200, label)).sameInBatches(draw(2, 131, label))

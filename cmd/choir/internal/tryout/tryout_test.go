@@ -114,6 +114,7 @@ func TestRepeatsAreOfferedIfCustomersBuyAgain(t *testing.T) {
 
 // A node sees few of the steps from item to item, and all nodes together see all.
 func TestCustomersStayOnOneNodeAndJoiningPays(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	c := purchases(t, 8)
 	f, err := deal(c)
