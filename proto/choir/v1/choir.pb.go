@@ -1617,10 +1617,12 @@ func (x *Unfit) GetSpent() bool {
 }
 
 type Decline struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Key           *RoundKey              `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"` // for the operator, at most 200 bytes; it reveals nothing about any row
-	Used          bool                   `protobuf:"varint,3,opt,name=used,proto3" json:"used,omitempty"`    // the node has helped to unmask this round before, and never will again
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Key    *RoundKey              `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Reason string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"` // for the operator, at most 200 bytes; it reveals nothing about any row
+	Used   bool                   `protobuf:"varint,3,opt,name=used,proto3" json:"used,omitempty"`    // the node has helped to unmask this round before, and never will again
+	// the member of its group, from 1, whose sealed shares the node cannot use; 0: none
+	BadBox        uint32 `protobuf:"varint,4,opt,name=bad_box,json=badBox,proto3" json:"bad_box,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1674,6 +1676,13 @@ func (x *Decline) GetUsed() bool {
 		return x.Used
 	}
 	return false
+}
+
+func (x *Decline) GetBadBox() uint32 {
+	if x != nil {
+		return x.BadBox
+	}
+	return 0
 }
 
 type PollReply struct {
@@ -2211,12 +2220,13 @@ func (x *ExchangeRequest) GetWaitMs() uint64 {
 }
 
 type ExchangeReply struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Step          Step                   `protobuf:"varint,1,opt,name=step,proto3,enum=choir.v1.Step" json:"step,omitempty"` // what is asked now. If it is the request's, the node calls again.
-	Question      []byte                 `protobuf:"bytes,2,opt,name=question,proto3" json:"question,omitempty"`             // of a later step (canonical, privacy/secagg)
-	Over          bool                   `protobuf:"varint,3,opt,name=over,proto3" json:"over,omitempty"`                    // the attempt needs nothing more from this node
-	Reason        string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`                 // with over: why it does not count the node; empty if it does
-	BusyMs        uint32                 `protobuf:"varint,5,opt,name=busy_ms,json=busyMs,proto3" json:"busy_ms,omitempty"`  // as in PollReply
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Step  Step                   `protobuf:"varint,1,opt,name=step,proto3,enum=choir.v1.Step" json:"step,omitempty"` // what is asked now. If it is the request's, the node calls again.
+	// of the next step (canonical, privacy/secagg); for confirm the set of survivors, 8 bytes, big-endian
+	Question      []byte `protobuf:"bytes,2,opt,name=question,proto3" json:"question,omitempty"`
+	Over          bool   `protobuf:"varint,3,opt,name=over,proto3" json:"over,omitempty"`                   // the attempt needs nothing more from this node
+	Reason        string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`                // with over: why it does not count the node; empty if it does
+	BusyMs        uint32 `protobuf:"varint,5,opt,name=busy_ms,json=busyMs,proto3" json:"busy_ms,omitempty"` // as in PollReply
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -12942,11 +12952,12 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x05Unfit\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x14\n" +
-	"\x05spent\x18\x03 \x01(\bR\x05spent\"[\n" +
+	"\x05spent\x18\x03 \x01(\bR\x05spent\"t\n" +
 	"\aDecline\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x12\n" +
-	"\x04used\x18\x03 \x01(\bR\x04used\"\xc0\x03\n" +
+	"\x04used\x18\x03 \x01(\bR\x04used\x12\x17\n" +
+	"\abad_box\x18\x04 \x01(\rR\x06badBox\"\xc0\x03\n" +
 	"\tPollReply\x12\"\n" +
 	"\x04task\x18\x01 \x01(\v2\x0e.choir.v1.TaskR\x04task\x125\n" +
 	"\taddresses\x18\x02 \x03(\v2\x17.choir.v1.UploadAddressR\taddresses\x12 \n" +
