@@ -1,0 +1,257 @@
+package secagg
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// LeftOut is a node that is in no group.
+type LeftOut struct {
+	Name   string
+	Reason string // for people
+}
+
+// Arrange forms the groups of a round from announcements with distinct names. The result does not
+// depend on their order. Each group gets the weakest terms that satisfy the job and all its members.
+//
+// A fixed group, given by its names, is formed whole or not at all, and takes nobody else. Nodes
+// that pin each other form circles, which take the nodes without pins that they list. All others
+// are sorted by a hash of job and name, and cut into the fewest groups of even size. So equal nodes
+// give equal groups in every round: shuffling would give a coordinator more sums to subtract.
+// Whoever remains joins a group that can take it without failing a member, or is left out.
+func Arrange(
+	job string, work [32]byte, t Terms, nodes []*Announcement, fixed [][]string,
+) (*Roster, []LeftOut) {
+	a := arrangement{terms: t}
+	free := a.admit(job, nodes)
+	free = a.keepFixed(free, fixed)
+	open := len(a.groups)
+	circles, free := circlesOf(free)
+	var rest []*candidate
+	for _, circle := range circles {
+		rest = append(rest, a.cut(circle)...)
+	}
+	rest = append(rest, a.cut(free)...)
+	slices.SortFunc(rest, byOrder)
+	rest = slices.DeleteFunc(rest, func(c *candidate) bool { return join(a.groups[open:], c) })
+	for _, c := range a.cut(rest) {
+		a.leave(c, c.unmet(t))
+	}
+	groups := make([]*Group, len(a.groups))
+	for i, d := range a.groups {
+		groups[i] = d.group()
+	}
+	slices.SortFunc(a.left, func(x, y LeftOut) int { return strings.Compare(x.Name, y.Name) })
+	return newRoster(work, groups), a.left
+}
+
+type arrangement struct {
+	terms  Terms
+	groups []*draft
+	left   []LeftOut
+}
+
+// A candidate is a node that waits for a group.
+type candidate struct {
+	*Announcement
+	order [32]byte
+	id    uint64 // the hint by which others pin it
+}
+
+func byOrder(x, y *candidate) int { return bytes.Compare(x.order[:], y.order[:]) }
+
+// distrusts reports whether c counts another node as a colluder.
+func (c *candidate) distrusts(o *candidate) bool {
+	if !c.pinned || c == o {
+		return false
+	}
+	_, listed := slices.BinarySearch(c.hints, o.id)
+	return !listed
+}
+
+// unmet says why no group took the node.
+func (c *candidate) unmet(job Terms) string {
+	t := job.join(c.demand)
+	switch {
+	case c.pinned:
+		return fmt.Sprintf("its owner pins peers, and no group has room for it with %d of them "+
+			"(hide_among %d, colluders %d)", t.HideAmong+c.demand.Colluders-1, t.HideAmong,
+			c.demand.Colluders)
+	case t != job:
+		return fmt.Sprintf("its owner demands hide_among %d and colluders %d, and no group of at "+
+			"least %d nodes has room for it", t.HideAmong, t.Colluders, t.least())
+	}
+	return fmt.Sprintf("too few nodes remain for a group of %d, and no other group can take it",
+		t.least())
+}
+
+func (a *arrangement) leave(c *candidate, reason string) {
+	a.left = append(a.left, LeftOut{c.Name, reason})
+}
+
+// admit sorts the nodes, and leaves out those that would make their peers refuse a group.
+func (a *arrangement) admit(job string, nodes []*Announcement) []*candidate {
+	keys, names := map[[32]byte]int{}, map[string]int{}
+	for _, n := range nodes {
+		names[n.Name]++
+		for _, key := range n.keys() {
+			keys[key]++
+		}
+	}
+	var all []*candidate
+	invalid := a.terms.Validate()
+	for _, n := range nodes {
+		c := &candidate{n, digest("order", []byte(job), []byte{0}, []byte(n.Name)), n.hint()}
+		switch k := n.keys(); {
+		case invalid != nil:
+			a.leave(c, "the job's "+invalid.Error())
+		case max(names[n.Name], keys[k[0]], keys[k[1]], keys[k[2]]) > 1:
+			a.leave(c, "its name or one of its keys was announced twice")
+		default:
+			all = append(all, c)
+		}
+	}
+	slices.SortFunc(all, byOrder)
+	return all
+}
+
+// keepFixed forms the fixed groups that are whole, and returns the nodes that belong to none.
+func (a *arrangement) keepFixed(all []*candidate, fixed [][]string) []*candidate {
+	free := make(map[string]*candidate, len(all))
+	for _, c := range all {
+		free[c.Name] = c
+	}
+	for _, names := range fixed {
+		d := &draft{job: a.terms}
+		var missing []string
+		for _, name := range names {
+			if c := free[name]; c != nil {
+				d.add(c)
+				delete(free, name)
+			} else {
+				missing = append(missing, name)
+			}
+		}
+		if len(missing) == 0 && d.spare() >= 0 && len(d.members) <= MaxGroup {
+			a.groups = append(a.groups, d)
+			continue
+		}
+		reason := "its fixed group lacks " + strings.Join(missing, ", ")
+		if len(missing) == 0 {
+			reason = fmt.Sprintf("its fixed group has %d nodes, and the job and their owners "+
+				"demand %d to %d", len(names), d.terms().least(), MaxGroup)
+		}
+		for _, c := range d.members {
+			a.leave(c, reason)
+		}
+	}
+	return slices.DeleteFunc(all, func(c *candidate) bool { return free[c.Name] == nil })
+}
+
+// cut forms even groups of nodes in their order, and returns those for whom that fails.
+func (a *arrangement) cut(nodes []*candidate) (rest []*candidate) {
+	n := len(nodes)
+	groups := (n + MaxGroup - 1) / MaxGroup
+	if groups > 1 && n/groups < a.terms.least() { // even groups would all be too small
+		groups--
+		n = groups * MaxGroup
+	}
+	for i := range groups {
+		d := &draft{job: a.terms}
+		for _, c := range nodes[i*n/groups : (i+1)*n/groups] {
+			d.add(c)
+		}
+		for len(d.members) > 0 && d.spare() < 0 {
+			rest = append(rest, d.dropHardest())
+		}
+		if len(d.members) > 0 {
+			a.groups = append(a.groups, d)
+		}
+	}
+	return append(rest, nodes[n:]...)
+}
+
+// join adds a node to the group that can then lose the most members, if any can take it.
+func join(groups []*draft, c *candidate) bool {
+	var best *draft
+	most := -1
+	for _, d := range groups {
+		if len(d.members) < MaxGroup {
+			if spare := d.spareWith(c); spare > most {
+				best, most = d, spare
+			}
+		}
+	}
+	if best != nil {
+		best.add(c)
+	}
+	return best != nil
+}
+
+// A draft is a group that is being formed.
+type draft struct {
+	job     Terms
+	members []*candidate
+	demands []Terms // by member, counting those whom it distrusts
+}
+
+func (d *draft) add(c *candidate) {
+	own := c.demand
+	for i, m := range d.members {
+		own.Colluders += int(flag(c.distrusts(m)))
+		d.demands[i].Colluders += int(flag(m.distrusts(c)))
+	}
+	d.members, d.demands = append(d.members, c), append(d.demands, own)
+}
+
+// dropHardest removes the member that needs the largest group, or the last of several.
+func (d *draft) dropHardest() *candidate {
+	at := 0
+	for i, t := range d.demands {
+		if d.job.join(t).least() >= d.job.join(d.demands[at]).least() {
+			at = i
+		}
+	}
+	c := d.members[at]
+	d.members, d.demands = slices.Delete(d.members, at, at+1), slices.Delete(d.demands, at, at+1)
+	for i, m := range d.members {
+		d.demands[i].Colluders -= int(flag(m.distrusts(c)))
+	}
+	return c
+}
+
+func (d *draft) terms() Terms {
+	t := d.job
+	for _, demand := range d.demands {
+		t = t.join(demand)
+	}
+	return t
+}
+
+// spare returns how many members the group can lose. It is negative if the group is too small.
+func (d *draft) spare() int { return len(d.members) - d.terms().Threshold(len(d.members)) }
+
+// spareWith returns what spare would return after add.
+func (d *draft) spareWith(c *candidate) int {
+	t, own := d.job, c.demand
+	for i, m := range d.members {
+		demand := d.demands[i]
+		own.Colluders += int(flag(c.distrusts(m)))
+		demand.Colluders += int(flag(m.distrusts(c)))
+		t = t.join(demand)
+	}
+	n := len(d.members) + 1
+	return n - t.join(own).Threshold(n)
+}
+
+func (d *draft) group() *Group {
+	g := &Group{Terms: d.terms()}
+	for _, c := range d.members {
+		g.Members = append(g.Members, c.Member)
+	}
+	slices.SortFunc(g.Members, func(x, y Member) int { return cmp.Compare(x.Name, y.Name) })
+	return g
+}

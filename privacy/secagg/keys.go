@@ -1,0 +1,120 @@
+package secagg
+
+import (
+	"bytes"
+	"crypto/ecdh"
+	"crypto/ed25519"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"sync"
+)
+
+// MaxMessage bounds the bytes of every message of a node, except its masked input.
+const MaxMessage = 16 << 10
+
+const (
+	memberSize = 4*32 + 8 + 1 + ed25519.SignatureSize
+	maxWeight  = 1 << 62 // so that the unit fits an int64
+	maxHints   = 1024    // pins that a node tells the coordinator
+)
+
+// Member is what a node announces to its group.
+type Member struct {
+	Name      string // known to coordinators only
+	Key       ed25519.PublicKey
+	Weight    uint64
+	Evaluated bool // whether it has validation rows
+
+	channel, mask [32]byte // X25519 keys for boxes and for pairwise masks
+	seedHash      [32]byte // of the seed of its own mask
+	signed        []byte   // all of these but the name, signed over the work
+}
+
+func (m *Member) sign(key ed25519.PrivateKey, work [32]byte) {
+	b := slices.Concat(m.Key, m.channel[:], m.mask[:], m.seedHash[:])
+	m.signed = sign(key, "keys", work, append(le.AppendUint64(b, m.Weight), flag(m.Evaluated)))
+}
+
+func (r *reader) member() Member {
+	m := Member{signed: bytes.Clone(r.take(memberSize))}
+	f := reader{rest: m.signed}
+	m.Key, m.channel, m.mask, m.seedHash = f.take(32), f.hash(), f.hash(), f.hash()
+	m.Weight = f.uint(8)
+	evaluated := f.byte()
+	m.Evaluated = evaluated == 1
+	r.require(evaluated <= 1 && m.Weight <= maxWeight)
+	return m
+}
+
+// keys returns the public keys that must not occur twice in a group.
+func (m *Member) keys() [3][32]byte { return [3][32]byte{[32]byte(m.Key), m.channel, m.mask} }
+
+// Announcement is a member with its owner's demand. The demand only helps Arrange to form a group
+// that the node will accept. It is not sent to peers, and the node checks its group itself.
+type Announcement struct {
+	Member
+	demand Terms
+	pinned bool
+	hints  []uint64 // prefixes of the pinned fingerprints, ascending
+}
+
+func hint(fingerprint [32]byte) uint64 { return le.Uint64(fingerprint[:]) }
+
+func (m *Member) hint() uint64 { return hint(sha256.Sum256(m.Key)) }
+
+// announce returns the first message of a node.
+func announce(c *Config, m *Member) []byte {
+	var hints []uint64
+	for _, p := range c.Owner.Peers[:min(len(c.Owner.Peers), maxHints)] {
+		hints = append(hints, hint(p))
+	}
+	slices.Sort(hints)
+	hints = slices.Compact(hints)
+	b := slices.Concat(m.signed,
+		[]byte{byte(c.Owner.HideAmong), byte(c.Owner.Colluders), flag(c.Owner.Peers != nil)})
+	b = le.AppendUint16(b, uint16(len(hints)))
+	for _, h := range hints {
+		b = le.AppendUint64(b, h)
+	}
+	return sign(c.Key, "demand", c.Work, b)
+}
+
+// probe is no secret. Agreeing with any key shows whether a public key has low order.
+var probe = sync.OnceValue(func() *ecdh.PrivateKey { return maskKey(nil) })
+
+// ReadKeys checks what Node.Keys returned, given the node's name and its enrolled key. It refuses
+// all that would make the node's peers refuse their group.
+func ReadKeys(
+	work [32]byte, name string, enrolled ed25519.PublicKey, msg []byte,
+) (*Announcement, error) {
+	r := reader{rest: msg}
+	a := &Announcement{Member: r.member(), demand: Terms{r.byte(), r.byte()}}
+	a.Name = name
+	pinned, n := r.byte(), r.count(2, 8)
+	a.pinned = pinned == 1
+	r.require(n <= maxHints && (a.pinned || pinned == 0 && n == 0))
+	for i := 0; i < n && !r.bad; i++ {
+		a.hints = append(a.hints, r.uint(8))
+		r.require(i == 0 || a.hints[i-1] < a.hints[i])
+	}
+	r.take(ed25519.SignatureSize)
+	switch err := r.end("keys"); {
+	case err != nil:
+		return nil, err
+	case len(name) > math.MaxUint16:
+		return nil, fmt.Errorf("a node's name has %d bytes", len(name))
+	case !a.Key.Equal(enrolled):
+		return nil, errors.New("the keys are not announced under the node's enrolled key")
+	case !verify(a.Key, "keys", work, a.signed) || !verify(a.Key, "demand", work, msg):
+		return nil, errors.New("the keys are not signed for this task")
+	}
+	for _, public := range [][32]byte{a.channel, a.mask} {
+		if _, err := agree(probe(), public); err != nil {
+			return nil, err
+		}
+	}
+	return a, nil
+}

@@ -1,0 +1,331 @@
+package secagg
+
+import (
+	"bytes"
+	"crypto/ecdh"
+	"crypto/ed25519"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+)
+
+// Config is what a node brings to one attempt at a round.
+type Config struct {
+	Key ed25519.PrivateKey // the node's lasting identity
+	// Work is a hash of all that the node's input was computed from, apart from its own rows:
+	// federation, job, round, attempt and model. The node must compute it itself. Nodes with
+	// different work refuse each other.
+	Work      [32]byte
+	Weight    uint64 // public, at most 2^62
+	Evaluated bool   // public: whether the node has validation rows
+	Job       Terms
+	Owner     Demand
+}
+
+func (c *Config) check() error {
+	if len(c.Key) != ed25519.PrivateKeySize {
+		return errors.New("the node has no Ed25519 key")
+	}
+	if c.Weight > maxWeight {
+		return fmt.Errorf("the weight is %d; want at most 2^62", c.Weight)
+	}
+	if err := c.Job.Validate(); err != nil {
+		return fmt.Errorf("the job's %w", err)
+	}
+	if o := c.Owner; min(o.HideAmong, o.Colluders) < 0 || max(o.HideAmong, o.Colluders) > MaxGroup {
+		return fmt.Errorf("the owner's hide_among is %d and colluders %d; want 0 to %d",
+			o.HideAmong, o.Colluders, MaxGroup)
+	}
+	return nil
+}
+
+// The steps of a node, each named after what it has done last.
+type step uint8
+
+const (
+	erased step = iota
+	announced
+	shared
+	opened
+	masked
+	confirmed
+)
+
+// Node is one node's side of one attempt at a round. Call Keys, Share, Open, Mask and Confirm in
+// this order. A step that is repeated with the same question gives the same answer, except Mask,
+// and one with another question fails. The caller must not change an answer's bytes.
+//
+// A Node cannot be stored, so an old disk cannot make it use a mask twice. It is not safe for
+// concurrent use.
+type Node struct {
+	config Config
+	rand   io.Reader
+	step   step
+	member Member
+
+	keys, shares []byte // what it sent
+	group        *Group
+	self         int
+	boxes        [32]byte // hash of what it opened
+	sharers      Set
+	view         *View
+	prepared     *Prepared
+
+	// Secrets. Each is erased after its last use.
+	seeds    []scalar // ownSeed, pairSeed
+	channel  *ecdh.PrivateKey
+	mask     *ecdh.PrivateKey
+	channels [MaxGroup][]byte // by peer
+	pairs    [MaxGroup][]byte // by peer
+	held     [MaxGroup]held   // by dealer
+}
+
+// NewNode draws fresh keys and seeds. rand must be a cryptographic source; Share uses it too.
+func NewNode(c Config, rand io.Reader) (*Node, error) {
+	if err := c.check(); err != nil {
+		return nil, err
+	}
+	c.Owner.Peers = slices.Clone(c.Owner.Peers)
+	secrets, err := randomScalars(rand, 3)
+	if err != nil {
+		return nil, err
+	}
+	n := &Node{config: c, rand: rand, step: announced, seeds: secrets[:2]}
+	n.mask, n.channel = maskKey(secrets[pairSeed].Bytes()), maskKey(secrets[2].Bytes())
+	clear(secrets[2:])
+	n.member = Member{
+		Key: c.Key.Public().(ed25519.PublicKey), Weight: c.Weight, Evaluated: c.Evaluated,
+		channel:  [32]byte(n.channel.PublicKey().Bytes()),
+		mask:     [32]byte(n.mask.PublicKey().Bytes()),
+		seedHash: digest("seed", n.seeds[ownSeed].Bytes()),
+	}
+	n.member.sign(c.Key, c.Work)
+	n.keys = announce(&n.config, &n.member)
+	return n, nil
+}
+
+// Keys returns the node's first message, for ReadKeys.
+func (n *Node) Keys() []byte { return n.keys }
+
+// Group returns the group that Share accepted, or nil. Its members have no names.
+func (n *Node) Group() *Group { return n.group }
+
+// Share checks the node's group, as Group.Message wrote it, and returns shares of the node's seeds,
+// sealed for each peer. The error wraps ErrDemand if the group is too weak for the job or the owner.
+func (n *Node) Share(group []byte) ([]byte, error) {
+	switch {
+	case n.step == erased:
+		return nil, errStep
+	case n.step >= shared && !bytes.Equal(group, n.group.Message()):
+		return nil, errors.New("the node's keys already serve another group")
+	case n.step >= shared:
+		return n.shares, nil
+	}
+	g, self, err := n.accept(group)
+	if err != nil {
+		return nil, err
+	}
+	if err := agreeWith(&n.channels, n.channel, g, g.all().without(self), channelOf); err != nil {
+		return nil, err
+	}
+	entries, err := n.deal(g, self)
+	if err != nil {
+		return nil, err
+	}
+	n.step, n.group, n.self, n.channel = shared, g, self, nil
+	n.shares = sign(n.config.Key, "shares", g.setup, entries)
+	return n.shares, nil
+}
+
+// accept reads and checks a group, and finds the node in it.
+func (n *Node) accept(msg []byte) (g *Group, self int, err error) {
+	r := reader{rest: msg}
+	g = r.group()
+	if err := r.end("group"); err != nil {
+		return nil, 0, err
+	}
+	if err := g.check(); err != nil {
+		return nil, 0, err
+	}
+	self = slices.IndexFunc(g.Members, func(m Member) bool {
+		return bytes.Equal(m.signed, n.member.signed)
+	})
+	if self < 0 {
+		return nil, 0, errors.New("the group lacks the node's own keys")
+	}
+	owner := n.config.Owner.of(g.Members, self)
+	if want := n.config.Job.join(owner); g.join(want) != g.Terms {
+		return nil, 0, fmt.Errorf("%w: it has hide_among %d and colluders %d; the node needs %d "+
+			"and %d, counting %d members that are not pinned", ErrDemand, g.HideAmong, g.Colluders,
+			want.HideAmong, want.Colluders, owner.Colluders-n.config.Owner.Colluders)
+	}
+	for i, m := range g.Members {
+		if i != self && !verify(m.Key, "keys", n.config.Work, m.signed) {
+			return nil, 0, fmt.Errorf("member %d did not sign its keys for the task and the model "+
+				"that this node was given", i)
+		}
+	}
+	g.bind(n.config.Work)
+	return g, self, nil
+}
+
+func channelOf(m *Member) [32]byte { return m.channel }
+func maskOf(m *Member) [32]byte    { return m.mask }
+
+// agreeWith computes the secrets that a key shares with one of the keys of each peer.
+func agreeWith(
+	secrets *[MaxGroup][]byte, key *ecdh.PrivateKey, g *Group, peers Set, of func(*Member) [32]byte,
+) (err error) {
+	for i := range peers.All() {
+		if secrets[i], err = agree(key, of(&g.Members[i])); err != nil {
+			return fmt.Errorf("member %d: %w", i, err)
+		}
+	}
+	return nil
+}
+
+// deal splits both seeds, keeps the node's own shares, and returns an entry for each member.
+func (n *Node) deal(g *Group, self int) ([]byte, error) {
+	t := g.Threshold()
+	coefficients, err := randomScalars(n.rand, 2*t)
+	if err != nil {
+		return nil, err
+	}
+	defer clear(coefficients)
+	coefficients[ownSeed*t], coefficients[pairSeed*t] = n.seeds[ownSeed], n.seeds[pairSeed]
+	entries := make([]byte, 0, g.sharesSize())
+	var shares held
+	defer clear(shares[:])
+	for holder := range g.Members {
+		for seed := range 2 {
+			copy(shares.share(seed), shareOf(coefficients[seed*t:][:t], holder))
+		}
+		if holder == self {
+			n.held[self] = shares
+		}
+		entries = g.appendEntry(entries, n.channels[holder], self, holder, &shares)
+	}
+	return entries, nil
+}
+
+// Open checks the sharers and opens their boxes, as Group.Boxes wrote them. If a box is bad, the
+// error is a *Fault that names its dealer.
+func (n *Node) Open(boxes []byte) (sharers Set, err error) {
+	hash := digest("boxes", boxes)
+	switch {
+	case n.step < shared:
+		return 0, errStep
+	case n.step >= opened && hash != n.boxes:
+		return 0, errors.New("the node was already told other sharers or boxes")
+	case n.step >= opened:
+		return n.sharers, nil
+	}
+	g, r := n.group, reader{rest: boxes}
+	sharers = r.set()
+	peers := sharers.without(n.self)
+	entries := r.take(peers.Len() * entrySize)
+	if err := r.end("boxes"); err != nil {
+		return 0, err
+	}
+	if err := g.quorum("sharers", sharers, g.all()); err != nil {
+		return 0, err
+	}
+	if !sharers.Has(n.self) {
+		return 0, errors.New("the node is not among the sharers")
+	}
+	for i := range peers.All() {
+		if !g.openEntry(entryOf(entries, peers.rank(i)), n.channels[i], i, n.self, &n.held[i]) {
+			return 0, &Fault{BadBox, i}
+		}
+	}
+	if err := agreeWith(&n.pairs, n.mask, g, peers, maskOf); err != nil {
+		return 0, err
+	}
+	n.step, n.boxes, n.sharers, n.mask = opened, hash, sharers, nil
+	eraseAll(&n.channels)
+	return sharers, nil
+}
+
+// Mask appends the masked input to dst, for View.ReadInput. It works once, since two inputs under
+// one mask would give away their difference: to send again, keep the result. If it fails, the node
+// is erased. It allocates little but the result.
+func (n *Node) Mask(dst []byte, l Layout, in Input) ([]byte, error) {
+	if n.step > opened {
+		return nil, errors.New("the node has already used its masks")
+	}
+	if n.step < opened {
+		return nil, errStep
+	}
+	v, err := n.group.View(n.sharers, l)
+	if err != nil {
+		n.Erase()
+		return nil, err
+	}
+	masks := []mask{v.ownMask(n.seeds[ownSeed].Bytes(), n.self, false)}
+	for peer := range n.sharers.without(n.self).All() {
+		masks = append(masks, v.pairMask(n.pairs[peer], n.self, peer))
+	}
+	n.step, n.view = masked, v
+	n.eraseMasks()
+	if dst, err = v.maskInput(dst, n.self, masks, in); err != nil {
+		n.Erase()
+	}
+	return dst, err
+}
+
+// Confirm accepts one set of survivors: the members whose masked inputs are in the sum. It returns
+// the node's answer for them, and erases all other secrets.
+func (n *Node) Confirm(survivors Set) (*Prepared, error) {
+	switch {
+	case n.step < masked:
+		return nil, errStep
+	case n.step == confirmed && survivors != n.prepared.survivors:
+		return nil, errors.New("the node has already confirmed other survivors")
+	case n.step == confirmed:
+		return n.prepared, nil
+	}
+	if err := n.group.quorum("survivors", survivors, n.sharers); err != nil {
+		return nil, err
+	}
+	if !survivors.Has(n.self) {
+		return nil, errors.New("the node is not among the survivors")
+	}
+	shares := make([]byte, 0, n.sharers.Len()*shareSize)
+	for i := range n.sharers.All() {
+		shares = append(shares, n.held[i].share(revealed(survivors, i))...)
+	}
+	n.step, n.prepared = confirmed, prepare(n.config.Key, n.view, survivors, shares)
+	clear(shares)
+	clear(n.held[:])
+	return n.prepared, nil
+}
+
+// revealed returns which of a sharer's seeds is recovered.
+func revealed(survivors Set, sharer int) int {
+	if survivors.Has(sharer) {
+		return ownSeed
+	}
+	return pairSeed
+}
+
+// Erase ends the node's part, and overwrites its secrets as far as Go allows: copies inside the
+// standard library are left to the garbage collector. A Prepared that it returned stays usable.
+func (n *Node) Erase() {
+	n.step, n.channel, n.mask, n.prepared = erased, nil, nil, nil
+	n.eraseMasks()
+	eraseAll(&n.channels)
+	clear(n.held[:])
+}
+
+func (n *Node) eraseMasks() {
+	clear(n.seeds)
+	eraseAll(&n.pairs)
+}
+
+func eraseAll(secrets *[MaxGroup][]byte) {
+	for _, s := range secrets {
+		clear(s)
+	}
+	clear(secrets[:])
+}

@@ -1,0 +1,71 @@
+package secagg
+
+import (
+	"encoding/binary"
+	"fmt"
+)
+
+// version is the first byte of what is stored or sent without a signature that implies it.
+const version = 1
+
+var le = binary.LittleEndian
+
+// reader cuts fields from a message. After a short read it returns zeros, and end reports it.
+type reader struct {
+	rest []byte
+	bad  bool
+}
+
+// take returns the next n bytes without copying them, or nil.
+func (r *reader) take(n int) []byte {
+	if r.bad || n < 0 || n > len(r.rest) {
+		r.bad = true
+		return nil
+	}
+	b := r.rest[:n:n]
+	r.rest = r.rest[n:]
+	return b
+}
+
+// uint reads a little-endian number of up to 8 bytes.
+func (r *reader) uint(size int) uint64 {
+	var b [8]byte
+	copy(b[:], r.take(size))
+	return le.Uint64(b[:])
+}
+
+func (r *reader) byte() int { return int(r.uint(1)) }
+
+func (r *reader) set() Set { return Set(r.uint(8)) }
+
+func (r *reader) hash() (h [32]byte) {
+	copy(h[:], r.take(32))
+	return h
+}
+
+// count reads the number of items that follow, each of at least itemSize bytes. So a short message
+// cannot make its reader allocate much.
+func (r *reader) count(size, itemSize int) int {
+	n := r.uint(size)
+	if r.require(n <= uint64(len(r.rest)/itemSize)); r.bad {
+		return 0
+	}
+	return int(n)
+}
+
+func (r *reader) require(ok bool) { r.bad = r.bad || !ok }
+
+// end returns an error unless all was read and nothing is left.
+func (r *reader) end(what string) error {
+	if r.bad || len(r.rest) > 0 {
+		return fmt.Errorf("malformed %s", what)
+	}
+	return nil
+}
+
+func flag(b bool) byte {
+	if b {
+		return 1
+	}
+	return 0
+}

@@ -1,0 +1,52 @@
+package secagg
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+)
+
+// knownAnswers holds, by cipher, the SHA-256 of what knownInput must return.
+var knownAnswers = [...]string{
+	AES:      "13a754c900fefdff0d5e8490da8ee6029f961d6771764cf8a82a6b94b577401b",
+	ChaCha20: "17a1cdaa9bbbbd10d206957012f872567ff40709d878f49c25956cea5017a80f",
+}
+
+// SelfTest masks a fixed input with fixed secrets, and compares the result with the known one. A
+// wrong mask costs a whole group its round, and nobody can tell whose it was. So a node should run
+// this test before it announces keys. It takes less than a millisecond.
+func SelfTest(c Cipher) error {
+	if err := c.check(); err != nil {
+		return err
+	}
+	b, err := knownInput(c)
+	if err != nil {
+		return fmt.Errorf("test the masks: %w", err)
+	}
+	if sum := sha256.Sum256(b); hex.EncodeToString(sum[:]) != knownAnswers[c] {
+		return fmt.Errorf("this machine computes wrong masks (test digest %x); check its hardware, "+
+			"and install the program again", sum)
+	}
+	return nil
+}
+
+// knownInput is the test vector of DESIGN.md.
+func knownInput(c Cipher) ([]byte, error) {
+	v := &View{digest: digest("self-test"), layout: Layout{c, []Section{
+		{2100, 31, true}, {70, 13, false}, {5, 64, true},
+	}}}
+	seed := v.digest[:]
+	secret, err := agree(maskKey(seed), [32]byte{9})
+	if err != nil {
+		return nil, err
+	}
+	masks := []mask{v.ownMask(seed, 1, false), v.pairMask(secret, 1, 0), v.pairMask(secret, 1, 2)}
+	return v.maskInput(nil, 1, masks, func(section, offset int, dst []int64) error {
+		for i := range dst {
+			if dst[i] = int64(offset + i); section != 1 && dst[i]%2 == 1 {
+				dst[i] = -dst[i]
+			}
+		}
+		return nil
+	})
+}

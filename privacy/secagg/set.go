@@ -1,0 +1,47 @@
+package secagg
+
+import (
+	"iter"
+	"math/bits"
+)
+
+// Set is a set of members of one group. Bit i stands for Group.Members[i].
+type Set uint64
+
+// everyone returns all members of a group of n.
+func everyone(n int) Set { return 1<<uint(n) - 1 }
+
+// Has reports whether member i is in the set.
+func (s Set) Has(i int) bool { return s>>uint(i)&1 != 0 }
+
+// With returns the set with member i added.
+func (s Set) With(i int) Set { return s | 1<<uint(i) }
+
+// Len returns the number of members.
+func (s Set) Len() int { return bits.OnesCount64(uint64(s)) }
+
+// All yields the members in ascending order.
+func (s Set) All() iter.Seq[int] {
+	return func(yield func(int) bool) {
+		for rest := uint64(s); rest != 0; rest &= rest - 1 {
+			if !yield(bits.TrailingZeros64(rest)) {
+				return
+			}
+		}
+	}
+}
+
+func (s Set) without(i int) Set { return s &^ (1 << uint(i)) }
+
+func (s Set) within(other Set) bool { return s&^other == 0 }
+
+// rank returns the number of members below i.
+func (s Set) rank(i int) int { return (s & everyone(i)).Len() }
+
+// first returns the n lowest members.
+func (s Set) first(n int) Set {
+	for s.Len() > n {
+		s = s.without(bits.Len64(uint64(s)) - 1)
+	}
+	return s
+}

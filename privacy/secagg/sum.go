@@ -1,0 +1,103 @@
+package secagg
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+)
+
+// Sum is the masked inputs of some members of one view, added up. One masked input is a Sum too.
+// The zero value is empty, and takes the view of what is first added to it.
+type Sum struct {
+	view    [32]byte
+	members Set
+	check   uint64
+	layout  Layout
+	data    []byte
+	owned   bool // whether data may be written
+}
+
+// DecodeSum reads what Sum.Encode or Node.Mask wrote. The sum keeps b, and never writes to it.
+func DecodeSum(b []byte) (*Sum, error) {
+	r := reader{rest: b}
+	r.require(r.byte() == version)
+	s := &Sum{view: r.hash(), members: r.set(), check: r.uint(8), layout: r.layout()}
+	if r.require(s.check < prime); !r.bad {
+		s.data = r.take(s.layout.dataSize())
+	}
+	for i, end := 0, 0; i < len(s.layout.Sections) && !r.bad; i++ {
+		section := s.layout.Sections[i]
+		end += section.size()
+		r.require(section.Length == 0 || le.Uint64(s.data[end-8:])&section.padding() == 0)
+	}
+	if err := r.end("masked sum"); err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+// Encode appends the sum to dst.
+func (s *Sum) Encode(dst []byte) []byte {
+	return append(s.appendHeader(slices.Grow(dst, s.layout.Size())), s.data...)
+}
+
+func (s *Sum) appendHeader(b []byte) []byte {
+	b = append(append(b, version), s.view[:]...)
+	return s.layout.append(le.AppendUint64(le.AppendUint64(b, uint64(s.members)), s.check))
+}
+
+// Members returns whose inputs the sum holds.
+func (s *Sum) Members() Set { return s.members }
+
+// Add adds a sum of other members of the same view. It keeps nothing of o. On error, the sum is
+// unchanged.
+func (s *Sum) Add(o *Sum) error {
+	switch {
+	case o.members == 0:
+		return nil
+	case s.members == 0:
+		*s = *o
+		s.data, s.owned = bytes.Clone(o.data), true
+		return nil
+	case s.members&o.members != 0:
+		return errors.New("both masked sums hold the input of one node")
+	}
+	return s.combine(o, false)
+}
+
+// Sub takes away a sum that was added. On error, the sum is unchanged.
+func (s *Sum) Sub(o *Sum) error {
+	switch {
+	case o.members == 0:
+		return nil
+	case !o.members.within(s.members):
+		return errors.New("the masked sum does not hold the inputs to take away")
+	}
+	return s.combine(o, true)
+}
+
+func (s *Sum) combine(o *Sum, subtract bool) error {
+	if !o.isOf(s.view, s.layout) {
+		return errors.New("the masked sums are of different groups, sharers or layouts")
+	}
+	if !s.owned {
+		s.data, s.owned = bytes.Clone(s.data), true
+	}
+	for c := range s.layout.chunks() {
+		packed := s.data[c.from:c.to]
+		if subtract {
+			subPacked(packed, o.data[c.from:c.to], c.tops)
+		} else {
+			addPacked(packed, o.data[c.from:c.to], c.tops)
+		}
+		c.trim(packed)
+	}
+	s.check = addCheck(s.check, o.check, subtract)
+	s.members ^= o.members
+	return nil
+}
+
+func (s *Sum) isOf(view [32]byte, l Layout) bool {
+	return s.view == view && s.layout.Cipher == l.Cipher &&
+		slices.Equal(s.layout.Sections, l.Sections)
+}
