@@ -255,15 +255,15 @@ func DecodeSum(b []byte) (*Sum, error) {
 	if err := r.Close(); err != nil {
 		return nil, fmt.Errorf("decode sum: %w", err)
 	}
-	if err := s.check(); err != nil {
+	if err := s.Check(); err != nil {
 		return nil, fmt.Errorf("decode sum: %w", err)
 	}
 	return s, nil
 }
 
-// check returns an error for values that no sum of checked updates can have, so that merging
+// Check returns an error for values that no sum of checked updates can have, so that merging
 // decoded sums cannot overflow.
-func (s *Sum) check() error {
+func (s *Sum) Check() error {
 	if s.Count < 0 || s.Count > MaxUpdates || s.Weight < s.Count ||
 		s.Weight > min(s.Count*MaxWeight, MaxTotalWeight) {
 		return fmt.Errorf("weight %d or count %d is outside its bounds", s.Weight, s.Count)

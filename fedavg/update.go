@@ -121,6 +121,8 @@ type Shape struct {
 	WeightCap   int64 // largest weight of an update, in [1, MaxWeight]
 	Sparse      bool  // whether updates may be sparse
 	ClipSquared int64 // largest squared L2 norm of each vector on the grid; 0 for no bound
+	// whether vectors are sums over a node's examples already, which add up without their weight
+	Summed bool
 }
 
 // Check returns an error if the update does not fit the shape or exceeds the grid's bounds. The

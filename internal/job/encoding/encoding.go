@@ -43,11 +43,12 @@ func (d dense) Encode(h fedavg.Header, u *fedavg.Update) ([]byte, error) {
 
 // Limit has room for the header and for the histograms of evaluations.
 func (d dense) Limit() int64 {
-	return 60<<10 + int64(d.shape.Scalars)*9 + int64(d.shape.Evaluations)*(20<<10) + 4*d.coordinates()
+	return 60<<10 + int64(d.shape.Scalars)*9 + int64(d.shape.Evaluations)*(20<<10) +
+		4*coordinates(d.shape)
 }
 
-func (d dense) coordinates() (n int64) {
-	for _, length := range d.shape.Vectors {
+func coordinates(s fedavg.Shape) (n int64) {
+	for _, length := range s.Vectors {
 		n += int64(length)
 	}
 	return n
@@ -61,4 +62,4 @@ func (d dense) NewSum() *fedavg.Sum                            { return fedavg.N
 type sparse struct{ dense }
 
 // Limit allows for the worst: a run for each coordinate, and half as many values.
-func (s sparse) Limit() int64 { return s.dense.Limit() + 2*s.coordinates() }
+func (s sparse) Limit() int64 { return s.dense.Limit() + 2*coordinates(s.shape) }

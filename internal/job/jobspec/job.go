@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"choir.example/fedavg"
+	"choir.example/internal/job/encoding"
 	"choir.example/internal/job/protect"
 	"choir.example/internal/leaf/setting"
 	"choir.example/internal/seam/family"
@@ -93,6 +94,21 @@ func (j Job) ShapeOf(kind choirv1.RoundKind, round uint64, candidates int) fedav
 		return shape
 	}
 	return fedavg.Shape{WeightCap: j.WeightCap, Evaluations: candidates, Task: j.Task}
+}
+
+// Round is ShapeOf with all that masks need to know beside it.
+func (j Job) Round(kind choirv1.RoundKind, number uint64, candidates int) encoding.Round {
+	r := encoding.Round{Masks: j.Masks(), Outputs: j.Network.Outputs()}
+	switch kind {
+	case choirv1.RoundKind_ROUND_KIND_TRAIN:
+		r = encoding.Training(j.Algorithm, number)
+	case choirv1.RoundKind_ROUND_KIND_STATISTICS: // other inputs only add counts
+		if standard, err := j.Schema.WithInputs(data.InputsStandard); err == nil {
+			r.Counts = j.Schema.StatLen() - standard.StatLen()
+		}
+	}
+	r.Shape = j.ShapeOf(kind, number, candidates)
+	return r
 }
 
 // Task returns what a job's model is asked, for judging its sums. Unlike Parse it also reads

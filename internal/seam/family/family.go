@@ -57,6 +57,8 @@ type Bounded interface {
 	// Bounds describes every coordinate of the vector of up to so many examples, at most 2^40. Only
 	// Least and Most depend on their number.
 	Bounds(examples int64) []Span
+	// Examples returns the number of examples behind a node's vector, or 0 if it does not tell.
+	Examples(vector []int32) int64
 }
 
 // Span is Len numbers from Least to Most in a vector, at At, At+Stride, and so on. Least is at most

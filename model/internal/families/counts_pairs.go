@@ -36,6 +36,14 @@ func (p pairs) Bounds(examples int64) []family.Span {
 	return []family.Span{{Len: p.Len(), Stride: 1, Most: min(examples*each, maxPair)}}
 }
 
+// Examples adds up row 0, which counts each example once.
+func (p pairs) Examples(table []int32) (examples int64) {
+	for _, n := range table[:p.items] {
+		examples += int64(n)
+	}
+	return examples
+}
+
 // Contribute counts how often each item followed each other one closely, in histories x with the
 // next items y. Row a of the square table says what followed item a, and row 0 how often each item
 // came at all. The tables of several nodes add up exactly.

@@ -15,6 +15,17 @@ func (e *Ensemble) Bounds(rows int64) []family.Span {
 		span(at+1, cells, 2, 0, int64(row.h+1<<coarser-1)>>coarser)}
 }
 
+// Examples returns the number of rows behind a vector. Each lies in one part of an input whose bins
+// are grouped. Without such an input the number is not known.
+func (e *Ensemble) Examples(vector []int32) (rows int64) {
+	for input := 0; input < len(e.Inputs) && rows == 0; input++ {
+		for at := atParts + input*marks; at < atParts+(input+1)*marks; at++ {
+			rows += int64(vector[at]) + int64(vector[len(vector)/2+at])<<digitBits
+		}
+	}
+	return rows
+}
+
 // leastWeight is the least sum of Hessians on each side of a split. Histograms count no rows, so it
 // is what LeafRows rows weigh at most.
 func (e *Ensemble) leastWeight() float64 {

@@ -1,0 +1,107 @@
+package encoding
+
+import (
+	"fmt"
+	"math/bits"
+
+	"choir.example/fedavg"
+	"choir.example/internal/seam/family"
+	"choir.example/internal/seam/mechanism"
+	"choir.example/privacy/secagg"
+)
+
+// Round describes the updates of a round closely enough to mask them. It follows from the task
+// alone, so all nodes and coordinators have the same.
+type Round struct {
+	Shape fedavg.Shape
+	Masks mechanism.Masks
+	// largest magnitude of a vector's coordinate
+	Limit int64
+	// tighter bounds of a tally's vector; may be nil
+	Tally family.Bounded
+	// most examples that a tally's announced weight may reveal
+	WeightCap int64
+	// whether the scalars are pairs of digits times the update's weight, as in training rounds
+	Means bool
+	// number of scalars, the last ones, that count examples, so that they are at most the weight
+	Counts int
+	// of the evaluated model
+	Outputs int
+}
+
+// Training describes a training round of an algorithm, without evaluations.
+func Training(a *fedavg.Algorithm, number uint64) Round {
+	r := Round{Shape: a.ShapeIn(number), Masks: mechanism.MasksOf(a.Privacy), Means: true,
+		Limit: int64(a.Grid.Limit()), WeightCap: a.WeightCap, Outputs: a.Network.Outputs()}
+	if t := family.Of(a.Network.Family()).Tally(number, a.Recount); t != nil {
+		r.Limit = fedavg.MaxQ
+		r.Tally, _ = t.(family.Bounded)
+	}
+	return r
+}
+
+// Terms returns what a job asks of its groups.
+func Terms(m mechanism.Masks) secagg.Terms {
+	return secagg.Terms{HideAmong: m.HideAmong, Colluders: m.Colluders}
+}
+
+// Cipher returns what generates a job's masks.
+func Cipher(m mechanism.Masks) secagg.Cipher {
+	if m.Cipher == mechanism.ChaCha20 {
+		return secagg.ChaCha20
+	}
+	return secagg.AES
+}
+
+// anyExamples is the announced weight of a tally that does not tell its number of examples.
+const anyExamples = fedavg.MaxWeight
+
+// announced returns the weight that a node makes public with its keys. A tally's update weighs 1.
+// It announces its examples instead, rounded up to a power of two, because they bound its sums.
+func (r Round) announced(u *fedavg.Update) uint64 {
+	if r.Tally == nil {
+		return uint64(u.Weight)
+	}
+	examples := r.Tally.Examples(u.Vectors[0])
+	if examples < 1 || examples > min(r.WeightCap, anyExamples) {
+		return anyExamples
+	}
+	return 1 << bits.Len64(uint64(examples-1))
+}
+
+// weight returns the weight of an update that was announced with a weight.
+func (r Round) weight(announced uint64) int64 {
+	if r.Tally != nil {
+		return 1
+	}
+	return int64(announced)
+}
+
+// CheckWeight refuses a weight that no node of the round announces with its keys.
+func (r Round) CheckWeight(announced uint64) error {
+	most := min(r.Shape.WeightCap, fedavg.MaxWeight)
+	if r.Tally != nil {
+		most = anyExamples
+	}
+	if announced < 1 || announced > uint64(most) {
+		return fmt.Errorf("weight %d is outside [1, %d]", announced, most)
+	}
+	return nil
+}
+
+// checkGroup refuses weights and a unit with which the encoding would not be exact, or would not
+// hide the weights' factors.
+func (r Round) checkGroup(unit uint64, weights []uint64) error {
+	if bits.OnesCount64(unit) != 1 || unit > fedavg.MaxWeight {
+		return fmt.Errorf("unit %d is no power of two up to %d", unit, fedavg.MaxWeight)
+	}
+	for _, w := range weights {
+		if err := r.CheckWeight(w); err != nil {
+			return err
+		}
+		if w > unit {
+			return fmt.Errorf("weight %d is above the unit %d", w, unit)
+		}
+	}
+	return nil
+}
