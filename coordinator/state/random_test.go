@@ -417,7 +417,14 @@ func (l *life) step(j *state.Job, r *state.Round) *choirv1.Command {
 		return &choirv1.Command{Body: &choirv1.Command_Charge{Charge: &choirv1.Charge{Key: key,
 			Mechanism: "none", Term: r.Term}}}
 	}
-	c := &choirv1.CloseRound{Key: key, Sum: r.Batches[0].Sum[:], Term: r.Term}
+	return l.closing(key, r, r.Count, nil)
+}
+
+// closing closes a round that counts so many updates.
+func (l *life) closing(
+	key *choirv1.RoundKey, r *state.Round, count uint32, groups []byte,
+) *choirv1.Command {
+	c := &choirv1.CloseRound{Key: key, Sum: r.Batches[0].Sum[:], Term: r.Term, Counted: groups}
 	if r.Kind != choirv1.RoundKind_ROUND_KIND_EVALUATE {
 		c.Model = l.fresh()
 	}
@@ -430,13 +437,13 @@ func (l *life) step(j *state.Job, r *state.Round) *choirv1.Command {
 	for range map[choirv1.RoundKind]int{choirv1.RoundKind_ROUND_KIND_TRAIN: 1,
 		choirv1.RoundKind_ROUND_KIND_EVALUATE: len(r.Candidates)}[r.Kind] {
 		// of some nodes; refused below the minimum cohort
-		e := flat(1+l.Uint64N(uint64(r.Count)), 1+l.Int64N(3))
+		e := flat(1+l.Uint64N(uint64(count)), 1+l.Int64N(3))
 		if l.IntN(2) == 0 {
 			// a better model: no negative example has a high score
 			clear(e.Negatives[model.Bins/2:])
 			e.Examples -= e.Examples / 4
 		}
-		e.Updates = uint64(r.Count)
+		e.Updates = uint64(count)
 		c.Evaluations = append(c.Evaluations, e)
 	}
 	return &choirv1.Command{Body: &choirv1.Command_CloseRound{CloseRound: c}}
@@ -615,7 +622,9 @@ func (l *life) check(next *state.State, refused error) error {
 				}
 			case state.PhaseCharged, state.PhaseClosed:
 				for n := range r.Accepted {
-					spent[n]++
+					if g, _, grouped := r.Masks.Place(n); !grouped || r.Masks.Groups[g].Confirmed {
+						spent[n]++
+					}
 				}
 			}
 		}
@@ -669,7 +678,7 @@ func checkEpochs(s *state.State) error {
 
 // checkRound: each node counts once, and what the batches hold adds up to the round.
 func checkRound(r *state.Round) error {
-	nodes, weight := map[string]bool{}, int64(0)
+	nodes, count, weight := map[string]bool{}, 0, int64(0)
 	for _, b := range r.Batches {
 		for _, n := range b.Nodes {
 			if nodes[n] || !r.Invites(n) {
@@ -679,13 +688,15 @@ func checkRound(r *state.Round) error {
 			if a, ok := r.Accepted[n]; !ok || a.Batch != b.ID {
 				return fmt.Errorf("node %s is accepted with %v, not with its batch %v", n, a.Batch, b.ID)
 			}
-			weight += r.Accepted[n].Weight
+			if r.Phase != state.PhaseClosed || r.Counts(n) {
+				count, weight = count+1, weight+r.Accepted[n].Weight
+			}
 		}
 	}
 	if r.Accepted != nil &&
-		(len(nodes) != int(r.Count) || len(r.Accepted) != int(r.Count) || weight != r.Weight) {
+		(count != int(r.Count) || len(r.Accepted) != len(nodes) || weight != r.Weight) {
 		return fmt.Errorf("it counts %d of weight %d, its batches hold %d of %d",
-			r.Count, r.Weight, len(nodes), weight)
+			r.Count, r.Weight, count, weight)
 	}
 	return nil
 }

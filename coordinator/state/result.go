@@ -27,6 +27,7 @@ func (j *Job) Notes() (notes []string) {
 	if j.State != JobFinished && (j.Wakes == 0 || !stops) {
 		return nil
 	}
+	notes = j.voidNotes()
 	judge := jobspec.Task(spec)
 	trend, evidence := stopping.TrendOf(judge, j.curve(judge))
 	longer := fmt.Sprintf("train on with choir job continue %s --rounds %d", j.Name,

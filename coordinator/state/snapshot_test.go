@@ -126,6 +126,11 @@ func FuzzRestore(f *testing.F) {
 	for _, g := range good {
 		next = append(next, encoded(f, g.command))
 	}
+	for _, stage := range maskedStages {
+		s, _ := stateAt(f, "groups", stage)
+		f.Add([]byte(bodyOf(f, s)))
+		next = append(next, encoded(f, goodMasked[stage]))
+	}
 	f.Fuzz(func(t *testing.T, body []byte) {
 		if _, err := state.Decode(body); err == nil {
 			t.Fatal("restored without its digest")
@@ -164,6 +169,11 @@ func FuzzDecode(f *testing.F) {
 	for _, stage := range stages {
 		s, _ := stateAt(f, "job", stage)
 		states, snaps = append(states, s), append(snaps, snap(f, s))
+	}
+	for _, stage := range maskedStages {
+		s, _ := stateAt(f, "groups", stage)
+		states, snaps = append(states, s), append(snaps, snap(f, s))
+		f.Add(encoded(f, goodMasked[stage]))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		for i, s := range states {

@@ -65,6 +65,20 @@ func (j *Job) moreRounds() string {
 	return fmt.Sprintf("add rounds with choir job continue %s --rounds N", j.Name)
 }
 
+// voidNotes says how many rounds a finished job lost.
+func (j *Job) voidNotes() []string {
+	void := 0
+	for _, r := range j.Rounds {
+		if r.void() {
+			void++
+		}
+	}
+	if void == 0 || j.State != JobFinished || j.Early > 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("void rounds, which trained nothing: %d; %s", void, j.moreRounds())}
+}
+
 // barren reports whether the job's training rounds are used up, and void ones left it no new model.
 func (j *Job) barren(spec *choirv1.JobSpec) bool {
 	last := j.Current()

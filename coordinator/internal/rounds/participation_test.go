@@ -33,3 +33,18 @@ func TestParticipationStaysWithinItsRounds(t *testing.T) {
 		}
 	}
 }
+
+func TestParticipationLeavesOutGroupsThatDidNotCount(t *testing.T) {
+	s, p := state.New(), &Participation{}
+	s.Nodes, s.Jobs["j"] = map[string]state.Node{"in": {}, "out": {}}, &state.Job{}
+	for _, r := range []audit.Record{&audit.Enrolled{Node: "in"}, &audit.Enrolled{Node: "out"},
+		&audit.RoundOpened{Job: "j", RoundKind: uint8(choirv1.RoundKind_ROUND_KIND_TRAIN)},
+		&audit.BatchAccepted{Job: "j", Accepted: []audit.Accepted{{Node: "in"}, {Node: "out"}}},
+		&audit.GroupsCounted{Job: "j", LeftOut: []string{"out"}}, &audit.RoundClosed{Job: "j"}} {
+		s.Log = s.Log.Append(audit.Encode(r))
+	}
+	if took, all, err := p.Counts(s); err != nil || took["in"] != 1 || took["out"] != 0 ||
+		all["out"] != 1 {
+		t.Errorf("%v of %v, %v", took, all, err)
+	}
+}
