@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"io"
 	"math"
 	"slices"
 
@@ -12,6 +13,7 @@ import (
 	"choir.example/cmd/choir/internal/quality"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/protect"
+	"choir.example/internal/wire/groups"
 	"choir.example/internal/wire/jobwatch"
 	"choir.example/internal/wire/rpc"
 	choirv1 "choir.example/proto/choir/v1"
@@ -175,6 +177,8 @@ type roundView struct {
 	Metrics quality.Quality `json:"metrics"`
 	// share of the updates' coordinates that lay outside compression.range
 	Cut float64 `json:"cut"`
+
+	Masking *groups.Attempt `json:"masking,omitempty"`
 }
 
 func newJobView(s *choirv1.JobStatus) jobView {
@@ -187,7 +191,7 @@ func newJobView(s *choirv1.JobStatus) jobView {
 		v.Rounds = append(v.Rounds, roundView{
 			Round: r.Round, Attempt: r.Attempt, Kind: roundKind(r.Kind), State: r.State, Reason: r.Reason,
 			Invited: r.Invited, Accepted: r.Accepted, Rejected: r.Refused, Metrics: quality.Of(r.Evaluation),
-			Cut: float64(r.CutPpm) / 1e6,
+			Cut: float64(r.CutPpm) / 1e6, Masking: groups.Of(r.Masking),
 		})
 	}
 	for _, n := range s.LeftOut {
@@ -291,7 +295,7 @@ func (c *jobShow) Run(ctx context.Context, t *cli.Terminal) error {
 	if v.Plan != nil {
 		fmt.Fprintln(t.Out, "settings:", v.Plan)
 	}
-	for _, line := range append(v.endText(), v.slowText()...) {
+	for _, line := range slices.Concat(v.endText(), v.stepText(), v.slowText()) {
 		fmt.Fprintln(t.Out, line)
 	}
 	for _, n := range v.LeftOut {
@@ -305,16 +309,43 @@ func (c *jobShow) Run(ctx context.Context, t *cli.Terminal) error {
 	if s.Earlier > 0 {
 		fmt.Fprintf(t.Out, "%d earlier attempts at rounds are not shown; --last 0 shows all\n", s.Earlier)
 	}
-	tab := cli.NewTable("ROUND", "ATTEMPT", "KIND", "STATE", "INVITED", "ACCEPTED", "REJECTED",
-		"BEFORE", "REASON")
+	return v.printRounds(t.Out)
+}
+
+// printRounds prints a line for each attempt. Only a masked job has a column of groups.
+func (v *jobView) printRounds(out io.Writer) error {
+	head := []string{"ROUND", "ATTEMPT", "KIND", "STATE", "INVITED", "ACCEPTED", "REJECTED", "BEFORE"}
+	masked := slices.ContainsFunc(v.Rounds, func(r roundView) bool { return r.Masking != nil })
+	if masked {
+		head = append(head, "GROUPS")
+	}
+	tab := cli.NewTable(append(head, "REASON")...)
 	for _, r := range v.Rounds {
 		before := ""
 		if f := r.Metrics.First(); f != nil {
 			before = f.Title + " " + quality.Text(f)
 		}
-		tab.Add(r.Round, r.Attempt, r.Kind, r.State, r.Invited, r.Accepted, r.Rejected, before, r.Reason)
+		row := []any{r.Round, r.Attempt, r.Kind, r.Masking.State(r.State), r.Invited, r.Accepted,
+			r.Rejected, before}
+		if masked {
+			row = append(row, r.Masking.Summary())
+		}
+		tab.Add(append(row, r.Reason)...)
 	}
-	return tab.Print(t.Out, "no rounds yet")
+	return tab.Print(out, "no rounds yet")
+}
+
+// stepText says how far the open round is, if it is masked.
+func (v *jobView) stepText() []string {
+	if len(v.Rounds) == 0 {
+		return nil
+	}
+	r := v.Rounds[len(v.Rounds)-1]
+	if r.Masking == nil || r.Masking.Step == "" {
+		return nil
+	}
+	return []string{fmt.Sprintf("round %d is at the step %s%s", r.Round, r.Masking.Step,
+		inBrackets(r.Masking.Summary()))}
 }
 
 func inBrackets(reason string) string {

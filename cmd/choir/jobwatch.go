@@ -37,7 +37,8 @@ exits 0 when the job has finished, and 1 when the job failed, was stopped, or sh
 published a release and did not. A job with the key every rests between its runs, and this command
 waits.
 
-When a round takes more than five seconds, it names the slow nodes and shows their progress.
+When a round takes more than five seconds, it names the slow nodes and shows their progress. Of a
+masked round it shows groups, thresholds and survivors, and the step at which it waits.
 
 Example: choir job watch purchase`
 }
@@ -101,13 +102,16 @@ func (w *jobNews) print(v jobView) error {
 			continue
 		}
 		w.printed[key] = true
-		line := fmt.Sprintf("%s: round %d (%s) %s: %d of %d updates", v.Name, r.Round, r.Kind, r.State,
-			r.Accepted, r.Invited)
+		line := fmt.Sprintf("%s: round %d (%s) %s: %d of %d updates", v.Name, r.Round, r.Kind,
+			r.Masking.State(r.State), r.Accepted, r.Invited)
 		if r.Rejected > 0 {
 			line += fmt.Sprintf(", %d rejected", r.Rejected)
 		}
 		if f := r.Metrics.First(); f != nil {
 			line += fmt.Sprintf(", %s before %s", f.Title, quality.Text(f))
+		}
+		if text := r.Masking.Summary(); text != "" {
+			line += "; " + text
 		}
 		if _, err := fmt.Fprintln(w.out, line+inBrackets(r.Reason)); err != nil {
 			return err
@@ -135,6 +139,8 @@ func (w *jobNews) print(v jobView) error {
 	lines := []string{stands}
 	if v.State == state.JobResting {
 		lines = slices.Concat(lines, v.Notes, v.qualityText())
+	} else if v.Reason != "" {
+		lines = append(lines, v.stepText()...)
 	}
 	for _, line := range lines {
 		if _, err := fmt.Fprintf(w.out, "%s: %s\n", v.Name, line); err != nil {
