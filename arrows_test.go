@@ -41,6 +41,7 @@ var arrows = map[string][]string{
 	"internal/wire/slowline": {"internal/wire/rpc"},
 	"internal/wire/rpc":      {"proto/choir/v1"},
 	"internal/wire/uptake":   {"proto/choir/v1"},
+	"internal/wire/groups":   {"proto/choir/v1"},
 	"internal/wire/jobwatch": {"proto/choir/v1"},
 	"internal/job/defaults":  {"internal/job/stopping", "fedavg", "model"},
 	"internal/job/stopping":  {"model"},

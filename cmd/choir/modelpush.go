@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 
@@ -11,6 +12,7 @@ import (
 	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/internal/seam/mechanism"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
 	"google.golang.org/grpc/codes"
@@ -37,7 +39,8 @@ func (modelPush) Help() string {
 	return `Coordinators make the variants, measure them, and release those within the usual gates. This runs
 as a job of no rounds, which the command follows to its end. The audit log names the operator.
 A model that measures worse than the served release is published too, with a warning.
-If the policy asks for an approval, the job waits for an officer's choir job approve.
+If the policy asks for an approval, the job waits for an officer's choir job approve. If it
+requires masks, nodes mask their measurements.
 
 PyTorch and others write their tensors with safetensors. Such a file needs --like purchase, or
 purchase@3 for a version. It has that model's tensors in float32, with their names or in shapes that
@@ -67,6 +70,9 @@ func (c *modelPush) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := c.settings(ctx, t, f, &p, served); err != nil {
 		return err
 	}
+	if p.Masks, err = c.masks(ctx, t, f); err != nil {
+		return err
+	}
 	req, file, err := p.Job()
 	if cure := rowsfile.Hint(err); cure != "" {
 		return cli.WithHint(err, cure)
@@ -91,6 +97,28 @@ func (c *modelPush) Run(ctx context.Context, t *cli.Terminal) error {
 		warnOfLosses(t.Err, r, served)
 	}
 	return err
+}
+
+// masks returns the masks that the policy requires of the nodes' measurements, if they make any.
+func (c *modelPush) masks(
+	ctx context.Context, t *cli.Terminal, f *client.Federation,
+) (none mechanism.Masks, err error) {
+	if c.Validation != "" {
+		return none, nil
+	}
+	p, err := f.Officers().GetPolicy(ctx, &choirv1.PolicyRequest{})
+	switch {
+	case status.Code(err) == codes.Unimplemented: // older coordinators have no policy
+		return none, nil
+	case err != nil || p.HideAmong == 0:
+		return none, client.Explain(err)
+	case c.Canary > 0:
+		return none, cli.WithHint(errors.New("an officer requires masks, and a masked job has no canary"),
+			"give public rows with --validation FILE, so that nodes measure nothing")
+	}
+	fmt.Fprintf(t.Err, "an officer requires masks, so nodes measure the model with %v\n",
+		requiredMasks(p))
+	return mechanism.Masks{On: true, HideAmong: int(p.HideAmong), Colluders: int(p.Colluders)}, nil
 }
 
 // pushJob submits the job of a push. The name of a deleted job stays taken, so a push that repeats

@@ -83,15 +83,12 @@ func (m Masks) String() string {
 	return fmt.Sprintf("masked updates (hide_among %d, colluders %d)", m.HideAmong, m.Colluders)
 }
 
-// largestGroup is the number of nodes that a group of a masked round has at most.
-const largestGroup = 64
-
 // Check refuses thresholds that no group can meet, and those of plain updates.
 func (m Masks) Check() error {
-	if m.HideAmong < 2 || uint64(m.HideAmong)+uint64(m.Colluders) > largestGroup {
+	if m.HideAmong < 2 || uint64(m.HideAmong)+uint64(m.Colluders) > mechanism.MostGroup {
 		return fmt.Errorf("hide_among is %d and colluders %d; want hide_among of at least 2, "+
 			"and together at most %d, the size of the largest group",
-			m.HideAmong, m.Colluders, largestGroup)
+			m.HideAmong, m.Colluders, mechanism.MostGroup)
 	}
 	return nil
 }

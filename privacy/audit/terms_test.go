@@ -3,6 +3,7 @@ package audit
 import (
 	"crypto/ed25519"
 	"encoding/json"
+	"slices"
 	"strings"
 	"testing"
 
@@ -24,6 +25,73 @@ func termsOfOneRound(t *testing.T) *JobTerms {
 	budget := dp.Budget(p.Epsilon, p.Delta)
 	return &JobTerms{Job: "j", Spec: dig(1), Rounds: 1, MinimumCohort: 2, Privacy: string(text),
 		EntryPrice: entry[:], RoundPrice: round[:], Budget: budget[:]}
+}
+
+// Records without masks keep their bytes, which TestEncodingNeverChanges has. Masks follow them.
+func TestMasksFollowTheOlderFields(t *testing.T) {
+	for _, c := range []struct {
+		plain, masked Record
+		added         string
+	}{
+		{&JobTerms{}, &JobTerms{Masks: Masks{3, 0}, Repeats: true}, "\x03\x00\x00\x01"},
+		{&Decision{}, &Decision{Masks: Masks{2, 1}}, "\x02\x01\x00"},
+		{&Decision{}, &Decision{LiftsMasks: true}, "\x00\x00\x01"},
+	} {
+		old := string(Encode(c.plain))
+		got, err := Decode([]byte(old + c.added))
+		if string(Encode(c.masked)) != old+c.added || err != nil ||
+			string(Encode(got)) != old+c.added {
+			t.Errorf("%+v is encoded as %x, and decoded as %+v, %v", c.masked, Encode(c.masked), got, err)
+		}
+		if _, err := Decode(append([]byte(old), make([]byte, len(c.added))...)); err == nil {
+			t.Errorf("%v has a second encoding, with zeros at its end", c.plain.Kind())
+		}
+	}
+}
+
+func TestVerifyHoldsRequiredMasks(t *testing.T) {
+	f := found(t, 1, "a")
+	olga := f.key()
+	f.genesis.Officers = [][32]byte{seal.KeyFingerprint(olga.Public().(ed25519.PublicKey))}
+	policy := func(number uint64, d Decision) *Decision {
+		d.Cluster, d.Number, d.Officer, d.Action = "shop", number, "olga", DecidePolicy
+		d.Sign(olga)
+		return &d
+	}
+	v3, required := &ProtocolAdopted{3}, policy(1, Decision{Masks: Masks{3, 1}})
+	stripped, forged := *required, *policy(2, Decision{})
+	stripped.Masks, forged.LiftsMasks = Masks{}, true
+	const lacks = ", and an officer requires masked updates (hide_among 3, colluders 1)"
+	for _, c := range []struct {
+		job    Masks
+		before []Record
+		want   string
+	}{
+		{Masks{}, []Record{v3, required}, "plain updates" + lacks},
+		{Masks{}, []Record{v3, required, policy(2, Decision{})}, "plain updates" + lacks},
+		{Masks{}, []Record{v3, required, policy(2, Decision{LiftsMasks: true})}, ""},
+		{Masks{2, 5}, []Record{v3, required}, "colluders 5)" + lacks},
+		{Masks{9, 0}, []Record{v3, required}, "colluders 0)" + lacks},
+		{Masks{3, 1}, []Record{v3, required}, ""},
+		{Masks{}, []Record{v3, &stripped}, "signature"},
+		{Masks{}, []Record{v3, required, &forged}, "signature"},
+		{Masks{}, []Record{required}, "before protocol 3"},
+		{Masks{}, []Record{v3, policy(1, Decision{Masks: Masks{1, 1}})}, "hide_among of at least 2"},
+		{Masks{60, 5}, nil, "at most 64"},
+	} {
+		s := f.rollouts()
+		submitted, opened := nth[*JobSubmitted](s, 0), nth[*RoundOpened](s, 0)
+		s.records = s.records[:slices.Index(s.records, Record(opened))+1]
+		s.insertAfter(submitted, &JobTerms{Job: submitted.Job, Spec: submitted.Spec,
+			MinimumCohort: opened.MinimumCohort, Privacy: Unprotected, Masks: c.job})
+		for _, r := range c.before {
+			s.insertBefore(opened, r)
+		}
+		_, got := failed(f.verify(f.bundle(s.records)))
+		if !strings.Contains(got, c.want) || c.want == "" && got != "" {
+			t.Errorf("%v after %d records: %q, want %q", c.job, len(c.before), got, c.want)
+		}
+	}
 }
 
 func TestVerifyHoldsLedgerAndDecisions(t *testing.T) {

@@ -1,12 +1,14 @@
 package jobfile
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/coordinator/state"
 	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/seam/mechanism"
 	"choir.example/model"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
@@ -21,6 +23,7 @@ type Pushed struct {
 	Validation string      // file of rows to measure variants on; empty: nodes measure them
 	Format     data.Format // of that file
 	How        data.CSV
+	Masks      mechanism.Masks // of the nodes' measurements
 }
 
 // Job returns a job of no rounds that releases the model, and the model's file. The same push
@@ -35,6 +38,13 @@ func (p *Pushed) Job() (req *choirv1.SubmitJobRequest, file []byte, err error) {
 	j.Inputs = omitDefault(p.Model.Schema.Inputs(), data.InputsStandard)
 	j.Unseen, j.Alert, j.Unsure = p.Model.Unseen, p.Model.Alert, p.Model.Unsure
 	req = &choirv1.SubmitJobRequest{FitDuration: true}
+	masks := "" // part of the name, so that a plain push that waits can be made again
+	if m := p.Masks; m.On {
+		j.Privacy.Updates, j.Privacy.HideAmong = mechanism.Masked, m.HideAmong
+		j.Privacy.Colluders = cmp.Or(mechanism.Colluders(m.Colluders), mechanism.NoColluders)
+		j.MinimumCohort = max(j.MinimumCohort, uint32(m.LeastSum()), mechanism.LeastGroup)
+		masks = fmt.Sprintf(" masked %d %d", m.HideAmong, m.Colluders)
+	}
 	if p.Validation != "" {
 		req.Validation, err = readSet(p.Validation, p.Model.Schema, p.Format, p.How,
 			roomForSets(p.Model.Schema.Encode()))
@@ -43,7 +53,7 @@ func (p *Pushed) Job() (req *choirv1.SubmitJobRequest, file []byte, err error) {
 		}
 	}
 	j.Name = fmt.Sprintf("push-%.6x",
-		sha256.Sum256(fmt.Appendf(file, "%q %d %s", p.Name, p.Prune, req.Validation)))
+		sha256.Sum256(fmt.Appendf(file, "%q %d %s%s", p.Name, p.Prune, req.Validation, masks)))
 	if req.Spec, err = j.spec(); err != nil {
 		return nil, nil, err
 	}
