@@ -10,9 +10,11 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/cmd/choir/internal/auditreport"
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/clock"
+	"choir.example/internal/wire/groups"
 	"choir.example/model"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
@@ -94,6 +96,8 @@ type auditedRound struct {
 	Model   string `json:"model,omitempty"`
 	Reason  string `json:"reason,omitempty"`
 	First   int    `json:"record"` // number of its first record
+
+	Masking *groups.Attempt `json:"masking,omitempty"`
 }
 
 // rounds gathers attempts in the order in which they were opened.
@@ -107,12 +111,17 @@ func rounds(records []audit.Record, job string) []*auditedRound {
 		}
 		return &auditedRound{} // of another job
 	}
+	maskings := auditreport.Maskings{}
 	for i, r := range records {
+		maskings.Read(r)
 		switch r := r.(type) {
 		case *audit.RoundOpened:
 			if job == "" || r.Job == job {
 				out = append(out, &auditedRound{Job: r.Job, Round: r.Round, Attempt: r.Attempt, State: "open",
 					Cohort: len(r.Cohort), First: i, Kind: roundKind(choirv1.RoundKind(r.RoundKind))})
+				if m := maskings[r.Job]; m != nil {
+					out[len(out)-1].Masking = &m.Attempt
+				}
 			}
 		case *audit.RoundCut:
 			a := find(r.Job, r.Round, r.Attempt)
@@ -141,11 +150,19 @@ func (c *auditRounds) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, map[string]any{"records": len(log.records), "rounds": all})
 	}
-	tab := cli.NewTable("JOB", "ROUND", "ATTEMPT", "KIND", "STATE", "COHORT", "ACCEPTED", "WEIGHT",
-		"MODEL", "REASON")
+	head := strings.Fields("JOB ROUND ATTEMPT KIND STATE COHORT ACCEPTED WEIGHT MODEL")
+	masked := slices.ContainsFunc(all, func(r *auditedRound) bool { return r.Masking != nil })
+	if masked {
+		head = append(head, "GROUPS")
+	}
+	tab := cli.NewTable(append(head, "REASON")...)
 	for _, r := range all {
-		tab.Add(r.Job, r.Round, r.Attempt, r.Kind, r.State, r.Cohort, r.Count, r.Weight,
-			r.Model[:min(len(r.Model), 12)], r.Reason)
+		row := []any{r.Job, r.Round, r.Attempt, r.Kind, r.Masking.State(r.State), r.Cohort, r.Count,
+			r.Weight, r.Model[:min(len(r.Model), 12)]}
+		if masked {
+			row = append(row, r.Masking.Summary())
+		}
+		tab.Add(append(row, r.Reason)...)
 	}
 	return tab.Print(t.Out, "no rounds")
 }
@@ -161,7 +178,8 @@ type auditShow struct {
 // Help is the text of --help.
 func (auditShow) Help() string {
 	return `Fetches the audit log, verifies it with the root of your context, and prints the records of a
-round: which nodes it invited, which updates it counted, and which model it made.
+round: which nodes it invited, which updates it counted, and which model it made. Of a masked
+round it also prints groups, thresholds, sharers and survivors.
 
 Example: choir audit show 7 --job purchase`
 }
@@ -181,10 +199,11 @@ func (c *auditShow) Run(ctx context.Context, t *cli.Terminal) error {
 		Kind   string          `json:"kind"`
 		Fields json.RawMessage `json:"fields"`
 	}
-	out := []numbered{}
+	out, maskings := []numbered{}, auditreport.Maskings{}
 	for i, r := range log.records {
+		maskings.Read(r)
 		if j, n, ok := roundOf(r); ok && j == job && n == c.Round {
-			fields, err := json.Marshal(readableFields(reflect.ValueOf(r).Elem()))
+			fields, err := json.Marshal(readableRecord(r, maskings[job]))
 			if err != nil {
 				return err
 			}
@@ -230,6 +249,28 @@ func roundOf(r audit.Record) (job string, round uint64, ok bool) {
 		return "", 0, false
 	}
 	return j.String(), n.Uint(), true
+}
+
+// readableRecord is readableFields with names for the nodes that the records of a masked attempt
+// give by their places.
+func readableRecord(r audit.Record, m *auditreport.Masking) map[string]any {
+	out := readableFields(reflect.ValueOf(r).Elem()).(map[string]any)
+	named := func(sets []uint64) (names [][]string) {
+		for i, set := range sets {
+			names = append(names, groups.Names(m.Members[i], set))
+		}
+		return names
+	}
+	switch r := r.(type) {
+	case *audit.GroupsFixed:
+		delete(out, "groupOf")
+		out["members"] = m.Members
+	case *audit.SharersFixed:
+		out["sharers"] = named(r.Sharers)
+	case *audit.GroupsConfirmed:
+		out["survivors"] = named(r.Survivors)
+	}
+	return out
 }
 
 // readableFields prepares a record for output: digests in hex, names in lower case, kinds by name,

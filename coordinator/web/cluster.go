@@ -24,6 +24,7 @@ type clusterBody struct {
 	Records       uint64
 	Root          string
 	Waiting       []joinRow
+	Policy        string
 }
 
 type replicaRow struct {
@@ -51,6 +52,7 @@ func clusterOf(s *state.State, self string, seen Cluster) clusterBody {
 		Leader: seen.Leader, Term: seen.Term, Index: s.Index, Majority: s.Majority(), Jobs: len(s.Jobs),
 		Records: s.Log.Size(),
 		Root:    fingerprint(s.Root),
+		Policy:  policyOf(s.Policy),
 	}
 	for _, v := range s.Coordinators {
 		r := seen.Replicas[v.Name]

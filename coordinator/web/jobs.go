@@ -11,6 +11,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/wire/groups"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -50,6 +51,9 @@ func rowOf(s *state.State, j *state.Job) (jobRow, *choirv1.JobSpec, error) {
 		if r.Attempt > 1 {
 			row.Doing += fmt.Sprintf(", attempt %d", r.Attempt)
 		}
+		if r.Masks != nil {
+			row.Doing += ", step " + groups.Step(r.Masks.Step)
+		}
 	}
 	if j.Stopping {
 		row.Doing = orNone(row.Doing, "a round") + "; stops after it"
@@ -85,6 +89,7 @@ type jobBody struct {
 	Waits     string // what the job waits for
 	LeftOut   []leftOut
 	Notes     []string // how its training ended
+	Groups    *groupsBody
 }
 
 // leftOut is a present node that the job does not invite.
@@ -97,6 +102,7 @@ type attemptRow struct {
 	*state.Round
 	Figures []figure
 	Reason  string
+	Masking *groups.Attempt
 }
 
 type incidentRow struct {
@@ -128,12 +134,13 @@ func jobOf(s *state.State, j *state.Job, p pager) (jobBody, error) {
 	}
 	judge := jobspec.Task(spec)
 	b := jobBody{jobRow: row, Charts: curves(judge, j.Rounds), Facts: factsOf(spec), Pager: p,
-		Columns: figures(judge, state.Evaluation{}), Notes: j.Notes()}
+		Columns: figures(judge, state.Evaluation{}), Notes: j.Notes(), Groups: latestGroups(j)}
+	b.Facts = append(b.Facts, fact{"Coordinators get", j.Stated().Masks.String()})
 	newest := slices.Clone(j.Rounds)
 	slices.Reverse(newest)
 	for _, r := range cut(p, newest) {
 		e, _ := measured(r)
-		b.Attempts = append(b.Attempts, attemptRow{r, figures(judge, e), r.Reason})
+		b.Attempts = append(b.Attempts, attemptRow{r, figures(judge, e), r.Reason, maskingOf(r)})
 	}
 	for _, r := range newest {
 		for _, node := range slices.Sorted(maps.Keys(r.Incidents)) {

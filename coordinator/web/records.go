@@ -81,7 +81,7 @@ func record(r *http.Request, s *state.State) (view, error) {
 		return view{}, fmt.Errorf("record %d: %w", index, err)
 	}
 	b := recordBody{Index: index, Last: s.Log.Size() - 1, Kind: rec.Kind().String(),
-		Leaf: hex.EncodeToString(leaf), Fields: fieldsOf(rec)}
+		Leaf: hex.EncodeToString(leaf), Fields: append(fieldsOf(rec), namesByGroup(s, index, rec)...)}
 	return view{"record", "records", fmt.Sprintf("Record %d", index), b}, nil
 }
 
@@ -157,6 +157,10 @@ func textOf(name string, v reflect.Value) (text string, code bool) {
 		return orNone(strings.Join(x, ", "), "none"), false
 	case []int64: // a price of the privacy ledger
 		return fmt.Sprintf("%d Rényi orders", len(x)), false
+	case []uint32: // numbers of groups
+		return orNone(strings.ReplaceAll(strings.Trim(fmt.Sprint(x), "[]"), " ", ", "), "none"), false
+	case []uint64: // sets of the groups' members
+		return plural(sizeOf(x), "node", "nodes"), false
 	case int64:
 		if strings.HasSuffix(name, "MS") {
 			return time.UnixMilli(x).UTC().Format("2006-01-02 15:04:05 MST"), false
@@ -258,6 +262,7 @@ func about(rec audit.Record) string {
 		"Action", "Reason"} {
 		add(text(name))
 	}
+	add(aboutMasks(rec))
 	if n := text("Epoch"); n != "" {
 		add("epoch " + n)
 	}

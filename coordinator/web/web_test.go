@@ -464,6 +464,8 @@ func TestEveryKindOfRecordIsReadable(t *testing.T) {
 		&audit.OfficerAdmitted{}, &audit.Restored{}, &audit.RolledOut{}, &audit.StartModel{},
 		&audit.JobTerms{}, &audit.Decision{}, &audit.OfficerRequired{}, &audit.WrittenOff{},
 		&audit.Dated{}, &audit.ReleaseDeleted{}, &audit.ProtocolAdopted{}, &audit.Baseline{},
+		&audit.GroupsFixed{}, &audit.SharersFixed{}, &audit.GroupsConfirmed{}, &audit.GroupsCounted{},
+		&audit.RoundVoid{},
 	}
 	for i, r := range records {
 		if r.Kind() != audit.Kind(i+1) {

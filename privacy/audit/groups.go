@@ -2,6 +2,8 @@ package audit
 
 import (
 	"fmt"
+
+	"choir.example/internal/seam/mechanism"
 )
 
 // The records of a masked round stand between those of any round:
@@ -102,7 +104,7 @@ func (r *GroupsFixed) Check(cohort []string, job Masks) error {
 	return nil
 }
 
-const smallestGroup = 3
+const smallestGroup, largestGroup = mechanism.LeastGroup, mechanism.MostGroup
 
 func (g GroupTerms) check(size int, job Masks) error {
 	own := Masks{g.HideAmong, g.Colluders}

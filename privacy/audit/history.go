@@ -39,7 +39,8 @@ type history struct {
 	// digests of counted updates. A digest covers the attempt and the node, so an update counts only
 	// once ever
 	updates  map[[32]byte]bool
-	closed   int      // number of closed rounds
+	closed   int // number of closed rounds
+	masked   maskedTotals
 	restored uint64   // number of the last restore, 0 without one
 	before   [][]byte // records before the present one
 
@@ -93,6 +94,7 @@ func (h *history) apply(r Record) error {
 		return err
 	}
 	h.ledger = h.ledger.After(r)
+	h.masked.add(r)
 	return nil
 }
 

@@ -1,8 +1,10 @@
 package audit
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"math/bits"
 
 	"choir.example/internal/leaf/protocol"
 )
@@ -44,4 +46,43 @@ func (h *history) allowed(job string) error {
 		return errors.New("no officer has approved the job")
 	}
 	return nil
+}
+
+// maskedTotals sums up the masked rounds of a log, for the report of its verification.
+type maskedTotals struct {
+	closed, void, incidents    int
+	groups, counted, survivors int
+	low, top                   uint32 // thresholds
+}
+
+func (t *maskedTotals) add(record Record) {
+	switch r := record.(type) {
+	case *GroupsFixed:
+		for _, g := range r.Groups {
+			t.low, t.top = min(cmp.Or(t.low, g.Threshold), g.Threshold), max(t.top, g.Threshold)
+		}
+		t.groups += len(r.Groups)
+	case *GroupsConfirmed:
+		for _, set := range r.Survivors {
+			t.survivors += bits.OnesCount64(set)
+		}
+	case *GroupsCounted:
+		t.closed, t.counted = t.closed+1, t.counted+len(r.Groups)
+	case *RoundVoid:
+		t.void++
+	case *Incident:
+		if MaskingReason(r.Reason) {
+			t.incidents++
+		}
+	}
+}
+
+func (t maskedTotals) String() string {
+	thresholds := fmt.Sprint(t.low)
+	if t.top > t.low {
+		thresholds += fmt.Sprint(" to ", t.top)
+	}
+	return fmt.Sprintf("each unmasked group met its threshold (%s), and no round was charged twice; "+
+		"rounds: %d closed, %d void; groups: %d of %d counted; survivors: %d; incidents: %d",
+		thresholds, t.closed, t.void, t.counted, t.groups, t.survivors, t.incidents)
 }

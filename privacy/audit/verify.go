@@ -83,6 +83,9 @@ func Verify(file []byte, fingerprint string, now time.Time) Report {
 		r.add("ledger", nil,
 			fmt.Sprintf("prices cover the mechanisms, and no round passed a cap; private jobs: %d", n))
 	}
+	if h.masked.groups > 0 && err == nil {
+		r.add("masks", nil, h.masked.String())
+	}
 	r.signatures(b, h, now)
 	holds := !slices.ContainsFunc(r.Checks, func(c Check) bool { return !c.OK })
 	r.OK, r.Self = holds && fingerprint != "", holds && fingerprint == ""

@@ -87,3 +87,14 @@ func (a *Attempt) Summary() string {
 	}
 	return fmt.Sprintf("%s, %d of %d survived", text, survivors, members)
 }
+
+// Names returns the members that a set of the audit log names: bit i stands for the i-th.
+func Names(members []string, set uint64) []string {
+	names := []string{}
+	for i, name := range members {
+		if set>>i&1 == 1 {
+			names = append(names, name)
+		}
+	}
+	return names
+}

@@ -20,7 +20,7 @@ var page string
 // HTML returns the report as one page that loads nothing from elsewhere.
 func (r *Report) HTML() ([]byte, error) {
 	t, err := template.New("report").Funcs(template.FuncMap{
-		"names": names, "up": roundedUp, "spending": spending, "curve": curve,
+		"names": names, "up": roundedUp, "spending": spending, "curve": curve, "newGroups": newGroups,
 		"style": func() template.CSS { return plot.Style },
 	}).Parse(page)
 	if err != nil {

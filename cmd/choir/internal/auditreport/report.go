@@ -48,12 +48,19 @@ type Job struct {
 	Purpose    string          `json:"purpose"`
 	Privacy    *fedavg.Privacy `json:"privacy"` // nil without protection
 	Unit       string          `json:"unit,omitempty"`
+	Masks      *Masks          `json:"masks,omitempty"` // nil with plain updates
 	ApprovedBy []string        `json:"approved_by"`
 	Events     []Event         `json:"events"` // all up to the period's end
 	Rounds     []*Round        `json:"rounds"` // attempts that opened in the period
 
 	active bool   // in the period
 	last   *Round // in the period or not
+}
+
+// Masks are the thresholds of a job's secure aggregation.
+type Masks struct {
+	HideAmong uint32 `json:"hide_among"`
+	Colluders uint32 `json:"colluders"`
 }
 
 // Round is one attempt at a round.
@@ -66,6 +73,7 @@ type Round struct {
 	Sent    []string `json:"accepted"` // nodes whose updates were accepted
 	// what each invited node has spent in the job, this round included
 	Epsilon map[string]float64 `json:"epsilon,omitempty"`
+	Masking *Masking           `json:"masking,omitempty"`
 }
 
 // Node is what a node has given from the founding to the period's end.
@@ -84,6 +92,8 @@ type reader struct {
 	ledger      audit.Ledger
 	jobs        map[string]*Job
 	unprotected map[string][]string // jobs, for each enrolled node
+	maskings    Maskings
+	required    audit.Masks // by the policy
 }
 
 // New reports on the days from and to, both included. Either may be empty. Records that are older
@@ -93,6 +103,7 @@ func New(records []audit.Record, from, to string) *Report {
 		Records: len(records), From: from, To: to, Delta: 1e-5,
 		Policy: []Event{}, Jobs: []*Job{}, Nodes: []Node{}, Incidents: []Event{}, Deleted: []Event{},
 	}}
+	r.maskings = Maskings{}
 	genesis := records[0].(*audit.Genesis)
 	r.Cluster, r.inside = genesis.Cluster, true
 	end, day, dated := 0, dayOf(genesis.TimeMS), false
@@ -108,6 +119,7 @@ func New(records []audit.Record, from, to string) *Report {
 	}
 	for i, record := range records[:end] {
 		r.at, r.ledger = i, r.ledger.After(record)
+		r.maskings.Read(record)
 		r.readFederation(record)
 		r.readJob(record)
 	}
@@ -139,7 +151,11 @@ func (r *reader) readFederation(record audit.Record) {
 		if x.Job != "" {
 			where = fmt.Sprintf(" in round %d of job %s", x.Round, x.Job)
 		}
-		r.addInside(&r.Incidents, "node %s was refused%s: %s", x.Node, where, x.Reason)
+		if words, ok := faults[x.Reason]; ok {
+			r.addInside(&r.Incidents, words, x.Node, where)
+		} else {
+			r.addInside(&r.Incidents, "node %s was refused%s: %s", x.Node, where, x.Reason)
+		}
 	case *audit.NodeRevoked:
 		r.addInside(&r.Incidents, "node %s was revoked", x.Node)
 	case *audit.Restored:
@@ -155,7 +171,12 @@ func (r *reader) decision(d *audit.Decision) {
 	by := fmt.Sprintf("by officer %s (key %x)%s", d.Officer, key[:8], because(d.Reason))
 	switch d.Action {
 	case audit.DecidePolicy:
-		r.add(&r.Policy, "%s; set %s", d.Policy(), by)
+		if d.DecidesMasks() {
+			r.required = d.Masks
+		}
+		inForce := *d
+		inForce.Masks = r.required
+		r.add(&r.Policy, "%s; set %s", inForce.Policy(), by)
 		r.Delta = protect.TotalsDelta(d.Delta)
 	case audit.DecideApprove:
 		j := r.job(d.Job)
@@ -174,6 +195,9 @@ func (r *reader) readJob(record audit.Record) {
 	case *audit.JobTerms:
 		j := r.job(x.Job)
 		j.Purpose = x.Purpose
+		if m, masked := x.Masking(); masked {
+			j.Masks = (*Masks)(&m)
+		}
 		if p, err := x.Mechanism(); err == nil && x.Protects() {
 			j.Privacy, j.Unit = &p, audit.Unit(p)
 		}
@@ -216,7 +240,8 @@ func (r *reader) readJob(record audit.Record) {
 
 func (r *reader) open(j *Job, x *audit.RoundOpened) {
 	j.last = &Round{Round: x.Round, Attempt: x.Attempt, Day: r.day, State: "open",
-		Invited: x.Cohort, Sent: []string{}, Epsilon: map[string]float64{}}
+		Invited: x.Cohort, Sent: []string{}, Epsilon: map[string]float64{},
+		Masking: r.maskings[j.Name]}
 	if r.inside {
 		j.Rounds = append(j.Rounds, j.last)
 	}

@@ -1,0 +1,121 @@
+package auditreport
+
+import (
+	"fmt"
+	"math/bits"
+	"slices"
+
+	"choir.example/internal/wire/groups"
+	"choir.example/privacy/audit"
+)
+
+// Masking is what the log says about the secure aggregation of one attempt.
+type Masking struct {
+	groups.Attempt
+	Members [][]string `json:"members"`  // of each group
+	LeftOut []string   `json:"left_out"` // accepted nodes whose groups are not in the sum
+
+	cohort []string
+	group  map[string]int // index of each member's group, until the attempt ends
+}
+
+// Maskings has the latest attempt of each masked job. An attempt goes on changing until it is over.
+type Maskings map[string]*Masking
+
+// Read takes the next record of a verified log.
+func (all Maskings) Read(record audit.Record) {
+	switch r := record.(type) {
+	case *audit.JobTerms:
+		if _, masked := r.Masking(); masked {
+			all[r.Job] = &Masking{}
+		}
+	case *audit.RoundOpened:
+		if all[r.Job] != nil {
+			all[r.Job] = &Masking{Attempt: groups.Attempt{Step: "keys", Groups: []groups.Group{}},
+				Members: [][]string{}, LeftOut: []string{}, cohort: r.Cohort}
+		}
+	case *audit.GroupsFixed:
+		all[r.Job].fix(r)
+	case *audit.SharersFixed:
+		m := all.at(r.Job, "input")
+		for i, set := range r.Sharers {
+			m.Groups[i].Sharers = uint32(bits.OnesCount64(set))
+		}
+	case *audit.BatchAccepted:
+		if m := all[r.Job]; m != nil { // a batch holds one group
+			m.Groups[m.group[r.Accepted[0].Node]].Survivors += uint32(len(r.Accepted))
+		}
+	case *audit.RoundCut:
+		all.at(r.Job, "confirm")
+	case *audit.GroupsConfirmed:
+		all.at(r.Job, "unmask")
+	case *audit.GroupsCounted:
+		m := all.at(r.Job, "")
+		m.LeftOut = append(m.LeftOut, r.LeftOut...)
+		for _, number := range r.Groups {
+			m.Groups[number-1].Counted = true
+		}
+	case *audit.RoundAbandoned:
+		all.at(r.Job, "")
+	case *audit.RoundVoid:
+		all[r.Job].Void = true
+	}
+}
+
+// at brings a job's attempt to a step, or to its end. It returns nil for a plain job.
+func (all Maskings) at(job, step string) *Masking {
+	m := all[job]
+	if m == nil {
+		return nil
+	}
+	if m.Step = step; step == "" {
+		m.group = nil
+	}
+	return m
+}
+
+func (m *Masking) fix(r *audit.GroupsFixed) {
+	m.Step, m.Members, m.group = "shares", r.Members(m.cohort), map[string]int{}
+	for i, g := range r.Groups {
+		m.Groups = append(m.Groups, groups.Group{Threshold: g.Threshold, HideAmong: g.HideAmong,
+			Colluders: g.Colluders, Members: uint32(len(m.Members[i]))})
+		for _, node := range m.Members[i] {
+			m.group[node] = i
+		}
+	}
+}
+
+// newGroups lists the groups of a job's i-th attempt that the attempt before did not have. Most
+// rounds keep their groups, so the page of a long job names each of them about once.
+func newGroups(j *Job, i int) (lines []string) {
+	now, before := j.Rounds[i].Masking, &Masking{}
+	for _, r := range slices.Backward(j.Rounds[:i]) {
+		if len(r.Masking.Groups) > 0 {
+			before = r.Masking
+			break
+		}
+	}
+	for k, g := range now.Groups {
+		if k < len(before.Groups) && slices.Equal(now.Members[k], before.Members[k]) &&
+			thresholds(g) == thresholds(before.Groups[k]) {
+			continue
+		}
+		lines = append(lines,
+			fmt.Sprintf("group %d (%s): %s", k+1, thresholds(g), names(now.Members[k])))
+	}
+	return lines
+}
+
+func thresholds(g groups.Group) string {
+	return fmt.Sprintf("threshold %d, hide_among %d, colluders %d",
+		g.Threshold, g.HideAmong, g.Colluders)
+}
+
+// faults words the incidents of masked rounds.
+var faults = map[string]string{
+	audit.ReasonWrongShare:   "node %s returned a wrong share%s",
+	audit.ReasonWrongDealer:  "node %s dealt shares that do not give its seed%s",
+	audit.ReasonBoxSender:    "node %s sent shares that a peer could not open%s; either may be at fault",
+	audit.ReasonBoxRecipient: "node %s could not open a peer's shares%s; either may be at fault",
+	audit.ReasonGroupSum:     "the sum of %s failed its check%s, and was left out",
+}

@@ -1,0 +1,144 @@
+package web
+
+import (
+	"bytes"
+	"fmt"
+	"math/bits"
+	"slices"
+	"strings"
+
+	"choir.example/coordinator/state"
+	"choir.example/internal/wire/groups"
+	"choir.example/privacy/audit"
+)
+
+// maskingOf describes the groups of an attempt. It is nil for a plain one.
+func maskingOf(r *state.Round) *groups.Attempt {
+	if r.Masks == nil {
+		return nil
+	}
+	a := &groups.Attempt{Void: r.Masks.Void}
+	if !r.Over() {
+		a.Step = groups.Step(r.Masks.Step)
+	}
+	for _, g := range r.Masks.Groups {
+		a.Groups = append(a.Groups, groups.Group{Threshold: g.Threshold, HideAmong: g.HideAmong,
+			Colluders: g.Colluders, Members: g.Size, Sharers: uint32(bits.OnesCount64(g.Sharers)),
+			Survivors: uint32(bits.OnesCount64(g.Survivors)), Counted: g.Counted})
+	}
+	return a
+}
+
+// groupsBody has the groups of a job's latest attempt that got so far.
+type groupsBody struct {
+	Round uint64
+	Rows  []groupRow
+	More  int // groups that are not shown
+}
+
+type groupRow struct {
+	groups.Group
+	Number  int
+	Missing string // members without an accepted update
+}
+
+// shownGroups is the most rows in the table of groups.
+const shownGroups = 20
+
+// latestGroups returns nil if the job never had groups. Those that lack most members come first.
+func latestGroups(j *state.Job) *groupsBody {
+	for _, r := range slices.Backward(j.Rounds) {
+		a := maskingOf(r)
+		if a == nil || len(a.Groups) == 0 {
+			continue
+		}
+		b := &groupsBody{Round: r.Number, More: max(len(a.Groups)-shownGroups, 0)}
+		for i, g := range r.Masks.Groups {
+			b.Rows = append(b.Rows,
+				groupRow{a.Groups[i], i + 1, strings.Join(groups.Names(g.Members, ^g.Survivors), ", ")})
+		}
+		lacks := func(g groupRow) int { return int(g.Members - g.Survivors) }
+		slices.SortStableFunc(b.Rows, func(x, y groupRow) int { return lacks(y) - lacks(x) })
+		b.Rows = b.Rows[:len(b.Rows)-b.More]
+		return b
+	}
+	return nil
+}
+
+// policyOf returns what officers have decided, nothing if they never did.
+func policyOf(p state.Policy) string {
+	if p == (state.Policy{}) {
+		return ""
+	}
+	d := audit.Decision{Required: p.Required, Epsilon: p.Epsilon, Delta: p.Delta, Masks: p.Masks}
+	return d.Policy()
+}
+
+// aboutMasks summarizes a record that only masked rounds have, and is empty for any other.
+func aboutMasks(rec audit.Record) string {
+	switch r := rec.(type) {
+	case *audit.GroupsFixed:
+		return plural(len(r.Groups), "group", "groups")
+	case *audit.SharersFixed:
+		return plural(sizeOf(r.Sharers), "sharer", "sharers")
+	case *audit.GroupsConfirmed:
+		return plural(sizeOf(r.Survivors), "survivor", "survivors")
+	case *audit.GroupsCounted:
+		return plural(len(r.Groups), "group", "groups")
+	}
+	return ""
+}
+
+func sizeOf(sets []uint64) (n int) {
+	for _, set := range sets {
+		n += bits.OnesCount64(set)
+	}
+	return n
+}
+
+// namesByGroup names the nodes that a record gives by their places. It has no fields for a record
+// without places.
+func namesByGroup(s *state.State, index uint64, rec audit.Record) []field {
+	var job, what string
+	var sets []uint64
+	switch r := rec.(type) {
+	case *audit.GroupsFixed:
+		job, what, sets = r.Job, "Members", slices.Repeat([]uint64{^uint64(0)}, len(r.Groups))
+	case *audit.SharersFixed:
+		job, what, sets = r.Job, "Sharers", r.Sharers
+	case *audit.GroupsConfirmed:
+		job, what, sets = r.Job, "Survivors", r.Survivors
+	default:
+		return nil
+	}
+	members := membersAt(s, index, job)
+	if len(members) != len(sets) {
+		return nil
+	}
+	f := field{Name: what + " by group", Text: plural(len(sets), "group", "groups"),
+		Head: []string{"Group", what}}
+	for i, set := range sets {
+		f.Table = append(f.Table, []cell{{Text: fmt.Sprint("group ", i+1)},
+			{Text: orNone(strings.Join(groups.Names(members[i], set), ", "), "none")}})
+	}
+	return []field{f}
+}
+
+// membersAt returns the groups of the attempt that a job had open at a record.
+func membersAt(s *state.State, index uint64, job string) [][]string {
+	fixed := &audit.GroupsFixed{}
+	for i := index + 1; i > 0; i-- {
+		raw := s.Log.Record(i - 1)
+		if !bytes.Contains(raw, []byte(job)) { // saves decoding
+			continue
+		}
+		rec, _ := audit.Decode(raw) // Apply has encoded it
+		if r, ok := rec.(*audit.GroupsFixed); ok && r.Job == job {
+			fixed = r
+		}
+		if r, ok := rec.(*audit.RoundOpened); ok && r.Job == job {
+			return fixed.Members(r.Cohort)
+		}
+	}
+	return nil
+}
