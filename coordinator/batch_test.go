@@ -7,6 +7,7 @@ import (
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/job/encoding"
 )
 
 // Until the round is cut a leader's own batches are apart, too. What is then merged is what was
@@ -38,16 +39,16 @@ func TestOwnBatchesAreMergedAfterTheCut(t *testing.T) {
 	r := f.round("c1", 1, state.PhaseOpen)
 	for _, b := range f.member("c1").rounds.Latest("job", r).Batches {
 		p := own[b.ID]
-		if p.Digest != b.Sum || p.Sum.Count != 1 || p.Sum.Digest() != b.Sum {
-			t.Errorf("batch %v: %d updates with digest %v, committed is %v", b.ID, p.Sum.Count, p.Digest,
+		if sum := encoding.PlainSum(p.Sum); p.Digest != b.Sum || sum.Count != 1 || sum.Digest() != b.Sum {
+			t.Errorf("batch %v: %d updates with digest %v, committed is %v", b.ID, sum.Count, p.Digest,
 				b.Sum)
 		}
 	}
 	wrong := true
 	for id, p := range own {
 		if wrong {
-			p.Sum.Vectors[0][0]++
-			p.Digest, wrong = p.Sum.Digest(), false
+			encoding.PlainSum(p.Sum).Vectors[0][0]++
+			p.Digest, wrong = encoding.PlainSum(p.Sum).Digest(), false
 		}
 		made.Add(key, id, p)
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/blobs"
+	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
 	"choir.example/internal/leaf/pause"
 	choirv1 "choir.example/proto/choir/v1"
@@ -111,11 +112,8 @@ func liveBlobs(s *state.State) (out []state.Digest) {
 			}
 		}
 		if r := j.Active(); r != nil {
-			add(r.Model, r.Strategy)
-			add(r.Candidates...)
-			for _, b := range r.Batches {
-				add(b.ID)
-			}
+			add(r.Model)
+			add(rounds.Blobs(r)...)
 		}
 	}
 	for _, rs := range s.Releases {

@@ -12,6 +12,7 @@ import (
 
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/fedavg"
+	"choir.example/internal/job/encoding"
 	"choir.example/internal/leaf/pause"
 	"choir.example/internal/leaf/protocol"
 	"choir.example/privacy/seal"
@@ -163,7 +164,8 @@ func (n *fleetNode) upload(ctx context.Context, task *choirv1.Task) error {
 	}
 	u := &rounds.VerifiedUpdate{
 		Digest: sha256.Sum256(fmt.Append(nil, n.name, key)), Dropped: make(chan struct{}),
-		Payload: &fedavg.Payload{Header: fedavg.Header{Node: n.name}, Update: n.f.update},
+		Payload: &encoding.Payload{
+			Payload: fedavg.Payload{Header: fedavg.Header{Node: n.name}, Update: n.f.update}},
 		// there is no envelope: a batch is kept as its sum
 		SealedTo: func([]string) bool { return false },
 	}
@@ -174,7 +176,7 @@ func (n *fleetNode) upload(ctx context.Context, task *choirv1.Task) error {
 	p, err := c.rounds.ParsedJob(j)
 	if err == nil {
 		r := j.Find(key.Round, key.Number)
-		u, err = c.rounds.Collector(key, p.RoundShape(r), p.PerUpdate(r)).Add(u)
+		u, err = c.rounds.Collector(key, encoding.Plain(p.RoundShape(r)), p.PerUpdate(r)).Add(u)
 	}
 	if err == nil {
 		_, err = service.decided(ctx, key, n.name, u.Digest, u.Dropped)

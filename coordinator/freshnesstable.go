@@ -40,6 +40,8 @@ var freshnessOf = map[string]freshness{
 	choirv1.Nodes_GetBlob_FullMethodName:    asIs, // the id is the content's hash
 	choirv1.Nodes_GetRelease_FullMethodName: asIs, // a release never changes
 
+	choirv1.Masking_Exchange_FullMethodName: unlessDoubted,
+
 	choirv1.Operators_CreateToken_FullMethodName: command,
 	choirv1.Operators_SubmitJob_FullMethodName:   command,
 	choirv1.Operators_GetJob_FullMethodName:      confirmed,
@@ -81,4 +83,6 @@ var freshnessOf = map[string]freshness{
 	choirv1.Peers_Presence_FullMethodName:  asIs,
 	choirv1.Peers_SignHead_FullMethodName:  asIs,
 	choirv1.Peers_Committed_FullMethodName: asIs,
+
+	choirv1.Relays_Relay_FullMethodName: asIs,
 }

@@ -146,6 +146,7 @@ func addRounds(out *choirv1.JobStatus, j *state.Job, part span) {
 		rs := &choirv1.RoundStatus{
 			Round: r.Number, Attempt: r.Attempt, Kind: r.Kind, State: r.Phase, Reason: r.Reason,
 			Invited: r.Invited, Accepted: r.Count, Refused: r.Refused, Weight: r.Weight, CutPpm: r.CutPPM,
+			Masking: rounds.MaskingStatus(r),
 		}
 		if !r.Next.IsZero() {
 			rs.Model, rs.Deleted = r.Next[:], r.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN && !kept[r] &&
@@ -195,7 +196,7 @@ func (c *Coordinator) statuses(
 		if rounds.HasWork(j) || len(jobs) == 1 {
 			all := c.rounds.Sightings(ctx, s, j.Name, rounds.SeenWindow(spec))
 			status.LeftOut = rounds.LeftOut(s, spec, all)
-			status.Slow, status.SlowNodes = c.rounds.SlowNodes(ctx, s, j)
+			c.rounds.Describe(ctx, s, j, status)
 			if rounds.WaitsForNodes(j) {
 				status.Reason = rounds.WaitReason(s, j, all)
 			}

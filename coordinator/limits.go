@@ -22,7 +22,9 @@ const (
 	pollsEach   = 4
 	uploadsEach = 2
 	callsEach   = 32
-	strangers   = 16 // calls of one address without a certificate
+	// a node holds one exchange for each masked job; they must not use up its other calls
+	exchangesEach = 64
+	strangers     = 16 // calls of one address without a certificate
 )
 
 // limits counts what each identity has under way.
@@ -115,6 +117,8 @@ func (c *Coordinator) admitCall(ctx context.Context, method string) (leave func(
 		return c.limits.enter(cluster.CallerName(id)+", polling,", pollsEach)
 	case method == choirv1.Nodes_Upload_FullMethodName:
 		return c.limits.enter(cluster.CallerName(id)+", uploading,", uploadsEach)
+	case method == choirv1.Masking_Exchange_FullMethodName:
+		return c.limits.enter(cluster.CallerName(id)+", exchanging,", exchangesEach)
 	}
 	return c.limits.enter(cluster.CallerName(id), callsEach)
 }

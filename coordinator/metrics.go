@@ -28,6 +28,8 @@ type metrics struct {
 	rounds   *prometheus.CounterVec // rounds that ended, by how, as this replica's log says
 	refused  prometheus.Counter     // handshakes refused
 	took     *prometheus.GaugeVec   // seconds, of the last round that closed, by kind
+
+	void, groupsLeftOut prometheus.Counter // of masked rounds
 }
 
 func newMetrics() *metrics {
@@ -53,6 +55,14 @@ func newMetrics() *metrics {
 			Name: "choir_coordinator_last_round_seconds",
 			Help: "How long the last round took that closed since this coordinator started, by kind; 0 before the first.",
 		}, []string{"kind"}),
+		void: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "choir_coordinator_void_rounds_total",
+			Help: "Masked rounds that used up their number and gave no sum.",
+		}),
+		groupsLeftOut: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "choir_coordinator_groups_left_out_total",
+			Help: "Groups of masked rounds that closed without them.",
+		}),
 	}
 	for _, outcome := range []string{"committed", "given_up", "refused"} {
 		// otherwise the first one would not show as a change
@@ -64,7 +74,8 @@ func newMetrics() *metrics {
 		m.rounds.WithLabelValues(rpc.KindName(kind), state.PhaseAbandoned)
 		m.took.WithLabelValues(rpc.KindName(kind))
 	}
-	m.registry.MustRegister(m.updates, m.bytes, m.rounds, m.refused, m.took)
+	m.registry.MustRegister(m.updates, m.bytes, m.rounds, m.refused, m.took, m.void,
+		m.groupsLeftOut)
 	return m
 }
 

@@ -45,6 +45,8 @@ func (c nodesService) outcome(
 		return c.refusal(s, key, node, update, r.Ended, "abandoned: "+r.Reason)
 	case r.Phase != state.PhaseOpen:
 		return c.refusal(s, key, node, update, r.CutAt, "closed without this update")
+	case !r.Wants(node):
+		return c.refusal(s, key, node, update, s.Index, "the groups went on without the node")
 	case j.Ended():
 		return c.refusal(s, key, node, update, s.Index, "the job has ended")
 	}

@@ -82,15 +82,6 @@ func (p *past) is(id state.Digest, now time.Time) bool {
 	return known && now.Sub(since) >= pastAfter
 }
 
-// over notes the blobs that a finished round needed.
-func (p *past) over(now time.Time, r *state.Round) {
-	ids := append([]state.Digest{r.Strategy}, r.Candidates...)
-	for _, b := range r.Batches {
-		ids = append(ids, b.ID)
-	}
-	p.add(now, ids...)
-}
-
 // retain deletes blobs that nothing needs any more: models, batches and strategy state of past
 // rounds, files of deleted jobs and releases, and blobs that no entry ever named.
 func (u *upkeep) retain(ctx context.Context) {

@@ -39,6 +39,8 @@ var roles = map[string][]seal.Role{
 	choirv1.Nodes_GetBlob_FullMethodName:    {seal.RoleNode},
 	choirv1.Nodes_GetRelease_FullMethodName: {seal.RoleNode},
 
+	choirv1.Masking_Exchange_FullMethodName: {seal.RoleNode},
+
 	choirv1.Operators_CreateToken_FullMethodName:        {seal.RoleOperator},
 	choirv1.Operators_SubmitJob_FullMethodName:          {seal.RoleOperator},
 	choirv1.Operators_GetJob_FullMethodName:             readers,
@@ -79,6 +81,8 @@ var roles = map[string][]seal.Role{
 	choirv1.Peers_Presence_FullMethodName:  {seal.RoleCoordinator},
 	choirv1.Peers_SignHead_FullMethodName:  {seal.RoleCoordinator},
 	choirv1.Peers_Committed_FullMethodName: {seal.RoleCoordinator},
+
+	choirv1.Relays_Relay_FullMethodName: {seal.RoleCoordinator},
 }
 
 // allowed reports whether the role may use the RPC or protocol.

@@ -32,6 +32,8 @@ var mayCall = map[string][]seal.Role{
 	"choir.v1.Rollouts":  {seal.RoleOperator},
 	"choir.v1.Officers":  {seal.RoleOfficer},
 	"choir.v1.Peers":     {seal.RoleCoordinator},
+	"choir.v1.Masking":   {seal.RoleNode},
+	"choir.v1.Relays":    {seal.RoleCoordinator},
 
 	"choir.v1.Rosters":      {seal.RoleNone},
 	"choir.v1.Restorations": {seal.RoleNone}, // whoever gets in by a certificate need not ask

@@ -42,7 +42,7 @@ func (c nodesService) Poll(
 	c.rounds.Presence.NoteReport(node, req.Report, caller(ctx).Certificate.NotAfter)
 	c.canaries.Note(c.replica.State(), node, req.Serving, c.deps.Now())
 	if len(req.Declined) > 0 {
-		c.rounds.Declines.Note(c.replica.State(), node, req.Declined)
+		c.rounds.NoteDeclines(c.replica.State(), node, req.Declined)
 	}
 	if err := c.replayed(ctx); err != nil {
 		return nil, status.Errorf(codes.Unavailable, "poll: %v", err)
@@ -78,7 +78,7 @@ func (c nodesService) answer(
 	s *state.State, node string, req *choirv1.PollRequest, due bool,
 ) (_ *choirv1.PollReply, err error) {
 	reply := &choirv1.PollReply{Releases: newer(s, node, req.Versions, protocol.Of(req.Protocol)),
-		Over: req.Working != nil && isOver(s, rounds.AttemptOf(req.Working.Key))}
+		Over: req.Working != nil && isOver(s, rounds.AttemptOf(req.Working.Key), node)}
 	roster := c.offerRoster(node, req, reply)
 	if reply.Task, err = c.taskFor(s, node, req); err != nil {
 		return nil, err
@@ -89,7 +89,7 @@ func (c nodesService) answer(
 		return nil, nil
 	}
 	reply.Addresses, reply.Head = c.addresses(s, reply.Task), c.ownHead(s)
-	reply.Ended, reply.Officers = ended(s, req.Uncertain), s.OfficerKeys()
+	reply.Ended, reply.Officers = ended(s, node, req.Uncertain), s.OfficerKeys()
 	reply.Canaries = canary.Running(s)
 	reply.Rollback = slices.ContainsFunc(reply.Releases, func(ref *choirv1.ReleaseRef) bool {
 		r, _ := s.Release(ref.Model, ref.Version)
@@ -99,15 +99,15 @@ func (c nodesService) answer(
 	return reply, nil
 }
 
-// isOver reports whether an attempt takes no more updates. One that this replica does not know yet
-// is not over.
-func isOver(s *state.State, key rounds.Attempt) bool {
+// isOver reports whether an attempt takes no update of a node any more. One that this replica does
+// not know yet is not over.
+func isOver(s *state.State, key rounds.Attempt, node string) bool {
 	j := s.Jobs[key.Job]
 	if gone := s.Deleted[key.Job] || lost(s, key) > 0; gone || j == nil {
 		return gone
 	}
 	r := j.Find(key.Round, key.Number)
-	return r != nil && (r.Phase != state.PhaseOpen || j.Ended())
+	return r != nil && (r.Phase != state.PhaseOpen || j.Ended() || r.Invites(node) && !r.Wants(node))
 }
 
 // replayed waits, after a start, for the first check whether this coordinator is up to date. A log
@@ -134,8 +134,8 @@ func (c nodesService) replayed(ctx context.Context) error {
 // maxUncertain bounds how many attempts a poll may ask about. A node asks about one for each job.
 const maxUncertain = 64
 
-// ended returns how attempts ended. It leaves out those that are still open.
-func ended(s *state.State, keys []*choirv1.RoundKey) (out []*choirv1.RoundEnd) {
+// ended returns how attempts ended for a node. It leaves out those that are still open.
+func ended(s *state.State, node string, keys []*choirv1.RoundKey) (out []*choirv1.RoundEnd) {
 	for _, k := range keys[:min(len(keys), maxUncertain)] {
 		if lost(s, rounds.AttemptOf(k)) > 0 {
 			out = append(out, &choirv1.RoundEnd{Key: k})
@@ -146,7 +146,7 @@ func ended(s *state.State, keys []*choirv1.RoundKey) (out []*choirv1.RoundEnd) {
 			continue
 		}
 		if r := j.Find(k.Round, k.Attempt); r != nil && r.Over() {
-			out = append(out, &choirv1.RoundEnd{Key: k, Closed: r.Phase == state.PhaseClosed})
+			out = append(out, &choirv1.RoundEnd{Key: k, Closed: rounds.Keeps(r, node)})
 		}
 	}
 	return out
@@ -190,35 +190,20 @@ func (c nodesService) task(
 	for _, name := range byTurn(s.Jobs, finished) {
 		j := s.Jobs[name]
 		r := j.Active()
-		if j.Ended() || r == nil || r.Phase != state.PhaseOpen || !r.Invites(node) {
+		if j.Ended() || r == nil || !r.Wants(node) {
 			continue
 		}
 		done := func(k *choirv1.RoundKey) bool { return k.GetJob() == name && !after(r, k) }
 		if _, counted := r.Accepted[node]; counted || slices.ContainsFunc(finished, done) {
 			continue
 		}
-		spec := j.MustSpec()
-		if err := rounds.CheckProtocol(spec, speaks); err != nil {
-			c.rounds.Declines.Note(s, node, []*choirv1.Decline{{Key: r.Key(name), Reason: err.Error()}})
+		t := rounds.TaskOf(s, j, r)
+		if err := rounds.CheckProtocol(t.Job, speaks); err != nil {
+			c.rounds.Declines.Note(s, node, []*choirv1.Decline{{Key: t.Key, Reason: err.Error()}})
 			continue
 		}
-		t := &choirv1.Task{
-			Key: r.Key(name), Kind: r.Kind, Plan: r.Plan[:], Job: spec, Seed: r.Seed, Keys: epochKeys(s, r),
-			RemainingMs: c.rounds.RemainingMs(spec, r.Key(name), speaks), Cluster: s.Cluster,
-			Protocol: min(speaks, protocol.Of(r.Protocol)),
-		}
-		if !r.Model.IsZero() {
-			t.Model = r.Model[:]
-		}
-		if !j.Statistics.IsZero() {
-			t.Statistics = j.Statistics[:]
-		}
-		if !r.Strategy.IsZero() {
-			t.StrategyState = r.Strategy[:]
-		}
-		for _, d := range r.Candidates {
-			t.Candidates = append(t.Candidates, d[:])
-		}
+		t.Keys, t.RemainingMs = epochKeys(s, r), c.rounds.RemainingMs(t.Job, t.Key, speaks)
+		t.Protocol, t.Grouped = min(speaks, protocol.Of(r.Protocol)), rounds.Grouped(r)
 		return t, nil
 	}
 	return nil, nil
@@ -329,8 +314,7 @@ func (c nodesService) Upload(stream choirv1.Nodes_UploadServer) error {
 // opens reports whether updates of the round are sealed to this coordinator.
 func (c nodesService) opens(s *state.State, key rounds.Attempt) bool {
 	r := s.Jobs[key.Job].Find(key.Round, key.Number)
-	return r == nil || slices.ContainsFunc(s.RoundKeys(r),
-		func(k state.NamedKey) bool { return k.Coordinator == c.cfg.Name })
+	return r == nil || c.rounds.Opens(s, r)
 }
 
 // conflicts reports whether a different update of the node is counted in the attempt, and no
@@ -344,14 +328,15 @@ func conflicts(s *state.State, key rounds.Attempt, node string, digest state.Dig
 	return counted && a.Update != digest
 }
 
-// known waits a moment until this replica has heard of the attempt. The node may have learnt of it
-// from another.
+// known waits a moment until this replica has heard that the attempt takes updates. The node may have
+// learnt of it from another.
 func (c nodesService) known(ctx context.Context, key rounds.Attempt) (*state.State, error) {
 	ctx, cancel := context.WithTimeout(ctx, newsTimeout)
 	defer cancel()
 	s, err := c.replica.Wait(ctx, func(s *state.State) bool {
 		j, ok := s.Jobs[key.Job]
 		return s.Deleted[key.Job] || ok && len(j.Rounds) > 0 &&
+			!rounds.Prepares(j.Find(key.Round, key.Number)) &&
 			(j.Find(key.Round, key.Number) != nil || j.Current().Number > key.Round)
 	})
 	if err != nil {

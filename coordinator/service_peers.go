@@ -80,7 +80,12 @@ func (c peersService) Presence(
 ) (*choirv1.PresenceReply, error) {
 	s := c.replica.State()
 	reply := c.self(s)
+	if req.Masking != "" {
+		reply.Masking = c.rounds.OwnReport(req.Masking)
+		return reply, nil
+	}
 	if req.Declined != nil {
+		reply.Used = c.rounds.Declines.Used(rounds.AttemptOf(req.Declined))
 		reply.Declined = c.rounds.Declines.Of(rounds.AttemptOf(req.Declined))
 		reply.Declining = c.rounds.Declines.Nodes(rounds.AttemptOf(req.Declined))
 	} else if req.Job == "" { // rounds ask often, and do not need it

@@ -75,13 +75,13 @@ func (c *Coordinator) reportRound(job string, old, now *state.Round) {
 		}
 	}
 	if now.Over() && (old == nil || !old.Over()) {
-		c.upkeep.past.over(c.deps.Now(), now)
+		c.upkeep.past.add(c.deps.Now(), rounds.Blobs(now)...)
 		if c.isNews(now) {
 			c.roundEnded(job, now)
 		}
 	}
-	if now.Phase == state.PhaseClosed || now.Phase == state.PhaseAbandoned {
-		c.rounds.PartialSums.Take(rounds.AttemptOf(now.Key(job)))
+	if now.Over() {
+		c.rounds.Forget(job, now)
 	}
 	if o.RoundClosed != nil && now.Phase == state.PhaseClosed &&
 		(old == nil || old.Phase != state.PhaseClosed) {
@@ -92,6 +92,11 @@ func (c *Coordinator) reportRound(job string, old, now *state.Round) {
 // roundEnded counts a round. The leader also logs it.
 func (c *Coordinator) roundEnded(job string, r *state.Round) {
 	c.metrics.rounds.WithLabelValues(rpc.KindName(r.Kind), r.Phase).Inc()
+	if m := r.Masks; m != nil && m.Void {
+		c.metrics.void.Inc()
+	} else if t := m.Totals(); r.Phase == state.PhaseClosed {
+		c.metrics.groupsLeftOut.Add(float64(t.Groups - t.GroupsCounted))
+	}
 	defer c.rounds.Openings.Forget(job)
 	if r.Phase == state.PhaseClosed && r.Opened > c.upToDate.start().Index {
 		// otherwise the round opened before this coordinator looked

@@ -47,6 +47,15 @@ func NewPeers(
 
 // Client returns a client for a peer. The TLS handshake checks the peer's name.
 func (p *Peers) Client(name, address string) (choirv1.PeersClient, error) {
+	conn, err := p.Conn(name, address)
+	if err != nil {
+		return nil, err
+	}
+	return choirv1.NewPeersClient(conn), nil
+}
+
+// Conn returns the connection to a peer.
+func (p *Peers) Conn(name, address string) (grpc.ClientConnInterface, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	conn, ok := p.conns[name]
@@ -62,7 +71,7 @@ func (p *Peers) Client(name, address string) (choirv1.PeersClient, error) {
 		conn = peerConn{dialled, address}
 		p.conns[name] = conn
 	}
-	return choirv1.NewPeersClient(conn), nil
+	return conn, nil
 }
 
 // CloseExcept closes the connections to coordinators that are not among the voters.

@@ -49,8 +49,10 @@ type Replica struct {
 	state atomic.Pointer[state.State]
 	// the term in which this replica leads and has applied everything committed before
 	leadTerm atomic.Uint64
-	mu       sync.Mutex // guards changed
+	mu       sync.Mutex // guards changed and the reign
 	changed  chan struct{}
+	reign    context.Context
+	endReign context.CancelFunc // nil if nobody has asked for the present reign
 	refused  refusals
 	// why this replica no longer applies entries; only raft's state machine goroutine uses it
 	haltError    error
@@ -173,6 +175,7 @@ func (r *Replica) Open(cfg ReplicaConfig) (err error) {
 		}
 		return errors.Join(fmt.Errorf("start raft: %w", err), r.trans.Close(), r.RaftLog.Close())
 	}
+	r.Raft.RegisterObserver(raft.NewObserver(nil, false, r.observe))
 	return nil
 }
 
@@ -342,6 +345,29 @@ func (r *Replica) CheckWritable() error { return r.RaftLog.checkWritable() }
 func (r *Replica) Leader() (name, address string) {
 	a, id := r.Raft.LeaderWithID()
 	return string(id), string(a)
+}
+
+// Reign returns a context that ends when Leader has another answer. Call it before Leader.
+func (r *Replica) Reign() context.Context {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.endReign == nil {
+		r.reign, r.endReign = context.WithCancel(context.Background())
+	}
+	return r.reign
+}
+
+// observe is called by raft for each of its events, and has none delivered.
+func (r *Replica) observe(o *raft.Observation) bool {
+	if _, ok := o.Data.(raft.LeaderObservation); ok {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if r.endReign != nil {
+			r.endReign()
+			r.endReign = nil
+		}
+	}
+	return false
 }
 
 // Term is raft's current term.

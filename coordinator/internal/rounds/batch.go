@@ -18,7 +18,8 @@ import (
 //
 // Every voter must be able to open the envelopes. A node that does not know a new coordinator yet
 // seals its update only to the others; such a batch is stored as a sum. If the algorithm needs each
-// update, the batch holds the envelopes, or the payloads sealed again.
+// update, the batch holds the envelopes, or the payloads sealed again. The sum of masked updates
+// is always smaller than their envelopes.
 const (
 	batchEnvelopes = 1
 	batchPartial   = 2
@@ -42,7 +43,7 @@ type attemptPartials struct {
 
 // PartialSum is the sum of one batch and the digest under which it was proposed.
 type PartialSum struct {
-	Sum    *fedavg.Sum
+	Sum    encoding.Sum
 	Digest state.Digest
 }
 
@@ -59,10 +60,7 @@ func (p *PartialSums) Add(key Attempt, batch state.Digest, one PartialSum) {
 		known = &attemptPartials{key: key, batches: map[state.Digest]PartialSum{}}
 		p.byJob[key.Job] = known
 	}
-	size := 8 * len(one.Sum.Scalars)
-	for _, v := range one.Sum.Vectors {
-		size += 8 * len(v)
-	}
+	size := one.Sum.Size()
 	if _, twice := known.batches[batch]; twice || known.bytes+size > partialBytes {
 		return
 	}
@@ -139,40 +137,62 @@ func encodeSealed(form uint64, body []byte, recipients []string) ([]byte, error)
 	return w.Buf, nil
 }
 
+// addBatches adds up committed batches of one group. It modifies the sums in own.
+func (rs *Rounds) addBatches(
+	ctx context.Context, s *state.State, r *state.Round, adder encoding.Adder, batches []state.Batch,
+	own map[state.Digest]PartialSum, each func(*fedavg.Payload),
+) (sum encoding.Sum, err error) {
+	for _, b := range batches {
+		part, err := rs.batchSum(ctx, s, r, adder, b, own, each)
+		if err != nil {
+			return nil, err
+		}
+		if sum == nil { // reuse the first sum's memory
+			sum = part
+		} else if err := sum.Merge(part); err != nil {
+			return nil, err
+		}
+	}
+	if sum == nil {
+		sum = adder.NewSum()
+	}
+	return sum, nil
+}
+
 // batchSum returns the sum of a committed batch. It uses the sum in memory if that is the committed
 // one, and otherwise reads the blob.
 func (rs *Rounds) batchSum(
-	ctx context.Context, s *state.State, r *state.Round, shape fedavg.Shape, b state.Batch,
+	ctx context.Context, s *state.State, r *state.Round, adder encoding.Adder, b state.Batch,
 	own map[state.Digest]PartialSum, each func(*fedavg.Payload),
-) (*fedavg.Sum, error) {
-	if p, ok := own[b.ID]; ok && p.Digest == b.Sum && p.Sum.Weight == b.Weight &&
-		p.Sum.Count == int64(len(b.Nodes)) {
+) (encoding.Sum, error) {
+	if p, ok := own[b.ID]; ok && p.Digest == b.Sum && p.Sum.Weight() == b.Weight &&
+		p.Sum.Count() == int64(len(b.Nodes)) {
 		return p.Sum, nil
 	}
 	body, err := rs.blobs.Get(ctx, b.ID)
 	if err != nil {
 		return nil, fmt.Errorf("batch %v is lost: %w", b.ID, err)
 	}
-	return rs.openBatch(s, r, shape, b, body, each)
+	return rs.openBatch(s, r, adder, b, body, each)
 }
 
 // openBatch returns the sum in a batch after checking it against the log. If each is not nil, it is
 // called with every update, and a batch that holds only a sum is refused.
 func (rs *Rounds) openBatch(
-	s *state.State, r *state.Round, shape fedavg.Shape, b state.Batch, body []byte,
+	s *state.State, r *state.Round, adder encoding.Adder, b state.Batch, body []byte,
 	each func(*fedavg.Payload),
-) (*fedavg.Sum, error) {
+) (encoding.Sum, error) {
 	rd := canon.NewReader(body)
-	var sum *fedavg.Sum
+	var sum encoding.Sum
 	var err error
-	fold := &batchFold{sum: encoding.Of(shape).NewSum(), shape: shape, round: r, each: each}
+	fold := &batchFold{sum: adder.NewSum(), adder: adder, round: r, each: each}
 	switch form := rd.Uint(); {
 	case form == batchEnvelopes:
 		sum, err = fold.sum, rs.foldEnvelopes(s, rd, fold)
 	case form == batchPayloads:
 		sum, err = fold.sum, rs.foldPayloads(rd.Bytes(), fold)
 	case form == batchPartial && each == nil:
-		sum, err = rs.openPartial(rd.Bytes(), shape)
+		sum, err = rs.openPartial(rd.Bytes(), adder)
 	default:
 		err = fmt.Errorf("form %d is not known, or not what the algorithm needs", form)
 	}
@@ -182,53 +202,47 @@ func (rs *Rounds) openBatch(
 	if err != nil {
 		return nil, fmt.Errorf("open batch %v: %w", b.ID, err)
 	}
-	if sum.Digest() != b.Sum || sum.Weight != b.Weight || sum.Count != int64(len(b.Nodes)) {
+	if fedavg.DigestOf(sum.Encode()) != b.Sum || sum.Weight() != b.Weight ||
+		sum.Count() != int64(len(b.Nodes)) {
 		return nil, fmt.Errorf("open batch %v: it does not hold the sum that was committed", b.ID)
 	}
 	return sum, nil
 }
 
-func (rs *Rounds) openPartial(sealed []byte, shape fedavg.Shape) (*fedavg.Sum, error) {
+func (rs *Rounds) openPartial(sealed []byte, adder encoding.Adder) (encoding.Sum, error) {
 	plain, err := openBy(rs.epochs,
 		func(k *seal.EpochKey) ([]byte, error) { return seal.OpenFrom(sealed, k) })
 	if err != nil {
 		return nil, err
 	}
-	sum, err := fedavg.DecodeSum(plain)
-	if err != nil {
-		return nil, err
-	}
-	if err := encoding.Of(shape).NewSum().Merge(sum); err != nil { // not the round's shape
-		return nil, err
-	}
-	return sum, nil
+	return adder.DecodeSum(plain)
 }
 
 // batchFold adds up the updates of a batch as they are opened.
 type batchFold struct {
-	sum   *fedavg.Sum
-	shape fedavg.Shape
+	sum   encoding.Sum
+	adder encoding.Adder
 	round *state.Round
 	each  func(*fedavg.Payload) // may be nil
 }
 
 // add adds an update if it is the one that was accepted from its node.
-func (f *batchFold) add(p *fedavg.Payload, digest state.Digest) error {
+func (f *batchFold) add(p *encoding.Payload, digest state.Digest) error {
 	if a, ok := f.round.Accepted[p.Node]; !ok || a.Update != digest {
 		return fmt.Errorf("it holds an update of node %s that was not accepted", p.Node)
 	}
-	if err := encoding.Of(f.shape).Check(&p.Update); err != nil {
+	if err := f.adder.Check(p); err != nil {
 		return err
 	}
 	if f.each != nil {
-		f.each(p)
+		f.each(&p.Payload)
 	}
-	return f.sum.Add(&p.Update)
+	return f.sum.Add(p)
 }
 
 func (rs *Rounds) foldEnvelopes(s *state.State, rd *canon.Reader, fold *batchFold) error {
 	for n := rd.Len(1); n > 0 && rd.Err() == nil; n-- {
-		u, err := rs.openEnvelope(s, fold.shape, rd.Bytes())
+		u, err := rs.openEnvelope(s, fold.adder, rd.Bytes())
 		if err != nil {
 			return err
 		}
@@ -253,7 +267,7 @@ func (rs *Rounds) foldPayloads(sealed []byte, fold *batchFold) error {
 		if rd.Err() != nil {
 			break
 		}
-		p, err := encoding.Of(fold.shape).Decode(body)
+		p, err := fold.adder.Decode(body)
 		if err == nil {
 			err = fold.add(p, seal.UpdateDigest(body))
 		}

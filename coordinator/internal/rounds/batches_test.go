@@ -5,6 +5,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/job/encoding"
 	"choir.example/internal/leaf/canon"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -17,7 +18,7 @@ func TestPartialsAreBounded(t *testing.T) {
 	p := PartialSums{byJob: map[string]*attemptPartials{}}
 	first, second := AttemptOf(&choirv1.RoundKey{Job: "a", Round: 1, Attempt: 1}),
 		AttemptOf(&choirv1.RoundKey{Job: "a", Round: 1, Attempt: 2})
-	sum := fedavg.NewSum(fedavg.Shape{Vectors: []int{half}})
+	sum := encoding.Plain(fedavg.Shape{Vectors: []int{half}}).NewSum()
 	for i := range byte(3) {
 		p.Add(first, state.Digest{i}, PartialSum{Sum: sum})
 		p.Add(first, state.Digest{i}, PartialSum{Sum: sum})
@@ -42,7 +43,7 @@ func TestBatchIsOpenToAllVoters(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, open := range []bool{true, false} {
-		u := &VerifiedUpdate{envelope: []byte{1}, Payload: &fedavg.Payload{},
+		u := &VerifiedUpdate{envelope: []byte{1}, Payload: &encoding.Payload{},
 			SealedTo: func([]string) bool { return open }}
 		body, err := encodeBatch([]*VerifiedUpdate{u}, make([]byte, 1000), []string{key.Recipient()})
 		if err != nil {

@@ -35,7 +35,7 @@ func AttemptOf(k *choirv1.RoundKey) Attempt {
 type Collector struct {
 	rounds *Rounds
 	key    Attempt
-	shape  fedavg.Shape
+	adder  encoding.Adder
 	each   bool   // batches keep each update, not their sum
 	room   places // for updates in memory; more wait in the spool
 
@@ -47,13 +47,13 @@ type Collector struct {
 }
 
 // Collector returns this coordinator's collector for an attempt. It starts one if there is none.
-func (rs *Rounds) Collector(key Attempt, shape fedavg.Shape, each bool) *Collector {
+func (rs *Rounds) Collector(key Attempt, adder encoding.Adder, each bool) *Collector {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	if k, ok := rs.collectors[key]; ok {
 		return k
 	}
-	k := &Collector{rounds: rs, key: key, shape: shape, each: each,
+	k := &Collector{rounds: rs, key: key, adder: adder, each: each,
 		room:  make(places, 2*rs.Config.BatchUpdates),
 		taken: map[string]*VerifiedUpdate{},
 		wake:  make(chan struct{}, 1)}
@@ -136,18 +136,26 @@ func (k *Collector) run(ctx context.Context) {
 		if !ok {
 			return
 		}
-		err := k.commit(ctx, batch)
-		if err != nil && ctx.Err() == nil {
-			k.rounds.Config.Log.Warn("batch not committed", "job", k.key.Job, "round", k.key.Round,
-				"attempt", k.key.Number, "updates", len(batch), "error", err)
+		groups := map[int][]*VerifiedUpdate{}
+		for _, u := range batch {
+			group := k.adder.Group(u.Payload.Node)
+			groups[group] = append(groups[group], u)
 		}
-		k.settle(batch, err)
+		var wg sync.WaitGroup
+		for _, batch := range groups { // masks cancel only within a group
+			wg.Go(func() { k.settle(ctx, batch, k.commit(ctx, batch)) })
+		}
+		wg.Wait()
 	}
 }
 
 // settle forgets the updates of a batch that was committed or given up. Of a committed update it
 // keeps the digest. Nodes whose updates were given up are told to send again.
-func (k *Collector) settle(batch []*VerifiedUpdate, err error) {
+func (k *Collector) settle(ctx context.Context, batch []*VerifiedUpdate, err error) {
+	if err != nil && ctx.Err() == nil {
+		k.rounds.Config.Log.Warn("batch not committed", "job", k.key.Job, "round", k.key.Round,
+			"attempt", k.key.Number, "updates", len(batch), "error", err)
+	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	outcome := "committed"
@@ -255,9 +263,9 @@ func (k *Collector) open() bool {
 func (k *Collector) commit(ctx context.Context, batch []*VerifiedUpdate) error {
 	slices.SortFunc(batch,
 		func(a, b *VerifiedUpdate) int { return strings.Compare(a.Payload.Node, b.Payload.Node) })
-	sum := encoding.Of(k.shape).NewSum()
+	sum := k.adder.NewSum()
 	for _, u := range batch {
-		if err := sum.Add(&u.Payload.Update); err != nil {
+		if err := sum.Add(u.Payload); err != nil {
 			return err
 		}
 	}
@@ -277,7 +285,7 @@ func (k *Collector) commit(ctx context.Context, batch []*VerifiedUpdate) error {
 				continue
 			}
 			k.equivocation(u)
-			if err := sum.Sub(&u.Payload.Update); err != nil {
+			if err := sum.Sub(u.Payload); err != nil {
 				return err
 			}
 		}
@@ -302,7 +310,7 @@ func (k *Collector) equivocation(u *VerifiedUpdate) {
 // propose proposes one batch until its outcome is known. It returns the batch's blob and the digest
 // of its sum.
 func (k *Collector) propose(
-	ctx context.Context, batch []*VerifiedUpdate, sum *fedavg.Sum,
+	ctx context.Context, batch []*VerifiedUpdate, sum encoding.Sum,
 ) (id, digest state.Digest, err error) {
 	encoded := sum.Encode()
 	s := k.rounds.Replica.State()
@@ -316,7 +324,7 @@ func (k *Collector) propose(
 	}
 	cmd := &choirv1.AcceptBatch{
 		Key:    &choirv1.RoundKey{Job: k.key.Job, Round: k.key.Round, Attempt: k.key.Number},
-		Weight: sum.Weight, Coordinator: k.rounds.Name,
+		Weight: sum.Weight(), Coordinator: k.rounds.Name,
 	}
 	digest = fedavg.DigestOf(encoded)
 	cmd.Sum = digest[:]

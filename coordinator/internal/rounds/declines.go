@@ -35,6 +35,7 @@ func newDeclines() Declines {
 type decline struct {
 	Attempt
 	reason string
+	used   bool // the node has helped to unmask the round before
 }
 
 // Note records what a node declined, for jobs that have not ended.
@@ -52,7 +53,7 @@ func (d *Declines) Note(s *state.State, node string, told []*choirv1.Decline) {
 		if d.jobs[key.Job] == nil {
 			d.jobs[key.Job] = map[string]decline{}
 		}
-		d.jobs[key.Job][node] = decline{key, printable(t.Reason)}
+		d.jobs[key.Job][node] = decline{key, printable(t.Reason), t.Used}
 	}
 	close(d.news)
 	d.news = make(chan struct{})
@@ -71,6 +72,18 @@ func (d *Declines) Nodes(key Attempt) (nodes []string) {
 	defer d.mu.Unlock()
 	for node, told := range d.jobs[key.Job] {
 		if told.Attempt == key {
+			nodes = append(nodes, node)
+		}
+	}
+	return nodes
+}
+
+// Used lists the nodes that declined an attempt because they have unmasked its round before.
+func (d *Declines) Used(key Attempt) (nodes []string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for node, told := range d.jobs[key.Job] {
+		if told.Attempt == key && told.used {
 			nodes = append(nodes, node)
 		}
 	}

@@ -1,6 +1,7 @@
 package rounds
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -18,88 +19,130 @@ const (
 	waitFactor  = 4 // a round waits this many times a node's last response time
 )
 
-// collect waits until the goal is reached, no node is left to wait for, or the time is over. The
-// time starts again under a new leader.
-func (rs *Rounds) collect(ctx context.Context, job string, r *state.Round) error {
-	if r.Phase != state.PhaseOpen {
-		return nil
-	}
-	spec := rs.Replica.State().Jobs[job].MustSpec()
-	within, err := rs.gather(ctx, job, r, spec)
-	if err != nil {
-		return err
-	}
-	if n := rs.Latest(job, r).Count; n < spec.MinimumCohort {
-		return &abandonError{fmt.Sprintf("%d of %d updates%s, the minimum cohort is %d%s", n, r.Goal,
-			within, spec.MinimumCohort,
-			rs.declined(ctx, rs.Replica.State(), r.Key(job)))}
-	}
-	return nil
+// A question is what one step of a round asks of some nodes.
+type question struct {
+	step     choirv1.Step // unspecified in a plain round, which has only one
+	asked    []string
+	fresh    bool // the step began under this leader, so response times mean something
+	answered func(r *state.Round, node string) bool
+	// judge returns the nodes for which the step waits, and whether the round could go on without
+	// them. silent are the nodes without an answer, and pending those of them that may still send one.
+	judge func(r *state.Round, silent, pending []string) (awaited []string, enough bool)
+	most  time.Duration // limit of the waiting in place of the job's; 0: none
 }
 
-// gather waits for updates: as long as nodes usually take, and then for those that make progress, up
-// to the job's limit. If time ended the waiting, within says how long it was.
+// gathered is how the waiting for a question ended.
+type gathered struct {
+	within string                 // says how long it took, if time ended it
+	lost   func(node string) bool // reports whether a node has declined or left
+}
+
+// gather waits for answers: as long as nodes usually take, and then for those that make progress, up
+// to the job's limit. The time starts again under a new leader.
 func (rs *Rounds) gather(
-	ctx context.Context, job string, r *state.Round, spec *choirv1.JobSpec,
-) (within string, err error) {
+	ctx context.Context, job string, r *state.Round, q question,
+) (gathered, error) {
+	spec := rs.Replica.State().Jobs[job].MustSpec()
 	duration := time.Duration(spec.DurationMs) * time.Millisecond
 	longest := max(duration, time.Duration(spec.LongestMs)*time.Millisecond)
+	longest = cmp.Or(q.most, longest)
 	over := time.NewTimer(longest)
 	defer over.Stop()
 	ask := time.NewTicker(declinesAgain)
 	defer ask.Stop()
-	began, fresh, key, batches := time.Now(), r.Count == 0, r.Key(job), len(r.Batches)
-	p := patience{key: AttemptOf(key), busy: time.Duration(len(r.Cohort)) * nodeLoad,
-		lastTime: func(node string) time.Duration { return rs.responseTimes.of(job, r.Kind, node) }}
+	began, key, timed := time.Now(), r.Key(job), timedStep{job, r.Kind, q.step}
+	p := patience{key: AttemptOf(key), busy: time.Duration(len(q.asked)) * nodeLoad,
+		duration: duration, grouped: q.step > choirv1.Step_STEP_KEYS,
+		lastTime: func(node string) time.Duration { return rs.responseTimes.of(timed, node) }}
+	silent := slices.Clone(q.asked)
 	for {
-		changed, declined := rs.Replica.Changed(), rs.Declines.changed()
+		changed, declined, mail := rs.Replica.Changed(), rs.Declines.changed(), rs.mail.news.Next()
 		s := rs.Replica.State()
 		now := s.Jobs[job].Find(r.Number, r.Attempt)
-		p.note(time.Since(began), len(now.Batches) > batches, now.Count >= spec.MinimumCohort)
-		if fresh {
-			rs.responseTimes.note(s, job, r.Kind, now.Batches[batches:], p.open)
+		if now == nil || now.Phase != r.Phase {
+			return gathered{}, fmt.Errorf("round %d of job %s: %w", r.Number, job, state.ErrStale)
 		}
-		batches = len(now.Batches)
-		left := slices.DeleteFunc(rs.awaited(s, now, p.key, p.declined), p.isGone)
-		if now.Phase != state.PhaseOpen || now.Full() || len(left) == 0 {
-			return "", nil
+		var arrived []string
+		silent, arrived = split(silent, func(node string) bool { return q.answered(now, node) })
+		refuses := rs.refusers(s, p.key, p.declined)
+		end := gathered{lost: func(node string) bool { return refuses(node) || p.isGone(node) }}
+		left, enough := q.judge(now, silent, slices.DeleteFunc(slices.Clone(silent), end.lost))
+		p.note(time.Since(began), len(arrived) > 0, enough)
+		if q.fresh {
+			rs.responseTimes.note(s, timed, arrived, p.open)
 		}
-		usual := duration
-		if p.enough && rs.Config.Available == nil {
-			usual = rs.responseTimes.waitLimit(job, r.Kind, left, duration)
+		if len(left) == 0 {
+			return end, nil
 		}
-		if p.open > usual && p.open < longest && !p.lasts(left) {
-			rs.responseTimes.cut(job, r.Kind, left, p.open)
-			return " in " + p.open.Truncate(time.Second).String(), nil
+		if p.open > rs.usual(timed, left, &p) && p.open < longest && !p.lasts(left) {
+			rs.responseTimes.cut(timed, left, p.open)
+			end.within = " in " + p.open.Truncate(time.Second).String()
+			return end, nil
 		}
 		select {
 		case <-ctx.Done():
-			return "", ctx.Err()
+			return end, ctx.Err()
 		case <-over.C:
-			return " in " + longest.String(), nil
+			end.within = " in " + longest.String()
+			return end, nil
 		case <-changed:
 		case <-declined:
+		case <-mail:
 		case <-ask.C:
-			p.see(rs.look(ctx, s, key, time.Since(began)), time.Since(began))
+			p.see(rs.look(ctx, s, key, rs.openFor(key, began)), time.Since(began))
 		}
 	}
 }
 
-// awaited lists the nodes that may still send an update in an open attempt: those invited that have
-// not sent one, declined or been revoked.
-func (rs *Rounds) awaited(
-	s *state.State, r *state.Round, key Attempt, declinedElsewhere []string,
-) (nodes []string) {
+// split separates the nodes that are such from the others, which reuse the memory of all.
+func split(all []string, such func(string) bool) (others, those []string) {
+	others = slices.DeleteFunc(all, func(node string) bool {
+		is := such(node)
+		if is {
+			those = append(those, node)
+		}
+		return is
+	})
+	return others, those
+}
+
+// usual returns how long a step waits for nodes that show no progress.
+func (rs *Rounds) usual(step timedStep, nodes []string, p *patience) time.Duration {
+	if rs.Config.Available != nil {
+		return p.duration
+	}
+	limit := p.duration
+	if p.grouped && step.step != choirv1.Step_STEP_INPUT { // a few kilobytes, and no work
+		limit = min(limit, mostStall)
+	}
+	if !p.enough {
+		return limit
+	}
+	usual := rs.responseTimes.waitLimit(step, nodes, limit)
+	if p.grouped { // a member's work is lost if it is left out, so it may find another coordinator
+		usual = min(max(usual, minimumWait+moveTime), limit)
+	}
+	return usual
+}
+
+// openFor returns for how long this leader has waited in an attempt whose step began at some time.
+func (rs *Rounds) openFor(key *choirv1.RoundKey, began time.Time) time.Duration {
+	open := time.Since(began)
+	if o := rs.Openings.Of(key); !o.At.IsZero() && o.term == rs.Replica.Term() {
+		open = max(open, rs.Config.Now().Sub(o.At))
+	}
+	return open
+}
+
+// refusers returns a function that reports whether a node has declined an attempt or been revoked.
+func (rs *Rounds) refusers(
+	s *state.State, key Attempt, declinedElsewhere []string,
+) func(node string) bool {
 	declined := map[string]bool{}
 	for _, node := range append(rs.Declines.Nodes(key), declinedElsewhere...) {
 		declined[node] = true
 	}
-	for _, node := range r.Cohort {
-		if _, counted := r.Accepted[node]; !counted && !declined[node] && !s.Nodes[node].Revoked {
-			nodes = append(nodes, node)
-		}
-	}
-	return nodes
+	return func(node string) bool { return declined[node] || s.Nodes[node].Revoked }
 }
 
 // cohortView is what coordinators know of the nodes of an open attempt.

@@ -46,17 +46,17 @@ func TestAbsent(t *testing.T) {
 // A node that has become slower is cut off once, and waited for longer the next time.
 func TestPatienceGrows(t *testing.T) {
 	s := &state.State{Jobs: map[string]*state.Job{"job": {State: state.JobRunning}}}
-	train, p := choirv1.RoundKind_ROUND_KIND_TRAIN, &responseTimes{}
-	patience := func() time.Duration { return p.waitLimit("job", train, []string{"a"}, time.Hour) }
-	p.note(s, "job", train, []state.Batch{{Nodes: []string{"a"}}}, 5*time.Second)
+	train, p := timedStep{job: "job", kind: choirv1.RoundKind_ROUND_KIND_TRAIN}, &responseTimes{}
+	patience := func() time.Duration { return p.waitLimit(train, []string{"a"}, time.Hour) }
+	p.note(s, train, []string{"a"}, 5*time.Second)
 	if got := patience(); got != 20*time.Second {
 		t.Errorf("%v for a node that needed 5s", got)
 	}
-	p.cut("job", train, []string{"a", "b"}, 20*time.Second)
+	p.cut(train, []string{"a", "b"}, 20*time.Second)
 	if got := patience(); got != 80*time.Second {
 		t.Errorf("%v for a node that needed more than 20s", got)
 	}
-	if got := p.waitLimit("job", train, []string{"b"}, time.Hour); got != time.Hour {
+	if got := p.waitLimit(train, []string{"b"}, time.Hour); got != time.Hour {
 		t.Errorf("%v for a node that never sent an update", got)
 	}
 }

@@ -13,7 +13,16 @@ import (
 // StoreBlob stores bytes on a quorum, keeps them in memory for the nodes, and returns their id. A
 // leader whose own disk refuses them hands leadership to another coordinator, which continues from
 // the log.
-func (rs *Rounds) StoreBlob(ctx context.Context, body []byte) (id state.Digest, err error) {
+func (rs *Rounds) StoreBlob(ctx context.Context, body []byte) (state.Digest, error) {
+	id, err := rs.storeUncached(ctx, body)
+	if err == nil {
+		rs.blobs.Cache(id, body)
+	}
+	return id, err
+}
+
+// storeUncached is StoreBlob for bytes that no node fetches.
+func (rs *Rounds) storeUncached(ctx context.Context, body []byte) (id state.Digest, err error) {
 	err = rs.Retry(ctx, func() error {
 		raw, _, err := rs.blobs.PutQuorum(ctx, body)
 		id = raw
@@ -23,9 +32,6 @@ func (rs *Rounds) StoreBlob(ctx context.Context, body []byte) (id state.Digest, 
 		}
 		return err
 	})
-	if err == nil {
-		rs.blobs.Cache(id, body)
-	}
 	return id, err
 }
 
@@ -64,7 +70,7 @@ type offence struct {
 }
 
 // isNewOffence reports whether the log would record an offence. It records a node's first one in
-// the job's last attempt, and always two different updates (equivocation).
+// the job's last attempt, and then only graver ones, such as two different updates (equivocation).
 func isNewOffence(s *state.State, o offence) bool {
 	j, ok := s.Jobs[o.Job]
 	if !ok {
@@ -74,6 +80,5 @@ func isNewOffence(s *state.State, o offence) bool {
 	if r == nil || r.Number != o.Round || r.Attempt != o.Attempt.Number {
 		return false
 	}
-	was := r.Incidents[o.node]
-	return was == "" || was != audit.ReasonEquivocation && o.reason == audit.ReasonEquivocation
+	return audit.Graver(o.reason, r.Incidents[o.node])
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"choir.example/coordinator/state"
-	"choir.example/fedavg"
 	"choir.example/internal/job/encoding"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
@@ -15,7 +14,7 @@ import (
 
 // VerifiedUpdate is an update that passed every check on receipt.
 type VerifiedUpdate struct {
-	Payload  *fedavg.Payload
+	Payload  *encoding.Payload
 	Digest   state.Digest
 	envelope []byte // as received, kept until the batch is on a quorum
 	SealedTo func(recipients []string) bool
@@ -40,14 +39,14 @@ func refuse(reason, format string, args ...any) error {
 
 // openEnvelope decrypts an envelope and verifies both signatures of the node that it names.
 func (rs *Rounds) openEnvelope(
-	s *state.State, shape fedavg.Shape, envelope []byte,
+	s *state.State, adder encoding.Adder, envelope []byte,
 ) (*VerifiedUpdate, error) {
 	signed, err := openBy(rs.epochs,
 		func(k *seal.EpochKey) (*seal.SignedUpdate, error) { return seal.DecryptUpdate(envelope, k) })
 	if err != nil {
 		return nil, refuse(audit.ReasonDecrypt, "open envelope: %w", err)
 	}
-	p, err := encoding.Of(shape).Decode(signed.Payload)
+	p, err := adder.Decode(signed.Payload)
 	if err != nil {
 		return nil, refuse(audit.ReasonEncoding, "%w", err)
 	}
@@ -66,14 +65,10 @@ func (rs *Rounds) openEnvelope(
 
 // verify checks a received envelope against the round that it answers.
 func (rs *Rounds) verify(
-	s *state.State, j *state.Job, r *state.Round, node string, h *choirv1.UploadHeader,
-	envelope []byte,
+	s *state.State, j *state.Job, r *state.Round, adder encoding.Adder, node string,
+	h *choirv1.UploadHeader, envelope []byte,
 ) (*VerifiedUpdate, error) {
-	shape, err := rs.Shape(j, r)
-	if err != nil {
-		return nil, err
-	}
-	u, err := rs.openEnvelope(s, shape, envelope)
+	u, err := rs.openEnvelope(s, adder, envelope)
 	if err != nil {
 		return nil, err
 	}
@@ -95,7 +90,7 @@ func (rs *Rounds) verify(
 	case p.Model != r.Model:
 		return nil, refuse(audit.ReasonReplay, "the update started from another model than the round's")
 	}
-	if err := encoding.Of(shape).Check(&p.Update); err != nil {
+	if err := adder.Check(p); err != nil {
 		return nil, refuse(audit.ReasonShape, "%w", err)
 	}
 	return u, nil

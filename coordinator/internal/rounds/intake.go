@@ -5,7 +5,6 @@ import (
 	"errors"
 
 	"choir.example/coordinator/state"
-	"choir.example/fedavg"
 	"choir.example/internal/job/encoding"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
@@ -43,7 +42,11 @@ func (rs *Rounds) Ingest(
 	if err != nil {
 		return nil, err
 	}
-	k := rs.Collector(key, p.RoundShape(r), p.PerUpdate(r))
+	adder, err := rs.adder(stream.Context(), s, j, r)
+	if err != nil {
+		return nil, err
+	}
+	k := rs.Collector(key, adder, p.PerUpdate(r))
 	k.BeginUpload()
 	defer k.EndUpload()
 	u, err := rs.receiveUpdate(stream, s, j, r, node, h, k.room)
@@ -66,11 +69,11 @@ func (rs *Rounds) receiveUpdate(
 	stream choirv1.Nodes_UploadServer, s *state.State, j *state.Job, r *state.Round, node string,
 	h *choirv1.UploadHeader, room places,
 ) (*VerifiedUpdate, error) {
-	shape, err := rs.Shape(j, r)
+	adder, err := rs.adder(stream.Context(), s, j, r)
 	if err != nil {
 		return nil, err
 	}
-	if limit := rs.envelopeLimit(shape); h.Size == 0 || h.Size > uint64(limit) {
+	if limit := rs.envelopeLimit(adder); h.Size == 0 || h.Size > uint64(limit) {
 		return nil, refuse(audit.ReasonShape, "envelope of %d bytes, want 1 to %d", h.Size, limit)
 	}
 	if n := len(h.Envelope); n != 0 && n != sha256.Size {
@@ -84,14 +87,14 @@ func (rs *Rounds) receiveUpdate(
 	in := &upload{rounds: rs, stream: stream, header: h, node: node}
 	return in.take(room, func(envelope []byte) (*VerifiedUpdate, error) {
 		rs.Config.CountBytes(len(envelope))
-		return rs.verify(s, j, r, node, h, envelope)
+		return rs.verify(s, j, r, adder, node, h, envelope)
 	})
 }
 
 // envelopeLimit returns the largest envelope that a round accepts: its largest payload, with room
 // for signatures and age's framing.
-func (rs *Rounds) envelopeLimit(shape fedavg.Shape) int64 {
-	n := encoding.Of(shape).Limit() + 4<<10
+func (rs *Rounds) envelopeLimit(adder encoding.Adder) int64 {
+	n := adder.Limit() + 4<<10
 	return min(n+n/256, rs.Config.MaxUpdateBytes)
 }
 

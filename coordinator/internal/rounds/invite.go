@@ -10,6 +10,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/leaf/protocol"
+	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -81,11 +82,33 @@ func (rs *Rounds) selection(
 	case job.Goal == 0:
 		out.need = max(out.need, share(job, out.seen))
 	}
-	if len(out.free) < out.need && waited >= pauseBefore(key.Attempt-j.Past) {
+	whole := inWholeGroups(j, out.free, func(string) bool { return true })
+	if (len(out.free) < out.need || whole < int(job.MinimumCohort)) &&
+		waited >= pauseBefore(key.Attempt-j.Past) {
 		out.free = append(out.free, again...)
 		slices.Sort(out.free)
 	}
 	return out
+}
+
+// inWholeGroups counts the able ones of some sorted nodes that a round could use. Those are all,
+// unless the job has fixed groups: then they are its complete groups, and newcomers enough for one.
+func inWholeGroups(j *state.Job, nodes []string, able func(node string) bool) (n int) {
+	there := func(node string) bool {
+		_, listed := slices.BinarySearch(nodes, node)
+		return listed && able(node)
+	}
+	newcomers := len(slices.DeleteFunc(slices.Clone(nodes), func(n string) bool { return !able(n) }))
+	for _, group := range j.Fixed {
+		_, present := split(slices.Clone(group), there)
+		if newcomers -= len(present); len(present) == len(group) {
+			n += len(group)
+		}
+	}
+	if len(j.Fixed) > 0 && newcomers < secagg.MinGroup {
+		return n
+	}
+	return n + newcomers
 }
 
 // pauseBefore returns how long a repeated attempt waits for other nodes before it invites those

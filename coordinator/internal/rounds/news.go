@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"choir.example/coordinator/state"
+	choirv1 "choir.example/proto/choir/v1"
 )
 
 // News wakes the polls that a coordinator holds. The zero value is ready.
@@ -33,11 +34,12 @@ func (n *News) Tell() {
 	}
 }
 
-// IsNews reports whether a change of the state can end a poll. Batches and enrolments cannot, and in a
-// large fleet they are nearly all changes.
+// IsNews reports whether a change of the state can end a poll or an exchange. Batches and enrolments
+// cannot, and in a large fleet they are nearly all changes.
 func IsNews(old, now *state.State) bool {
 	sameRound := func(a, b *state.Job) bool {
-		return len(a.Rounds) == len(b.Rounds) && collects(a) == collects(b)
+		return len(a.Rounds) == len(b.Rounds) && collects(a) == collects(b) &&
+			maskedStep(a) == maskedStep(b)
 	}
 	sameList := func(a, b []state.Release) bool { // states share what has not changed
 		return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0])
@@ -50,4 +52,12 @@ func IsNews(old, now *state.State) bool {
 func collects(j *state.Job) bool {
 	r := j.Active()
 	return r != nil && r.Phase == state.PhaseOpen && !j.Ended()
+}
+
+// maskedStep returns the step of a job's open masked round, if it has one.
+func maskedStep(j *state.Job) choirv1.Step {
+	if r := j.Active(); r != nil && r.Masks != nil {
+		return r.Masks.Step
+	}
+	return choirv1.Step_STEP_UNSPECIFIED
 }

@@ -19,12 +19,14 @@ const (
 )
 
 // patience decides for which nodes an open attempt goes on waiting. Its times count from the
-// attempt's opening.
+// attempt's opening, or from the beginning of a masked round's step.
 type patience struct {
 	cohortView
 	key      Attempt
 	busy     time.Duration                   // how long coordinators may need for a call of each invited node
 	lastTime func(node string) time.Duration // that it needed; 0 if unknown
+	duration time.Duration                   // the job's
+	grouped  bool                            // the nodes have done the task, and are in groups
 
 	open      time.Duration // now
 	seenAt    time.Duration // of the view
@@ -71,15 +73,21 @@ func (p *patience) lasts(nodes []string) bool {
 func (p *patience) isGone(node string) bool { return p.nodes[node].Left && !p.advances(node) }
 
 // advances reports whether a node has made progress lately. While the minimum cohort is missing, work
-// for another job counts, and so does an external trainer, which may hang.
+// for another job counts, and so does an external trainer, which may hang. A member of a group
+// has had nothing to do before the step, and may have taken up another job meanwhile.
 func (p *patience) advances(node string) bool {
 	one := p.nodes[node]
 	if one.Progress == nil {
 		return false
 	}
 	own := AttemptOf(one.Progress.Key) == p.key
+	if p.grouped && own && !p.enough {
+		one.Stalled = min(one.Stalled, p.open)
+	}
 	earned := waitFactor * (p.open - one.Stalled)
 	switch stage := one.Progress.Stage; {
+	case !own && p.enough && p.grouped && !one.Left:
+		return p.open < p.duration && one.Stalled < leastStallNeeded
 	case !own && (p.enough || one.Left), own && stage == choirv1.Stage_STAGE_TRAINER && p.hangs(node):
 		return false
 	case !p.enough:

@@ -100,6 +100,7 @@ type Presence struct {
 // record is what presence keeps of a node.
 type record struct {
 	calls     int       // calls under way
+	exchanges int       // those of them that belong to masked rounds
 	open      int       // open connections
 	last      time.Time // end of the last call
 	ended     time.Time // end of the last connection
@@ -140,6 +141,20 @@ func (p *Presence) BeginCall(node string, now func() time.Time) (done func()) {
 		defer p.mu.Unlock()
 		r.calls--
 		r.last = now()
+	}
+}
+
+// BeginExchange is BeginCall for a step of a masked round. A node that takes no new tasks still
+// answers these, so it counts as present until the call ends.
+func (p *Presence) BeginExchange(node string, now func() time.Time) (done func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	r := p.of(node)
+	r.calls, r.exchanges, r.recalled = r.calls+1, r.exchanges+1, false
+	return func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		r.calls, r.exchanges, r.last = r.calls-1, r.exchanges-1, now()
 	}
 }
 
@@ -202,7 +217,8 @@ func (p *Presence) Recent(now time.Time, within time.Duration, job string) Sight
 	defer p.mu.Unlock()
 	set := Sightings{}
 	for name, r := range p.nodes {
-		s := Sighting{Protocol: protocol.Of(r.protocol), Working: r.working, Left: r.leaving,
+		s := Sighting{Protocol: protocol.Of(r.protocol), Working: r.working,
+			Left:  r.leaving && r.exchanges == 0,
 			Unfit: r.unfit[job].GetReason(), Spent: r.unfit[job].GetSpent(), Recalled: r.recalled,
 			Report: r.report, Expires: r.expires, reportAgo: max(now.Sub(r.polled), 0)}
 		s.Progress, s.Stalled = r.task.at(now)

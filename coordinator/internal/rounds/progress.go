@@ -97,26 +97,22 @@ const (
 	slowTold = 16
 )
 
-// SlowNodes returns the least advanced nodes for which a job's open round waits, and the number of
-// all.
-func (rs *Rounds) SlowNodes(
-	ctx context.Context, s *state.State, j *state.Job,
+// slowNodes returns the least advanced of the silent nodes for which an open round waits, and the
+// number of all. It changes silent.
+func (rs *Rounds) slowNodes(
+	ctx context.Context, s *state.State, job string, r *state.Round, silent []string,
 ) (slow []*choirv1.SlowNode, all uint32) {
-	r := j.Active()
-	if r == nil || r.Phase != state.PhaseOpen {
-		return nil, 0
-	}
-	key := r.Key(j.Name)
+	key := r.Key(job)
 	open := rs.Config.Now().Sub(rs.Openings.Of(key).At)
 	if open < slowFrom || rs.Openings.Of(key).At.IsZero() {
 		return nil, 0
 	}
 	view := rs.look(ctx, s, key, open)
-	for _, node := range rs.awaited(s, r, AttemptOf(key), view.declined) {
+	for _, node := range slices.DeleteFunc(silent, rs.refusers(s, AttemptOf(key), view.declined)) {
 		one := view.nodes[node]
 		slow = append(slow, &choirv1.SlowNode{Node: node, Progress: one.Progress,
 			StalledMs: uint64(one.Stalled / time.Millisecond), Away: one.Left})
-		if k := one.Progress.GetKey(); k.GetJob() == j.Name && AttemptOf(k) != AttemptOf(key) {
+		if k := one.Progress.GetKey(); k.GetJob() == job && AttemptOf(k) != AttemptOf(key) {
 			slow[len(slow)-1] = &choirv1.SlowNode{Node: node, Away: one.Left} // of an earlier round
 		}
 	}

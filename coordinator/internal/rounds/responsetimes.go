@@ -10,22 +10,26 @@ import (
 )
 
 // responseTimes records how long each node needed for its last update of a job, from the opening of
-// the round.
+// the round; in masked rounds, for its answer to each step.
 type responseTimes struct {
 	mu    sync.Mutex // guards byJob
 	byJob map[string]map[responseKey]time.Duration
 }
 
-// responseKey names a node and a kind of round, as statistics take another time than training.
-type responseKey struct {
+// timedStep names a step of one kind of round, as statistics take another time than training.
+type timedStep struct {
+	job  string
 	kind choirv1.RoundKind
+	step choirv1.Step
+}
+
+type responseKey struct {
+	timedStep
 	node string
 }
 
-// note records the response time of the nodes in some batches, and forgets ended jobs.
-func (p *responseTimes) note(
-	s *state.State, job string, kind choirv1.RoundKind, batches []state.Batch, needed time.Duration,
-) {
+// note records the response time of some nodes, and forgets ended jobs.
+func (p *responseTimes) note(s *state.State, step timedStep, nodes []string, needed time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	maps.DeleteFunc(p.byJob,
@@ -35,26 +39,22 @@ func (p *responseTimes) note(
 	if p.byJob == nil {
 		p.byJob = map[string]map[responseKey]time.Duration{}
 	}
-	if p.byJob[job] == nil {
-		p.byJob[job] = map[responseKey]time.Duration{}
+	if p.byJob[step.job] == nil {
+		p.byJob[step.job] = map[responseKey]time.Duration{}
 	}
-	for _, b := range batches {
-		for _, node := range b.Nodes {
-			p.byJob[job][responseKey{kind, node}] = needed
-		}
+	for _, node := range nodes {
+		p.byJob[step.job][responseKey{step, node}] = needed
 	}
 }
 
 // cut raises the response times of nodes that a round stopped waiting for, so that a node that has
 // become slower gets a longer chance next time.
-func (p *responseTimes) cut(
-	job string, kind choirv1.RoundKind, nodes []string, waited time.Duration,
-) {
+func (p *responseTimes) cut(step timedStep, nodes []string, waited time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, node := range nodes {
-		if needed, known := p.byJob[job][responseKey{kind, node}]; known {
-			p.byJob[job][responseKey{kind, node}] = max(needed, waited)
+		if needed, known := p.byJob[step.job][responseKey{step, node}]; known {
+			p.byJob[step.job][responseKey{step, node}] = max(needed, waited)
 		}
 	}
 }
@@ -63,13 +63,13 @@ func (p *responseTimes) cut(
 // one's last response time, and at most the round's duration. It returns the duration if a node's
 // response time is unknown.
 func (p *responseTimes) waitLimit(
-	job string, kind choirv1.RoundKind, nodes []string, duration time.Duration,
+	step timedStep, nodes []string, duration time.Duration,
 ) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	most := minimumWait
 	for _, node := range nodes {
-		needed, known := p.byJob[job][responseKey{kind, node}]
+		needed, known := p.byJob[step.job][responseKey{step, node}]
 		if !known {
 			return duration
 		}
@@ -79,8 +79,8 @@ func (p *responseTimes) waitLimit(
 }
 
 // of returns a node's last response time, 0 if it is unknown.
-func (p *responseTimes) of(job string, kind choirv1.RoundKind, node string) time.Duration {
+func (p *responseTimes) of(step timedStep, node string) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.byJob[job][responseKey{kind, node}]
+	return p.byJob[step.job][responseKey{step, node}]
 }

@@ -24,14 +24,15 @@ func (rs *Rounds) round(ctx context.Context, term uint64, job string) error {
 	if err != nil {
 		return err
 	}
-	if err := rs.collect(ctx, job, r); err != nil { // 4: every coordinator ingests; the leader waits
+	updates := rs.aggregationOf(job, r)          // plain or masked
+	if err := updates.collect(ctx); err != nil { // 4: every coordinator ingests; the leader waits
 		return err
 	}
 	if err := rs.cut(ctx, job, r); err != nil { // 5
 		return err
 	}
 	// 6: merge what was committed, charge before anything is made from it
-	counted, err := rs.combine(ctx, job, r)
+	counted, err := updates.combine(ctx)
 	if err != nil {
 		return err
 	}
@@ -92,27 +93,8 @@ func (rs *Rounds) cut(ctx context.Context, job string, r *state.Round) error {
 type roundUpdates struct {
 	sum  *fedavg.Sum
 	each []fedavg.Named // by name, if the algorithm needs each update
-}
-
-// combine merges the committed batches and charges the round.
-func (rs *Rounds) combine(ctx context.Context, job string, r *state.Round) (*roundUpdates, error) {
-	s := rs.Replica.State()
-	j := s.Jobs[job]
-	now := j.Find(r.Number, r.Attempt)
-	all, err := rs.merge(ctx, s, j, now, rs.PartialSums.Take(AttemptOf(r.Key(job))))
-	if err != nil {
-		return nil, err
-	}
-	if now.Phase == state.PhaseCut {
-		err := rs.ProposeAsLeader(ctx,
-			&choirv1.Command{Body: &choirv1.Command_Charge{Charge: &choirv1.Charge{
-				Key: r.Key(job), Mechanism: state.Mechanism(j.MustSpec()), Term: r.Term,
-			}}})
-		if err != nil {
-			return nil, err
-		}
-	}
-	return all, nil
+	// by group of a masked round: whether it is in the sum
+	counted []bool
 }
 
 // merge adds up the committed batches of a round after its cut. It modifies the sums in own.
@@ -123,7 +105,6 @@ func (rs *Rounds) merge(
 	if err != nil {
 		return nil, err
 	}
-	shape := p.RoundShape(r)
 	all := &roundUpdates{}
 	var each func(*fedavg.Payload)
 	if p.PerUpdate(r) {
@@ -132,20 +113,11 @@ func (rs *Rounds) merge(
 				fedavg.Named{Node: u.Node, Update: &u.Update})
 		}
 	}
-	for _, b := range r.Batches {
-		part, err := rs.batchSum(ctx, s, r, shape, b, own, each)
-		if err != nil {
-			return nil, &abandonError{err.Error()}
-		}
-		if all.sum == nil { // reuse the first sum's memory
-			all.sum = part
-		} else if err := all.sum.Merge(part); err != nil {
-			return nil, err
-		}
+	sum, err := rs.addBatches(ctx, s, r, encoding.Plain(p.RoundShape(r)), r.Batches, own, each)
+	if err != nil {
+		return nil, &abandonError{err.Error()}
 	}
-	if all.sum == nil {
-		all.sum = encoding.Of(shape).NewSum()
-	}
+	all.sum = encoding.PlainSum(sum)
 	slices.SortFunc(all.each, func(a, b fedavg.Named) int { return strings.Compare(a.Node, b.Node) })
 	return all, nil
 }
@@ -222,7 +194,8 @@ func (rs *Rounds) close(
 	spec := rs.Replica.State().Jobs[job].MustSpec()
 	sum := all.sum
 	digest := sum.Digest()
-	cmd := &choirv1.CloseRound{Key: r.Key(job), Sum: digest[:], Term: r.Term}
+	cmd := &choirv1.CloseRound{Key: r.Key(job), Sum: digest[:], Term: r.Term,
+		Counted: state.Bitmap(all.counted)}
 	if !m.model.IsZero() {
 		cmd.Model = m.model[:]
 	}
@@ -319,11 +292,13 @@ func (rs *Rounds) handleFailure(ctx context.Context, term uint64, job string, ca
 	case errors.Is(cause, state.ErrBudget) && HasWork(s.Jobs[job]) && s.BudgetSpent(s.Jobs[job]) != "":
 		// another job took the rest of the budget; endSpent comes next
 	case r != nil && errors.As(cause, &reason):
+		c := &choirv1.AbandonRound{Key: r.Key(job), Reason: abandonReason(cause), Term: r.Term,
+			Spent: rs.invitedSpent(ctx, s, job, r)}
+		if excused := (*excusedError)(nil); errors.As(cause, &excused) {
+			c.Waits, c.Skip = excused.waits, excused.skip
+		}
 		err = rs.ProposeAsLeader(ctx,
-			&choirv1.Command{Body: &choirv1.Command_AbandonRound{AbandonRound: &choirv1.AbandonRound{
-				Key: r.Key(job), Reason: abandonReason(cause), Term: r.Term,
-				Spent: rs.invitedSpent(ctx, s, job, r),
-			}}})
+			&choirv1.Command{Body: &choirv1.Command_AbandonRound{AbandonRound: c}})
 	case r == nil && (errors.Is(cause, state.ErrBudget) || errors.As(cause, &reason)):
 		err = rs.ProposeAsLeader(ctx, endJob(job, state.JobFailed, abandonReason(cause), term))
 	default:

@@ -3,7 +3,8 @@
 // A round is one function, (*Rounds).round in round.go, which the leader runs. Every coordinator
 // receives the updates of nodes (intake.go), verifies them (ingest.go) and commits them in batches
 // (collect.go, batch.go). Decisions go into the shared log through cluster.Proposer; package state
-// says what they do.
+// says what they do. Masked rounds have more steps (masked.go, unmask.go), whose messages any
+// coordinator relays to the leader (exchange.go).
 //
 // Package coordinator uses it and answers the calls of nodes and operators. Rounds reaches its
 // coordinator only through its own fields.
@@ -76,6 +77,9 @@ type Rounds struct {
 	turns         atomic.Int64 // counts the updates that had their turn at that
 	PartialSums   PartialSums
 	jobs          jobCache
+	mail          mailbox
+	setups        setups
+	reports       maskingReports
 	diskFailed    func(error) // logs, at a limited rate, that the disk takes no blob
 
 	mu         sync.Mutex // guards the fields below

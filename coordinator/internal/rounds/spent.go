@@ -42,7 +42,7 @@ func checkBudgets(
 	}
 	return &spentError{fmt.Sprintf("the privacy budget is spent: %d of %d nodes cannot pay for "+
 		"round %d, %d can take part, and the minimum cohort is %d",
-		spent, len(eligible), j.Trained+1, able, spec.MinimumCohort)}
+		spent, len(eligible), j.Passed()+1, able, spec.MinimumCohort)}
 }
 
 // invitedSpent reports whether an attempt invited a node whose budget turned out to be spent.

@@ -29,10 +29,10 @@ func LeftOut(s *state.State, spec *choirv1.JobSpec, all Sightings) (out []*choir
 // overBudget says why a node cannot pay for a job's next training round, empty if it can.
 func overBudget(s *state.State, spec *choirv1.JobSpec, node string) string {
 	j := s.Jobs[spec.Name]
-	if j == nil || j.Trained >= spec.Rounds {
+	if j == nil || j.Passed() >= spec.Rounds {
 		return ""
 	}
-	if limit := s.Ledger.Refuses(j.Name, node, j.Trained+1); limit != "" {
+	if limit := s.Ledger.Refuses(j.Name, node, j.Passed()+1); limit != "" {
 		return "another round would pass " + limit
 	}
 	return ""
@@ -130,8 +130,7 @@ func list(names map[string]bool) string {
 // make no calls meanwhile.
 func worksFor(node string) func(*state.Round) bool {
 	return func(r *state.Round) bool {
-		_, counted := r.Accepted[node]
-		return r.Phase == state.PhaseOpen && r.Invites(node) && !counted
+		return r.Wants(node) && !accepted(r, node)
 	}
 }
 
@@ -172,7 +171,14 @@ func WaitReason(s *state.State, j *state.Job, all Sightings) string {
 	if a.leftOut > 0 {
 		there += fmt.Sprintf(", %d more cannot take part", a.leftOut)
 	}
+	able := func(node string) bool {
+		return all.Present(node) && !s.Nodes[node].Revoked &&
+			exclusionReason(spec, all[node])+overBudget(s, spec, node) == ""
+	}
 	switch {
+	case len(j.Fixed) > 0 && inWholeGroups(j, s.Eligible(spec), able) < least:
+		return fmt.Sprintf("waits for nodes: %s; the job's groups are fixed, and take part only whole",
+			some(j.Missing(able)))
 	case a.present < least:
 		return fmt.Sprintf("waits for nodes: %s%s, the minimum cohort is %d", there, a.working(), least)
 	case a.free < least && a.reserved > 0:

@@ -1,0 +1,100 @@
+package rounds
+
+import (
+	"context"
+	"fmt"
+
+	"choir.example/coordinator/state"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// An aggregation is the leader's part in turning the updates of one attempt into their sum, plain
+// or masked. Both methods go on from the step that the log has reached.
+type aggregation interface {
+	// collect returns when the round can be cut.
+	collect(ctx context.Context) error
+	// combine charges a round that is cut, and only then returns its sum.
+	combine(ctx context.Context) (*roundUpdates, error)
+}
+
+// aggregationOf returns the aggregation of a job's active round.
+func (rs *Rounds) aggregationOf(job string, r *state.Round) aggregation {
+	s := rs.Replica.State()
+	a := attempt{rs, job, r, s.Jobs[job].MustSpec()}
+	if r.Masks != nil {
+		return masked{a, rs.setupOf(s, job, r)}
+	}
+	return plain{a}
+}
+
+// attempt is an attempt that this coordinator leads.
+type attempt struct {
+	*Rounds
+	job   string
+	found *state.Round // as it was when this leader took it up
+	spec  *choirv1.JobSpec
+}
+
+func (a attempt) key() *choirv1.RoundKey { return a.found.Key(a.job) }
+
+// now returns the attempt as the log has it now.
+func (a attempt) now() *state.Round {
+	if r := a.Latest(a.job, a.found); r != nil {
+		return r
+	}
+	return a.found // a later leader has deleted the job; the log refuses what follows
+}
+
+// charge commits the charge, whose fields about groups the caller sets.
+func (a attempt) charge(ctx context.Context, c *choirv1.Charge) error {
+	c.Key, c.Mechanism, c.Term = a.key(), state.Mechanism(a.spec), a.found.Term
+	return a.ProposeAsLeader(ctx, &choirv1.Command{Body: &choirv1.Command_Charge{Charge: c}})
+}
+
+// tooFew abandons an attempt that misses the minimum cohort. have says what it has.
+func (a attempt) tooFew(ctx context.Context, have string) *abandonError {
+	return &abandonError{fmt.Sprintf("%s, the minimum cohort is %d%s", have, a.spec.MinimumCohort,
+		a.declined(ctx, a.Replica.State(), a.key()))}
+}
+
+// plain adds updates that coordinators can read.
+type plain struct{ attempt }
+
+// collect waits until the goal is reached, no node is left to wait for, or the time is over.
+func (p plain) collect(ctx context.Context) error {
+	r := p.now()
+	if r.Phase != state.PhaseOpen {
+		return nil
+	}
+	end, err := p.gather(ctx, p.job, r, question{
+		asked: r.Cohort, fresh: p.found.Count == 0, answered: accepted,
+		judge: func(r *state.Round, _, pending []string) ([]string, bool) {
+			if r.Full() {
+				pending = nil
+			}
+			return pending, r.Count >= p.spec.MinimumCohort
+		},
+	})
+	if err != nil {
+		return err
+	}
+	if n := p.now().Count; n < p.spec.MinimumCohort {
+		return p.tooFew(ctx, fmt.Sprintf("%d of %d updates%s", n, r.Goal, end.within))
+	}
+	return nil
+}
+
+func accepted(r *state.Round, node string) bool {
+	_, ok := r.Accepted[node]
+	return ok
+}
+
+// combine merges the committed batches and charges the round.
+func (p plain) combine(ctx context.Context) (*roundUpdates, error) {
+	s, r := p.Replica.State(), p.now()
+	all, err := p.merge(ctx, s, s.Jobs[p.job], r, p.PartialSums.Take(AttemptOf(p.key())))
+	if err == nil && r.Phase == state.PhaseCut {
+		err = p.charge(ctx, &choirv1.Charge{})
+	}
+	return all, err
+}

@@ -1,0 +1,276 @@
+package rounds
+
+import (
+	"context"
+	"encoding/binary"
+	"slices"
+
+	"choir.example/coordinator/internal/cluster"
+	"choir.example/coordinator/state"
+	"choir.example/privacy/audit"
+	"choir.example/privacy/seal"
+	"choir.example/privacy/secagg"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// Any coordinator takes the small messages of masked rounds. It verifies a message, relays it to
+// the leader, and replies from its own log and blobs once the next step has begun.
+
+const (
+	stepKeys    = choirv1.Step_STEP_KEYS
+	stepShares  = choirv1.Step_STEP_SHARES
+	stepInput   = choirv1.Step_STEP_INPUT
+	stepConfirm = choirv1.Step_STEP_CONFIRM
+	stepUnmask  = choirv1.Step_STEP_UNMASK
+)
+
+// maxExchanged bounds a message, with room for sealing it to the coordinators.
+const maxExchanged = secagg.MaxMessage + 4<<10
+
+// CheckExchange refuses a request that is wrong whatever its round is. Errors of this file have
+// gRPC codes.
+func CheckExchange(req *choirv1.ExchangeRequest) error {
+	switch n := len(req.GetMessage()); {
+	case req.GetKey() == nil || req.Step < stepKeys || req.Step > stepUnmask:
+		return status.Error(codes.InvalidArgument, "exchange: the round or the step is missing")
+	case n > maxExchanged || (n == 0) != (req.Step == stepInput):
+		return status.Errorf(codes.InvalidArgument, "exchange: the step %s takes no message of %d bytes",
+			stepName(req.Step), n)
+	}
+	return nil
+}
+
+func stepName(step choirv1.Step) string {
+	return map[choirv1.Step]string{stepKeys: "keys", stepShares: "shares", stepInput: "input",
+		stepConfirm: "confirm", stepUnmask: "unmask"}[step]
+}
+
+// Reply returns what follows a node's request in a masked round: the next step's question, or the
+// end. It returns nil while the round has not passed the request's step.
+func (rs *Rounds) Reply(
+	ctx context.Context, s *state.State, r *state.Round, node string, req *choirv1.ExchangeRequest,
+) (*choirv1.ExchangeReply, error) {
+	if r.Masks == nil {
+		return nil, status.Error(codes.InvalidArgument, "exchange: the round is not masked")
+	}
+	if why := uncounted(r, node); why != "" || r.Over() {
+		if _, _, placed := r.Masks.Place(node); !placed && !r.Over() && r.Invites(node) {
+			why += rs.setupOf(s, req.Key.Job, r).whyLeftOut(ctx, r, node)
+		}
+		return &choirv1.ExchangeReply{Step: req.Step, Over: true, Reason: why}, nil
+	}
+	if r.Masks.Step <= req.Step {
+		return nil, nil
+	}
+	next := req.Step + 1
+	q, err := rs.setupOf(s, req.Key.Job, r).question(ctx, r, node, next)
+	if err != nil {
+		return nil, status.Errorf(codes.Unavailable, "exchange: %v", err)
+	}
+	return &choirv1.ExchangeReply{Step: next, Question: q}, nil
+}
+
+// uncounted says why a masked round does not count a node. It is empty if the round does, or still
+// may.
+func uncounted(r *state.Round, node string) string {
+	group, i, placed := r.Masks.Place(node)
+	switch {
+	case r.Phase == state.PhaseAbandoned:
+		return "abandoned: " + r.Reason
+	case r.Accepted == nil:
+		return "the round is too old to answer for"
+	case !r.Invites(node):
+		return "the node is not in the cohort"
+	case r.Masks.Step == stepKeys:
+		return ""
+	case !placed:
+		return "the groups were fixed without the node"
+	}
+	switch g, step := r.Masks.Groups[group], r.Masks.Step; {
+	case step >= stepInput && g.Sharers == 0, step >= stepConfirm && !g.Viable,
+		step >= stepUnmask && !g.Confirmed:
+		return "too few of the node's group answered"
+	case step >= stepInput && !secagg.Set(g.Sharers).Has(i):
+		return "the node's shares came too late"
+	case step >= stepConfirm && !secagg.Set(g.Survivors).Has(i):
+		return "closed without the node's update"
+	case r.Over() && !g.Counted:
+		return "the node's group was not unmasked"
+	}
+	return ""
+}
+
+// question returns what a step asks of a member. The round has reached that step.
+func (u *setup) question(
+	ctx context.Context, r *state.Round, node string, step choirv1.Step,
+) ([]byte, error) {
+	group, member, _ := r.Masks.Place(node)
+	g, err := u.group(ctx, r, group)
+	if err != nil {
+		return nil, err
+	}
+	switch step {
+	case stepShares:
+		return g.Message(), nil
+	case stepInput:
+		shares, err := u.sharesOf(ctx, r, group)
+		if err != nil {
+			return nil, err
+		}
+		return g.Boxes(member, shares)
+	case stepConfirm:
+		return binary.BigEndian.AppendUint64(nil, r.Masks.Groups[group].Survivors), nil
+	}
+	confirmations, err := u.confirmationsOf(ctx, r, group)
+	if err != nil {
+		return nil, err
+	}
+	return g.Certificate(confirmations)
+}
+
+// Deliver verifies a node's message for the round's present step, and hands it to the leader. It
+// reports whether the leader has it. ctx should end with the leader's reign.
+func (rs *Rounds) Deliver(
+	ctx context.Context, s *state.State, r *state.Round, node string, req *choirv1.ExchangeRequest,
+) (delivered bool, err error) {
+	leader, address := rs.Replica.Leader()
+	if leader == "" {
+		return false, nil
+	}
+	l, err := rs.read(ctx, s, r, node, req)
+	if err != nil {
+		return false, err
+	}
+	if leader == rs.Name {
+		rs.keep(req.Key.Job, r, node, l)
+		return true, nil
+	}
+	conn, err := rs.Peers.Conn(leader, address)
+	if err == nil {
+		ctx, cancel := context.WithTimeout(ctx, cluster.PeerTimeout)
+		defer cancel()
+		_, err = choirv1.NewRelaysClient(conn).Relay(ctx, &choirv1.RelayRequest{Node: node, Request: req})
+	}
+	return err == nil, nil
+}
+
+// Receive verifies a message that another coordinator has relayed, and keeps it. A message that the
+// round no longer needs is dropped.
+func (rs *Rounds) Receive(ctx context.Context, node string, req *choirv1.ExchangeRequest) error {
+	if err := CheckExchange(req); err != nil {
+		return err
+	}
+	s := rs.Replica.State()
+	r := s.Jobs[req.Key.Job].Find(req.Key.Round, req.Key.Attempt)
+	switch {
+	case r == nil || r.Masks != nil && !r.Over() && r.Masks.Step < req.Step:
+		return status.Error(codes.Unavailable, "relay: this coordinator has not heard of the step")
+	case r.Masks == nil || req.Step == stepInput:
+		return status.Error(codes.InvalidArgument, "relay: the round takes no such message")
+	case r.Over() || r.Masks.Step > req.Step || uncounted(r, node) != "":
+		return nil
+	}
+	l, err := rs.read(ctx, s, r, node, req)
+	if err == nil {
+		rs.keep(req.Key.Job, r, node, l)
+	}
+	return err
+}
+
+// keep puts a message into the mailbox, unless its attempt has ended meanwhile.
+func (rs *Rounds) keep(job string, r *state.Round, node string, l letter) {
+	rs.mail.put(job, r, node, l)
+	if now := rs.Latest(job, r); now == nil || now.Over() {
+		rs.mail.drop(job, r)
+	}
+}
+
+// read verifies a node's message for the round's present step, in which the node takes part.
+func (rs *Rounds) read(
+	ctx context.Context, s *state.State, r *state.Round, node string, req *choirv1.ExchangeRequest,
+) (l letter, err error) {
+	u, l := rs.setupOf(s, req.Key.Job, r), letter{message: req.Message}
+	var wrong error
+	switch req.Step {
+	case stepKeys:
+		e, err := u.encodingOf(r)
+		if err != nil {
+			return l, status.Errorf(codes.Unavailable, "exchange: %v", err)
+		}
+		if l.keys, wrong = secagg.ReadKeys(u.work, node, s.Nodes[node].Key, req.Message); wrong == nil {
+			wrong = e.CheckWeight(l.keys.Weight)
+		}
+	case stepUnmask:
+		if !rs.Opens(s, r) {
+			return l, status.Errorf(codes.Unavailable,
+				"exchange: coordinator %s came after the round began; send to another", rs.Name)
+		}
+		l.message, wrong = openBy(rs.epochs,
+			func(k *seal.EpochKey) ([]byte, error) { return seal.OpenFrom(req.Message, k) })
+	}
+	if wrong == nil && req.Step != stepKeys {
+		check, err := u.checker(ctx, r, node)
+		if err != nil {
+			return l, status.Errorf(codes.Unavailable, "exchange: %v", err)
+		}
+		wrong = check(l.message)
+	}
+	if wrong != nil {
+		rs.incident(AttemptOf(req.Key), node, audit.ReasonSignature, nil, nil)
+		return l, status.Errorf(codes.InvalidArgument, "node %s, round %d, step %s: %v", node, r.Number,
+			stepName(req.Step), wrong)
+	}
+	return l, nil
+}
+
+// checker returns the check of a member's message for the round's present step.
+func (u *setup) checker(
+	ctx context.Context, r *state.Round, node string,
+) (func(msg []byte) error, error) {
+	group, member, _ := r.Masks.Place(node)
+	if r.Masks.Step == stepShares {
+		g, err := u.group(ctx, r, group)
+		return func(msg []byte) error { return g.CheckShares(member, msg) }, err
+	}
+	adder, err := u.masked(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	v, survivors := adder.View(group), secagg.Set(r.Masks.Groups[group].Survivors)
+	if r.Masks.Step == stepConfirm {
+		return func(msg []byte) error { return v.CheckConfirmation(member, survivors, msg) }, nil
+	}
+	return func(msg []byte) error { return v.CheckAnswer(member, survivors, msg) }, nil
+}
+
+// Opens reports whether what nodes send in a round is sealed to this coordinator.
+func (rs *Rounds) Opens(s *state.State, r *state.Round) bool {
+	return slices.ContainsFunc(s.RoundKeys(r),
+		func(k state.NamedKey) bool { return k.Coordinator == rs.Name })
+}
+
+// NoteDeclines records what a node declined. If it blames a peer's sealed shares, the log names
+// both, as nobody else can tell which of them is broken.
+func (rs *Rounds) NoteDeclines(s *state.State, node string, told []*choirv1.Decline) {
+	rs.Declines.Note(s, node, told)
+	for _, d := range told[:min(len(told), declineTold)] {
+		key := AttemptOf(d.Key)
+		r := s.Jobs[key.Job].Find(key.Round, key.Number)
+		if d.BadBox == 0 || d.BadBox > secagg.MaxGroup || r == nil || r.Incidents[node] != "" {
+			continue
+		}
+		group, member, ok := r.Masks.Place(node)
+		if !ok {
+			continue
+		}
+		g, dealer := r.Masks.Groups[group], int(d.BadBox-1)
+		if sharers := secagg.Set(g.Sharers); dealer != member && sharers.Has(member) &&
+			sharers.Has(dealer) {
+			rs.incident(key, node, audit.ReasonBoxRecipient, nil, nil)
+			rs.incident(key, g.Members[dealer], audit.ReasonBoxSender, nil, nil)
+		}
+	}
+}

@@ -1,0 +1,382 @@
+package rounds
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"choir.example/coordinator/state"
+	"choir.example/internal/job/encoding"
+	"choir.example/internal/job/jobspec"
+	"choir.example/privacy/secagg"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// masked adds updates that only their group's sum reveals (privacy/secagg). Each step ends with a
+// command; until then its messages are in the mailbox.
+type masked struct {
+	attempt
+	setup *setup
+}
+
+// collect runs the steps keys, shares and input.
+func (m masked) collect(ctx context.Context) error {
+	steps := []func(context.Context, *state.Round) error{
+		stepKeys: m.fixGroups, stepShares: m.fixSharers, stepInput: m.awaitInput}
+	for step := stepKeys; step <= stepInput; step++ {
+		if r := m.now(); r.Phase == state.PhaseOpen && r.Masks.Step == step {
+			if err := steps[step](ctx, r); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// combine runs the steps confirm and unmask.
+func (m masked) combine(ctx context.Context) (*roundUpdates, error) {
+	if r := m.now(); r.Phase == state.PhaseCut {
+		m.Replica.AnnounceCommit()
+		if err := m.confirm(ctx, r); err != nil {
+			return nil, err
+		}
+	}
+	return m.unmask(ctx, m.now())
+}
+
+// commit ends a step. Other coordinators hold calls that wait for that.
+func (m masked) commit(ctx context.Context, cmd *choirv1.Command) error {
+	err := m.ProposeAsLeader(ctx, cmd)
+	if err == nil {
+		m.Replica.AnnounceCommit()
+	}
+	return err
+}
+
+// ask gathers the answers to the round's present step.
+func (m masked) ask(ctx context.Context, r *state.Round, q question) (gathered, error) {
+	q.step, q.fresh = r.Masks.Step, r.Term == m.Replica.Term()
+	if q.answered = accepted; q.step != stepInput {
+		q.answered = func(_ *state.Round, node string) bool {
+			_, ok := m.mail.get(m.job, r, node)
+			return ok
+		}
+	}
+	m.reports.begin(m.Replica.State(), m.key(), q.step, m.Replica.Term(), m.Config.Now())
+	return m.gather(ctx, m.job, r, q)
+}
+
+// fixGroups waits for keys until the groups reach the goal, and commits the groups.
+func (m masked) fixGroups(ctx context.Context, r *state.Round) error {
+	least, enough := int(m.spec.MinimumCohort), false
+	end, err := m.ask(ctx, r, question{asked: r.Cohort,
+		judge: func(_ *state.Round, _, pending []string) ([]string, bool) {
+			m.reports.miss(m.job, pending)
+			nodes := m.announced(r, m.refusers(m.Replica.State(), AttemptOf(m.key()), nil))
+			if len(nodes) < least || enough && len(nodes) < int(r.Goal) {
+				return pending, enough // arranging costs more than counting
+			}
+			roster, _ := m.arrange(nodes)
+			if enough = members(roster) >= least; members(roster) >= int(r.Goal) {
+				pending = nil
+			}
+			return pending, enough
+		}})
+	if err == nil {
+		err = m.checkUnused(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	roster, leftOut := m.arrange(m.announced(r, end.lost))
+	m.reports.leaveOut(m.job, leftOut)
+	if n := members(roster); n < least {
+		return m.short(ctx, fmt.Sprintf("%d of %d nodes in groups%s%s", n, r.Goal, end.within,
+			firstLeftOut(leftOut)))
+	}
+	id, err := m.storeUncached(ctx, encodeKeys(roster, leftOut))
+	if err != nil {
+		return err
+	}
+	c := groupsOf(r, roster)
+	c.Key, c.Term, c.Blob = m.key(), r.Term, id[:]
+	return m.commit(ctx, &choirv1.Command{Body: &choirv1.Command_FixGroups{FixGroups: c}})
+}
+
+// announced returns the keys in the mailbox, except those of nodes that are lost.
+func (m masked) announced(r *state.Round, lost func(string) bool) (nodes []*secagg.Announcement) {
+	for _, node := range r.Cohort {
+		if l, ok := m.mail.get(m.job, r, node); ok && !lost(node) {
+			nodes = append(nodes, l.keys)
+		}
+	}
+	return nodes
+}
+
+func (m masked) arrange(nodes []*secagg.Announcement) (*secagg.Roster, []secagg.LeftOut) {
+	terms := encoding.Terms(jobspec.Declare(m.spec).Masks)
+	return secagg.Arrange(m.job, m.setup.work, terms, nodes, m.fixed())
+}
+
+// fixed returns the job's fixed groups.
+func (m masked) fixed() [][]string {
+	if j := m.Replica.State().Jobs[m.job]; j != nil {
+		return j.Fixed
+	}
+	return nil
+}
+
+func members(roster *secagg.Roster) (n int) {
+	for _, g := range roster.Groups {
+		n += len(g.Members)
+	}
+	return n
+}
+
+func firstLeftOut(nodes []secagg.LeftOut) string {
+	if len(nodes) == 0 {
+		return ""
+	}
+	return fmt.Sprintf(" (%d left out; %s: %s)", len(nodes), nodes[0].Name, nodes[0].Reason)
+}
+
+// groupsOf describes a roster's groups to the log.
+func groupsOf(r *state.Round, roster *secagg.Roster) *choirv1.FixGroups {
+	c := &choirv1.FixGroups{Unit: int64(roster.Unit), GroupOf: make([]uint32, len(r.Cohort))}
+	for number, g := range roster.Groups {
+		c.Groups = append(c.Groups, &choirv1.GroupTerms{Threshold: uint32(g.Threshold()),
+			HideAmong: uint32(g.HideAmong), Colluders: uint32(g.Colluders)})
+		for _, member := range g.Members {
+			i, _ := slices.BinarySearch(r.Cohort, member.Name)
+			c.GroupOf[i] = uint32(number + 1)
+		}
+	}
+	return c
+}
+
+// fixSharers waits for the members' sealed shares, and commits those of the groups that have enough.
+func (m masked) fixSharers(ctx context.Context, r *state.Round) error {
+	end, err := m.askGroups(ctx, r, m.needs(r), 0)
+	if err != nil {
+		return err
+	}
+	shares, n := m.sufficient(r, end.lost)
+	if n < int(m.spec.MinimumCohort) {
+		return m.short(ctx, fmt.Sprintf("shares of %d of %d nodes in groups that have enough%s", n,
+			r.Masks.Totals().Members, end.within))
+	}
+	id, err := m.storeUncached(ctx, secagg.EncodeMessages(shares))
+	if err != nil {
+		return err
+	}
+	c := &choirv1.FixSharers{Key: m.key(), Term: r.Term, Blob: id[:]}
+	for _, g := range shares {
+		c.Sharers = append(c.Sharers, uint64(g.Senders()))
+	}
+	return m.commit(ctx, &choirv1.Command{Body: &choirv1.Command_FixSharers{FixSharers: c}})
+}
+
+// sufficient returns the messages of the groups that have enough from nodes that are not lost, and
+// their number. Other groups have nil.
+func (m masked) sufficient(
+	r *state.Round, lost func(string) bool,
+) (groups []secagg.Messages, n int) {
+	groups = make([]secagg.Messages, len(r.Masks.Groups))
+	for group, need := range m.needs(r) {
+		all := m.mail.of(m.job, r, group)
+		for i, node := range r.Masks.Groups[group].Members {
+			if lost(node) {
+				all[i] = nil
+			}
+		}
+		if have := all.Senders().Len(); need > 0 && have >= need {
+			groups[group], n = all, n+have
+		}
+	}
+	return groups, n
+}
+
+// awaitInput waits for the sharers' masked updates.
+func (m masked) awaitInput(ctx context.Context, r *state.Round) error {
+	m.explainZeros(ctx, r)
+	end, err := m.askGroups(ctx, r, m.needs(r), 0)
+	if err != nil {
+		return err
+	}
+	if t := m.now().Masks.Totals(); t.Viable < m.spec.MinimumCohort {
+		return m.short(ctx, fmt.Sprintf("%d of %d updates%s, %d of them in groups that have enough",
+			t.Survivors, t.Sharers, end.within, t.Viable))
+	}
+	return nil
+}
+
+// confirm waits until enough survivors of each group have signed who survived, and charges those
+// groups.
+func (m masked) confirm(ctx context.Context, r *state.Round) error {
+	if !m.Opens(m.Replica.State(), r) {
+		return &abandonError{"the leader came after the round began, and cannot open its updates"}
+	}
+	end, err := m.askGroups(ctx, r, m.needs(r), 0)
+	if err == nil {
+		err = m.checkUnused(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	signed, _ := m.sufficient(r, func(string) bool { return false }) // a signature stays valid
+	confirmed, n := make([]bool, len(signed)), 0
+	for group, messages := range signed {
+		if confirmed[group] = messages != nil; confirmed[group] {
+			n += secagg.Set(r.Masks.Groups[group].Survivors).Len()
+		}
+	}
+	if n < int(m.spec.MinimumCohort) {
+		return m.short(ctx, fmt.Sprintf("%d of %d updates in groups that confirmed%s", n, r.Count,
+			end.within))
+	}
+	id, err := m.storeUncached(ctx, secagg.EncodeMessages(signed))
+	if err == nil {
+		err = m.charge(ctx, &choirv1.Charge{Confirmations: id[:], Confirmed: state.Bitmap(confirmed)})
+	}
+	if err == nil {
+		m.Replica.AnnounceCommit()
+	}
+	return err
+}
+
+// askedIn returns the members of a group of whom a step wants an answer.
+func askedIn(g *state.Group, step choirv1.Step) []string {
+	switch {
+	case step == stepShares:
+		return g.Members
+	case step == stepInput:
+		return g.Names(g.Sharers)
+	case step == stepConfirm && g.Viable, step == stepUnmask && g.Confirmed && !g.Failed:
+		return g.Names(g.Survivors)
+	}
+	return nil
+}
+
+// needs returns how many answers each group needs in the round's present step, or 0 if it is left
+// out. A fixed group needs the shares and updates of all its members.
+func (m masked) needs(r *state.Round) []int {
+	fixed := map[string]bool{}
+	for _, names := range m.fixed() {
+		fixed[names[0]] = true
+	}
+	needs := make([]int, len(r.Masks.Groups))
+	for i := range needs {
+		g := &r.Masks.Groups[i]
+		switch {
+		case len(askedIn(g, r.Masks.Step)) == 0:
+		case r.Masks.Step <= stepInput && fixed[g.Members[0]]:
+			needs[i] = len(g.Members)
+		default:
+			needs[i] = int(g.Threshold)
+		}
+	}
+	return needs
+}
+
+// askGroups waits for the number of answers that each group needs, but not for groups that cannot
+// reach it. Before the cut it then waits for stragglers, as each is one more update.
+func (m masked) askGroups(
+	ctx context.Context, r *state.Round, needs []int, most time.Duration,
+) (gathered, error) {
+	q, asked := question{most: most}, make([][]string, len(needs))
+	for i, need := range needs {
+		if need > 0 {
+			asked[i] = askedIn(&r.Masks.Groups[i], r.Masks.Step)
+			q.asked = append(q.asked, asked[i]...)
+		}
+	}
+	q.judge = func(_ *state.Round, silent, pending []string) (awaited []string, enough bool) {
+		var missing []string
+		enough = true
+		isSilent, isPending, viable := setOf(silent), setOf(pending), 0
+		for i, names := range asked {
+			quiet, _ := split(slices.Clone(names), func(node string) bool { return !isSilent[node] })
+			coming, _ := split(slices.Clone(quiet), func(node string) bool { return !isPending[node] })
+			have := len(names) - len(quiet)
+			if have >= needs[i] && r.Masks.Step > stepInput {
+				quiet, coming = nil, nil
+			}
+			missing = append(missing, quiet...)
+			if have+len(coming) >= needs[i] {
+				awaited, enough = append(awaited, coming...), enough && have >= needs[i]
+				viable += len(names)
+			}
+		}
+		m.reports.miss(m.job, missing)
+		if r.Masks.Step < stepUnmask && viable < int(m.spec.MinimumCohort) {
+			return nil, false
+		}
+		return awaited, enough
+	}
+	return m.ask(ctx, r, q)
+}
+
+func setOf(names []string) map[string]bool {
+	set := make(map[string]bool, len(names))
+	for _, name := range names {
+		set[name] = true
+	}
+	return set
+}
+
+// short abandons an attempt that misses the minimum cohort before its charge. A job with fixed
+// groups waits for them, so the attempt does not count.
+func (m masked) short(ctx context.Context, have string) error {
+	err := m.tooFew(ctx, have+missingClause(m.OwnReport(m.job).GetMissing()))
+	if len(m.fixed()) > 0 {
+		return &excusedError{abandonError: err, waits: true}
+	}
+	return err
+}
+
+func missingClause(nodes []string) string {
+	if len(nodes) == 0 {
+		return ""
+	}
+	return " (missing: " + some(nodes) + ")"
+}
+
+// some names the first few nodes.
+func some(nodes []string) string {
+	const most = 8
+	if len(nodes) > most {
+		return fmt.Sprintf("%s and %d more", strings.Join(nodes[:most], ", "), len(nodes)-most)
+	}
+	return strings.Join(nodes, ", ")
+}
+
+// checkUnused skips a round that some node has helped to unmask before a restore lost it. A second
+// sum, without that node, would reveal its update.
+func (m masked) checkUnused(ctx context.Context) error {
+	s := m.Replica.State()
+	if j := s.Jobs[m.job]; j == nil || j.Past == 0 {
+		return nil
+	}
+	used := m.Declines.Used(AttemptOf(m.key()))
+	for _, reply := range m.Peers.AskResponsive(ctx, s.Coordinators,
+		&choirv1.PresenceRequest{Declined: m.key()}) {
+		used = append(used, reply.Used...)
+	}
+	used = slices.DeleteFunc(used, func(node string) bool { return !m.found.Invites(node) })
+	if len(used) == 0 {
+		return nil
+	}
+	slices.Sort(used)
+	return &excusedError{skip: true, abandonError: &abandonError{
+		"it was unmasked before the restore, by " + some(slices.Compact(used))}}
+}
+
+// excusedError abandons an attempt that does not count as failed; see choirv1.AbandonRound.
+type excusedError struct {
+	*abandonError
+	waits, skip bool
+}
+
+func (e *excusedError) Unwrap() error { return e.abandonError }

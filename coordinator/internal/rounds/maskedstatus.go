@@ -1,0 +1,164 @@
+package rounds
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"choir.example/coordinator/state"
+	"choir.example/privacy/secagg"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/protobuf/proto"
+)
+
+// maskingReports holds what this coordinator knew of each job's masked rounds when it last led. The
+// zero value is empty.
+type maskingReports struct {
+	mu    sync.Mutex // guards byJob
+	byJob map[string]*stepReport
+}
+
+type stepReport struct {
+	*choirv1.MaskingReport
+	began time.Time // of the step
+}
+
+// edit changes a job's report.
+func (m *maskingReports) edit(job string, change func(*stepReport)) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.byJob == nil {
+		m.byJob = map[string]*stepReport{}
+	}
+	if m.byJob[job] == nil {
+		m.byJob[job] = &stepReport{MaskingReport: &choirv1.MaskingReport{}}
+	}
+	change(m.byJob[job])
+}
+
+// begin records that the leader waits for a round's step, and forgets deleted jobs.
+func (m *maskingReports) begin(
+	s *state.State, key *choirv1.RoundKey, step choirv1.Step, term uint64, now time.Time,
+) {
+	m.edit(key.Job, func(r *stepReport) {
+		r.Term, r.Key, r.Step, r.Missing, r.began = term, key, step, nil, now
+		maps.DeleteFunc(m.byJob, func(job string, _ *stepReport) bool { return s.Jobs[job] == nil })
+	})
+}
+
+// miss records whose answers the step lacks.
+func (m *maskingReports) miss(job string, nodes []string) {
+	m.edit(job, func(r *stepReport) { r.Missing = slices.Clone(nodes) })
+}
+
+// leaveOut records the nodes that the groups could not take.
+func (m *maskingReports) leaveOut(job string, nodes []secagg.LeftOut) {
+	m.edit(job, func(r *stepReport) {
+		r.LeftOut = nil
+		for _, l := range nodes[:min(len(nodes), declineTold)] {
+			r.LeftOut = append(r.LeftOut, &choirv1.NodeDecline{Node: l.Name, Reason: l.Reason})
+		}
+	})
+}
+
+// OwnReport returns what this coordinator knows of a job's masked rounds, or nil.
+func (rs *Rounds) OwnReport(job string) *choirv1.MaskingReport {
+	rs.reports.mu.Lock()
+	defer rs.reports.mu.Unlock()
+	r := rs.reports.byJob[job]
+	if r == nil {
+		return nil
+	}
+	out := proto.CloneOf(r.MaskingReport)
+	out.StepMs = uint64(max(rs.Config.Now().Sub(r.began), 0).Milliseconds())
+	slices.Sort(out.Missing)
+	return out
+}
+
+// explainZeros records why groups send zeros in place of their evaluations, if any do.
+func (m masked) explainZeros(ctx context.Context, r *state.Round) {
+	k, err := m.setup.fixedKeys(ctx, r)
+	if err != nil || r.Kind == choirv1.RoundKind_ROUND_KIND_STATISTICS {
+		return
+	}
+	blind, text := 0, ""
+	for i, g := range k.roster.Groups {
+		sharers := secagg.Set(r.Masks.Groups[i].Sharers)
+		if !g.Evaluates(sharers) && slices.ContainsFunc(g.Members,
+			func(m secagg.Member) bool { return m.Evaluated }) && sharers != 0 {
+			blind++
+			text = fmt.Sprintf("evaluations of %d of %d groups are zeros: too few of their nodes have "+
+				"validation rows to hide each other; any %d nodes of a group must include %d that have some",
+				blind, len(k.roster.Groups), g.Threshold(), g.HideAmong+g.Colluders)
+		}
+	}
+	m.reports.edit(m.job, func(r *stepReport) { r.Evaluations = text })
+}
+
+// Describe adds to a job's status what its open round waits for and, if its rounds are masked, what
+// the leader knows of them.
+func (rs *Rounds) Describe(
+	ctx context.Context, s *state.State, j *state.Job, out *choirv1.JobStatus,
+) {
+	r := j.Current()
+	if r == nil || r.Masks == nil {
+		if r != nil && r.Phase == state.PhaseOpen {
+			out.Slow, out.SlowNodes = rs.slowNodes(ctx, s, j.Name, r,
+				slices.DeleteFunc(slices.Clone(r.Cohort), func(n string) bool { return accepted(r, n) }))
+		}
+		return
+	}
+	report := rs.OwnReport(j.Name)
+	for _, reply := range rs.Peers.AskResponsive(ctx, s.Coordinators,
+		&choirv1.PresenceRequest{Masking: j.Name}) {
+		if reply.Masking.GetTerm() > report.GetTerm() {
+			report = reply.Masking
+		}
+	}
+	for _, l := range report.GetLeftOut() {
+		if !slices.ContainsFunc(out.LeftOut,
+			func(d *choirv1.NodeDecline) bool { return d.Node == l.Node }) {
+			out.LeftOut = append(out.LeftOut, l)
+		}
+	}
+	if text := report.GetEvaluations(); text != "" {
+		out.Notes = append(out.Notes, text)
+	}
+	if r.Over() || AttemptOf(report.GetKey()) != AttemptOf(r.Key(j.Name)) ||
+		report.Step != r.Masks.Step || len(report.Missing) == 0 ||
+		report.StepMs < uint64(slowFrom.Milliseconds()) {
+		return
+	}
+	if r.Masks.Step == stepKeys || r.Masks.Step == stepInput {
+		out.Slow, out.SlowNodes = rs.slowNodes(ctx, s, j.Name, r, report.Missing)
+	}
+	out.Reason = fmt.Sprintf("round %d waits in the step %s for %s", r.Number, stepName(report.Step),
+		some(report.Missing))
+	if r.Masks.Step == stepUnmask && r.Masks.Repeats {
+		out.Reason += "; its sum must not be repeated, so start these nodes, or end the job for good: " +
+			"choir job stop " + j.Name
+	}
+}
+
+// MaskingStatus describes the groups of a round. It is nil for a plain round.
+func MaskingStatus(r *state.Round) *choirv1.MaskingStatus {
+	if r.Masks == nil {
+		return nil
+	}
+	out := &choirv1.MaskingStatus{Void: r.Masks.Void}
+	if !r.Over() {
+		out.Step = r.Masks.Step
+	}
+	for _, g := range r.Masks.Groups {
+		out.Groups = append(out.Groups, &choirv1.GroupStatus{
+			Threshold: g.Threshold, HideAmong: g.HideAmong, Colluders: g.Colluders, Members: g.Size,
+			Sharers:   uint32(secagg.Set(g.Sharers).Len()),
+			Survivors: uint32(secagg.Set(g.Survivors).Len()), Counted: g.Counted,
+		})
+	}
+	return out
+}

@@ -1,0 +1,222 @@
+package rounds
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"choir.example/coordinator/state"
+	"choir.example/internal/job/encoding"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/canon"
+	"choir.example/privacy/secagg"
+)
+
+// setup is what the committed steps of a masked attempt have fixed. Each of its blobs is read and
+// decoded once, when the first call needs it. Its methods take the round at a step that has the blob.
+type setup struct {
+	rounds *Rounds
+	job    *state.Job
+	opened uint64   // raft index of the attempt
+	work   [32]byte // over which nodes sign their keys
+
+	keys                  lazy[fixedKeys]
+	shares, confirmations lazy[[]secagg.Messages]
+	adder                 lazy[*encoding.Masked]
+}
+
+// fixedKeys is the blob of FixGroups.
+type fixedKeys struct {
+	roster  *secagg.Roster
+	leftOut []secagg.LeftOut
+}
+
+// setups holds the setup of each job's open masked attempt. The zero value is empty.
+type setups struct {
+	mu    sync.Mutex // guards byJob
+	byJob map[string]*setup
+}
+
+// setupOf returns the setup of a round of the state.
+func (rs *Rounds) setupOf(s *state.State, job string, r *state.Round) *setup {
+	rs.setups.mu.Lock()
+	defer rs.setups.mu.Unlock()
+	u := rs.setups.byJob[job]
+	if u != nil && u.opened == r.Opened {
+		return u
+	}
+	u = &setup{rounds: rs, job: s.Jobs[job], opened: r.Opened,
+		work: jobspec.WorkDigest(TaskOf(s, s.Jobs[job], r))}
+	if now := rs.Latest(job, r); now != nil && !now.Over() {
+		if rs.setups.byJob == nil {
+			rs.setups.byJob = map[string]*setup{}
+		}
+		rs.setups.byJob[job] = u
+	}
+	return u
+}
+
+// Forget drops what this coordinator holds in memory for an attempt that is over.
+func (rs *Rounds) Forget(job string, r *state.Round) {
+	rs.PartialSums.Take(AttemptOf(r.Key(job)))
+	rs.mail.drop(job, r)
+	rs.setups.mu.Lock()
+	defer rs.setups.mu.Unlock()
+	if u := rs.setups.byJob[job]; u != nil && u.opened <= r.Opened {
+		delete(rs.setups.byJob, job)
+	}
+}
+
+// encodingOf returns how the round's updates are encoded.
+func (u *setup) encodingOf(r *state.Round) (encoding.Round, error) {
+	p, err := u.rounds.ParsedJob(u.job)
+	if err != nil {
+		return encoding.Round{}, err
+	}
+	return p.Round(r.Kind, r.Number, len(r.Candidates)), nil
+}
+
+// encodeKeys writes the blob of FixGroups.
+func encodeKeys(roster *secagg.Roster, leftOut []secagg.LeftOut) []byte {
+	var w canon.Writer
+	w.Bytes(roster.Encode())
+	w.Uint(uint64(len(leftOut)))
+	for _, l := range leftOut {
+		w.String(l.Name)
+		w.String(l.Reason)
+	}
+	return w.Buf
+}
+
+func (u *setup) fixedKeys(ctx context.Context, r *state.Round) (fixedKeys, error) {
+	return u.keys.get(ctx, func() (k fixedKeys, err error) {
+		body, err := u.rounds.blobs.Get(ctx, r.Masks.Keys)
+		if err != nil {
+			return k, fmt.Errorf("read the groups' keys: %w", err)
+		}
+		rd := canon.NewReader(body)
+		k.roster, err = secagg.DecodeRoster(rd.Bytes())
+		for n := rd.Len(2); n > 0 && rd.Err() == nil; n-- {
+			k.leftOut = append(k.leftOut, secagg.LeftOut{Name: rd.String(), Reason: rd.String()})
+		}
+		if err = errors.Join(err, rd.Close()); err != nil {
+			return k, fmt.Errorf("read the groups' keys: %w", err)
+		}
+		if !slices.EqualFunc(k.roster.Groups, r.Masks.Groups, sameMembers) {
+			return k, errors.New("the groups' keys are not those of the committed groups")
+		}
+		return k, nil
+	})
+}
+
+func sameMembers(keys *secagg.Group, g state.Group) bool {
+	return slices.EqualFunc(keys.Members, g.Members,
+		func(m secagg.Member, name string) bool { return m.Name == name })
+}
+
+func (u *setup) group(ctx context.Context, r *state.Round, group int) (*secagg.Group, error) {
+	k, err := u.fixedKeys(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	return k.roster.Groups[group], nil
+}
+
+// whyLeftOut returns a clause on why the groups could not take a node, if that is known.
+func (u *setup) whyLeftOut(ctx context.Context, r *state.Round, node string) string {
+	k, _ := u.fixedKeys(ctx, r) // without the blob the node gets no reason
+	for _, l := range k.leftOut {
+		if l.Name == node {
+			return ": " + l.Reason
+		}
+	}
+	return ""
+}
+
+func (u *setup) sharesOf(ctx context.Context, r *state.Round, group int) (secagg.Messages, error) {
+	return u.messages(ctx, &u.shares, r.Masks.Shares, group)
+}
+
+func (u *setup) confirmationsOf(
+	ctx context.Context, r *state.Round, group int,
+) (secagg.Messages, error) {
+	return u.messages(ctx, &u.confirmations, r.Masks.Confirmations, group)
+}
+
+// messages returns one group's part of a blob of messages.
+func (u *setup) messages(
+	ctx context.Context, cache *lazy[[]secagg.Messages], id state.Digest, group int,
+) (secagg.Messages, error) {
+	all, err := cache.get(ctx, func() ([]secagg.Messages, error) {
+		body, err := u.rounds.blobs.Get(ctx, id)
+		if err != nil {
+			return nil, err
+		}
+		return secagg.DecodeMessages(body)
+	})
+	if err == nil && group >= len(all) {
+		err = fmt.Errorf("it has only %d groups", len(all))
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the nodes' messages in blob %v: %w", id, err)
+	}
+	return all[group], nil
+}
+
+// masked returns what checks and adds the sharers' updates.
+func (u *setup) masked(ctx context.Context, r *state.Round) (*encoding.Masked, error) {
+	return u.adder.get(ctx, func() (*encoding.Masked, error) {
+		k, err := u.fixedKeys(ctx, r)
+		if err != nil {
+			return nil, err
+		}
+		e, err := u.encodingOf(r)
+		if err != nil {
+			return nil, err
+		}
+		var sharers []secagg.Set
+		for _, g := range r.Masks.Groups {
+			sharers = append(sharers, secagg.Set(g.Sharers))
+		}
+		return e.Masked(k.roster, sharers)
+	})
+}
+
+// adder returns what checks and adds the updates of a round that takes them.
+func (rs *Rounds) adder(
+	ctx context.Context, s *state.State, j *state.Job, r *state.Round,
+) (encoding.Adder, error) {
+	if r.Masks != nil {
+		return rs.setupOf(s, j.Name, r).masked(ctx, r)
+	}
+	shape, err := rs.Shape(j, r)
+	return encoding.Plain(shape), err
+}
+
+// lazy makes a value when it is first needed, and again after an error. The zero value is ready.
+type lazy[T any] struct {
+	once  sync.Once
+	turn  places // has one place, which guards the fields below
+	made  bool
+	value T
+}
+
+func (l *lazy[T]) get(ctx context.Context, build func() (T, error)) (value T, err error) {
+	l.once.Do(func() { l.turn = make(places, 1) })
+	select {
+	case l.turn <- struct{}{}:
+		defer func() { <-l.turn }()
+	case <-ctx.Done():
+		return value, ctx.Err()
+	}
+	if !l.made {
+		built, err := build()
+		if err != nil {
+			return value, err
+		}
+		l.value, l.made = built, true
+	}
+	return l.value, nil
+}

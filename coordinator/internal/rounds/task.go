@@ -1,0 +1,55 @@
+package rounds
+
+import (
+	"choir.example/coordinator/state"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// TaskOf returns the part of a round's task that is the same for all nodes and at all times.
+func TaskOf(s *state.State, j *state.Job, r *state.Round) *choirv1.Task {
+	t := &choirv1.Task{Key: r.Key(j.Name), Kind: r.Kind, Plan: r.Plan[:], Job: j.MustSpec(),
+		Seed: r.Seed, Cluster: s.Cluster}
+	if !r.Model.IsZero() {
+		t.Model = r.Model[:]
+	}
+	if !j.Statistics.IsZero() {
+		t.Statistics = j.Statistics[:]
+	}
+	if !r.Strategy.IsZero() {
+		t.StrategyState = r.Strategy[:]
+	}
+	for _, d := range r.Candidates {
+		t.Candidates = append(t.Candidates, d[:])
+	}
+	return t
+}
+
+// Grouped reports whether a round is masked and its groups are fixed.
+func Grouped(r *state.Round) bool { return r.Masks != nil && r.Masks.Step > stepKeys }
+
+// Prepares reports whether a round is masked and does not take updates yet.
+func Prepares(r *state.Round) bool {
+	return r != nil && r.Masks != nil && !r.Over() && r.Masks.Step < stepInput
+}
+
+// Keeps reports whether a round that is over keeps a node's update, if it accepted one. Of a masked
+// round without details it is known only if the round kept all.
+func Keeps(r *state.Round, node string) bool {
+	if r.Masks != nil && r.Accepted != nil {
+		return r.Counts(node)
+	}
+	t := r.Masks.Totals()
+	return r.Phase == state.PhaseClosed && t.Counted == t.Survivors
+}
+
+// Blobs lists the blobs that a round needs only until it is over.
+func Blobs(r *state.Round) []state.Digest {
+	ids := append([]state.Digest{r.Strategy}, r.Candidates...)
+	for _, b := range r.Batches {
+		ids = append(ids, b.ID)
+	}
+	if m := r.Masks; m != nil {
+		ids = append(ids, m.Keys, m.Shares, m.Confirmations)
+	}
+	return ids
+}

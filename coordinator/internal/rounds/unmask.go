@@ -1,0 +1,222 @@
+package rounds
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime"
+	"slices"
+	"sync"
+	"time"
+
+	"choir.example/coordinator/state"
+	"choir.example/fedavg"
+	"choir.example/privacy/audit"
+	"choir.example/privacy/secagg"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"golang.org/x/sync/errgroup"
+)
+
+const (
+	// how long a group with a wrong share waits for one more answer; enough for 64 kbit/s
+	grace = 10 * time.Second
+	// how often a round that waits tries again to read what a group needs
+	readAgain = 5 * time.Second
+)
+
+// unmasking is the progress of a charged round's groups.
+type unmasking struct {
+	masked
+	round *state.Round
+	own   map[state.Digest]PartialSum // sums of batches; each is used once
+
+	mu    sync.Mutex // guards own and the fields below while groups are unmasked
+	needs []int      // answers with which each group is tried next; 0: it is counted, or has failed
+	all   roundUpdates
+	more  bool  // a wrong share has raised a group's need
+	cause error // why a group failed
+}
+
+// unmask gathers the survivors' shares and returns the sum of the groups that they unmask. If these
+// miss the minimum cohort, the round is void; but a sum that would repeat waits for more answers.
+func (m masked) unmask(ctx context.Context, r *state.Round) (*roundUpdates, error) {
+	s := m.Replica.State()
+	if !m.Opens(s, r) && len(s.RoundKeys(r)) > 0 {
+		return nil, errors.Join(errors.New("the round's shares are sealed to other coordinators"),
+			m.Replica.StepDown())
+	}
+	u := &unmasking{masked: m, round: r, needs: m.needs(r),
+		own: m.PartialSums.Take(AttemptOf(m.key()))}
+	u.all.counted = make([]bool, len(u.needs))
+	for most := time.Duration(0); most == 0 || u.more; most = grace {
+		if _, err := m.askGroups(ctx, r, u.needs, most); err != nil {
+			return nil, err
+		}
+		if err := u.try(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if r.Masks.Repeats {
+		if err := u.wait(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if counted, _ := u.count(); counted < int(m.spec.MinimumCohort) {
+		have := fmt.Sprintf("%d of %d updates unmasked", counted, r.Count)
+		if u.cause != nil {
+			have += fmt.Sprintf(" (%v)", u.cause)
+		}
+		return nil, m.tooFew(ctx, have+missingClause(u.missing()))
+	}
+	return &u.all, nil
+}
+
+// wait unmasks groups as their answers come, until the minimum cohort is there, can no longer be
+// reached, or the job is to stop.
+func (u *unmasking) wait(ctx context.Context) error {
+	again := time.NewTicker(readAgain)
+	defer again.Stop()
+	for {
+		changed, mail := u.Replica.Changed(), u.mail.news.Next()
+		if err := u.try(ctx); err != nil {
+			return err
+		}
+		counted, open := u.count()
+		j, least := u.Replica.State().Jobs[u.job], int(u.spec.MinimumCohort)
+		if counted >= least || counted+open < least || j.Ended() || j.Stopping {
+			return nil
+		}
+		u.reports.miss(u.job, u.missing())
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-changed:
+		case <-mail:
+		case <-again.C:
+		}
+	}
+}
+
+// count returns how many updates are unmasked, and how many still may be.
+func (u *unmasking) count() (counted, open int) {
+	for i, g := range u.round.Masks.Groups {
+		switch n := secagg.Set(g.Survivors).Len(); {
+		case u.all.counted[i]:
+			counted += n
+		case u.needs[i] > 0:
+			open += n
+		}
+	}
+	return counted, open
+}
+
+// missing lists the survivors without an answer in the groups that are still masked.
+func (u *unmasking) missing() (nodes []string) {
+	for i, g := range u.round.Masks.Groups {
+		if u.needs[i] > 0 {
+			answered := u.mail.of(u.job, u.round, i).Senders()
+			nodes = append(nodes, g.Names(g.Survivors&^uint64(answered))...)
+		}
+	}
+	return nodes
+}
+
+// try unmasks the groups that have their answers, one on each processor.
+func (u *unmasking) try(ctx context.Context) error {
+	u.more = false
+	work, ctx := errgroup.WithContext(ctx)
+	work.SetLimit(runtime.GOMAXPROCS(0))
+	for group, need := range slices.Clone(u.needs) {
+		if answers := u.mail.of(u.job, u.round, group); need > 0 && answers.Senders().Len() >= need {
+			work.Go(func() error { return u.tryGroup(ctx, group, answers) })
+		}
+	}
+	return work.Wait()
+}
+
+// tryGroup adds a group to the sum, or notes why it cannot.
+func (u *unmasking) tryGroup(ctx context.Context, group int, answers secagg.Messages) error {
+	sum, faults, failure := u.open(ctx, group, answers)
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	bad := errors.Is(failure, secagg.ErrBadSum)
+	if err := u.blame(ctx, group, faults, bad); err != nil {
+		return err
+	}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	switch {
+	case failure == nil && u.all.sum == nil:
+		u.all.sum, u.all.counted[group], u.needs[group] = sum, true, 0
+	case failure == nil:
+		u.all.counted[group], u.needs[group] = true, 0
+		return u.all.sum.Merge(sum)
+	case errors.Is(failure, secagg.ErrTooFew):
+		u.needs[group], u.more = answers.Senders().Len()+1, true
+	default: // a blob that cannot be read now may come back
+		if u.cause = fmt.Errorf("group %d: %w", group+1, failure); bad {
+			u.needs[group] = 0
+		}
+		u.Config.Log.Warn("group not unmasked", "job", u.job, "round", u.round.Number, "error", u.cause)
+	}
+	return nil
+}
+
+// open merges a group's batches and removes the masks.
+func (u *unmasking) open(
+	ctx context.Context, group int, answers secagg.Messages,
+) (*fedavg.Sum, []secagg.Fault, error) {
+	adder, err := u.setup.masked(ctx, u.round)
+	if err != nil {
+		return nil, nil, err
+	}
+	shares, err := u.setup.sharesOf(ctx, u.round, group)
+	if err != nil {
+		return nil, nil, err
+	}
+	batches := slices.DeleteFunc(slices.Clone(u.round.Batches),
+		func(b state.Batch) bool { return adder.Group(b.Nodes[0]) != group })
+	own := map[state.Digest]PartialSum{}
+	u.mu.Lock()
+	for _, b := range batches {
+		if p, ok := u.own[b.ID]; ok {
+			own[b.ID] = p
+			delete(u.own, b.ID)
+		}
+	}
+	u.mu.Unlock()
+	sum, err := u.addBatches(ctx, u.Replica.State(), u.round, adder, batches, own, nil)
+	if err != nil {
+		return nil, nil, err
+	}
+	return adder.Unmask(ctx, group, sum, shares, answers)
+}
+
+// blame records the members that sent wrong shares, and that a group's sum is bad.
+func (u *unmasking) blame(ctx context.Context, group int, faults []secagg.Fault, bad bool) error {
+	members := u.round.Masks.Groups[group].Members
+	var incidents []*choirv1.RecordIncident
+	for _, f := range faults {
+		reason := audit.ReasonWrongShare
+		if f.Kind == secagg.WrongDealer {
+			reason = audit.ReasonWrongDealer
+		}
+		if audit.Graver(reason, u.now().Incidents[members[f.Member]]) {
+			incidents = append(incidents, &choirv1.RecordIncident{Node: members[f.Member], Reason: reason})
+		}
+	}
+	if bad {
+		incidents = append(incidents,
+			&choirv1.RecordIncident{Node: members[0], Reason: audit.ReasonGroupSum})
+	}
+	for _, c := range incidents {
+		c.Key = u.key()
+		if err := u.ProposeAsLeader(ctx,
+			&choirv1.Command{Body: &choirv1.Command_RecordIncident{RecordIncident: c}}); err != nil {
+			return err
+		}
+	}
+	return nil
+}

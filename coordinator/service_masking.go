@@ -1,0 +1,123 @@
+package coordinator
+
+import (
+	"context"
+	"time"
+
+	"choir.example/coordinator/internal/rounds"
+	"choir.example/coordinator/state"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// relayAgain is the pause after the leader did not take a message.
+const relayAgain = 100 * time.Millisecond
+
+// maskingService is what nodes call during masked rounds.
+type maskingService struct {
+	choirv1.UnimplementedMaskingServer
+	*Coordinator
+}
+
+// Exchange hands a node's message to each leader in turn, and holds the call until the round has
+// passed the message's step.
+func (c maskingService) Exchange(
+	ctx context.Context, req *choirv1.ExchangeRequest,
+) (*choirv1.ExchangeReply, error) {
+	if err := rounds.CheckExchange(req); err != nil {
+		return nil, err
+	}
+	e := &exchange{Coordinator: c.Coordinator, node: caller(ctx).Name, req: req}
+	defer c.rounds.Presence.BeginExchange(e.node, c.deps.Now)()
+	if err := (nodesService{Coordinator: c.Coordinator}).replayed(ctx); err != nil {
+		return nil, status.Errorf(codes.Unavailable, "exchange: %v", err)
+	}
+	due := time.NewTimer(
+		time.Duration(min(req.WaitMs, uint64(rounds.MaxPoll/time.Millisecond))) * time.Millisecond)
+	defer due.Stop()
+	for {
+		turned, doubt := c.upToDate.look()
+		if doubt != nil {
+			return nil, status.Errorf(codes.Unavailable, "exchange: %v", doubt)
+		}
+		news, reign := c.rounds.News.Next(), c.replica.Reign()
+		reply, again, err := e.advance(ctx, c.replica.State(), reign)
+		if err != nil {
+			return nil, err
+		}
+		if reply == nil {
+			select {
+			case <-news:
+			case <-turned:
+			case <-reign.Done():
+			case <-again:
+			case <-due.C:
+				reply = &choirv1.ExchangeReply{Step: req.Step}
+			case <-ctx.Done():
+				return nil, status.FromContextError(ctx.Err()).Err()
+			case <-c.stopping:
+				return nil, status.Error(codes.Unavailable, "this coordinator is stopping")
+			}
+		}
+		if reply != nil {
+			reply.BusyMs = uint32(c.rounds.Presence.Busy() / time.Millisecond)
+			return reply, nil
+		}
+	}
+}
+
+// exchange is one held call.
+type exchange struct {
+	*Coordinator
+	node      string
+	req       *choirv1.ExchangeRequest
+	delivered <-chan struct{} // closed when the leader that has the message is gone; nil before
+}
+
+// advance returns the reply if there is one. Otherwise it sees to it that the present leader has the
+// message; again then says when to try once more, if that failed.
+func (e *exchange) advance(
+	ctx context.Context, s *state.State, reign context.Context,
+) (reply *choirv1.ExchangeReply, again <-chan time.Time, err error) {
+	key := rounds.AttemptOf(e.req.Key)
+	r := s.Jobs[key.Job].Find(key.Round, key.Number)
+	if r == nil {
+		if isOver(s, key, e.node) {
+			reply = &choirv1.ExchangeReply{Step: e.req.Step, Over: true,
+				Reason: "the federation no longer has the attempt"}
+		}
+		return reply, nil, nil // otherwise this replica is behind
+	}
+	reply, err = e.rounds.Reply(ctx, s, r, e.node, e.req)
+	if reply != nil || err != nil || r.Masks.Step != e.req.Step || len(e.req.Message) == 0 ||
+		e.delivered == reign.Done() {
+		return reply, nil, err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(reign, cancel)()
+	ok, err := e.rounds.Deliver(ctx, s, r, e.node, e.req)
+	switch {
+	case ok:
+		e.delivered = reign.Done()
+		return nil, nil, nil
+	case reign.Err() != nil:
+		err = nil
+	}
+	return nil, time.After(relayAgain), err
+}
+
+// relaysService is what other coordinators call on the leader during masked rounds.
+type relaysService struct {
+	choirv1.UnimplementedRelaysServer
+	*Coordinator
+}
+
+// Relay keeps a node's message in memory.
+func (c relaysService) Relay(
+	ctx context.Context, req *choirv1.RelayRequest,
+) (*choirv1.RelayReply, error) {
+	return &choirv1.RelayReply{}, c.rounds.Receive(ctx, req.Node, req.Request)
+}
