@@ -32,6 +32,7 @@ func maskingOf(r *state.Round) *groups.Attempt {
 // groupsBody has the groups of a job's latest attempt that got so far.
 type groupsBody struct {
 	Round uint64
+	Open  bool
 	Rows  []groupRow
 	More  int // groups that are not shown
 }
@@ -52,7 +53,7 @@ func latestGroups(j *state.Job) *groupsBody {
 		if a == nil || len(a.Groups) == 0 {
 			continue
 		}
-		b := &groupsBody{Round: r.Number, More: max(len(a.Groups)-shownGroups, 0)}
+		b := &groupsBody{Round: r.Number, Open: !r.Over(), More: max(len(a.Groups)-shownGroups, 0)}
 		for i, g := range r.Masks.Groups {
 			b.Rows = append(b.Rows,
 				groupRow{a.Groups[i], i + 1, strings.Join(groups.Names(g.Members, ^g.Survivors), ", ")})
@@ -118,7 +119,7 @@ func namesByGroup(s *state.State, index uint64, rec audit.Record) []field {
 	f := field{Name: what + " by group", Text: plural(len(sets), "group", "groups"),
 		Head: []string{"Group", what}}
 	for i, set := range sets {
-		f.Table = append(f.Table, []cell{{Text: fmt.Sprint("group ", i+1)},
+		f.Table = append(f.Table, []cell{{Text: fmt.Sprint(i + 1)},
 			{Text: orNone(strings.Join(groups.Names(members[i], set), ", "), "none")}})
 	}
 	return []field{f}
