@@ -82,7 +82,7 @@ var arrows = map[string][]string{
 	"privacy/seal":                 {"internal"},
 	"privacy/dp":                   {},
 	"privacy/secagg":               {},
-	"privacy/audit":                {"internal", "privacy/seal", "privacy/dp"},
+	"privacy/audit":                {"internal", "privacy/seal", "privacy/dp", "privacy/secagg"},
 	"coordinator/state":            {"internal", "model", "fedavg", "privacy", "proto"},
 	"coordinator/internal/disk":    {"internal"},
 	"coordinator/internal/tasks":   {},

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"choir.example/fedavg"
+	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -60,7 +61,7 @@ func (j *Job) drawWhole(spec *choirv1.JobSpec, seed uint64, free []string) ([]st
 	want := Invite(spec)
 	for len(firsts) > 0 && len(cohort) < want {
 		// as many groups as are needed if all are of the largest size
-		drawn := fedavg.Cohort(seed, firsts, (want-len(cohort)-1)/largestGroup+1)
+		drawn := fedavg.Cohort(seed, firsts, (want-len(cohort)-1)/secagg.MaxGroup+1)
 		for _, first := range drawn {
 			if len(cohort)+len(whole[first]) <= MaxMasked {
 				cohort = append(cohort, whole[first]...)
@@ -70,7 +71,7 @@ func (j *Job) drawWhole(spec *choirv1.JobSpec, seed uint64, free []string) ([]st
 	}
 	newcomers := slices.DeleteFunc(slices.Clone(free), func(node string) bool { return fixed[node] })
 	masks := j.Stated().Masks
-	smallest := max(smallestGroup, int(masks.HideAmong+masks.Colluders))
+	smallest := max(secagg.MinGroup, int(masks.HideAmong+masks.Colluders))
 	if room := max(want-len(cohort), smallest); len(cohort) < want && len(newcomers) >= smallest &&
 		len(cohort)+room <= MaxMasked {
 		cohort = append(cohort, fedavg.Cohort(seed, newcomers, room)...)
@@ -88,7 +89,7 @@ func (j *Job) drawWhole(spec *choirv1.JobSpec, seed uint64, free []string) ([]st
 // checkFixed refuses a snapshot's fixed groups that Apply could not have made.
 func (j *Job) checkFixed() error {
 	for i, g := range j.Fixed {
-		if len(g) < smallestGroup || len(g) > largestGroup || !slices.IsSorted(g) {
+		if len(g) < secagg.MinGroup || len(g) > secagg.MaxGroup || !slices.IsSorted(g) {
 			return fmt.Errorf("its fixed group %d is not a sorted list of a group's size", i+1)
 		}
 	}

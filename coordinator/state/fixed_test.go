@@ -31,7 +31,7 @@ func TestGuardFixedGroupsTakePartWholeOrNotAtAll(t *testing.T) {
 	f.refuses(f.try(`cut_round { KEY }`), "0 updates in groups that can be unmasked")
 	f.must(f.send("efg"))
 	f.tell(`cut_round { KEY }`)
-	f.refuses(f.confirm("11"), "is a fixed group and not whole")
+	f.refuses(f.confirm("11"), "is fixed and not whole")
 	f.must(f.confirm("01"))
 	f.must(f.close("01", 0))
 }

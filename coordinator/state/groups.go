@@ -5,6 +5,7 @@ import (
 	"math/bits"
 	"slices"
 
+	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -25,8 +26,6 @@ type Masks struct {
 	// the leader's clock when it opened, in Unix milliseconds
 	Time int64 `json:",omitempty"`
 }
-
-const smallestGroup, largestGroup = 3, 64
 
 // Group is a set of nodes whose masks cancel in their sum.
 type Group struct {
@@ -165,8 +164,8 @@ func (r *Round) checkGroups() error {
 	}
 	grouped, survivors := map[string]bool{}, 0
 	for _, g := range r.Masks.Groups {
-		if n := len(g.Members); n != int(g.Size) || n > largestGroup || !slices.IsSorted(g.Members) ||
-			bits.Len64(g.Sharers) > n || g.Survivors&^g.Sharers != 0 {
+		if n := len(g.Members); n != int(g.Size) || n > secagg.MaxGroup ||
+			!slices.IsSorted(g.Members) || bits.Len64(g.Sharers) > n || g.Survivors&^g.Sharers != 0 {
 			return errors.New("a group is not a sorted list that holds its sharers and survivors")
 		}
 		for i, name := range g.Members {

@@ -23,7 +23,8 @@ func (t *transition) recordIncident(c *choirv1.RecordIncident) error {
 		return fmt.Errorf("incident of node %q, which is not in the cohort of round %d", c.Node, r.Number)
 	}
 	if _, _, grouped := r.Masks.Place(c.Node); !grouped && audit.MaskingReason(c.Reason) {
-		return fmt.Errorf("%w: incident %s of node %s, which is in no group", ErrFormat, c.Reason, c.Node)
+		return fmt.Errorf("%w: incident %s of node %s, which is in no group",
+			ErrFormat, c.Reason, c.Node)
 	}
 	if c.Reason == audit.ReasonGroupSum {
 		return t.failGroup(j, r, c.Node)

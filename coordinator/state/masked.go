@@ -29,7 +29,8 @@ func newMasks(spec *choirv1.JobSpec, c *choirv1.OpenRound) *Masks {
 	if !d.Masks.On {
 		return nil
 	}
-	return &Masks{Step: choirv1.Step_STEP_KEYS, Repeats: d.Repeats(c.Kind, c.Key.Round), Time: c.TimeMs}
+	return &Masks{Step: choirv1.Step_STEP_KEYS, Repeats: d.Repeats(c.Kind, c.Key.Round),
+		Time: c.TimeMs}
 }
 
 // counting has the rules in which masked rounds differ from plain ones: which of the accepted
@@ -90,7 +91,9 @@ type masked struct {
 }
 
 // editMasked is editRound for a command that ends a step of an open masked round.
-func (t *transition) editMasked(key *choirv1.RoundKey, term uint64, s choirv1.Step) (masked, error) {
+func (t *transition) editMasked(
+	key *choirv1.RoundKey, term uint64, s choirv1.Step,
+) (masked, error) {
 	j, r, err := t.editRound(key, PhaseOpen)
 	switch {
 	case err != nil:
@@ -169,7 +172,8 @@ func (t *transition) fixSharers(c *choirv1.FixSharers) error {
 		return err
 	}
 	if len(c.Sharers) != len(own.Groups) {
-		return fmt.Errorf("%w: sharers of %d groups, want %d", ErrFormat, len(c.Sharers), len(own.Groups))
+		return fmt.Errorf("%w: sharers of %d groups, want %d",
+			ErrFormat, len(c.Sharers), len(own.Groups))
 	}
 	for i, set := range c.Sharers {
 		g := &own.Groups[i]
@@ -200,7 +204,8 @@ func (m masked) accept(b Batch) error {
 	for _, node := range b.Nodes {
 		i, ok := slices.BinarySearch(g.Members, node)
 		if !ok || g.Sharers>>i&1 == 0 {
-			return fmt.Errorf("%w: a batch holds sharers of one group, and node %s is none", ErrFormat, node)
+			return fmt.Errorf("%w: a batch holds sharers of one group, and node %s is none",
+				ErrFormat, node)
 		}
 		g.Survivors |= 1 << i
 	}
@@ -233,7 +238,7 @@ func (m masked) charge(c *choirv1.Charge) (nodes []string, err error) {
 			continue
 		}
 		if !g.Viable {
-			return nil, fmt.Errorf("%w: group %d has too few survivors, or is a fixed group and not whole",
+			return nil, fmt.Errorf("%w: group %d has too few survivors, or is fixed and not whole",
 				ErrCohort, i+1)
 		}
 		survivors := g.Names(g.Survivors)
@@ -242,7 +247,8 @@ func (m masked) charge(c *choirv1.Charge) (nodes []string, err error) {
 		}
 	}
 	m.t.record(record)
-	return nodes, m.advance(choirv1.Step_STEP_UNMASK, uint32(len(nodes)), "updates in confirmed groups")
+	return nodes, m.advance(choirv1.Step_STEP_UNMASK, uint32(len(nodes)),
+		"updates in confirmed groups")
 }
 
 // close reduces the round's count and weight to those of the counted groups.

@@ -32,7 +32,8 @@ var (
 			groups { threshold: 4 hide_among: 2 colluders: 1 } ` + usualGroup + ` }`,
 		"shares": `fix_sharers { ` + firstKey + ` term: 1 blob: @shares sharers: [7,0] }`,
 		"input": `accept_batch { ` + firstKey + ` batch: @x sum: @y coordinator: "ada" holders: "ada"
-			weight: 2 accepted { node: "a" update: @a weight: 1 } accepted { node: "b" update: @b weight: 1 } }`,
+			weight: 2 accepted { node: "a" update: @a weight: 1 }
+			accepted { node: "b" update: @b weight: 1 } }`,
 		"collected": `cut_round { ` + firstKey + ` term: 1 }`,
 		"confirm": `charge { ` + firstKey + ` mechanism: "none" term: 1 confirmations: @signatures
 			confirmed: $bits(01) }`,
@@ -330,8 +331,9 @@ func (f *fleet) publish(round int) error {
 	if !f.job().Served.IsZero() {
 		served = "served { $eval(0; 700×1 200×10; 300×40) }"
 	}
-	return f.try(`publish_release { job: "j" round: %d term: 1 validation: @set time_ms: 9000 %s variants {
-		name: "float32" blob: @model-%[1]d bytes: 9 evaluation { $eval(0; 700×30; 300×40) } } }`,
+	return f.try(`publish_release { job: "j" round: %d term: 1 validation: @set time_ms: 9000 %s
+		variants { name: "float32" blob: @model-%[1]d bytes: 9
+		evaluation { $eval(0; 700×30; 300×40) } } }`,
 		round, served)
 }
 
@@ -348,7 +350,8 @@ func TestAMaskedRoundCountsOnlyItsUnmaskedGroups(t *testing.T) {
 	f.must(f.close("10", 0))
 	r := f.job().Current()
 	if r.Count != 3 || r.Weight != 30 || len(r.Accepted) != 5 {
-		t.Errorf("%d updates of weight %d count, and %d are accepted", r.Count, r.Weight, len(r.Accepted))
+		t.Errorf("%d updates of weight %d count, and %d are accepted",
+			r.Count, r.Weight, len(r.Accepted))
 	}
 	for name, n := range f.before.Nodes {
 		if want := name <= "c"; r.Counts(name) != want || (n.Spent == 1) != want || n.Reserved != 0 {

@@ -22,8 +22,9 @@ func (l *life) nextMasked() *choirv1.Command {
 	case j.Ended() && (j == nil || l.IntN(3) == 0):
 		spec := usual()
 		spec.Name, spec.Model = fmt.Sprint("job-", len(l.s.Jobs)+1), l.pick("m", "n")
-		spec.Algorithm = []byte(maskedAlgorithms[l.pick("masked", "masked", "masked", "trees", "fedsgd")])
-		spec.Protocol, spec.MinimumCohort, spec.Rounds, spec.MaxAttempts = protocol.V3, 3, 1+l.Uint64N(4), 3
+		algorithm := l.pick("masked", "masked", "masked", "trees", "fedsgd")
+		spec.Algorithm, spec.Protocol = []byte(maskedAlgorithms[algorithm]), protocol.V3
+		spec.MinimumCohort, spec.Rounds, spec.MaxAttempts = 3, 1+l.Uint64N(4), 3
 		l.results(spec)
 		if spec.CanaryPercent = 0; l.IntN(2) == 0 {
 			spec.Validation = digestOf("public set")
@@ -62,9 +63,9 @@ func (l *life) maskedStep(j *state.Job, r *state.Round) *choirv1.Command {
 		return &choirv1.Command{Body: &choirv1.Command_AbandonRound{AbandonRound: &choirv1.AbandonRound{
 			Key: key, Reason: "enough", Term: r.Term, Waits: l.IntN(4) == 0, Skip: l.IntN(4) == 0}}}
 	case n == 12:
-		return &choirv1.Command{Body: &choirv1.Command_RecordIncident{RecordIncident: &choirv1.RecordIncident{
-			Key: key, Node: l.pick(r.Cohort...),
-			Reason: l.pick(audit.ReasonGroupSum, audit.ReasonWrongShare, audit.ReasonBoxSender)}}}
+		c := &choirv1.RecordIncident{Key: key, Node: l.pick(r.Cohort...),
+			Reason: l.pick(audit.ReasonGroupSum, audit.ReasonWrongShare, audit.ReasonBoxSender)}
+		return &choirv1.Command{Body: &choirv1.Command_RecordIncident{RecordIncident: c}}
 	case m.Step == choirv1.Step_STEP_KEYS:
 		return l.grouping(j, r)
 	case m.Step == choirv1.Step_STEP_SHARES:

@@ -216,8 +216,8 @@ const (
 	PhaseAbandoned = "abandoned"
 )
 
-// Round is one attempt at one round. After KeepRounds it loses Accepted, Cohort, Batches, Incidents,
-// the histograms and the names in its groups.
+// Round is one attempt at one round. After KeepRounds it loses Accepted, Cohort, Batches,
+// Incidents, the histograms and the names in its groups.
 type Round struct {
 	Number     uint64
 	Attempt    uint32

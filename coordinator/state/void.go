@@ -17,7 +17,8 @@ func (j *Job) Passed() uint64 { return max(j.Trained, j.Voided) }
 func (j *Job) checkAbandon(r *Round, c *choirv1.AbandonRound) error {
 	switch charged := r.Phase == PhaseCharged; {
 	case c.Waits && (len(j.Fixed) == 0 || charged || c.Skip):
-		return fmt.Errorf("%w: only a job with fixed groups waits for them, before the charge", ErrFormat)
+		return fmt.Errorf("%w: only a job with fixed groups waits for them, before the charge",
+			ErrFormat)
 	case c.Skip && (r.Masks == nil || j.Past == 0 || charged):
 		return fmt.Errorf("%w: only a masked round is skipped, after a restore and before the charge",
 			ErrFormat)

@@ -3,12 +3,13 @@ package audit
 import (
 	"fmt"
 
-	"choir.example/internal/seam/mechanism"
+	"choir.example/privacy/secagg"
 )
 
 // The records of a masked round stand between those of any round:
 //
-//	opened, groups fixed, sharers fixed, batches, cut, groups confirmed, charged, groups counted, closed
+//	opened, groups fixed, sharers fixed, batches, cut, groups confirmed, charged,
+//	groups counted, closed
 //
 // They name nodes by their place in the cohort or in a group, which takes about a byte for each. In
 // a set of members, bit i stands for the group's i-th member in the order of their names.
@@ -104,12 +105,10 @@ func (r *GroupsFixed) Check(cohort []string, job Masks) error {
 	return nil
 }
 
-const smallestGroup, largestGroup = mechanism.LeastGroup, mechanism.MostGroup
-
 func (g GroupTerms) check(size int, job Masks) error {
 	own := Masks{g.HideAmong, g.Colluders}
-	if size < smallestGroup || size > largestGroup {
-		return fmt.Errorf("%d members, want %d to %d", size, smallestGroup, largestGroup)
+	if size < secagg.MinGroup || size > secagg.MaxGroup {
+		return fmt.Errorf("%d members, want %d to %d", size, secagg.MinGroup, secagg.MaxGroup)
 	}
 	if !own.Meets(job) {
 		return fmt.Errorf("%v, and the job has %v", own, job)
@@ -117,7 +116,7 @@ func (g GroupTerms) check(size int, job Masks) error {
 	if err := own.Check(); err != nil {
 		return err
 	}
-	least := max(smallestGroup, int(g.HideAmong+g.Colluders), (size+int(g.Colluders))/2+1)
+	least := secagg.Terms{HideAmong: int(g.HideAmong), Colluders: int(g.Colluders)}.Threshold(size)
 	if int64(g.Threshold) < int64(least) || int64(g.Threshold) > int64(size) {
 		return fmt.Errorf("threshold %d, want at least %d and at most its %d members",
 			g.Threshold, least, size)

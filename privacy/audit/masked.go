@@ -230,10 +230,11 @@ func (h *history) countGroups(r *GroupsCounted) error {
 		if !g.confirmed || g.failed {
 			return a.errorf(r, "group %d did not confirm, or its sum failed its check", i+1)
 		}
-		numbers, a.count, a.weight = numbers[1:], a.count+bits.OnesCount64(g.survivors), a.weight+g.weight
+		numbers = numbers[1:]
+		a.count, a.weight = a.count+bits.OnesCount64(g.survivors), a.weight+g.weight
 	}
 	if slices.Sort(leftOut); len(numbers) > 0 || !slices.Equal(leftOut, r.LeftOut) {
-		return a.errorf(r, "it does not list its groups, and the accepted nodes of the others, in order")
+		return a.errorf(r, "it does not list its groups and the nodes left out, in order")
 	}
 	return a.enough(r, a.count)
 }
@@ -247,8 +248,8 @@ func (h *history) void(r *RoundVoid) error {
 	a := j.last
 	switch {
 	case a == nil || a.masks == nil || a.Round != r.Round || a.Attempt != r.Attempt || j.tries == 0:
-		return fmt.Errorf("round %d attempt %d of job %s is void, and is not its last abandoned masked "+
-			"attempt", r.Round, r.Attempt, r.Job)
+		return fmt.Errorf("round %d attempt %d of job %s is void, and is not its last abandoned "+
+			"masked attempt", r.Round, r.Attempt, r.Job)
 	case a.RoundKind != roundTraining || j.terms.Repeats:
 		return a.errorf(r, "the next round would repeat its sum")
 	case r.Skipped == j.used:

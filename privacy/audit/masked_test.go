@@ -39,7 +39,8 @@ func (f *federation) maskedRound(round uint64, attempt uint32) []Record {
 		[]GroupTerms{{3, 2, 1}, {3, 2, 1}}}
 	sharers := &SharersFixed{"j", round, attempt, dig(7), []uint64{7, 7}}
 	if round == 0 {
-		open.RoundKind, open.Model, groups.GroupOf[3], sharers.Sharers[0] = roundStatistics, dig(0), 1, 15
+		open.RoundKind, open.Model = roundStatistics, dig(0)
+		groups.GroupOf[3], sharers.Sharers[0] = 1, 15
 	}
 	records := []Record{open, groups, sharers}
 	for _, nodes := range []string{"abc", "efg"} {
@@ -56,7 +57,9 @@ func (f *federation) maskedRound(round uint64, attempt uint32) []Record {
 }
 
 // cutAt drops a record and all after it, and adds others.
-func (s *tale) cutAt(r Record, more ...Record) { s.records = append(s.records[:s.index(r)], more...) }
+func (s *tale) cutAt(r Record, more ...Record) {
+	s.records = append(s.records[:s.index(r)], more...)
+}
 
 func TestAMaskedHistoryVerifies(t *testing.T) {
 	f := found(t, 1, "a")
@@ -86,12 +89,14 @@ func TestForgedGroups(t *testing.T) {
 	groups := func(s *tale) *GroupsFixed { return nth[*GroupsFixed](s, 0) }
 	found(t, 1, "a").refuses(t, []forgery{
 		{"a low threshold", func(s *tale) { groups(s).Groups[0].Threshold = 2 }, "want at least 3"},
-		{"a threshold of half the group", func(s *tale) { groups(s).GroupOf[7] = 1 }, "want at least 4"},
+		{"a threshold of half the group", func(s *tale) { groups(s).GroupOf[7] = 1 },
+			"want at least 4"},
 		{"a threshold above its size", func(s *tale) { groups(s).Groups[1].Threshold = 4 },
 			"at most its 3 members"},
 		{"fewer colluders than the terms", func(s *tale) { groups(s).Groups[0].Colluders = 0 },
 			"and the job has"},
-		{"hiding among fewer than the terms", func(s *tale) { nth[*JobTerms](s, 0).Masks.HideAmong = 3 },
+		{"hiding among fewer than the terms",
+			func(s *tale) { nth[*JobTerms](s, 0).Masks.HideAmong = 3 },
 			"and the job has"},
 		{"a threshold below its own terms", func(s *tale) { groups(s).Groups[0].HideAmong = 3 },
 			"want at least 4"},
@@ -105,7 +110,8 @@ func TestForgedGroups(t *testing.T) {
 		{"a revoked member", func(s *tale) { s.insertBefore(groups(s), &NodeRevoked{"d"}) },
 			"node d was revoked"},
 	})
-	large := &GroupsFixed{Unit: 1, GroupOf: slices.Repeat([]uint32{1}, 65), Groups: []GroupTerms{{34, 2, 1}}}
+	large := &GroupsFixed{Unit: 1, GroupOf: slices.Repeat([]uint32{1}, 65),
+		Groups: []GroupTerms{{34, 2, 1}}}
 	if err := large.Check(make([]string, 65), Masks{2, 1}); err == nil {
 		t.Error("a group of 65 passes")
 	}
@@ -125,7 +131,8 @@ func TestForgedSharersAndSurvivors(t *testing.T) {
 		{"a sharer that is no member", func(s *tale) { sharers(s, 31, 7) }, "no members"},
 		{"no sharers", func(s *tale) { sharers(s, 0, 0) }, "its groups have 0 nodes"},
 		{"an update without shares", func(s *tale) { sharers(s, 14, 7) }, "node a is not a sharer"},
-		{"an update without a group", func(s *tale) { nth[*BatchAccepted](s, 1).Accepted[2].Node = "h" },
+		{"an update without a group",
+			func(s *tale) { nth[*BatchAccepted](s, 1).Accepted[2].Node = "h" },
 			"node h is not a sharer"},
 		{"a batch of two groups", func(s *tale) { nth[*BatchAccepted](s, 1).Accepted[0].Node = "d" },
 			"more than one group"},
@@ -136,9 +143,11 @@ func TestForgedSharersAndSurvivors(t *testing.T) {
 		{"survivors of one group", func(s *tale) { confirmed(s, 7) }, "it names 1 groups of 2"},
 		{"nobody confirms", func(s *tale) { confirmed(s, 0, 0) }, "its groups have 0 nodes"},
 		{"a charge of others", func(s *tale) { confirmed(s, 7, 0) }, "it counts 6 updates"},
-		{"counted and not confirmed", func(s *tale) { confirmed(s, 7, 0); nth[*Charged](s, 0).Nodes = 3 },
+		{"counted and not confirmed",
+			func(s *tale) { confirmed(s, 7, 0); nth[*Charged](s, 0).Nodes = 3 },
 			"group 2 did not confirm"},
-		{"counted with a bad sum", func(s *tale) { counted(s).Groups = []uint32{1, 2} }, "failed its check"},
+		{"counted with a bad sum", func(s *tale) { counted(s).Groups = []uint32{1, 2} },
+			"failed its check"},
 		{"counted twice", func(s *tale) { counted(s).Groups = []uint32{1, 1} }, "does not list"},
 		{"left out in silence", func(s *tale) { counted(s).LeftOut = nil }, "does not list"},
 		{"nobody counts", func(s *tale) {
@@ -146,7 +155,8 @@ func TestForgedSharersAndSurvivors(t *testing.T) {
 		}, "its groups have 0 nodes"},
 		{"closed with the weight of all", func(s *tale) { nth[*RoundClosed](s, 1).Weight = 6 },
 			"3 updates of weight 6"},
-		{"a node of no group at fault", func(s *tale) { nth[*Incident](s, 0).Node = "h" }, "in no group"},
+		{"a node of no group at fault", func(s *tale) { nth[*Incident](s, 0).Node = "h" },
+			"in no group"},
 		{"a node in place of its group", func(s *tale) { nth[*Incident](s, 2).Node = "e" },
 			"no group that is being unmasked"},
 		{"a lesser incident later", func(s *tale) { nth[*Incident](s, 1).Reason = ReasonShape },
@@ -173,7 +183,8 @@ func TestStepsOfAMaskedRoundAreInOrder(t *testing.T) {
 			s.drop(nth[*GroupsFixed](s, 1))
 			s.drop(nth[*SharersFixed](s, 1))
 		}, "batch accepted of round 1 of job j: it is out of order"},
-		{"groups in a plain job", func(s *tale) { s.drop(nth[*JobTerms](s, 0)) }, "terms have no masks"},
+		{"groups in a plain job", func(s *tale) { s.drop(nth[*JobTerms](s, 0)) },
+			"terms have no masks"},
 	})
 }
 
@@ -192,15 +203,18 @@ func TestForgedSecondSums(t *testing.T) {
 			s.cutAt(void(s), &JobEnded{"j", "failed", ""},
 				&JobControlled{Job: "j", Action: "continue", Spec: dig(1)})
 		}, "not possible at that time"},
-		{"void twice", func(s *tale) { s.insertAfter(void(s), copyOf(void(s))) }, "not its last abandoned"},
+		{"void twice", func(s *tale) { s.insertAfter(void(s), copyOf(void(s))) },
+			"not its last abandoned"},
 		{"void and open", func(s *tale) { s.drop(nth[*RoundAbandoned](s, 0)) }, "is still open"},
 		{"void statistics", func(s *tale) {
-			s.cutAt(nth[*GroupsCounted](s, 0), &RoundAbandoned{"j", 0, 1, "x"}, &RoundVoid{"j", 0, 1, false})
+			s.cutAt(nth[*GroupsCounted](s, 0), &RoundAbandoned{"j", 0, 1, "x"},
+				&RoundVoid{"j", 0, 1, false})
 		}, "would repeat its sum"},
 		{"void training that repeats", func(s *tale) { nth[*JobTerms](s, 0).Repeats = true },
 			"would repeat its sum"},
 		{"void without a charge", uncharge, "a charged round is void"},
-		{"skipped without a restore", func(s *tale) { uncharge(s); void(s).Skipped = true }, "no restore"},
+		{"skipped without a restore", func(s *tale) { uncharge(s); void(s).Skipped = true },
+			"no restore"},
 		{"a newcomer in a fixed group", func(s *tale) { nth[*GroupsFixed](s, 1).GroupOf[3] = 1 },
 			"changes a fixed group"},
 	})

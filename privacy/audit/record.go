@@ -189,7 +189,7 @@ const (
 	// only in masked rounds
 	ReasonWrongShare   = "wrong-share"   // it returned another share than it was given
 	ReasonWrongDealer  = "wrong-dealer"  // its shares do not give the seed that it announced
-	ReasonBoxSender    = "box-sender"    // a peer could not open its sealed shares; either may be at fault
+	ReasonBoxSender    = "box-sender"    // a peer could not open its shares; either is at fault
 	ReasonBoxRecipient = "box-recipient" // it is that peer
 	ReasonGroupSum     = "group-sum"     // a group's sum failed its check; see GroupName
 )

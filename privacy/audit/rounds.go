@@ -490,8 +490,8 @@ func (h *history) control(r *JobControlled) error {
 			j.last.RoundKind == roundTraining
 	case "rest": // after a release, or without one if the served model is better or rounds were void
 		judged := !j.paused && !j.stopping && (j.trained > 0 || j.given)
-		lawful = lawful && j.ended == "" && !j.resting && (j.last == nil || j.last.phase == phaseOver) &&
-			(judged || j.last != nil && j.last.void)
+		lawful = lawful && j.ended == "" && !j.resting &&
+			(j.last == nil || j.last.phase == phaseOver) && (judged || j.last != nil && j.last.void)
 		j.resting = true
 	case "again":
 		lawful = j.ended == "" && !j.paused && !j.stopping && j.resting && r.Rounds > 0
