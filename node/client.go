@@ -3,14 +3,19 @@ package node
 import (
 	"context"
 	"crypto/x509"
+	"fmt"
 	"log/slog"
 	"net"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"choir.example/internal/leaf/pause"
+	"choir.example/node/internal/masking"
 	choirv1 "choir.example/proto/choir/v1"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 )
 
@@ -191,6 +196,44 @@ func (c *client) pollAt(
 	c.line.noteBusy(time.Duration(reply.BusyMs) * time.Millisecond)
 	c.reachability.noteAnswer()
 	return reply, nil
+}
+
+// leastExchangeWait is the shortest time for which a coordinator may hold an exchange. Each new call
+// carries the message again.
+const leastExchangeWait = 5 * time.Second
+
+// exchange sends the message of a step of a masked round, to any coordinator, until the round is over
+// or asks for another step. It watches its coordinator as a poll does.
+func (c *client) exchange(
+	ctx context.Context, req *choirv1.ExchangeRequest, wait time.Duration,
+) (reply *choirv1.ExchangeReply, err error) {
+	req.WaitMs = uint64(wait.Milliseconds())
+	began, r := time.Now(), &route{}
+	ask := func(ctx context.Context, l *link) error {
+		attended := max(eagerTime-time.Since(began), c.patience(2*quiet))
+		err := l.call(ctx, wait+callTimeout, attended, func(ctx context.Context, _ *watchdog) (err error) {
+			reply, err = choirv1.NewMaskingClient(l.conn).Exchange(ctx, req)
+			return err
+		})
+		if status.Code(err) == codes.InvalidArgument {
+			return &finalError{err}
+		}
+		return err
+	}
+	for {
+		asked := time.Now()
+		if err := c.try(ctx, r, ask); err != nil {
+			return nil, fmt.Errorf("step %s: %w", masking.StepName(req.Step), err)
+		}
+		c.line.noteBusy(time.Duration(reply.BusyMs) * time.Millisecond)
+		if reply.Over || reply.Step != req.Step {
+			return reply, nil
+		}
+		// A coordinator that does not hold the call must not make the node spin.
+		if err := pause.For(ctx, 5*firstBackoff-time.Since(asked)); err != nil {
+			return nil, err
+		}
+	}
 }
 
 // release asks one coordinator after the other for a release, once each, until take accepts the

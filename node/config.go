@@ -20,6 +20,7 @@ import (
 	"choir.example/model"
 	"choir.example/node/inference"
 	"choir.example/node/internal/examples"
+	"choir.example/node/internal/masking"
 	"choir.example/node/store"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
@@ -237,7 +238,7 @@ func DataKey(dir string, open func(keys string) (*seal.Box, error)) (*seal.Box, 
 	keys := filepath.Join(dir, "keys")
 	if err := seal.KeyLost(keys, dir, identityFile, store.FileName, store.KeysFileName, "spool/*",
 		"carry/*", store.ErasedFileName, store.TablesDir+"/*/"+store.FileName,
-		rootsFile, officersFile, rosterFile); err != nil {
+		masking.Dir+"/*", rootsFile, officersFile, rosterFile); err != nil {
 		return nil, fmt.Errorf("%w: this node's identity and data are lost unless you put back a copy of %s; otherwise start again with an empty directory, another name and a new token, and restore a data backup", err, keys)
 	}
 	return open(keys)
@@ -248,7 +249,13 @@ func DataKey(dir string, open func(keys string) (*seal.Box, error)) (*seal.Box, 
 type Observer struct {
 	// before the first byte of an update is sent
 	Sending func(job string, round uint64, attempt uint32, payload []byte)
-	// verified receipt for an update
+	// in a masked round, before the node announces its keys: the update as a plain payload, which
+	// never leaves the process
+	Holding func(job string, round uint64, attempt uint32, payload []byte)
+	// when a step of a masked round begins, before the node does anything for it: keys, shares, input,
+	// confirm or unmask. If Run's context ends during the call, the node does not take the step.
+	Step func(job string, round uint64, attempt uint32, step string)
+	// verified receipt for an update; a masked update may yet be left out of the sum
 	Receipt func(r audit.Receipt, payload []byte)
 	Refused func(r audit.Refusal) // verified refusal
 	// a release was verified and is now in use

@@ -190,10 +190,10 @@ func TestJournalIsBoundedAndSurvivesTornLines(t *testing.T) {
 	for i := range maxSent + 10 {
 		j.add(Sent{Job: "old", Round: uint64(i), Outcome: OutcomeCounted})
 	}
-	if err := j.sending(task, [32]byte{1}, 999, time.Now()); err != nil {
+	if err := j.sending(task, [32]byte{1}, 999, time.Now(), MaskedRound{}); err != nil {
 		t.Fatal(err)
 	}
-	if err := j.answered(fedavg.Header{Job: "job"}, [32]byte{1},
+	if _, err := j.answered(fedavg.Header{Job: "job"}, [32]byte{1},
 		&answer{refusal: &audit.Refusal{Index: 7, Reason: "late"}}); err != nil {
 		t.Fatal(err)
 	}
@@ -216,7 +216,7 @@ func TestJournalIsBoundedAndSurvivesTornLines(t *testing.T) {
 	if err != nil || len(again.all()) != maxSent || again.all()[maxSent-1] != last {
 		t.Errorf("after a torn line: %d entries, %v", len(again.all()), err)
 	}
-	if err := again.sending(task, [32]byte{2}, 1, time.Now()); err != nil {
+	if err := again.sending(task, [32]byte{2}, 1, time.Now(), MaskedRound{}); err != nil {
 		t.Fatal(err)
 	}
 	_ = again.close()

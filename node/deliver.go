@@ -148,16 +148,30 @@ const grace = time.Minute
 func (n *Node) deliver(
 	ctx context.Context, t *choirv1.Task, h fedavg.Header, payload []byte, to []string,
 ) (*answer, error) {
-	u := &upload{key: t.Key, to: to, resumes: t.Protocol >= protocol.V3, disk: n.partialsOf(ofTask),
-		progress: n.progress.in(choirv1.Stage_STAGE_UPLOADING)}
+	return n.send(ctx, t, h, payload,
+		&upload{to: to, progress: n.progress.in(choirv1.Stage_STAGE_UPLOADING)})
+}
+
+// send is deliver for an upload that has its recipients and progress.
+func (n *Node) send(
+	ctx context.Context, t *choirv1.Task, h fedavg.Header, payload []byte, u *upload,
+) (*answer, error) {
+	u.key, u.resumes, u.disk = t.Key, t.Protocol >= protocol.V3, n.partialsFor(t)
 	if err := u.seal(payload, n.id.key); err != nil {
 		return nil, err
 	}
 	u.progress(0, uint64(len(u.envelope)))
-	if err := n.journal.sending(t, u.update, len(u.envelope), n.deps.Now()); err != nil {
+	var masks MaskedRound
+	if t.Grouped {
+		masks, _ = n.sessions.Find(t.Key)
+	}
+	if err := n.journal.sending(t, u.update, len(u.envelope), n.deps.Now(), masks); err != nil {
 		return nil, err
 	}
 	n.metrics.sending(len(u.envelope))
+	if t.Grouped {
+		n.metrics.sendingMasked(masks)
+	}
 	if f := n.deps.Observe.Sending; f != nil {
 		f(h.Job, h.Round, h.Attempt, payload)
 	}

@@ -41,6 +41,8 @@ type identity struct {
 
 const identityFile = "identity"
 
+func (id *identity) public() ed25519.PublicKey { return id.key.Public().(ed25519.PublicKey) }
+
 func (id *identity) save(dir string, box *seal.Box) error {
 	var w canon.Writer
 	w.Uint(1)
@@ -295,4 +297,23 @@ func foreignToken(id *identity, token *seal.Token) error {
 	return kind.Of(fmt.Errorf("this directory belongs to a node of federation %s (root %.16s), and the token is of another (root %.16s); use another directory; if only the federation's root has changed, start the node without the token to learn the new one: %w",
 		id.root.Subject.CommonName, seal.Fingerprint(id.trusted().Raw), token.Root, seal.ErrForeign),
 		seal.ErrUnfitToken)
+}
+
+// readSealed opens a sealed file whose contents the coordinators send again if it is removed. ok is
+// false if there is no such file.
+func readSealed(path string, box *seal.Box) (plain []byte, ok bool, err error) {
+	name := filepath.Base(path)
+	sealed, err := os.ReadFile(path)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil, false, nil
+	}
+	if err != nil {
+		return nil, false, fmt.Errorf("read %s: %w", name, err)
+	}
+	plain, err = box.Open([]byte(name), sealed)
+	if err != nil {
+		return nil, false, fmt.Errorf(
+			"%s %s: %w: it is damaged; remove it, and the coordinators send it again", name, path, err)
+	}
+	return plain, true, nil
 }

@@ -45,6 +45,9 @@ func (w *trainer) admit(job *choirv1.JobSpec) error {
 	if err := w.policy.allows(job, settings.Privacy); err != nil {
 		return err
 	}
+	if err := w.admitMasks(settings.Privacy); err != nil {
+		return err
+	}
 	return guardOf(job).admit(w, job, settings.Privacy)
 }
 

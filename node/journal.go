@@ -14,7 +14,9 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/seam/mechanism"
 	"choir.example/internal/wire/rpc"
+	"choir.example/node/internal/masking"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -29,15 +31,20 @@ type Sent struct {
 	Time    time.Time `json:"time"`    // just before the first byte was sent
 	Bytes   int       `json:"bytes"`   // of the sealed envelope
 	// digest of the signed update in hex, as in receipts and records
-	Update    string `json:"update"`
-	Policy    string `json:"policy"`    // plain: coordinators can read this node's update
+	Update string `json:"update"`
+	// plain: coordinators can read this node's update; masked: only a sum that has it
+	Policy string `json:"policy"`
+	// of a masked update: the number of nodes that masked together, and the fewest updates in a sum
+	// that can be unmasked; 0 if the node restarted before it sent the update
+	Among     int    `json:"among,omitempty"`
+	Threshold int    `json:"threshold,omitempty"`
 	Mechanism string `json:"mechanism"` // added noise: none or gaussian
 	// L2 norm to which the update was clipped; 0: not clipped
 	Clip    float64 `json:"clip"`
-	Outcome string  `json:"outcome"` // pending, counted or refused
+	Outcome string  `json:"outcome"` // pending, counted or refused; if masked, also received or uncounted
 	// position of the receipt or refusal in the coordinators' log
 	Index  uint64 `json:"index"`
-	Reason string `json:"reason,omitempty"` // of a refusal
+	Reason string `json:"reason,omitempty"` // of a refusal, or why it is uncounted
 }
 
 // Outcomes of sent updates.
@@ -45,6 +52,10 @@ const (
 	OutcomePending = "pending"
 	OutcomeCounted = "counted"
 	OutcomeRefused = "refused"
+	// A masked update with a receipt is received until its round ends. It is then counted, or uncounted
+	// if its group or its attempt failed.
+	OutcomeReceived  = "received"
+	OutcomeUncounted = "uncounted"
 )
 
 // maxSent is the maximum number of updates in the journal.
@@ -58,6 +69,8 @@ const journalFile = "sent.log"
 type journal struct {
 	path   string
 	noSync bool // do not wait for the disk, as in an experiment
+
+	settling sync.Mutex // held by settle, which polls and sessions call
 
 	mu   sync.Mutex // guards the fields below
 	sent []Sent     // oldest first
@@ -172,12 +185,18 @@ func (j *journal) isComplete() bool {
 
 // sending records an update before its first byte is sent. An update that is sent again keeps its
 // entry, even if it was counted.
-func (j *journal) sending(t *choirv1.Task, update [32]byte, envelope int, now time.Time) error {
+func (j *journal) sending(
+	t *choirv1.Task, update [32]byte, envelope int, now time.Time, masks masking.Round,
+) error {
+	declared := jobspec.Declare(t.Job)
 	s := Sent{
 		Job: t.Key.Job, Round: t.Key.Round, Attempt: t.Key.Attempt, Kind: rpc.KindName(t.Kind),
 		Time: now.UTC(), Bytes: envelope,
-		Update: hex.EncodeToString(update[:]), Policy: "plain", Clip: clipNorm(t.Job),
-		Mechanism: jobspec.Declare(t.Job).Protection.Noise, Outcome: OutcomePending,
+		Update: hex.EncodeToString(update[:]), Policy: mechanism.Plain, Clip: clipNorm(t.Job),
+		Mechanism: declared.Protection.Noise, Outcome: OutcomePending,
+	}
+	if declared.Masks.On {
+		s.Policy, s.Among, s.Threshold = mechanism.Masked, masks.Among, masks.Threshold
 	}
 	if old, ok := j.find(s.Job, s.Round, s.Attempt, s.Update); ok && old.Outcome != OutcomeRefused &&
 		j.isComplete() {
@@ -186,23 +205,78 @@ func (j *journal) sending(t *choirv1.Task, update [32]byte, envelope int, now ti
 	return j.write(s)
 }
 
-// answered records the outcome of an update. A counted update stays counted, because coordinators
-// refuse every update of a round that ended long ago. If the disk is full, the next entry writes
-// the outcome.
-func (j *journal) answered(h fedavg.Header, update [32]byte, a *answer) error {
+// answered records and returns the outcome of an update. A receipt stays valid, because coordinators
+// refuse every update of a round that ended long ago.
+func (j *journal) answered(h fedavg.Header, update [32]byte, a *answer) (outcome string, _ error) {
 	s, ok := j.find(h.Job, h.Round, h.Attempt, hex.EncodeToString(update[:]))
-	if !ok || s.Outcome == OutcomeCounted {
-		return nil // !ok: too old for the journal
-	}
-	if a.receipt != nil {
-		s.Outcome, s.Index = OutcomeCounted, a.receipt.Index
-	} else {
+	open := s.Outcome == OutcomePending || s.Outcome == OutcomeRefused
+	switch {
+	case a.receipt == nil:
 		s.Outcome, s.Index, s.Reason = OutcomeRefused, a.refusal.Index, a.refusal.Reason
+	case s.Policy == mechanism.Masked:
+		s.Outcome, s.Index = OutcomeReceived, a.receipt.Index
+	default:
+		s.Outcome, s.Index = OutcomeCounted, a.receipt.Index
 	}
+	if !ok || !open { // !ok: too old for the journal
+		return s.Outcome, nil
+	}
+	return s.Outcome, j.writeOutcome(s)
+}
+
+// writeOutcome leaves an outcome to the next entry if the disk is full.
+func (j *journal) writeOutcome(s Sent) error {
 	if err := j.write(s); !store.IsDiskFull(err) {
 		return err
 	}
 	return nil
+}
+
+// settle records how the round of a masked update with a receipt ended, and reports whether that is
+// news. A reason may follow later.
+func (j *journal) settle(key *choirv1.RoundKey, outcome, reason string) (news bool, _ error) {
+	j.settling.Lock()
+	defer j.settling.Unlock()
+	s, _ := j.last(key)
+	if news = s.Outcome == OutcomeReceived; !news && (s.Outcome != outcome || reason == "") {
+		return false, nil
+	}
+	s.Outcome, s.Reason = outcome, reason
+	return news, j.writeOutcome(s)
+}
+
+// maxReceived is the most masked updates that a poll asks about.
+const maxReceived = 32
+
+// received returns the latest attempts with a masked update whose end the node has not heard.
+func (j *journal) received() (keys []*choirv1.RoundKey) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	for i := len(j.sent) - 1; i >= 0 && len(keys) < maxReceived; i-- {
+		if s := &j.sent[i]; s.Outcome == OutcomeReceived {
+			keys = append(keys, &choirv1.RoundKey{Job: s.Job, Round: s.Round, Attempt: s.Attempt})
+		}
+	}
+	return keys
+}
+
+// last returns the latest update of an attempt.
+func (j *journal) last(key *choirv1.RoundKey) (Sent, bool) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	for i := len(j.sent) - 1; i >= 0; i-- {
+		if s := &j.sent[i]; s.Round == key.GetRound() && s.Attempt == key.GetAttempt() &&
+			s.Job == key.GetJob() {
+			return *s, true
+		}
+	}
+	return Sent{}, false
+}
+
+// has reports whether the node has begun to send an update in an attempt.
+func (j *journal) has(key *choirv1.RoundKey) bool {
+	_, ok := j.last(key)
+	return ok
 }
 
 func (j *journal) find(job string, round uint64, attempt uint32, update string) (Sent, bool) {

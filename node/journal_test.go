@@ -22,10 +22,10 @@ func TestCountedUpdateStaysCounted(t *testing.T) {
 	h, update := fedavg.Header{Job: "job", Round: 3}, [32]byte{1}
 	for _, a := range []*answer{{receipt: &audit.Receipt{Index: 7}},
 		{refusal: &audit.Refusal{Index: 8, Reason: "the round is too old to answer for"}}} {
-		if err := j.sending(task, update, 999, time.Now()); err != nil {
+		if err := j.sending(task, update, 999, time.Now(), MaskedRound{}); err != nil {
 			t.Fatal(err)
 		}
-		if err := j.answered(h, update, a); err != nil {
+		if _, err := j.answered(h, update, a); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -32,6 +32,15 @@ type Policy struct {
 	Delta float64 `json:"delta,omitempty" yaml:"delta" usual:"1e-5"`
 	// the node declines jobs whose minimum_cohort is smaller
 	MinimumCohort uint32 `json:"minimum_cohort,omitempty" yaml:"minimum_cohort"`
+	// masked admits only jobs with secure aggregation; hide_among, colluders or peers imply it
+	Updates string `json:"updates,omitempty" yaml:"updates"`
+	// the node declines jobs that hide its update among fewer honest nodes
+	HideAmong int `json:"hide_among,omitempty" yaml:"hide_among" usual:"2"`
+	// the node declines jobs that allow for fewer nodes that help lying coordinators
+	Colluders mechanism.Colluders `json:"colluders,omitempty" yaml:"colluders" usual:"1"`
+	// file with a line from choir node fingerprint for each peer that the node counts on; it counts
+	// all other nodes as colluders. It is read again for each round
+	Peers string `json:"peers,omitempty" yaml:"peers"`
 }
 
 func (p Policy) protects() bool {
@@ -56,7 +65,7 @@ func (p Policy) check() error {
 			" is %.40q, want example, or none without epsilon and user", p.Protect)
 	}
 	return cmp.Or(setting.Within("policy.epsilon", p.Epsilon, 0, 1000),
-		setting.Within("policy.delta", p.delta(), 1e-12, mechanism.MaxDelta))
+		setting.Within("policy.delta", p.delta(), 1e-12, mechanism.MaxDelta), p.checkUpdates())
 }
 
 // forbidden returns a refusal by the policy. It says nothing about rows, so coordinators hear it.
@@ -169,10 +178,12 @@ type Spent struct {
 	OtherUnit   int `json:"other_unit_jobs"`
 }
 
-// spent is nil without a policy and private jobs.
+// spent is nil without private jobs, unless the policy is about more than masks.
 func (l *ledger) spent(p Policy) *Spent {
 	b := l.read()
-	if len(b.Jobs) == 0 && p == (Policy{}) {
+	noise := p
+	noise.Updates, noise.HideAmong, noise.Colluders, noise.Peers = "", 0, 0, ""
+	if len(b.Jobs) == 0 && noise == (Policy{}) {
 		return nil
 	}
 	s := &Spent{Epsilon: min(b.Spent.Epsilon(p.delta()), math.MaxFloat32), Delta: p.delta(),
@@ -199,5 +210,8 @@ func (l *ledger) unprotected() []string {
 }
 
 // hidesRows reports whether the node's rows are protected, by its policy or since its first private
-// job. Then no refusal or report may tell of them, whatever job or model it is about.
-func (w *trainer) hidesRows() bool { return w.policy.protects() || len(w.ledger.read().Jobs) > 0 }
+// or masked job. Then no refusal or report may tell of them, whatever job or model it is about.
+func (w *trainer) hidesRows() bool {
+	return w.policy.protects() || len(w.ledger.read().Jobs) > 0 || w.policy.masks().On ||
+		w.records.Any()
+}

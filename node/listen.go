@@ -21,8 +21,8 @@ const (
 var errRoundOver = errors.New("the round ended before this node was done")
 
 // work does a task and reports whether to poll again at once. Meanwhile the node goes on polling: it tells its
-// progress, follows releases, and stops the task when its round is over. The rounds of an experiment
-// wait for all nodes, so these need not listen.
+// progress, follows releases, sends the masked updates of other rounds, and stops the task when its
+// round is over. The rounds of an experiment wait for all nodes, so these need not listen.
 func (n *Node) work(ctx context.Context, t *choirv1.Task, finished []*choirv1.RoundKey) (ok bool) {
 	defer func() { n.client.worked = time.Now() }()
 	if n.deps.Lab != nil {
@@ -33,6 +33,10 @@ func (n *Node) work(ctx context.Context, t *choirv1.Task, finished []*choirv1.Ro
 	defer stop(nil)
 	working, done := context.WithCancel(ctx)
 	var wg sync.WaitGroup
+	uploaded := false
+	if !t.Grouped {
+		wg.Go(func() { uploaded = n.uploadMeanwhile(working) })
+	}
 	wg.Go(func() {
 		defer done()
 		ok = n.handleTask(task, t)
@@ -48,7 +52,7 @@ func (n *Node) work(ctx context.Context, t *choirv1.Task, finished []*choirv1.Ro
 		}
 		stop(errRoundOver)
 	}
-	if wg.Wait(); over && n.unanswered {
+	if wg.Wait(); uploaded || over && n.unanswered {
 		if err := n.resume(ctx); err != nil && ctx.Err() == nil {
 			n.deps.Log.Warn("spooled updates not settled", "error", err)
 		}

@@ -13,6 +13,7 @@ import (
 	"choir.example/internal/leaf/scrape"
 	"choir.example/internal/wire/rpc"
 	"choir.example/node/inference"
+	"choir.example/node/internal/masking"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -30,6 +31,9 @@ type metrics struct {
 	sentBytes   prometheus.Counter     // size of sealed envelopes
 	refused     prometheus.Counter     // refused releases
 	predictions *inference.Metrics
+
+	masked, dropped  prometheus.Counter // masked updates; masked rounds that the node left
+	among, threshold prometheus.Gauge   // of the last masked update
 }
 
 func newMetrics() *metrics {
@@ -44,7 +48,8 @@ func newMetrics() *metrics {
 		}),
 		updates: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "choir_node_updates_total",
-			Help: "Updates of this node that coordinators answered: counted or refused.",
+			Help: "Updates of this node that coordinators answered: counted or refused. " +
+				"A masked one counts when its round ends, as counted or uncounted.",
 		}, []string{"outcome"}),
 		sentBytes: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "choir_node_sent_bytes_total", Help: "Bytes of sealed updates that left this machine.",
@@ -53,7 +58,7 @@ func newMetrics() *metrics {
 			Name: "choir_node_releases_refused_total", Help: "Releases that this node could not take.",
 		}),
 	}
-	for _, outcome := range []string{OutcomeCounted, OutcomeRefused} {
+	for _, outcome := range []string{OutcomeCounted, OutcomeRefused, OutcomeUncounted} {
 		// start at 0, so that the first one is a change
 		m.updates.WithLabelValues(outcome)
 	}
@@ -63,6 +68,7 @@ func newMetrics() *metrics {
 		m.rounds.WithLabelValues(rpc.KindName(kind), "not_done")
 	}
 	m.registry.MustRegister(m.rounds, m.sent, m.updates, m.sentBytes, m.refused)
+	m.addMasks()
 	m.predictions = inference.NewMetrics(m.registry)
 	return m
 }
@@ -82,12 +88,30 @@ func (m *metrics) sending(envelope int) {
 	m.sentBytes.Add(float64(envelope))
 }
 
-// answered counts the answer to an update.
-func (m *metrics) answered(a *answer) {
-	if a.receipt != nil {
-		m.updates.WithLabelValues(OutcomeCounted).Inc()
-	} else {
-		m.updates.WithLabelValues(OutcomeRefused).Inc()
+func (m *metrics) addMasks() {
+	m.masked = prometheus.NewCounter(prometheus.CounterOpts{
+		Name: "choir_node_masked_updates_total", Help: "Updates that left this machine masked."})
+	m.dropped = prometheus.NewCounter(prometheus.CounterOpts{
+		Name: "choir_node_masked_dropouts_total",
+		Help: "Masked rounds that this node left after it had announced its keys."})
+	m.among = prometheus.NewGauge(prometheus.GaugeOpts{Name: "choir_node_masked_among_nodes",
+		Help: "Nodes that masked together with this node's last masked update, itself included."})
+	m.threshold = prometheus.NewGauge(prometheus.GaugeOpts{Name: "choir_node_masked_threshold_nodes",
+		Help: "Fewest updates in a sum that can unmask this node's last masked update."})
+	m.registry.MustRegister(m.masked, m.dropped, m.among, m.threshold)
+}
+
+// sendingMasked counts a masked update that is sent.
+func (m *metrics) sendingMasked(r masking.Round) {
+	m.masked.Inc()
+	m.among.Set(float64(r.Among))
+	m.threshold.Set(float64(r.Threshold))
+}
+
+// answered counts the final outcome of an update.
+func (m *metrics) answered(outcome string) {
+	if outcome != OutcomeReceived {
+		m.updates.WithLabelValues(outcome).Inc()
 	}
 }
 

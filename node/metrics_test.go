@@ -14,7 +14,6 @@ import (
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/store"
-	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"
@@ -148,11 +147,11 @@ func TestCountersBeginAtZero(t *testing.T) {
 // Each answered update counts once in each metric, so that sums over outcomes are correct.
 func TestUpdatesAreCountedOnce(t *testing.T) {
 	m := newMetrics()
-	for _, a := range []*answer{{receipt: &audit.Receipt{}}, {receipt: &audit.Receipt{}},
-		{refusal: &audit.Refusal{}}} {
+	for _, outcome := range []string{OutcomeCounted, OutcomeReceived, OutcomeRefused} {
 		m.sending(100)
-		m.answered(a)
+		m.answered(outcome)
 	}
+	m.answered(OutcomeCounted) // the masked one
 	page := metricsPage(m)
 	var updates []string
 	for line := range strings.Lines(page) {
@@ -162,7 +161,8 @@ func TestUpdatesAreCountedOnce(t *testing.T) {
 		}
 	}
 	want := []string{"choir_node_sent_updates_total 3",
-		`choir_node_updates_total{outcome="counted"} 2`, `choir_node_updates_total{outcome="refused"} 1`}
+		`choir_node_updates_total{outcome="counted"} 2`, `choir_node_updates_total{outcome="refused"} 1`,
+		`choir_node_updates_total{outcome="uncounted"} 0`}
 	if !slices.Equal(updates, want) {
 		t.Errorf("%q, want %q", updates, want)
 	}

@@ -17,11 +17,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"time"
 
-	"choir.example/internal/leaf/pause"
 	"choir.example/internal/leaf/scrape"
 	"choir.example/node/inference"
 	"choir.example/node/internal/examples"
+	"choir.example/node/internal/masking"
 	"choir.example/node/internal/retention"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
@@ -44,6 +45,7 @@ type Node struct {
 	scraped *scrape.Server    // nil without Metrics
 
 	keeper   *retention.Keeper
+	sessions *masking.Sessions
 	journal  *journal
 	worths   *worths
 	progress progress
@@ -139,7 +141,7 @@ func (n *Node) open(box *seal.Box) (err error) {
 	}
 	n.trainer = &trainer{tables: n.tables, fetch: n.fetchForTask, name: n.id.name, testbed: n.deps.Lab,
 		algorithm: n.deps.Algorithm, policy: n.cfg.Policy, chance: n.deps.Chance,
-		examples: examples.NewPool(budget)}
+		examples: examples.NewPool(budget), key: n.id.public()}
 	if n.trainer.ledger, err = openLedger(n.cfg.Dir, n.box); err != nil {
 		return err
 	}
@@ -153,6 +155,14 @@ func (n *Node) open(box *seal.Box) (err error) {
 	if n.trainer.programs, err = openPrograms(n.deps.Trainer, n.cfg.Dir); err != nil {
 		return err
 	}
+	if err := n.openSessions(box); err != nil {
+		return err
+	}
+	return n.openServers(budget, machine)
+}
+
+// openServers opens what serves predictions, health and metrics, and what keeps the rows behind them.
+func (n *Node) openServers(budget examples.Budget, machine func() time.Time) (err error) {
 	n.metrics = newMetrics()
 	if n.cfg.Health != "" || n.cfg.Metrics != (scrape.Config{}) {
 		n.metrics.observe(n)
@@ -257,6 +267,9 @@ func (n *Node) Run(ctx context.Context) error {
 	if p := n.cfg.Policy; p.protects() && p.Epsilon == 0 {
 		n.deps.Log.Warn("the policy admits private jobs of any epsilon; policy.epsilon sets a limit")
 	}
+	if err := n.checkPeers(); err != nil {
+		return fmt.Errorf("run node %s: %w", n.id.name, err)
+	}
 	defer context.AfterFunc(ctx, n.trainer.programs.stopStarting)()
 	defer n.keepRows(ctx)()
 	n.loadReleases()
@@ -269,12 +282,29 @@ func (n *Node) Run(ctx context.Context) error {
 	defer n.startFollowing(ctx)()
 	n.client.renewIfDue, n.client.stranded = n.renewIfDue, n.isStranded
 	n.renewIfDue(ctx)
-	if err := n.resume(ctx); err != nil && ctx.Err() == nil {
+	stopSessions := n.sessions.Start(ctx)
+	finished, err := n.takeTasks(ctx)
+	if stopSessions(); err != nil {
 		return fmt.Errorf("run node %s: %w", n.id.name, err)
 	}
+	n.sayGoodbye(ctx, finished)
+	return nil
+}
+
+// takeTasks polls and works until ctx ends. It returns the last finished attempt of each job.
+func (n *Node) takeTasks(ctx context.Context) (finished []*choirv1.RoundKey, _ error) {
+	if err := n.resume(ctx); err != nil && ctx.Err() == nil {
+		return nil, err
+	}
+	n.declineLost(n.journal.received()...)
 	// coordinators that replay their log offer old rounds again
-	finished := n.journal.finished(n.id.root.NotBefore)
+	finished = n.journal.finished(n.id.root.NotBefore)
 	for ctx.Err() == nil {
+		if t := n.sessions.Upload(); t != nil {
+			n.work(ctx, t, finished)
+			n.sessions.Uploaded(t)
+			continue
+		}
 		reply, err := n.poll(ctx, finished)
 		if err != nil {
 			continue // ctx ended, or the request is out of date; poll retries all other errors
@@ -283,17 +313,16 @@ func (n *Node) Run(ctx context.Context) error {
 			// coordinators report the end of the attempt again
 			n.deps.Log.Warn("state of a strategy not saved", "error", err)
 		} else if err != nil {
-			return fmt.Errorf("run node %s: %w", n.id.name, err)
+			return nil, err
 		}
 		busy := false
 		if reply.Task != nil {
 			finished = finish(finished, reply.Task.Key)
 			busy = n.work(ctx, reply.Task, finished)
 		}
-		if !busy && len(n.declined) == 0 { // send declines at once: the round may wait for them
-			_ = pause.For(ctx, idle(reply)) // ctx ends the loop
+		if !busy {
+			n.rest(ctx, reply)
 		}
 	}
-	n.sayGoodbye(ctx, finished)
-	return nil
+	return finished, nil
 }

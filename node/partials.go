@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"choir.example/privacy/seal"
+	choirv1 "choir.example/proto/choir/v1"
 )
 
 // keepAfter is the time from which a transfer is worth keeping on disk, and how often a download is
@@ -32,8 +33,19 @@ func (n *Node) partialsOf(owner string) partials {
 	return partials{filepath.Join(n.cfg.Dir, "transfers", owner), n.box}
 }
 
-// ofTask names the partials of the task under way.
-const ofTask = "task"
+// Owners of partials.
+const (
+	ofTask   = "task"   // the task under way
+	ofMasked = "masked" // the upload of a masked payload, which may run beside a task
+)
+
+// partialsFor returns the directory of a task's transfers.
+func (n *Node) partialsFor(t *choirv1.Task) partials {
+	if t.Grouped {
+		return n.partialsOf(ofMasked)
+	}
+	return n.partialsOf(ofTask)
+}
 
 const segmentBytes = 1 << 20
 

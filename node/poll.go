@@ -5,8 +5,11 @@ import (
 	"slices"
 	"time"
 
+	"choir.example/internal/leaf/pause"
 	"choir.example/internal/leaf/protocol"
 	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/protobuf/proto"
 )
 
 // maxFinished is the maximum number of jobs in a poll.
@@ -22,7 +25,13 @@ func finish(finished []*choirv1.RoundKey, key *choirv1.RoundKey) []*choirv1.Roun
 // request returns a poll request with the node's state.
 func (n *Node) request(finished []*choirv1.RoundKey) *choirv1.PollRequest {
 	req := n.requestDuringTask(finished)
-	req.Declined, req.Uncertain = n.declined, n.trainer.strategyState.unsettledKeys()
+	req.Declined = append(req.Declined, n.declined...)
+	req.Uncertain = n.trainer.strategyState.unsettledKeys()
+	for _, key := range n.journal.received() {
+		if !proto.Equal(key, n.trainer.strategyState.unsettled[key.Job]) {
+			req.Uncertain = append(req.Uncertain, key)
+		}
+	}
 	n.unfitJobs, req.Unfit = n.checkUnfitJobs()
 	return req
 }
@@ -32,6 +41,7 @@ func (n *Node) requestDuringTask(finished []*choirv1.RoundKey) *choirv1.PollRequ
 	req := &choirv1.PollRequest{
 		Finished: finished, WaitMs: uint64(n.cfg.Poll.Milliseconds()), Versions: n.releaseVersions(),
 		Resting: n.rests() != "", Protocol: protocol.Current, Serving: n.serving(), Report: n.report(),
+		Declined: n.sessions.Declines(),
 	}
 	n.tellRoster(req)
 	if len(finished) > 0 {
@@ -45,6 +55,9 @@ func (n *Node) poll(ctx context.Context, finished []*choirv1.RoundKey) (*choirv1
 	current, cancel := n.beforePoll(ctx)
 	defer cancel()
 	req := n.request(finished)
+	if n.sessions.Upload() != nil { // it came before the poll could be ended
+		return nil, context.Canceled
+	}
 	current, stop := n.untilDataChange(current, req.Unfit)
 	reply, err := n.client.poll(current, req)
 	if stop(); err == nil {
@@ -55,18 +68,27 @@ func (n *Node) poll(ctx context.Context, finished []*choirv1.RoundKey) (*choirv1
 }
 
 // beforePoll renews the certificate if that is due. It returns a context for the poll, which ends
-// when the next renewal is due, or when the node has news about a release.
+// when the next renewal is due, or when the node has news about a release or a masked round.
 func (n *Node) beforePoll(ctx context.Context) (context.Context, context.CancelFunc) {
 	n.renewIfDue(ctx)
 	n.warnOfRootExpiry()
 	due := max(n.renewal.due.Sub(n.deps.Now()), n.client.patience(time.Second))
 	ctx, cancel := context.WithTimeout(ctx, due)
 	n.offers.onNews(cancel)
+	n.sessions.OnNews(cancel)
 	return ctx, cancel
 }
 
 // hear takes what a reply says apart from tasks.
 func (n *Node) hear(ctx context.Context, req *choirv1.PollRequest, reply *choirv1.PollReply) {
+	n.sessions.Heard(req.Declined)
+	for _, e := range reply.Ended {
+		outcome := OutcomeUncounted
+		if e.Closed {
+			outcome = OutcomeCounted
+		}
+		n.settleMasked(e.Key, outcome, "")
+	}
 	n.updateRoster(ctx, reply)
 	n.updateOfficers(reply.Officers)
 	n.client.setAddresses(reply.Addresses)
@@ -75,6 +97,17 @@ func (n *Node) hear(ctx context.Context, req *choirv1.PollRequest, reply *choirv
 	known := func(r *choirv1.ReleaseRef) bool { return r.Version <= req.Versions[r.Model] }
 	if slices.ContainsFunc(reply.Releases, known) { // a faulty coordinator would repeat it at once
 		reply.ComeBackMs = max(reply.ComeBackMs, uint64(n.cfg.Poll.Milliseconds()))
+	}
+}
+
+// rest waits after a poll without finished work, unless something must be sent: a round may wait for
+// a decline or a masked update.
+func (n *Node) rest(ctx context.Context, reply *choirv1.PollReply) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	n.sessions.OnNews(cancel)
+	if len(n.declined)+len(n.sessions.Declines()) == 0 && n.sessions.Upload() == nil {
+		_ = pause.For(ctx, idle(reply)) // the caller checks its own context
 	}
 }
 

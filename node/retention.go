@@ -15,7 +15,8 @@ import (
 // rows. machine is the machine's own clock.
 func (n *Node) openKeeper(machine func() time.Time) error {
 	n.keeper = &retention.Keeper{Tables: n.tables, Server: n.server, Log: n.deps.Log, Now: n.deps.Now,
-		Busy: n.trainer.busy.Load, DropState: n.trainer.strategyState.dropAll}
+		Busy:      func() bool { return n.trainer.busy.Load() || n.sessions.Held("") > 0 },
+		DropState: n.trainer.strategyState.dropAll}
 	return n.tables.SetKeep(store.Keep{All: n.cfg.Keep, Tables: n.deps.KeepTables, Now: n.deps.Now,
 		Machine: machine})
 }

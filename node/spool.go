@@ -124,7 +124,9 @@ func (s *spool) names() ([]string, error) {
 	}
 	var names []string
 	for _, e := range entries {
-		names = append(names, e.Name())
+		if !strings.HasPrefix(e.Name(), ".") { // a session may be writing it
+			names = append(names, e.Name())
+		}
 	}
 	return names, nil
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"choir.example/node/inference"
+	"choir.example/node/internal/masking"
 	"choir.example/node/store"
 )
 
@@ -13,6 +14,8 @@ import (
 type Status struct {
 	Name       string `json:"name"`       // of the node
 	Federation string `json:"federation"` // name of the federation
+	// SHA-256 of the node's public key in hex, by which peers pin it
+	Fingerprint string `json:"fingerprint"`
 	// false if the status was read from the directory
 	Running bool `json:"running"`
 	// why a running node cannot work
@@ -40,6 +43,10 @@ type Status struct {
 	OnlyModels []string `json:"only_models,omitempty"`
 	Spent      *Spent   `json:"spent,omitempty"`   // in private jobs
 	Trainer    string   `json:"trainer,omitempty"` // what the trainer can reach; empty without one
+	// what the owner demands of secure aggregation; absent if plain updates may leave
+	Masks *MaskPolicy `json:"masks,omitempty"`
+	// masked rounds that the node is in now
+	Masking []MaskedRound `json:"masking,omitempty"`
 	// what the federation's models are worth to this node; stays on this machine
 	Worth []Worth `json:"worth,omitempty"`
 	// what the node tells coordinators about its predictions, while they try out a release on some
@@ -57,10 +64,12 @@ type Status struct {
 // JobPart is what a node contributed to a job.
 type JobPart struct {
 	Job     string    `json:"job"`     // name of the job
-	Counted int       `json:"counted"` // updates with a receipt
+	Counted int       `json:"counted"` // updates with a receipt; masked ones once they are in a sum
 	Refused int       `json:"refused"` // updates with a signed refusal
 	Bytes   int64     `json:"bytes"`   // of all envelopes
 	Last    time.Time `json:"last"`    // when the newest one was sent
+	// masked updates with a receipt whose group or attempt failed
+	Uncounted int `json:"uncounted,omitempty"`
 }
 
 // Declined is a task that the node declined.
@@ -76,6 +85,7 @@ type Declined struct {
 func (n *Node) Status() (*Status, error) {
 	s := &Status{
 		Name: n.id.name, Federation: n.id.root.Subject.CommonName,
+		Fingerprint:        masking.Fingerprint(n.id.public()),
 		Coordinators:       n.client.addressesInOrder(),
 		CertificateExpires: n.client.leaf().NotAfter,
 		Damaged:            n.tables.Damage(), Trainer: n.trainer.programs.describe(),
@@ -99,7 +109,7 @@ func (n *Node) Status() (*Status, error) {
 	if n.server != nil {
 		s.Models, s.Serving = n.server.InUse(), n.reports()
 	}
-	s.Jobs = jobParts(s.Sent)
+	s.Jobs, s.Masks, s.Masking = jobParts(s.Sent), n.trainer.maskPolicy(), n.sessions.Rounds()
 	s.Doing, s.Declined = n.progress.status()
 	return s, err
 }
@@ -132,6 +142,8 @@ func jobParts(sent []Sent) []JobPart {
 			p.Counted++
 		case OutcomeRefused:
 			p.Refused++
+		case OutcomeUncounted:
+			p.Uncounted++
 		}
 	}
 	slices.SortStableFunc(out, func(a, b JobPart) int { return cmp.Compare(a.Job, b.Job) })

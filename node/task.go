@@ -20,7 +20,7 @@ import (
 // it asks for them afterwards.
 func (n *Node) handleTask(ctx context.Context, t *choirv1.Task) bool {
 	defer n.progress.begin(t)()
-	disk := n.partialsOf(ofTask)
+	disk := n.partialsFor(t)
 	disk.keepOnly(transfersOf(t)...)
 	t, err := n.withSchema(ctx, t)
 	if err == nil {
@@ -35,7 +35,7 @@ func (n *Node) handleTask(ctx context.Context, t *choirv1.Task) bool {
 	case err != nil && ctx.Err() != nil && len(disk.files()) > 0:
 		n.paused = n.progress.of(t.Key)
 	case err != nil && ctx.Err() != nil:
-		n.decline(t, stopped)
+		n.decline(&choirv1.Decline{Key: t.Key, Reason: stopped})
 	case err == nil:
 		disk.keepOnly()
 		n.keepJob(t.Job)
@@ -43,7 +43,9 @@ func (n *Node) handleTask(ctx context.Context, t *choirv1.Task) bool {
 	if err == nil && n.unanswered && !over {
 		err = n.resume(ctx)
 	}
-	n.metrics.task(t.Kind, err)
+	if !t.Grouped { // otherwise it was counted when the node trained
+		n.metrics.task(t.Kind, err)
+	}
 	if err != nil && (ctx.Err() == nil || over) {
 		n.progress.decline(t, n.deps.Now(), err)
 		n.deps.Log.Warn("task not done", "job", t.Key.GetJob(), "round", t.Key.GetRound(), "attempt",
@@ -76,17 +78,16 @@ func (n *Node) fetchForTask(ctx context.Context, id []byte) ([]byte, error) {
 
 // perform does a task.
 func (n *Node) perform(ctx context.Context, t *choirv1.Task) error {
-	h, err := headerOf(t, n.id)
+	h, to, err := n.verifyTask(t)
 	if err != nil {
 		return err
 	}
-	to, err := recipients(n.id, t.Cluster, t.Keys, n.deps)
-	if err != nil {
-		return err
-	}
+	_, inSession := n.sessions.Find(t.Key)
 	payload, err := n.payload(ctx, t, h)
 	if err != nil {
 		n.declineBecause(ctx, t, err)
+	}
+	if payload == nil || err != nil {
 		return err
 	}
 	defer freeIfLarge(len(payload))
@@ -98,23 +99,38 @@ func (n *Node) perform(ctx context.Context, t *choirv1.Task) error {
 		}
 		return fmt.Errorf("deliver update; it stays in the spool: %w", err)
 	}
+	if t.Grouped && !inSession && got.receipt != nil {
+		n.declineLost(t.Key)
+	}
 	return n.answered(h, payload, got)
 }
 
+// verifyTask returns the header for a task's payload, and its recipients.
+func (n *Node) verifyTask(t *choirv1.Task) (h fedavg.Header, to []string, err error) {
+	if h, err = headerOf(t, n.id); err == nil {
+		to, err = recipients(n.id, t.Cluster, t.Keys, n.deps)
+	}
+	return h, to, err
+}
+
 // payload returns the attempt's signed payload. It uses the one in the spool, so that the same
-// bytes are sent after a restart. If there is none, it makes one and saves it first.
+// bytes are sent after a restart. If there is none, it makes one and saves it first. In a masked round
+// a session does that later, and payload returns nil.
 func (n *Node) payload(ctx context.Context, t *choirv1.Task, h fedavg.Header) ([]byte, error) {
+	masks := masksOf(t.Job)
+	if err := n.cfg.Policy.allowsUpdates(masks); err != nil { // the spool may be older than the policy
+		return nil, err
+	}
+	if masks.On {
+		return n.maskedPayload(ctx, t, h)
+	}
 	payload, err := n.spool.get(h)
 	if err != nil || payload != nil {
 		return payload, err
 	}
-	if why := n.rests(); why != "" {
-		return nil, &unfitError{why, "it rests"}
-	}
-	if err := n.awaitStrategyState(ctx, t); err != nil {
+	if err := n.beforeWork(ctx, t); err != nil {
 		return nil, err
 	}
-	n.trainer.strategyState.beginTask()
 	err = n.trainer.work(ctx, t, func(u *fedavg.Update, e encoding.Encoding) (err error) {
 		payload, err = e.Encode(h, u)
 		return err
@@ -125,6 +141,18 @@ func (n *Node) payload(ctx context.Context, t *choirv1.Task, h fedavg.Header) ([
 	freeIfLarge(len(payload))
 	defer freeIfLarge(len(payload))
 	return payload, n.spool.put(h, payload)
+}
+
+// beforeWork is called before a task reads rows.
+func (n *Node) beforeWork(ctx context.Context, t *choirv1.Task) error {
+	if why := n.rests(); why != "" {
+		return &unfitError{why, "it rests"}
+	}
+	if err := n.awaitStrategyState(ctx, t); err != nil {
+		return err
+	}
+	n.trainer.strategyState.beginTask()
+	return nil
 }
 
 // settleStrategyState handles the ends of attempts. It commits or discards the strategy state of
@@ -177,7 +205,7 @@ func (n *Node) awaitStrategyState(ctx context.Context, t *choirv1.Task) error {
 func (n *Node) answered(h fedavg.Header, payload []byte, a *answer) error {
 	switch {
 	case a.receipt != nil:
-		n.deps.Log.Debug("update counted", "round", h.Round, "attempt", h.Attempt, "index",
+		n.deps.Log.Debug("update has a receipt", "round", h.Round, "attempt", h.Attempt, "index",
 			a.receipt.Index)
 		if f := n.deps.Observe.Receipt; f != nil {
 			f(*a.receipt, payload)
@@ -195,8 +223,8 @@ func (n *Node) answered(h fedavg.Header, payload []byte, a *answer) error {
 			f(*a.refusal)
 		}
 	}
-	n.metrics.answered(a)
-	if err := n.journal.answered(h, a.update(), a); err != nil {
+	outcome, err := n.journal.answered(h, a.update(), a)
+	if n.metrics.answered(outcome); err != nil {
 		return err
 	}
 	return n.spool.drop(h)
@@ -211,24 +239,24 @@ func (n *Node) resume(ctx context.Context) error {
 		return err
 	}
 	for _, name := range names {
-		p, payload, err := n.spooled(name)
+		h, payload, err := n.spooled(name)
 		if err != nil {
 			return err
 		}
-		if p == nil {
+		if h == nil {
 			continue
 		}
-		got, err := n.settle(ctx, p.Header, payload)
+		got, err := n.settle(ctx, *h, payload)
 		switch final := (*finalError)(nil); {
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case errors.As(err, &final): // the coordinators do not know the round yet
 		case err != nil:
 			n.unanswered = true
-			n.deps.Log.Warn("no answer yet about a spooled update", "job", p.Job, "round", p.Round,
-				"attempt", p.Attempt, "error", err)
+			n.deps.Log.Warn("no answer yet about a spooled update", "job", h.Job, "round", h.Round,
+				"attempt", h.Attempt, "error", err)
 		case got != nil:
-			if err := n.answered(p.Header, payload, got); err != nil {
+			if err := n.answered(*h, payload, got); err != nil {
 				return err
 			}
 		}
@@ -238,18 +266,21 @@ func (n *Node) resume(ctx context.Context) error {
 
 // spooled reads a payload from the spool. It returns nil if the payload cannot be read, and removes
 // it if it is damaged.
-func (n *Node) spooled(name string) (*fedavg.Payload, []byte, error) {
+func (n *Node) spooled(name string) (*fedavg.Header, []byte, error) {
 	payload, err := n.spool.read(name)
 	if err != nil && !errors.Is(err, seal.ErrSealed) {
 		n.deps.Log.Error("spooled update cannot be read", "file", name, "error", err)
 		return nil, nil, nil
 	}
-	var p *fedavg.Payload
-	if err == nil && payload != nil {
-		p, err = fedavg.DecodePayload(payload)
+	if err == nil && payload == nil {
+		return nil, nil, nil
 	}
-	if err == nil && (p == nil || p.Node == n.id.name && spoolName(p.Header) == name) {
-		return p, payload, nil
+	var h fedavg.Header
+	if err == nil {
+		h, _, err = encoding.ReadHeader(payload)
+	}
+	if err == nil && h.Node == n.id.name && spoolName(h) == name {
+		return &h, payload, nil
 	}
 	n.deps.Log.Error("spooled update is damaged and is removed", "file", name, "error", err)
 	return nil, nil, n.spool.remove(name)

@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"crypto/ed25519"
 	"errors"
 	"fmt"
 	"reflect"
@@ -19,6 +20,7 @@ import (
 	"choir.example/model/data"
 	"choir.example/model/task"
 	"choir.example/node/internal/examples"
+	"choir.example/node/internal/masking"
 	"choir.example/node/store"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -49,6 +51,11 @@ type trainer struct {
 	cache         fedavg.Cache // of the slot's examples
 	examples      *examples.Pool
 	rows          *examples.Reader // of the present task; nil if its job has no schema
+	source        *store.Snapshot  // that its update came from, until use returns
+
+	key      ed25519.PublicKey // of the node
+	records  *masking.Records
+	sessions *masking.Sessions
 }
 
 // parsedJob is a parsed job.
@@ -89,7 +96,7 @@ func (w *trainer) work(
 	if err != nil {
 		return err
 	}
-	defer func() { leave() }()
+	defer func() { leave(); w.source = nil }()
 	defer w.takeBack()
 	var u *fedavg.Update
 	do := inBackground
@@ -151,7 +158,7 @@ func (w *trainer) computeOnce(
 		rows.Close()
 		w.rows = nil
 	}()
-	w.rows = rows
+	w.rows, w.source = rows, rows.Snapshot()
 	u, err := s.guard.compute(ctx, w, t, s)
 	if erased := rows.Err(); erased != nil {
 		return nil, erased
@@ -209,7 +216,8 @@ func (w *trainer) check(t *choirv1.Task) (*parsedJob, error) {
 	if t.Kind == choirv1.RoundKind_ROUND_KIND_EVALUATE {
 		return s, nil
 	}
-	return s, refusalOf(w.examples.Budget().CheckModel(s.Algorithm, max(t.Key.GetRound(), 1)))
+	return s, refusalOf(w.examples.Budget().CheckBeside(s.Algorithm, max(t.Key.GetRound(), 1),
+		heldBytes(s, t)/2+w.sessions.Held(t.Job.Name)))
 }
 
 // checkData explains why the node's data do not suit a job. schema is the job's, nil if it needs

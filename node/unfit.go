@@ -11,7 +11,9 @@ import (
 	"choir.example/internal/leaf/pause"
 	"choir.example/model"
 	"choir.example/model/data"
+	"choir.example/node/internal/masking"
 	"choir.example/node/store"
+	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/protobuf/proto"
@@ -99,7 +101,9 @@ func (w *trainer) otherSchema(job *choirv1.JobSpec, own, want *data.Schema) erro
 	how := store.SchemaDifference(own, want, "job")
 	text := fmt.Sprintf("job %s is for schema %s, which this node's data do not match: %s",
 		job.Name, want.Name, how)
-	how = guardOf(job).tell(w, how)
+	if how = guardOf(job).tell(w, how); masksOf(job).On {
+		how = askTheOwner
+	}
 	return &unfitError{text, store.Shorten("its data are of another schema: "+how, maxReason)}
 }
 
@@ -165,20 +169,37 @@ func (n *Node) declineBecause(ctx context.Context, t *choirv1.Task, why error) {
 	if ctx.Err() != nil {
 		return // the node stops, and says so itself
 	}
-	reason := defaultReason
-	if unfit := (*unfitError)(nil); errors.As(why, &unfit) {
-		reason = unfit.public
+	d := declineFor(t.Key, why)
+	if _, unfit := errors.AsType[*unfitError](why); unfit {
 		n.rememberUnfit(t)
-	} else if store.IsDiskFull(why) {
-		reason = "its disk is full"
-	} else if errors.Is(why, model.ErrDiverged) && guardOf(t.Job) == (plain{}) {
-		reason = "its training diverged"
+	} else if errors.Is(why, model.ErrDiverged) && guardOf(t.Job) == (plain{}) &&
+		!n.trainer.hidesRows() {
+		d.Reason = "its training diverged"
 	}
-	n.decline(t, reason)
+	n.decline(d)
 }
 
-// decline declines a task in the next poll.
-func (n *Node) decline(t *choirv1.Task, reason string) {
-	n.declined = append(n.declined[max(0, len(n.declined)-maxDeclines+1):],
-		&choirv1.Decline{Key: t.Key, Reason: reason})
+// declineFor returns a decline with a public reason for why.
+func declineFor(key *choirv1.RoundKey, why error) *choirv1.Decline {
+	d := &choirv1.Decline{Key: key, Reason: defaultReason}
+	if unfit, ok := errors.AsType[*unfitError](why); ok {
+		d.Reason = unfit.public
+	} else if refusal, ok := errors.AsType[*masking.Refusal](why); ok {
+		d.Reason = store.Shorten(refusal.Error(), maxReason)
+		if fault, ok := errors.AsType[*secagg.Fault](why); ok {
+			d.BadBox = uint32(fault.Member) + 1
+		}
+	} else if used, ok := errors.AsType[*masking.UsedError](why); ok {
+		d.Reason, d.Used = used.Error(), true
+	} else if errors.Is(why, masking.ErrDamaged) {
+		d.Reason = masking.ErrDamaged.Error()
+	} else if store.IsDiskFull(why) {
+		d.Reason = "its disk is full"
+	}
+	return d
+}
+
+// decline sends a decline with the next poll.
+func (n *Node) decline(d *choirv1.Decline) {
+	n.declined = append(n.declined[max(0, len(n.declined)-maxDeclines+1):], d)
 }

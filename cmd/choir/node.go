@@ -33,6 +33,8 @@ type nodeCommand struct {
 	Status nodeStatus `cmd:"" help:"Show the node's status, and what left this machine."`
 	Ready  nodeReady  `cmd:"" help:"Check whether the node is ready, for probes."`
 	Reseal nodeReseal `cmd:"" help:"Seal the node's keys in another way."`
+
+	Fingerprint nodeFingerprint `cmd:"" help:"Print the line by which other nodes pin this one as a peer."`
 }
 
 // nodeRun is `choir node [run]`.
@@ -98,7 +100,7 @@ type nodeFile struct {
 	Keep time.Duration `yaml:"keep"`
 	// the same for single tables, by name, in place of keep
 	KeepTables map[string]time.Duration `yaml:"keep_tables"`
-	// which jobs the node takes part in; see docs/privacy.md
+	// which jobs the node takes part in; see docs/privacy.md and docs/secure-aggregation.md
 	Policy node.Policy `yaml:"policy"`
 	// your program that trains external models; see docs/trainer.md
 	Trainer node.TrainerConfig `yaml:"trainer"`
@@ -128,7 +130,8 @@ func readNode(path string) (nodeFile, error) {
 			}
 		}
 		yamlfile.ResolvePaths(path,
-			append(f.Metrics.Files(), &f.Dir, &f.Certificate, &f.Key, &f.Replies, &f.PassphraseFile)...)
+			append(f.Metrics.Files(), &f.Dir, &f.Certificate, &f.Key, &f.Replies, &f.PassphraseFile,
+				&f.Policy.Peers)...)
 	}
 	f.Name = daemon.FromEnvironment("name", f.Name)
 	if f.Name == "" {

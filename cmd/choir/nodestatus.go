@@ -48,6 +48,41 @@ func (c *nodeStatus) Run(ctx context.Context, t *cli.Terminal) error {
 	return printNode(t, s)
 }
 
+// nodeFingerprint is `choir node fingerprint`.
+type nodeFingerprint struct {
+	nodeFlag
+	cli.OutputFlag
+}
+
+// Help is the text of --help.
+func (nodeFingerprint) Help() string {
+	return `Prints the SHA-256 of the node's public key, and its name. Give this line to the owners of the other
+nodes, by a way that coordinators do not control. They add it to the file that policy.peers names.
+The key stays the same when the certificate is renewed. The node may run or be stopped.
+
+Example: choir node fingerprint --config n1.yaml >> peers.txt`
+}
+
+// Run prints the node's fingerprint.
+func (c *nodeFingerprint) Run(ctx context.Context, t *cli.Terminal) error {
+	file, err := c.file()
+	if err != nil {
+		return err
+	}
+	s, err := nodeStatusOf(ctx, t, file)
+	switch {
+	case err != nil:
+		return err
+	case s.Fingerprint == "":
+		return cli.WithHint(errors.New("the node runs an older version of choir"),
+			"restart it with this one")
+	case c.JSON():
+		return cli.PrintJSON(t.Out, map[string]string{"name": s.Name, "fingerprint": s.Fingerprint})
+	}
+	_, err = fmt.Fprintln(t.Out, s.Fingerprint, s.Name)
+	return err
+}
+
 // nodeStatusOf asks the running node, or reads the directory of a stopped one.
 func nodeStatusOf(ctx context.Context, t *cli.Terminal, file nodeFile) (*node.Status, error) {
 	control, err := node.Control(ctx, file.Dir)
@@ -120,6 +155,7 @@ func printNode(t *cli.Terminal, s *node.Status) error {
 	if s.Spent != nil {
 		printSpent(t, s.Spent)
 	}
+	printMasks(t.Out, s)
 	if s.Trainer != "" {
 		fmt.Fprintln(t.Out, "the trainer", s.Trainer)
 	}
@@ -136,10 +172,33 @@ func printNode(t *cli.Terminal, s *node.Status) error {
 			"tells coordinators about model %s, release %d: %d requests, %d failed; %d outcomes, %d predicted right\n",
 			x.Model, x.Version, x.Requests, x.Failed, x.Examples, x.Correct)
 	}
+	return printSent(t, s)
+}
+
+// printMasks says what the owner demands of secure aggregation, and which masked rounds are under way.
+func printMasks(out io.Writer, s *node.Status) {
+	if m := s.Masks; m != nil {
+		fmt.Fprintf(out, "sends only masked updates (hide_among %d, colluders %d), and pins %s\n",
+			m.HideAmong, m.Colluders, cli.Count(m.Peers, "peer"))
+		if m.Trouble != "" {
+			fmt.Fprintln(out, "can take part in no job:", m.Trouble)
+		}
+	}
+	for _, r := range s.Masking {
+		fmt.Fprintf(out, "is at step %s of masked round %d of job %s, attempt %d\n", r.Step, r.Round,
+			r.Job, r.Attempt)
+	}
+}
+
+// printSent lists the updates that left the machine, and the declined tasks.
+func printSent(t *cli.Terminal, s *node.Status) error {
 	fmt.Fprintf(t.Out, "%d updates wait for an answer\n\nwhat left this machine\n", s.Waiting)
 	tab := cli.NewTable("TIME", "JOB", "ROUND", "KIND", "BYTES", "POLICY", "NOISE", "CLIP", "OUTCOME",
 		"DIGEST")
 	for _, x := range s.Sent {
+		if x.Among > 0 {
+			x.Policy += fmt.Sprintf(" among %d, threshold %d", x.Among, x.Threshold)
+		}
 		tab.Add(x.Time.UTC().Format(time.RFC3339), x.Job, fmt.Sprintf("%d.%d", x.Round, x.Attempt),
 			x.Kind, x.Bytes, x.Policy, x.Mechanism, x.Clip, x.Outcome, x.Update[:min(len(x.Update), 16)])
 	}

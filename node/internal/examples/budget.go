@@ -113,6 +113,11 @@ func (b Budget) short(what string, need, enough int64, otherwise string) error {
 
 // CheckModel refuses a job whose model cannot fit, by the least that a training round needs.
 func (b Budget) CheckModel(a *fedavg.Algorithm, round uint64) error {
+	return b.CheckBeside(a, round, 0)
+}
+
+// CheckBeside is CheckModel while so many bytes are held for masked rounds.
+func (b Budget) CheckBeside(a *fedavg.Algorithm, round uint64, held int64) error {
 	f, needs := family.Part(a.Network.Family()), a.Strategy.Needs()
 	values := int64(a.Network.Size())
 	if f.Has(parts.Gradients | parts.Native) { // the trained model, and a copy to go back to
@@ -123,12 +128,14 @@ func (b Budget) CheckModel(a *fedavg.Algorithm, round uint64) error {
 			values += int64(n)
 		}
 	}
-	bytes := 4 * values
+	what, bytes := "the model and its update", 4*values+held
+	if held > 0 {
+		what += ", with " + Size(held) + " for updates that wait for their masks"
+	}
 	if fits, _ := memory.Fits(bytes); fits && (!b.Named || bytes <= (b.Memory-program)/16*11) {
 		return nil
 	}
-	return b.short("the model and its update", bytes, program+(bytes/11+1)*16,
-		"train a smaller model")
+	return b.short(what, bytes, program+(bytes/11+1)*16, "train a smaller model")
 }
 
 // HistoryRows is the number of a table's newest rows from which predictions know what customers

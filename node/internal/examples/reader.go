@@ -77,6 +77,9 @@ func (r *Reader) Close() { r.snapshot.Close() }
 // computed from the reader must then be dropped.
 func (r *Reader) Err() error { return r.snapshot.Err() }
 
+// Snapshot returns the reader's snapshot, to learn of erasures without keeping its examples.
+func (r *Reader) Snapshot() *store.Snapshot { return r.snapshot }
+
 // Watch returns a context that also ends as soon as Err is not nil.
 func (r *Reader) Watch(ctx context.Context) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancel(ctx)

@@ -1,0 +1,122 @@
+package masking
+
+import (
+	"crypto/ed25519"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/canon"
+	"choir.example/internal/leaf/shred"
+	"choir.example/privacy/secagg"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// answer is all that a node keeps of a round once it has confirmed the survivors. It has one share
+// for each sharer, so no restart can make the node give the other.
+type answer struct {
+	key      *choirv1.RoundKey
+	sum      sum
+	model    []byte   // blob id, of a training round
+	to       []string // recipients of the shares
+	prepared *secagg.Prepared
+}
+
+// sumOf says what a task's sum is of. With fixed groups all sums of a job count as the same.
+func sumOf(t *choirv1.Task, survivors []ed25519.PublicKey) (s sum) {
+	var w canon.Writer
+	switch d := jobspec.Declare(t.Job); {
+	case d.FixedGroups:
+		w.String("all rounds")
+	case d.Repeats(t.Kind, t.Key.Round):
+		w.Int(int64(t.Kind))
+		for _, id := range append([][]byte{t.Model, t.Statistics}, t.Candidates...) {
+			w.Bytes(id)
+		}
+	default:
+		return sum{}
+	}
+	keys := make([]string, len(survivors))
+	for i, key := range survivors {
+		keys[i] = string(key)
+	}
+	slices.Sort(keys)
+	return sum{of: sha256.Sum256(w.Buf), survivors: sha256.Sum256([]byte(strings.Join(keys, "")))}
+}
+
+// encode returns secret bytes.
+func (a *answer) encode() []byte {
+	var w canon.Writer
+	w.String(a.key.Job)
+	w.Uint(a.key.Round)
+	w.Uint(uint64(a.key.Attempt))
+	a.sum.write(&w)
+	w.Bytes(a.model)
+	w.Uint(uint64(len(a.to)))
+	for _, recipient := range a.to {
+		w.String(recipient)
+	}
+	prepared := a.prepared.Encode()
+	defer clear(prepared)
+	w.Bytes(prepared)
+	return w.Buf
+}
+
+func decodeAnswer(b []byte) (a *answer, err error) {
+	r := canon.NewReader(b)
+	a = &answer{key: &choirv1.RoundKey{Job: r.String(), Round: r.Uint(), Attempt: uint32(r.Uint())}}
+	a.sum, a.model, a.to = readSum(r), r.Bytes(), make([]string, r.Len(1))
+	for i := range a.to {
+		a.to[i] = r.String()
+	}
+	prepared := r.Bytes()
+	if err = r.Close(); err == nil {
+		a.prepared, err = secagg.DecodePrepared(prepared)
+	}
+	return a, err
+}
+
+// saveAnswer saves an answer, unless the node must not unmask that sum.
+func (r *Records) saveAnswer(a *answer) error {
+	u, err := r.used(a.key.Job)
+	if err == nil {
+		err = u.allows(a.key.Round, a.sum)
+	}
+	if err != nil {
+		return err
+	}
+	body := a.encode()
+	defer clear(body)
+	return r.save(r.path(a.key.Job, answerFile), body)
+}
+
+// eraseAnswer destroys a job's answer, if there is one.
+func (r *Records) eraseAnswer(job string) error { return shred.File(r.path(job, answerFile)) }
+
+// answers returns the saved answers. It destroys damaged ones, which costs at most their rounds, and
+// reports them in the error.
+func (r *Records) answers() (all []*answer, damage error) {
+	entries, _ := os.ReadDir(r.dir) // OpenRecords has read it
+	for _, e := range entries {
+		if !strings.HasSuffix(e.Name(), answerFile) {
+			continue
+		}
+		path := filepath.Join(r.dir, e.Name())
+		body, err := r.load(path)
+		var a *answer
+		if err == nil {
+			a, err = decodeAnswer(body)
+		}
+		if err != nil {
+			damage = errors.Join(damage, fmt.Errorf("%s: %w", path, err), shred.File(path))
+			continue
+		}
+		all = append(all, a)
+	}
+	return all, damage
+}

@@ -1,0 +1,219 @@
+package masking
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"choir.example/internal/leaf/canon"
+	"choir.example/internal/leaf/shred"
+	"choir.example/privacy/seal"
+)
+
+// Dir is the directory of the records within a node's.
+const Dir = "masks"
+
+// Ends of the names of a job's two files.
+const (
+	usedFile   = ".used"
+	answerFile = ".answer"
+)
+
+// Records is what a node keeps of masked rounds: for each job, what it has helped to unmask, for
+// good, and its prepared answer, until that round ends. All files are sealed. It is safe for
+// concurrent use with different jobs.
+type Records struct {
+	dir     string
+	box     *seal.Box
+	cluster string
+	write   func(path string, body []byte) error
+	exists  atomic.Bool
+}
+
+// OpenRecords opens the records in a node's directory, and creates nothing. Unless they are durable,
+// they survive the process but not the machine, which is enough for an experiment.
+func OpenRecords(dir string, box *seal.Box, cluster string, durable bool) (*Records, error) {
+	r := &Records{dir: filepath.Join(dir, Dir), box: box, cluster: cluster, write: seal.WriteFile}
+	if !durable {
+		r.write = writeUnsynced
+	}
+	entries, err := os.ReadDir(r.dir)
+	if errors.Is(err, os.ErrNotExist) {
+		return r, nil
+	}
+	r.exists.Store(true)
+	for _, e := range entries {
+		if err == nil && strings.HasPrefix(e.Name(), ".") { // an incomplete file that a crash left
+			err = shred.File(filepath.Join(r.dir, e.Name()))
+		}
+	}
+	if err != nil {
+		return nil, fmt.Errorf("open the records of masked rounds: %w", err)
+	}
+	return r, nil
+}
+
+func writeUnsynced(path string, body []byte) error {
+	temporary := filepath.Join(filepath.Dir(path), "."+filepath.Base(path))
+	if err := os.WriteFile(temporary, body, 0o600); err != nil {
+		return err
+	}
+	return os.Rename(temporary, path)
+}
+
+// Any reports whether the node has ever taken part in a masked round. It is false for nil.
+func (r *Records) Any() bool { return r != nil && r.exists.Load() }
+
+// create makes the directory, and syncs its parent so that a power cut cannot take it away.
+func (r *Records) create() error {
+	if r.exists.Load() {
+		return nil
+	}
+	if err := os.MkdirAll(r.dir, 0o700); err != nil {
+		return err
+	}
+	parent, err := os.Open(filepath.Dir(r.dir))
+	if err == nil {
+		err = errors.Join(parent.Sync(), parent.Close())
+	}
+	r.exists.Store(err == nil)
+	return err
+}
+
+func (r *Records) path(job, kind string) string {
+	var w canon.Writer
+	w.String(r.cluster)
+	w.String(job)
+	return filepath.Join(r.dir, fmt.Sprintf("%x%s", sha256.Sum256(w.Buf), kind))
+}
+
+func (r *Records) save(path string, body []byte) error {
+	return r.write(path, r.box.Seal([]byte(filepath.Base(path)), body))
+}
+
+// load returns nil if there is no such file.
+func (r *Records) load(path string) ([]byte, error) {
+	sealed, err := os.ReadFile(path)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	return r.box.Open([]byte(filepath.Base(path)), sealed)
+}
+
+// sum says which numbers were added up, and whose.
+type sum struct {
+	of        [32]byte // equal for sums that would repeat; zero if this one would not
+	survivors [32]byte // digest of their keys
+}
+
+func (s sum) write(w *canon.Writer) {
+	w.Fixed(s.of[:])
+	w.Fixed(s.survivors[:])
+}
+
+func readSum(r *canon.Reader) (s sum) {
+	copy(s.of[:], r.Fixed(32))
+	copy(s.survivors[:], r.Fixed(32))
+	return s
+}
+
+// maxSums is how many repeating sums of a job a node remembers. Honest coordinators repeat only
+// recent ones, and others can as well submit a new job.
+const maxSums = 256
+
+// used is what a node has helped to unmask in a job.
+type used struct {
+	round  uint64   // the highest
+	answer [32]byte // digest of its answer in that round; zero if there was no round
+	model  []byte   // that this round trained
+	sums   []sum    // oldest first
+}
+
+// UsedError refuses a round that would give coordinators a second sum to subtract from a first.
+// Coordinators may hear its text.
+type UsedError struct{ text string }
+
+func (e *UsedError) Error() string { return e.text }
+
+// ErrDamaged says that the node cannot tell which rounds of a job it has helped to unmask.
+var ErrDamaged = errors.New("its record of the job's unmasked rounds is damaged")
+
+func (r *Records) used(job string) (u used, err error) {
+	path := r.path(job, usedFile)
+	body, err := r.load(path)
+	if err == nil && body != nil {
+		in := canon.NewReader(body)
+		u.round = in.Uint()
+		copy(u.answer[:], in.Fixed(32))
+		u.model = in.Bytes()
+		u.sums = make([]sum, in.Len(64))
+		for i := range u.sums {
+			u.sums[i] = readSum(in)
+		}
+		err = in.Close()
+	}
+	if err != nil {
+		return u, fmt.Errorf("%w: %w; put back a copy of %s, or ask for a job of another name: without "+
+			"the file, coordinators could unmask a round twice", ErrDamaged, err, path)
+	}
+	return u, nil
+}
+
+// check refuses a round that the node has helped to unmask, and all earlier ones.
+func (r *Records) check(job string, round uint64) error {
+	u, err := r.used(job)
+	if err != nil {
+		return err
+	}
+	return u.allows(round, sum{})
+}
+
+// Measured reports whether the last round that the node helped to unmask began with this model, and
+// so had the node's evaluation of it.
+func (r *Records) Measured(job string, model []byte) bool {
+	u, err := r.used(job)
+	return err != nil || len(model) > 0 && bytes.Equal(u.model, model)
+}
+
+func (u used) allows(round uint64, s sum) error {
+	if u.answer != [32]byte{} && round <= u.round {
+		return &UsedError{fmt.Sprintf("it has helped to unmask round %d, and takes part only in later "+
+			"ones", u.round)}
+	}
+	if slices.ContainsFunc(u.sums, func(o sum) bool { return o.of == s.of && o != s }) {
+		return &UsedError{"it has helped to unmask these numbers for another set of nodes"}
+	}
+	return nil
+}
+
+// use records that an answer is about to be sent. The same answer may be sent again.
+func (r *Records) use(a *answer) error {
+	u, err := r.used(a.key.Job)
+	digest := sha256.Sum256(a.encode())
+	if err != nil || u.answer == digest {
+		return err
+	}
+	if err := u.allows(a.key.Round, a.sum); err != nil {
+		return err
+	}
+	if a.sum.of != [32]byte{} && !slices.Contains(u.sums, a.sum) {
+		u.sums = append(u.sums[max(0, len(u.sums)-maxSums+1):], a.sum)
+	}
+	var w canon.Writer
+	w.Uint(a.key.Round)
+	w.Fixed(digest[:])
+	w.Bytes(a.model)
+	w.Uint(uint64(len(u.sums)))
+	for _, s := range u.sums {
+		s.write(&w)
+	}
+	return r.save(r.path(a.key.Job, usedFile), w.Buf)
+}

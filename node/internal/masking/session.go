@@ -1,0 +1,239 @@
+package masking
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"strings"
+
+	"choir.example/internal/job/jobspec"
+	"choir.example/privacy/seal"
+	"choir.example/privacy/secagg"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/protobuf/proto"
+)
+
+// Work is a task that a node has done, with the update still in its memory.
+type Work struct {
+	Task       *choirv1.Task
+	Recipients []string      // the task's verified epoch keys
+	Owner      secagg.Demand // what the node's owner wants of its group
+	Weight     uint64
+	Evaluated  bool
+	Bytes      int64 // of the update and its payload
+	Rows       Rows  // nil if the update may outlive them
+	// Mask masks the update and saves the payload. It is called once at most.
+	Mask func(n *secagg.Node, sharers secagg.Set) error
+}
+
+// Rows are what an update was computed from.
+type Rows interface {
+	// Err is not nil once some were erased.
+	Err() error
+	// AfterErase calls f then, like context.AfterFunc.
+	AfterErase(f func()) (stop func() bool)
+}
+
+// Refusal is an error that says nothing about rows, so that coordinators may hear it.
+type Refusal struct{ Err error }
+
+func (e *Refusal) Error() string { return e.Err.Error() }
+func (e *Refusal) Unwrap() error { return e.Err }
+
+// LeftOut says that a round went on, or ended, without the node's update.
+type LeftOut struct{ Reason string }
+
+func (e *LeftOut) Error() string { return fmt.Sprintf("coordinators left it out: %.200q", e.Reason) }
+
+// ErrStopped ends a session whose update is lost because the node stops.
+var ErrStopped = &Refusal{errors.New("it was stopped")}
+
+// session is a node's part in one attempt. Its secrets never leave its goroutine.
+type session struct {
+	all    *Sessions
+	key    *choirv1.RoundKey
+	end    context.CancelCauseFunc
+	done   chan struct{}
+	masked bool    // the payload has reached the spool
+	answer *answer // once it is saved
+
+	// written under all.mu
+	step             choirv1.Step
+	among, threshold int
+	held             int64
+}
+
+// run takes all steps of a round.
+func (s *session) run(ctx context.Context, w *Work) error {
+	node, err := s.newNode(w)
+	if err != nil {
+		return err
+	}
+	defer node.Erase()
+	if err := s.mask(ctx, node, w); err != nil {
+		return err
+	}
+	upload := proto.CloneOf(w.Task)
+	upload.Grouped = true
+	s.all.AddUpload(upload)
+	question, err := s.ask(ctx, nil)
+	if err != nil {
+		return err
+	}
+	if err := s.prepare(node, w, question); err != nil {
+		return err
+	}
+	return s.confirm(ctx)
+}
+
+func (s *session) newNode(w *Work) (*secagg.Node, error) {
+	masks := jobspec.Declare(w.Task.Job).Masks
+	return secagg.NewNode(secagg.Config{Key: s.all.deps.Key, Work: jobspec.WorkDigest(w.Task),
+		Weight: w.Weight, Evaluated: w.Evaluated, Owner: w.Owner,
+		Job: secagg.Terms{HideAmong: masks.HideAmong, Colluders: masks.Colluders}}, s.all.deps.Rand)
+}
+
+// mask takes the steps up to the masked payload, and then forgets the update.
+func (s *session) mask(ctx context.Context, node *secagg.Node, w *Work) error {
+	defer s.all.locked(func() { s.held, w.Mask, w.Rows = 0, nil, nil })
+	if rows := w.Rows; rows != nil {
+		defer rows.AfterErase(func() { s.end(rows.Err()) })()
+	}
+	if err := s.enter(ctx, choirv1.Step_STEP_KEYS); err != nil {
+		return err
+	}
+	group, err := s.ask(ctx, node.Keys())
+	if err != nil {
+		return err
+	}
+	shares, err := node.Share(group)
+	if err != nil {
+		return &Refusal{fmt.Errorf("it refuses its group: %w", err)}
+	}
+	boxes, err := s.ask(ctx, shares)
+	if err != nil {
+		return err
+	}
+	sharers, err := node.Open(boxes)
+	if err != nil {
+		return &Refusal{fmt.Errorf("it refuses its peers' shares: %w", err)}
+	}
+	s.all.locked(func() { s.among, s.threshold = sharers.Len(), node.Group().Threshold() })
+	if w.Rows != nil && w.Rows.Err() != nil {
+		return w.Rows.Err()
+	}
+	err = w.Mask(node, sharers)
+	s.masked = err == nil
+	return err
+}
+
+// prepare saves the answer for one set of survivors. The node's other secrets are gone afterwards.
+func (s *session) prepare(node *secagg.Node, w *Work, survivors []byte) error {
+	if len(survivors) != 8 {
+		return &Refusal{fmt.Errorf("it got %d bytes for the survivors, want 8", len(survivors))}
+	}
+	p, err := node.Confirm(secagg.Set(binary.BigEndian.Uint64(survivors)))
+	if err != nil {
+		return &Refusal{fmt.Errorf("it refuses the survivors: %w", err)}
+	}
+	s.answer = &answer{key: s.key, sum: sumOf(w.Task, p.Survivors()), model: w.Task.Model,
+		to: w.Recipients, prepared: p}
+	return s.all.deps.Records.saveAnswer(s.answer)
+}
+
+// resume goes on with a saved answer.
+func (s *session) resume(ctx context.Context) error {
+	if err := s.enter(ctx, choirv1.Step_STEP_CONFIRM); err != nil {
+		return err
+	}
+	return s.confirm(ctx)
+}
+
+// confirm signs the survivors, and returns the shares once enough others have signed them.
+func (s *session) confirm(ctx context.Context) error {
+	certificate, err := s.ask(ctx, s.answer.prepared.Confirmation())
+	if err != nil {
+		return err
+	}
+	shares, err := s.answer.prepared.Unmask(certificate)
+	if err != nil {
+		return &Refusal{fmt.Errorf("it refuses to unmask: %w", err)}
+	}
+	sealed, err := seal.SealTo(shares, s.answer.to)
+	if clear(shares); err != nil {
+		return err
+	}
+	if err := s.all.deps.Records.use(s.answer); err != nil {
+		return err
+	}
+	_, err = s.ask(ctx, sealed)
+	return err
+}
+
+// errCounted ends a session whose update is in the round's sum.
+var errCounted = errors.New("the round has counted the update")
+
+// ask sends the present step's message, enters the next step, and returns its question.
+func (s *session) ask(ctx context.Context, message []byte) ([]byte, error) {
+	reply, err := s.all.deps.Exchange(ctx,
+		&choirv1.ExchangeRequest{Key: s.key, Step: s.step, Message: message})
+	switch {
+	case err != nil:
+		return nil, err
+	case reply.Over && reply.Reason == "" && s.masked:
+		return nil, errCounted
+	case reply.Over:
+		return nil, &LeftOut{reply.Reason}
+	case reply.Step != s.step+1 || s.step == choirv1.Step_STEP_UNMASK:
+		return nil, &Refusal{fmt.Errorf("it was asked for step %s after step %s", StepName(reply.Step),
+			StepName(s.step))}
+	}
+	return reply.Question, s.enter(ctx, reply.Step)
+}
+
+func (s *session) enter(ctx context.Context, step choirv1.Step) error {
+	s.all.locked(func() { s.step = step })
+	s.all.deps.Step(s.key, step)
+	return ctx.Err()
+}
+
+// StepName returns keys, shares, input, confirm or unmask.
+func StepName(step choirv1.Step) string {
+	return strings.ToLower(strings.TrimPrefix(step.String(), "STEP_"))
+}
+
+// finish ends a session for a reason. Only a stop of the node leaves its answer on the disk.
+func (s *session) finish(ctx context.Context, why error) {
+	all, stopped := s.all, context.Cause(ctx) == context.Canceled && why != errCounted
+	defer all.locked(func() { delete(all.byJob, s.key.Job) })
+	if s.answer != nil {
+		s.answer.prepared.Erase()
+	}
+	switch {
+	case stopped && s.masked:
+		return
+	case stopped:
+		why = ErrStopped
+	case why == errCounted:
+		why = nil
+	case ctx.Err() != nil:
+		why = context.Cause(ctx)
+	}
+	if err := all.deps.Records.eraseAnswer(s.key.Job); err != nil { // Admit tries again
+		all.deps.Log.Error("answer of a masked round is not erased", "job", s.key.Job, "error", err)
+	}
+	if why == errReplaced { // coordinators know how the attempt ended, and this node does not
+		return
+	}
+	if d := all.deps.Ended(s.key, why); d != nil {
+		all.Decline(d)
+	}
+}
+
+// describe is called under all.mu.
+func (s *session) describe() Round {
+	return Round{Job: s.key.Job, Round: s.key.Round, Attempt: s.key.Attempt,
+		Step: StepName(max(s.step, choirv1.Step_STEP_KEYS)), Among: s.among, Threshold: s.threshold}
+}

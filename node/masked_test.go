@@ -1,0 +1,595 @@
+package node
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"encoding/binary"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"choir.example/fedavg"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/slow"
+	"choir.example/internal/seam/mechanism"
+	"choir.example/internal/wire/slowline"
+	"choir.example/model"
+	"choir.example/node/internal/masking"
+	"choir.example/node/internal/nodetest"
+	"choir.example/node/internal/storetest"
+	"choir.example/node/store"
+	"choir.example/privacy/secagg"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+)
+
+// withPuppet runs a test with so many nodes in virtual time.
+func withPuppet(t *testing.T, nodes int, test func(t *testing.T, c *puppet, all []*member)) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newPuppet(t, nodes, nil)
+		test(t, c, c.members)
+	})
+}
+
+// wantDecline checks that a node declined an attempt with a text, and sent nothing in a step.
+func (c *puppet) wantDecline(m *member, t *choirv1.Task, silent choirv1.Step, text string) {
+	c.t.Helper()
+	if d := c.declined(m, t); d == nil || !strings.Contains(d.Reason, text) {
+		c.t.Errorf("%s declined with %q, want %q", m.name, d.GetReason(), text)
+	}
+	if c.message(m, t, silent) != nil {
+		c.t.Errorf("%s answered in %v", m.name, silent)
+	}
+}
+
+func (m *member) files(pattern string) []string {
+	return got(filepath.Glob(filepath.Join(m.dir, pattern)))
+}
+
+// Three nodes mask; the sum is exact. Owners see with whom, and whether the update counted.
+func TestMaskedRound(t *testing.T) {
+	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {
+		a := c.open(c.task(1, 1, 1), stepUnmask, all...)
+		if sum := a.unmask(); sum.Weight != 8+9+10 || sum.Evaluations[0].Examples != 12 {
+			t.Errorf("weight %d, evaluations %v", sum.Weight, sum.Evaluations)
+		}
+		s := got(all[0].Status())
+		want := MaskedRound{Job: "job", Round: 1, Attempt: 1, Step: "unmask", Among: 3, Threshold: 3}
+		if x := s.Sent[0]; x.Policy != "masked" || x.Among != 3 || x.Threshold != 3 ||
+			x.Outcome != OutcomeReceived || s.Jobs[0].Counted != 0 ||
+			!slices.Equal(s.Masking, []MaskedRound{want}) {
+			t.Errorf("%+v", s)
+		}
+		a.end(all[0])
+		for i, outcome := range []string{OutcomeCounted, OutcomeUncounted} {
+			m := all[i]
+			s, page := got(m.Status()), metricsPage(m.metrics)
+			if s.Sent[0].Outcome != outcome || (s.Sent[0].Reason != "") != (i == 1) || s.Waiting != 0 ||
+				len(s.Masking)+len(s.Declined)+len(m.declines)+len(m.files("masks/*.answer")) > 0 {
+				t.Errorf("%+v, with %v", s, m.files("masks/*"))
+			}
+			for _, line := range []string{`updates_total{outcome="` + outcome + `"} 1`,
+				"masked_updates_total 1", "masked_among_nodes 3", "masked_threshold_nodes 3",
+				`tasks_total{kind="train",result="done"} 1`} {
+				if !strings.Contains(page, "\nchoir_node_"+line+"\n") {
+					t.Errorf("%s has no line %q", m.name, line)
+				}
+			}
+		}
+	})
+}
+
+// A node that is asked again, after a restart or by a new leader, has only its first answer. Once it
+// has uploaded in a later attempt, it has none.
+func TestGuardOneAnswerOverRestarts(t *testing.T) {
+	withPuppet(t, 4, func(t *testing.T, c *puppet, all []*member) {
+		victim := all[0]
+		first := c.open(c.task(1, 1, 1), stepConfirm, all...)
+		confirmation := c.message(victim, first.Task, stepConfirm)
+		c.forget(stepConfirm)
+		c.ask(victim, first.Task, stepConfirm, binary.BigEndian.AppendUint64(nil, 0b0111))
+		c.restart(victim)
+		if again := c.message(victim, first.Task, stepConfirm); !bytes.Equal(again, confirmation) {
+			t.Errorf("after a restart it confirms %x, before %x", again, confirmation)
+		}
+		time.Sleep(victim.cfg.Poll) // the others repeat theirs
+		certificate := got(first.roster.Groups[0].Certificate(first.all(stepConfirm)))
+
+		second := c.open(c.task(1, 2, 1), stepInput, all[:3]...)
+		c.ask(victim, first.Task, stepUnmask, certificate)
+		if c.restart(victim); first.shares(victim) != nil || second.all(stepInput).Senders() != 0b111 {
+			t.Error("it unmasks an attempt after it has uploaded in the next")
+		}
+
+		third := c.open(c.task(1, 3, 1), stepUnmask, all...)
+		shares := third.shares(victim)
+		c.forget(stepUnmask)
+		if c.restart(victim); shares == nil || !bytes.Equal(third.shares(victim), shares) {
+			t.Error("after a restart it returns other shares")
+		}
+	})
+}
+
+func TestGuardOtherModelUnderTheSamePlan(t *testing.T) {
+	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {
+		task, other := c.task(1, 1, 1), c.task(1, 1, 2)
+		c.offer(other, all[0])
+		c.offer(task, all[1:]...)
+		g := &secagg.Group{Terms: secagg.Terms{HideAmong: 2, Colluders: 1}, Unit: 16,
+			Members: []secagg.Member{c.announcement(all[0], other).Member,
+				c.announcement(all[1], task).Member, c.announcement(all[2], task).Member}}
+		c.ask(all[0], other, stepShares, g.Message())
+		c.settle()
+		c.wantDecline(all[0], other, stepShares, "it refuses its group")
+	})
+}
+
+// pin restarts a node with a file of peers, and returns its path.
+func (c *puppet) pin(m *member, peers ...*member) string {
+	path, text := filepath.Join(c.t.TempDir(), "peers"), ""
+	for _, p := range peers {
+		text += fmt.Sprintln(masking.Fingerprint(p.key), p.name)
+	}
+	nodetest.WriteFile(c.t, path, []byte(text))
+	m.tune = func(cfg *Config, _ *Deps) { cfg.Policy.Peers = path }
+	c.restart(m)
+	return path
+}
+
+func TestGuardPinnedNodeAmongStrangers(t *testing.T) {
+	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {
+		victim, task := all[0], c.task(1, 1, 1)
+		path := c.pin(victim, all...)
+		c.offer(task, victim)
+		terms, work := secagg.Terms{HideAmong: 2, Colluders: 1}, jobspec.WorkDigest(task)
+		g := &secagg.Group{Terms: terms, Unit: 16,
+			Members: []secagg.Member{c.announcement(victim, task).Member}}
+		for range 5 {
+			key := c.p.key()
+			made := got(secagg.NewNode(secagg.Config{Key: key, Work: work, Weight: 1, Job: terms}, rand.Reader))
+			g.Members = append(g.Members, got(secagg.ReadKeys(work, "made", public(key), made.Keys())).Member)
+		}
+		c.ask(victim, task, stepShares, g.Message())
+		c.settle()
+		c.wantDecline(victim, task, stepShares, "it refuses its group")
+
+		c.open(c.task(1, 2, 1), stepUnmask, all...).unmask() // among its peers it takes part
+
+		for round, text := range []string{2: "file of peers cannot be used", 3: "pins too few peers"} {
+			if text != "" {
+				nodetest.WriteFile(t, path, []byte(strings.Repeat(masking.Fingerprint(all[1].key), round-2)))
+				task := c.task(uint64(round), 1, 2)
+				c.offer(task, victim)
+				c.wantDecline(victim, task, stepKeys, text)
+			}
+		}
+		if m := got(victim.Status()).Masks; m.Peers != 1 || !strings.Contains(m.Trouble, "needs 2") {
+			t.Errorf("%+v", m)
+		}
+	})
+}
+
+func TestGuardPolicyDeclinesWeakerJobs(t *testing.T) {
+	withPuppet(t, 1, func(t *testing.T, c *puppet, all []*member) {
+		m := all[0]
+		for i, x := range []struct {
+			policy Policy
+			job    fedavg.Privacy
+			want   string
+		}{
+			{Policy{Updates: "masked"}, fedavg.Privacy{}, "wants updates: masked"},
+			{Policy{HideAmong: 2}, fedavg.Privacy{Updates: "masked", Colluders: fedavg.NoColluders},
+				"wants colluders: 1, and the job has 0"},
+			{Policy{HideAmong: 3}, fedavg.Privacy{Updates: "masked"}, "wants hide_among: 3, and the job has 2"},
+		} {
+			m.tune = func(cfg *Config, _ *Deps) { cfg.Policy = x.policy }
+			c.restart(m)
+			task := c.task(uint64(i+1), 1, 1)
+			training(func(s *fedavg.Settings) { s.Privacy = x.job })(task)
+			c.offer(task, m)
+			c.wantDecline(m, task, stepKeys, x.want)
+			if c.message(m, task, stepInput) != nil || m.held != nil || len(m.unfit) != 1 ||
+				!strings.Contains(m.unfit[0].Reason, x.want) {
+				t.Errorf("%s: it worked, or lists %v", x.want, m.unfit)
+			}
+		}
+	})
+}
+
+// A plain payload from before the policy stays at home, whatever a task calls it.
+func TestPolicyHoldsBackAPlainSpool(t *testing.T) {
+	withPuppet(t, 1, func(t *testing.T, c *puppet, all []*member) {
+		m, masked := all[0], c.task(1, 1, 1)
+		plain, h := proto.CloneOf(masked), got(headerOf(masked, m.id))
+		training(func(s *fedavg.Settings) { s.Privacy.Updates = "" })(plain)
+		c.ok(m.spool.put(h, (&fedavg.Payload{Header: h, Update: fedavg.Update{Weight: 1}}).Encode()))
+		m.tune = func(cfg *Config, _ *Deps) { cfg.Policy.Updates = "masked" }
+		c.restart(m)
+		c.offer(plain, m)
+		c.wantDecline(m, plain, stepInput, "wants updates: masked")
+		c.offer(masked, m)
+		c.wantDecline(m, masked, stepInput, "no longer has its secrets")
+	})
+}
+
+func TestGuardUsedRoundAfterARestore(t *testing.T) {
+	withPuppet(t, 4, func(t *testing.T, c *puppet, all []*member) {
+		m := all[0]
+		c.open(c.task(5, 1, 1), stepUnmask, all...).end()
+		c.restart(m)
+		for _, round := range []uint64{5, 4} {
+			again := c.task(round, 1001, 1)
+			c.offer(again, all[:3]...)
+			c.wantDecline(m, again, stepKeys, "helped to unmask round 5")
+			if !c.declined(m, again).GetUsed() {
+				t.Errorf("round %d is not declined as used", round)
+			}
+		}
+		// The next round may train the same model, but must not add up its evaluations again.
+		next := c.open(c.task(6, 1, 1), stepUnmask, all[:3]...)
+		if e := next.unmask().Evaluations[0]; e.Examples != 0 {
+			t.Errorf("the model was evaluated again: %+v", e)
+		}
+		next.end()
+
+		record := m.files("masks/*.used")[0]
+		flip(t, record)
+		c.restart(m)
+		task := c.task(6, 2, 1)
+		c.offer(task, m)
+		c.wantDecline(m, task, stepKeys, "unmasked rounds is damaged")
+		if why := got(m.Status()).Declined[0].Reason; !strings.Contains(why, "a copy of "+record) {
+			t.Error(why)
+		}
+	})
+}
+
+// Sums that would repeat are unmasked for one set of nodes, whatever number their round gets.
+func TestGuardRepeatingSumsKeepTheirNodes(t *testing.T) {
+	for name, change := range map[string]func(*puppet, *choirv1.Task){
+		"evaluation": func(_ *puppet, t *choirv1.Task) {
+			t.Kind, t.Candidates, t.Model = choirv1.RoundKind_ROUND_KIND_EVALUATE, [][]byte{t.Model}, nil
+		},
+		"fixed groups": func(c *puppet, t *choirv1.Task) {
+			training(func(s *fedavg.Settings) {
+				*s = fedavg.Settings{Architecture: model.Architecture{Name: "trees", Trees: 4, Depth: 2},
+					Privacy: fedavg.Privacy{Updates: fedavg.UpdatesMasked}}
+			})(t)
+			t.Kind, t.Model, t.Statistics = choirv1.RoundKind_ROUND_KIND_STATISTICS, nil, []byte{byte(t.Key.Round)}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withPuppet(t, 4, func(t *testing.T, c *puppet, all []*member) {
+				task := func(round uint64) *choirv1.Task {
+					t := c.task(round, 1, 1)
+					change(c, t)
+					return t
+				}
+				c.open(task(1), stepUnmask, all...).end(all...)
+				c.restart(all[0])
+				fewer := c.open(task(2), stepInput, all...)
+				fewer.survivors = 0b0111
+				fewer.step(stepConfirm)
+				for _, m := range all[:3] {
+					c.wantDecline(m, fewer.Task, stepConfirm, "for another set of nodes")
+				}
+				fewer.end()
+				c.open(task(3), stepUnmask, all...).unmask()
+			})
+		})
+	}
+}
+
+func TestGuardLostPayloadIsADropOut(t *testing.T) {
+	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {
+		c.service.upload = func(choirv1.Nodes_UploadServer) error { return status.Error(codes.Unavailable, "") }
+		a := c.open(c.task(1, 1, 1), stepInput, all...)
+		damaged, intact := all[0], all[1]
+		spooled := got(intact.spool.get(got(headerOf(a.Task, intact.id))))
+		for _, m := range all {
+			m.stop()
+		}
+		c.service.upload = c.upload
+		flip(t, damaged.files("spool/*")[0])
+		c.forget(stepKeys)
+		grouped := proto.CloneOf(a.Task)
+		grouped.Grouped = true
+		for _, task := range []*choirv1.Task{grouped, a.Task} {
+			c.restart(damaged)
+			storetest.Import(t, damaged.Store(), store.Train, nodetest.CSV(30+len(damaged.declines)))
+			c.change(func() { damaged.declines = nil })
+			c.offer(task, damaged)
+			c.wantDecline(damaged, task, stepKeys, "no longer has its secrets")
+		}
+		// A payload that survived still counts, and nobody need wait for that node's answers.
+		c.restart(intact)
+		c.offer(grouped, intact)
+		c.wantDecline(intact, grouped, stepConfirm, "no longer has its secrets")
+		if sent := a.all(stepInput); sent.Senders() != 0b010 || !bytes.Equal(sent[1], spooled) {
+			t.Errorf("uploads of %b", sent.Senders())
+		}
+	})
+}
+
+// One node is stuck in the task of another job, and all three begin to rest.
+func TestGuardAnswersDuringAnotherJob(t *testing.T) {
+	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {
+		for _, m := range all {
+			hour := time.Now().Local().Hour()
+			m.tune = func(cfg *Config, _ *Deps) { cfg.Hours = fmt.Sprintf("%d-%d", hour, hour+1) }
+			c.restart(m)
+		}
+		time.Sleep(time.Duration(59-time.Now().Local().Minute()) * time.Minute)
+		a := c.open(c.task(1, 1, 1), stepKeys, all...)
+		other := c.task(1, 1, 2)
+		other.Key.Job, other.Job.Name = "other", "other"
+		c.change(func() { delete(c.models, string(other.Model)) })
+		c.offer(other, all[0])
+		time.Sleep(time.Minute)
+		for step := stepShares; step <= stepUnmask; step++ {
+			if a.step(step); a.all(step).Senders() != 0b111 {
+				t.Fatalf("%v: answers of %03b", step, a.all(step).Senders())
+			}
+		}
+		if s := got(all[0].Status()); !strings.Contains(s.Doing, "job other") || s.Resting == "" {
+			t.Errorf("it does %q, and rests: %q", s.Doing, s.Resting)
+		}
+		a.unmask()
+		a.end(all...)
+		c.task(1, 1, 2) // the model arrives
+		time.Sleep(time.Minute)
+		if s := got(all[0].Status()); s.Sent[0].Outcome != OutcomeCounted || s.Waiting != 0 ||
+			c.declined(all[0], a.Task) != nil {
+			t.Errorf("%+v", s)
+		}
+	})
+}
+
+func TestTwoMaskedJobsInAnyOrder(t *testing.T) {
+	slow.Test(t)
+	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {
+		one, two := c.task(1, 1, 1), c.task(1, 1, 1)
+		two.Key.Job, two.Job.Name = "other", "other"
+		c.offer(one, all[0])
+		c.offer(two, all...)
+		c.offer(one, all[1:]...)
+		both := []*attempt{{puppet: c, Task: one, in: all, survivors: 7},
+			{puppet: c, Task: two, in: all, survivors: 7}}
+		for step := stepShares; step <= stepUnmask; step++ {
+			both[0].step(step)
+			both[1].step(step)
+		}
+		both[0].unmask()
+		both[1].unmask()
+	})
+}
+
+// A node drops out when its rows go, and when it has nothing to add.
+func TestGuardErasedRowsDropTheUpdate(t *testing.T) {
+	withPuppet(t, 4, func(t *testing.T, c *puppet, all []*member) {
+		m := all[0]
+		a := c.open(c.task(1, 1, 1), stepShares, all...)
+		for _, imported := range m.Store().List() {
+			got(m.Store().Delete(imported.ID))
+		}
+		c.settle()
+		if d := c.declined(m, a.Task); d.GetReason() != defaultReason || m.sessions.Held("") != 0 {
+			t.Errorf("declined %v, holds %d bytes", d, m.sessions.Held(""))
+		}
+		a.step(stepInput)
+		if a.survivors = a.all(stepInput).Senders(); a.survivors != 0b1110 {
+			t.Fatalf("uploads of %04b", a.survivors)
+		}
+		a.step(stepConfirm)
+		a.step(stepUnmask)
+		a.unmask()
+		next := c.task(2, 1, 2)
+		c.offer(next, m)
+		c.wantDecline(m, next, stepKeys, "no training examples")
+	})
+}
+
+// SCAFFOLD's state counts only where the node's own update did.
+func TestMaskedStrategyStateFollowsTheNode(t *testing.T) {
+	slow.Test(t)
+	withPuppet(t, 4, func(t *testing.T, c *puppet, all []*member) {
+		task := c.task(1, 1, 1)
+		training(func(s *fedavg.Settings) { s.Strategy.Name, s.Privacy.Clip = "scaffold", 0 })(task)
+		c.offer(task, all[3]) // it is in no group
+		a := c.open(task, stepUnmask, all[:3]...)
+		a.unmask()
+		a.in = all
+		a.end(all[0])
+		for i, m := range all {
+			if files := m.files("carry/*"); i == 0 && (len(files) != 1 || filepath.Base(files[0]) != jobFile("job")) ||
+				i > 0 && len(files) > 0 {
+				t.Errorf("%s keeps %v", m.name, files)
+			}
+		}
+		if d := got(all[3].Status()).Declined; len(d) != 1 || !strings.Contains(d[0].Reason, "left it out") {
+			t.Errorf("%v", d)
+		}
+	})
+}
+
+// A node that stops says that its held update is lost. It does not take the step at which it stops.
+func TestStopAtAStep(t *testing.T) {
+	slow.Test(t)
+	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {
+		m := all[0]
+		var steps []string
+		m.tune = func(_ *Config, d *Deps) {
+			d.Observe.Step = func(_ string, _ uint64, _ uint32, step string) {
+				if steps = append(steps, step); step == "input" {
+					go m.stop()
+					time.Sleep(time.Millisecond)
+				}
+			}
+		}
+		c.restart(m)
+		a := c.open(c.task(1, 1, 1), stepInput, all...)
+		c.wantDecline(m, a.Task, stepInput, stopped)
+		if fmt.Sprint(steps) != "[keys shares input]" || len(m.files("masks/*"))+len(m.files("spool/*")) > 0 {
+			t.Errorf("steps %v, files %v", steps, m.files("*/*"))
+		}
+	})
+}
+
+func TestSessionsAreBounded(t *testing.T) {
+	slow.Test(t)
+	withPuppet(t, 1, func(t *testing.T, c *puppet, all []*member) {
+		m, task := all[0], c.task(1, 1, 1)
+		for i := range 33 {
+			task.Key.Job, task.Job.Name = fmt.Sprint("job", i), fmt.Sprint("job", i)
+			c.offer(task, m)
+		}
+		c.wantDecline(m, task, stepKeys, "32 masked rounds")
+	})
+}
+
+// Updates that wait for their masks leave less memory for the next job.
+func TestHeldUpdatesCountAgainstMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newPuppet(t, 1, func(cfg *Config, _ *Deps) { cfg.Memory = "48MiB" })
+		m, task := c.members[0], c.task(1, 1, 1)
+		held := c.task(1, 1, 1)
+		held.Key.Job = "large"
+		c.settle()
+		m.sessions.Begin(masking.Work{Task: held, Weight: 1, Bytes: 11 << 20})
+		c.offer(task, m)
+		c.wantDecline(m, task, stepKeys, "does not fit into its memory")
+		(&attempt{puppet: c, Task: held, in: c.members}).end()
+		task.Key.Attempt++
+		c.offer(task, m)
+		c.announcement(m, task)
+	})
+}
+
+// echo is a coordinator that answers an exchange with as many bytes as the largest question.
+type echo struct {
+	choirv1.UnimplementedMaskingServer
+	after time.Duration
+	calls chan struct{}
+}
+
+func (e *echo) Exchange(ctx context.Context, r *choirv1.ExchangeRequest) (*choirv1.ExchangeReply, error) {
+	e.calls <- struct{}{}
+	select {
+	case <-time.After(e.after):
+	case <-ctx.Done():
+	}
+	return &choirv1.ExchangeReply{Step: r.Step + 1, Question: make([]byte, 24_000)}, nil
+}
+
+func TestExchangeOnTheLine(t *testing.T) {
+	exchange := func(t *testing.T, c *client) time.Duration {
+		began := time.Now()
+		got(c.exchange(t.Context(), &choirv1.ExchangeRequest{Step: stepShares, Message: make([]byte, 12_000)},
+			20*time.Second))
+		return time.Since(began)
+	}
+	coordinators := func(t *testing.T, first, second time.Duration) (*testFederation, chan struct{}) {
+		p, calls := newTestFederation(t, "test"), make(chan struct{}, 100)
+		p.coordinator("c1", &service{masking: &echo{after: first, calls: calls}})
+		p.coordinator("c2", &service{masking: &echo{after: second, calls: calls}})
+		return p, calls
+	}
+	synctest.Test(t, func(t *testing.T) { // the first one freezes while it holds the call
+		p, calls := coordinators(t, time.Hour, 0)
+		c := p.client("c1", "c2")
+		h := c.halts("c1")
+		go func() {
+			<-calls
+			h.stopped.Store(true)
+		}()
+		if took := exchange(t, c); took > 2*time.Second {
+			t.Errorf("it moved on after %v", took)
+		}
+	})
+	for _, rate := range []int{64, 32} {
+		synctest.Test(t, func(t *testing.T) {
+			p, calls := coordinators(t, 10*time.Second, 10*time.Second)
+			var line slowline.Line
+			line.Set(slowline.Shape{Up: rate, Down: rate, RoundTrip: 300 * time.Millisecond})
+			deps := p.deps()
+			deps.Dial = line.Over(deps.Dial)
+			c := newClient(p.identity("a", "c1", "c2"), deps)
+			defer line.Cut(0)
+			defer c.close()
+			took, least := exchange(t, c), 10*time.Second+slowline.Time(36_000, rate)
+			if sent := line.Traffic().Up; len(calls) != 1 || took > least+5*time.Second {
+				t.Errorf("%d kbit/s: %d calls, %d bytes up, %v", rate, len(calls), sent, took)
+			}
+		})
+	}
+}
+
+func TestPolicyOfMasks(t *testing.T) {
+	for policy, want := range map[Policy]string{
+		{Updates: "hidden"}:                "policy: updates",
+		{Updates: "plain", Peers: "peers"}: "policy: updates",
+		{HideAmong: 1}:                     "policy: hide_among",
+		{HideAmong: 60, Colluders: 5}:      "policy: colluders",
+		{Updates: "plain"}:                 "",
+		{Colluders: mechanism.NoColluders}: "",
+		{Updates: "masked", HideAmong: 63}: "",
+	} {
+		if err := policy.check(); want != "" {
+			nodetest.WantError(t, err, want)
+		} else if err != nil || policy.masks().On != (policy.Updates != "plain") {
+			t.Errorf("%+v: %v, %+v", policy, err, policy.masks())
+		}
+	}
+}
+
+func TestStartChecksPeers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, path := newTestFederation(t, "test"), filepath.Join(t.TempDir(), "peers")
+		n := p.node(t.TempDir(), func(c *Config, _ *Deps) { c.Policy.Peers = path }, "c1")
+		nodetest.WantError(t, n.Run(t.Context()), path, "choir node fingerprint")
+		if err := os.WriteFile(path, []byte(masking.Fingerprint(public(p.key()))), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if started(t, n)(); p.log.count("can take part in no job", "lists 1, and needs 2") != 1 {
+			t.Error(p.log)
+		}
+	})
+}
+
+// Under a policy of masks, and after a masked job, nodes with different rows send the same poll.
+func TestPollHidesRowsOfMaskedNodes(t *testing.T) {
+	slow.Test(t)
+	good, bad := judging(t)
+	for name, mask := range map[string]func(*Node){
+		"policy": func(n *Node) { n.trainer.policy.Updates = "masked" },
+		"job":    func(n *Node) { _ = n.sessions.Admit(&choirv1.RoundKey{Job: "old"}) },
+	} {
+		var polls []*choirv1.PollRequest
+		for _, rows := range []int{0, 200} {
+			synctest.Test(t, func(t *testing.T) {
+				s := newShop(t, rows, good)
+				s.add(t, bad, 2)
+				n := s.start(false)
+				defer n.Close()
+				mask(n)
+				n.measure([]*choirv1.ReleaseRef{{Model: "toy", Version: 2}})
+				s.offer(t, n, 2)
+				n.declineBecause(t.Context(), &choirv1.Task{Job: toyJob(t)},
+					fmt.Errorf("%w", map[int]error{0: os.ErrInvalid, 200: model.ErrDiverged}[rows]))
+				polls = append(polls, n.request(nil))
+			})
+		}
+		if !proto.Equal(polls[0], polls[1]) {
+			t.Errorf("%s: %v\n%v", name, polls[0], polls[1])
+		}
+	}
+}

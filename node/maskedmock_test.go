@@ -1,0 +1,415 @@
+package node
+
+import (
+	"context"
+	"crypto/ed25519"
+	"crypto/rand"
+	"encoding/binary"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"choir.example/fedavg"
+	"choir.example/internal/job/encoding"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/pause"
+	"choir.example/node/internal/nodetest"
+	"choir.example/node/internal/storetest"
+	"choir.example/node/store"
+	"choir.example/privacy/audit"
+	"choir.example/privacy/seal"
+	"choir.example/privacy/secagg"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/peer"
+	"google.golang.org/protobuf/proto"
+)
+
+const (
+	stepKeys    = choirv1.Step_STEP_KEYS
+	stepShares  = choirv1.Step_STEP_SHARES
+	stepInput   = choirv1.Step_STEP_INPUT
+	stepConfirm = choirv1.Step_STEP_CONFIRM
+	stepUnmask  = choirv1.Step_STEP_UNMASK
+)
+
+// puppet is a coordinator that says what a test makes it say, to real nodes a, b, c and so on. It
+// needs virtual time.
+type puppet struct {
+	choirv1.UnimplementedMaskingServer
+	t       *testing.T
+	p       *testFederation
+	cred    *seal.Credential
+	epoch   *seal.EpochKey
+	service *service
+	members []*member
+
+	mu       sync.Mutex // guards the fields below, and those of members from offered on
+	changed  chan struct{}
+	models   map[string][]byte
+	messages map[slot][]byte // the last of each; of the step input, the upload
+	replies  map[slot]*choirv1.ExchangeReply
+	closed   map[slot]bool // how attempts ended, without a step
+}
+
+// slot is a node's message in a step of an attempt.
+type slot struct {
+	node, job string
+	round     uint64
+	attempt   uint32
+	step      choirv1.Step
+}
+
+func slotOf(node string, k *choirv1.RoundKey, step choirv1.Step) slot {
+	return slot{node, k.Job, k.Round, k.Attempt, step}
+}
+
+// member is a node of the puppet's federation.
+type member struct {
+	*Node
+	name, dir string
+	key       ed25519.PublicKey
+	tune      func(*Config, *Deps)
+	stop      func()
+
+	offered  []*choirv1.Task
+	declines []*choirv1.Decline
+	unfit    []*choirv1.Unfit
+	held     []byte // the last update, unmasked
+}
+
+// newPuppet starts nodes with a few rows each. tune may be nil.
+func newPuppet(t *testing.T, nodes int, tune func(*Config, *Deps)) *puppet {
+	c := &puppet{t: t, p: newTestFederation(t, "test"), changed: make(chan struct{}),
+		models: map[string][]byte{}, messages: map[slot][]byte{},
+		replies: map[slot]*choirv1.ExchangeReply{}, closed: map[slot]bool{}}
+	c.service = &service{poll: c.poll, upload: c.upload, outcome: c.outcome, blob: c.blob, masking: c}
+	c.cred = c.p.coordinator("c1", c.service)
+	c.epoch = got(seal.NewEpochKey(1))
+	for i := range nodes {
+		m := &member{name: string(rune('a' + i)), dir: t.TempDir(), tune: tune}
+		id, box := c.p.identity(m.name, "c1"), got(seal.OpenKeys(m.dir+"/keys", rand.Reader))
+		c.ok(id.save(m.dir, box.Sub("identity")))
+		m.key, c.members = id.public(), append(c.members, m)
+		c.start(m)
+		storetest.Import(t, storetest.Fill(t, m.Store(), 8+i), store.Validation, nodetest.CSV(4))
+	}
+	return c
+}
+
+func got[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+func (c *puppet) ok(err error) {
+	c.t.Helper()
+	if err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+func (c *puppet) start(m *member) {
+	m.Node = c.p.node(m.dir, func(cfg *Config, d *Deps) {
+		cfg.Name = m.name
+		d.Observe.Holding = func(_ string, _ uint64, _ uint32, b []byte) { c.change(func() { m.held = b }) }
+		if m.tune != nil {
+			m.tune(cfg, d)
+		}
+	}, "c1")
+	n := m.Node
+	ctx, cancel := context.WithCancel(c.t.Context())
+	done := make(chan error, 1)
+	go func() { done <- n.Run(ctx) }()
+	m.stop = sync.OnceFunc(func() {
+		cancel()
+		if err := <-done; err != nil {
+			c.t.Error(err)
+		}
+		_ = n.Close()
+	})
+	c.t.Cleanup(m.stop)
+}
+
+func (c *puppet) restart(m *member) {
+	m.stop()
+	c.start(m)
+	c.settle()
+}
+
+// settle lets nodes do what they can within a second.
+func (c *puppet) settle() {
+	time.Sleep(time.Second)
+	synctest.Wait()
+}
+
+func (c *puppet) change(f func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	f()
+	close(c.changed)
+	c.changed = make(chan struct{})
+}
+
+// await holds a call until ready, which runs under the lock, or its time is up.
+func (c *puppet) await(ctx context.Context, ms uint64, ready func() bool) {
+	ctx, cancel := context.WithTimeout(ctx, time.Duration(ms)*time.Millisecond)
+	defer cancel()
+	for ctx.Err() == nil {
+		c.mu.Lock()
+		done, changed := ready(), c.changed
+		if c.mu.Unlock(); done {
+			return
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+	}
+}
+
+func (c *puppet) caller(ctx context.Context) *member {
+	from, _ := peer.FromContext(ctx)
+	key := from.AuthInfo.(credentials.TLSInfo).State.PeerCertificates[0].PublicKey
+	return c.members[slices.IndexFunc(c.members, func(m *member) bool { return m.key.Equal(key) })]
+}
+
+func (c *puppet) poll(ctx context.Context, r *choirv1.PollRequest) (*choirv1.PollReply, error) {
+	m, reply := c.caller(ctx), &choirv1.PollReply{}
+	c.change(func() { m.declines, m.unfit = append(m.declines, r.Declined...), r.Unfit })
+	c.await(ctx, r.WaitMs, func() bool {
+		if r.Working == nil && len(m.offered) > 0 {
+			reply.Task, m.offered = m.offered[0], m.offered[1:]
+		}
+		for _, key := range r.Uncertain {
+			if closed, ok := c.closed[slotOf(m.name, key, 0)]; ok {
+				reply.Ended = append(reply.Ended, &choirv1.RoundEnd{Key: key, Closed: closed})
+			}
+		}
+		return reply.Task != nil || reply.Ended != nil || len(r.Declined) > 0
+	})
+	return reply, nil
+}
+
+func (c *puppet) Exchange(
+	ctx context.Context, r *choirv1.ExchangeRequest,
+) (*choirv1.ExchangeReply, error) {
+	at, reply := slotOf(c.caller(ctx).name, r.Key, r.Step), &choirv1.ExchangeReply{Step: r.Step}
+	if r.Step != stepInput {
+		c.change(func() { c.messages[at] = r.Message })
+	}
+	c.await(ctx, r.WaitMs, func() bool {
+		if c.replies[at] != nil {
+			reply = c.replies[at]
+		}
+		return c.replies[at] != nil
+	})
+	return reply, nil
+}
+
+func (c *puppet) upload(stream choirv1.Nodes_UploadServer) error {
+	h, envelope, err := drain(stream)
+	if err != nil {
+		return err
+	}
+	payload := got(seal.DecryptUpdate(envelope, c.epoch)).Payload
+	c.change(func() { c.messages[slotOf(c.caller(stream.Context()).name, h.Key, stepInput)] = payload })
+	return stream.Send(answerWith(got(c.outcome(&choirv1.OutcomeRequest{Update: h.Update}))))
+}
+
+func (c *puppet) outcome(r *choirv1.OutcomeRequest) (*choirv1.Outcome, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for at, payload := range c.messages {
+		if digest := seal.UpdateDigest(payload); digest == [32]byte(r.Update) {
+			return signedReceipt(c.cred, "c1", audit.Receipt{Cluster: "test", Job: at.job,
+				Round: at.round, Attempt: at.attempt, Node: at.node, Update: digest}), nil
+		}
+	}
+	return &choirv1.Outcome{}, nil
+}
+
+// blob holds the call until the test has published the model.
+func (c *puppet) blob(r *choirv1.BlobRequest, stream choirv1.Nodes_GetBlobServer) error {
+	var body []byte
+	c.await(stream.Context(), 3_600_000, func() bool {
+		body = c.models[string(r.Id)]
+		return body != nil
+	})
+	if body == nil {
+		return pause.For(stream.Context(), time.Hour)
+	}
+	return stream.Send(&choirv1.BlobChunk{Data: body, Total: uint64(len(body))})
+}
+
+// task returns a masked training task for the model of a seed.
+func (c *puppet) task(round uint64, attempt uint32, seed uint64) *choirv1.Task {
+	t := c.p.statisticsTask(c.cred, "c1")
+	t.Keys[0].Recipient, t.Keys[0].Signature = c.epoch.Recipient(), c.epoch.Sign("test", "c1", c.cred.Key)
+	body, id := nodetest.Encode(c.t, nodetest.Model(c.t, "toy", seed))
+	c.change(func() { c.models[string(id[:])] = body })
+	t.Key.Round, t.Key.Attempt, t.Kind, t.Model = round, attempt, choirv1.RoundKind_ROUND_KIND_TRAIN, id[:]
+	t.Job.MinimumCohort, t.Protocol = 3, 3
+	training(func(s *fedavg.Settings) { s.Privacy.Updates = fedavg.UpdatesMasked })(t)
+	return t
+}
+
+func (c *puppet) offer(t *choirv1.Task, to ...*member) {
+	c.change(func() {
+		for _, m := range to {
+			m.offered = append(m.offered, proto.CloneOf(t))
+		}
+	})
+	c.settle()
+}
+
+// message returns what a node sent in a step, nil if nothing.
+func (c *puppet) message(m *member, t *choirv1.Task, step choirv1.Step) []byte {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.messages[slotOf(m.name, t.Key, step)]
+}
+
+// forget loses the messages of a step, as a new leader has.
+func (c *puppet) forget(step choirv1.Step) {
+	c.change(func() { maps.DeleteFunc(c.messages, func(s slot, _ []byte) bool { return s.step == step }) })
+}
+
+// ask puts a step's question to a node. The caller settles.
+func (c *puppet) ask(m *member, t *choirv1.Task, step choirv1.Step, question []byte) {
+	c.change(func() {
+		c.replies[slotOf(m.name, t.Key, step-1)] = &choirv1.ExchangeReply{Step: step, Question: question}
+	})
+}
+
+// declined returns a node's last decline of an attempt, nil if there is none.
+func (c *puppet) declined(m *member, t *choirv1.Task) *choirv1.Decline {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, d := range slices.Backward(m.declines) {
+		if proto.Equal(d.Key, t.Key) {
+			return d
+		}
+	}
+	return nil
+}
+
+func (c *puppet) announcement(m *member, t *choirv1.Task) *secagg.Announcement {
+	c.t.Helper()
+	a, err := secagg.ReadKeys(jobspec.WorkDigest(t), m.name, m.key, c.message(m, t, stepKeys))
+	if err != nil {
+		c.t.Fatalf("keys of %s: %v; it declined with %v\n%s", m.name, err, c.declined(m, t), c.p.log)
+	}
+	return a
+}
+
+// attempt is a masked round with one group, which the puppet leads as an honest coordinator would.
+type attempt struct {
+	*puppet
+	*choirv1.Task
+	in        []*member
+	roster    *secagg.Roster
+	survivors secagg.Set
+}
+
+// open offers a task, and takes the attempt up to a step, in which all members have then answered.
+func (c *puppet) open(t *choirv1.Task, step choirv1.Step, in ...*member) *attempt {
+	c.t.Helper()
+	c.offer(t, in...)
+	a := &attempt{puppet: c, Task: t, in: in, survivors: 1<<len(in) - 1}
+	for s := stepShares; s <= step; s++ {
+		a.step(s)
+	}
+	return a
+}
+
+func (a *attempt) all(step choirv1.Step) (all secagg.Messages) {
+	for _, m := range a.in {
+		all = append(all, a.message(m, a.Task, step))
+	}
+	return all
+}
+
+// step asks all members for a step.
+func (a *attempt) step(step choirv1.Step) {
+	a.t.Helper()
+	if step == stepShares {
+		var announced []*secagg.Announcement
+		for _, m := range a.in {
+			announced = append(announced, a.announcement(m, a.Task))
+		}
+		a.roster, _ = secagg.Arrange(a.Key.Job, jobspec.WorkDigest(a.Task),
+			encoding.Terms(masksOf(a.Job)), announced, nil)
+	}
+	g := a.roster.Groups[0]
+	for i, m := range a.in {
+		question := g.Message()
+		switch step {
+		case stepInput:
+			question = got(g.Boxes(i, a.all(stepShares)))
+		case stepConfirm:
+			question = binary.BigEndian.AppendUint64(nil, uint64(a.survivors))
+		case stepUnmask:
+			question = got(g.Certificate(a.all(stepConfirm)))
+		}
+		a.ask(m, a.Task, step, question)
+	}
+	a.settle()
+}
+
+// shares opens what a node returned in the last step; nil if it returned nothing.
+func (a *attempt) shares(m *member) []byte {
+	if sealed := a.message(m, a.Task, stepUnmask); sealed != nil {
+		return got(seal.OpenFrom(sealed, a.epoch))
+	}
+	return nil
+}
+
+// unmask returns the sum of the survivors, after checking it against their unmasked updates.
+func (a *attempt) unmask() *fedavg.Sum {
+	a.t.Helper()
+	round := got(jobspec.Parse(a.Job, nil)).Round(a.Kind, a.Key.Round, len(a.Candidates))
+	sharers := a.all(stepShares).Senders()
+	masked := got(round.Masked(a.roster, []secagg.Set{sharers}))
+	sum, answers := masked.NewSum(), make(secagg.Messages, len(a.in))
+	var plain []*encoding.Held
+	for i := range a.survivors.All() {
+		m := a.in[i]
+		p := got(masked.Decode(a.message(m, a.Task, stepInput)))
+		a.ok(masked.Check(p))
+		a.ok(sum.Add(p))
+		answers[i] = a.shares(m)
+		plain = append(plain,
+			got(round.Hold(&got(fedavg.DecodePayload(m.held)).Update, nodeSeed(a.Task, m.name))))
+	}
+	total, _, err := masked.Unmask(a.t.Context(), 0, sum, a.all(stepShares), answers)
+	a.ok(err)
+	want := got(round.Unmasked(a.roster.Unit, a.roster.Groups[0].Evaluates(sharers), plain...))
+	if fmt.Sprint(total) != fmt.Sprint(want) {
+		a.t.Errorf("the sum is\n%v, want\n%v", total, want)
+	}
+	return total
+}
+
+// end ends the attempt: it counts the nodes named, and no others.
+func (a *attempt) end(counted ...*member) {
+	a.change(func() {
+		for _, m := range a.in {
+			reply, counts := &choirv1.ExchangeReply{Over: true}, slices.Contains(counted, m)
+			if a.closed[slotOf(m.name, a.Key, 0)] = counts; !counts {
+				reply.Reason = "its group failed"
+			}
+			for step := stepKeys; step <= stepUnmask; step++ {
+				a.replies[slotOf(m.name, a.Key, step)] = reply
+			}
+		}
+	})
+	a.settle()
+}
