@@ -177,6 +177,9 @@ func FuzzDecode(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		for i, s := range states {
+			if i >= len(stages) && !strings.Contains(string(data), "\x01j") {
+				break // it does not name the masked job
+			}
 			next, err := state.Apply(s, s.Index+1, 2, data)
 			if err != nil && next.Log.Size() == s.Log.Size() {
 				undone := *next
