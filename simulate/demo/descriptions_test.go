@@ -4,19 +4,27 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+	"time"
 
 	"choir.example/internal/leaf/slow"
+	"choir.example/internal/leaf/stopwatch"
 )
 
-// Every demo runs: it shows its own figures, and a node answers its request.
+// floors are the least and the largest values of each demo's first figure.
+var floors = map[string][2]float64{
+	"recommend": {.15, 1}, "questions": {.84, 1}, "risk": {.74, 1}, "delivery": {0, 4.4},
+}
+
+// Every demo runs as choir demo NAME runs it: it learns, shows its own figures, and a node answers
+// its request.
 func TestDescriptions(t *testing.T) {
 	slow.Proof(t)
 	for _, d := range Descriptions()[1:] {
 		t.Run(d.Name, func(t *testing.T) {
-			t.Parallel()
 			r := runDemo(t, func(c *DemoConfig) {
-				c.Name, c.Nodes, c.Coordinators, c.Rounds, c.Kill = d.Name, 2, 1, 1, false
+				c.Name, c.Nodes, c.Rounds = d.Name, d.Nodes, d.Rounds
 			})
+			stopwatch.Limit(t, "the demo", time.Duration(r.Seconds*float64(time.Second)), 90*time.Second)
 			text, err := json.Marshal(r)
 			if err != nil {
 				t.Fatal(err)
@@ -36,8 +44,12 @@ func TestDescriptions(t *testing.T) {
 					}
 				}
 			}
+			key, want := d.figures[0].Key, floors[d.Name]
+			if got := shown.Metrics["federated"][key]; !(got > 0 && got >= want[0] && got <= want[1]) {
+				t.Errorf("%s is %v, want %v to %v", key, got, want[0], want[1])
+			}
 			if len(shown.Prediction) < 2 || len(shown.Variants) < 2 ||
-				shown.Variants[0][d.figures[0].Key] == nil {
+				shown.Variants[0][key] == nil {
 				t.Errorf("prediction or variants lack something: %s", text)
 			}
 			if _, page := pageOf(t, r); !strings.Contains(page, d.answer) ||
