@@ -61,6 +61,9 @@ func (s *Store) unsealBlob(dst []byte, b blob, sealed []byte) ([]byte, error) {
 	return box.AppendOpen(dst, blobPlace(b.id), sealed)
 }
 
+// mappedBytes is how much of the file readers keep in resident memory.
+const mappedBytes = 4 << 20
+
 // readBlob appends the plaintext of a blob in the file to dst. If the blob is damaged or missing,
 // the error is seal.ErrSealed.
 func (s *Store) readBlob(dst []byte, b blob) (plain []byte, err error) {
@@ -72,6 +75,10 @@ func (s *Store) readBlob(dst []byte, b blob) (plain []byte, err error) {
 		plain, err = s.unsealBlob(dst, b, in.Get(blobKey))
 		return err
 	})
+	if err == nil && s.mapped.Add(int64(len(plain)-len(dst))) >= mappedBytes {
+		s.mapped.Store(0)
+		s.releaseMapping()
+	}
 	return plain, err
 }
 

@@ -37,7 +37,6 @@ type change struct {
 	staged  map[uint64]bool   // its own blobs that it needs
 	pending map[uint64][]byte // those of them that are not in the file yet
 	bytes   int               // in pending
-	mapped  int               // bytes read from the file since releaseMapping
 	garbage []uint64          // its own blobs in the file that it does not need
 
 	locked, counted bool // it holds the edit lock; it counts as under way
@@ -51,9 +50,6 @@ type change struct {
 
 // flushBytes is how much data goes into one transaction.
 const flushBytes = 1 << 20
-
-// mappedBytes is how much of the file a change keeps in resident memory.
-const mappedBytes = 4 << 20
 
 // errNoBlock says that there is no block at a place.
 var errNoBlock = errors.New("there is no such block")
@@ -254,12 +250,7 @@ func (c *change) readBlob(dst []byte, b blob) ([]byte, error) {
 	if sealed, is := c.pending[b.id]; is {
 		return c.s.unsealBlob(dst, b, sealed)
 	}
-	plain, err := c.s.readBlob(dst, b)
-	if c.mapped += len(plain); c.mapped >= mappedBytes {
-		c.s.releaseMapping()
-		c.mapped = 0
-	}
-	return plain, err
+	return c.s.readBlob(dst, b)
 }
 
 // flush writes the pending blobs. If then is not nil, it runs in the same transaction.

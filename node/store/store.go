@@ -72,6 +72,7 @@ type Store struct {
 
 	state               atomic.Pointer[state]
 	lastBlob, lastPlace atomic.Uint64 // the highest numbers given out
+	mapped              atomic.Int64  // bytes read from the file since releaseMapping
 
 	edits chan struct{} // the edit lock: holds a value while a change may commit
 	keys  *keyFile      // guarded by edits

@@ -1,0 +1,51 @@
+package store
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"go.etcd.io/bbolt"
+)
+
+// A pass over a snapshot leaves little of the file in the process's resident memory.
+func TestReadersReleaseTheMapping(t *testing.T) {
+	s := openTestStore(t, t.TempDir())
+	blobs := make([]blob, 16)
+	for i := range blobs {
+		b, sealed, err := s.sealBlob(make([]byte, 1<<20))
+		if err == nil {
+			err = s.update(func(tx *bbolt.Tx) error { return putBlob(tx, b.id, sealed) })
+		}
+		if blobs[i] = b; err != nil {
+			t.Fatal(err)
+		}
+	}
+	sn := s.Snapshot()
+	defer sn.Close()
+	for _, b := range blobs {
+		if _, err := sn.readBlob(nil, b); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got := resident(t, s.path); got > 2*mappedBytes {
+		t.Errorf("%d bytes of the file are resident, want at most %d", got, 2*mappedBytes)
+	}
+}
+
+// resident returns how many bytes of a mapped file are in the process's resident memory.
+func resident(t *testing.T, path string) int {
+	t.Helper()
+	maps, err := os.ReadFile("/proc/self/smaps")
+	if err != nil {
+		t.Skip(err)
+	}
+	_, mapping, _ := strings.Cut(string(maps), path+"\n")
+	_, rss, _ := strings.Cut(mapping, "\nRss:")
+	var kB int
+	if _, err := fmt.Sscan(rss, &kB); err != nil {
+		t.Fatalf("no mapping of %s: %v", path, err)
+	}
+	return kB << 10
+}
