@@ -111,7 +111,7 @@ var arrows = map[string][]string{
 	"node/internal/retention":      {"internal", "node/store", "node/inference"},
 	"node/internal/nodetest":       {"internal", "model", "privacy"},
 	"node/internal/storetest":      {"node/store", "node/internal/nodetest", "privacy"},
-	"simulate/recount":             {"internal", "model", "fedavg", "privacy"},
+	"simulate/recount":             {"internal", "model", "fedavg", "privacy", "proto"},
 	"simulate/attack":              {"internal"},
 	"simulate/partition":           {"internal", "model"},
 	"simulate/dataset":             {"internal", "model", "simulate/partition"},

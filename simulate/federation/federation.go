@@ -85,7 +85,7 @@ type Federation struct {
 
 	identities []*coordinatorIdentity
 	voters     []coordinator.Voter
-	mu         sync.Mutex // guards running and killed
+	mu         sync.Mutex // guards running, killed, and the cancel of each node
 	running    map[string]*runningCoordinator
 	killed     map[string]coordinatorSetup // for Restart
 	nodes      map[string]*runningNode

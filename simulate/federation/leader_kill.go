@@ -19,7 +19,7 @@ import (
 // round goes on unharmed and the next round is the target.
 //
 // The federation's observers must call the functions of Observer and Sending. Attach names the
-// federation.
+// federation. For masked jobs see At.
 type LeaderKill struct {
 	job     string
 	network *Network
@@ -36,6 +36,8 @@ type LeaderKill struct {
 	victim  string
 	died    time.Time
 	took    time.Duration
+	step    string        // see At
+	dead    chan struct{} // closed when the kill at that step is done
 }
 
 // NewLeaderKill prepares to kill the leader in a round of a job.
@@ -53,11 +55,13 @@ func (k *LeaderKill) Attach(f *Federation) {
 
 // Observer returns the observer for the federation's coordinators.
 func (k *LeaderKill) Observer() coordinator.Observer {
-	return coordinator.Observer{Leading: k.leading, BatchApplied: k.batch, Spooled: k.spooled}
+	return coordinator.Observer{Leading: k.leading, BatchApplied: k.batch, Spooled: k.spooled,
+		RoundClosed: k.closed}
 }
 
 // Failover returns the round in which the leader died, and the time from then to the first batch
-// committed under a newer term. ok is false if that has not happened.
+// committed under a newer term, or to the end of the step that At named. ok is false if that has
+// not happened.
 func (k *LeaderKill) Failover() (round uint64, took time.Duration, ok bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -96,7 +100,7 @@ func (k *LeaderKill) heal() {
 func (k *LeaderKill) Sending(node, job string, round uint64, attempt uint32) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.f == nil || k.victim != "" || job != k.job || round != k.round {
+	if k.f == nil || k.step != "" || k.victim != "" || job != k.job || round != k.round {
 		return
 	}
 	k.begin(attempt)
@@ -139,7 +143,7 @@ func (k *LeaderKill) others() []string {
 func (k *LeaderKill) batch(name string, e coordinator.RoundEvent, b coordinator.BatchEvent) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.f == nil || e.Job != k.job || e.Round != k.round {
+	if k.f == nil || k.step != "" || e.Job != k.job || e.Round != k.round {
 		return
 	}
 	if k.victim == "" && name == k.leader && b.Coordinator == k.leader && e.Attempt >= k.attempt {

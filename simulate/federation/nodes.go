@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"io"
 	"path/filepath"
@@ -60,30 +61,62 @@ func (f *Federation) startNodes(begin func(i int, e *runningNode) error) error {
 			continue
 		}
 		f.nodes[f.names[i]] = e
-		if err == nil {
-			f.runNode(e)
-		}
+	}
+	for i := 0; err == nil && i < len(edges); i++ { // their observers may read f.nodes
+		f.runNode(edges[i])
 	}
 	return err
 }
 
 // runNode starts a node.
 func (f *Federation) runNode(e *runningNode) {
-	var ctx context.Context
-	ctx, e.cancel = context.WithCancel(f.ctx)
-	e.done = make(chan error, 1)
+	ctx, cancel := context.WithCancel(f.ctx)
+	n, done := e.n, make(chan error, 1)
+	f.mu.Lock()
+	e.cancel, e.done = cancel, done
+	f.mu.Unlock()
 	go func() {
-		err := e.n.Run(ctx)
+		err := n.Run(ctx)
 		if err != nil && ctx.Err() == nil {
 			f.fail(err)
 		}
-		e.done <- err
+		done <- err
 	}()
 }
 
+// StopNode stops a node without waiting for it. Observers may call StopNode: from the node's own
+// Step, the node does not take that step of a masked round. The node tells the coordinators that it
+// leaves, unless its links are cut.
+func (f *Federation) StopNode(name string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.nodes[name].cancel()
+}
+
+// RestartNode stops a node, waits for it, and starts it again from its directory. It must not be
+// called by the node's observer, or beside Node or RestartNode for the same node, or beside Close.
+func (f *Federation) RestartNode(name string) error {
+	f.StopNode(name)
+	e := f.nodes[name]
+	if e.done != nil {
+		stopped := errors.Join(<-e.done, e.n.Close())
+		if e.done = nil; ignoreClosed(stopped) != nil {
+			return fmt.Errorf("stop node %s: %w", name, stopped)
+		}
+	}
+	if err := e.open(); err != nil {
+		return fmt.Errorf("restart node %s: %w", name, err)
+	}
+	f.runNode(e)
+	return nil
+}
+
 // open opens the node's directory.
-func (e *runningNode) open() (err error) {
-	e.n, err = node.New(e.config, e.deps)
+func (e *runningNode) open() error {
+	n, err := node.New(e.config, e.deps)
+	if err == nil {
+		e.n = n
+	}
 	return err
 }
 

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -31,9 +30,7 @@ type shops struct {
 	t     *testing.T
 	lines map[string]*slowline.Line
 	rng   *rand.Rand
-
-	mu   sync.Mutex // guards held
-	held []recount.Held
+	kept  recount.Keeper
 }
 
 // far is the node whose line most tests make worse.
@@ -62,11 +59,7 @@ func withShops(t *testing.T, seed uint64, coordinators, nodes int, test func(*sh
 func (s *shops) tune(cfg *node.Config, deps *node.Deps) {
 	cfg.Control, deps.Listener = false, bufconn.Listen(memoryBuffer) // a socket holds up virtual time
 	deps.Dial = s.lines[cfg.Name].Over(deps.Dial)
-	deps.Observe.Receipt = func(r audit.Receipt, payload []byte) {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.held = append(s.held, recount.Held{Receipt: r, Payload: payload})
-	}
+	deps.Observe.Receipt, deps.Observe.Holding = s.kept.Receipt, s.kept.Holding
 }
 
 func (s *shops) must(err error) {
@@ -111,9 +104,7 @@ func (s *shops) recount() {
 	s.must(err)
 	records, err := bundle.Decoded()
 	s.must(err)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if tally := recount.Recount(s.held, records); !tally.OK() {
+	if tally := s.kept.Recount(records); !tally.OK() {
 		s.t.Errorf("%+v", tally)
 	}
 }
@@ -151,6 +142,7 @@ func (s *shops) submit(name string, width int, change func(*choirv1.JobSpec)) {
 	if spec.Name, spec.Algorithm, spec.StudentHidden = name, algorithm, 4; change != nil {
 		change(spec)
 	}
+	s.kept.Job(spec)
 	_, err = s.Operator().SubmitJob(s.t.Context(),
 		&choirv1.SubmitJobRequest{Spec: spec, FitDuration: spec.DurationMs == 30_000})
 	s.must(err)

@@ -6,6 +6,9 @@
 //	tally := recount.Recount(held, records)
 //	if !tally.OK() { … tally.Problems … }
 //
+// Masked payloads do not add up to anything that can be compared. A Keeper also sees the updates
+// before they are masked, and adds up those.
+//
 // It does not check signatures: packages privacy/seal and privacy/audit do.
 package recount
 
@@ -14,6 +17,7 @@ import (
 	"slices"
 
 	"choir.example/fedavg"
+	"choir.example/internal/job/encoding"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 )
@@ -33,6 +37,7 @@ type Tally struct {
 	Lost     int // receipts whose update was not counted
 	Twice    int // updates of nodes that were counted more than once in an attempt
 	Problems []string
+	LeftOut  int // of Counted: masked updates in groups that were not unmasked
 }
 
 // OK reports whether every receipt was counted once, and every committed sum of a closed round is
@@ -51,10 +56,18 @@ type round struct {
 	nodes     map[string]int
 	closed    *audit.RoundClosed
 	abandoned bool
+	groups
 }
 
 // Recount adds up the confirmed payloads of each round, and compares them with the records.
 func Recount(held []Held, records []audit.Record) Tally {
+	return (&Keeper{held: held}).Recount(records)
+}
+
+// Recount is like the function Recount, for all that the keeper has now.
+func (k *Keeper) Recount(records []audit.Record) Tally {
+	k.mu.Lock()
+	defer k.mu.Unlock()
 	rounds := map[attempt]*round{}
 	var order []attempt
 	at := func(a attempt) *round {
@@ -64,8 +77,43 @@ func Recount(held []Held, records []audit.Record) Tally {
 		}
 		return rounds[a]
 	}
+	read(records, at)
+	mine := map[attempt][]Held{}
+	for _, h := range distinct(k.held) {
+		a := attempt{h.Receipt.Job, h.Receipt.Round, h.Receipt.Attempt}
+		at(a)
+		mine[a] = append(mine[a], h)
+	}
+	var t Tally
+	for _, a := range order {
+		switch r := rounds[a]; {
+		case r.closed != nil:
+			t.round(k, a, r, mine[a])
+		case !r.abandoned && len(mine[a])+len(r.counted) > 0: // an abandoned attempt counts nobody
+			t.Receipts += len(mine[a])
+			t.Lost += len(mine[a])
+			t.problem(a, fmt.Errorf("nodes hold %d receipts, the attempt has no recorded end", len(mine[a])))
+		}
+	}
+	return t
+}
+
+// read notes each record in the round that at returns for its attempt.
+func read(records []audit.Record, at func(attempt) *round) {
 	for _, r := range records {
 		switch r := r.(type) {
+		case *audit.RoundOpened:
+			at(attempt{r.Job, r.Round, r.Attempt}).opened = r
+		case *audit.GroupsFixed:
+			at(attempt{r.Job, r.Round, r.Attempt}).fixed = r
+		case *audit.SharersFixed:
+			at(attempt{r.Job, r.Round, r.Attempt}).sharers = r
+		case *audit.GroupsConfirmed:
+			at(attempt{r.Job, r.Round, r.Attempt}).confirmed = r
+		case *audit.GroupsCounted:
+			at(attempt{r.Job, r.Round, r.Attempt}).summed = r
+		case *audit.Charged:
+			at(attempt{r.Job, r.Round, r.Attempt}).charges++
 		case *audit.BatchAccepted:
 			x := at(attempt{r.Job, r.Round, r.Attempt})
 			for _, u := range r.Accepted {
@@ -78,39 +126,22 @@ func Recount(held []Held, records []audit.Record) Tally {
 			at(attempt{r.Job, r.Round, r.Attempt}).abandoned = true
 		}
 	}
-	mine := map[attempt][]Held{}
-	for _, h := range distinct(held) {
-		a := attempt{h.Receipt.Job, h.Receipt.Round, h.Receipt.Attempt}
-		at(a)
-		mine[a] = append(mine[a], h)
-	}
-	var t Tally
-	for _, a := range order {
-		switch r := rounds[a]; {
-		case r.closed != nil:
-			t.round(a, r, mine[a])
-		case !r.abandoned: // an abandoned attempt counts nobody
-			t.Receipts += len(mine[a])
-			t.Lost += len(mine[a])
-			t.problem(a, fmt.Errorf("nodes hold %d receipts, the attempt has no recorded end", len(mine[a])))
-		}
-	}
-	return t
 }
 
 // round recounts a closed round.
-func (t *Tally) round(a attempt, r *round, held []Held) {
+func (t *Tally) round(k *Keeper, a attempt, r *round, held []Held) {
 	t.Rounds++
 	for _, n := range r.nodes {
 		t.Counted += n
 		t.Twice += n - 1
 	}
 	t.Receipts += len(held)
-	sum, err := add(a, held)
+	sum, leftOut, err := k.sum(a, r, held)
 	if err != nil {
 		t.problem(a, err)
 		return
 	}
+	t.LeftOut += leftOut
 	for _, h := range held {
 		if r.counted[h.Receipt.Update] == 0 {
 			t.Lost++
@@ -144,17 +175,33 @@ func distinct(held []Held) []Held {
 	})
 }
 
-// add sums the payloads. It first checks that each is the one that its receipt confirms.
-func add(a attempt, held []Held) (*fedavg.Sum, error) {
+// sum returns what the payloads add up to. It first checks that each is the one that its receipt
+// confirms.
+func (k *Keeper) sum(a attempt, r *round, held []Held) (_ *fedavg.Sum, leftOut int, err error) {
+	for _, h := range held {
+		p, _, err := encoding.ReadHeader(h.Payload)
+		if err != nil {
+			return nil, 0, err
+		}
+		if seal.UpdateDigest(h.Payload) != h.Receipt.Update || p.Node != h.Receipt.Node ||
+			p.Job != a.job || p.Round != a.round || p.Attempt != a.attempt {
+			return nil, 0, fmt.Errorf("the receipt of node %s is for another update", h.Receipt.Node)
+		}
+	}
+	if r.fixed != nil {
+		return k.unmasked(a, &r.groups, held)
+	}
+	sum, err := add(held)
+	return sum, 0, err
+}
+
+// add sums plain payloads.
+func add(held []Held) (*fedavg.Sum, error) {
 	sum := &fedavg.Sum{}
 	for i, h := range held {
 		p, err := fedavg.DecodePayload(h.Payload)
 		if err != nil {
 			return nil, err
-		}
-		if seal.UpdateDigest(h.Payload) != h.Receipt.Update || p.Node != h.Receipt.Node ||
-			p.Job != a.job || p.Round != a.round || p.Attempt != a.attempt {
-			return nil, fmt.Errorf("the receipt of node %s is for another update", h.Receipt.Node)
 		}
 		if i == 0 {
 			sum = fedavg.NewSum(shapeOf(p))

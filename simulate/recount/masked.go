@@ -1,0 +1,131 @@
+package recount
+
+import (
+	"errors"
+	"fmt"
+	"math/bits"
+	"slices"
+
+	"choir.example/fedavg"
+	"choir.example/internal/job/encoding"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/seeds"
+	"choir.example/privacy/audit"
+	"choir.example/privacy/secagg"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// groups is what the records say of a masked attempt.
+type groups struct {
+	opened    *audit.RoundOpened
+	fixed     *audit.GroupsFixed // nil in a plain round
+	sharers   *audit.SharersFixed
+	confirmed *audit.GroupsConfirmed
+	summed    *audit.GroupsCounted
+	charges   int
+}
+
+// unmasked returns the sum that a closed masked round must have: that of the counted groups'
+// survivors, in the same encoding without masks. leftOut is the number of receipts in other groups.
+func (k *Keeper) unmasked(a attempt, r *groups, held []Held) (_ *fedavg.Sum, leftOut int, _ error) {
+	if err := r.check(); err != nil {
+		return nil, 0, err
+	}
+	members := r.fixed.Members(r.opened.Cohort)
+	round, updates, err := k.updates(a, r, slices.Concat(members...))
+	if err != nil {
+		return nil, 0, err
+	}
+	total, leftOut := fedavg.NewSum(round.Shape), len(held)
+	for _, number := range r.summed.Groups {
+		g := int(number) - 1
+		var survivors secagg.Set
+		for _, h := range held {
+			if i := slices.Index(members[g], h.Receipt.Node); i >= 0 {
+				survivors = survivors.With(i)
+			}
+		}
+		if confirmed := r.confirmed.Survivors[g]; uint64(survivors) != confirmed {
+			return nil, 0, fmt.Errorf("group %d confirmed the survivors %b, receipts are held by %b",
+				number, confirmed, survivors)
+		}
+		var summed []*encoding.Held
+		for i := range survivors.All() {
+			summed = append(summed, updates[members[g][i]])
+		}
+		sum, err := round.Unmasked(uint64(r.fixed.Unit), r.evaluates(g, members[g], updates), summed...)
+		if err == nil {
+			err = total.Merge(sum)
+		}
+		if err != nil {
+			return nil, 0, fmt.Errorf("group %d: %w", number, err)
+		}
+		leftOut -= len(summed)
+	}
+	if leftOut != len(r.summed.LeftOut) {
+		return nil, 0, fmt.Errorf("%d updates are recorded as left out, and %d receipts are of groups "+
+			"that were not counted", len(r.summed.LeftOut), leftOut)
+	}
+	return total, leftOut, nil
+}
+
+// check refuses records that do not describe a closed masked round.
+func (r *groups) check() error {
+	if r.opened == nil || r.sharers == nil || r.confirmed == nil || r.summed == nil {
+		return errors.New("a record of its groups is missing")
+	}
+	n := len(r.fixed.Groups)
+	unknown := func(number uint32) bool { return number < 1 || uint64(number) > uint64(n) }
+	if len(r.sharers.Sharers) != n || len(r.confirmed.Survivors) != n ||
+		slices.ContainsFunc(r.summed.Groups, unknown) {
+		return fmt.Errorf("its records are not all of %d groups", n)
+	}
+	if r.charges > 1 {
+		return fmt.Errorf("it was charged %d times", r.charges)
+	}
+	return nil
+}
+
+// updates returns the encoding of a round, and what its groups' members held.
+func (k *Keeper) updates(
+	a attempt, r *groups, members []string,
+) (round encoding.Round, updates map[string]*encoding.Held, err error) {
+	spec := k.jobs[a.job]
+	if spec == nil {
+		return round, nil, errors.New("it is masked, so only a Keeper that knows the job can recount it")
+	}
+	job, err := jobspec.Parse(spec, nil)
+	if err != nil {
+		return round, nil, err
+	}
+	round = job.Round(choirv1.RoundKind(r.opened.RoundKind), a.round, len(r.opened.Candidates))
+	seed, heaviest := seeds.Derive("choir/round/v1", spec.Seed, a.job, a.round), uint64(1)
+	updates = map[string]*encoding.Held{}
+	for _, name := range members {
+		p, err := fedavg.DecodePayload(k.plain[a][name])
+		if err == nil {
+			updates[name], err = round.Hold(&p.Update, seeds.Derive("choir/node/v1", seed, name, a.round))
+		}
+		if err != nil {
+			return round, nil, fmt.Errorf("what node %s held before masking: %w", name, err)
+		}
+		heaviest = max(heaviest, updates[name].Weight())
+	}
+	if unit := int64(1) << bits.Len64(heaviest-1); r.fixed.Unit != unit {
+		return round, nil, fmt.Errorf("its unit is %d, and the weights need %d", r.fixed.Unit, unit)
+	}
+	return round, updates, nil
+}
+
+// evaluates reports whether a group sends evaluations: enough of any threshold of its sharers must
+// have validation rows.
+func (r *groups) evaluates(group int, members []string, updates map[string]*encoding.Held) bool {
+	terms := r.fixed.Groups[group]
+	sure := int64(terms.Threshold)
+	for i, name := range members {
+		if secagg.Set(r.sharers.Sharers[group]).Has(i) && !updates[name].Evaluated() {
+			sure--
+		}
+	}
+	return sure >= int64(terms.HideAmong)+int64(terms.Colluders)
+}
