@@ -46,11 +46,15 @@ func (c *checker) add(numbers []int64, signed bool) {
 	stream := c.buffer[:8*len(numbers)]
 	c.coefficients.XORKeyStream(stream, zeros[:len(stream)])
 	sign := uint64(flag(signed))
+	var low, middle, high, carry uint64 // the sum, reduced only at the end
 	for i, x := range numbers {
 		r := le.Uint64(stream[8*i:])>>4 + 1 // 1 to 2^60
 		hi, lo := bits.Mul64(r, uint64(x))
 		// A negative number was taken as x + 2^64, so take r·2^64 away again.
 		hi += (prime - r) & -(uint64(x) >> 63 & sign)
-		c.word = reduce(0, c.word+reduce(hi, lo))
+		low, carry = bits.Add64(low, lo, 0)
+		middle, carry = bits.Add64(middle, hi, carry)
+		high += carry
 	}
+	c.word = addCheck(c.word, reduce(reduce(high, middle), low), false)
 }

@@ -32,6 +32,9 @@ func pins(nodes ...int) [][32]byte {
 	return peers
 }
 
+// source returns randomness that differs by node and work.
+func source(c Config) *rand.ChaCha8 { return rand.NewChaCha8(digest("test", c.Key, c.Work[:])) }
+
 func setOf(members ...int) (s Set) {
 	for _, i := range members {
 		s = s.With(i)
@@ -85,7 +88,7 @@ func newRound(t testing.TB, n int, terms Terms, change ...func(int, *Config)) *r
 		for _, f := range change {
 			f(i, &c)
 		}
-		node, err := NewNode(c, rand.NewChaCha8(digest("test", c.Key, c.Work[:])))
+		node, err := NewNode(c, source(c))
 		ok(t, err)
 		r.nodes, r.group.Members = append(r.nodes, node), append(r.group.Members, node.member)
 	}

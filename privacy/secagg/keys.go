@@ -65,14 +65,25 @@ func hint(fingerprint [32]byte) uint64 { return le.Uint64(fingerprint[:]) }
 
 func (m *Member) hint() uint64 { return hint(sha256.Sum256(m.Key)) }
 
-// announce returns the first message of a node.
-func announce(c *Config, m *Member) []byte {
-	var hints []uint64
-	for _, p := range c.Owner.Peers[:min(len(c.Owner.Peers), maxHints)] {
-		hints = append(hints, hint(p))
+// hintsOf returns the pins that a node tells the coordinator. Of too many, it keeps those that
+// share the most leading bits with the node's own. So nodes with one long list fall into circles in
+// which all still list each other.
+func hintsOf(peers [][32]byte, own uint64) []uint64 {
+	hints := make([]uint64, len(peers))
+	for i, p := range peers {
+		hints[i] = hint(p)
 	}
 	slices.Sort(hints)
-	hints = slices.Compact(hints)
+	hints = slices.DeleteFunc(slices.Compact(hints), func(h uint64) bool { return h == own })
+	for bit := uint64(1) << 63; len(hints) > maxHints; bit >>= 1 {
+		hints = slices.DeleteFunc(hints, func(h uint64) bool { return (h^own)&bit != 0 })
+	}
+	return hints
+}
+
+// announce returns the first message of a node.
+func announce(c *Config, m *Member) []byte {
+	hints := hintsOf(c.Owner.Peers, m.hint())
 	b := slices.Concat(m.signed,
 		[]byte{byte(c.Owner.HideAmong), byte(c.Owner.Colluders), flag(c.Owner.Peers != nil)})
 	b = le.AppendUint16(b, uint16(len(hints)))

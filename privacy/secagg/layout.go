@@ -85,30 +85,24 @@ func (r *reader) layout() Layout {
 }
 
 // chunkLength is the numbers that are worked on at a time: few enough to stay in the first-level
-// cache while all masks are added, and a multiple of 64, so that a chunk ends with a word.
-const chunkLength = 2048
+// cache while all masks are added. It is a power of two, and a full chunk fills whole words.
+const chunkLength = 1024
 
 // A chunk is a part of a section, itself described as a section.
 type chunk struct {
 	Section
 	section, offset int
-	from, to        int      // its bytes among the packed sections
-	tops            []uint64 // for each of its words, the top bits of the numbers
+	from, to        int // its bytes among the packed sections
 }
 
 func (l Layout) chunks() iter.Seq[chunk] {
 	return func(yield func(chunk) bool) {
 		var c chunk
-		var tops [65][]uint64
 		for i, s := range l.Sections {
 			for offset := 0; offset < s.Length; offset += c.Length {
 				c = chunk{Section: s, section: i, offset: offset, from: c.to}
 				c.Length = min(chunkLength, s.Length-offset)
-				c.to = c.from + c.size()
-				if len(tops[s.Bits]) < c.size()/8 {
-					tops[s.Bits] = topBits(s.Bits, c.size()/8)
-				}
-				if c.tops = tops[s.Bits][:c.size()/8]; !yield(c) {
+				if c.to = c.from + c.size(); !yield(c) {
 					return
 				}
 			}

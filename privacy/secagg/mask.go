@@ -61,31 +61,71 @@ func (v *View) pairMask(secret []byte, member, peer int) mask {
 	return v.newMask(secret, member > peer, "pair mask", min(member, peer), max(member, peer))
 }
 
+// lanes is the masks that are added in one pass. One at a time, adding costs as much as AES.
+const lanes = 4
+
 // masker applies masks to the chunks of a layout, which must come in order.
 type masker struct {
-	masks  []mask
-	buffer [8 * chunkLength]byte
+	plus, minus []cipher.Stream
+	check       uint64 // what the masks add to the check word
+	streams     [lanes][8 * chunkLength]byte
 }
 
-func (m *masker) apply(c chunk, packed []byte) {
-	stream := m.buffer[:len(packed)]
-	for _, k := range m.masks {
-		k.stream.XORKeyStream(stream, zeros[:len(stream)])
-		if k.subtract {
-			subPacked(packed, stream, c.tops)
+func newMasker(masks []mask) *masker {
+	m := new(masker)
+	for _, k := range masks {
+		if m.check = addCheck(m.check, k.check, k.subtract); k.subtract {
+			m.minus = append(m.minus, k.stream)
 		} else {
-			addPacked(packed, stream, c.tops)
+			m.plus = append(m.plus, k.stream)
 		}
 	}
-	c.trim(packed)
+	return m
 }
 
-// applyCheck returns a check word with the masks applied.
-func (m *masker) applyCheck(word uint64) uint64 {
-	for _, k := range m.masks {
-		word = addCheck(word, k.check, k.subtract)
+// apply masks the next numbers. Only their low bits mean anything afterwards. Each takes four bytes
+// of every stream, or eight if it has more than 32 bits.
+func (m *masker) apply(numbers []int64, bits int) {
+	size, add := 4, m.add32
+	if bits > 32 {
+		size, add = 8, m.add64
 	}
-	return word
+	for streams := range slices.Chunk(m.plus, lanes) {
+		m.fill(streams, size*len(numbers))
+		add(numbers, 1)
+	}
+	for streams := range slices.Chunk(m.minus, lanes) {
+		m.fill(streams, size*len(numbers))
+		add(numbers, -1)
+	}
+}
+
+func (m *masker) fill(streams []cipher.Stream, size int) {
+	for i := range lanes {
+		if i < len(streams) {
+			streams[i].XORKeyStream(m.streams[i][:size], zeros[:size])
+		} else {
+			clear(m.streams[i][:size])
+		}
+	}
+}
+
+func (m *masker) add32(numbers []int64, sign int64) {
+	s := &m.streams
+	for i := range numbers {
+		at := 4 * i & (4*chunkLength - 4) // the mask only spares bounds checks
+		numbers[i] += sign * int64(le.Uint32(s[0][at:at+4])+le.Uint32(s[1][at:at+4])+
+			le.Uint32(s[2][at:at+4])+le.Uint32(s[3][at:at+4]))
+	}
+}
+
+func (m *masker) add64(numbers []int64, sign int64) {
+	s := &m.streams
+	for i := range numbers {
+		at := 8 * i & (8*chunkLength - 8)
+		numbers[i] += sign * int64(le.Uint64(s[0][at:at+8])+le.Uint64(s[1][at:at+8])+
+			le.Uint64(s[2][at:at+8])+le.Uint64(s[3][at:at+8]))
+	}
 }
 
 // maskInput appends a member's input to dst, as a Sum with masks applied.
@@ -93,13 +133,13 @@ func (v *View) maskInput(dst []byte, member int, masks []mask, in Input) ([]byte
 	start, size := len(dst), v.layout.Size()
 	dst = slices.Grow(dst, size)[:start+size]
 	data := dst[start+v.layout.headerSize():]
-	m, checker, buffer := &masker{masks: masks}, v.newChecker(), make([]int64, chunkLength)
+	m, checker, buffer := newMasker(masks), v.newChecker(), make([]int64, chunkLength)
 	defer clear(buffer)
 	for c := range v.layout.chunks() {
-		numbers, packed := buffer[:c.Length], data[c.from:c.to]
+		numbers := buffer[:c.Length]
 		clear(numbers)
 		err := in(c.section, c.offset, numbers)
-		if err == nil && !c.pack(packed, numbers) {
+		if err == nil && !c.holds(numbers) {
 			err = fmt.Errorf("a number of section %d does not fit in %d bits", c.section, c.Bits)
 		}
 		if err != nil {
@@ -107,10 +147,11 @@ func (v *View) maskInput(dst []byte, member int, masks []mask, in Input) ([]byte
 			return nil, err
 		}
 		checker.add(numbers, c.Signed)
-		m.apply(c, packed)
+		m.apply(numbers, c.Bits)
+		c.pack(data[c.from:c.to], numbers)
 	}
 	s := Sum{view: v.digest, members: Set(0).With(member), layout: v.layout}
-	s.check = m.applyCheck(checker.word)
+	s.check = addCheck(checker.word, m.check, false)
 	s.appendHeader(dst[:start]) // in place, before the data
 	return dst, nil
 }

@@ -112,7 +112,7 @@ func (n *Node) Keys() []byte { return n.keys }
 func (n *Node) Group() *Group { return n.group }
 
 // Share checks the node's group, as Group.Message wrote it, and returns shares of the node's seeds,
-// sealed for each peer. The error wraps ErrDemand if the group is too weak for the job or the owner.
+// sealed for each peer. The error wraps ErrDemand if the group is too weak for job or owner.
 func (n *Node) Share(group []byte) ([]byte, error) {
 	switch {
 	case n.step == erased:

@@ -2,9 +2,8 @@ package secagg
 
 import "math/bits"
 
-// Numbers are packed without gaps, lowest bit first, into little-endian words of 64 bits. They are
-// added as they lie, a word at a time, and a cipher's stream is taken as packed numbers too. So
-// masks cost no more stream than the bits that are sent, and sums are never unpacked.
+// Numbers are packed without gaps, lowest bit first, into little-endian words of 64 bits. Masked
+// inputs are added as they lie, a word at a time, so a sum takes no more memory than one input.
 
 // topBits returns words in which the top bit of every number is set.
 func topBits(width, words int) []uint64 {
@@ -68,15 +67,23 @@ func (s Section) extend(v uint64) int64 {
 	return int64(v << spare >> spare)
 }
 
-// pack writes numbers to dst, and reports whether all of them fit.
-func (s Section) pack(dst []byte, numbers []int64) bool {
-	var word uint64
+// holds reports whether all numbers fit in the section's bits.
+func (s Section) holds(numbers []int64) bool {
 	var lost int64
-	width, used := uint(s.Bits), uint(0)
 	for _, x := range numbers {
 		lost |= x ^ s.extend(uint64(x))
-		v := uint64(x) & (1<<width - 1)
-		word |= v << used
+	}
+	return lost == 0
+}
+
+// pack writes the low bits of numbers to dst.
+func (s Section) pack(dst []byte, numbers []int64) {
+	var word uint64
+	width, used := uint(s.Bits), uint(0)
+	low := uint64(1)<<width - 1
+	for _, x := range numbers {
+		v := uint64(x) & low
+		word |= v << (used & 63)
 		if used += width; used >= 64 {
 			le.PutUint64(dst, word)
 			dst, used = dst[8:], used-64
@@ -86,7 +93,6 @@ func (s Section) pack(dst []byte, numbers []int64) bool {
 	if used > 0 {
 		le.PutUint64(dst, word)
 	}
-	return lost == 0
 }
 
 // unpack reads numbers from an offset on.

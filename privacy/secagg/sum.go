@@ -83,12 +83,16 @@ func (s *Sum) combine(o *Sum, subtract bool) error {
 	if !s.owned {
 		s.data, s.owned = bytes.Clone(s.data), true
 	}
+	var tops [65][]uint64 // by width
 	for c := range s.layout.chunks() {
-		packed := s.data[c.from:c.to]
+		packed, words := s.data[c.from:c.to], c.size()/8
+		if len(tops[c.Bits]) < words {
+			tops[c.Bits] = topBits(c.Bits, words)
+		}
 		if subtract {
-			subPacked(packed, o.data[c.from:c.to], c.tops)
+			subPacked(packed, o.data[c.from:c.to], tops[c.Bits][:words])
 		} else {
-			addPacked(packed, o.data[c.from:c.to], c.tops)
+			addPacked(packed, o.data[c.from:c.to], tops[c.Bits][:words])
 		}
 		c.trim(packed)
 	}

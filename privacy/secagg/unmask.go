@@ -1,7 +1,6 @@
 package secagg
 
 import (
-	"bytes"
 	"context"
 	"crypto/ed25519"
 	"errors"
@@ -70,17 +69,22 @@ func (v *View) checkUnmask(sum *Sum, shares, answers Messages) error {
 
 // remove applies masks to a copy of the sum, and compares the check word.
 func (v *View) remove(ctx context.Context, sum *Sum, masks []mask) (*Total, error) {
-	data := bytes.Clone(sum.data)
-	m, checker, buffer := &masker{masks: masks}, v.newChecker(), make([]int64, chunkLength)
+	data := make([]byte, len(sum.data))
+	m, checker, buffer := newMasker(masks), v.newChecker(), make([]int64, chunkLength)
 	for c := range v.layout.chunks() {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		m.apply(c, data[c.from:c.to])
-		c.unpack(buffer[:c.Length], data[c.from:c.to], 0)
-		checker.add(buffer[:c.Length], c.Signed)
+		numbers := buffer[:c.Length]
+		c.unpack(numbers, sum.data[c.from:c.to], 0)
+		m.apply(numbers, c.Bits)
+		for i, x := range numbers {
+			numbers[i] = c.extend(uint64(x))
+		}
+		checker.add(numbers, c.Signed)
+		c.pack(data[c.from:c.to], numbers)
 	}
-	if checker.word != m.applyCheck(sum.check) {
+	if checker.word != addCheck(sum.check, m.check, false) {
 		return nil, fmt.Errorf("%w: its check word differs, so a node masked wrongly or the sum "+
 			"wrapped", ErrBadSum)
 	}
