@@ -130,7 +130,8 @@ func jobStatus(s *state.State, j *state.Job) *choirv1.JobStatus {
 	if note := jobspec.Declare(spec).Protection.Start; note != "" && len(spec.StartModel) > 0 {
 		out.Terms += "; " + note
 	}
-	out.ApprovedBy, out.Epsilon = j.Approved, s.Epsilon(j)
+	out.ApprovedBy = j.Approved
+	out.Epsilon, out.EpsilonHonestPeers = s.Epsilons(j)
 	return out
 }
 

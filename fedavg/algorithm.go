@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"choir.example/internal/leaf/setting"
+	"choir.example/internal/seam/mechanism"
 	"choir.example/model"
 	"choir.example/model/codec"
 	"choir.example/model/data"
@@ -59,7 +60,7 @@ func (a *Algorithm) Check() error {
 	if err := a.Strategy.Needs().check(); err != nil {
 		return err
 	}
-	if err := cmp.Or(a.checkParts(), a.checkRunning()); err != nil {
+	if err := cmp.Or(a.checkParts(), a.checkRunning(), a.checkSharedNoise()); err != nil {
 		return err
 	}
 	if s, ok := a.Strategy.(Asynchronous); ok {
@@ -108,7 +109,8 @@ func (a *Algorithm) Each() bool { return a.Rule != nil || a.Strategy.Needs().Eac
 // Shape describes the updates of this algorithm, without their evaluations.
 func (a *Algorithm) Shape() Shape {
 	needs := a.Strategy.Needs()
-	s := Shape{Scalars: scalarDigits * a.scalarCount(), WeightCap: a.maxWeight(), Sparse: a.Sparse}
+	s := Shape{Scalars: scalarDigits * a.scalarCount(), WeightCap: a.maxWeight(), Sparse: a.Sparse,
+		Summed: mechanism.SharesNoise(a.Privacy)}
 	for range 1 + needs.Vectors {
 		s.Vectors = append(s.Vectors, a.Size())
 	}
@@ -122,6 +124,9 @@ func (a *Algorithm) Shape() Shape {
 func (a *Algorithm) maxWeight() int64 {
 	if a.Strategy.Needs().Uniform {
 		return 1
+	}
+	if p := a.Privacy; mechanism.SharesNoise(p) {
+		return min(a.WeightCap, int64(mechanism.MostSampled/p.SampleRate))
 	}
 	return a.WeightCap
 }

@@ -5,10 +5,12 @@ import (
 	"slices"
 
 	"choir.example/internal/seam/family"
+	"choir.example/internal/seam/mechanism"
 	"choir.example/model"
 )
 
-// learner is how a training round learns: by gradients, or by a tally of the model's family.
+// learner is how a training round learns: by gradients, by their noised sum, or by a tally of the
+// model's family.
 type learner interface {
 	// shape describes the round's updates, without evaluations and without their encoding.
 	shape() Shape
@@ -23,6 +25,9 @@ type learner interface {
 func (a *Algorithm) learner(round uint64) learner {
 	if t := a.tally(round); t != nil {
 		return tally{t}
+	}
+	if mechanism.SharesNoise(a.Privacy) {
+		return noisedSum{gradients{a}}
 	}
 	return gradients{a}
 }
@@ -63,7 +68,7 @@ func (g gradients) advance(global []float32, state [][]float32, c Counted) ([]fl
 	if g.Network != nil {
 		size = min(g.Size(), size)
 	}
-	next, err := g.step(global[:size], state, c)
+	next, err := g.step(global[:size], state, c, g.Grid.Step())
 	if err != nil {
 		return nil, err
 	}

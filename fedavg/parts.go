@@ -11,8 +11,8 @@ import (
 
 // written is what the settings said and the algorithm does not keep. Refusals need it.
 type written struct {
-	strategy, rule       string // names
-	epochs, batch, local bool   // whether they were set
+	strategy, rule                    string // names
+	epochs, batch, local, compression bool   // whether they were set
 }
 
 // checkParts refuses parts of the algorithm that do not go together.
@@ -25,9 +25,10 @@ func (a *Algorithm) checkParts() error {
 		parts.Setting("privacy.clip", a.Clip > 0, parts.Deltas),
 		parts.Setting("running", len(a.running) > 0, parts.Trainer|parts.Rounds),
 		parts.Setting("local", a.written.local, parts.LocalSteps),
-		parts.Setting("local.clip", l.Clip > 0, parts.Native),
-		parts.Setting("local.schedule", l.Schedule != model.Schedule{}, parts.Native),
-		parts.Setting("local.optimiser", l.Optimiser != model.Optimiser{}, parts.Native),
+		parts.Setting("local.clip", l.Clip > 0, parts.Native|parts.OwnSteps),
+		parts.Setting("local.schedule", l.Schedule != model.Schedule{}, parts.Native|parts.OwnSteps),
+		parts.Setting("local.optimiser", l.Optimiser != model.Optimiser{}, parts.Native|parts.OwnSteps),
+		parts.Setting("compression", a.written.compression, parts.OwnSteps),
 		parts.Setting("local.logit_adjustment", l.LogitAdjustment, parts.Native|parts.ExactMetrics),
 		parts.Setting("local.negatives", l.Negatives > 0,
 			parts.Gradients|parts.Native|parts.ExactMetrics),
@@ -55,6 +56,9 @@ func (a *Algorithm) strategyPart() parts.Part {
 	}
 	if needs.Public { // it trains on the server
 		p.Needs |= parts.Native
+	}
+	if takesOneGradient(a.Strategy) {
+		p.Offers |= parts.OneGradient
 	}
 	if needs.Memory > 0 {
 		p.Offers &^= parts.NoMemory

@@ -25,8 +25,11 @@ func (a *Algorithm) Combine(global []float32, state [][]float32, c Counted) ([]f
 	return a.learner(c.Round).advance(global, state, c)
 }
 
-// step is Combine for the parameters that are trained.
-func (a *Algorithm) step(global []float32, state [][]float32, c Counted) ([]float32, error) {
+// step is Combine for the parameters that are trained. An integer of the mean update changes a
+// parameter by step.
+func (a *Algorithm) step(
+	global []float32, state [][]float32, c Counted, step float64,
+) ([]float32, error) {
 	needs, s := a.Strategy.Needs(), c.Sum
 	if err := a.checkRound(global, state, &c); err != nil {
 		return nil, fmt.Errorf("combine: %w", err)
@@ -38,7 +41,6 @@ func (a *Algorithm) step(global []float32, state [][]float32, c Counted) ([]floa
 		State: state[:needs.State],
 		Count: int(s.Count), Fleet: c.Fleet, Public: a.Public,
 	}
-	step := a.Grid.Step()
 	for i := range s.Vectors {
 		mean, err := a.combine(i, &c, each, state[needs.State:])
 		if err != nil {

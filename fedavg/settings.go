@@ -131,7 +131,7 @@ func (s *Settings) Algorithm(input []int, outputs int, ids ...int) (*Algorithm, 
 		Batch: local.Batch, Stochastic: s.Compression.Rounding == "stochastic",
 		WeightCap: MaxWeight, Sparse: s.Compression.Sparse, running: s.Running,
 		written: written{s.Strategy.Name, s.Robust.Rule, s.Local.Epochs != 0, s.Local.Batch != 0,
-			s.Local != LocalSettings{}},
+			s.Local != LocalSettings{}, s.Compression != Compression{}},
 		head: s.Head,
 		Local: model.TrainConfig{
 			Epochs: local.Epochs, Rate: local.LearningRate, Optimiser: local.Optimiser,

@@ -33,6 +33,8 @@ type Sum struct {
 	// for each evaluation the number of updates that have examples in it
 	Evaluated []int64
 	Cut       Cut // sum of the updates' Cut
+
+	summed bool // see Shape.Summed
 }
 
 // NewSum returns an empty sum for updates of the shape. It takes eight bytes a coordinate.
@@ -40,6 +42,7 @@ func NewSum(s Shape) *Sum {
 	sum := &Sum{
 		Scalars:     make([]int64, s.Scalars),
 		Evaluations: make([]model.Evaluation, s.Evaluations), Evaluated: make([]int64, s.Evaluations),
+		summed: s.Summed,
 	}
 	for _, n := range s.Vectors {
 		sum.Vectors = append(sum.Vectors, make([]int64, n))
@@ -93,12 +96,16 @@ func (s *Sum) fold(u *Update, sign int64, parts []model.Range) error {
 			return fmt.Errorf("fold update: its evaluation %d was not in the sum", i)
 		}
 	}
+	factor := int32(sign * u.Weight) // a weight is at most 2^20
+	if s.summed {
+		factor = int32(sign)
+	}
 	for i, v := range u.Vectors {
 		if parts == nil {
-			kernel.AddScaled(s.Vectors[i], v, int32(sign*u.Weight)) // a weight is at most 2^20
+			kernel.AddScaled(s.Vectors[i], v, factor)
 		}
 		for _, r := range parts {
-			kernel.AddScaled(s.Vectors[i][r.From:r.To], v[r.From:r.To], int32(sign*u.Weight))
+			kernel.AddScaled(s.Vectors[i][r.From:r.To], v[r.From:r.To], factor)
 		}
 	}
 	for i, v := range u.Scalars {

@@ -2,6 +2,7 @@ package simulate
 
 import (
 	"choir.example/fedavg"
+	"choir.example/internal/job/defaults"
 	"choir.example/internal/leaf/setting"
 	"choir.example/model"
 	"choir.example/simulate/attack"
@@ -85,11 +86,11 @@ type EvaluationSettings struct {
 
 // settings returns the sections of the algorithm.
 func (x *Experiment) settings() *fedavg.Settings {
-	return &fedavg.Settings{
-		Architecture: x.Architecture, Local: x.Local.UsualFor(x.Architecture, x.Strategy.Name),
+	return new(defaults.WithOptimiser(fedavg.Settings{
+		Architecture: x.Architecture, Local: x.Local,
 		Strategy: x.Strategy, Robust: x.Robust, Compression: x.Compression, Privacy: x.Privacy,
 		Head: x.Head, Inputs: x.Inputs,
-	}
+	}))
 }
 
 // maxRounds bounds a run; more is probably a typing error.

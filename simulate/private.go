@@ -4,6 +4,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/job/protect"
 	"choir.example/internal/leaf/setting"
+	"choir.example/internal/seam/mechanism"
 	"choir.example/model/data"
 	"choir.example/privacy/dp"
 )
@@ -14,6 +15,8 @@ type PrivacySpent struct {
 	EpsilonPLD      float64 `json:"epsilon_pld"` // by privacy loss distributions
 	Delta           float64 `json:"delta"`
 	NoiseMultiplier float64 `json:"noise_multiplier"`
+	// With shared noise the epsilons above need honest peers. This one, by Rényi orders, does not.
+	Alone float64 `json:"epsilon_without_honest_peers,omitempty"`
 }
 
 // guard is what an experiment's protection does in place of the nodes.
@@ -64,6 +67,9 @@ func (t *private) spent() (s *PrivacySpent, err error) {
 		protect.Events(p, t.result.Rounds)
 	if s.Epsilon, err = dp.RDP(p.Delta, events...); err == nil {
 		s.EpsilonPLD, err = dp.PLD(p.Delta, events...)
+	}
+	if alone := mechanism.Alone(p); alone.NoiseMultiplier != p.NoiseMultiplier && err == nil {
+		s.Alone, err = dp.RDP(p.Delta, protect.Events(alone, t.result.Rounds)...)
 	}
 	return s, err
 }

@@ -64,7 +64,8 @@ type trial struct {
 
 // blankTrial returns a trial that has read and checked nothing.
 func blankTrial(x Experiment, cfg RunConfig) *trial {
-	t := &trial{x: &x, cfg: cfg, data: x.Own.Data, rounds: cmp.Or(x.Rounds, UsualRounds)}
+	t := &trial{x: &x, cfg: cfg, data: x.Own.Data,
+		rounds: cmp.Or(x.Rounds, int(defaults.Rounds(x.Privacy)))}
 	if t.cfg.Stage == nil {
 		t.cfg.Stage = func(string) {}
 	}

@@ -149,6 +149,8 @@ type jobView struct {
 	Purpose    string  `json:"purpose,omitempty"`
 	ApprovedBy string  `json:"approved_by,omitempty"`
 	Epsilon    float64 `json:"epsilon,omitempty"` // most that a node has spent in this job
+	// with shared noise, the epsilon if peers were honest
+	HonestPeers float64 `json:"epsilon_honest_peers,omitempty"`
 
 	Plan  *planView `json:"plan,omitempty"`  // older coordinators tell none
 	Notes []string  `json:"notes,omitempty"` // how the training ended, and what to do about it
@@ -186,7 +188,7 @@ func newJobView(s *choirv1.JobStatus) jobView {
 		Rounds: []roundView{}, EarlyRound: s.EarlyRound, BestRound: s.BestRound,
 		ReleasedRound: s.ReleasedRound, releasesBest: s.ReleasesBest,
 		Purpose: s.Purpose, ApprovedBy: s.ApprovedBy, Epsilon: s.Epsilon, Plan: newPlanView(s),
-		Notes: s.Notes}
+		Notes: s.Notes, HonestPeers: s.EpsilonHonestPeers}
 	for _, r := range s.Rounds {
 		v.Rounds = append(v.Rounds, roundView{
 			Round: r.Round, Attempt: r.Attempt, Kind: roundKind(r.Kind), State: r.State, Reason: r.Reason,
@@ -366,6 +368,10 @@ func (v *jobView) releaseText() string {
 }
 
 func (v *jobView) spentText() string {
-	return fmt.Sprintf("each node has spent at most epsilon %.3f in this job",
+	text := fmt.Sprintf("each node has spent at most epsilon %.3f in this job",
 		math.Ceil(v.Epsilon*1e3)/1e3)
+	if v.HonestPeers > 0 {
+		text += fmt.Sprintf(", and %.3f if its peers were honest", math.Ceil(v.HonestPeers*1e3)/1e3)
+	}
+	return text
 }

@@ -13,6 +13,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/clock"
 	"choir.example/cmd/choir/internal/daemon"
+	"choir.example/internal/seam/mechanism"
 	"choir.example/node"
 )
 
@@ -232,8 +233,14 @@ func printWorth(t *cli.Terminal, all []node.Worth) {
 func printSpent(t *cli.Terminal, p *node.Spent) {
 	fmt.Fprintf(t.Out, "has spent epsilon %.2f at delta %v in %s", p.Epsilon, p.Delta,
 		cli.Count(p.Jobs, "private job"))
+	if p.HonestPeers > 0 {
+		fmt.Fprintf(t.Out, ", and %.2f if its pinned peers are honest", p.HonestPeers)
+	}
 	if p.Policy.Epsilon > 0 {
 		fmt.Fprintf(t.Out, "; its policy allows %v", p.Policy.Epsilon)
+		if p.Policy.Noise == mechanism.SharedNoise {
+			fmt.Fprint(t.Out, " with honest peers")
+		}
 	}
 	if p.Unprotected > 0 {
 		fmt.Fprintf(t.Out, "; this does not cover %s without protection", cli.Count(p.Unprotected, "job"))

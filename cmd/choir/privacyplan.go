@@ -46,6 +46,8 @@ type plannedRun struct {
 	NoiseMultiplier float64            `json:"noise_multiplier"`
 	Figures         map[string]float64 `json:"figures"` // nil if training diverged
 	Decides         string             `json:"-"`
+	// with shared noise, the epsilon if no peer is honest
+	Alone float64 `json:"epsilon_without_honest_peers,omitempty"`
 }
 
 // Run simulates the job at each epsilon.
@@ -71,8 +73,8 @@ func (c *privacyPlan) Run(ctx context.Context, t *cli.Terminal) error {
 			shown.Finish()
 			return err
 		}
-		noise := cmp.Or(r.Privacy, &simulate.PrivacySpent{}).NoiseMultiplier
-		runs = append(runs, plannedRun{epsilon, noise, r.Figures, r.Decides})
+		p := cmp.Or(r.Privacy, &simulate.PrivacySpent{})
+		runs = append(runs, plannedRun{epsilon, p.NoiseMultiplier, r.Figures, r.Decides, p.Alone})
 	}
 	if shown.Finish(); c.JSON() {
 		return cli.PrintJSON(t.Out, map[string]any{"runs": runs})
@@ -91,11 +93,12 @@ func (c *privacyPlan) experimentOfJob(cfg simulate.RunConfig) (x simulate.Experi
 		return x, err
 	}
 	rounds := job.Spec.Rounds
-	if named, n := job.Named(); defaults.Apply(&named) && named.Recommend == "" {
+	named, n := job.Named()
+	if defaults.Apply(&named) && named.Recommend == "" {
 		s, rounds = &named, n // defaults differ with and without privacy
 	}
 	x = simulate.Experiment{Name: job.Spec.Name, Rounds: int(rounds), Head: s.Head, Inputs: s.Inputs,
-		Architecture: s.Architecture, Local: s.Local, Strategy: s.Strategy, Robust: s.Robust,
+		Architecture: s.Architecture, Local: s.Local, Strategy: named.Strategy, Robust: s.Robust,
 		Compression: s.Compression, Privacy: s.Privacy}
 	if x.Cohort.Nodes = int(job.Spec.Goal); c.Data != "" {
 		x.Data.Schema = job.SchemaFile
@@ -135,6 +138,8 @@ func drawPlan(w io.Writer, runs []plannedRun) error {
 		epsilon, figure, bar := fmt.Sprint(r.Epsilon), "diverged", ""
 		if r.Epsilon == 0 {
 			epsilon = "no privacy"
+		} else if r.Alone > 0 {
+			epsilon += fmt.Sprintf(" (%.2f without honest peers)", math.Ceil(r.Alone*100)/100)
 		}
 		if v, ok := r.Figures[key]; ok {
 			figure, bar = fmt.Sprintf("%.4f", v), strings.Repeat("#", 1+int(39*(v-low)/(high-low+1e-12)))

@@ -256,6 +256,9 @@ func printNotes(w io.Writer, r *simulate.Result) {
 	if p := r.Privacy; p != nil {
 		fmt.Fprintf(w, "\nepsilon %.3f (Rényi), %.3f (privacy loss distribution) at delta %v; noise multiplier %v\n",
 			p.Epsilon, p.EpsilonPLD, p.Delta, p.NoiseMultiplier)
+		if p.Alone > 0 {
+			fmt.Fprintf(w, "that needs honest peers; without them epsilon is %.3f\n", p.Alone)
+		}
 	}
 	if r.Figures["r2"] < 0 {
 		fmt.Fprintln(w, "\n"+worseThanMean)

@@ -58,18 +58,29 @@ func (j *Job) Stated() *audit.JobTerms {
 	return terms
 }
 
-// Epsilon is the most that a node has spent in a job, at the job's delta. It is only for people.
+// Epsilon is the most that a node has spent in a job, at the job's delta. It holds against
+// everybody, and is only for people.
 func (s *State) Epsilon(j *Job) float64 {
+	epsilon, _ := s.Epsilons(j)
+	return epsilon
+}
+
+// Epsilons returns Epsilon and, for a job with shared noise, the same if peers are honest.
+func (s *State) Epsilons(j *Job) (epsilon, honestPeers float64) {
 	a := s.Ledger.Accounts[j.Name]
 	if a == nil || len(a.Paid) == 0 {
-		return 0
+		return 0, 0
 	}
 	most := int64(0)
 	for _, p := range a.Paid {
 		most = max(most, p.Rounds)
 	}
 	p, _ := j.Stated().Mechanism() // checked when the job was submitted
-	return a.Cost(most).Epsilon(p.Delta)
+	if a.Shared {
+		entry, round := dp.Prices(p)
+		honestPeers = entry.Add(round.Times(most)).Epsilon(p.Delta)
+	}
+	return a.Cost(most).Epsilon(p.Delta), honestPeers
 }
 
 // BudgetSpent says why the ledger lets a job open no further round, empty if it does.

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"sort"
 
+	"choir.example/internal/seam/mechanism"
 	"choir.example/privacy/dp"
 )
 
@@ -23,6 +24,9 @@ type Account struct {
 	Entry, Round dp.Price
 	Most         int64           // training rounds that the job's budget allows a node
 	Paid         map[string]Paid `json:",omitempty"` // nodes that paid the entry
+	// Shared is set for a job with shared noise. Each attempt at a round then draws anew and is
+	// charged. Round counts only a node's own share, so totals and the cap hold against everybody.
+	Shared bool `json:",omitempty"`
 }
 
 // Paid counts a node's charges in one job.
@@ -36,11 +40,17 @@ const mostRounds = 1 << 21
 
 // open adds the account of a private job. The terms must have passed Check.
 func (l Ledger) open(t *JobTerms) Ledger {
-	a := &Account{Entry: dp.Price(t.EntryPrice), Round: dp.Price(t.RoundPrice)}
+	return l.with(t.Job, newAccount(t))
+}
+
+func newAccount(t *JobTerms) *Account {
+	p, _ := t.Mechanism() // the log refuses settings that cannot be read
+	a := &Account{Entry: dp.Price(t.EntryPrice), Round: dp.Price(t.RoundPrice),
+		Shared: mechanism.SharesNoise(p)}
 	a.Most = int64(sort.Search(mostRounds, func(n int) bool {
 		return !a.Cost(int64(n) + 1).Within(dp.Price(t.Budget))
 	}))
-	return l.with(t.Job, a)
+	return a
 }
 
 // Cost is the price of the entry and a number of training rounds.
@@ -64,7 +74,7 @@ func (l Ledger) Refuses(job, node string, round uint64) string {
 		return ""
 	}
 	was, entered := a.Paid[node]
-	now := was.after(round)
+	now := a.after(was, round)
 	switch {
 	case now.Rounds > a.Most,
 		round == 0 && was.Rounds >= max(a.Most, 1): // written off before it began
@@ -82,8 +92,8 @@ func (l Ledger) Refuses(job, node string, round uint64) string {
 	return ""
 }
 
-func (p Paid) after(round uint64) Paid {
-	if round == 0 || round == p.Last {
+func (a *Account) after(p Paid, round uint64) Paid {
+	if round == 0 || round == p.Last && !a.Shared {
 		return p
 	}
 	return Paid{p.Rounds + 1, round}
@@ -92,13 +102,16 @@ func (p Paid) after(round uint64) Paid {
 // charge charges the nodes that a round invites. Coordinators can read an update as soon as it is
 // sent, whether it counts or not.
 func (l Ledger) charge(job string, round uint64, nodes []string) Ledger {
-	return l.edit(job, nodes, func(_ *Account, p Paid) Paid { return p.after(round) })
+	return l.edit(job, nodes, func(a *Account, p Paid) Paid { return a.after(p, round) })
 }
 
 // writeOff charges rounds that may have run after a backup, up to the job's budget.
 // Running one of them again costs again.
 func (l Ledger) writeOff(r *WrittenOff) Ledger {
 	return l.edit(r.Job, r.Nodes, func(a *Account, p Paid) Paid {
+		if a.Shared { // any number of attempts may be lost
+			return Paid{Rounds: a.Most}
+		}
 		lost := r.To - min(r.To, max(r.After, p.Last))
 		return Paid{Rounds: min(p.Rounds+int64(min(lost, mostRounds)), a.Most)}
 	})

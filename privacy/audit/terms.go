@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"choir.example/internal/seam/mechanism"
@@ -29,7 +30,7 @@ type JobTerms struct {
 	MinimumCohort uint32
 	Privacy       string // JSON of fedavg.Privacy, or Unprotected
 	// each a dp.Price, or empty without protection: what a node pays once, what it pays for each
-	// training round, and the most that it may pay in this job
+	// training round, and the most that it may pay in this job; see dp.Charges
 	EntryPrice, RoundPrice, Budget []int64
 	Masks                          Masks // zero if the job's updates are plain
 	// with masks: whether the job's groups are fixed, and whether the sum of a training round would
@@ -130,8 +131,12 @@ func (r *JobTerms) String() string {
 		purpose = fmt.Sprintf("purpose %q", r.Purpose)
 	}
 	p, _ := r.Mechanism() // the log refuses settings that cannot be read
-	text := fmt.Sprintf("%s, %s, minimum cohort %d", purpose, mechanism.Of(p).Promise(p),
-		r.MinimumCohort)
+	promise := mechanism.Of(p).Promise(p)
+	if mechanism.SharesNoise(p) {
+		_, _, budget := dp.Charges(p)
+		promise += fmt.Sprintf(" and epsilon %.2f otherwise", math.Ceil(budget.Epsilon(p.Delta)*100)/100)
+	}
+	text := fmt.Sprintf("%s, %s, minimum cohort %d", purpose, promise, r.MinimumCohort)
 	if m, masked := r.Masking(); masked {
 		text += ", " + m.String()
 	}
@@ -175,15 +180,26 @@ func (r *JobTerms) checkPrices() error {
 	if err := mechanism.Check(p); err != nil {
 		return err
 	}
-	entry, round := dp.Prices(p)
+	entry, round := dp.Prices(mechanism.Alone(p))
 	switch {
 	case exceeds(entry, dp.Price(r.EntryPrice), 2),
 		exceeds(round, dp.Price(r.RoundPrice), int64(p.Steps)):
 		return errors.New("its prices are below what its mechanism costs")
-	case exceeds(dp.Price(r.Budget), dp.Budget(p.Epsilon, p.Delta), 1):
+	case r.passesEpsilon(p):
 		return errors.New("its budget is above its epsilon")
 	}
 	return nil
+}
+
+// passesEpsilon reports whether the budget lets a node spend more than the job's epsilon. With
+// shared noise the budget is in the higher prices, so the rounds that it allows decide.
+func (r *JobTerms) passesEpsilon(p mechanism.Privacy) bool {
+	a := newAccount(r)
+	if !a.Shared {
+		return exceeds(dp.Price(r.Budget), dp.Budget(p.Epsilon, p.Delta), 1)
+	}
+	a.Entry, a.Round = dp.Prices(p)
+	return !a.Cost(a.Most).Within(dp.Budget(p.Epsilon*(1+1e-6), p.Delta)) // processors round
 }
 
 // exceeds reports whether a is above b at some order. Processors round floats differently, so it

@@ -2,6 +2,7 @@ package dp
 
 import (
 	"math"
+	"sort"
 
 	"choir.example/internal/seam/mechanism"
 )
@@ -123,8 +124,24 @@ func order(i int) float64 {
 
 // Prices returns what a node pays in a job with these settings, a fedavg.Privacy: once for its
 // noised count and statistics, and for each training round. Audits recompute them, so they must
-// never rise for the same settings.
+// never rise for the same settings. With shared noise they hold only if peers are honest.
 func Prices(p mechanism.Privacy) (entry, round Price) {
 	return Gaussian(mechanism.CountNoise, 1).Add(Gaussian(p.StatisticsNoise, 1)),
 		Gaussian(p.NoiseMultiplier, p.SampleRate).Times(int64(p.Steps))
+}
+
+// Charges returns a job's prices that hold against everybody, and the most that a node may pay in
+// the job. With shared noise they count only the node's own share, and the budget pays for as many
+// rounds as keep the job's epsilon among honest peers.
+func Charges(p mechanism.Privacy) (entry, round, budget Price) {
+	entry, round = Prices(p)
+	if budget = Budget(p.Epsilon, p.Delta); !mechanism.SharesNoise(p) {
+		return entry, round, budget
+	}
+	const mostRounds = 1 << 21 // more than any job has
+	rounds := sort.Search(mostRounds, func(n int) bool {
+		return !entry.Add(round.Times(int64(n) + 1)).Within(budget)
+	})
+	_, round = Prices(mechanism.Alone(p))
+	return entry, round, entry.Add(round.Times(int64(rounds)))
 }

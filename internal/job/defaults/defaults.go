@@ -8,9 +8,12 @@ package defaults
 
 import (
 	"cmp"
+	"reflect"
 	"slices"
 
 	"choir.example/fedavg"
+	"choir.example/internal/seam/mechanism"
+	"choir.example/internal/seam/parts"
 	"choir.example/model"
 	"choir.example/model/data"
 )
@@ -39,19 +42,38 @@ func For(schema *data.Schema, named fedavg.Settings) Job {
 	case needsAdam(named.Architecture), schema.Image != nil || named.Recommend != "",
 		usual.CheckColumns(schema) == nil && (private || schema.LabelColumn().Kind == data.ID):
 		j.Architecture = usual
-		j.Local = j.Local.UsualFor(usual, "")
+		j.Settings = WithOptimiser(j.Settings)
 	case private: // DP-SGD derives the rate from its noise
 		j.Architecture = model.Architecture{Name: model.WideDeepName}
 	default:
 		j.readTable(schema)
 	}
 	if private {
-		j.Rounds, j.Patience = FixedRounds, 0
+		j.Rounds, j.Patience = Rounds(named.Privacy), 0
 		if schema.LabelColumn().Kind == data.Boolean && schema.Image == nil {
 			j.Init = cmp.Or(j.Init, model.InitBaseRate) // by the noised statistics
 		}
 	}
 	return j
+}
+
+// WithOptimiser fills in the architecture's usual optimiser. If the protection lets nodes take no
+// steps, it chooses the server's.
+func WithOptimiser(s fedavg.Settings) fedavg.Settings {
+	switch {
+	case mechanism.Of(s.Privacy).Part.Has(parts.OwnSteps):
+		s.Local = s.Local.UsualFor(s.Architecture, s.Strategy.Name)
+	case reflect.DeepEqual(s.Architecture, model.Architecture{}), // not chosen yet
+		!reflect.ValueOf(s.Strategy).IsZero(), s.Local.LearningRate != 0:
+	case needsAdam(s.Architecture):
+		s.Strategy.Name = "fedadam"
+	default:
+		// Adagrad divides by the size of all past gradients, noise included. So noise alone moves a
+		// parameter by about server_rate, whatever epsilon, rows and rounds are, and steps that
+		// overshoot shrink. Tau bounds the rate at 8 where gradients and noise are small.
+		s.Strategy = fedavg.StrategySettings{Name: "fedadagrad", ServerRate: .2, Tau: .025}
+	}
+	return s
 }
 
 // needsAdam reports whether an architecture has a bag of embeddings that SGD would hardly move.

@@ -17,6 +17,11 @@ import (
 // FixedRounds is the length of a training that neither names its rounds nor stops by itself.
 const FixedRounds = 20
 
+// Rounds is FixedRounds, unless the protection has a length of its own.
+func Rounds(p fedavg.Privacy) uint64 {
+	return cmp.Or(mechanism.Of(p).Part.UsualRounds, FixedRounds)
+}
+
 // usualMinGain is the default of stop_early.min_gain in millionths.
 const usualMinGain = 1000
 
@@ -86,7 +91,7 @@ func (p Plan) CompleteAsBefore(schema *data.Schema) Plan {
 	if schema != nil && reflect.DeepEqual(p.Architecture, model.Architecture{}) {
 		p.Architecture = model.UsualFor(schema)
 	}
-	return p.withLength(FixedRounds, 0)
+	return p.withLength(Rounds(p.Privacy), 0)
 }
 
 // withLength decides how long a plan without rounds trains. A family's own length comes first.

@@ -150,30 +150,40 @@ const (
 // Train makes the work that of DP-SGD (Abadi et al. 2016, "Deep Learning with Differential
 // Privacy", Algorithm 1). Unlike there the noise is a discrete Gaussian, which floating-point
 // numbers cannot betray (Canonne, Kamath and Steinke 2020), and the divisor is noised, too. users
-// is nil if each row is a unit.
+// is nil if each row is a unit. The settings must be those of a checked algorithm.
 func (e Entry) Train(w *fedavg.Work, p fedavg.Privacy, users [][]int32, chance Chance) {
-	batches, noise := chance.source("batches", w.Round), chance.source("noise", w.Round)
-	step, deviation := p.Clip/clipSteps, int64(math.Ceil(p.NoiseMultiplier*clipSteps))
+	noiseOf := wholeNoise
+	if mechanism.SharesNoise(p) {
+		noiseOf = shareOfNoise
+	}
+	noise, steps := noiseOf(p, len(w.Global), chance.source("noise", w.Round))
 	// rounding moves two sums apart by up to one step in each coordinate
-	rounding := math.Sqrt(float64(len(w.Global))) / clipSteps
+	rounding := math.Sqrt(float64(len(w.Global))) / steps
+	batches := chance.source("batches", w.Round)
 	var drawn []int32
-	grid := make([]int64, len(w.Global))
 	w.Examples = int(min(e.Units, math.MaxInt32))
 	w.Private = &model.Private{
 		Steps: p.Steps, Clip: p.Clip * (1 - rounding - floatMargin), Units: users,
-		Divisor: p.SampleRate * float64(e.Units),
+		Divisor: p.SampleRate * float64(e.Units), Noise: noise,
 		Sample: func(units int) []int32 {
 			drawn = batches.Poisson(units, p.SampleRate, drawn[:0])
 			return drawn
 		},
-		Noise: func(sum []float32) {
-			for i, v := range sum {
-				grid[i] = int64(math.RoundToEven(float64(v) / step))
-			}
-			noise.AddGaussian(grid, deviation)
-			for i, q := range grid {
-				sum[i] = float32(float64(q) * step)
-			}
-		},
 	}
+}
+
+// wholeNoise returns the noise of a node that relies on nobody, and the clip norm in steps of its
+// grid.
+func wholeNoise(p fedavg.Privacy, parameters int, source *dp.Source) (func([]float32), float64) {
+	step, deviation := p.Clip/clipSteps, int64(math.Ceil(p.NoiseMultiplier*clipSteps))
+	grid := make([]int64, parameters)
+	return func(sum []float32) {
+		for i, v := range sum {
+			grid[i] = int64(math.RoundToEven(float64(v) / step))
+		}
+		source.AddGaussian(grid, deviation)
+		for i, q := range grid {
+			sum[i] = float32(float64(q) * step)
+		}
+	}, clipSteps
 }

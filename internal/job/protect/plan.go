@@ -36,7 +36,11 @@ func Plan(p fedavg.Privacy, rounds int) (fedavg.Privacy, error) {
 func (s private) plan(rounds int) (fedavg.Privacy, error) {
 	p := s.Privacy
 	p.Delta, p.Clip = cmp.Or(p.Delta, 1e-5), cmp.Or(p.Clip, 1)
-	p.SampleRate, p.Steps = cmp.Or(p.SampleRate, .05), cmp.Or(p.Steps, 20)
+	rate, steps := .05, 20
+	if mechanism.SharesNoise(p) {
+		rate, steps = min(1, sharedEpochs/float64(rounds)), 1
+	}
+	p.SampleRate, p.Steps = cmp.Or(p.SampleRate, rate), cmp.Or(p.Steps, steps)
 	if err := mechanism.Check(noisiest(p)); err != nil {
 		return p, err
 	}

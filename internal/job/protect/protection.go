@@ -3,6 +3,7 @@ package protect
 import (
 	"cmp"
 	"fmt"
+	"strings"
 
 	"choir.example/fedavg"
 	"choir.example/internal/seam/mechanism"
@@ -63,8 +64,7 @@ func (p private) Check(schema *data.Schema) error {
 }
 
 func (p private) Prices() (entry, round, budget []int64) {
-	once, each := dp.Prices(p.Privacy)
-	most := dp.Budget(p.Epsilon, p.Delta)
+	once, each, most := dp.Charges(p.Privacy)
 	return once[:], each[:], most[:]
 }
 
@@ -72,8 +72,12 @@ func (private) Statistics(schema *data.Schema, sum *fedavg.Sum) (*data.Statistic
 	return data.NoisedStatistics(schema, sum.Scalars, sum.Weight)
 }
 
-func (p private) Caveat(string) string {
-	if why := Weakness(p.Epsilon, p.Delta); why != "" {
+func (p private) Caveat(job string) string {
+	why := Weakness(p.Epsilon, p.Delta)
+	switch {
+	case mechanism.SharesNoise(p.Privacy):
+		return strings.TrimSuffix(sharedCaveat(job, p.Privacy)+"; "+why, "; ")
+	case why != "":
 		return "warning: " + why
 	}
 	return ""

@@ -27,9 +27,9 @@ type Privacy struct {
 	// delta at which that epsilon holds
 	Delta float64 `json:"delta,omitempty" yaml:"delta" usual:"1e-5"`
 	// Poisson sampling rate: the probability that a step has a row or user. It replaces local.batch
-	SampleRate float64 `json:"sample_rate,omitempty" yaml:"sample_rate" usual:"0.05"`
+	SampleRate float64 `json:"sample_rate,omitempty" yaml:"sample_rate" usual:"0.05; with shared noise 20/rounds"`
 	// steps in a round, in place of local.epochs
-	Steps           int     `json:"steps,omitempty" yaml:"steps" usual:"20"`
+	Steps           int     `json:"steps,omitempty" yaml:"steps" usual:"20; with shared noise 1"`
 	NoiseMultiplier float64 `json:"noise_multiplier,omitempty" yaml:"noise_multiplier" usual:"what epsilon needs"` // standard deviation of the noise on gradients, as a multiple of their sensitivity
 	StatisticsNoise float64 `json:"statistics_noise,omitempty" yaml:"statistics_noise" usual:"what epsilon needs"` // standard deviation of the noise on statistics, as a multiple of their sensitivity
 	// own: each node adds all the noise; shared: the nodes of a masked sum add it together; usually own
@@ -73,7 +73,8 @@ func Check(p Privacy) error {
 		setting.Within("privacy.sample_rate", p.SampleRate, 1e-6, 1),
 		setting.Within("privacy.steps", float64(p.Steps), 1, 1e5),
 		setting.Within("privacy.noise_multiplier", p.NoiseMultiplier, LeastNoise, MostNoise),
-		setting.Within("privacy.statistics_noise", p.StatisticsNoise, LeastNoise, MostNoise))
+		setting.Within("privacy.statistics_noise", p.StatisticsNoise, LeastNoise, MostNoise),
+		checkShared(p))
 }
 
 // Kind is what a protection declares.
@@ -92,16 +93,21 @@ const UncoveredStart = "starts from a given model, which its epsilon does not co
 var (
 	plain = Kind{Noise: "none", Promise: func(Privacy) string { return "no differential privacy" },
 		Part: parts.Part{Role: parts.Protection, Key: "privacy", Name: "a job without protection",
-			Offers: parts.Evaluations | parts.ExactMetrics | parts.Histograms | parts.Epochs}}
+			Offers: parts.Evaluations | parts.ExactMetrics | parts.Histograms | parts.Epochs |
+				parts.OwnSteps}}
 	// Nodes send no evaluations: noise that hides one row would be far larger than the gates.
 	private = Kind{Noise: "gaussian", Start: UncoveredStart, Promise: promise,
 		Part: parts.Part{Role: parts.Protection, Key: "privacy", Name: "differential privacy",
-			Needs: parts.ExampleGradients | parts.Rounds, Instead: "leave privacy.protect out"}}
+			Needs: parts.ExampleGradients | parts.Rounds, Offers: parts.OwnSteps,
+			Instead: "leave privacy.protect out"}}
 )
 
 // Of returns the protection that the settings name.
 func Of(p Privacy) Kind {
-	if p.Protects() {
+	switch {
+	case SharesNoise(p):
+		return shared
+	case p.Protects():
 		return private
 	}
 	return plain

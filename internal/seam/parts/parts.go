@@ -50,6 +50,8 @@ const (
 	SingleUpdates
 	SingleReports
 	OwnLengths
+	OwnSteps
+	OneGradient
 	end
 )
 
@@ -75,6 +77,8 @@ var traits = []struct {
 	{SingleUpdates, Encoding, "each node's update by itself"},
 	{SingleReports, Encoding, "each node's report on its own rows"},
 	{OwnLengths, Encoding, "updates whose length depends on a node's rows"},
+	{OwnSteps, Protection, "steps that a node takes and rounds by itself"},
+	{OneGradient, Strategy, "updates that are plain gradients, weighted by examples"},
 }
 
 // Part is a family, protection, strategy or encoding, or a setting of a job.

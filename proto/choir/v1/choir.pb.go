@@ -7200,6 +7200,8 @@ type JobStatus struct {
 	Terms         string  `protobuf:"bytes,17,opt,name=terms,proto3" json:"terms,omitempty"`                             // purpose, protection and minimum cohort, for people
 	ApprovedBy    string  `protobuf:"bytes,18,opt,name=approved_by,json=approvedBy,proto3" json:"approved_by,omitempty"` // officer whose approval holds
 	Epsilon       float64 `protobuf:"fixed64,19,opt,name=epsilon,proto3" json:"epsilon,omitempty"`                       // most that a node has spent in this job, at the job's delta
+	// with shared noise, the same if each sum had hide_among honest nodes; epsilon assumes none
+	EpsilonHonestPeers float64 `protobuf:"fixed64,30,opt,name=epsilon_honest_peers,json=epsilonHonestPeers,proto3" json:"epsilon_honest_peers,omitempty"`
 	// nodes for which the open round has waited for some seconds, least advanced first, at most 16
 	Slow      []*SlowNode `protobuf:"bytes,20,rep,name=slow,proto3" json:"slow,omitempty"`
 	SlowNodes uint32      `protobuf:"varint,21,opt,name=slow_nodes,json=slowNodes,proto3" json:"slow_nodes,omitempty"` // number of all such nodes
@@ -7358,6 +7360,13 @@ func (x *JobStatus) GetApprovedBy() string {
 func (x *JobStatus) GetEpsilon() float64 {
 	if x != nil {
 		return x.Epsilon
+	}
+	return 0
+}
+
+func (x *JobStatus) GetEpsilonHonestPeers() float64 {
+	if x != nil {
+		return x.EpsilonHonestPeers
 	}
 	return 0
 }
@@ -13407,7 +13416,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\rR\x04last\x12\x16\n" +
 	"\x06before\x18\x03 \x01(\x04R\x06before\x12\x18\n" +
-	"\achanges\x18\x04 \x01(\bR\achanges\"\xf6\x05\n" +
+	"\achanges\x18\x04 \x01(\bR\achanges\"\xa8\x06\n" +
 	"\tJobStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x16\n" +
@@ -13429,7 +13438,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x05terms\x18\x11 \x01(\tR\x05terms\x12\x1f\n" +
 	"\vapproved_by\x18\x12 \x01(\tR\n" +
 	"approvedBy\x12\x18\n" +
-	"\aepsilon\x18\x13 \x01(\x01R\aepsilon\x12&\n" +
+	"\aepsilon\x18\x13 \x01(\x01R\aepsilon\x120\n" +
+	"\x14epsilon_honest_peers\x18\x1e \x01(\x01R\x12epsilonHonestPeers\x12&\n" +
 	"\x04slow\x18\x14 \x03(\v2\x12.choir.v1.SlowNodeR\x04slow\x12\x1d\n" +
 	"\n" +
 	"slow_nodes\x18\x15 \x01(\rR\tslowNodes\x12\x1c\n" +

@@ -42,7 +42,11 @@ func spending(r *Round) (lines []string) {
 		nodes[r.Epsilon[node]] = append(nodes[r.Epsilon[node]], node)
 	}
 	for _, epsilon := range slices.Sorted(maps.Keys(nodes)) {
-		lines = append(lines, roundedUp(epsilon)+": "+names(nodes[epsilon]))
+		text := roundedUp(epsilon)
+		if honest, ok := r.HonestPeers[nodes[epsilon][0]]; ok {
+			text += " (" + roundedUp(honest) + " with honest peers)"
+		}
+		lines = append(lines, text+": "+names(nodes[epsilon]))
 	}
 	return lines
 }
@@ -56,7 +60,11 @@ func curve(j *Job) template.HTML {
 		}
 		line.X, line.Y = append(line.X, float64(r.Round)), append(line.Y, most)
 	}
+	limit := j.Privacy.Epsilon
+	if j.Shared != nil {
+		limit = j.Shared.Epsilon
+	}
 	c := plot.Chart{Title: "epsilon", XLabel: "round", Lines: []plot.Line{line},
-		Levels: []plot.Level{{Name: "the job's limit", Y: j.Privacy.Epsilon}}}
+		Levels: []plot.Level{{Name: "the job's limit", Y: limit}}}
 	return template.HTML(c.SVG())
 }

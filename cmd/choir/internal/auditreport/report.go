@@ -15,7 +15,9 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/protect"
+	"choir.example/internal/seam/mechanism"
 	"choir.example/privacy/audit"
+	"choir.example/privacy/dp"
 	"choir.example/privacy/seal"
 )
 
@@ -52,6 +54,7 @@ type Job struct {
 	ApprovedBy []string        `json:"approved_by"`
 	Events     []Event         `json:"events"` // all up to the period's end
 	Rounds     []*Round        `json:"rounds"` // attempts that opened in the period
+	Shared     *Shared         `json:"shared_noise,omitempty"`
 
 	active bool   // in the period
 	last   *Round // in the period or not
@@ -61,6 +64,26 @@ type Job struct {
 type Masks struct {
 	HideAmong uint32 `json:"hide_among"`
 	Colluders uint32 `json:"colluders"`
+}
+
+// Shared has the limits of a job with shared noise.
+type Shared struct {
+	HideAmong   int     `json:"hide_among"`
+	HonestPeers float64 `json:"epsilon_honest_peers"` // if each sum has so many honest nodes
+	Epsilon     float64 `json:"epsilon"`              // against everybody
+
+	entry, round dp.Price // with honest peers
+}
+
+func newShared(p fedavg.Privacy) *Shared {
+	if !mechanism.SharesNoise(p) {
+		return nil
+	}
+	_, _, budget := dp.Charges(p)
+	s := &Shared{HideAmong: mechanism.MasksOf(p).HideAmong, HonestPeers: p.Epsilon,
+		Epsilon: budget.Epsilon(p.Delta)}
+	s.entry, s.round = dp.Prices(p)
+	return s
 }
 
 // Round is one attempt at a round.
@@ -73,7 +96,9 @@ type Round struct {
 	Sent    []string `json:"accepted"` // nodes whose updates were accepted
 	// what each invited node has spent in the job, this round included
 	Epsilon map[string]float64 `json:"epsilon,omitempty"`
-	Masking *Masking           `json:"masking,omitempty"`
+	// with shared noise, the same if peers were honest
+	HonestPeers map[string]float64 `json:"epsilon_honest_peers,omitempty"`
+	Masking     *Masking           `json:"masking,omitempty"`
 }
 
 // Node is what a node has given from the founding to the period's end.
@@ -199,7 +224,7 @@ func (r *reader) readJob(record audit.Record) {
 			j.Masks = (*Masks)(&m)
 		}
 		if p, err := x.Mechanism(); err == nil && x.Protects() {
-			j.Privacy, j.Unit = &p, audit.Unit(p)
+			j.Privacy, j.Unit, j.Shared = &p, audit.Unit(p), newShared(p)
 		}
 		r.add(&j.Events, "submitted by %s; rounds: %d, minimum cohort: %d",
 			x.By, x.Rounds, x.MinimumCohort)
@@ -241,7 +266,7 @@ func (r *reader) readJob(record audit.Record) {
 func (r *reader) open(j *Job, x *audit.RoundOpened) {
 	j.last = &Round{Round: x.Round, Attempt: x.Attempt, Day: r.day, State: "open",
 		Invited: x.Cohort, Sent: []string{}, Epsilon: map[string]float64{},
-		Masking: r.maskings[j.Name]}
+		HonestPeers: map[string]float64{}, Masking: r.maskings[j.Name]}
 	if r.inside {
 		j.Rounds = append(j.Rounds, j.last)
 	}
@@ -256,6 +281,9 @@ func (r *reader) open(j *Job, x *audit.RoundOpened) {
 			byRounds[n] = account.Cost(n).Epsilon(j.Privacy.Delta)
 		}
 		j.last.Epsilon[node] = byRounds[n]
+		if s := j.Shared; s != nil {
+			j.last.HonestPeers[node] = s.entry.Add(s.round.Times(n)).Epsilon(j.Privacy.Delta)
+		}
 	}
 }
 

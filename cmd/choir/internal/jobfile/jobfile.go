@@ -266,8 +266,7 @@ func (j *File) spec() (*choirv1.JobSpec, error) {
 			return nil, setting.Errorf(d.key, " is %v, want %v to %v", d.value, d.low, d.most)
 		}
 	}
-	settings := j.Settings
-	settings.Local = j.Local.UsualFor(j.Architecture, j.Strategy.Name)
+	settings := defaults.WithOptimiser(j.Settings)
 	if settings.Privacy, err = protect.Plan(j.Privacy, int(min(j.Rounds, 1e6))); err != nil {
 		return nil, err
 	}

@@ -1,0 +1,66 @@
+package fedavg
+
+import (
+	"errors"
+
+	"choir.example/internal/seam/mechanism"
+	"choir.example/model"
+	"choir.example/model/kernel"
+)
+
+// noisedSum learns from sums of clipped gradients, each with a share of the noise. A node takes no
+// step: whatever it did to the noised integers, the shares would no longer add up to the whole
+// noise. The server divides the sum by the noised counts, and hands the step to the strategy.
+type noisedSum struct{ gradients }
+
+func (n noisedSum) contribute(c *Client, w *Work) (*Update, error) {
+	if w.Private == nil || w.Private.Steps != 1 {
+		return nil, errors.New("shared noise needs private work of one step")
+	}
+	l, q := &c.local, c.q[0]
+	private, addNoise := *w.Private, w.Private.Noise
+	private.Noise = func(sum []float32) {
+		if l.Weight < int64(l.Examples) {
+			kernel.Scale(sum, float32(float64(l.Weight)/float64(l.Examples)))
+		}
+		addNoise(sum) // leaves steps of the grid, which a float32 holds exactly
+		for i, v := range sum {
+			q[i] = int32(v)
+		}
+		clear(sum) // so the trainer's own step cannot diverge
+	}
+	w.Private = &private
+	copy(l.Params, w.Global)
+	if _, err := l.Train(); err != nil {
+		return nil, err
+	}
+	c.changed, c.saturated = append(c.changed[:0], model.Range{To: len(q)}), 0
+	return &Update{Vectors: c.q, Weight: max(l.Weight, 1)}, nil
+}
+
+func (n noisedSum) advance(global []float32, state [][]float32, c Counted) ([]float32, error) {
+	p := n.Privacy
+	grid, err := mechanism.SharedGrid(p, n.Network.Size())
+	if err != nil {
+		return nil, err
+	}
+	return n.step(global, state, c, -n.Local.Rate*p.Clip/float64(grid.Clip)/p.SampleRate)
+}
+
+// takesOneGradient reports whether a strategy's nodes do nothing but follow their gradient, and
+// count by their examples.
+func takesOneGradient(s Strategy) bool {
+	switch s.(type) {
+	case FedAvg, FedSGD, FedAvgM, FedAdagrad, FedAdam, FedYogi:
+		return !s.Needs().Uniform
+	}
+	return false
+}
+
+// checkSharedNoise refuses a model and a noise that no grid holds.
+func (a *Algorithm) checkSharedNoise() (err error) {
+	if mechanism.SharesNoise(a.Privacy) {
+		_, err = mechanism.SharedGrid(a.Privacy, a.Network.Size())
+	}
+	return err
+}

@@ -1,0 +1,84 @@
+package simulate
+
+import (
+	"flag"
+	"math"
+	"testing"
+
+	"choir.example/fedavg"
+	"choir.example/model"
+	"choir.example/simulate/dataset"
+	"choir.example/simulate/partition"
+)
+
+var (
+	noiseSeeds = flag.Uint64("noise-seeds", 0, "run TestGainOfSharedNoise with so many seeds")
+	noiseFirst = flag.Uint64("noise-first", 0, "its first seed; defaults were chosen from 100 on")
+)
+
+func sharedNoise(epsilon float64, hideAmong int) fedavg.Privacy {
+	return fedavg.Privacy{Protect: fedavg.ProtectExample, Epsilon: epsilon,
+		Updates: fedavg.UpdatesMasked, Noise: "shared", HideAmong: hideAmong}
+}
+
+// Private runs name only epsilon and the masks. The shoppers' model is that of choir demo.
+func TestGainOfSharedNoise(t *testing.T) {
+	if *noiseSeeds == 0 {
+		t.Skip("needs -noise-seeds 20")
+	}
+	for _, table := range []struct {
+		name, figure string
+		hideAmong    int
+		plain        Experiment
+		most         map[float64]float64 // loss, by epsilon
+	}{
+		{"shoppers", "auc", 5, Experiment{
+			Partition:    partition.Settings{Kind: "column", Column: "region"},
+			Architecture: model.Architecture{Name: "mlp", Hidden: []int{32}},
+			Local:        fedavg.LocalSettings{Epochs: 2}}, map[float64]float64{1: .026, 3: .014}},
+		{"loans", "auc", 25, Experiment{Partition: partition.Settings{Kind: "natural"}}, nil},
+		{"trips", "r2", 17, Experiment{Partition: partition.Settings{Kind: "natural"}}, nil},
+	} {
+		t.Run(table.name, func(t *testing.T) {
+			x := table.plain
+			x.Name, x.Data.Name, x.Evaluation.Every = table.name, table.name, maxRounds
+			loader := &dataset.Loader{}
+			without := overSeeds(t, x, loader, table.figure)
+			x.Local = fedavg.LocalSettings{}
+			for name, epsilon := range map[string]float64{"1": 1, "3": 3} {
+				t.Run(name, func(t *testing.T) {
+					x.Privacy = fedavg.Privacy{Protect: fedavg.ProtectExample, Epsilon: epsilon}
+					own, ownError := meanLoss(without, overSeeds(t, x, loader, table.figure))
+					x.Privacy = sharedNoise(epsilon, table.hideAmong)
+					shared, sharedError := meanLoss(without, overSeeds(t, x, loader, table.figure))
+					t.Logf("%s lost: %.4f ± %.4f with own noise, %.4f ± %.4f with shared noise",
+						table.figure, own, ownError, shared, sharedError)
+					if most, ok := table.most[epsilon]; shared >= own || ok && shared > most {
+						t.Errorf("want less than with own noise, and at most %v", table.most)
+					}
+				})
+			}
+		})
+	}
+}
+
+func overSeeds(t *testing.T, x Experiment, loader *dataset.Loader, figure string) (all []float64) {
+	for seed := range *noiseSeeds {
+		r, err := Run(t.Context(), x, RunConfig{Seed: *noiseFirst + seed, Loader: loader, Workers: 1})
+		if err != nil {
+			t.Fatal(err)
+		}
+		all = append(all, r.Figures[figure])
+	}
+	return all
+}
+
+// meanLoss returns the mean of the differences, and its standard error.
+func meanLoss(without, with []float64) (mean, standardError float64) {
+	n, squares := float64(len(with)), 0.
+	for i := range with {
+		mean += (without[i] - with[i]) / n
+		squares += (without[i] - with[i]) * (without[i] - with[i]) / n
+	}
+	return mean, math.Sqrt(max(squares-mean*mean, 0) / max(n-1, 1))
+}
