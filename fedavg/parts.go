@@ -57,8 +57,13 @@ func (a *Algorithm) strategyPart() parts.Part {
 	if needs.Public { // it trains on the server
 		p.Needs |= parts.Native
 	}
-	if takesOneGradient(a.Strategy) {
-		p.Offers |= parts.OneGradient
+	switch a.Strategy.(type) {
+	case FedAvg, FedSGD, FedAvgM, FedAdagrad, FedAdam, FedYogi:
+		if needs.Uniform && mechanism.Of(a.Privacy).Part.Needs&parts.OneGradient != 0 {
+			p.Instead = "leave strategy.uniform out"
+		} else {
+			p.Offers |= parts.OneGradient
+		}
 	}
 	if needs.Memory > 0 {
 		p.Offers &^= parts.NoMemory

@@ -47,16 +47,6 @@ func (n noisedSum) advance(global []float32, state [][]float32, c Counted) ([]fl
 	return n.step(global, state, c, -n.Local.Rate*p.Clip/float64(grid.Clip)/p.SampleRate)
 }
 
-// takesOneGradient reports whether a strategy's nodes do nothing but follow their gradient, and
-// count by their examples.
-func takesOneGradient(s Strategy) bool {
-	switch s.(type) {
-	case FedAvg, FedSGD, FedAvgM, FedAdagrad, FedAdam, FedYogi:
-		return !s.Needs().Uniform
-	}
-	return false
-}
-
 // checkSharedNoise refuses a model and a noise that no grid holds.
 func (a *Algorithm) checkSharedNoise() (err error) {
 	if mechanism.SharesNoise(a.Privacy) {

@@ -30,6 +30,9 @@ type Policy struct {
 	Epsilon float64 `json:"epsilon,omitempty" yaml:"epsilon" usual:"no limit"`
 	// delta at which that epsilon holds
 	Delta float64 `json:"delta,omitempty" yaml:"delta" usual:"1e-5"`
+	// shared counts jobs with shared noise at their own epsilon, which holds if the pinned peers are
+	// honest; it needs peers. With own, the usual, they cost the higher epsilon without honest peers
+	Noise string `json:"noise,omitempty" yaml:"noise"`
 	// the node declines jobs whose minimum_cohort is smaller
 	MinimumCohort uint32 `json:"minimum_cohort,omitempty" yaml:"minimum_cohort"`
 	// masked admits only jobs with secure aggregation; hide_among, colluders or peers imply it
@@ -58,7 +61,17 @@ func (p Policy) Overlap(chosen store.Overlap) store.Overlap {
 
 func (p Policy) delta() float64 { return cmp.Or(p.Delta, 1e-5) }
 
+// trustsPeers reports whether the owner counts on the noise of pinned peers.
+func (p Policy) trustsPeers() bool { return p.Noise == mechanism.SharedNoise }
+
 func (p Policy) check() error {
+	switch {
+	case p.Noise != "" && p.Noise != mechanism.OwnNoise && !p.trustsPeers():
+		return setting.Errorf("policy.noise", " is %.40q, want own or shared", p.Noise)
+	case p.trustsPeers() && !p.pinned():
+		return setting.Errorf("policy.noise", " is shared, which needs policy.peers: a lying "+
+			"coordinator could fill a group with nodes that add no noise")
+	}
 	if p.Protect != "" && p.Protect != fedavg.ProtectExample &&
 		(p.Protect != fedavg.ProtectNone || p.protects()) {
 		return setting.Errorf("policy.protect",
@@ -102,10 +115,30 @@ type ledger struct {
 }
 
 type books struct {
-	Spent dp.Price           `json:"spent"`
-	Jobs  map[string]account `json:"jobs"` // by accountKey
+	Spent dp.Price `json:"spent"` // against everybody
+	// the same if pinned peers were honest; zero until the owner's consent has saved something
+	Honest dp.Price           `json:"honest,omitzero"`
+	Jobs   map[string]account `json:"jobs"` // by accountKey
 	// jobs without protection that the journal may forget
 	Unprotected []string `json:"unprotected,omitempty"`
+}
+
+// A cost is a price against everybody, and if the peers that the owner trusts are honest.
+type cost struct{ alone, honest dp.Price }
+
+func (c cost) add(d cost) cost    { return cost{c.alone.Add(d.alone), c.honest.Add(d.honest)} }
+func (c cost) times(n int64) cost { return cost{c.alone.Times(n), c.honest.Times(n)} }
+
+func (b books) total() cost { return cost{b.Spent, cmp.Or(b.Honest, b.Spent)} }
+
+// costs returns what a job costs once, and for each training. Without the owner's consent only the
+// node's own share of the noise counts, also after a later consent: peers may not have been pinned.
+func (p Policy) costs(job fedavg.Privacy) (entry, round cost) {
+	entry.alone, round.alone = dp.Prices(mechanism.Alone(job))
+	if entry.honest, round.honest = entry.alone, round.alone; p.trustsPeers() {
+		_, round.honest = dp.Prices(job)
+	}
+	return entry, round
 }
 
 type account struct {
@@ -139,18 +172,26 @@ func (l *ledger) read() books {
 }
 
 // affords refuses a price that would pass the policy's epsilon.
-func (l *ledger) affords(price dp.Price, p Policy) error {
-	if all := l.read().Spent.Add(price); p.Epsilon > 0 &&
-		!all.Within(dp.Budget(p.Epsilon, p.delta())) {
+func (l *ledger) affords(price cost, p Policy) error {
+	total := l.read().total().add(price)
+	all := total.alone
+	if p.trustsPeers() {
+		all = total.honest
+	}
+	if p.Epsilon > 0 && !all.Within(dp.Budget(p.Epsilon, p.delta())) {
 		return forbidden("allows epsilon %v, and this would make %.2f", p.Epsilon, all.Epsilon(p.delta()))
 	}
 	return nil
 }
 
 // pay saves a price with the job's account.
-func (l *ledger) pay(price dp.Price, key string, a account) error {
+func (l *ledger) pay(price cost, key string, a account) error {
 	old := l.read()
-	next := books{old.Spent.Add(price), map[string]account{}, l.unprotected()}
+	total := old.total().add(price)
+	next := books{Spent: total.alone, Jobs: map[string]account{}, Unprotected: l.unprotected()}
+	if total.honest != total.alone {
+		next.Honest = total.honest
+	}
 	maps.Copy(next.Jobs, old.Jobs)
 	next.Jobs[key] = a
 	plain, err := json.Marshal(next)
@@ -176,6 +217,8 @@ type Spent struct {
 	// private ones that are not known to protect the policy's user
 	Unprotected int `json:"unprotected_jobs"`
 	OtherUnit   int `json:"other_unit_jobs"`
+	// Epsilon if pinned peers were honest; 0 unless the owner's consent to shared noise lowered it
+	HonestPeers float64 `json:"epsilon_honest_peers,omitempty"`
 }
 
 // spent is nil without private jobs, unless the policy is about more than masks.
@@ -188,6 +231,7 @@ func (l *ledger) spent(p Policy) *Spent {
 	}
 	s := &Spent{Epsilon: min(b.Spent.Epsilon(p.delta()), math.MaxFloat32), Delta: p.delta(),
 		Jobs: len(b.Jobs), Policy: p, Unprotected: len(l.unprotected())}
+	s.HonestPeers = min(b.Honest.Epsilon(p.delta()), math.MaxFloat32)
 	for _, a := range b.Jobs {
 		if p.protects() && a.User != p.User {
 			s.OtherUnit++

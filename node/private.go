@@ -43,8 +43,8 @@ func (private) admit(w *trainer, job *choirv1.JobSpec, p fedavg.Privacy) error {
 	}
 	a, entered := w.ledger.read().Jobs[accountKey(job)]
 	if !entered {
-		entry, round := dp.Prices(p)
-		return w.ledger.affords(entry.Add(round.Times(int64(min(job.Rounds, 1<<30)))), w.policy)
+		entry, round := w.policy.costs(p)
+		return w.ledger.affords(entry.add(round.times(int64(min(job.Rounds, 1<<30)))), w.policy)
 	}
 	if err := a.Enough(p, job.MinimumExamples); err != nil {
 		text := err.Error() + "; a job counts rows once, so more rows help only a new job"
@@ -70,10 +70,11 @@ func (w *trainer) checkBudget(job *choirv1.JobSpec) error {
 		return err
 	}
 	p := settings.Privacy
-	entry, round := dp.Prices(p)
-	if err := w.ledger.affords(round, w.policy); err != nil {
+	_, price := w.policy.costs(p)
+	if err := w.ledger.affords(price, w.policy); err != nil {
 		return err
 	}
+	entry, round := dp.Prices(p)
 	if !entry.Add(round.Times(a.Rounds + 1)).Within(dp.Budget(p.Epsilon, p.Delta)) {
 		text := fmt.Sprintf("it has paid for %d rounds, and another would pass the job's epsilon; "+
 			"a new job needs a new name", a.Rounds)
@@ -131,7 +132,7 @@ func (w *trainer) enter(
 	} else if a.Entry, err = rows.Enter(w.chance); err != nil {
 		return a, err
 	}
-	price, _ := dp.Prices(s.Privacy)
+	price, _ := w.policy.costs(s.Privacy)
 	if err := w.ledger.pay(price, accountKey(job), a); err != nil {
 		return a, err
 	}
@@ -164,7 +165,7 @@ func (private) compute(
 	if err != nil {
 		return nil, err
 	}
-	return u, w.keepPaid(t, (&fedavg.Payload{Update: *u}).Encode(),
+	return u, w.keepPaid(t, s, (&fedavg.Payload{Update: *u}).Encode(),
 		fedavg.EncodeState(w.slot.client.Memory()))
 }
 
@@ -201,11 +202,11 @@ func (private) settle(
 	key := accountKey(t.Job)
 	a := w.ledger.read().Jobs[key]
 	a.Rounds++
-	_, price := dp.Prices(s.Privacy)
+	_, price := w.policy.costs(s.Privacy)
 	if err := w.ledger.pay(price, key, a); err != nil || outcome == nil {
 		return err
 	}
-	return cmp.Or(w.keepPaid(t, nil, []byte(outcome.Error())), outcome)
+	return cmp.Or(w.keepPaid(t, s, nil, []byte(outcome.Error())), outcome)
 }
 
 // paidFile has a job's last noised update, so that a further attempt at its round costs nothing.
@@ -217,7 +218,11 @@ func paidFor(t *choirv1.Task) string {
 }
 
 // keepPaid saves an update with the strategy's memory, or no update with the text of an error.
-func (w *trainer) keepPaid(t *choirv1.Task, update, rest []byte) error {
+// A share of the noise serves one sum only: in two, the peers' shares would average out.
+func (w *trainer) keepPaid(t *choirv1.Task, s *parsedJob, update, rest []byte) error {
+	if mechanism.SharesNoise(s.Privacy) {
+		return nil
+	}
 	var b canon.Writer
 	b.String(paidFor(t))
 	b.Bytes(update)

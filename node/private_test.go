@@ -66,6 +66,9 @@ func (b *privateTrainer) round(round uint64, attempt uint32) *choirv1.Task {
 	b.ok(err)
 	return b.task(func(t *choirv1.Task) {
 		t.Job.Algorithm, t.Job.Rounds, t.Job.WeightCap = algorithm, 2, 1<<20
+		if b.settings.Privacy.Updates != "" {
+			t.Job.MinimumCohort = 3
+		}
 		if t.Key.Round, t.Key.Attempt = round, attempt; round == 0 {
 			t.Kind = choirv1.RoundKind_ROUND_KIND_STATISTICS
 		}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
+	"choir.example/internal/leaf/slow"
 	"choir.example/model"
 	"choir.example/simulate/dataset"
 	"choir.example/simulate/partition"
@@ -19,6 +20,16 @@ var (
 func sharedNoise(epsilon float64, hideAmong int) fedavg.Privacy {
 	return fedavg.Privacy{Protect: fedavg.ProtectExample, Epsilon: epsilon,
 		Updates: fedavg.UpdatesMasked, Noise: "shared", HideAmong: hideAmong}
+}
+
+func TestFidelitiesAgreeOnNoiseUnderMasks(t *testing.T) {
+	slow.Proof(t)
+	t.Parallel()
+	for _, noise := range []string{"own", "shared"} {
+		x := Experiment{Name: noise, Rounds: 3, Privacy: sharedNoise(3, 2)}
+		x.Privacy.Noise, x.Partition.Nodes, x.Architecture.Name = noise, 4, "logistic"
+		sameModels(t, x, RunConfig{Seed: 5})
+	}
 }
 
 // Private runs name only epsilon and the masks. The shoppers' model is that of choir demo.

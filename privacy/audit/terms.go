@@ -185,6 +185,8 @@ func (r *JobTerms) checkPrices() error {
 	case exceeds(entry, dp.Price(r.EntryPrice), 2),
 		exceeds(round, dp.Price(r.RoundPrice), int64(p.Steps)):
 		return errors.New("its prices are below what its mechanism costs")
+	case mechanism.SharesNoise(p) && int(r.Masks.HideAmong) < mechanism.MasksOf(p).HideAmong:
+		return errors.New("its shared noise is planned for other masks than it has")
 	case r.passesEpsilon(p):
 		return errors.New("its budget is above its epsilon")
 	}

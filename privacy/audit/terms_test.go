@@ -140,3 +140,49 @@ func TestVerifyHoldsLedgerAndDecisions(t *testing.T) {
 		}
 	}
 }
+
+func TestLedgerOfSharedNoise(t *testing.T) {
+	p := fedavg.Privacy{Protect: "example", Updates: "masked", Noise: "shared", HideAmong: 4,
+		Epsilon: 3, Delta: 1e-5, Clip: 1, SampleRate: 1, Steps: 1, NoiseMultiplier: 2.4,
+		StatisticsNoise: 6} // for two rounds
+	terms := func(p fedavg.Privacy, entry, round, budget dp.Price) *JobTerms {
+		text, _ := json.Marshal(p)
+		return &JobTerms{Job: "j", Privacy: string(text), EntryPrice: entry[:], RoundPrice: round[:],
+			Budget: budget[:], Masks: Masks{HideAmong: 4, Colluders: 1}}
+	}
+	entry, round, budget := dp.Charges(p)
+	_, cheap := dp.Prices(p)
+	good, twoSteps := terms(p, entry, round, budget), p
+	twoSteps.Steps = 2
+	weaker := terms(p, entry, round, budget)
+	weaker.Masks.HideAmong = 2
+	for want, r := range map[string]*JobTerms{
+		"":                 good,
+		"prices are below": terms(p, entry, cheap, dp.Budget(3, 1e-5)),
+		"budget is above":  terms(p, entry, round, budget.Add(round)),
+		"allows 1":         terms(twoSteps, entry, round.Times(2), budget),
+		"other masks":      weaker,
+	} {
+		if err := r.checkPrices(); (err == nil) != (want == "") ||
+			err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("%v, want %q", err, want)
+		}
+	}
+	if got := good.String(); !strings.Contains(got, "4 honest nodes and epsilon 5.") {
+		t.Error(got)
+	}
+	attempt, l := &RoundOpened{Job: "j", Round: 1, Cohort: []string{"a"}}, Ledger{}.After(good)
+	once, capped := l.After(attempt), dp.Budget(4.5, 1e-5)
+	if got := once.Refuses("j", "a", 1); got != "" {
+		t.Errorf("a second attempt passes %s", got)
+	}
+	for name, spent := range map[string]Ledger{"two attempts": once.After(attempt),
+		"a restore": l.After(&WrittenOff{Job: "j", To: 1, Nodes: []string{"a"}})} {
+		if spent.Spent("a") != budget || spent.Refuses("j", "a", 2) != "the job's epsilon" {
+			t.Errorf("%s left a budget", name)
+		}
+	}
+	if once.Cap = capped[:]; once.Refuses("j", "a", 2) != "the federation's cap on epsilon" {
+		t.Error("the cap counts on honest peers")
+	}
+}
