@@ -107,7 +107,7 @@ var arrows = map[string][]string{
 	"node/store/internal/overlap":  {"node/store/internal/sorter"},
 	"node/internal/compare":        {"internal", "model", "fedavg", "node/internal/examples"},
 	"node/internal/examples":       {"internal", "model", "fedavg", "node/store"},
-	"node/internal/masking":        {"internal", "fedavg", "privacy", "proto"},
+	"node/internal/masking":        {"internal", "privacy", "proto"},
 	"node/internal/retention":      {"internal", "node/store", "node/inference"},
 	"node/internal/nodetest":       {"internal", "model", "privacy"},
 	"node/internal/storetest":      {"node/store", "node/internal/nodetest", "privacy"},

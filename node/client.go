@@ -198,20 +198,20 @@ func (c *client) pollAt(
 	return reply, nil
 }
 
-// leastExchangeWait is the shortest time for which a coordinator may hold an exchange. Each new call
-// carries the message again.
+// leastExchangeWait is the shortest time for which a coordinator may hold an exchange. Each new
+// call carries the message again.
 const leastExchangeWait = 5 * time.Second
 
-// exchange sends the message of a step of a masked round, to any coordinator, until the round is over
-// or asks for another step. It watches its coordinator as a poll does.
+// exchange sends the message of a step of a masked round, to any coordinator, until the round is
+// over or asks for another step. It watches its coordinator as a poll does.
 func (c *client) exchange(
 	ctx context.Context, req *choirv1.ExchangeRequest, wait time.Duration,
 ) (reply *choirv1.ExchangeReply, err error) {
 	req.WaitMs = uint64(wait.Milliseconds())
 	began, r := time.Now(), &route{}
-	ask := func(ctx context.Context, l *link) error {
+	ask := func(ctx context.Context, l *link) (err error) {
 		attended := max(eagerTime-time.Since(began), c.patience(2*quiet))
-		err := l.call(ctx, wait+callTimeout, attended, func(ctx context.Context, _ *watchdog) (err error) {
+		err = l.call(ctx, wait+callTimeout, attended, func(ctx context.Context, _ *watchdog) error {
 			reply, err = choirv1.NewMaskingClient(l.conn).Exchange(ctx, req)
 			return err
 		})

@@ -252,8 +252,9 @@ type Observer struct {
 	// in a masked round, before the node announces its keys: the update as a plain payload, which
 	// never leaves the process
 	Holding func(job string, round uint64, attempt uint32, payload []byte)
-	// when a step of a masked round begins, before the node does anything for it: keys, shares, input,
-	// confirm or unmask. If Run's context ends during the call, the node does not take the step.
+	// when a step of a masked round begins, before the node does anything for it: keys, shares,
+	// input, confirm or unmask. If Run's context ends during the call, the node does not take the
+	// step.
 	Step func(job string, round uint64, attempt uint32, step string)
 	// verified receipt for an update; a masked update may yet be left out of the sum
 	Receipt func(r audit.Receipt, payload []byte)

@@ -41,7 +41,7 @@ type Sent struct {
 	Mechanism string `json:"mechanism"` // added noise: none or gaussian
 	// L2 norm to which the update was clipped; 0: not clipped
 	Clip    float64 `json:"clip"`
-	Outcome string  `json:"outcome"` // pending, counted or refused; if masked, also received or uncounted
+	Outcome string  `json:"outcome"` // one of the constants below
 	// position of the receipt or refusal in the coordinators' log
 	Index  uint64 `json:"index"`
 	Reason string `json:"reason,omitempty"` // of a refusal, or why it is uncounted
@@ -52,8 +52,8 @@ const (
 	OutcomePending = "pending"
 	OutcomeCounted = "counted"
 	OutcomeRefused = "refused"
-	// A masked update with a receipt is received until its round ends. It is then counted, or uncounted
-	// if its group or its attempt failed.
+	// A masked update with a receipt is received until its round ends. It is then counted, or
+	// uncounted if its group or its attempt failed.
 	OutcomeReceived  = "received"
 	OutcomeUncounted = "uncounted"
 )
@@ -205,8 +205,8 @@ func (j *journal) sending(
 	return j.write(s)
 }
 
-// answered records and returns the outcome of an update. A receipt stays valid, because coordinators
-// refuse every update of a round that ended long ago.
+// answered records and returns the outcome of an update. A receipt stays valid, because
+// coordinators refuse every update of a round that ended long ago.
 func (j *journal) answered(h fedavg.Header, update [32]byte, a *answer) (outcome string, _ error) {
 	s, ok := j.find(h.Job, h.Round, h.Attempt, hex.EncodeToString(update[:]))
 	open := s.Outcome == OutcomePending || s.Outcome == OutcomeRefused

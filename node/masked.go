@@ -83,8 +83,8 @@ func (w *trainer) admitMasks(job fedavg.Privacy) error {
 	return enoughPeers(d)
 }
 
-// enoughPeers refuses pins that no group can satisfy. Each other member raises the threshold by one,
-// so only the node and its peers count.
+// enoughPeers refuses pins that no group can satisfy. Each other member raises the threshold by
+// one, so only the node and its peers count.
 func enoughPeers(d secagg.Demand) error {
 	if need := d.HideAmong + d.Colluders - 1; d.Peers != nil && len(d.Peers) < need {
 		return forbidden("pins too few peers for hide_among: %d and colluders: %d; policy.peers "+
@@ -96,13 +96,10 @@ func enoughPeers(d secagg.Demand) error {
 // openSessions prepares for masked rounds.
 func (n *Node) openSessions(box *seal.Box) (err error) {
 	w := n.trainer
-	w.records, err = masking.OpenRecords(n.cfg.Dir, box.Sub(masking.Dir), n.id.root.Subject.CommonName,
-		n.deps.Lab == nil)
+	w.records, err = masking.OpenRecords(n.cfg.Dir, box.Sub(masking.Dir),
+		n.id.root.Subject.CommonName, !n.journal.noSync)
 	w.sessions = masking.New(masking.Deps{Key: n.id.key, Rand: n.deps.Rand, Log: n.deps.Log,
-		Records: w.records, Ended: n.sessionEnded, Step: n.observeStep,
-		Exchange: func(ctx context.Context, r *choirv1.ExchangeRequest) (*choirv1.ExchangeReply, error) {
-			return n.client.exchange(ctx, r, max(n.cfg.Poll, leastExchangeWait))
-		}})
+		Records: w.records, Ended: n.sessionEnded, Step: n.observeStep, Exchange: n.exchange})
 	n.sessions = w.sessions
 	return err
 }
@@ -114,6 +111,12 @@ func (n *Node) checkPeers() error {
 		n.deps.Log.Warn("the node can take part in no job", "error", few)
 	}
 	return err
+}
+
+func (n *Node) exchange(
+	ctx context.Context, req *choirv1.ExchangeRequest,
+) (*choirv1.ExchangeReply, error) {
+	return n.client.exchange(ctx, req, max(n.cfg.Poll, leastExchangeWait))
 }
 
 func (n *Node) observeStep(key *choirv1.RoundKey, step choirv1.Step) {
@@ -128,7 +131,9 @@ var errSecretsLost = &masking.Refusal{Err: errors.New(
 	"it no longer has its secrets of this attempt, as after a restart")}
 
 // maskedPayload is Node.payload for a masked round. It returns nil if a session has the update.
-func (n *Node) maskedPayload(ctx context.Context, t *choirv1.Task, h fedavg.Header) ([]byte, error) {
+func (n *Node) maskedPayload(
+	ctx context.Context, t *choirv1.Task, h fedavg.Header,
+) ([]byte, error) {
 	payload, err := n.spool.get(h)
 	if err != nil {
 		return nil, err
@@ -226,8 +231,8 @@ func (n *Node) sessionEnded(key *choirv1.RoundKey, why error) *choirv1.Decline {
 	}
 	n.progress.decline(&choirv1.Task{Key: key}, n.deps.Now(), why)
 	if left {
-		n.deps.Log.Info("update not counted", "job", key.Job, "round", key.Round, "attempt", key.Attempt,
-			"reason", why)
+		n.deps.Log.Info("update not counted", "job", key.Job, "round", key.Round, "attempt",
+			key.Attempt, "reason", why)
 		return nil
 	}
 	n.metrics.dropped.Inc()
@@ -247,8 +252,8 @@ func (n *Node) settleMasked(key *choirv1.RoundKey, outcome, reason string) {
 	}
 }
 
-// declineLost tells coordinators not to wait for the node's answers in attempts that have its update,
-// and no session.
+// declineLost tells coordinators not to wait for the node's answers in attempts that have its
+// update, and no session.
 func (n *Node) declineLost(keys ...*choirv1.RoundKey) {
 	for _, key := range keys {
 		if _, ok := n.sessions.Find(key); !ok {
@@ -257,8 +262,8 @@ func (n *Node) declineLost(keys ...*choirv1.RoundKey) {
 	}
 }
 
-// uploadMeanwhile sends masked updates while the node works on a task, until ctx ends. The rounds of
-// other jobs then need not wait for that task. It reports whether it left answers to be fetched.
+// uploadMeanwhile sends masked updates while the node works on a task, until ctx ends. The rounds
+// of other jobs then need not wait for that task. It reports whether it left answers to be fetched.
 func (n *Node) uploadMeanwhile(ctx context.Context) (sent bool) {
 	for t := n.sessions.AwaitUpload(ctx); t != nil; t = n.sessions.AwaitUpload(ctx) {
 		err := n.uploadSpooled(ctx, t)

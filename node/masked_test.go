@@ -16,6 +16,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/protect"
 	"choir.example/internal/leaf/slow"
 	"choir.example/internal/seam/mechanism"
 	"choir.example/internal/wire/slowline"
@@ -88,9 +89,10 @@ func TestMaskedRound(t *testing.T) {
 	})
 }
 
-// A node that is asked again, after a restart or by a new leader, has only its first answer. Once it
-// has uploaded in a later attempt, it has none.
+// A node that is asked again, after a restart or by a new leader, has only its first answer. Once
+// it has uploaded in a later attempt, it has none.
 func TestGuardOneAnswerOverRestarts(t *testing.T) {
+	slow.Test(t)
 	withPuppet(t, 4, func(t *testing.T, c *puppet, all []*member) {
 		victim := all[0]
 		first := c.open(c.task(1, 1, 1), stepConfirm, all...)
@@ -146,6 +148,7 @@ func (c *puppet) pin(m *member, peers ...*member) string {
 }
 
 func TestGuardPinnedNodeAmongStrangers(t *testing.T) {
+	slow.Test(t)
 	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {
 		victim, task := all[0], c.task(1, 1, 1)
 		path := c.pin(victim, all...)
@@ -155,8 +158,10 @@ func TestGuardPinnedNodeAmongStrangers(t *testing.T) {
 			Members: []secagg.Member{c.announcement(victim, task).Member}}
 		for range 5 {
 			key := c.p.key()
-			made := got(secagg.NewNode(secagg.Config{Key: key, Work: work, Weight: 1, Job: terms}, rand.Reader))
-			g.Members = append(g.Members, got(secagg.ReadKeys(work, "made", public(key), made.Keys())).Member)
+			made := got(secagg.NewNode(secagg.Config{Key: key, Work: work, Weight: 1, Job: terms},
+				rand.Reader))
+			g.Members = append(g.Members,
+				got(secagg.ReadKeys(work, "made", public(key), made.Keys())).Member)
 		}
 		c.ask(victim, task, stepShares, g.Message())
 		c.settle()
@@ -164,13 +169,11 @@ func TestGuardPinnedNodeAmongStrangers(t *testing.T) {
 
 		c.open(c.task(1, 2, 1), stepUnmask, all...).unmask() // among its peers it takes part
 
-		for round, text := range []string{2: "file of peers cannot be used", 3: "pins too few peers"} {
-			if text != "" {
-				nodetest.WriteFile(t, path, []byte(strings.Repeat(masking.Fingerprint(all[1].key), round-2)))
-				task := c.task(uint64(round), 1, 2)
-				c.offer(task, victim)
-				c.wantDecline(victim, task, stepKeys, text)
-			}
+		for peers, text := range []string{"file of peers cannot be used", "pins too few peers"} {
+			nodetest.WriteFile(t, path, []byte(strings.Repeat(masking.Fingerprint(all[1].key), peers)))
+			task := c.task(uint64(2+peers), 1, 2)
+			c.offer(task, victim)
+			c.wantDecline(victim, task, stepKeys, text)
 		}
 		if m := got(victim.Status()).Masks; m.Peers != 1 || !strings.Contains(m.Trouble, "needs 2") {
 			t.Errorf("%+v", m)
@@ -189,7 +192,8 @@ func TestGuardPolicyDeclinesWeakerJobs(t *testing.T) {
 			{Policy{Updates: "masked"}, fedavg.Privacy{}, "wants updates: masked"},
 			{Policy{HideAmong: 2}, fedavg.Privacy{Updates: "masked", Colluders: fedavg.NoColluders},
 				"wants colluders: 1, and the job has 0"},
-			{Policy{HideAmong: 3}, fedavg.Privacy{Updates: "masked"}, "wants hide_among: 3, and the job has 2"},
+			{Policy{HideAmong: 3}, fedavg.Privacy{Updates: "masked"},
+				"wants hide_among: 3, and the job has 2"},
 		} {
 			m.tune = func(cfg *Config, _ *Deps) { cfg.Policy = x.policy }
 			c.restart(m)
@@ -222,6 +226,7 @@ func TestPolicyHoldsBackAPlainSpool(t *testing.T) {
 }
 
 func TestGuardUsedRoundAfterARestore(t *testing.T) {
+	slow.Test(t)
 	withPuppet(t, 4, func(t *testing.T, c *puppet, all []*member) {
 		m := all[0]
 		c.open(c.task(5, 1, 1), stepUnmask, all...).end()
@@ -255,6 +260,7 @@ func TestGuardUsedRoundAfterARestore(t *testing.T) {
 
 // Sums that would repeat are unmasked for one set of nodes, whatever number their round gets.
 func TestGuardRepeatingSumsKeepTheirNodes(t *testing.T) {
+	slow.Test(t)
 	for name, change := range map[string]func(*puppet, *choirv1.Task){
 		"evaluation": func(_ *puppet, t *choirv1.Task) {
 			t.Kind, t.Candidates, t.Model = choirv1.RoundKind_ROUND_KIND_EVALUATE, [][]byte{t.Model}, nil
@@ -264,7 +270,8 @@ func TestGuardRepeatingSumsKeepTheirNodes(t *testing.T) {
 				*s = fedavg.Settings{Architecture: model.Architecture{Name: "trees", Trees: 4, Depth: 2},
 					Privacy: fedavg.Privacy{Updates: fedavg.UpdatesMasked}}
 			})(t)
-			t.Kind, t.Model, t.Statistics = choirv1.RoundKind_ROUND_KIND_STATISTICS, nil, []byte{byte(t.Key.Round)}
+			t.Kind, t.Model = choirv1.RoundKind_ROUND_KIND_STATISTICS, nil
+			t.Statistics = []byte{byte(t.Key.Round)} // so that only the fixed group binds the rounds
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -290,8 +297,11 @@ func TestGuardRepeatingSumsKeepTheirNodes(t *testing.T) {
 }
 
 func TestGuardLostPayloadIsADropOut(t *testing.T) {
+	slow.Test(t)
 	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {
-		c.service.upload = func(choirv1.Nodes_UploadServer) error { return status.Error(codes.Unavailable, "") }
+		c.service.upload = func(choirv1.Nodes_UploadServer) error {
+			return status.Error(codes.Unavailable, "")
+		}
 		a := c.open(c.task(1, 1, 1), stepInput, all...)
 		damaged, intact := all[0], all[1]
 		spooled := got(intact.spool.get(got(headerOf(a.Task, intact.id))))
@@ -322,19 +332,20 @@ func TestGuardLostPayloadIsADropOut(t *testing.T) {
 
 // One node is stuck in the task of another job, and all three begin to rest.
 func TestGuardAnswersDuringAnotherJob(t *testing.T) {
-	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {
-		for _, m := range all {
-			hour := time.Now().Local().Hour()
-			m.tune = func(cfg *Config, _ *Deps) { cfg.Hours = fmt.Sprintf("%d-%d", hour, hour+1) }
-			c.restart(m)
-		}
-		time.Sleep(time.Duration(59-time.Now().Local().Minute()) * time.Minute)
+	slow.Test(t)
+	synctest.Test(t, func(t *testing.T) {
+		now := time.Now().Local()
+		time.Sleep(time.Duration(60-now.Minute())*time.Minute - 5*time.Second)
+		c := newPuppet(t, 3, func(cfg *Config, _ *Deps) {
+			cfg.Hours = fmt.Sprintf("%d-%d", now.Hour(), now.Hour()+1)
+		})
+		all := c.members
 		a := c.open(c.task(1, 1, 1), stepKeys, all...)
 		other := c.task(1, 1, 2)
 		other.Key.Job, other.Job.Name = "other", "other"
 		c.change(func() { delete(c.models, string(other.Model)) })
 		c.offer(other, all[0])
-		time.Sleep(time.Minute)
+		time.Sleep(5 * time.Second)
 		for step := stepShares; step <= stepUnmask; step++ {
 			if a.step(step); a.all(step).Senders() != 0b111 {
 				t.Fatalf("%v: answers of %03b", step, a.all(step).Senders())
@@ -346,7 +357,7 @@ func TestGuardAnswersDuringAnotherJob(t *testing.T) {
 		a.unmask()
 		a.end(all...)
 		c.task(1, 1, 2) // the model arrives
-		time.Sleep(time.Minute)
+		time.Sleep(5 * time.Second)
 		if s := got(all[0].Status()); s.Sent[0].Outcome != OutcomeCounted || s.Waiting != 0 ||
 			c.declined(all[0], a.Task) != nil {
 			t.Errorf("%+v", s)
@@ -355,7 +366,7 @@ func TestGuardAnswersDuringAnotherJob(t *testing.T) {
 }
 
 func TestTwoMaskedJobsInAnyOrder(t *testing.T) {
-	slow.Test(t)
+	slow.Proof(t)
 	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {
 		one, two := c.task(1, 1, 1), c.task(1, 1, 1)
 		two.Key.Job, two.Job.Name = "other", "other"
@@ -375,6 +386,7 @@ func TestTwoMaskedJobsInAnyOrder(t *testing.T) {
 
 // A node drops out when its rows go, and when it has nothing to add.
 func TestGuardErasedRowsDropTheUpdate(t *testing.T) {
+	slow.Test(t)
 	withPuppet(t, 4, func(t *testing.T, c *puppet, all []*member) {
 		m := all[0]
 		a := c.open(c.task(1, 1, 1), stepShares, all...)
@@ -398,9 +410,39 @@ func TestGuardErasedRowsDropTheUpdate(t *testing.T) {
 	})
 }
 
+// Whether an erased customer had rows must not show in a private job, so its update stays.
+func TestNoisedUpdateOutlivesItsRows(t *testing.T) {
+	slow.Proof(t)
+	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {
+		task := c.task(1, 1, 1)
+		training(func(s *fedavg.Settings) {
+			s.Local, s.Compression = fedavg.LocalSettings{LearningRate: 1}, fedavg.Compression{}
+			s.Privacy = got(protect.Plan(fedavg.Privacy{Protect: "example", Epsilon: 8, Clip: .1,
+				SampleRate: .5, Steps: 1, Updates: fedavg.UpdatesMasked}, 1))
+		})(task)
+		for _, m := range all {
+			storetest.Import(t, m.Store(), store.Train, nodetest.CSV(400))
+		}
+		a := c.open(task, stepShares, all...)
+		got(all[0].Store().Delete(all[0].Store().List()[0].ID))
+		for step := stepInput; step <= stepUnmask; step++ {
+			a.step(step)
+		}
+		a.unmask()
+	})
+}
+
+// Coordinators hear whose shares did not open.
+func TestBadBoxIsNamed(t *testing.T) {
+	why := &masking.Refusal{Err: fmt.Errorf("it refuses: %w", &secagg.Fault{Kind: secagg.BadBox})}
+	if d := declineFor(nil, why); d.BadBox != 1 || !strings.HasPrefix(d.Reason, "it refuses") {
+		t.Errorf("%v", d)
+	}
+}
+
 // SCAFFOLD's state counts only where the node's own update did.
 func TestMaskedStrategyStateFollowsTheNode(t *testing.T) {
-	slow.Test(t)
+	slow.Proof(t)
 	withPuppet(t, 4, func(t *testing.T, c *puppet, all []*member) {
 		task := c.task(1, 1, 1)
 		training(func(s *fedavg.Settings) { s.Strategy.Name, s.Privacy.Clip = "scaffold", 0 })(task)
@@ -410,12 +452,13 @@ func TestMaskedStrategyStateFollowsTheNode(t *testing.T) {
 		a.in = all
 		a.end(all[0])
 		for i, m := range all {
-			if files := m.files("carry/*"); i == 0 && (len(files) != 1 || filepath.Base(files[0]) != jobFile("job")) ||
-				i > 0 && len(files) > 0 {
+			if files := m.files("carry/*"); len(files) != max(1-i, 0) ||
+				i == 0 && filepath.Base(files[0]) != jobFile("job") {
 				t.Errorf("%s keeps %v", m.name, files)
 			}
 		}
-		if d := got(all[3].Status()).Declined; len(d) != 1 || !strings.Contains(d[0].Reason, "left it out") {
+		if d := got(all[3].Status()).Declined; len(d) != 1 ||
+			!strings.Contains(d[0].Reason, "left it out") {
 			t.Errorf("%v", d)
 		}
 	})
@@ -423,7 +466,7 @@ func TestMaskedStrategyStateFollowsTheNode(t *testing.T) {
 
 // A node that stops says that its held update is lost. It does not take the step at which it stops.
 func TestStopAtAStep(t *testing.T) {
-	slow.Test(t)
+	slow.Proof(t)
 	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {
 		m := all[0]
 		var steps []string
@@ -438,14 +481,15 @@ func TestStopAtAStep(t *testing.T) {
 		c.restart(m)
 		a := c.open(c.task(1, 1, 1), stepInput, all...)
 		c.wantDecline(m, a.Task, stepInput, stopped)
-		if fmt.Sprint(steps) != "[keys shares input]" || len(m.files("masks/*"))+len(m.files("spool/*")) > 0 {
+		if fmt.Sprint(steps) != "[keys shares input]" ||
+			len(m.files("masks/*"))+len(m.files("spool/*")) > 0 {
 			t.Errorf("steps %v, files %v", steps, m.files("*/*"))
 		}
 	})
 }
 
 func TestSessionsAreBounded(t *testing.T) {
-	slow.Test(t)
+	slow.Proof(t)
 	withPuppet(t, 1, func(t *testing.T, c *puppet, all []*member) {
 		m, task := all[0], c.task(1, 1, 1)
 		for i := range 33 {
@@ -481,7 +525,9 @@ type echo struct {
 	calls chan struct{}
 }
 
-func (e *echo) Exchange(ctx context.Context, r *choirv1.ExchangeRequest) (*choirv1.ExchangeReply, error) {
+func (e *echo) Exchange(
+	ctx context.Context, r *choirv1.ExchangeRequest,
+) (*choirv1.ExchangeReply, error) {
 	e.calls <- struct{}{}
 	select {
 	case <-time.After(e.after):
@@ -493,8 +539,8 @@ func (e *echo) Exchange(ctx context.Context, r *choirv1.ExchangeRequest) (*choir
 func TestExchangeOnTheLine(t *testing.T) {
 	exchange := func(t *testing.T, c *client) time.Duration {
 		began := time.Now()
-		got(c.exchange(t.Context(), &choirv1.ExchangeRequest{Step: stepShares, Message: make([]byte, 12_000)},
-			20*time.Second))
+		req := &choirv1.ExchangeRequest{Step: stepShares, Message: make([]byte, 12_000)}
+		got(c.exchange(t.Context(), req, 20*time.Second))
 		return time.Since(began)
 	}
 	coordinators := func(t *testing.T, first, second time.Duration) (*testFederation, chan struct{}) {
@@ -567,7 +613,7 @@ func TestStartChecksPeers(t *testing.T) {
 
 // Under a policy of masks, and after a masked job, nodes with different rows send the same poll.
 func TestPollHidesRowsOfMaskedNodes(t *testing.T) {
-	slow.Test(t)
+	slow.Proof(t)
 	good, bad := judging(t)
 	for name, mask := range map[string]func(*Node){
 		"policy": func(n *Node) { n.trainer.policy.Updates = "masked" },

@@ -5,6 +5,7 @@ import (
 	"crypto/ed25519"
 	"crypto/rand"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -119,17 +120,19 @@ func (c *puppet) ok(err error) {
 func (c *puppet) start(m *member) {
 	m.Node = c.p.node(m.dir, func(cfg *Config, d *Deps) {
 		cfg.Name = m.name
-		d.Observe.Holding = func(_ string, _ uint64, _ uint32, b []byte) { c.change(func() { m.held = b }) }
+		d.Observe.Holding = func(_ string, _ uint64, _ uint32, b []byte) {
+			c.change(func() { m.held = b })
+		}
 		if m.tune != nil {
 			m.tune(cfg, d)
 		}
 	}, "c1")
 	n := m.Node
-	ctx, cancel := context.WithCancel(c.t.Context())
+	ctx, cancel := context.WithCancelCause(c.t.Context())
 	done := make(chan error, 1)
 	go func() { done <- n.Run(ctx) }()
 	m.stop = sync.OnceFunc(func() {
-		cancel()
+		cancel(errors.New("terminated signal received"))
 		if err := <-done; err != nil {
 			c.t.Error(err)
 		}
@@ -220,7 +223,8 @@ func (c *puppet) upload(stream choirv1.Nodes_UploadServer) error {
 		return err
 	}
 	payload := got(seal.DecryptUpdate(envelope, c.epoch)).Payload
-	c.change(func() { c.messages[slotOf(c.caller(stream.Context()).name, h.Key, stepInput)] = payload })
+	at := slotOf(c.caller(stream.Context()).name, h.Key, stepInput)
+	c.change(func() { c.messages[at] = payload })
 	return stream.Send(answerWith(got(c.outcome(&choirv1.OutcomeRequest{Update: h.Update}))))
 }
 
@@ -252,10 +256,12 @@ func (c *puppet) blob(r *choirv1.BlobRequest, stream choirv1.Nodes_GetBlobServer
 // task returns a masked training task for the model of a seed.
 func (c *puppet) task(round uint64, attempt uint32, seed uint64) *choirv1.Task {
 	t := c.p.statisticsTask(c.cred, "c1")
-	t.Keys[0].Recipient, t.Keys[0].Signature = c.epoch.Recipient(), c.epoch.Sign("test", "c1", c.cred.Key)
+	t.Keys[0].Recipient = c.epoch.Recipient()
+	t.Keys[0].Signature = c.epoch.Sign("test", "c1", c.cred.Key)
 	body, id := nodetest.Encode(c.t, nodetest.Model(c.t, "toy", seed))
 	c.change(func() { c.models[string(id[:])] = body })
-	t.Key.Round, t.Key.Attempt, t.Kind, t.Model = round, attempt, choirv1.RoundKind_ROUND_KIND_TRAIN, id[:]
+	t.Key.Round, t.Key.Attempt = round, attempt
+	t.Kind, t.Model = choirv1.RoundKind_ROUND_KIND_TRAIN, id[:]
 	t.Job.MinimumCohort, t.Protocol = 3, 3
 	training(func(s *fedavg.Settings) { s.Privacy.Updates = fedavg.UpdatesMasked })(t)
 	return t
@@ -279,14 +285,15 @@ func (c *puppet) message(m *member, t *choirv1.Task, step choirv1.Step) []byte {
 
 // forget loses the messages of a step, as a new leader has.
 func (c *puppet) forget(step choirv1.Step) {
-	c.change(func() { maps.DeleteFunc(c.messages, func(s slot, _ []byte) bool { return s.step == step }) })
+	c.change(func() {
+		maps.DeleteFunc(c.messages, func(s slot, _ []byte) bool { return s.step == step })
+	})
 }
 
 // ask puts a step's question to a node. The caller settles.
 func (c *puppet) ask(m *member, t *choirv1.Task, step choirv1.Step, question []byte) {
-	c.change(func() {
-		c.replies[slotOf(m.name, t.Key, step-1)] = &choirv1.ExchangeReply{Step: step, Question: question}
-	})
+	reply := &choirv1.ExchangeReply{Step: step, Question: question}
+	c.change(func() { c.replies[slotOf(m.name, t.Key, step-1)] = reply })
 }
 
 // declined returns a node's last decline of an attempt, nil if there is none.

@@ -161,7 +161,8 @@ func (n *Node) open(box *seal.Box) (err error) {
 	return n.openServers(budget, machine)
 }
 
-// openServers opens what serves predictions, health and metrics, and what keeps the rows behind them.
+// openServers opens what serves predictions, health and metrics, and what keeps the rows behind
+// them.
 func (n *Node) openServers(budget examples.Budget, machine func() time.Time) (err error) {
 	n.metrics = newMetrics()
 	if n.cfg.Health != "" || n.cfg.Metrics != (scrape.Config{}) {

@@ -100,8 +100,8 @@ func (n *Node) hear(ctx context.Context, req *choirv1.PollRequest, reply *choirv
 	}
 }
 
-// rest waits after a poll without finished work, unless something must be sent: a round may wait for
-// a decline or a masked update.
+// rest waits after a poll without finished work, unless something must be sent: a round may wait
+// for a decline or a masked update.
 func (n *Node) rest(ctx context.Context, reply *choirv1.PollReply) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

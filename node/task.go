@@ -114,11 +114,11 @@ func (n *Node) verifyTask(t *choirv1.Task) (h fedavg.Header, to []string, err er
 }
 
 // payload returns the attempt's signed payload. It uses the one in the spool, so that the same
-// bytes are sent after a restart. If there is none, it makes one and saves it first. In a masked round
-// a session does that later, and payload returns nil.
+// bytes are sent after a restart. If there is none, it makes one and saves it first. In a masked
+// round a session does that later, and payload returns nil.
 func (n *Node) payload(ctx context.Context, t *choirv1.Task, h fedavg.Header) ([]byte, error) {
 	masks := masksOf(t.Job)
-	if err := n.cfg.Policy.allowsUpdates(masks); err != nil { // the spool may be older than the policy
+	if err := n.cfg.Policy.allowsUpdates(masks); err != nil { // also for a spooled payload
 		return nil, err
 	}
 	if masks.On {

@@ -34,7 +34,7 @@ type nodeCommand struct {
 	Ready  nodeReady  `cmd:"" help:"Check whether the node is ready, for probes."`
 	Reseal nodeReseal `cmd:"" help:"Seal the node's keys in another way."`
 
-	Fingerprint nodeFingerprint `cmd:"" help:"Print the line by which other nodes pin this one as a peer."`
+	Fingerprint nodeFingerprint `cmd:"" help:"Print the line by which peers pin this node."`
 }
 
 // nodeRun is `choir node [run]`.

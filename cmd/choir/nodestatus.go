@@ -57,9 +57,9 @@ type nodeFingerprint struct {
 
 // Help is the text of --help.
 func (nodeFingerprint) Help() string {
-	return `Prints the SHA-256 of the node's public key, and its name. Give this line to the owners of the other
-nodes, by a way that coordinators do not control. They add it to the file that policy.peers names.
-The key stays the same when the certificate is renewed. The node may run or be stopped.
+	return `Prints the SHA-256 of the node's public key, and its name. Give this line to the
+owners of the other nodes, by a way that coordinators do not control. They add it to the file that
+policy.peers names. The key stays when the certificate is renewed. The node may run or be stopped.
 
 Example: choir node fingerprint --config n1.yaml >> peers.txt`
 }
@@ -176,7 +176,8 @@ func printNode(t *cli.Terminal, s *node.Status) error {
 	return printSent(t, s)
 }
 
-// printMasks says what the owner demands of secure aggregation, and which masked rounds are under way.
+// printMasks says what the owner demands of secure aggregation, and which masked rounds are under
+// way.
 func printMasks(out io.Writer, s *node.Status) {
 	if m := s.Masks; m != nil {
 		fmt.Fprintf(out, "sends only masked updates (hide_among %d, colluders %d), and pins %s\n",

@@ -98,8 +98,8 @@ func (r *Records) saveAnswer(a *answer) error {
 // eraseAnswer destroys a job's answer, if there is one.
 func (r *Records) eraseAnswer(job string) error { return shred.File(r.path(job, answerFile)) }
 
-// answers returns the saved answers. It destroys damaged ones, which costs at most their rounds, and
-// reports them in the error.
+// answers returns the saved answers. It destroys damaged ones, which costs at most their rounds,
+// and reports them in the error.
 func (r *Records) answers() (all []*answer, damage error) {
 	entries, _ := os.ReadDir(r.dir) // OpenRecords has read it
 	for _, e := range entries {

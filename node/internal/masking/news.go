@@ -26,8 +26,8 @@ func (all *Sessions) AddUpload(t *choirv1.Task) {
 	}
 }
 
-// Upload returns the task that has waited longest, nil if there is none. It stays in the queue until
-// Uploaded is called.
+// Upload returns the task that has waited longest, nil if there is none. It stays in the queue
+// until Uploaded is called.
 func (all *Sessions) Upload() (t *choirv1.Task) {
 	all.locked(func() {
 		if len(all.waiting) > 0 {

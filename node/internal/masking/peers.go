@@ -21,7 +21,9 @@ const (
 )
 
 // Fingerprint returns what peers write to pin the node with this key.
-func Fingerprint(key ed25519.PublicKey) string { return fmt.Sprintf("%x", seal.KeyFingerprint(key)) }
+func Fingerprint(key ed25519.PublicKey) string {
+	return fmt.Sprintf("%x", seal.KeyFingerprint(key))
+}
 
 // ReadPeers returns the fingerprints in a file of peers, sorted, each once, and without the node's
 // own. A line has a fingerprint and then any text, such as a name; # begins a comment. A file that

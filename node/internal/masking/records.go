@@ -36,8 +36,8 @@ type Records struct {
 	exists  atomic.Bool
 }
 
-// OpenRecords opens the records in a node's directory, and creates nothing. Unless they are durable,
-// they survive the process but not the machine, which is enough for an experiment.
+// OpenRecords opens the records in a node's directory, and creates nothing. Unless they are
+// durable, they survive the process but not the machine, which is enough for an experiment.
 func OpenRecords(dir string, box *seal.Box, cluster string, durable bool) (*Records, error) {
 	r := &Records{dir: filepath.Join(dir, Dir), box: box, cluster: cluster, write: seal.WriteFile}
 	if !durable {
@@ -161,8 +161,8 @@ func (r *Records) used(job string) (u used, err error) {
 		err = in.Close()
 	}
 	if err != nil {
-		return u, fmt.Errorf("%w: %w; put back a copy of %s, or ask for a job of another name: without "+
-			"the file, coordinators could unmask a round twice", ErrDamaged, err, path)
+		return u, fmt.Errorf("%w: %w; put back a copy of %s, or ask for a job of another name: "+
+			"without the file, coordinators could unmask a round twice", ErrDamaged, err, path)
 	}
 	return u, nil
 }

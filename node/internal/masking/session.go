@@ -1,6 +1,7 @@
 package masking
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -45,7 +46,9 @@ func (e *Refusal) Unwrap() error { return e.Err }
 // LeftOut says that a round went on, or ended, without the node's update.
 type LeftOut struct{ Reason string }
 
-func (e *LeftOut) Error() string { return fmt.Sprintf("coordinators left it out: %.200q", e.Reason) }
+func (e *LeftOut) Error() string {
+	return fmt.Sprintf("coordinators left it out: %.200q", e.Reason)
+}
 
 // ErrStopped ends a session whose update is lost because the node stops.
 var ErrStopped = &Refusal{errors.New("it was stopped")}
@@ -126,7 +129,7 @@ func (s *session) mask(ctx context.Context, node *secagg.Node, w *Work) error {
 	}
 	err = w.Mask(node, sharers)
 	s.masked = err == nil
-	return err
+	return cmp.Or(err, ctx.Err())
 }
 
 // prepare saves the answer for one set of survivors. The node's other secrets are gone afterwards.
@@ -205,8 +208,8 @@ func StepName(step choirv1.Step) string {
 }
 
 // finish ends a session for a reason. Only a stop of the node leaves its answer on the disk.
-func (s *session) finish(ctx context.Context, why error) {
-	all, stopped := s.all, context.Cause(ctx) == context.Canceled && why != errCounted
+func (s *session) finish(why error, stopped bool) {
+	all := s.all
 	defer all.locked(func() { delete(all.byJob, s.key.Job) })
 	if s.answer != nil {
 		s.answer.prepared.Erase()
@@ -218,8 +221,6 @@ func (s *session) finish(ctx context.Context, why error) {
 		why = ErrStopped
 	case why == errCounted:
 		why = nil
-	case ctx.Err() != nil:
-		why = context.Cause(ctx)
 	}
 	if err := all.deps.Records.eraseAnswer(s.key.Job); err != nil { // Admit tries again
 		all.deps.Log.Error("answer of a masked round is not erased", "job", s.key.Job, "error", err)

@@ -1,5 +1,6 @@
-// Package masking is a node's side of secure aggregation. Once the node has computed its update in a
-// masked round, a session holds it, and takes the round's further steps in a goroutine of its own:
+// Package masking is a node's side of secure aggregation. Once the node has computed its update in
+// a masked round, a session holds it, and takes the round's further steps in a goroutine of its
+// own:
 //
 //	err := sessions.Admit(task.Key)    // before any work
 //	sessions.Begin(work)               // announces keys, shares seeds, masks, spools
@@ -77,7 +78,11 @@ func (all *Sessions) Start(ctx context.Context) (stop func()) {
 		wg.Go(func() {
 			defer close(s.done)
 			defer end(nil)
-			s.finish(running, steps(running))
+			why := steps(running)
+			if why != errCounted && running.Err() != nil {
+				why = context.Cause(running)
+			}
+			s.finish(why, ctx.Err() != nil && why != errCounted)
 		})
 	}
 	answers, err := all.deps.Records.answers()
@@ -113,7 +118,7 @@ func (all *Sessions) Admit(key *choirv1.RoundKey) error {
 	case old == nil && running >= maxSessions:
 		return &Refusal{fmt.Errorf("it is in %d masked rounds already", running)}
 	case old == nil:
-	case cmp.Or(cmp.Compare(key.Round, old.key.Round), cmp.Compare(key.Attempt, old.key.Attempt)) <= 0:
+	case key.Round < old.key.Round || key.Round == old.key.Round && key.Attempt <= old.key.Attempt:
 		return &Refusal{fmt.Errorf("it is in round %d, attempt %d", old.key.Round, old.key.Attempt)}
 	default:
 		old.end(errReplaced)
