@@ -32,13 +32,13 @@ func (p Policy) checkUpdates() error {
 	m := p.masks()
 	switch {
 	case p.Updates != "" && p.Updates != mechanism.Masked && (p.Updates != mechanism.Plain || m.On):
-		return setting.Errorf("policy.updates",
+		return setting.Errorf("Policy.Updates",
 			" is %.40q, want masked, or plain without hide_among, colluders and peers", p.Updates)
 	case !m.On:
 		return nil
 	}
-	return cmp.Or(setting.Within("policy.hide_among", float64(m.HideAmong), 2, secagg.MaxGroup),
-		setting.Within("policy.colluders", float64(m.Colluders), 0,
+	return cmp.Or(setting.Within("Policy.HideAmong", float64(m.HideAmong), 2, secagg.MaxGroup),
+		setting.Within("Policy.Colluders", float64(m.Colluders), 0,
 			float64(secagg.MaxGroup-m.HideAmong)))
 }
 

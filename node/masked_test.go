@@ -581,10 +581,10 @@ func TestExchangeOnTheLine(t *testing.T) {
 
 func TestPolicyOfMasks(t *testing.T) {
 	for policy, want := range map[Policy]string{
-		{Updates: "hidden"}:                "policy: updates",
-		{Updates: "plain", Peers: "peers"}: "policy: updates",
-		{HideAmong: 1}:                     "policy: hide_among",
-		{HideAmong: 60, Colluders: 5}:      "policy: colluders",
+		{Updates: "hidden"}:                "Updates is",
+		{Updates: "plain", Peers: "peers"}: "Updates is",
+		{HideAmong: 1}:                     "HideAmong is",
+		{HideAmong: 60, Colluders: 5}:      "Colluders is",
 		{Updates: "plain"}:                 "",
 		{Colluders: mechanism.NoColluders}: "",
 		{Updates: "masked", HideAmong: 63}: "",
