@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/privacy/secagg"
 	"choir.example/simulate/demo"
 )
 
@@ -26,6 +27,7 @@ type demoCommand struct {
 	Nodes        *int     `help:"Edge nodes. Default: one for each region or other owner of rows. Fewer merge owners, more split the largest."`
 	Coordinators int      `help:"Coordinators; one or two only with --no-kill." default:"3"`
 	Epsilon      *float64 `help:"Train purchase with differential privacy, and show what that costs." placeholder:"E"`
+	Masked       bool     `help:"Use secure aggregation, and kill the leader between cut and unmasking."`
 	NoKill       bool     `help:"Do not kill the leading coordinator in the middle of a round."`
 	Verbose      bool     `short:"v" help:"Print the logs of coordinators and nodes on standard error."`
 }
@@ -57,6 +59,7 @@ With -o json it prints one object with the keys
   audit: records, verified
   report: the path of the page
   privacy: with --epsilon, epsilon, delta and auc_unprotected
+  masks: with --masked, groups, and size and threshold of the smallest
 Failed checks are printed on standard error.
 
 Example: choir demo --rounds 10 --keep /tmp/choir-demo`
@@ -81,6 +84,9 @@ func (c *demoCommand) check() error {
 		return cli.Usage(fmt.Sprintf("--epsilon is %v, want more than 0", *c.Epsilon), "")
 	case *c.Nodes < 1 || *c.Nodes > 100:
 		return cli.Usage(fmt.Sprintf("--nodes is %d, want 1 to 100", *c.Nodes), "")
+	case c.Masked && *c.Nodes < secagg.MinGroup:
+		return cli.Usage(fmt.Sprintf("--nodes is %d, and masks need at least %d", *c.Nodes,
+			secagg.MinGroup), "of two nodes, each could subtract its own update from the sum")
 	case c.Coordinators < 1 || c.Coordinators > 7:
 		return cli.Usage(fmt.Sprintf("--coordinators is %d, want 1 to 7", c.Coordinators), "")
 	case c.Coordinators < 3 && !c.NoKill:
@@ -112,7 +118,7 @@ func (c *demoCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	r, err := demo.Run(ctx, demo.DemoConfig{
 		Name: c.Name, Dir: dir, Report: report, Coordinators: c.Coordinators, Nodes: *c.Nodes,
 		Rounds: *c.Rounds, Seed: c.Seed, Epsilon: *cmp.Or(c.Epsilon, new(float64)),
-		Kill: !c.NoKill, Log: log, Progress: func(p demo.DemoProgress) {
+		Masked: c.Masked, Kill: !c.NoKill, Log: log, Progress: func(p demo.DemoProgress) {
 			shown.Show(int64(p.Round), int64(p.Of), stageText(p))
 		},
 	})
@@ -174,9 +180,13 @@ func printDemo(w io.Writer, r *demo.DemoResult, keep string) error {
 		fmt.Fprintf(w, "to end soon, the demo has %s\n", r.About.Smaller)
 	}
 	f := r.Failover
+	failover := "leader %s killed in round %d: the next batch was committed after %.2f s\n"
+	if r.Masks != nil {
+		fmt.Fprintf(w, "masks: %v\n", r.Masks)
+		failover = "leader %s killed in round %d, between cut and unmasking: it went on after %.2f s\n"
+	}
 	if f.Victim != "" {
-		fmt.Fprintf(w, "leader %s killed in round %d: the next batch was committed after %.2f s\n",
-			f.Victim, f.Round, f.Seconds)
+		fmt.Fprintf(w, failover, f.Victim, f.Round, f.Seconds)
 	}
 	fmt.Fprintf(w, "recount: %d receipts, %d counted, %d lost, %d twice\n", f.Receipts, f.Counted,
 		f.Lost, f.Twice)

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"choir.example/privacy/audit"
@@ -75,10 +74,7 @@ func (d *demo) settled(ctx context.Context, records []audit.Record) recount.Tall
 	late := time.NewTimer(receiptPatience)
 	defer late.Stop()
 	for {
-		d.mu.Lock()
-		held := slices.Clone(d.held)
-		d.mu.Unlock()
-		tally := recount.Recount(held, records)
+		tally := d.kept.Recount(records)
 		if tally.Receipts >= tally.Counted {
 			return tally
 		}

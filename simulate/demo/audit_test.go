@@ -44,7 +44,7 @@ func TestRecountWaitsForTheLastReceipts(t *testing.T) {
 	held, records := countedRound(t, 3)
 	synctest.Test(t, func(t *testing.T) {
 		d := testDemo(t, 1)
-		d.hold(held[0])
+		d.hold(held[0].Receipt, held[0].Payload)
 		done := make(chan recount.Tally, 1)
 		go func() { done <- d.settled(t.Context(), records) }()
 		for _, h := range held[1:] {
@@ -54,12 +54,15 @@ func TestRecountWaitsForTheLastReceipts(t *testing.T) {
 				t.Fatalf("it did not wait: %+v", tally)
 			default:
 			}
-			d.hold(h)
+			d.hold(h.Receipt, h.Payload)
 		}
 		if tally := <-done; !tally.OK() || tally.Receipts != 3 || tally.Counted != 3 {
 			t.Errorf("tally %+v", tally)
 		}
-		d.held = d.held[:2]
+		d.kept = recount.Keeper{}
+		for _, h := range held[:2] {
+			d.hold(h.Receipt, h.Payload)
+		}
 		if tally := d.settled(t.Context(), records); tally.OK() || tally.Receipts != 2 ||
 			tally.Counted != 3 {
 			t.Errorf("a receipt that never comes: %+v", tally)

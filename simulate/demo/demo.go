@@ -32,6 +32,7 @@ type DemoConfig struct {
 	Rounds       uint64
 	Seed         uint64
 	Epsilon      float64 // of a private job; 0: no privacy
+	Masked       bool    // secure aggregation; the leader then dies between cut and unmasking
 	Kill         bool    // kill the leader halfway through the training
 	Log          *slog.Logger
 	Progress     func(DemoProgress)
@@ -84,17 +85,17 @@ type demo struct {
 	parts    []data.Parts
 	writeCSV func(io.Writer, []data.Row) error
 	spec     *choirv1.JobSpec
-	plain    *choirv1.JobSpec // spec without privacy
+	plain    *choirv1.JobSpec // spec without privacy and masks
 	net      *federation.Network
 	kill     *federation.LeaderKill // nil if no leader is to be killed
 	f        *federation.Federation
 	result   *DemoResult
 	bundle   []byte
+	kept     recount.Keeper
 	tally    recount.Tally
 	warned   federation.LastWarning
 
-	mu      sync.Mutex // guards the fields below
-	held    []recount.Held
+	mu      sync.Mutex       // guards the fields below
 	sent    map[uint64]int64 // bytes that all nodes have sent by the end of each round
 	adopted chan string      // names of nodes that serve the release
 	done    DemoProgress
@@ -117,6 +118,7 @@ func newDemo(cfg DemoConfig) (*demo, error) {
 		adopted:  make(chan string, cfg.Nodes),
 		received: make(chan struct{}, 1),
 		spec:     about.job(from.schema, cfg.Nodes, cfg.Rounds, cfg.Seed),
+		plain:    about.job(from.schema, cfg.Nodes, cfg.Rounds, cfg.Seed),
 		result: &DemoResult{Seed: cfg.Seed, Coordinators: cfg.Coordinators, Nodes: cfg.Nodes,
 			Report: cfg.Report, About: about, names: from.names},
 	}
@@ -127,8 +129,11 @@ func newDemo(cfg DemoConfig) (*demo, error) {
 	if cfg.Kill {
 		d.kill = federation.NewLeaderKill(d.spec.Name, max(1, cfg.Rounds/2), d.net, time.Now)
 	}
-	if d.plain = d.spec; cfg.Epsilon != 0 {
+	if cfg.Epsilon != 0 {
 		err = d.protect()
+	}
+	if err == nil && cfg.Masked {
+		err = d.mask()
 	}
 	return d, err
 }
@@ -142,13 +147,18 @@ func (d *demo) federation() federation.FederationConfig {
 	if d.kill != nil {
 		cfg.Coordinator = d.kill.Observer()
 	}
-	cfg.Coordinator.RoundClosed = d.closed
+	ofKill := cfg.Coordinator.RoundClosed
+	cfg.Coordinator.RoundClosed = func(name string, e coordinator.RoundEvent) {
+		if d.closed(e); ofKill != nil {
+			ofKill(name, e)
+		}
+	}
 	return cfg
 }
 
 // closed notes how many bytes nodes have sent by the end of a round, when the first coordinator
 // reports it.
-func (d *demo) closed(_ string, e coordinator.RoundEvent) {
+func (d *demo) closed(e coordinator.RoundEvent) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if _, known := d.sent[e.Round]; known {
@@ -161,15 +171,9 @@ func (d *demo) closed(_ string, e coordinator.RoundEvent) {
 
 // observe collects a node's receipts, and the payloads that they confirm.
 func (d *demo) observe(name string) node.Observer {
-	return node.Observer{
-		Sending: func(job string, round uint64, attempt uint32, _ []byte) {
-			if d.kill != nil {
-				d.kill.Sending(name, job, round, attempt)
-			}
-		},
-		Receipt: func(r audit.Receipt, payload []byte) {
-			d.hold(recount.Held{Receipt: r, Payload: payload})
-		},
+	o := node.Observer{
+		Holding: d.kept.Holding,
+		Receipt: d.hold,
 		Released: func(string, uint64, string) {
 			select {
 			case d.adopted <- name:
@@ -177,12 +181,17 @@ func (d *demo) observe(name string) node.Observer {
 			}
 		},
 	}
+	if d.kill != nil {
+		o.Step = d.kill.Step
+		o.Sending = func(job string, round uint64, attempt uint32, _ []byte) {
+			d.kill.Sending(name, job, round, attempt)
+		}
+	}
+	return o
 }
 
-func (d *demo) hold(h recount.Held) {
-	d.mu.Lock()
-	d.held = append(d.held, h)
-	d.mu.Unlock()
+func (d *demo) hold(r audit.Receipt, payload []byte) {
+	d.kept.Receipt(r, payload)
 	select {
 	case d.received <- struct{}{}:
 	default: // a signal is pending already
@@ -204,6 +213,7 @@ func (d *demo) train(ctx context.Context) error {
 	if d.kill != nil {
 		d.kill.Attach(d.f)
 	}
+	d.kept.Job(d.spec)
 	if _, err := d.f.Operator().SubmitJob(ctx, &choirv1.SubmitJobRequest{Spec: d.spec}); err != nil {
 		return fmt.Errorf("submit job: %w", err)
 	}
@@ -229,6 +239,7 @@ func (d *demo) train(ctx context.Context) error {
 		d.result.Sent = append(d.result.Sent, SentPoint{Round: r.Round, Updates: int(r.Accepted),
 			Bytes: d.sent[r.Round] - d.sent[r.Round-1]})
 		d.result.Model.Digest = fmt.Sprintf("%x", r.Model)
+		d.result.Masks = masksOf(r.Masking)
 	}
 	d.result.Rounds = s.Round
 	d.result.Model.Name, d.result.Model.Version = d.spec.Model, s.Release

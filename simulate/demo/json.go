@@ -61,6 +61,9 @@ func (r *DemoResult) MarshalJSON() ([]byte, error) {
 	if r.Privacy != nil {
 		all = append(all, member{"privacy", r.Privacy})
 	}
+	if r.Masks != nil {
+		all = append(all, member{"masks", r.Masks})
+	}
 	return json.Marshal(all)
 }
 

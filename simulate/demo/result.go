@@ -23,6 +23,7 @@ type DemoResult struct {
 	Audit        DemoAudit      `json:"audit"`
 	Report       string         `json:"report"`
 	Privacy      *Privacy       `json:"privacy,omitempty"`
+	Masks        *Masks         `json:"masks,omitempty"`
 
 	About    *Description `json:"-"` // what was shown
 	Trained  []Training   `json:"-"` // the federation, and models trained without one
@@ -159,7 +160,7 @@ type DemoVariant struct {
 // killed, Round and Seconds are 0; the recount is there all the same.
 type DemoFailover struct {
 	Round    uint64  `json:"round"`
-	Seconds  float64 `json:"seconds"` // from the kill to the first batch under a new term
+	Seconds  float64 `json:"seconds"` // from the kill to the round's next step under a new term
 	Receipts int     `json:"receipts"`
 	Counted  int     `json:"counted"`
 	Lost     int     `json:"lost"`

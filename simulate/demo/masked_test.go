@@ -1,0 +1,56 @@
+package demo
+
+import (
+	"flag"
+	"math"
+	"strings"
+	"testing"
+
+	"choir.example/internal/leaf/slow"
+)
+
+var masksCost = flag.Bool("masks", false, "run TestCostOfMasks, which takes ten minutes")
+
+// The leader dies between cut and unmasking, and the model is that of a run without the kill.
+func TestMaskedDemo(t *testing.T) {
+	slow.Proof(t)
+	killed := runDemo(t, func(c *DemoConfig) { c.Masked = true })
+	calm := runDemo(t, func(c *DemoConfig) { c.Masked, c.Kill, c.Coordinators = true, false, 1 })
+	if f := killed.Failover; f.Victim == "" || f.Counted != 9*5 || killed.Model != calm.Model {
+		t.Errorf("%+v after %+v, and %+v without the kill", killed.Model, f, calm.Model)
+	}
+	if m := killed.Masks; m == nil || *m != (Masks{Groups: 1, Size: 9, Threshold: 6}) {
+		t.Errorf("masks: %+v", m)
+	}
+	if _, page := pageOf(t, killed); !strings.Contains(page, "between cut and unmasking") ||
+		!strings.Contains(page, "only the sum of 9 updates") {
+		t.Error("the page does not tell of the masks")
+	}
+}
+
+// Each demo runs plain and masked with a kill, and masked without one.
+func TestCostOfMasks(t *testing.T) {
+	if !*masksCost {
+		t.Skip("needs -masks")
+	}
+	for _, d := range Descriptions() {
+		t.Run(d.Name, func(t *testing.T) {
+			run := func(masked, kill bool) *DemoResult {
+				return runDemo(t, func(c *DemoConfig) {
+					c.Name, c.Nodes, c.Rounds, c.Masked, c.Kill = d.Name, d.Nodes, d.Rounds, masked, kill
+				})
+			}
+			plain, masked, calm := run(false, true), run(true, true), run(true, false)
+			was, is := plain.Trained[0].Held[0], masked.Trained[0].Held[0]
+			t.Logf("%s %.4f plain, %.4f masked; %.1f s, %.1f s; %d, %d bytes up; failover %.2f s", was.Title,
+				was.Value, is.Value, plain.Seconds, masked.Seconds, plain.Uplink, masked.Uplink,
+				masked.Failover.Seconds)
+			if masked.Model != calm.Model {
+				t.Errorf("%+v with the kill, %+v without", masked.Model, calm.Model)
+			}
+			if math.Abs(is.Value-was.Value) > .001*max(1, was.Value) || masked.Seconds > 2*plain.Seconds {
+				t.Error("masks cost more than .001 of the first figure, or double the time")
+			}
+		})
+	}
+}
