@@ -24,6 +24,7 @@ const (
 	ruleCustomer = "a customer gets the answers for their own purchases"
 	ruleApproved = "nothing unapproved is released"
 	ruleBetter   = "nothing automatic makes the served model worse"
+	ruleMasked   = "an update that must be masked is never sent plain"
 	ruleVerifies = "the log verifies"
 	rulePrinted  = "a command that exits 0 did what it printed"
 	ruleWorks    = "what must work, works"
@@ -60,6 +61,7 @@ func (c *lifeCentre) clone() *lifeCentre {
 type lifeJob struct {
 	growth int // of its schema
 	recurs bool
+	masked bool
 	// digest of a model that cannot be compared with the job's, and that a person submitted it to replace
 	replaces string
 	public   []*rawRow // that measure it instead of the nodes' rows
@@ -138,6 +140,7 @@ func (l *life) settle() {
 	}
 	for _, s := range l.running() {
 		l.checkRows(s)
+		l.checkMasked(s)
 	}
 }
 
@@ -274,8 +277,10 @@ func (l *life) checkServing() {
 
 func (l *life) checkShop(s *lifeShop, told uptakeView) {
 	served := l.serving(s)
-	r := l.release(served.Version)
+	r, compares := l.release(served.Version), len(s.validation) >= 100
 	switch {
+	case told.VerifiedOnly && compares && told.Version != nil && *told.Version == told.Due &&
+		served.Version < told.Due && l.release(told.Due).From == 0: // it hides that it kept a better one
 	case told.Version == nil || *told.Version != served.Version:
 		l.failf(ruleServes, "%s serves release %d, and is shown with another", s.name, served.Version)
 	case r.Version > 0 && !strings.Contains(fmt.Sprint(r.Variants), served.Digest):
@@ -284,7 +289,7 @@ func (l *life) checkShop(s *lifeShop, told uptakeView) {
 	case served.Version > told.Due && told.State == "withdrawn" && !r.isLive():
 	case told.Reason == "":
 		l.failf(ruleServes, "%s serves release %d instead of %d", s.name, served.Version, told.Due)
-	case l.release(told.Due).From > 0 || len(s.validation) < 100: // others may refuse a worse model
+	case l.release(told.Due).From > 0 || !compares: // others may refuse a worse model
 		l.failf(rulePrinted, "%s does not take release %d: %s", s.name, told.Due, told.Reason)
 	}
 }

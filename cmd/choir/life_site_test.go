@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	cryptorand "crypto/rand"
 	"encoding/json"
@@ -63,12 +64,14 @@ type lifeShop struct {
 	stop func()
 
 	knows             string // address of a coordinator
+	fingerprint       string // line for files of peers
 	growth            int    // of its schema
 	train, validation []*rawRow
 	imports           []lifeImport // of training rows
 	erased            *rawRow      // a row of the last deleted import or erased customer, or nil
 	blocked           []*rawRow    // of erased customers
 	notes             []int64      // customers of the rows in its second table
+	pinned            time.Time    // since when its owner demands masks; zero: never
 }
 
 type lifeImport struct {
@@ -264,6 +267,7 @@ func (l *life) switchOn(s *lifeShop) {
 		c := &nodeRun{Join: l.token("node")}
 		c.Context, s.knows = l.path("ops"), l.address
 		l.must(c.enrol(l.t.Context(), cfg, deps))
+		s.fingerprint = cmp.Or(s.fingerprint, l.choir("node fingerprint --config ./%s.yaml", s.name))
 	}
 	n, err := node.New(cfg, deps)
 	l.must(err)

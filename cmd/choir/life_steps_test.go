@@ -25,6 +25,9 @@ var lifeOperations = []lifeOperation{
 	{"train a canary", 2, func(l *life) bool { return l.submit("canary: 50%") }},
 	{"train on", 1, func(l *life) bool { return l.submit("start: m") }},
 	{"recur", 3, func(l *life) bool { return l.submit("every: 3m" + pick(l, "", "", "\ncanary: 50%")) }},
+	{"train with masks", 4, (*life).submitMasked},
+	{"pin the peers", 1, (*life).pinPeers},
+	{"require masks", 1, (*life).requireMasks},
 	{"wait", 4, (*life).wait},
 	{"import", 3, (*life).importSome},
 	{"delete an import", 1, (*life).deleteImport},
@@ -85,7 +88,8 @@ func (l *life) submit(keys string) bool {
 	if _, ok := l.try("job submit ./job.yaml"); !ok {
 		return false
 	}
-	job := lifeJob{growth: growth, recurs: strings.Contains(keys, "every")}
+	job := lifeJob{growth: growth, recurs: strings.Contains(keys, "every"),
+		masked: strings.Contains(keys, "masked")}
 	if r := l.last(lifeRelease.isPublished); r.Version > 0 && (r.Deleted || l.jobs[r.Job].growth != growth) {
 		job.replaces = r.digest()
 	}

@@ -1,0 +1,54 @@
+package main
+
+import (
+	"os"
+	"time"
+)
+
+// submitMasked submits a job with secure aggregation, which may recur or start from a release.
+func (l *life) submitMasked() bool {
+	return l.submit(pick(l, "privacy: {updates: masked}", "privacy: {updates: masked, cipher: chacha20}") +
+		pick(l, "", "", "\nevery: 3m", "\nstart: m"))
+}
+
+// pinPeers lets a shop's owner demand masks, and count on all other shops or on all but one.
+func (l *life) pinPeers() bool {
+	s := pick(l, l.shops...)
+	if !s.pinned.IsZero() {
+		return false
+	}
+	peers := ""
+	for _, peer := range l.shops[l.rng.IntN(2):] {
+		peers += peer.fingerprint
+	}
+	l.tell("   at %s:\n%s", s.name, peers)
+	config, err := os.ReadFile(l.path(s.name + ".yaml"))
+	l.must(err)
+	l.write(s.name+".peers", "%s", peers)
+	l.write(s.name+".yaml", "%spolicy: {peers: %s.peers}\n", config, s.name)
+	if s.node != nil {
+		s.stop()
+		time.Sleep(time.Second)
+		defer l.switchOn(s)
+	}
+	s.pinned = time.Now()
+	return true
+}
+
+// requireMasks lets the officer demand masks. The verifier checks that rounds obey.
+func (l *life) requireMasks() bool {
+	l.choir("cluster policy --masks %s --context ./olga", pick(l, "required", "required", "optional"))
+	return true
+}
+
+// checkMasked reads what a shop has sent.
+func (l *life) checkMasked(s *lifeShop) {
+	status, err := s.node.Status()
+	l.must(err)
+	for _, sent := range status.Sent {
+		demanded := !s.pinned.IsZero() && !sent.Time.Before(s.pinned)
+		if sent.Policy != "masked" && (demanded || l.jobs[sent.Job].masked) {
+			l.failf(ruleMasked, "%s sent %+v", s.name, sent)
+		}
+	}
+}
