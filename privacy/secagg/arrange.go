@@ -14,8 +14,8 @@ type LeftOut struct {
 	Reason string // for people
 }
 
-// Arrange forms the groups of a round from announcements with distinct names. The result does not
-// depend on their order. Each group gets the weakest terms that satisfy the job and its members.
+// Arrange forms the groups of a round from announcements that ReadKeys returned. The result does
+// not depend on their order. Each group gets the weakest terms that satisfy job and members.
 //
 // A fixed group, given by its names, is formed whole or not at all, and takes nobody else. Nodes
 // that pin each other form circles, which take the nodes without pins that they list. All others

@@ -154,6 +154,7 @@ func TestFixedGroupsAreWholeOrAbsent(t *testing.T) {
 }
 
 func TestEveryMemberAcceptsItsGroupInRandomFleets(t *testing.T) {
+	slow.Test(t)
 	for seed := range uint64(40) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 0))

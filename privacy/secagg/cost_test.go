@@ -77,6 +77,19 @@ func BenchmarkLeader(b *testing.B) {
 	}
 }
 
+// BenchmarkArrange forms the groups of the largest round, with a quarter of the nodes in circles.
+func BenchmarkArrange(b *testing.B) {
+	f := make(fleet, 16384)
+	for i := 0; i < len(f)/4; i += 8 {
+		f.circle(i, i+8)
+	}
+	nodes, start := f.announce(), cpu()
+	for b.Loop() {
+		Arrange("job", someWork, usual, nodes, nil)
+	}
+	b.ReportMetric((cpu()-start).Seconds()/float64(b.N), "cpu-s/op")
+}
+
 func lead(r *round, survivors Set) {
 	for i, n := range r.nodes {
 		must(ReadKeys(someWork, name(i), r.group.Members[i].Key, n.Keys()))

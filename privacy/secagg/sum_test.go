@@ -5,6 +5,8 @@ import (
 	"runtime"
 	"slices"
 	"testing"
+
+	"choir.example/internal/leaf/slow"
 )
 
 func TestSumsMergeInAnyOrderAndKeepTheirArguments(t *testing.T) {
@@ -35,6 +37,7 @@ func TestSumsMergeInAnyOrderAndKeepTheirArguments(t *testing.T) {
 }
 
 func TestMaskingAllocatesLittleButItsResult(t *testing.T) {
+	slow.Test(t)
 	r := newRound(t, 3, usual)
 	r.layout = Layout{AES, []Section{{1 << 20, 31, true}}}
 	r.share(r.all()).open(setOf(0))

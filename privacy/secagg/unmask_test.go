@@ -11,6 +11,7 @@ import (
 )
 
 func TestTheSumIsExactWhenNodesAreLostInEveryStep(t *testing.T) {
+	slow.Test(t)
 	for _, cipher := range []Cipher{AES, ChaCha20} {
 		r := newRound(t, 10, usual) // t = 6
 		wide := []Section{{2*chunkLength + 5, 32, true}, {5, 33, true}}
@@ -121,6 +122,7 @@ func recovered(r *round) (seeds [][]byte) {
 }
 
 func TestSumsAtTheLimitsAreExactAndWrapsAreFound(t *testing.T) {
+	slow.Test(t)
 	for _, c := range []struct {
 		Section
 		values [3]int64
