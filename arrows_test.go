@@ -196,7 +196,7 @@ var contained = map[string][]string{
 	"golang.org/x/crypto":           {"privacy/seal", "privacy/secagg"},
 	"github.com/hashicorp/go-hclog": {"coordinator/internal", "coordinator"},
 	"google.golang.org/protobuf": {"internal/wire/rpc", "coordinator", "coordinator/state", "node",
-		"simulate", "cmd/choir", "proto", "model/internal/onnx"},
+		"simulate", "cmd/choir", "proto", "model/internal/onnx", "internal/job/jobspec"},
 }
 
 type goPackage struct {

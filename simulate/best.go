@@ -109,7 +109,9 @@ func (t *trial) validate(
 			return p.Err()
 		})
 	}
-	err = g.Wait()
+	if err = g.Wait(); err == nil {
+		err = t.carrier.withhold(nodes, each)
+	}
 	sum, evaluated := model.Evaluation{}, int64(0)
 	for _, e := range each {
 		if e.Examples > 0 {

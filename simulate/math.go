@@ -85,6 +85,9 @@ func (e *engine) round(ctx context.Context, number int) (counted int, err error)
 	if len(drawn) == 0 {
 		return 0, nil // the round is skipped and keeps the model
 	}
+	if drawn, err = t.carrier.carried(drawn); err != nil {
+		return 0, err
+	}
 	m := &mathRound{
 		number: number, seed: t.seed(number), global: e.global, shared: t.algorithm.Shared(e.state),
 		drawn: drawn, failed: make([]error, len(drawn)), memories: e.memories, caches: e.caches,
@@ -109,13 +112,15 @@ type mathRound struct {
 	next     atomic.Int64 // next index in drawn
 	failed   []error      // by index in drawn
 	each     []fedavg.Named
+	collects bool // whether workers leave their updates in each without adding them
 }
 
 // run trains all drawn nodes and combines their updates.
 func (m *mathRound) run(
 	ctx context.Context, t *trial, workers []*worker, state [][]float32,
 ) ([]float32, error) {
-	if t.algorithm.Each() || t.attack != nil {
+	// liars must see all updates before any is added, and masks need all weights
+	if m.collects = t.attack != nil || t.carrier.collects(); m.collects || t.algorithm.Each() {
 		m.each = make([]fedavg.Named, len(m.drawn))
 	}
 	var training sync.WaitGroup
@@ -134,15 +139,14 @@ func (m *mathRound) run(
 			return nil, err
 		}
 	}
-	c := fedavg.Counted{Sum: sums[0], Each: m.each, Fleet: len(t.parts), Seed: m.seed,
-		Round: uint64(m.number)}
-	if t.attack != nil { // no update has been added yet
-		if err := m.forge(t, c.Sum); err != nil {
+	c := fedavg.Counted{Sum: sums[0], Fleet: len(t.parts), Seed: m.seed, Round: uint64(m.number)}
+	var err error
+	if m.collects {
+		if c.Sum, err = m.addCollected(t); err != nil {
 			return nil, err
 		}
 	}
-	if t.algorithm.Trusts() {
-		var err error
+	if c.Each = m.each; t.algorithm.Trusts() {
 		work := fedavg.Work{Global: m.global, Shared: m.shared,
 			Seed: seeds.Derive("choir/trusted/v1", m.seed, "", uint64(m.number))}
 		if c.Trusted, err = workers[0].trusted(ctx, work); err != nil {
@@ -152,23 +156,18 @@ func (m *mathRound) run(
 	return t.algorithm.Combine(m.global, state, c)
 }
 
-// forge lets the liars forge their updates, and adds up all updates.
-func (m *mathRound) forge(t *trial, sum *fedavg.Sum) error {
-	if err := t.forge(m.number, m.each); err != nil {
-		return err
-	}
-	shape := t.algorithm.Shape()
-	for _, u := range m.each {
-		t.sent.Add(int64(u.Bytes()))
-		err := u.Check(shape)
-		if err == nil {
-			err = sum.Add(u.Update)
-		}
-		if err != nil {
-			return fmt.Errorf("%s: %w", u.Node, err)
+// addCollected lets the liars forge their updates, and adds up all updates.
+func (m *mathRound) addCollected(t *trial) (*fedavg.Sum, error) {
+	if t.attack != nil {
+		if err := t.forge(m.number, m.each); err != nil {
+			return nil, err
 		}
 	}
-	return nil
+	sum, sent, err := t.carrier.add(m.number, m.each)
+	if t.sent.Add(sent); !t.algorithm.Each() {
+		m.each = nil
+	}
+	return sum, err
 }
 
 // trusted makes the server's own update from its examples, as a node would.
@@ -212,9 +211,9 @@ func (w *worker) train(ctx context.Context, m *mathRound) *fedavg.Sum {
 		u, err := w.update(ctx, p.node, fedavg.Work{
 			Global: m.global, Shared: m.shared, Memory: m.memories.of(p.node), X: w.x, Y: w.y,
 			Source: w.source, Epochs: p.epochs, Round: uint64(m.number), Cache: &m.caches[p.node],
-			Seed: seeds.Derive("choir/node/v1", m.seed, p.name, uint64(m.number)),
+			Seed: w.trial.nodeSeed(m.number, p.name),
 		})
-		if err == nil && w.trial.attack == nil { // otherwise the liars must see all updates first
+		if err == nil && !m.collects {
 			w.trial.sent.Add(int64(u.Bytes()))
 			err = w.sum.AddWithin(u, w.client.Changed())
 		}

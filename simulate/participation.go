@@ -73,7 +73,7 @@ type sampler struct {
 
 // newSampler draws the devices, and refuses a fleet that cannot fill its rounds.
 func newSampler(t *trial) (*sampler, error) {
-	c := &sampler{trial: t, payload: payload{t.algorithm.ModelBytes(), t.algorithm.UpdateBytes()}}
+	c := &sampler{trial: t, payload: payload{t.algorithm.ModelBytes(), t.carrier.updateBytes()}}
 	var err error
 	if c.selection, err = t.x.Cohort.selection(); err != nil {
 		return nil, err
@@ -126,6 +126,9 @@ func (c *sampler) check() error {
 		return setting.Errorf("fleet.dropout",
 			" of %v and stragglers of %v leave none of %d updates; want each below 1", s.Dropout,
 			s.Stragglers, wanted)
+	case most < t.leastGroup():
+		return setting.Errorf("privacy.updates", " is masked, which needs %d updates in a round, and at "+
+			"most %d arrive; want more nodes, or a smaller hide_among", t.leastGroup(), most)
 	case s.Least > most:
 		return setting.Errorf("fleet.least",
 			" is %d, but dropout of %v and stragglers of %v leave at most %d updates; want at most that",
@@ -250,7 +253,7 @@ func (c *sampler) decideOutcomes(m *participation, goal int, seed uint64) {
 
 // tooFew says why a round with few updates makes no model. It is empty if the round makes one.
 func (c *sampler) tooFew(drawn, updates int) string {
-	least := max(c.trial.x.Fleet.Least, 1)
+	least := max(c.trial.x.Fleet.Least, c.trial.leastGroup())
 	switch {
 	case drawn < least:
 		return fmt.Sprintf("%d of %d nodes are available, at least %d are needed", drawn,

@@ -53,7 +53,7 @@ func (t *trial) resolve() error {
 	if p.Stop.MinGain > 0 && p.Stop.Patience == 0 {
 		return setting.Errorf("stop_early.min_gain", " needs stop_early.patience")
 	}
-	if schema != nil {
+	if x.Architecture.LeafRows = p.Architecture.LeafRows; schema != nil {
 		x.setSettings(&p.Settings)
 	}
 	if schema != nil || p.Stop.MinGain != gain {

@@ -219,9 +219,10 @@ func (t *trial) job() (*choirv1.JobSpec, error) {
 	return &choirv1.JobSpec{
 		Name: jobName, Protocol: needs, Model: jobName, Algorithm: algorithm, Examples: examples,
 		Publish: jobspec.PublishNone,
-		Rounds:  uint64(t.rounds), Seed: t.cfg.Seed, WeightCap: t.algorithm.WeightCap, MinimumCohort: 1,
-		Goal:       uint32(t.sampler.wanted()),
-		DurationMs: uint64(time.Hour / time.Millisecond), WaitMs: uint64(time.Hour / time.Millisecond),
+		Rounds:  uint64(t.rounds), Seed: t.cfg.Seed, WeightCap: t.algorithm.WeightCap,
+		MinimumCohort: uint32(t.leastGroup()),
+		Goal:          uint32(t.sampler.wanted()),
+		DurationMs:    uint64(time.Hour / time.Millisecond), WaitMs: uint64(time.Hour / time.Millisecond),
 		MaxAttempts: 1,
 	}, nil
 }

@@ -40,6 +40,7 @@ type trial struct {
 	nodeIndex map[string]int
 	algorithm *fedavg.Algorithm
 	guard     guard
+	carrier   carrier
 	trainers  *trainers     // nil unless the model is external
 	attack    attack.Attack // of the liars; nil if there are none
 	liars     []bool        // by node index
@@ -80,7 +81,8 @@ func blankTrial(x Experiment, cfg RunConfig) *trial {
 func newTrial(x Experiment, cfg RunConfig) (*trial, error) {
 	t := blankTrial(x, cfg)
 	for _, step := range []func() error{t.check, t.load, t.resolve, t.makeFeatures, t.deal,
-		t.planPrivacy, t.setUpTrainers, t.buildAlgorithm, t.setAside, t.setUpValidator,
+		t.planPrivacy, t.setUpTrainers, t.buildAlgorithm, t.setUpCarrier, t.setAside,
+		t.setUpValidator,
 		func() error { return t.guard.enter() }, t.setUpAttack,
 		t.setCohortSize, t.setUpSampler, t.countUpdates} {
 		if err := step(); err != nil {

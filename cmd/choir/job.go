@@ -92,6 +92,9 @@ func (c *jobSubmit) Run(ctx context.Context, t *cli.Terminal) error {
 			fmt.Fprintln(t.Err, "choir:", caveat)
 		}
 	}
+	if note := req.MasksNote(); note != "" {
+		fmt.Fprintln(t.Err, "choir: note:", note)
+	}
 	spec := req.Spec
 	plan := newPlanView(&choirv1.JobStatus{Algorithm: spec.Algorithm, LastRound: spec.Rounds,
 		Patience: spec.Patience, MinGainPpm: spec.MinGainPpm, ReleasesBest: jobspec.ReleasesBest(spec)})

@@ -44,7 +44,7 @@ func (rs *Rounds) baseline(ctx context.Context, p *ParsedJob) (*choirv1.Baseline
 		return nil, err
 	}
 	sameSchema := p.Schema == nil && m.Schema == nil || otherSchema(p.Schema, m.Schema) == ""
-	sameNetwork := encoded(p.Network.Spec()) == encoded(m.Network.Spec())
+	sameNetwork := sameParameters(p.Network, m.Network)
 	// a trainer runs only its own architecture
 	b.Comparable = sameSchema && (sameNetwork || parts.Check(parts.Part{Needs: parts.Native},
 		family.Part(p.Network.Family()), family.Part(m.Network.Family())) == nil)

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/jobspec"
@@ -109,7 +110,7 @@ func (rs *Rounds) startFrom(
 	if inputs := m.Schema.Inputs(); inputs != p.Schema.Inputs() {
 		return fmt.Errorf("%s has other inputs than the job; want inputs: %s", named, inputs)
 	}
-	if encoded(p.Network.Spec()) != encoded(m.Network.Spec()) {
+	if !sameParameters(p.Network, m.Network) {
 		return fmt.Errorf("%s has another architecture than the job%s", named, architecture)
 	}
 	start, err := rs.storeModel(ctx, p.firstModel(m.Statistics, m))
@@ -164,6 +165,18 @@ func otherSchema(a, b *data.Schema) string {
 	}
 	return fmt.Sprintf("%s with %d columns instead of %s with %d", a.Name, len(a.Columns), b.Name,
 		len(b.Columns))
+}
+
+// sameParameters reports whether two architectures are equal, except in the least size of new
+// leaves. So a masked job can continue the trees of a plain one.
+func sameParameters(a, b *model.Network) bool {
+	shape := func(n *model.Network) string {
+		s := n.Spec()
+		s.Layers = slices.Clone(s.Layers)
+		s.Layers[len(s.Layers)-1].LeafRows = 0
+		return encoded(s)
+	}
+	return shape(a) == shape(b)
 }
 
 // architectureOf names the architecture that a job trained, empty if the job is deleted.

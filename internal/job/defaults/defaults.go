@@ -97,7 +97,9 @@ func (j *Job) readTable(schema *data.Schema) {
 	if len(schema.Tables()) == 0 {
 		return
 	}
-	j.Compression.Sparse = true // a node changes only the embeddings of its own ids and words
+	if mechanism.MasksOf(j.Privacy).Part().Has(parts.OwnLengths) {
+		j.Compression.Sparse = true // a node changes only the embeddings of its own ids and words
+	}
 	if _, plain := schema.IDColumn(); plain < 0 && len(schema.Tables()) == 1 {
 		j.Architecture.Hidden = []int{} // a single text or id has nothing to interact with
 	}

@@ -59,6 +59,7 @@ func (p Plan) Complete(schema *data.Schema) Plan {
 		return p.withLength(j.Rounds, j.Patience)
 	}
 	p.inherit()
+	p.hideRows()
 	j := For(schema, p.Settings)
 	if family.Part(p.Family(p.Architecture)).Has(parts.Gradients | parts.Native) {
 		p.Local, p.Strategy, p.Compression = j.Local, j.Strategy, j.Compression
@@ -85,9 +86,20 @@ func (p *Plan) inherit() {
 	}
 }
 
+// maskedLeafRows is the default of leaf_rows for masked trees, and LightGBM's for all.
+const maskedLeafRows = 20
+
+// hideRows keeps masked trees from growing leaves whose sums are those of a few rows.
+func (p *Plan) hideRows() {
+	if a := &p.Architecture; a.Name == model.TreesName && mechanism.MasksOf(p.Privacy).On {
+		a.LeafRows = cmp.Or(a.LeafRows, maskedLeafRows)
+	}
+}
+
 // CompleteAsBefore is Complete with the defaults of protocol 2, which older nodes can train.
 func (p Plan) CompleteAsBefore(schema *data.Schema) Plan {
 	p.inherit()
+	p.hideRows()
 	if schema != nil && reflect.DeepEqual(p.Architecture, model.Architecture{}) {
 		p.Architecture = model.UsualFor(schema)
 	}

@@ -91,9 +91,7 @@ func (r Round) weighted(i int, unit uint64) field {
 			w := factor(u.Weight)
 			most, below := w*fedavg.MaxQ>>shift, uint64(1)<<shift-1
 			for k, q := range u.Vectors[i][offset:][:len(dst)] {
-				if q != 0 {
-					dst[k] = min(max((w*int64(q)+int64(u.dither.Uint64()&below))>>shift, -most), most)
-				}
+				dst[k] = min(max((w*int64(q)+int64(u.dither.Uint64()&below))>>shift, -most), most)
 			}
 		},
 		write: func(s *fedavg.Sum, offset int, src []int64) {

@@ -128,23 +128,22 @@ func (f *frame) checkClip(s *fedavg.Sum) error {
 	return nil
 }
 
-// MaskedBytes returns the size of a masked update without its header, in a group of nodes that
-// announced these weights. The unit is that of a round with only this group.
-func (r Round) MaskedBytes(evaluates bool, weights ...uint64) (int64, error) {
-	f, err := r.frame(1<<bits.Len64(slices.Max(weights)-1), weights, evaluates)
+// MaskedBytes returns the size of a masked update without its header, in a group whose nodes
+// announced these weights. It is 0 if they cannot have.
+func (r Round) MaskedBytes(unit uint64, evaluates bool, weights ...uint64) int64 {
+	f, err := r.frame(unit, weights, evaluates)
 	if err != nil {
-		return 0, err
+		return 0
 	}
-	return int64(f.layout.Size()), nil
+	return int64(f.layout.Size())
 }
 
 // UsualBytes estimates the size of a masked update before there is one. It assumes 16 nodes with
 // 4,096 examples each.
 func (r Round) UsualBytes() int64 {
-	weight := min(4096, r.Shape.WeightCap)
+	weight := uint64(min(4096, r.Shape.WeightCap))
 	if r.Tally != nil {
 		weight = 4096
 	}
-	n, _ := r.MaskedBytes(true, slices.Repeat([]uint64{uint64(weight)}, 16)...) // they are valid
-	return n
+	return r.MaskedBytes(1<<bits.Len64(weight-1), true, slices.Repeat([]uint64{weight}, 16)...)
 }

@@ -35,9 +35,10 @@ var (
 		{"counts and network", "recommend: both"},
 		{"external", "architecture: {name: external, model: start.safetensors}"},
 		{"private network", private},
+		{"masked network", masked},
 	}
 	settingsOfJobs = []string{
-		private, "inputs: piecewise",
+		private, masked, "inputs: piecewise",
 		"privacy: {clip: 1}", "compression: {sparse: true}", "compression: {bits: 8}",
 		"strategy: {name: fedprox, mu: 0.1}", "strategy: {name: fedadam}", "strategy: {name: scaffold}",
 		"strategy: {name: q-fedavg, q: 1}", "strategy: {name: fedper, personal_last: 1}",
@@ -86,9 +87,7 @@ func TestCombinations(t *testing.T) {
 	for _, setting := range settingsOfJobs {
 		table += "| `" + strings.Replace(setting, ", epsilon: 3, user: customer", "", 1) + "` |"
 		for _, kind := range kindsOfJobs {
-			if strings.HasPrefix(kind[1], "privacy") && strings.HasPrefix(setting, "privacy") {
-				table += " yes |" // it is one, and clip bounds its gradients
-			} else if r := refusal(t, dir, kind[1]+"\n"+setting); r != nil {
+			if r := refusal(t, dir, together(kind[1], setting)); r != nil {
 				table += fmt.Sprintf(" **no** (%d) |", number(r.Missing))
 			} else {
 				table += " yes |"
@@ -108,6 +107,18 @@ func TestCombinations(t *testing.T) {
 	if have, err := os.ReadFile(path); err != nil || string(have) != page {
 		t.Errorf("docs/combinations.md is stale (%v); run this test with -rewrite", err)
 	}
+}
+
+// together joins two lines of a job's file, which may both be the section privacy.
+func together(a, b string) string {
+	keys, isPrivacy := strings.CutPrefix(b, "privacy: {")
+	switch {
+	case a == b:
+		return a
+	case isPrivacy && strings.HasPrefix(a, "privacy"):
+		return strings.TrimSuffix(a, "}") + ", " + keys
+	}
+	return a + "\n" + b
 }
 
 // refusal reads a job as choir job submit does. Any other error than a refusal fails the test.

@@ -46,12 +46,14 @@ type File struct {
 	fedavg.Settings
 
 	WeightCap int64 `yaml:"weight_cap"` // most examples that one node's update may count for
-	// fewest updates that may make a model; with fewer, the round is tried again
+	// fewest updates that may make a model; with fewer, the round is tried again. With masks it is at
+	// least hide_among + colluders, which is then the default
 	MinimumCohort   uint32 `yaml:"minimum_cohort"`
 	MinimumExamples int64  `yaml:"minimum_examples"` // a node with fewer training examples declines
 	// number of updates that a round wants; 0 means one from every eligible node
 	Goal uint32 `yaml:"goal"`
-	// how many more nodes than the goal are invited, in percent
+	// how many more nodes than the goal are invited, in percent. A masked job whose goal is hardly
+	// above its minimum cohort invites a quarter more than that
 	OverSelection uint32 `yaml:"over_selection_percent"`
 	// invite only nodes whose token had these labels, such as "region in [1, 2] and tier = gold";
 	// default: all nodes

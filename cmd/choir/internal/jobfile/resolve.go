@@ -1,6 +1,7 @@
 package jobfile
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -44,7 +45,7 @@ func (s *source) resolve(complete completion) (*choirv1.JobSpec, error) {
 	if n := state.SpecNeeds(spec); n > protocol.V1 { // older nodes cannot read it
 		spec.Protocol = max(spec.Protocol, n)
 	}
-	if err := state.CheckSpec(spec); err != nil {
+	if err := cmp.Or(jobspec.CheckCohort(spec), state.CheckSpec(spec)); err != nil {
 		if about := (*setting.Error)(nil); errors.As(err, &about) {
 			err = about // leave out the job's name
 		}
@@ -75,6 +76,7 @@ func (s *source) completed(complete completion) (File, error) {
 	if most := j.family().Rounds; most > 0 {
 		j.Rounds = min(j.Rounds, most)
 	}
+	s.fitCohort(&j)
 	return j, err
 }
 

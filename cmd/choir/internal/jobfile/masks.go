@@ -1,0 +1,91 @@
+package jobfile
+
+import (
+	"fmt"
+
+	"choir.example/coordinator/state"
+	"choir.example/fedavg"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/seam/mechanism"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/protobuf/proto"
+)
+
+// fitCohort gives a masked job the cohort that its groups need, unless the file names the keys. A
+// goal that is hardly more than a group gets a quarter more invitations, because every node that
+// declines would cost an attempt.
+func (s *source) fitCohort(j *File) {
+	m := mechanism.MasksOf(j.Privacy)
+	if !m.On || mechanism.CheckMasks(j.Privacy) != nil { // the latter is reported later
+		return
+	}
+	if !s.names("minimum_cohort", j.MinimumCohort != Defaults().MinimumCohort) {
+		j.MinimumCohort = uint32(m.LeastSum())
+	}
+	least := uint64(max(j.MinimumCohort, mechanism.LeastGroup))
+	invited, goal := least+(least+3)/4, uint64(j.Goal)
+	if goal >= least && goal < invited && !s.names("over_selection_percent", j.OverSelection > 0) {
+		j.OverSelection = uint32(100 * (invited - goal) / goal)
+	}
+}
+
+// names reports whether the file has a key. An experiment's file has other keys, so there it counts
+// whether the value differs from the default.
+func (s *source) names(key string, differs bool) bool { return differs || s.lines[key] > 0 }
+
+// MasksNote says that the job could be masked and is not, or what its masks cost if they make
+// updates much larger. It is empty otherwise, and for a file that says updates: plain.
+func (s *Submission) MasksNote() string {
+	switch {
+	case jobspec.Declare(s.Spec).Masks.On:
+		return s.costOfMasks()
+	case s.file.Privacy.Updates == "" && s.couldBeMasked():
+		return "coordinators can read each node's update; privacy: {updates: masked} shows them only sums"
+	}
+	return ""
+}
+
+// couldBeMasked reports whether the job would be accepted with that key alone.
+func (s *Submission) couldBeMasked() bool {
+	settings, err := jobspec.Settings(s.Spec)
+	if err != nil || s.file.Protocol > 0 && s.file.Protocol < protocol.V3 {
+		return false
+	}
+	j, spec := s.file, proto.CloneOf(s.Spec)
+	j.Privacy.Updates, settings.Privacy.Updates = fedavg.UpdatesMasked, fedavg.UpdatesMasked
+	s.fitCohort(&j)
+	settings.Compression.Sparse, spec.MinimumCohort = j.Compression.Sparse, j.MinimumCohort
+	spec.Protocol = protocol.V3
+	spec.Algorithm, err = jobspec.Encode(settings)
+	return err == nil && state.CheckSpec(spec) == nil
+}
+
+// largeUpdate is the size from which an update takes seconds on a slow line.
+const largeUpdate = 64 << 10
+
+func (s *Submission) costOfMasks() string {
+	j, err := jobspec.Parse(s.Spec, nil)
+	if err != nil || s.Spec.Rounds == 0 {
+		return ""
+	}
+	masked := j.Round(choirv1.RoundKind_ROUND_KIND_TRAIN, 1, 0).UsualBytes()
+	sent := "masks make each node send about " + size(masked) + " a round"
+	switch plain := j.UpdateBytes(); {
+	case masked < largeUpdate:
+		return ""
+	case j.Counts(1) || j.Schema != nil && len(j.Schema.Tables()) > 0:
+		return sent + ", however few rows it has: masked updates cannot leave out their zeros"
+	case 2*masked > 3*plain:
+		return fmt.Sprintf("%s, in place of %s", sent, size(plain))
+	}
+	return ""
+}
+
+func size(bytes int64) string {
+	if bytes < 1e6 {
+		return fmt.Sprintf("%d kB", (bytes+500)/1000)
+	}
+	return fmt.Sprintf("%.1f MB", float64(bytes)/1e6)
+}

@@ -1,0 +1,140 @@
+package jobfile
+
+import (
+	"io"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"choir.example/cmd/choir/internal/yamlfile"
+	"choir.example/fedavg"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/protocol"
+	"choir.example/model"
+)
+
+const masked = "privacy: {updates: masked}"
+
+func TestMasksAloneMakeAJob(t *testing.T) {
+	type cohort struct{ hideAmong, colluders, minimum, overSelection int }
+	for keys, want := range map[string]cohort{
+		masked: {2, 1, 3, 0},
+		"privacy: {updates: masked, colluders: 0}":                {2, 0, 2, 0},
+		"privacy: {updates: masked, hide_among: 5, colluders: 2}": {5, 2, 7, 0},
+		"privacy: {updates: masked, hide_among: 7}\ngoal: 9":      {7, 1, 8, 11},
+		masked + "\nminimum_cohort: 5":                            {2, 1, 5, 0},
+		masked + "\ngoal: 3":                                      {2, 1, 3, 33},
+		masked + "\ngoal: 3\nover_selection_percent: 0":           {2, 1, 3, 0},
+		masked + "\ngoal: 4":                                      {2, 1, 3, 0},
+		"privacy: {updates: plain}\nrounds: 1":                    {0, 0, 2, 0},
+	} {
+		s, _, _ := submitted(t, keys+"\n", federation{protocol: protocol.Current})
+		m := jobspec.Declare(s.Spec).Masks
+		got := cohort{m.HideAmong, m.Colluders, int(s.Spec.MinimumCohort), int(s.Spec.OverSelectionPercent)}
+		if got != want {
+			t.Errorf("%q: %+v, want %+v", keys, got, want)
+		}
+	}
+}
+
+func TestMaskedJobsNeverFallBack(t *testing.T) {
+	s, settings, note := submitted(t, masked+"\n", federation{protocol: protocol.V2})
+	if s.Spec.Protocol != protocol.V3 || settings.Privacy.Updates != fedavg.UpdatesMasked ||
+		!strings.Contains(note, "needs protocol 3") {
+		t.Errorf("protocol %d, %+v: %s", s.Spec.Protocol, settings.Privacy, note)
+	}
+	s, _, _ = submitted(t, "privacy: {updates: plain}\n", federation{protocol: protocol.V2})
+	if s.Spec.Protocol == protocol.V3 || strings.Contains(string(s.Spec.Algorithm), "updates") {
+		t.Errorf("a plain job has a key that older programs do not know: %s", s.Spec.Algorithm)
+	}
+}
+
+func TestNoColludersIsWrittenAsZero(t *testing.T) {
+	b, err := yamlfile.Encode(fedavg.Privacy{Colluders: fedavg.NoColluders})
+	if string(b) != "colluders: 0\n" || err != nil {
+		t.Errorf("%q, %v", b, err)
+	}
+}
+
+func TestMaskedTreesGetALeastLeaf(t *testing.T) {
+	released := &fedavg.Settings{Architecture: model.Architecture{Name: "trees"}}
+	for keys, want := range map[string]int{
+		trees: 0, trees + "\n" + masked: 20, "start: j\n" + masked: 20,
+		"architecture: {name: trees, leaf_rows: 5}\n" + masked: 5,
+	} {
+		_, s, _ := submitted(t, keys+"\n", federation{protocol: protocol.Current, release: released})
+		if s.Architecture.LeafRows != want {
+			t.Errorf("%q: leaf_rows %d, want %d", keys, s.Architecture.LeafRows, want)
+		}
+	}
+}
+
+// wide has a text, so its defaults are sparse, and enough numbers for large histograms.
+const wide = `name: wide
+unit: row
+label: y
+columns:
+  - {name: y, kind: boolean}
+  - {name: words, kind: text, length: 4, buckets: 20000}
+`
+
+func readWide(t *testing.T, keys string) (*Submission, error) {
+	dir, schema := t.TempDir(), wide
+	for _, name := range "abcdefghijkl" {
+		schema += "  - {name: " + string(name) + ", kind: numeric, max: 9}\n"
+	}
+	write(t, filepath.Join(dir, "wide.yaml"), schema)
+	write(t, filepath.Join(dir, "job.yaml"), "name: j\nschema: wide.yaml\n"+keys+"\n")
+	return Read(filepath.Join(dir, "job.yaml"), Overrides{}, io.Discard)
+}
+
+func TestWhatMasksRefuse(t *testing.T) {
+	for keys, want := range map[string]string{
+		"privacy: {updates: secret}":                               "want masked or plain",
+		"privacy: {hide_among: 3}":                                 "without updates: masked",
+		"privacy: {colluders: 0}":                                  "without updates: masked",
+		"privacy: {updates: masked, hide_among: 1}":                "want 2 to 64",
+		"privacy: {updates: masked, colluders: -1}":                "no number of nodes",
+		"privacy: {updates: masked, hide_among: 60, colluders: 5}": "the largest group",
+		"privacy: {updates: masked, cipher: des}":                  "want aes or chacha20",
+		"privacy: {updates: masked, noise: loud}":                  "want own or shared",
+		"privacy: {updates: masked, colluders: 0}\ngoal: 2":        "at least 3 nodes; raise it",
+		masked + "\nminimum_cohort: 2":                             "want at least 3, or leave it out",
+		masked + "\ngoal: 2":                                       "at least 3 nodes; raise it",
+		masked + "\ncompression: {sparse: true}":                   "length depends on a node's rows",
+		masked + "\nrobust: {rule: median}":                        "each node's update by itself",
+		masked + "\nstrategy: {name: feddf}":                       "each node's update by itself",
+		masked + "\nstrategy: {name: fedbuff}":                     "synchronous rounds",
+		masked + "\nstrategy: {name: q-fedavg, q: 1}":              "report on its own rows",
+		masked + "\ncanary: 10%":                                   "report on its own rows",
+		masked + "\narchitecture: {name: mlp, leaf_rows: 5}":       "is for name: trees",
+		masked + "\narchitecture: {name: trees, leaf_rows: -1}":    "leaf_rows",
+	} {
+		if _, err := readWide(t, keys); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: %v, want %q", keys, err, want)
+		}
+	}
+}
+
+func TestNotesAboutMasks(t *testing.T) {
+	const could, dense = "shows them only sums", "cannot leave out their zeros"
+	for keys, want := range map[string]string{
+		"": could, trees: could, "privacy: {updates: plain}": "", "robust: {rule: median}": "",
+		"canary: 10%": "", "compression: {sparse: true}": "", "minimum_cohort: 2": "", "goal: 2": "",
+		masked: dense, masked + "\n" + trees: dense,
+		masked + "\narchitecture: {name: trees, depth: 2}": "",
+	} {
+		s, err := readWide(t, keys)
+		if err != nil {
+			t.Fatalf("%q: %v", keys, err)
+		}
+		if note := s.MasksNote(); !strings.Contains(note, want) || want == "" && note != "" {
+			t.Errorf("%q: %q, want %q", keys, note, want)
+		}
+	}
+	s, _, _ := submitted(t, masked+"\ncompression: {bits: 8}\narchitecture: {name: mlp, hidden: [300, 300]}\n",
+		federation{protocol: protocol.Current})
+	if note := s.MasksNote(); !strings.Contains(note, "about 145 kB a round, in place of 91 kB") {
+		t.Errorf("at 8 bits: %q", note)
+	}
+}

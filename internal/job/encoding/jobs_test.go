@@ -1,0 +1,186 @@
+package encoding_test
+
+import (
+	"math"
+	"math/rand/v2"
+	"reflect"
+	"slices"
+	"testing"
+
+	"choir.example/fedavg"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/slow"
+	"choir.example/model"
+	"choir.example/model/data"
+	"choir.example/model/task"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+const (
+	columns = `{"name":"s","unit":"row","label":"y","columns":[{"name":"a","kind":"numeric","max":9},` +
+		`{"name":"b","kind":"category","categories":["p","q","r"]},`
+	yesOrNo   = columns + `{"name":"y","kind":"boolean"}]}`
+	classes   = columns + `{"name":"y","kind":"category","categories":["0","1","2","3","4","5"]}]}`
+	number    = columns + `{"name":"y","kind":"numeric","max":9}]}`
+	purchases = `{"name":"s","unit":"row","label":"y","columns":[` +
+		`{"name":"who","kind":"id","max":99,"owner":true,"required":true},` +
+		`{"name":"at","kind":"time","required":true},` +
+		`{"name":"h","kind":"sequence","length":2,"max":6,"of":"y","by":"who"},` +
+		`{"name":"y","kind":"id","required":true,"min":1,"max":6}]}`
+)
+
+func maskedJob(t *testing.T, schema string, s fedavg.Settings) jobspec.Job {
+	s.Privacy.Updates = fedavg.UpdatesMasked
+	return must(jobspec.Parse(&choirv1.JobSpec{Name: "job", Schema: []byte(schema), WeightCap: 1 << 20,
+		MinimumCohort: 3, Algorithm: must(jobspec.Encode(&s))(t)}, nil))(t)
+}
+
+func madeUp(s *data.Schema, n int) (rows []data.Row) {
+	rng := rand.New(rand.NewPCG(uint64(n), 0))
+	for range n {
+		a := 9 * rng.Float64()
+		row := data.Row{a, float64(rng.IntN(3)), math.Floor(a / 9 * float64(max(s.Classes(), 2)))}
+		if s.LabelColumn().Kind == data.ID {
+			row = data.Row{1, 0, float64(rng.IntN(7)), float64(1 + rng.IntN(6)), float64(1 + rng.IntN(6))}
+		}
+		rows = append(rows, row)
+	}
+	return rows
+}
+
+// Each kind of job runs its statistics round, three training rounds and an evaluation round among
+// five nodes, of which the last is lost after it has shared. group.sum compares each sum with the
+// one without masks. What is not rounded must also be what a plain job adds up.
+func TestEveryKindOfRoundAddsUpUnderMasks(t *testing.T) {
+	slow.Test(t)
+	mlp := model.Architecture{Name: "mlp", Hidden: []int{3}}
+	trees := model.Architecture{Name: "trees", Depth: 2, Trees: 4}
+	for name, c := range map[string]struct {
+		schema   string
+		settings fedavg.Settings
+	}{
+		"network": {yesOrNo, fedavg.Settings{Architecture: mlp, Inputs: "piecewise",
+			Privacy: fedavg.Privacy{Clip: .05, Cipher: "chacha20"}}},
+		"scaffold": {classes, fedavg.Settings{Architecture: mlp,
+			Strategy: fedavg.StrategySettings{Name: "scaffold"}}},
+		"fednova": {number, fedavg.Settings{Architecture: mlp,
+			Strategy: fedavg.StrategySettings{Name: "fednova"}}},
+		"counts": {purchases, fedavg.Settings{Architecture: model.Architecture{Name: "next-item"},
+			Head: model.Head{Recommend: "counts"}}},
+		"trees":            {yesOrNo, fedavg.Settings{Architecture: trees}},
+		"trees of classes": {classes, fedavg.Settings{Architecture: trees}},
+		"trees of numbers": {number, fedavg.Settings{Architecture: trees,
+			Head: model.Head{Quantiles: []float64{.1, .9}}}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			j := &job{T: t, Job: maskedJob(t, c.schema, c.settings)}
+			for _, n := range []int{40, 7, 130, 64, 20} {
+				j.rows = append(j.rows, madeUp(j.Schema, n))
+			}
+			j.statistics()
+			for round := range uint64(3) {
+				j.train(round + 1)
+			}
+			j.evaluate()
+		})
+	}
+}
+
+type job struct {
+	*testing.T
+	jobspec.Job
+	rows  [][]data.Row // by node
+	model *model.Model
+	state [][]float32
+}
+
+// round returns the masked and the plain sum of all nodes but the last.
+func (j *job) round(
+	kind choirv1.RoundKind, number uint64, of func(rows []data.Row) *fedavg.Update,
+) (masked, plain *fedavg.Sum) {
+	var updates []*fedavg.Update
+	for _, rows := range j.rows {
+		updates = append(updates, of(rows))
+	}
+	r := j.Round(kind, number, 2)
+	masked, plain = newGroup(j, r, updates...).sum(4), plainSum(j, r.Shape, updates[:4]...)
+	same := *masked
+	if kind == choirv1.RoundKind_ROUND_KIND_TRAIN {
+		same.Vectors, same.Scalars = plain.Vectors, plain.Scalars
+	}
+	if same.Digest() != plain.Digest() {
+		j.Fatalf("%v: the masked sum is not the plain one", kind)
+	}
+	return masked, plain
+}
+
+func (j *job) statistics() {
+	sum, _ := j.round(choirv1.RoundKind_ROUND_KIND_STATISTICS, 0, func(rows []data.Row) *fedavg.Update {
+		return &fedavg.Update{Scalars: data.Collect(j.Schema, rows), Weight: int64(len(rows))}
+	})
+	stats := must(data.NewStatistics(j.Schema, sum.Scalars))(j)
+	j.model = &model.Model{Network: j.Network, Params: j.Initial(stats, 1), Schema: j.Schema,
+		Statistics: stats}
+	j.state = j.FirstState()
+}
+
+func (j *job) measure(rows []data.Row) model.Evaluation {
+	return must(task.EvaluateRows(j.model, rows, nil))(j)
+}
+
+func (j *job) train(round uint64) {
+	client := must(fedavg.NewClient(j.Algorithm))(j)
+	masked, plain := j.round(choirv1.RoundKind_ROUND_KIND_TRAIN, round,
+		func(rows []data.Row) *fedavg.Update {
+			x, y := j.model.Statistics.Matrix(rows)
+			u := must(client.Update(j.Context(), fedavg.Work{Global: j.model.Params, X: x, Y: y,
+				Shared: j.Shared(j.state), Round: round}))(j).Clone()
+			u.Cut, u.Evaluations = fedavg.Cut{Updates: 1, Coordinates: 1}, []model.Evaluation{j.measure(rows)}
+			return u
+		})
+	next := func(sum *fedavg.Sum, state [][]float32) []float32 {
+		return must(j.Combine(j.model.Params, state, fedavg.Counted{Sum: sum, Fleet: 5, Round: round}))(j)
+	}
+	var state [][]float32
+	for _, v := range j.state {
+		state = append(state, slices.Clone(v))
+	}
+	want, got := next(plain, state), next(masked, j.state)
+	near := func(a, b float32) bool { return a == b || !j.Counts(round) && max(a-b, b-a) < 1e-5 }
+	if !slices.EqualFunc(got, want, near) || round == 1 && slices.Equal(got, j.model.Params) {
+		j.Fatalf("round %d: the model is not that of a plain round, or has not changed", round)
+	}
+	j.model.Params = got
+}
+
+func (j *job) evaluate() {
+	masked, plain := j.round(choirv1.RoundKind_ROUND_KIND_EVALUATE, 4,
+		func(rows []data.Row) *fedavg.Update {
+			return &fedavg.Update{Weight: 1,
+				Evaluations: []model.Evaluation{j.measure(rows), j.measure(rows[1:])}}
+		})
+	if !reflect.DeepEqual(masked.Evaluations, plain.Evaluations) || masked.Evaluated[1] != 4 {
+		j.Errorf("evaluations of %v nodes differ from plain ones", masked.Evaluated)
+	}
+}
+
+// A tally's rings follow the nodes' rows, rounded up to a power of two, unless a weight cap hides
+// their number.
+func TestATallyAnnouncesItsRows(t *testing.T) {
+	j := &job{T: t, Job: maskedJob(t, yesOrNo,
+		fedavg.Settings{Architecture: model.Architecture{Name: "trees", Depth: 2, Trees: 4}})}
+	j.rows = slices.Repeat([][]data.Row{madeUp(j.Schema, 100)}, 5)
+	j.statistics()
+	x, y := j.model.Statistics.Matrix(j.rows[0])
+	u := must(must(fedavg.NewClient(j.Algorithm))(t).Update(t.Context(),
+		fedavg.Work{Global: j.model.Params, X: x, Y: y, Round: 1}))(t)
+	u.Evaluations = []model.Evaluation{{}}
+	for weightCap, want := range map[int64]uint64{100: 128, 99: fedavg.MaxWeight} {
+		j.WeightCap = weightCap
+		r := j.Round(choirv1.RoundKind_ROUND_KIND_TRAIN, 1, 0)
+		g := newGroup(t, r, u, u, u)
+		if got := g.held[0].Weight(); got != want || g.sum(3).Weight != 3 {
+			t.Errorf("weight_cap %d: announced %d, want %d", weightCap, got, want)
+		}
+	}
+}

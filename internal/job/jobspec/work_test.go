@@ -1,0 +1,82 @@
+package jobspec
+
+import (
+	"slices"
+	"testing"
+
+	"choir.example/fedavg"
+	"choir.example/model"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/protobuf/reflect/protoreflect"
+)
+
+// A new field of a task must enter the digest, or be listed here.
+func TestWorkDigestCoversTheTask(t *testing.T) {
+	ignored := []protoreflect.Name{"keys", "signatures", "remaining_ms", "protocol", "grouped"}
+	fields := (&choirv1.Task{}).ProtoReflect().Descriptor().Fields()
+	for i := range fields.Len() {
+		f, task := fields.Get(i), &choirv1.Task{}
+		if slices.Contains(ignored, f.Name()) {
+			continue
+		}
+		switch m := task.ProtoReflect(); {
+		case f.Name() == "key":
+			task.Key = &choirv1.RoundKey{Attempt: 1}
+		case f.Name() == "job":
+			task.Job = &choirv1.JobSpec{Seed: 1}
+		case f.Name() == "candidates":
+			task.Candidates = [][]byte{nil}
+		default:
+			m.Set(f, protoreflect.ValueOf(map[protoreflect.Kind]any{protoreflect.BytesKind: []byte{1},
+				protoreflect.StringKind: "a", protoreflect.Uint64Kind: uint64(1), protoreflect.BoolKind: true,
+				protoreflect.Uint32Kind: uint32(1), protoreflect.EnumKind: protoreflect.EnumNumber(1)}[f.Kind()]))
+		}
+		if WorkDigest(task) == WorkDigest(&choirv1.Task{}) {
+			t.Errorf("%s does not change the digest", f.Name())
+		}
+	}
+}
+
+func TestWorkDigestIsTheSameForAnOutline(t *testing.T) {
+	task := &choirv1.Task{Job: &choirv1.JobSpec{Schema: []byte(schema)}}
+	if err := Outline(task.Job); err != nil {
+		t.Fatal(err)
+	}
+	outlined := WorkDigest(task)
+	if Fill(task.Job, []byte(schema)); WorkDigest(task) != outlined {
+		t.Error("Fill changes the digest")
+	}
+	if Fill(task.Job, []byte(schema+" ")); WorkDigest(task) == outlined {
+		t.Error("another schema has the same digest")
+	}
+}
+
+func TestWhichSumsRepeat(t *testing.T) {
+	const train = choirv1.RoundKind_ROUND_KIND_TRAIN
+	sgd := fedavg.StrategySettings{Name: "fedsgd"}
+	for name, c := range map[string]struct {
+		settings fedavg.Settings
+		rounds   [3]bool // 1, 2, and 6, which begins the second run
+	}{
+		"network":        {fedavg.Settings{}, [3]bool{}},
+		"fedsgd":         {fedavg.Settings{Strategy: sgd}, [3]bool{true, true, true}},
+		"private fedsgd": {fedavg.Settings{Strategy: sgd, Privacy: fedavg.Privacy{Protect: "example"}}, [3]bool{}},
+		"full batches": {fedavg.Settings{Local: fedavg.LocalSettings{Optimiser: model.Optimiser{Kind: "gd"}}},
+			[3]bool{true, true, true}},
+		"trees":  {fedavg.Settings{Architecture: model.Architecture{Name: "trees"}}, [3]bool{true, true, true}},
+		"counts": {fedavg.Settings{Head: model.Head{Recommend: "counts"}}, [3]bool{true, true, true}},
+		"both":   {fedavg.Settings{Head: model.Head{Recommend: "both"}}, [3]bool{true, false, true}},
+	} {
+		c.settings.Privacy.Updates = fedavg.UpdatesMasked
+		spec := tensors(t, c.settings)
+		spec.EveryRounds = 5
+		d := Declare(spec)
+		got := [3]bool{d.Repeats(train, 1), d.Repeats(train, 2), d.Repeats(train, 6)}
+		if got != c.rounds || d.FixedGroups != (name == "trees") ||
+			!d.Repeats(choirv1.RoundKind_ROUND_KIND_STATISTICS, 0) ||
+			!d.Repeats(choirv1.RoundKind_ROUND_KIND_EVALUATE, 7) {
+			t.Errorf("%s: training repeats %v, fixed groups %v", name, got, d.FixedGroups)
+		}
+	}
+}

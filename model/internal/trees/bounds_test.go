@@ -1,0 +1,67 @@
+package trees
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+)
+
+// Rows that are all alike, with the label that the model least expects, give the largest sums.
+func TestVectorsStayWithinTheirBounds(t *testing.T) {
+	const rows = 300
+	for o, label := range objectives {
+		r := start(t, o, 2, 4).train(3, draw(1, 200, label))
+		one := draw(2, 1, label)
+		for _, y := range []float32{0, 1, 1e6, -1e6} {
+			if !o.accepts(y) {
+				continue
+			}
+			node := r.prepare(table{usual, slices.Repeat(one.x, rows), slices.Repeat([]float32{y}, rows)})
+			vector, _ := r.Contribute(r.params, node[0])
+			covered := 0
+			for _, s := range r.Bounds(rows) {
+				for k := range s.Len {
+					at := s.At + k*s.Stride
+					if v := int64(vector[at]) + int64(vector[s.High+at])<<digitBits; v < s.Least || v > s.Most {
+						t.Fatalf("%T, label %v: sum %d is %d, want %d to %d", o, y, at, v, s.Least, s.Most)
+					}
+				}
+				covered += 2 * s.Len
+			}
+			if covered != len(vector) || r.Examples(vector) != rows {
+				t.Errorf("%T: bounds for %d of %d numbers, and %d rows", o, covered, len(vector),
+					r.Examples(vector))
+			}
+		}
+	}
+}
+
+func TestNoLeafHasFewerRowsThanAsked(t *testing.T) {
+	const least = 30
+	for o, label := range objectives {
+		noisy := func(row []float32, rng *rand.Rand) float64 {
+			row = slices.Clone(row)
+			rng.Shuffle(2, func(int, int) { row[0], row[2] = float32(rng.IntN(256)), float32(rng.IntN(70)) })
+			return label(row, rng)
+		}
+		all := draw(1, 400, noisy)
+		smallest := func(leafRows int) int {
+			r := start(t, o, 5, 8)
+			r.LeafRows = leafRows
+			m, rows, fewest := r.train(8, all).model(r.params), r.prepare(all)[0], len(all.y)
+			for tree := range 8 {
+				counts := map[uint8]int{}
+				for _, leaf := range rows.places(m, new(router), tree, r.Depth) {
+					counts[leaf]++
+				}
+				for _, n := range counts {
+					fewest = min(fewest, n)
+				}
+			}
+			return fewest
+		}
+		if with, without := smallest(least), smallest(0); with < least || with > 200 || without >= least {
+			t.Errorf("%T: the smallest leaf has %d rows, and %d without a bound", o, with, without)
+		}
+	}
+}

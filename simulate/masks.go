@@ -1,0 +1,202 @@
+package simulate
+
+import (
+	"crypto/ed25519"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+
+	"choir.example/fedavg"
+	"choir.example/internal/job/encoding"
+	"choir.example/internal/leaf/seeds"
+	"choir.example/internal/leaf/setting"
+	"choir.example/internal/seam/family"
+	"choir.example/internal/seam/mechanism"
+	"choir.example/model"
+	"choir.example/privacy/secagg"
+)
+
+// carrier is what an experiment's encoding does in place of nodes and coordinators.
+type carrier interface {
+	// collects reports whether add needs all updates of a round at once.
+	collects() bool
+	// add returns the sum of a round's updates, and the bytes that they take. It may use them up.
+	add(round int, each []fedavg.Named) (sum *fedavg.Sum, sent int64, err error)
+	// carried returns the nodes whose updates can count if these take part.
+	carried(nodes []participant) ([]participant, error)
+	// withhold clears the evaluations of these nodes that would not reach the coordinators.
+	withhold(nodes []participant, each []model.Evaluation) error
+	// updateBytes estimates the size of an update before there is one.
+	updateBytes() int64
+}
+
+// setUpCarrier chooses the carrier that the algorithm asks for.
+func (t *trial) setUpCarrier() error {
+	t.carrier = plainCarrier{t}
+	if t.masks().On {
+		t.carrier = &maskedCarrier{trial: t, keys: map[string]secagg.Announcement{}}
+	}
+	return nil
+}
+
+func (t *trial) masks() mechanism.Masks { return mechanism.MasksOf(t.x.Privacy) }
+
+// leastGroup is the fewest updates that the encoding can add up.
+func (t *trial) leastGroup() int {
+	if m := t.masks(); m.On {
+		return max(m.LeastSum(), secagg.MinGroup)
+	}
+	return 1
+}
+
+// plainCarrier shows coordinators each update.
+type plainCarrier struct{ *trial }
+
+func (plainCarrier) collects() bool                                   { return false }
+func (plainCarrier) carried(all []participant) ([]participant, error) { return all, nil }
+func (plainCarrier) withhold([]participant, []model.Evaluation) error { return nil }
+func (c plainCarrier) updateBytes() int64                             { return c.algorithm.UpdateBytes() }
+
+func (c plainCarrier) add(round int, each []fedavg.Named) (_ *fedavg.Sum, sent int64, err error) {
+	shape := c.algorithm.ShapeIn(uint64(round))
+	sum := fedavg.NewSum(shape)
+	for _, u := range each {
+		if err = u.Check(shape); err == nil {
+			err = sum.Add(u.Update)
+		}
+		if err != nil {
+			return nil, 0, fmt.Errorf("%s: %w", u.Node, err)
+		}
+		sent += int64(u.Bytes())
+	}
+	return sum, sent, nil
+}
+
+// maskedCarrier forms the groups of a masked round and rounds as its nodes do. It leaves out the
+// masks themselves, which cancel.
+type maskedCarrier struct {
+	*trial
+	keys map[string]secagg.Announcement // by node; made once, because no secret is ever used
+}
+
+func (*maskedCarrier) collects() bool { return true }
+
+func (c *maskedCarrier) updateBytes() int64 {
+	return encoding.Training(c.algorithm, 2).UsualBytes() // round 1 may be one that counts
+}
+
+func (c *maskedCarrier) add(round int, each []fedavg.Named) (_ *fedavg.Sum, sent int64, _ error) {
+	r, held := encoding.Training(c.algorithm, uint64(round)), map[string]*encoding.Held{}
+	var members []secagg.Member
+	for i, u := range each {
+		h, err := r.Hold(u.Update, c.nodeSeed(round, u.Node))
+		if err != nil {
+			return nil, 0, fmt.Errorf("%s: %w", u.Node, err)
+		}
+		held[u.Node], each[i].Update = h, nil // h has a copy
+		members = append(members, secagg.Member{Name: u.Node, Weight: h.Weight()})
+	}
+	roster, err := c.arrange(members)
+	if err != nil {
+		return nil, 0, err
+	}
+	all := fedavg.NewSum(r.Shape)
+	for _, g := range roster.Groups {
+		var group []*encoding.Held
+		var weights []uint64
+		for _, m := range g.Members {
+			group, weights = append(group, held[m.Name]), append(weights, m.Weight)
+		}
+		sum, err := r.Unmasked(g.Unit, false, group...)
+		if err == nil {
+			err = all.Merge(sum)
+		}
+		if err != nil {
+			return nil, 0, err
+		}
+		sent += int64(len(group)) * r.MaskedBytes(g.Unit, false, weights...)
+	}
+	return all, sent, nil
+}
+
+func (c *maskedCarrier) carried(nodes []participant) ([]participant, error) {
+	if f := family.Part(c.algorithm.Network.Family()); f.FixedGroups && len(nodes) < len(c.parts) {
+		return nil, setting.Errorf("privacy.updates", " is masked, so %s waits for all nodes in every "+
+			"round, and only %d of %d take part; leave cohort and the fleet's failures out", f.Name,
+			len(nodes), len(c.parts))
+	}
+	roster, err := c.arrange(membersOf(nodes))
+	if err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(nodes, func(p participant) bool {
+		_, _, placed := roster.Find(p.name)
+		return !placed
+	}), nil
+}
+
+func (c *maskedCarrier) withhold(nodes []participant, each []model.Evaluation) error {
+	members := membersOf(nodes)
+	for i := range members {
+		members[i].Evaluated = each[i].Examples > 0
+	}
+	roster, err := c.arrange(members)
+	if err != nil {
+		return err
+	}
+	for i, p := range nodes {
+		const everybody = ^secagg.Set(0)
+		if g, _, placed := roster.Find(p.name); !placed || !roster.Groups[g].Evaluates(everybody) {
+			each[i] = model.Evaluation{}
+		}
+	}
+	return nil
+}
+
+func membersOf(nodes []participant) (members []secagg.Member) {
+	for _, p := range nodes {
+		members = append(members, secagg.Member{Name: p.name, Weight: 1})
+	}
+	return members
+}
+
+// arrange forms groups as a federation's leader does.
+func (c *maskedCarrier) arrange(members []secagg.Member) (*secagg.Roster, error) {
+	var nodes []*secagg.Announcement
+	for _, m := range members {
+		a, err := c.announcement(m.Name)
+		if err != nil {
+			return nil, err
+		}
+		a.Weight, a.Evaluated = m.Weight, m.Evaluated
+		nodes = append(nodes, &a)
+	}
+	roster, _ := secagg.Arrange(jobName, [32]byte{}, encoding.Terms(c.masks()), nodes, nil)
+	return roster, nil
+}
+
+// announcement returns a node's keys, which only have to differ from the others'.
+func (c *maskedCarrier) announcement(name string) (secagg.Announcement, error) {
+	if a, ok := c.keys[name]; ok {
+		return a, nil
+	}
+	var seed [32]byte
+	copy(seed[:], name)
+	key := ed25519.NewKeyFromSeed(seed[:])
+	n, err := secagg.NewNode(secagg.Config{Key: key, Weight: 1, Job: encoding.Terms(c.masks())},
+		rand.NewChaCha8(seed))
+	if err != nil {
+		return secagg.Announcement{}, err
+	}
+	a, err := secagg.ReadKeys([32]byte{}, name, key.Public().(ed25519.PublicKey), n.Keys())
+	if err != nil {
+		return secagg.Announcement{}, err
+	}
+	c.keys[name] = *a
+	return *a, nil
+}
+
+// nodeSeed returns the seed of a node in a round, as the node derives it.
+func (t *trial) nodeSeed(round int, name string) uint64 {
+	return seeds.Derive("choir/node/v1", t.seed(round), name, uint64(round))
+}
