@@ -54,10 +54,19 @@ func Plain(shape fedavg.Shape) Adder { return plain{shape} }
 
 type plain struct{ shape fedavg.Shape }
 
-func (a plain) Limit() int64           { return Of(a.shape).Limit() }
 func (a plain) Check(p *Payload) error { return p.Check(a.shape) }
 func (a plain) NewSum() Sum            { return plainSum{fedavg.NewSum(a.shape)} }
 func (plain) Group(string) int         { return 0 }
+
+// Limit has room for the header and for the histograms of evaluations. At worst a sparse vector has
+// a run for each coordinate, and half as many values.
+func (a plain) Limit() int64 {
+	s, width := a.shape, int64(4)
+	if s.Sparse {
+		width = 6
+	}
+	return 60<<10 + int64(s.Scalars)*9 + int64(s.Evaluations)*(20<<10) + width*coordinates(s)
+}
 
 func (a plain) Decode(payload []byte) (*Payload, error) {
 	p, err := a.shape.Decode(payload)

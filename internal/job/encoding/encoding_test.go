@@ -14,20 +14,21 @@ func TestEncodingsAddUpAlike(t *testing.T) {
 	vector := slices.Repeat([]int32{0, -fedavg.MaxQ}, n/2)
 	var sums []*fedavg.Sum
 	for _, sparse := range []bool{false, true} {
-		e := Of(fedavg.Shape{Vectors: []int{n}, Scalars: 1, WeightCap: 9, Sparse: sparse})
+		shape := fedavg.Shape{Vectors: []int{n}, Scalars: 1, WeightCap: 9, Sparse: sparse}
+		e := Plain(shape)
 		sum := e.NewSum()
 		for _, weight := range []int64{2, 3} {
 			u := &fedavg.Update{Vectors: [][]int32{vector}, Scalars: []int64{7}, Weight: weight}
-			payload, err := e.Encode(fedavg.Header{Node: "n"}, u)
+			payload, err := Of(shape).Encode(fedavg.Header{Node: "n"}, u)
 			if err != nil || int64(len(payload)) > e.Limit() {
 				t.Fatalf("%d bytes, limit %d: %v", len(payload), e.Limit(), err)
 			}
 			p, err := e.Decode(payload)
-			if err != nil || p.Sparse != sparse || e.Check(&p.Update) != nil || sum.Add(&p.Update) != nil {
+			if err != nil || p.Sparse != sparse || e.Check(p) != nil || sum.Add(p) != nil {
 				t.Fatalf("sparse %v: %v", sparse, err)
 			}
 		}
-		sums = append(sums, sum)
+		sums = append(sums, PlainSum(sum))
 	}
 	if s := sums[0]; s.Vectors[0][1] != -5*fedavg.MaxQ || s.Scalars[0] != 14 ||
 		!reflect.DeepEqual(s, sums[1]) {

@@ -3,7 +3,6 @@ package encoding
 import (
 	"math"
 	"math/bits"
-	"math/rand/v2"
 	"slices"
 
 	"choir.example/fedavg"
@@ -23,12 +22,6 @@ type field struct {
 	read func(u *reading, offset int, dst []int64)
 	// write puts sums of such numbers into an empty sum that has room for them.
 	write func(s *fedavg.Sum, offset int, src []int64)
-}
-
-// reading is one pass over an update.
-type reading struct {
-	*fedavg.Update
-	dither *rand.PCG
 }
 
 // fields lists all numbers of an update. Without evaluates it leaves out the evaluations, whose sum
@@ -89,9 +82,9 @@ func (r Round) weighted(i int, unit uint64) field {
 		},
 		read: func(u *reading, offset int, dst []int64) {
 			w := factor(u.Weight)
-			most, below := w*fedavg.MaxQ>>shift, uint64(1)<<shift-1
+			most, below, dither := w*fedavg.MaxQ>>shift, uint64(1)<<shift-1, u.dither()
 			for k, q := range u.Vectors[i][offset:][:len(dst)] {
-				dst[k] = min(max((w*int64(q)+int64(u.dither.Uint64()&below))>>shift, -most), most)
+				dst[k] = min(max((w*int64(q)+int64(dither.Uint64()&below))>>shift, -most), most)
 			}
 		},
 		write: func(s *fedavg.Sum, offset int, src []int64) {
@@ -153,7 +146,7 @@ func means(n int, unit uint64) field {
 		read: func(u *reading, offset int, dst []int64) {
 			for k := range dst {
 				high, low := u.Scalars[2*(offset+k)], u.Scalars[2*(offset+k)+1]
-				dst[k] = high<<digit + (low+int64(u.dither.Uint64()&(unit-1)))>>shift
+				dst[k] = high<<digit + (low+int64(u.dither().Uint64()&(unit-1)))>>shift
 			}
 		},
 		write: func(s *fedavg.Sum, offset int, src []int64) {

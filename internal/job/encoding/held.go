@@ -2,7 +2,6 @@ package encoding
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"slices"
 
 	"choir.example/fedavg"
@@ -17,8 +16,8 @@ type Held struct {
 	seed   uint64
 }
 
-// Hold checks and copies an update. seed is the node's in this round. It is public, and the same in
-// every attempt.
+// Hold checks and copies an update. seed is the node's in this round. It is the same in every
+// attempt, so that a retry gives the same model.
 func (r Round) Hold(u *fedavg.Update, seed uint64) (*Held, error) {
 	if err := u.Check(r.Shape); err != nil {
 		return nil, err
@@ -57,7 +56,7 @@ func (h *Held) Encode(head fedavg.Header, n *secagg.Node, sharers secagg.Set) ([
 
 // input returns one pass over the update's numbers. It refuses a number that could wrap the sum.
 func (h *Held) input(f *frame) secagg.Input {
-	u, weight := &reading{h.update, rand.NewPCG(h.seed, 0x646974686572)}, h.Weight()
+	u, weight := &reading{Update: h.update, seed: h.seed}, h.Weight()
 	return func(section, offset int, dst []int64) error {
 		field := &f.fields[section]
 		field.read(u, offset, dst)

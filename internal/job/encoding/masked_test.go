@@ -45,40 +45,51 @@ func TestGuardPublicWeightsDoNotDecodeASum(t *testing.T) {
 	const length, limit = 200, 7 // 4 bits
 	r, weights := vectors(length, limit), []int64{4780, 1136, 2403}
 	updates := drawn(r, 1, weights...)
-	decoded := func(sum []int64) (n int) {
-		for _, s := range sum {
-			fits := 0
-			for i := range int64(15 * 15 * 15) {
-				exact := weights[0]*(i%15-limit) + weights[1]*(i/15%15-limit) + weights[2]*(i/225-limit)
-				fits += count(exact == s)
+	// decoded counts the coordinates of a sum that only one triple comes near enough to, the true one.
+	decoded := func(sum []int64, near int64) (n int) {
+		for k, s := range sum {
+			fits, found := 0, false
+			for i := range int32(15 * 15 * 15) {
+				q, off, right := [3]int32{i%15 - limit, i/15%15 - limit, i/225 - limit}, s, true
+				for node, u := range updates {
+					off, right = off-u.Weight*int64(q[node]), right && q[node] == u.Vectors[0][k]
+				}
+				if max(off, -off) <= near {
+					fits, found = fits+1, found || right
+				}
 			}
-			n += count(fits == 1)
+			n += count(fits == 1 && found)
 		}
 		return n
 	}
-	if n := decoded(plainSum(t, r.Shape, updates...).Vectors[0]); n < length*9/10 {
+	if n := decoded(plainSum(t, r.Shape, updates...).Vectors[0], 0); n < length*9/10 {
 		t.Fatalf("only %d of %d coordinates of a weighted sum are decoded: the test is too weak", n, length)
 	}
 	g := newGroup(t, r, updates...)
 	sum := g.sum(3).Vectors[0]
-	// The dither is public, too. So try every triple with the node's own rounding.
-	var rounded [3][15][]int64
-	for node, w := range weights {
-		for q := range int32(15) {
-			h := must(r.Hold(update(w, slices.Repeat([]int32{q - limit}, length)...), uint64(node)))(t)
-			rounded[node][q] = must(r.Unmasked(g.Unit, false, h))(t).Vectors[0]
+	for _, near := range []int64{0, int64(g.Unit) / 64, int64(g.Unit) / 2, 3 * int64(g.Unit)} {
+		if n := decoded(sum, near); n > length/50 {
+			t.Errorf("within %d of the sum, %d of %d coordinates tell all three updates", near, n, length)
 		}
 	}
-	unique, least := 0, math.MaxInt
-	for k, s := range sum {
-		fits := 0
-		for i := range 15 * 15 * 15 {
-			fits += count(rounded[0][i%15][k]+rounded[1][i/15%15][k]+rounded[2][i/225][k] == s)
-		}
-		unique, least = unique+count(fits == 1), min(least, fits)
+}
+
+// A node of a tenth of the unit sends a tenth of its ones. Whoever could tell which, from the
+// public seed and a guess of the update, would know where the sum shows the other nodes alone.
+func TestGuardTheDitherIsSecret(t *testing.T) {
+	const length, unit = 4000, 1024
+	r, ones := vectors(length, 127), slices.Repeat([]int32{1}, length)
+	sent := func(q []int32) []int64 {
+		return must(r.Unmasked(unit, false, must(r.Hold(update(unit/10, q...), 7))(t)))(t).Vectors[0]
 	}
-	if unique > length/50 || least == 0 { // the sum of three extremes can only be that
-		t.Errorf("%d of %d coordinates tell all three updates; one fits %d triples", unique, length, least)
+	truth, guess := sent(ones), sent(append(ones[1:], 0))
+	foreseen := 0
+	for k, x := range truth {
+		foreseen += count(x != 0 && guess[k] != 0)
+	}
+	if foreseen > 2*length/100 || !slices.Equal(truth, sent(ones)) {
+		t.Errorf("%d of about %d are foreseen, or the same update is rounded in another way", foreseen,
+			length/10)
 	}
 }
 

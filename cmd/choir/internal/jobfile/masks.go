@@ -18,7 +18,7 @@ import (
 // declines would cost an attempt.
 func (s *source) fitCohort(j *File) {
 	m := mechanism.MasksOf(j.Privacy)
-	if !m.On || mechanism.CheckMasks(j.Privacy) != nil { // the latter is reported later
+	if !m.On {
 		return
 	}
 	if !s.names("minimum_cohort", j.MinimumCohort != Defaults().MinimumCohort) {

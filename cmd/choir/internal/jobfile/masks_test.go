@@ -75,7 +75,7 @@ unit: row
 label: y
 columns:
   - {name: y, kind: boolean}
-  - {name: words, kind: text, length: 4, buckets: 20000}
+  - {name: words, kind: text, length: 4, buckets: 20000, words: 1}
 `
 
 func readWide(t *testing.T, keys string) (*Submission, error) {
@@ -89,6 +89,7 @@ func readWide(t *testing.T, keys string) (*Submission, error) {
 }
 
 func TestWhatMasksRefuse(t *testing.T) {
+	const deep = masked + "\narchitecture: {name: wide-deep}"
 	for keys, want := range map[string]string{
 		"privacy: {updates: secret}":                               "want masked or plain",
 		"privacy: {hide_among: 3}":                                 "without updates: masked",
@@ -103,11 +104,11 @@ func TestWhatMasksRefuse(t *testing.T) {
 		masked + "\ngoal: 2":                                       "at least 3 nodes; raise it",
 		masked + "\ncompression: {sparse: true}":                   "length depends on a node's rows",
 		masked + "\nrobust: {rule: median}":                        "each node's update by itself",
-		masked + "\nstrategy: {name: feddf}":                       "each node's update by itself",
-		masked + "\nstrategy: {name: fedbuff}":                     "synchronous rounds",
-		masked + "\nstrategy: {name: q-fedavg, q: 1}":              "report on its own rows",
+		deep + "\nstrategy: {name: feddf}":                         "each node's update by itself",
+		deep + "\nstrategy: {name: fedbuff}":                       "synchronous rounds",
+		deep + "\nstrategy: {name: q-fedavg, q: 1}":                "report on its own rows",
 		masked + "\ncanary: 10%":                                   "report on its own rows",
-		masked + "\narchitecture: {name: mlp, leaf_rows: 5}":       "is for name: trees",
+		masked + "\narchitecture: {name: wide-deep, leaf_rows: 5}": "is for name: trees",
 		masked + "\narchitecture: {name: trees, leaf_rows: -1}":    "leaf_rows",
 	} {
 		if _, err := readWide(t, keys); err == nil || !strings.Contains(err.Error(), want) {
@@ -134,7 +135,7 @@ func TestNotesAboutMasks(t *testing.T) {
 	}
 	s, _, _ := submitted(t, masked+"\ncompression: {bits: 8}\narchitecture: {name: mlp, hidden: [300, 300]}\n",
 		federation{protocol: protocol.Current})
-	if note := s.MasksNote(); !strings.Contains(note, "about 145 kB a round, in place of 91 kB") {
+	if note := s.MasksNote(); !strings.Contains(note, "about 143 kB a round, in place of 91 kB") {
 		t.Errorf("at 8 bits: %q", note)
 	}
 }

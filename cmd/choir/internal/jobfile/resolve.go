@@ -17,6 +17,7 @@ import (
 	"choir.example/internal/job/stopping"
 	"choir.example/internal/leaf/protocol"
 	"choir.example/internal/leaf/setting"
+	"choir.example/internal/seam/mechanism"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -77,7 +78,7 @@ func (s *source) completed(complete completion) (File, error) {
 		j.Rounds = min(j.Rounds, most)
 	}
 	s.fitCohort(&j)
-	return j, err
+	return j, cmp.Or(err, mechanism.CheckMasks(j.Privacy)) // before a cohort that follows from them
 }
 
 // Named returns the job's settings and rounds as far as its file names them.
