@@ -83,7 +83,7 @@ func (e *exchange) advance(
 ) (reply *choirv1.ExchangeReply, again <-chan time.Time, err error) {
 	key := rounds.AttemptOf(e.req.Key)
 	r := s.Jobs[key.Job].Find(key.Round, key.Number)
-	if r == nil {
+	if r == nil || !r.Over() && s.Jobs[key.Job].Ended() {
 		if isOver(s, key, e.node) {
 			reply = &choirv1.ExchangeReply{Step: e.req.Step, Over: true,
 				Reason: "the federation no longer has the attempt"}

@@ -86,6 +86,8 @@ func (p *patience) advances(node string) bool {
 	}
 	earned := waitFactor * (p.open - one.Stalled)
 	switch stage := one.Progress.Stage; {
+	case own && p.enough && p.grouped && one.Stalled > p.open: // that was an earlier step
+		return false
 	case !own && p.enough && p.grouped && !one.Left:
 		return p.open < p.duration && one.Stalled < leastStallNeeded
 	case !own && (p.enough || one.Left), own && stage == choirv1.Stage_STAGE_TRAINER && p.hangs(node):

@@ -62,3 +62,29 @@ func TestLatestReportCounts(t *testing.T) {
 		}
 	}
 }
+
+// For which member a later step of a masked round goes on, two seconds after it began.
+func TestPatienceWithMembers(t *testing.T) {
+	own, other := &choirv1.RoundKey{Job: "job"}, &choirv1.RoundKey{Job: "other"}
+	for _, tt := range []struct {
+		name         string
+		key          *choirv1.RoundKey
+		stalled      time.Duration
+		left, enough bool
+		want         bool
+	}{
+		{"it left after the last step", own, 2500 * time.Millisecond, true, true, false},
+		{"its line was cut in this step", own, time.Second, true, true, true},
+		{"its group needs it, and it was idle before", own, time.Hour, true, false, true},
+		{"it works for another job", other, time.Second, false, true, true},
+		{"it hangs in another job", other, time.Minute, false, true, false},
+	} {
+		p := patience{key: AttemptOf(own), grouped: true, duration: time.Minute, open: 2 * time.Second,
+			enough: tt.enough, cohortView: cohortView{nodes: Sightings{"a": {Left: tt.left,
+				Stalled:  tt.stalled,
+				Progress: &choirv1.Progress{Key: tt.key, Stage: choirv1.Stage_STAGE_COMPUTING}}}}}
+		if got := p.advances("a"); got != tt.want {
+			t.Errorf("%s: %t", tt.name, got)
+		}
+	}
+}

@@ -41,10 +41,8 @@ type unmasking struct {
 // unmask gathers the survivors' shares and returns the sum of the groups that they unmask. If these
 // miss the minimum cohort, the round is void; but a sum that would repeat waits for more answers.
 func (m masked) unmask(ctx context.Context, r *state.Round) (*roundUpdates, error) {
-	s := m.Replica.State()
-	if !m.Opens(s, r) && len(s.RoundKeys(r)) > 0 {
-		return nil, errors.Join(errors.New("the round's shares are sealed to other coordinators"),
-			m.Replica.StepDown())
+	if err := m.handOn(ctx, r); err != nil {
+		return nil, err
 	}
 	u := &unmasking{masked: m, round: r, needs: m.needs(r),
 		own: m.PartialSums.Take(AttemptOf(m.key()))}
@@ -70,6 +68,23 @@ func (m masked) unmask(ctx context.Context, r *state.Round) (*roundUpdates, erro
 		return nil, m.tooFew(ctx, have+missingClause(u.missing()))
 	}
 	return &u.all, nil
+}
+
+// handOn gives up the lead if the round's shares are sealed only to other coordinators, and one of
+// them answers.
+func (m masked) handOn(ctx context.Context, r *state.Round) error {
+	s := m.Replica.State()
+	if m.Opens(s, r) {
+		return nil
+	}
+	for _, k := range s.RoundKeys(r) {
+		v, _ := s.Coordinator(k.Coordinator)
+		if _, alive := m.Peers.Applied(ctx, v); alive {
+			return errors.Join(fmt.Errorf("%s must lead, as it can open the round's shares", v.Name),
+				m.Replica.StepDownFor(ctx, v))
+		}
+	}
+	return nil
 }
 
 // wait unmasks groups as their answers come, until the minimum cohort is there, can no longer be
