@@ -1,0 +1,39 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+func TestWatchAndShowTellOfVoidAndWaitingRounds(t *testing.T) {
+	groups := []*choirv1.GroupStatus{{Threshold: 6, Members: 9, Sharers: 9, Survivors: 7}}
+	train := choirv1.RoundKind_ROUND_KIND_TRAIN
+	v := newJobView(&choirv1.JobStatus{Name: "j", State: "running", Reason: "waits for n8",
+		Rounds: []*choirv1.RoundStatus{
+			{Round: 1, Kind: train, State: "abandoned", Reason: "too few", Invited: 9, Accepted: 7,
+				Masking: &choirv1.MaskingStatus{Groups: groups, Void: true}},
+			{Round: 2, Kind: train, State: "cut",
+				Masking: &choirv1.MaskingStatus{Groups: groups, Step: choirv1.Step_STEP_CONFIRM}}}})
+	var watched, shown strings.Builder
+	w := jobNews{out: &watched, printed: map[[2]uint64]bool{}}
+	for range 2 { // the second time there is no news
+		if err := w.print(v); err != nil {
+			t.Fatal(err)
+		}
+	}
+	const want = `j: round 1 (train) void: 7 of 9 updates; 1 group, threshold 6, 7 of 9 survived (too few)
+j: running (waits for n8)
+j: round 2 is at the step confirm (1 group, threshold 6, 7 of 9 survived)
+`
+	if watched.String() != want {
+		t.Errorf("job watch prints\n%swant\n%s", &watched, want)
+	}
+	if err := v.printRounds(&shown); err != nil || !strings.Contains(shown.String(), " void ") {
+		t.Errorf("job show prints\n%s%v", &shown, err)
+	}
+	if got := v.Rounds[0].State; got != "abandoned" {
+		t.Errorf("JSON has the state %q, which older scripts do not know", got)
+	}
+}
