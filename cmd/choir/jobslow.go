@@ -81,7 +81,6 @@ func (w *jobNews) printSlow(v jobView, now time.Time) error {
 		return nil
 	}
 	w.slow, w.slowAt = lines, now
-	lines = append(v.stepText(), lines...)
 	_, err := fmt.Fprintf(w.out, "%s: %s\n", v.Name, strings.Join(lines, "\n"+v.Name+": "))
 	return err
 }
