@@ -119,10 +119,22 @@ func (n *Node) exchange(
 	return n.client.exchange(ctx, req, max(n.cfg.Poll, leastExchangeWait))
 }
 
-func (n *Node) observeStep(key *choirv1.RoundKey, step choirv1.Step) {
+// leavingLab is a Lab whose nodes drop out of masked rounds midway.
+type leavingLab interface {
+	Leaves(node string, round uint64, step string) bool
+}
+
+var errLeaves = &masking.Refusal{Err: errors.New("in the experiment it drops out")}
+
+func (n *Node) observeStep(key *choirv1.RoundKey, step choirv1.Step) error {
+	name := masking.StepName(step)
 	if f := n.deps.Observe.Step; f != nil {
-		f(key.Job, key.Round, key.Attempt, masking.StepName(step))
+		f(key.Job, key.Round, key.Attempt, name)
 	}
+	if lab, ok := n.deps.Lab.(leavingLab); ok && lab.Leaves(n.id.name, key.Round, name) {
+		return errLeaves
+	}
+	return nil
 }
 
 // errSecretsLost declines an attempt whose session has ended, or whose payload is lost. To mask a

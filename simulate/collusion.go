@@ -28,7 +28,7 @@ type collusion struct {
 func (t *trial) collude(m *participation) *collusion {
 	c := &collusion{trial: t, round: m.number, done: make(chan struct{}),
 		computed: map[string]*fedavg.Update{}}
-	for _, p := range m.counted() {
+	for _, p := range m.trainers() {
 		c.expected = append(c.expected, p.name)
 	}
 	if !slices.ContainsFunc(c.expected, func(name string) bool { return t.lies(t.nodeIndex[name]) }) {

@@ -13,7 +13,8 @@ import (
 // everything takes on a virtual clock that starts at midnight. In the zero value, all nodes do
 // everything at once.
 type FleetSettings struct {
-	// share of a cohort that drops out and never answers in a round
+	// share of a cohort that drops out and never answers in a round; under masks each
+	// does so at a random one of the round's five steps
 	Dropout float64 `json:"dropout,omitempty" yaml:"dropout"`
 	// share of a cohort that does not finish all local epochs
 	Stragglers float64 `json:"stragglers,omitempty" yaml:"stragglers"`

@@ -4,13 +4,11 @@ import (
 	"crypto/ed25519"
 	"fmt"
 	"math/rand/v2"
-	"slices"
+	"sync"
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/encoding"
 	"choir.example/internal/leaf/seeds"
-	"choir.example/internal/leaf/setting"
-	"choir.example/internal/seam/family"
 	"choir.example/internal/seam/mechanism"
 	"choir.example/model"
 	"choir.example/privacy/secagg"
@@ -22,8 +20,13 @@ type carrier interface {
 	collects() bool
 	// add returns the sum of a round's updates, and the bytes that they take. It may use them up.
 	add(round int, each []fedavg.Named) (sum *fedavg.Sum, sent int64, err error)
-	// carried returns the nodes whose updates can count if these take part.
-	carried(nodes []participant) ([]participant, error)
+	// leaves returns the step of a round at which a node drops out, or "" if it does so at once.
+	leaves(seed uint64, name string) (step string)
+	// settle decides which of the updates that are in time enter the sum. Samplers call it
+	// concurrently.
+	settle(m *participation) error
+	// demands returns the minimum cohort and the attempts of a round at fidelity system.
+	demands() (least, attempts int)
 	// withhold clears the evaluations of these nodes that would not reach the coordinators.
 	withhold(nodes []participant, each []model.Evaluation) error
 	// updateBytes estimates the size of an update before there is one.
@@ -53,7 +56,6 @@ func (t *trial) leastGroup() int {
 type plainCarrier struct{ *trial }
 
 func (plainCarrier) collects() bool                                   { return false }
-func (plainCarrier) carried(all []participant) ([]participant, error) { return all, nil }
 func (plainCarrier) withhold([]participant, []model.Evaluation) error { return nil }
 func (c plainCarrier) updateBytes() int64                             { return c.algorithm.UpdateBytes() }
 
@@ -76,6 +78,7 @@ func (c plainCarrier) add(round int, each []fedavg.Named) (_ *fedavg.Sum, sent i
 // masks themselves, which cancel.
 type maskedCarrier struct {
 	*trial
+	mu   sync.Mutex                     // guards keys
 	keys map[string]secagg.Announcement // by node; made once, because no secret is ever used
 }
 
@@ -100,12 +103,20 @@ func (c *maskedCarrier) add(round int, each []fedavg.Named) (_ *fedavg.Sum, sent
 	if err != nil {
 		return nil, 0, err
 	}
-	all := fedavg.NewSum(r.Shape)
+	all, counted := fedavg.NewSum(r.Shape), map[string]bool{}
+	for _, p := range c.participation(round).counted() {
+		counted[p.name] = true
+	}
 	for _, g := range roster.Groups {
 		var group []*encoding.Held
 		var weights []uint64
 		for _, m := range g.Members {
-			group, weights = append(group, held[m.Name]), append(weights, m.Weight)
+			if weights = append(weights, m.Weight); counted[m.Name] {
+				group = append(group, held[m.Name])
+			}
+		}
+		if len(group) == 0 {
+			continue
 		}
 		sum, err := r.Unmasked(g.Unit, false, group...)
 		if err == nil {
@@ -117,22 +128,6 @@ func (c *maskedCarrier) add(round int, each []fedavg.Named) (_ *fedavg.Sum, sent
 		sent += int64(len(group)) * r.MaskedBytes(g.Unit, false, weights...)
 	}
 	return all, sent, nil
-}
-
-func (c *maskedCarrier) carried(nodes []participant) ([]participant, error) {
-	if f := family.Part(c.algorithm.Network.Family()); f.FixedGroups && len(nodes) < len(c.parts) {
-		return nil, setting.Errorf("privacy.updates", " is masked, so %s waits for all nodes in every "+
-			"round, and only %d of %d take part; leave cohort and the fleet's failures out", f.Name,
-			len(nodes), len(c.parts))
-	}
-	roster, err := c.arrange(membersOf(nodes))
-	if err != nil {
-		return nil, err
-	}
-	return slices.DeleteFunc(nodes, func(p participant) bool {
-		_, _, placed := roster.Find(p.name)
-		return !placed
-	}), nil
 }
 
 func (c *maskedCarrier) withhold(nodes []participant, each []model.Evaluation) error {
@@ -177,6 +172,8 @@ func (c *maskedCarrier) arrange(members []secagg.Member) (*secagg.Roster, error)
 
 // announcement returns a node's keys, which only have to differ from the others'.
 func (c *maskedCarrier) announcement(name string) (secagg.Announcement, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	if a, ok := c.keys[name]; ok {
 		return a, nil
 	}

@@ -81,12 +81,10 @@ func newEngine(t *trial) (*engine, error) {
 // round makes the next model and returns the number of updates in it.
 func (e *engine) round(ctx context.Context, number int) (counted int, err error) {
 	t := e.trial
-	drawn := t.participants(number)
-	if len(drawn) == 0 {
-		return 0, nil // the round is skipped and keeps the model
-	}
-	if drawn, err = t.carrier.carried(drawn); err != nil {
-		return 0, err
+	plan := t.participation(number)
+	drawn := plan.trainers()
+	if len(drawn) == 0 || plan.impossible != nil {
+		return 0, plan.impossible // a round that is skipped keeps the model
 	}
 	m := &mathRound{
 		number: number, seed: t.seed(number), global: e.global, shared: t.algorithm.Shared(e.state),
@@ -97,7 +95,7 @@ func (e *engine) round(ctx context.Context, number int) (counted int, err error)
 		return 0, err
 	}
 	e.global = next
-	return len(m.drawn), nil
+	return len(plan.counted()), nil
 }
 
 // mathRound is the state of one round.
@@ -222,8 +220,10 @@ func (w *worker) train(ctx context.Context, m *mathRound) *fedavg.Sum {
 			m.next.Store(int64(len(m.drawn)))
 			return w.sum
 		}
-		m.memories.keep(p.node, w.client.Memory()) // every update of a round counts
-		w.trial.saturated.Add(int64(w.client.Saturated()))
+		if !p.lost {
+			m.memories.keep(p.node, w.client.Memory())
+			w.trial.saturated.Add(int64(w.client.Saturated()))
+		}
 		if m.each != nil {
 			m.each[i] = fedavg.Named{Node: p.name, Update: u.Clone()}
 		}

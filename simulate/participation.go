@@ -16,7 +16,7 @@ import (
 type outcome int
 
 const (
-	inTime  outcome = iota // its update is in the next model
+	inTime  outcome = iota // its update is in the next model, unless masks lose it
 	dropped                // it never answers
 	late                   // its update, if it sends one, arrives after the round is over
 )
@@ -26,6 +26,7 @@ type drawnNode struct {
 	participant
 	outcome
 	sends   bool    // it sends an update, even if too late
+	leaves  string  // step of a masked round at which it drops out after its keys; "": it stays
 	arrives float64 // seconds after the round began
 }
 
@@ -36,11 +37,19 @@ type participation struct {
 	drawn      []drawnNode // by name
 	skipped    string      // why the round makes no model; empty if it makes one
 	begin, end float64     // on the virtual clock
+
+	groups, groupsCounted int   // of a masked round
+	impossible            error // why the experiment cannot have such a round
 }
 
 // counted returns the nodes whose updates make the next model, by name. It returns none if the
 // round is skipped.
-func (m *participation) counted() (ps []participant) {
+func (m *participation) counted() []participant {
+	return slices.DeleteFunc(m.trainers(), func(p participant) bool { return p.lost })
+}
+
+// trainers is like counted, with the nodes whose updates a masked round loses.
+func (m *participation) trainers() (ps []participant) {
 	if m.skipped != "" {
 		return nil
 	}
@@ -189,7 +198,11 @@ func (c *sampler) drawNext() {
 			drawnNode{participant: participant{name: name, node: t.nodeIndex[name]}, sends: true})
 	}
 	c.drawFailures(&m, seed, drawn)
-	c.decideOutcomes(&m, goal, seed)
+	if c.decideOutcomes(&m, goal, seed); m.skipped == "" {
+		if m.impossible = t.carrier.settle(&m); m.groups > 0 {
+			m.skipped = c.tooFew(len(m.drawn), len(m.counted()))
+		}
+	}
 	c.last = m
 }
 
@@ -287,7 +300,9 @@ func (c *sampler) drawFailures(m *participation, seed uint64, drawn []string) {
 	}
 	for _, name := range drawShare("dropout", m.number, seed, drawn, s.Dropout) {
 		d := of(name)
-		d.outcome, d.sends = dropped, false
+		if d.leaves = c.trial.carrier.leaves(seed, name); d.leaves == "" || d.outcome != inTime {
+			d.outcome, d.sends = dropped, false
+		}
 	}
 }
 
@@ -341,10 +356,11 @@ func (m *participation) arrivals(seed uint64) []*drawnNode {
 
 // roundSummary says how a round ended and what it cost.
 type roundSummary struct {
-	dropped, late     int
-	skipped           string
-	seconds           float64 // on the virtual clock, at the round's end
-	received, tooLate int64   // bytes of models sent to nodes, and of updates that do not count
+	dropped, late         int
+	groups, groupsCounted int
+	skipped               string
+	seconds               float64 // on the virtual clock, at the round's end
+	received, tooLate     int64   // bytes of models sent to nodes, and of updates that do not count
 }
 
 func (c *sampler) summary(round int) roundSummary {
@@ -352,10 +368,15 @@ func (c *sampler) summary(round int) roundSummary {
 	a := roundSummary{
 		dropped: m.count(dropped), late: m.count(late), skipped: m.skipped, seconds: m.end,
 		received: int64(len(m.drawn)) * c.payload.down,
+		groups:   m.groups, groupsCounted: m.groupsCounted,
 	}
 	for i := range m.drawn {
-		if d := &m.drawn[i]; d.sends && (d.outcome != inTime || m.skipped != "") {
+		d := &m.drawn[i]
+		if d.sends && (d.outcome != inTime || d.lost || m.skipped != "") {
 			a.tooLate += c.payload.up
+		}
+		if d.outcome == inTime && d.leaves != "" {
+			a.dropped++
 		}
 	}
 	return a

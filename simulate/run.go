@@ -80,12 +80,15 @@ type Point struct {
 	AUC      *float64 // as in Measured; nil if the round was not measured
 	Digest   string
 	Counted  int     // updates that made the model
-	Dropped  int     // drawn nodes that never answered
+	Dropped  int     // drawn nodes that never answered, or left a masked round midway
 	Late     int     // drawn nodes that answered too late
 	Skipped  string  // why the round made no model; empty if it made one
 	Seconds  float64 // on the virtual clock, at the round's end
 	Sent     int64   // bytes of updates from nodes
 	Received int64   // bytes of models to nodes
+
+	Groups        int // that a masked round formed
+	GroupsCounted int // those of them that were unmasked
 }
 
 // Result is the outcome of a run. Scripts rely on its JSON form.
@@ -128,6 +131,8 @@ type Result struct {
 	Validation    []Validation `json:"validation,omitempty"` // of each round
 	Validated     *Validation  `json:"validated,omitempty"`  // of the released round
 	Notes         []string     `json:"notes,omitempty"`      // advice on how training ended
+
+	Groups GroupCount `json:"groups,omitzero"` // zero unless updates are masked
 }
 
 // Ended reports whether Final belongs to the last round. It does not if nothing was measured or the
@@ -283,6 +288,7 @@ func (t *trial) finishRound(
 	r := t.result
 	r.VirtualSeconds, r.BytesUp, r.BytesDown = p.Seconds, r.BytesUp+p.Sent, r.BytesDown+p.Received
 	r.Rounds, r.ModelDigest, r.Saturated = round, p.Digest, r.Saturated+t.saturated.Swap(0)
+	r.Groups.add(p)
 	if p.Skipped != "" {
 		r.Skipped = append(r.Skipped, SkippedRound{round, p.Skipped})
 	}
@@ -303,6 +309,7 @@ func (t *trial) point(round, counted int) Point {
 		Round: round, Accuracy: math.NaN(), Loss: math.NaN(), Counted: counted,
 		Dropped: a.dropped, Late: a.late, Skipped: a.skipped, Seconds: a.seconds,
 		Sent: t.sent.Swap(0) + a.tooLate, Received: a.received,
+		Groups: a.groups, GroupsCounted: a.groupsCounted,
 	}
 }
 

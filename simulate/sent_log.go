@@ -100,8 +100,8 @@ func (l *sentLog) nodes(round int) map[string]bool {
 	return all
 }
 
-// closed returns the sums for a round that is over, and forgets the round.
-func (l *sentLog) closed(round, updates int) (sent, saturated int64, err error) {
+// closed returns the sums for the counted updates of a round that is over, and forgets the round.
+func (l *sentLog) closed(round int, counted []participant) (sent, saturated int64, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.err != nil {
@@ -109,11 +109,15 @@ func (l *sentLog) closed(round, updates int) (sent, saturated int64, err error) 
 	}
 	all := l.rounds[round]
 	delete(l.rounds, round)
-	if len(all) != updates {
-		return 0, 0, fmt.Errorf("%d updates count, but the sizes of only %d are known, as after a power cut: %w", updates, len(all), federation.ErrFederation)
+	known := 0
+	for _, p := range counted {
+		if u, ok := all[p.name]; ok {
+			sent, saturated, known = sent+u.Bytes, saturated+u.Saturated, known+1
+		}
 	}
-	for _, u := range all {
-		sent, saturated = sent+u.Bytes, saturated+u.Saturated
+	if known != len(counted) {
+		return 0, 0, fmt.Errorf("%d updates count, but the sizes of only %d are known, as after a "+
+			"power cut: %w", len(counted), known, federation.ErrFederation)
 	}
 	return sent, saturated, nil
 }

@@ -26,6 +26,9 @@ type pointLine struct {
 	Seconds  float64  `json:"virtual_seconds,omitempty"`
 	Sent     int64    `json:"sent_bytes"`
 	Received int64    `json:"received_bytes"`
+
+	Groups        int `json:"groups,omitempty"`
+	GroupsCounted int `json:"groups_counted,omitempty"`
 }
 
 // MarshalJSON writes a point as an object, without metrics that were not measured.
@@ -33,6 +36,7 @@ func (p Point) MarshalJSON() ([]byte, error) {
 	l := pointLine{
 		Round: p.Round, Digest: p.Digest, Counted: p.Counted, Dropped: p.Dropped, Late: p.Late,
 		Skipped: p.Skipped, Seconds: p.Seconds, Sent: p.Sent, Received: p.Received, AUC: p.AUC,
+		Groups: p.Groups, GroupsCounted: p.GroupsCounted,
 	}
 	if !math.IsNaN(p.Accuracy) {
 		l.Accuracy, l.Loss = &p.Accuracy, &p.Loss
@@ -50,6 +54,7 @@ func (p *Point) UnmarshalJSON(b []byte) error {
 		Round: l.Round, Accuracy: math.NaN(), Loss: math.NaN(), Digest: l.Digest, Counted: l.Counted,
 		Dropped: l.Dropped, Late: l.Late,
 		Skipped: l.Skipped, Seconds: l.Seconds, Sent: l.Sent, Received: l.Received, AUC: l.AUC,
+		Groups: l.Groups, GroupsCounted: l.GroupsCounted,
 	}
 	if l.Accuracy != nil && l.Loss != nil {
 		p.Accuracy, p.Loss = *l.Accuracy, *l.Loss

@@ -186,6 +186,9 @@ func (t *trial) countUpdates() error {
 	}
 	for round := range t.rounds {
 		m := t.participation(round + 1)
+		if m.impossible != nil {
+			return m.impossible
+		}
 		if m.skipped != "" {
 			return fmt.Errorf("round %d would be skipped: %s; fidelity system cannot skip rounds, want fidelity math", round+1, m.skipped)
 		}
@@ -216,14 +219,15 @@ func (t *trial) job() (*choirv1.JobSpec, error) {
 	if n := jobspec.Needs(settings); n > protocol.V1 {
 		needs = n
 	}
+	least, attempts := t.carrier.demands()
 	return &choirv1.JobSpec{
 		Name: jobName, Protocol: needs, Model: jobName, Algorithm: algorithm, Examples: examples,
 		Publish: jobspec.PublishNone,
 		Rounds:  uint64(t.rounds), Seed: t.cfg.Seed, WeightCap: t.algorithm.WeightCap,
-		MinimumCohort: uint32(t.leastGroup()),
+		MinimumCohort: uint32(least),
 		Goal:          uint32(t.sampler.wanted()),
 		DurationMs:    uint64(time.Hour / time.Millisecond), WaitMs: uint64(time.Hour / time.Millisecond),
-		MaxAttempts: 1,
+		MaxAttempts: uint32(attempts),
 	}, nil
 }
 
@@ -328,7 +332,7 @@ func (s *systemRun) follow(ctx context.Context) error {
 	s.mu.Unlock()
 	last, err := s.f.WaitJob(within, jobName, func(status *choirv1.JobStatus) {
 		for _, r := range status.Rounds {
-			if r.State != "closed" || int(r.Round) != s.done+1 || s.ended {
+			if r.State != "closed" && !r.Masking.GetVoid() || int(r.Round) != s.done+1 || s.ended {
 				continue
 			}
 			if err := s.roundClosed(within, r); err != nil {
@@ -354,9 +358,10 @@ func (s *systemRun) follow(ctx context.Context) error {
 
 // roundClosed takes in a round.
 func (s *systemRun) roundClosed(ctx context.Context, r *choirv1.RoundStatus) error {
-	if want := s.trial.expectedUpdates[r.Round-1]; int(r.Accepted) != want {
-		return fmt.Errorf("round %d: %d updates count, want %d%s: %w", r.Round, r.Accepted, want,
-			s.lastWarning(), federation.ErrFederation)
+	t, round := s.trial, int(r.Round)
+	plan := t.participation(round)
+	if err := plan.compare(r); err != nil {
+		return fmt.Errorf("round %d: %w%s: %w", r.Round, err, s.lastWarning(), federation.ErrFederation)
 	}
 	body, err := s.f.Blob(ctx, r.Model)
 	if err != nil {
@@ -366,15 +371,13 @@ func (s *systemRun) roundClosed(ctx context.Context, r *choirv1.RoundStatus) err
 	if err != nil {
 		return fmt.Errorf("round %d: %w", r.Round, err)
 	}
-	t := s.trial
-	sent, saturated, err := s.testbed.sent.closed(int(r.Round), int(r.Accepted))
+	sent, saturated, err := s.testbed.sent.closed(round, plan.counted())
 	if err != nil {
 		return fmt.Errorf("round %d: %w", r.Round, err)
 	}
-	round := int(r.Round)
 	t.sent.Store(sent)
 	t.saturated.Store(saturated)
-	reached, err := t.finishRound(ctx, round, int(r.Accepted), params)
+	reached, err := t.finishRound(ctx, round, len(plan.counted()), params)
 	if err != nil {
 		return err
 	}

@@ -70,7 +70,7 @@ func (b *testbed) round(number int) *roundState {
 	m := b.sampler.round(number)
 	c := &roundState{number: number, available: map[string]bool{}, drawn: map[string]drawnNode{},
 		computed: b.sent.nodes(number), failed: map[string]error{}}
-	for _, p := range m.counted() {
+	for _, p := range m.trainers() {
 		c.expected = append(c.expected, p.name)
 	}
 	if c.collusion = b.trial.collude(m); c.collusion != nil {

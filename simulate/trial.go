@@ -236,12 +236,9 @@ const jobName = "experiment"
 type participant struct {
 	name   string
 	node   int
-	epochs int // 0 means all
+	epochs int  // 0 means all
+	lost   bool // in a masked round: it trains, and its update does not enter the sum
 }
-
-// participants returns the nodes whose updates make the next model, by name. It returns none if the
-// round is skipped.
-func (t *trial) participants(round int) []participant { return t.participation(round).counted() }
 
 // participation returns who is drawn for a round and what happens to them. The result is valid
 // until the next call. It is not safe for concurrent use.

@@ -198,7 +198,9 @@ func (s *session) ask(ctx context.Context, message []byte) ([]byte, error) {
 
 func (s *session) enter(ctx context.Context, step choirv1.Step) error {
 	s.all.locked(func() { s.step = step })
-	s.all.deps.Step(s.key, step)
+	if err := s.all.deps.Step(s.key, step); err != nil {
+		return err
+	}
 	return ctx.Err()
 }
 

@@ -38,8 +38,9 @@ type Deps struct {
 	Records *Records
 	// Exchange sends a step's message until the round is over or asks for another step.
 	Exchange func(context.Context, *choirv1.ExchangeRequest) (*choirv1.ExchangeReply, error)
-	// Step is called when a step begins, before the session does anything for it.
-	Step func(*choirv1.RoundKey, choirv1.Step)
+	// Step is called when a step begins, before the session does anything for it. An error ends the
+	// session.
+	Step func(*choirv1.RoundKey, choirv1.Step) error
 	// Ended is told why a session ended: nil if its update is in the round's sum. It returns what
 	// coordinators must hear, or nil. It is not called if Admit or a stop ends a session that may
 	// still count.
