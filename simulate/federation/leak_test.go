@@ -1,12 +1,20 @@
 package federation
 
 import (
+	"bytes"
+	"compress/flate"
 	"log/slog"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 
+	"choir.example/fedavg"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/protocol"
 	"choir.example/internal/leaf/slow"
 	"choir.example/node"
+	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 	"choir.example/simulate/internal/fixture"
 )
@@ -16,8 +24,18 @@ import (
 // files, in logs, in what nodes sign, or in what is published. The schema lists the category, so it
 // may appear after decryption. That it does not appear before shows that wire and disks are
 // encrypted.
+//
+// In a masked job no update leaves its node either, not even for those who can decrypt.
 func TestNothingLeaks(t *testing.T) {
 	slow.Test(t)
+	t.Run("plain", func(t *testing.T) { nothingLeaks(t, false) })
+	t.Run("masked", func(t *testing.T) {
+		slow.Proof(t)
+		nothingLeaks(t, true)
+	})
+}
+
+func nothingLeaks(t *testing.T, masked bool) {
 	t.Parallel()
 	schema, parts := fixture.Parts(t, 3, 0)
 	s := fixture.NewSecret(t, schema)
@@ -25,13 +43,24 @@ func TestNothingLeaks(t *testing.T) {
 		&fixture.Recorder{}
 	network.Capture(wire)
 	dir, served := t.TempDir(), make(chan string, 3)
+	var f *Federation
+	seen := &updates{masked: masked}
 	f, err := Start(t.Context(), FederationConfig{
 		Dir: dir, Cluster: "test", Coordinators: 3, Schema: schema, Parts: parts, Network: network,
 		Serve: true,
 		Log:   slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug})),
-		Node: func(string) node.Observer {
+		Node: func(name string) node.Observer {
 			return node.Observer{
-				Sending:  func(_ string, _ uint64, _ uint32, payload []byte) { _, _ = signed.Write(payload) },
+				Sending: func(_ string, _ uint64, _ uint32, payload []byte) {
+					_, _ = signed.Write(payload)
+					seen.add(&seen.sent, payload)
+				},
+				Holding: func(_ string, _ uint64, _ uint32, payload []byte) { seen.add(&seen.held, payload) },
+				Step: func(_ string, _ uint64, _ uint32, step string) {
+					if name == far && step == "confirm" { // coordinators have all inputs, and wait
+						seen.add(&seen.stored, f.backup(t))
+					}
+				},
 				Released: func(model string, _ uint64, _ string) { served <- model },
 			}
 		},
@@ -57,6 +86,15 @@ func TestNothingLeaks(t *testing.T) {
 	}
 	spec := PurchaseJob(schema, len(parts), 2, 0)
 	spec.StudentRows, spec.StudentEpochs, spec.GateStudentPpm = 500, 2, 1_000_000
+	if masked {
+		settings, err := jobspec.Settings(spec)
+		if settings.Privacy.Updates = fedavg.UpdatesMasked; err == nil {
+			spec.Algorithm, err = jobspec.Encode(settings)
+		}
+		if spec.Protocol, spec.MinimumCohort = protocol.V3, 3; err != nil {
+			t.Fatal(err)
+		}
+	}
 	status := runJob(t, f, spec)
 	published := publishedBy(t, f, spec, status)
 	s.Standardise(t, releasedBy(t, f, spec), parts[1].Train[0])
@@ -81,6 +119,64 @@ func TestNothingLeaks(t *testing.T) {
 		t.Errorf("the wire carried %d bytes and among them %v", len(wire.Bytes()), found)
 	}
 	fixture.SearchFiles(t, dir, s, len(parts))
+	seen.check(t, signed.Bytes(), log.Bytes(), published, wire.Bytes())
+}
+
+// updates collects what nodes hold before masking, what they send before sealing, and backups, which
+// have what coordinators store before it is encrypted.
+type updates struct {
+	masked             bool
+	mu                 sync.Mutex // guards the fields below
+	held, sent, stored [][]byte
+}
+
+func (u *updates) add(to *[][]byte, b []byte) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	*to = append(*to, bytes.Clone(b))
+}
+
+// check wants masked updates to look like random bytes, and finds no piece or digest of the plain
+// ones anywhere. In a plain job both checks must object, or they would prove nothing.
+func (u *updates) check(t *testing.T, places ...[]byte) {
+	if !u.masked {
+		u.held = u.sent
+	}
+	all, regular, found := bytes.Join(append(places, u.stored...), nil), 0, 0
+	for _, payload := range u.sent {
+		var packed bytes.Buffer
+		w, _ := flate.NewWriter(&packed, flate.BestSpeed)
+		_, _ = w.Write(payload)
+		if _ = w.Close(); packed.Len() < len(payload)*95/100 {
+			regular++
+		}
+	}
+	for _, payload := range u.held {
+		digest := seal.UpdateDigest(payload)
+		if bytes.Contains(all, digest[:]) || bytes.Contains(all, telling(t, payload)) {
+			found++
+		}
+	}
+	if u.masked && (regular+found > 0 || len(u.held) < 12 || len(u.stored) < 4) ||
+		!u.masked && (regular == 0 || found < len(u.held)) {
+		t.Errorf("of %d updates %d are not random, and %d were found; %d backups", len(u.held), regular,
+			found, len(u.stored))
+	}
+}
+
+// telling returns the 16 bytes after a plain payload's header that have the most different values.
+func telling(t *testing.T, payload []byte) (best []byte) {
+	p, err := fedavg.DecodePayload(payload)
+	if err != nil {
+		t.Fatal(err)
+	}
+	most := 0
+	for piece := range slices.Chunk(payload[len((&fedavg.Payload{Header: p.Header}).Encode()):], 16) {
+		if n := len(slices.Compact(slices.Sorted(slices.Values(piece)))); n > most {
+			best, most = piece, n
+		}
+	}
+	return best
 }
 
 // publishedBy returns everything that an operator can read: the models of all rounds, the variants

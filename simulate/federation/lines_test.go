@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/leaf/slow"
 	"choir.example/internal/wire/slowline"
@@ -27,7 +28,7 @@ const (
 )
 
 // Each seed draws lines from 32 kbit/s up, with round trips up to 1.5 s, cuts and outages. A job without
-// a duration has every shop in every round, and all serve its release.
+// a duration has every shop in every round, and all serve its release. So has a masked job after it.
 func TestFleetsOnPoorLines(t *testing.T) {
 	slow.Proof(t)
 	for i := range *lineFleets {
@@ -52,6 +53,10 @@ func TestFleetsOnPoorLines(t *testing.T) {
 				for _, name := range s.Nodes() {
 					s.serves(name, 1, 5*time.Minute)
 				}
+				s.submitMasked("masked", 2, func(a *fedavg.Settings, spec *choirv1.JobSpec) {
+					a.Architecture.Hidden, spec.MinimumCohort = []int{100, 50 + s.rng.IntN(150)}, 5
+				})
+				s.finishIn("masked", "5/5 t4")
 			})
 		})
 	}

@@ -2,9 +2,9 @@ package federation
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -31,13 +31,22 @@ type shops struct {
 	lines map[string]*slowline.Line
 	rng   *rand.Rand
 	kept  recount.Keeper
+	// reports whether a restore is going to lose a receipt's round; may be nil
+	forgotten func(audit.Receipt) bool
+
+	mu    sync.Mutex // guards hooks
+	hooks []func(moment)
 }
 
 // far is the node whose line most tests make worse.
 const far = "node-01"
 
-// withShops runs a test in a bubble. Afterwards each receipt must be in the log exactly once.
-func withShops(t *testing.T, seed uint64, coordinators, nodes int, test func(*shops)) {
+// withShops runs a test in a bubble. Afterwards each receipt must be in the log exactly once,
+// and the log must verify.
+func withShops(
+	t *testing.T, seed uint64, coordinators, nodes int, test func(*shops),
+	changes ...func(*shops, *FederationConfig),
+) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := &shops{t: t, lines: map[string]*slowline.Line{}, rng: rand.New(rand.NewPCG(seed, 0))}
@@ -47,6 +56,9 @@ func withShops(t *testing.T, seed uint64, coordinators, nodes int, test func(*sh
 			s.lines[NodeName(i)] = &slowline.Line{}
 			cfg.Parts = append(cfg.Parts, data.Parts{Train: noisyRows(s.rng, 20, false),
 				Validation: noisyRows(s.rng, 20, false), Held: noisyRows(s.rng, 1, false)})
+		}
+		for _, change := range changes {
+			change(s, &cfg)
 		}
 		t.Cleanup(func() { time.Sleep(time.Minute) }) // bytes under way arrive
 		s.Federation = start(t, cfg)
@@ -59,7 +71,15 @@ func withShops(t *testing.T, seed uint64, coordinators, nodes int, test func(*sh
 func (s *shops) tune(cfg *node.Config, deps *node.Deps) {
 	cfg.Control, deps.Listener = false, bufconn.Listen(memoryBuffer) // a socket holds up virtual time
 	deps.Dial = s.lines[cfg.Name].Over(deps.Dial)
-	deps.Observe.Receipt, deps.Observe.Holding = s.kept.Receipt, s.kept.Holding
+	deps.Observe.Holding = s.kept.Holding
+	deps.Observe.Receipt = func(r audit.Receipt, payload []byte) {
+		if s.forgotten == nil || !s.forgotten(r) {
+			s.kept.Receipt(r, payload)
+		}
+	}
+	deps.Observe.Step = func(job string, round uint64, _ uint32, step string) {
+		s.step(moment{cfg.Name, job, round, step})
+	}
 }
 
 func (s *shops) must(err error) {
@@ -98,15 +118,29 @@ func (s *shops) recount() {
 	for _, name := range s.Nodes() {
 		s.until(name+" has its answers", 5*time.Minute, func() bool { return s.status(name).Waiting == 0 })
 	}
+	if tally := s.kept.Recount(s.records()); !tally.OK() {
+		s.t.Errorf("%+v", tally)
+	}
+}
+
+// records returns the audit log, which must verify.
+func (s *shops) records() []audit.Record {
 	file, err := s.Bundle(s.t.Context())
 	s.must(err)
+	if report := s.Verify(file); !report.OK {
+		s.t.Errorf("%+v", report)
+	}
 	bundle, err := audit.DecodeBundle(file)
 	s.must(err)
 	records, err := bundle.Decoded()
 	s.must(err)
-	if tally := s.kept.Recount(records); !tally.OK() {
-		s.t.Errorf("%+v", tally)
-	}
+	return records
+}
+
+func (s *shops) job(name string) *choirv1.JobStatus {
+	job, err := s.Operator().GetJob(s.t.Context(), &choirv1.GetJobRequest{Name: name})
+	s.must(err)
+	return job
 }
 
 // restart stops a node and starts it again after some time. If it is killed, it says no goodbye.
@@ -114,13 +148,10 @@ func (s *shops) restart(name string, killed bool, after time.Duration) {
 	if killed {
 		s.lines[name].Cut(after)
 	}
-	e := s.nodes[name]
-	e.cancel()
-	s.must(errors.Join(<-e.done, e.n.Close()))
+	s.StopNode(name)
 	time.Sleep(after)
-	e.deps.Listener = bufconn.Listen(memoryBuffer)
-	s.must(e.open())
-	s.runNode(e)
+	s.nodes[name].deps.Listener = bufconn.Listen(memoryBuffer)
+	s.must(s.RestartNode(name))
 }
 
 // cutEvery cuts a line again and again until the test ends.

@@ -1,0 +1,285 @@
+package federation
+
+import (
+	"bytes"
+	"crypto/rand"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"choir.example/coordinator"
+	"choir.example/fedavg"
+	"choir.example/internal/leaf/slow"
+	"choir.example/internal/wire/slowline"
+	"choir.example/model"
+	"choir.example/privacy/audit"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// moment is when a node begins a step of a masked round.
+type moment struct {
+	node, job string
+	round     uint64
+	step      string
+}
+
+// onStep adds a function that nodes call before each step.
+func (s *shops) onStep(f func(moment)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.hooks = append(s.hooks, f)
+}
+
+func (s *shops) step(m moment) {
+	s.mu.Lock()
+	hooks := s.hooks
+	s.mu.Unlock()
+	for _, f := range hooks {
+		f(m)
+	}
+}
+
+// stopAt stops a node at the first such moment, and then closes the channel. If it is killed, it says
+// no goodbye.
+func (s *shops) stopAt(at moment, killed bool) <-chan struct{} {
+	stopped := make(chan struct{})
+	stop := sync.OnceFunc(func() {
+		if killed {
+			s.lines[at.node].Cut(5 * time.Second)
+		}
+		s.StopNode(at.node)
+		close(stopped)
+	})
+	s.onStep(func(m moment) {
+		if m == at {
+			stop()
+		}
+	})
+	return stopped
+}
+
+// In each step the leader dies, and with it as many nodes as the threshold of 4 in 6 allows. The
+// round closes at its first attempt and is charged once. withShops then finds that its sum is that of
+// the survivors without masks, and that the audit log verifies.
+func TestGuardLeaderKilledInEachStep(t *testing.T) {
+	slow.Proof(t)
+	var kills []*LeaderKill
+	aim := func(_ *shops, cfg *FederationConfig) {
+		for _, step := range steps {
+			kills = append(kills, NewLeaderKill(step, 1, cfg.Network, time.Now))
+			kills[len(kills)-1].At(step)
+		}
+		cfg.Coordinator.RoundClosed = kills[len(kills)-1].Observer().RoundClosed
+		cfg.Coordinator.Leading = func(name string, term uint64) {
+			for _, k := range kills {
+				k.Observer().Leading(name, term)
+			}
+		}
+	}
+	want := []string{"4/4 t3", "4/6 t4", "4/6 t4", "6/6 t4", "6/6 t4"}
+	withShops(t, 1, 3, 6, func(s *shops) {
+		for i, step := range steps {
+			k, lost := kills[i], []string{NodeName(i), NodeName(i + 1)}
+			k.Attach(s.Federation)
+			s.onStep(func(m moment) { k.Step(m.job, m.round, 1, m.step) })
+			for _, name := range lost {
+				s.stopAt(moment{name, step, 1, step}, true)
+			}
+			s.submitMasked(step, 1, nil)
+			job := s.ended(step, "finished")
+			_, took, ok := k.Failover()
+			if len(job.Rounds) != 2 || groupsOf(job.Rounds[1]) != want[i] || !ok {
+				s.t.Fatalf("%s: killed %q; want one attempt with %s:\n%s", step, k.Victim(), want[i],
+					describe(job))
+			}
+			s.t.Logf("%s: the step ended %v after the kill", step, took)
+			s.must(s.Restart(k.Victim()))
+			for _, name := range lost {
+				s.restart(name, false, 0)
+			}
+			time.Sleep(15 * time.Second)
+		}
+		charges := map[string]int{}
+		for _, r := range s.records() {
+			if c, ok := r.(*audit.Charged); ok && c.Round == 1 {
+				charges[c.Job]++
+			}
+		}
+		for _, step := range steps {
+			if charges[step] != 1 {
+				s.t.Errorf("%s: %d charges", step, charges[step])
+			}
+		}
+	}, aim)
+}
+
+// A group of three needs every member. One that restarts costs an attempt at most, and nothing once
+// it has confirmed: its answer is on its disk.
+func TestMaskedNodeRestartsInEachStep(t *testing.T) {
+	slow.Proof(t)
+	for name, c := range map[string]struct {
+		killed bool
+		line   slowline.Shape
+	}{
+		"stopped":               {},
+		"killed on a slow line": {true, slowline.Shape{Up: 64, Down: 64, RoundTrip: 600 * time.Millisecond}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withShops(t, 1, 1, 3, func(s *shops) {
+				for _, line := range s.lines {
+					line.Set(c.line)
+				}
+				for _, step := range steps {
+					stopped := s.stopAt(moment{far, step, 1, step}, c.killed)
+					s.submitMasked(step, 1, nil)
+					<-stopped
+					s.restart(far, false, 5*time.Second)
+					job, most := s.ended(step, "finished"), 3
+					if step == "unmask" {
+						most = 2
+					}
+					if n := len(job.Rounds); n > most || groupsOf(job.Rounds[n-1]) != "3/3 t3" {
+						s.t.Errorf("%s:\n%s", step, describe(job))
+					}
+				}
+			})
+		})
+	}
+}
+
+// On lines of 64 kbit/s the leader dies in each step of a job's rounds, and one line is cut again and
+// again. Every round counts every node.
+func TestLeaderKilledOnSlowLines(t *testing.T) {
+	slow.Proof(t)
+	for _, step := range steps {
+		t.Run(step, func(t *testing.T) {
+			var k *LeaderKill
+			withShops(t, 1, 3, 4, func(s *shops) {
+				for _, line := range s.lines {
+					line.Set(slowline.Shape{Up: 64, Down: 64, RoundTrip: 600 * time.Millisecond})
+				}
+				s.cutEvery(far, 20*time.Second, time.Second)
+				k.Attach(s.Federation)
+				s.onStep(func(m moment) { k.Step(m.job, m.round, 1, m.step) })
+				s.submitMasked("job", 2, nil)
+				s.finishIn("job", "4/4 t3")
+				if _, _, ok := k.Failover(); !ok {
+					s.t.Error("the leader was not killed")
+				}
+			}, func(_ *shops, cfg *FederationConfig) {
+				k = NewLeaderKill("job", 1, cfg.Network, time.Now)
+				k.At(step)
+				cfg.Coordinator = k.Observer()
+			})
+		})
+	}
+}
+
+// Trees subtract sums, so they wait for a missing node, though the others are enough for a group.
+func TestMaskedTreesWaitForANode(t *testing.T) {
+	slow.Proof(t)
+	for _, step := range []string{"keys", "input"} {
+		t.Run(step, func(t *testing.T) {
+			withShops(t, 1, 1, 4, func(s *shops) {
+				stopped := s.stopAt(moment{far, "job", 2, step}, true)
+				s.submitMasked("job", 4, func(a *fedavg.Settings, _ *choirv1.JobSpec) {
+					a.Architecture = model.Architecture{Name: "trees", Depth: 2}
+				})
+				<-stopped
+				time.Sleep(4 * time.Minute)
+				if job := s.job("job"); job.State != "running" || job.Round != 1 ||
+					!strings.Contains(job.Reason, far) {
+					s.t.Errorf("the job is %s after round %d: %s\n%s", job.State, job.Round, job.Reason,
+						describe(job))
+				}
+				s.restart(far, false, 0)
+				job := s.ended("job", "finished")
+				for _, r := range job.Rounds {
+					if r.State == "closed" && groupsOf(r) != "4/4 t3" || job.Round != 4 {
+						s.t.Fatalf("want four rounds of all nodes:\n%s", describe(job))
+					}
+				}
+			})
+		})
+	}
+}
+
+// backup returns what an operator gets, before it is sealed.
+func (f *Federation) backup(t *testing.T) []byte {
+	stream, err := choirv1.NewUpkeepClient(&anyCoordinator{f}).Backup(t.Context(),
+		&choirv1.BackupRequest{})
+	var file []byte
+	if err == nil {
+		file, err = readStream(stream.Recv)
+	}
+	if err != nil {
+		t.Error(err)
+	}
+	return file
+}
+
+// restore replaces the only coordinator by a new one on its address, which goes on from a backup.
+func (s *shops) restore(backup []byte) {
+	lost := s.voters[0]
+	s.Kill(lost.Name)
+	time.Sleep(5 * time.Second)
+	cfg := coordinator.DefaultConfig()
+	cfg.Name, cfg.Dir, cfg.Address = "new", filepath.Join(s.cfg.Dir, "new"), lost.Address
+	deps := coordinator.Deps{Log: s.cfg.Log, Dial: s.cfg.Network.Dialer(cfg.Name), Now: time.Now,
+		Rand: rand.Reader}
+	_, err := coordinator.Restore(cfg, deps, s.authority, bytes.NewReader(backup), 0)
+	s.must(err)
+	deps.Listener, err = s.cfg.Network.Relisten(cfg.Name, cfg.Address)
+	s.must(err)
+	s.voters = []coordinator.Voter{{Name: cfg.Name, Address: cfg.Address}}
+	s.must(s.run(&runningCoordinator{coordinatorSetup: coordinatorSetup{config: cfg, deps: deps}}))
+}
+
+// A backup is restored after later rounds were unmasked, and one node stays away. A second sum of
+// such a round would reveal that node's update. Training skips those rounds. Statistics cannot be
+// skipped, so that job fails.
+func TestRestoreAfterUnmasking(t *testing.T) {
+	slow.Proof(t)
+	for from, state := range map[uint64]string{0: "failed", 2: "finished"} {
+		t.Run(fmt.Sprint("round ", from), func(t *testing.T) {
+			withShops(t, 1, 1, 4, func(s *shops) {
+				var backup []byte
+				s.onStep(func(m moment) {
+					if m == (moment{far, "job", from, "keys"}) && backup == nil {
+						backup = s.backup(s.t)
+					}
+				})
+				var stopped []<-chan struct{}
+				for _, name := range s.Nodes() {
+					stopped = append(stopped, s.stopAt(moment{name, "job", 4, "keys"}, true))
+				}
+				s.submitMasked("job", 5, nil)
+				for _, one := range stopped {
+					<-one
+				}
+				s.restore(backup)
+				for _, name := range s.Nodes()[1:] {
+					s.restart(name, false, 0)
+				}
+				job := s.ended("job", state)
+				s.t.Logf("%s\n%s", job.Reason, describe(job))
+				var closed []uint64
+				for _, r := range job.Rounds {
+					if r.State == "closed" {
+						closed = append(closed, r.Round)
+					}
+				}
+				if from > 0 && !slices.Equal(closed, []uint64{0, 1, 4, 5}) || from == 0 && closed != nil {
+					s.t.Errorf("closed rounds %v", closed)
+				}
+				s.restart(far, false, 0)
+			}, func(s *shops, _ *FederationConfig) {
+				s.forgotten = func(r audit.Receipt) bool { return r.Round >= from && r.Round < 4 }
+			})
+		})
+	}
+}
