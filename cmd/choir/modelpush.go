@@ -113,7 +113,8 @@ func (c *modelPush) masks(
 	case err != nil || p.HideAmong == 0:
 		return none, client.Explain(err)
 	case c.Canary > 0:
-		return none, cli.WithHint(errors.New("an officer requires masks, and a masked job has no canary"),
+		return none, cli.WithHint(
+			errors.New("an officer requires masks, and a masked job has no canary"),
 			"give public rows with --validation FILE, so that nodes measure nothing")
 	}
 	fmt.Fprintf(t.Err, "an officer requires masks, so nodes measure the model with %v\n",

@@ -23,8 +23,8 @@ func TestMaskedRoundsAreShown(t *testing.T) {
 		Groups: append(slices.Repeat([]state.Group{whole}, 99), short)}
 	body := page(t, s, "/jobs/purchase")
 	want(t, body, "step input", ">void<", "1 group, threshold 3, 3 of 3 survived",
-		"100 groups, threshold 3, 299 of 301 survived", `data-name="Group">100<`, ", g</small>", "not yet",
-		"80 more groups")
+		"100 groups, threshold 3, 299 of 301 survived", `data-name="Group">100<`, ", g</small>",
+		"not yet", "80 more groups")
 	never(t, body, hostile)
 	if n := strings.Count(body, `data-name="Group"`); n != shownGroups {
 		t.Errorf("%d groups are shown", n)

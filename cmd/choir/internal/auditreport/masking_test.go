@@ -7,7 +7,7 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// maskedStory has two groups. The second fails in round 1, round 2 is void, and the others count both.
+// maskedStory has two groups. The second fails in round 1, and round 2 is void.
 func maskedStory(rounds uint64) []audit.Record {
 	records := []audit.Record{&audit.Genesis{Cluster: "shop"},
 		&audit.Decision{Action: audit.DecidePolicy, Masks: audit.Masks{HideAmong: 2, Colluders: 1}},
@@ -22,8 +22,10 @@ func maskedStory(rounds uint64) []audit.Record {
 			&audit.GroupsFixed{Job: "j", GroupOf: []uint32{1, 2, 1, 2, 1, 2, 1},
 				Groups: []audit.GroupTerms{terms, terms}},
 			&audit.SharersFixed{Job: "j", Sharers: []uint64{15, 7}},
-			&audit.BatchAccepted{Job: "j", Accepted: []audit.Accepted{{Node: "a"}, {Node: "c"}, {Node: "e"}}},
-			&audit.BatchAccepted{Job: "j", Accepted: []audit.Accepted{{Node: "b"}, {Node: "d"}, {Node: "f"}}},
+			&audit.BatchAccepted{Job: "j",
+				Accepted: []audit.Accepted{{Node: "a"}, {Node: "c"}, {Node: "e"}}},
+			&audit.BatchAccepted{Job: "j",
+				Accepted: []audit.Accepted{{Node: "b"}, {Node: "d"}, {Node: "f"}}},
 			&audit.RoundCut{Job: "j"}, &audit.GroupsConfirmed{Job: "j", Survivors: []uint64{7, 7}})
 		switch n {
 		case 1:
@@ -46,8 +48,9 @@ func TestPageShowsMaskedRounds(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// The second decision says nothing of masks, and keeps them.
 	for text, want := range map[string]int{
-		"masks: required, with at least hide_among 2 and colluders 1":  2, // the second decision keeps it
+		"masks: required, with at least hide_among 2 and colluders 1":  2,
 		"Masked by secure aggregation":                                 1,
 		"1 of 2 groups counted, threshold 3, 6 of 7 survived":          1,
 		">2 groups, threshold 3, 6 of 7 survived":                      99,
