@@ -39,7 +39,8 @@ func TestOwnBatchesAreMergedAfterTheCut(t *testing.T) {
 	r := f.round("c1", 1, state.PhaseOpen)
 	for _, b := range f.member("c1").rounds.Latest("job", r).Batches {
 		p := own[b.ID]
-		if sum := encoding.PlainSum(p.Sum); p.Digest != b.Sum || sum.Count != 1 || sum.Digest() != b.Sum {
+		if sum := encoding.PlainSum(p.Sum); p.Digest != b.Sum || sum.Count != 1 ||
+			sum.Digest() != b.Sum {
 			t.Errorf("batch %v: %d updates with digest %v, committed is %v", b.ID, sum.Count, p.Digest,
 				b.Sum)
 		}

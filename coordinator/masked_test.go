@@ -66,8 +66,8 @@ func (f *maskedFleet) counts(line string) {
 	}
 }
 
-// With a node lost, the others reveal its mask key. If its update counted as well, they would reveal
-// its own mask too, and the update could be read.
+// With a node lost, the others reveal its mask key. If its update counted as well, they would
+// reveal its own mask too, and the update could be read.
 func TestGuardInputAfterTheCut(t *testing.T) {
 	withMaskedFleet(t, 1, 5, func(t *testing.T, f *maskedFleet) {
 		late := f.nodes[4]
@@ -201,8 +201,8 @@ func TestGuardPinsSurviveANewcomer(t *testing.T) {
 	})
 }
 
-// The others could do the round again without a node that has unmasked it, and the difference of the
-// two sums would be its update.
+// The others could do the round again without a node that has unmasked it, and the difference of
+// the two sums would be its update.
 func TestGuardRestoreSkipsUsedRounds(t *testing.T) {
 	slow.Proof(t)
 	withMaskedFleet(t, 1, 4, func(t *testing.T, f *maskedFleet) {
@@ -236,8 +236,8 @@ func TestGuardRestoreSkipsUsedRounds(t *testing.T) {
 	})
 }
 
-// Statistics would repeat, so their round waits for the missing share; a training round is void. While
-// a round is open its blobs are live and hidden from nodes; afterwards they are deleted.
+// Statistics would repeat, so their round waits for the missing share; a training round is void.
+// While a round is open its blobs are live and hidden from nodes; afterwards they are deleted.
 func TestMaskedRoundWaitsOrIsVoid(t *testing.T) {
 	slow.Proof(t)
 	withMaskedFleet(t, 1, 3, func(t *testing.T, f *maskedFleet) {
@@ -298,7 +298,8 @@ func TestStopEndsAWaitingRound(t *testing.T) {
 	})
 }
 
-// A member of a fixed group that fails costs the job no attempts, and while it is away none is made.
+// A member of a fixed group that fails costs the job no attempts, and while it is away none is
+// made.
 func TestFixedGroupIsAwaited(t *testing.T) {
 	slow.Proof(t)
 	withMaskedFleet(t, 1, 5, func(t *testing.T, f *maskedFleet) {
@@ -425,7 +426,8 @@ func TestExchangeRefusesGarbage(t *testing.T) {
 			_, err := client.Exchange(f.ctx(), req)
 			_, relayed := relaysService{Coordinator: c}.Relay(f.ctx(),
 				&choirv1.RelayRequest{Node: node, Request: req})
-			if status.Code(err) != codes.InvalidArgument || status.Code(relayed) != codes.InvalidArgument {
+			if status.Code(err) != codes.InvalidArgument ||
+				status.Code(relayed) != codes.InvalidArgument {
 				t.Errorf("%v with %d bytes: %v; relayed: %v", req.Step, len(req.Message), err, relayed)
 			}
 		}
@@ -464,7 +466,8 @@ func TestExchangeRefusesGarbage(t *testing.T) {
 		}
 		spec := maskedJob(t, 1, logistic)
 		spec.Protocol = protocol.V2 // coordinators that speak only this would take it for a plain job
-		if _, err := f.operators().SubmitJob(f.ctx(), &choirv1.SubmitJobRequest{Spec: spec}); err == nil {
+		_, err := f.operators().SubmitJob(f.ctx(), &choirv1.SubmitJobRequest{Spec: spec})
+		if err == nil {
 			t.Fatal("a masked job was accepted under protocol 2")
 		}
 		f.begin(maskedJob(t, 1, logistic))

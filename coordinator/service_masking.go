@@ -76,8 +76,8 @@ type exchange struct {
 	delivered <-chan struct{} // closed when the leader that has the message is gone; nil before
 }
 
-// advance returns the reply if there is one. Otherwise it sees to it that the present leader has the
-// message; again then says when to try once more, if that failed.
+// advance returns the reply if there is one. Otherwise it sees to it that the present leader has
+// the message; again then says when to try once more, if that failed.
 func (e *exchange) advance(
 	ctx context.Context, s *state.State, reign context.Context,
 ) (reply *choirv1.ExchangeReply, again <-chan time.Time, err error) {

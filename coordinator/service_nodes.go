@@ -331,8 +331,8 @@ func conflicts(s *state.State, key rounds.Attempt, node string, digest state.Dig
 	return counted && a.Update != digest
 }
 
-// known waits a moment until this replica has heard that the attempt takes updates. The node may have
-// learnt of it from another.
+// known waits a moment until this replica has heard that the attempt takes updates. The node may
+// have learnt of it from another.
 func (c nodesService) known(ctx context.Context, key rounds.Attempt) (*state.State, error) {
 	ctx, cancel := context.WithTimeout(ctx, newsTimeout)
 	defer cancel()

@@ -37,8 +37,8 @@ func CheckExchange(req *choirv1.ExchangeRequest) error {
 	case req.GetKey() == nil || req.Step < stepKeys || req.Step > stepUnmask:
 		return status.Error(codes.InvalidArgument, "exchange: the round or the step is missing")
 	case n > maxExchanged || (n == 0) != (req.Step == stepInput):
-		return status.Errorf(codes.InvalidArgument, "exchange: the step %s takes no message of %d bytes",
-			stepName(req.Step), n)
+		return status.Errorf(codes.InvalidArgument,
+			"exchange: the step %s takes no message of %d bytes", stepName(req.Step), n)
 	}
 	return nil
 }
@@ -152,7 +152,8 @@ func (rs *Rounds) Deliver(
 	if err == nil {
 		ctx, cancel := context.WithTimeout(ctx, cluster.PeerTimeout)
 		defer cancel()
-		_, err = choirv1.NewRelaysClient(conn).Relay(ctx, &choirv1.RelayRequest{Node: node, Request: req})
+		_, err = choirv1.NewRelaysClient(conn).Relay(ctx,
+			&choirv1.RelayRequest{Node: node, Request: req})
 	}
 	return err == nil, nil
 }

@@ -26,7 +26,8 @@ type question struct {
 	fresh    bool // the step began under this leader, so response times mean something
 	answered func(r *state.Round, node string) bool
 	// judge returns the nodes for which the step waits, and whether the round could go on without
-	// them. silent are the nodes without an answer, and pending those of them that may still send one.
+	// them. silent are the nodes without an answer, and pending those of them that may still send
+	// one.
 	judge func(r *state.Round, silent, pending []string) (awaited []string, enough bool)
 	most  time.Duration // limit of the waiting in place of the job's; 0: none
 }
@@ -37,8 +38,8 @@ type gathered struct {
 	lost   func(node string) bool // reports whether a node has declined or left
 }
 
-// gather waits for answers: as long as nodes usually take, and then for those that make progress, up
-// to the job's limit. The time starts again under a new leader.
+// gather waits for answers: as long as nodes usually take, and then for those that make progress,
+// up to the job's limit. The time starts again under a new leader.
 func (rs *Rounds) gather(
 	ctx context.Context, job string, r *state.Round, q question,
 ) (gathered, error) {

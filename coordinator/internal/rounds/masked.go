@@ -156,7 +156,8 @@ func groupsOf(r *state.Round, roster *secagg.Roster) *choirv1.FixGroups {
 	return c
 }
 
-// fixSharers waits for the members' sealed shares, and commits those of the groups that have enough.
+// fixSharers waits for the members' sealed shares, and commits those of the groups that have
+// enough.
 func (m masked) fixSharers(ctx context.Context, r *state.Round) error {
 	end, err := m.askGroups(ctx, r, m.needs(r), 0)
 	if err != nil {

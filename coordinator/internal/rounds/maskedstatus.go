@@ -92,8 +92,8 @@ func (m masked) explainZeros(ctx context.Context, r *state.Round) {
 			func(m secagg.Member) bool { return m.Evaluated }) && sharers != 0 {
 			blind++
 			text = fmt.Sprintf("evaluations of %d of %d groups are zeros: too few of their nodes have "+
-				"validation rows to hide each other; any %d nodes of a group must include %d that have some",
-				blind, len(k.roster.Groups), g.Threshold(), g.HideAmong+g.Colluders)
+				"validation rows to hide each other; any %d nodes of a group must include %d "+
+				"that have some", blind, len(k.roster.Groups), g.Threshold(), g.HideAmong+g.Colluders)
 		}
 	}
 	m.reports.edit(m.job, func(r *stepReport) { r.Evaluations = text })
@@ -139,8 +139,8 @@ func (rs *Rounds) Describe(
 	out.Reason = fmt.Sprintf("round %d waits in the step %s for %s", r.Number, stepName(report.Step),
 		some(report.Missing))
 	if r.Masks.Step == stepUnmask && r.Masks.Repeats {
-		out.Reason += "; its sum must not be repeated, so start these nodes, or end the job for good: " +
-			"choir job stop " + j.Name
+		out.Reason += "; its sum must not be repeated, so start these nodes, or end the job " +
+			"for good: choir job stop " + j.Name
 	}
 }
 

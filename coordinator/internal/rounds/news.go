@@ -34,8 +34,8 @@ func (n *News) Tell() {
 	}
 }
 
-// IsNews reports whether a change of the state can end a poll or an exchange. Batches and enrolments
-// cannot, and in a large fleet they are nearly all changes.
+// IsNews reports whether a change of the state can end a poll or an exchange. Batches and
+// enrolments cannot, and in a large fleet they are nearly all changes.
 func IsNews(old, now *state.State) bool {
 	sameRound := func(a, b *state.Job) bool {
 		return len(a.Rounds) == len(b.Rounds) && collects(a) == collects(b) &&

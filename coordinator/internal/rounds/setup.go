@@ -15,7 +15,8 @@ import (
 )
 
 // setup is what the committed steps of a masked attempt have fixed. Each of its blobs is read and
-// decoded once, when the first call needs it. Its methods take the round at a step that has the blob.
+// decoded once, when the first call needs it. Its methods take the round at a step that has the
+// blob.
 type setup struct {
 	rounds *Rounds
 	job    *state.Job

@@ -219,7 +219,8 @@ func (u *unmasking) blame(ctx context.Context, group int, faults []secagg.Fault,
 			reason = audit.ReasonWrongDealer
 		}
 		if audit.Graver(reason, u.now().Incidents[members[f.Member]]) {
-			incidents = append(incidents, &choirv1.RecordIncident{Node: members[f.Member], Reason: reason})
+			incidents = append(incidents,
+				&choirv1.RecordIncident{Node: members[f.Member], Reason: reason})
 		}
 	}
 	if bad {
