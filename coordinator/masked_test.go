@@ -182,22 +182,27 @@ func TestGuardBrokenNodes(t *testing.T) {
 	})
 }
 
-// Three nodes that pin each other would all decline a group with a stranger. An older node is not
-// invited. Status names both, and says why the only node with validation rows reports nothing.
+// Three nodes that pin each other would all decline a group with a stranger under the job's
+// threshold. Status names a node that demands too much and an older one, and says why the only node
+// with validation rows reports nothing.
 func TestGuardPinsSurviveANewcomer(t *testing.T) {
-	withMaskedFleet(t, 1, 5, func(t *testing.T, f *maskedFleet) {
+	withMaskedFleet(t, 1, 6, func(t *testing.T, f *maskedFleet) {
 		pin(f.nodes[:3]...)
-		f.nodes[3].demand.HideAmong, f.nodes[4].speaks = 5, protocol.V2
+		f.nodes[4].demand.HideAmong, f.nodes[5].speaks = 9, protocol.V2
 		f.nodes[0].validates = true
 		f.begin(maskedJob(t, 1, logistic))
-		f.sums(f.finished(), 1, f.nodes[:3])
-		says(t, strings.Join(f.jobStatus("job").Notes, " "), "evaluations of 1 of 1 groups are zeros")
-		left := f.jobStatus("job").LeftOut
-		if len(left) != 2 || left[0].Node != "n04" || left[1].Node != "n03" {
+		f.sums(f.finished(), 1, f.nodes[:4])
+		job := f.jobStatus("job")
+		if g := job.Rounds[1].Masking.Groups[0]; g.Threshold != 4 || g.Colluders != 2 {
+			t.Errorf("the group is %v", g)
+		}
+		says(t, strings.Join(job.Notes, " "), "evaluations of 1 of 1 groups are zeros")
+		left := job.LeftOut
+		if len(left) != 2 || left[0].Node != "n05" || left[1].Node != "n04" {
 			t.Fatalf("left out: %v", left)
 		}
 		says(t, left[0].Reason, "upgrade")
-		says(t, f.reason(f.nodes[3], 1), left[1].Reason)
+		says(t, f.reason(f.nodes[4], 1), left[1].Reason)
 	})
 }
 

@@ -125,7 +125,7 @@ func pin(nodes ...*maskedNode) {
 		peers = append(peers, seal.KeyFingerprint(publicKeyOf(n.cred)))
 	}
 	for _, n := range nodes {
-		n.demand.Peers = peers
+		n.demand = secagg.Demand{Terms: secagg.Terms{HideAmong: 2, Colluders: 1}, Peers: peers}
 	}
 }
 
