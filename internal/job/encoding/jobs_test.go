@@ -17,7 +17,8 @@ import (
 )
 
 const (
-	columns = `{"name":"s","unit":"row","label":"y","columns":[{"name":"a","kind":"numeric","max":9},` +
+	columns = `{"name":"s","unit":"row","label":"y","columns":[` +
+		`{"name":"a","kind":"numeric","max":9},` +
 		`{"name":"b","kind":"category","categories":["p","q","r"]},`
 	yesOrNo   = columns + `{"name":"y","kind":"boolean"}]}`
 	classes   = columns + `{"name":"y","kind":"category","categories":["0","1","2","3","4","5"]}]}`
@@ -115,7 +116,8 @@ func (j *job) round(
 }
 
 func (j *job) statistics() {
-	sum, _ := j.round(choirv1.RoundKind_ROUND_KIND_STATISTICS, 0, func(rows []data.Row) *fedavg.Update {
+	const kind = choirv1.RoundKind_ROUND_KIND_STATISTICS
+	sum, _ := j.round(kind, 0, func(rows []data.Row) *fedavg.Update {
 		return &fedavg.Update{Scalars: data.Collect(j.Schema, rows), Weight: int64(len(rows))}
 	})
 	stats := must(data.NewStatistics(j.Schema, sum.Scalars))(j)
@@ -135,7 +137,8 @@ func (j *job) train(round uint64) {
 			x, y := j.model.Statistics.Matrix(rows)
 			u := must(client.Update(j.Context(), fedavg.Work{Global: j.model.Params, X: x, Y: y,
 				Shared: j.Shared(j.state), Round: round}))(j).Clone()
-			u.Cut, u.Evaluations = fedavg.Cut{Updates: 1, Coordinates: 1}, []model.Evaluation{j.measure(rows)}
+			u.Cut = fedavg.Cut{Updates: 1, Coordinates: 1}
+			u.Evaluations = []model.Evaluation{j.measure(rows)}
 			return u
 		})
 	next := func(sum *fedavg.Sum, state [][]float32) []float32 {

@@ -63,7 +63,7 @@ func TestGuardPublicWeightsDoNotDecodeASum(t *testing.T) {
 		return n
 	}
 	if n := decoded(plainSum(t, r.Shape, updates...).Vectors[0], 0); n < length*9/10 {
-		t.Fatalf("only %d of %d coordinates of a weighted sum are decoded: the test is too weak", n, length)
+		t.Fatalf("only %d of %d coordinates of a plain sum are decoded: the test is weak", n, length)
 	}
 	g := newGroup(t, r, updates...)
 	sum := g.sum(3).Vectors[0]
@@ -338,7 +338,8 @@ func TestBatchesAddAndSubtractInAnyOrder(t *testing.T) {
 			t.Errorf("%s was taken", what)
 		}
 	}
-	if h, weight, err := encoding.ReadHeader(payloads[2]); err != nil || h.Node != "n02" || weight != 9 {
+	h, weight, err := encoding.ReadHeader(payloads[2])
+	if err != nil || h.Node != "n02" || weight != 9 {
 		t.Errorf("header %v, weight %d: %v", h, weight, err)
 	}
 }

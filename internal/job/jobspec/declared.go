@@ -62,8 +62,8 @@ func Declare(spec *choirv1.JobSpec) Declared {
 	return d
 }
 
-// Repeats reports whether nodes would send the same numbers if a round were done again under another
-// number. Two masked sums of such a round reveal a node that is missing from one.
+// Repeats reports whether nodes would send the same numbers if a round were done again under
+// another number. Two masked sums of such a round reveal a node that is missing from one.
 func (d Declared) Repeats(kind choirv1.RoundKind, round uint64) bool {
 	return kind != choirv1.RoundKind_ROUND_KIND_TRAIN || d.exact || !d.Family.Has(parts.Gradients) ||
 		d.Family.Recounts && family.Recounts(round, d.period)

@@ -30,7 +30,8 @@ func TestWorkDigestCoversTheTask(t *testing.T) {
 		default:
 			m.Set(f, protoreflect.ValueOf(map[protoreflect.Kind]any{protoreflect.BytesKind: []byte{1},
 				protoreflect.StringKind: "a", protoreflect.Uint64Kind: uint64(1), protoreflect.BoolKind: true,
-				protoreflect.Uint32Kind: uint32(1), protoreflect.EnumKind: protoreflect.EnumNumber(1)}[f.Kind()]))
+				protoreflect.Uint32Kind: uint32(1),
+				protoreflect.EnumKind:   protoreflect.EnumNumber(1)}[f.Kind()]))
 		}
 		if WorkDigest(task) == WorkDigest(&choirv1.Task{}) {
 			t.Errorf("%s does not change the digest", f.Name())
@@ -59,12 +60,15 @@ func TestWhichSumsRepeat(t *testing.T) {
 		settings fedavg.Settings
 		rounds   [3]bool // 1, 2, and 6, which begins the second run
 	}{
-		"network":        {fedavg.Settings{}, [3]bool{}},
-		"fedsgd":         {fedavg.Settings{Strategy: sgd}, [3]bool{true, true, true}},
-		"private fedsgd": {fedavg.Settings{Strategy: sgd, Privacy: fedavg.Privacy{Protect: "example"}}, [3]bool{}},
-		"full batches": {fedavg.Settings{Local: fedavg.LocalSettings{Optimiser: model.Optimiser{Kind: "gd"}}},
+		"network": {fedavg.Settings{}, [3]bool{}},
+		"fedsgd":  {fedavg.Settings{Strategy: sgd}, [3]bool{true, true, true}},
+		"private fedsgd": {fedavg.Settings{Strategy: sgd, Privacy: fedavg.Privacy{Protect: "example"}},
+			[3]bool{}},
+		"full batches": {fedavg.Settings{
+			Local: fedavg.LocalSettings{Optimiser: model.Optimiser{Kind: "gd"}}},
 			[3]bool{true, true, true}},
-		"trees":  {fedavg.Settings{Architecture: model.Architecture{Name: "trees"}}, [3]bool{true, true, true}},
+		"trees": {fedavg.Settings{Architecture: model.Architecture{Name: "trees"}},
+			[3]bool{true, true, true}},
 		"counts": {fedavg.Settings{Head: model.Head{Recommend: "counts"}}, [3]bool{true, true, true}},
 		"both":   {fedavg.Settings{Head: model.Head{Recommend: "both"}}, [3]bool{true, false, true}},
 	} {

@@ -32,7 +32,7 @@ type Privacy struct {
 	Steps           int     `json:"steps,omitempty" yaml:"steps" usual:"20; with shared noise 1"`
 	NoiseMultiplier float64 `json:"noise_multiplier,omitempty" yaml:"noise_multiplier" usual:"what epsilon needs"` // standard deviation of the noise on gradients, as a multiple of their sensitivity
 	StatisticsNoise float64 `json:"statistics_noise,omitempty" yaml:"statistics_noise" usual:"what epsilon needs"` // standard deviation of the noise on statistics, as a multiple of their sensitivity
-	// own: each node adds all the noise; shared: the nodes of a masked sum add it together; usually own
+	// own: each node adds all the noise; shared: the nodes of a sum add it together; usually own
 	Noise string `json:"noise,omitempty" yaml:"noise"`
 
 	// masked is secure aggregation: coordinators see only sums (docs/secure-aggregation.md); or

@@ -30,7 +30,8 @@ func TestMasksAloneMakeAJob(t *testing.T) {
 	} {
 		s, _, _ := submitted(t, keys+"\n", federation{protocol: protocol.Current})
 		m := jobspec.Declare(s.Spec).Masks
-		got := cohort{m.HideAmong, m.Colluders, int(s.Spec.MinimumCohort), int(s.Spec.OverSelectionPercent)}
+		got := cohort{m.HideAmong, m.Colluders, int(s.Spec.MinimumCohort),
+			int(s.Spec.OverSelectionPercent)}
 		if got != want {
 			t.Errorf("%q: %+v, want %+v", keys, got, want)
 		}
@@ -133,7 +134,8 @@ func TestNotesAboutMasks(t *testing.T) {
 			t.Errorf("%q: %q, want %q", keys, note, want)
 		}
 	}
-	s, _, _ := submitted(t, masked+"\ncompression: {bits: 8}\narchitecture: {name: mlp, hidden: [300, 300]}\n",
+	s, _, _ := submitted(t,
+		masked+"\ncompression: {bits: 8}\narchitecture: {name: mlp, hidden: [300, 300]}\n",
 		federation{protocol: protocol.Current})
 	if note := s.MasksNote(); !strings.Contains(note, "about 143 kB a round, in place of 91 kB") {
 		t.Errorf("at 8 bits: %q", note)
