@@ -238,6 +238,29 @@ func (u *upgrade) leavesOut(old string) {
 		return nil
 	})
 	u.choir("job", "stop", "picky")
+	if spoken < 3 {
+		u.masksLeaveOut(old, spoken)
+	}
+}
+
+// masksLeaveOut submits a masked job that names no version. It waits for a third node, and never
+// falls back to plain updates.
+func (u *upgrade) masksLeaveOut(old string, spoken int) {
+	u.t.Helper()
+	keys := small(1)
+	keys["privacy"], keys["minimum_cohort"], keys["model"] = "{updates: masked}", "3", "masked"
+	u.submit("masked", keys)
+	eventually(u.t, 30*time.Second, "the masked job names who is left out", func() error {
+		if out := u.choir("job", "show", "masked"); !strings.Contains(out,
+			fmt.Sprintf("%s is left out: its program speaks protocol %d", old, spoken)) {
+			return errors.New(out)
+		}
+		return nil
+	})
+	if job, err := u.job("masked"); err != nil || len(job.Rounds) > 0 {
+		u.t.Errorf("the masked job has begun: %+v, %v", job, err)
+	}
+	u.choir("job", "stop", "masked")
 }
 
 // complete checks that all rounds closed at the first attempt and each update counted once. Only

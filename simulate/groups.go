@@ -79,8 +79,7 @@ func (c *maskedCarrier) settle(m *participation) error {
 func (b *testbed) Leaves(name string, round uint64, step string) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	c := b.rounds[int(round)] // nil if the round is long over
-	return c != nil && c.drawn[name].leaves == step
+	return !b.isOver(int(round)) && b.round(int(round)).drawn[name].leaves == step
 }
 
 // demands lets a round begin again after an interruption, in which nodes lose their secrets. A high

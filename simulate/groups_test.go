@@ -67,6 +67,14 @@ func TestFidelitiesAgreeOnMaskedKinds(t *testing.T) {
 		"liars": func(_ *testing.T, x *Experiment) {
 			x.Fleet.Liars = attack.Settings{Attack: "inner-product", Nodes: 2, Scale: 5}
 		},
+		"trees": func(_ *testing.T, x *Experiment) {
+			*x = maskedShoppers(4, 3)
+			x.Architecture = model.Architecture{Name: "trees", Depth: 2}
+		},
+		"private": func(_ *testing.T, x *Experiment) {
+			*x = maskedShoppers(5, 3)
+			x.Privacy.Protect, x.Privacy.Epsilon, x.Fleet.Dropout = fedavg.ProtectExample, 3, .2
+		},
 		"trainer": func(t *testing.T, x *Experiment) {
 			_, external := logisticPair(t)
 			external.Privacy = x.Privacy

@@ -20,6 +20,7 @@ import (
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/node"
+	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -113,7 +114,36 @@ func TestMaskedJob(t *testing.T) {
 			s.t.Errorf("want 4 rounds that evaluate 80 rows: %v", job)
 		}
 		s.serves(far, 1, time.Minute)
+		s.recountObjects()
 	})
+}
+
+// recountObjects alters the last record of one kind after the other. The recount must notice.
+func (s *shops) recountObjects() {
+	for want, alter := range map[string]func([]audit.Record){
+		"is not the sum":  func(all []audit.Record) { last[*audit.RoundClosed](all).Sum[0]++ },
+		"its unit is":     func(all []audit.Record) { last[*audit.GroupsFixed](all).Unit *= 2 },
+		"survivors 111,":  func(all []audit.Record) { last[*audit.GroupsConfirmed](all).Survivors[0] = 7 },
+		"not all of 1":    func(all []audit.Record) { last[*audit.GroupsCounted](all).Groups[0] = 2 },
+		"as left out":     func(all []audit.Record) { last[*audit.GroupsCounted](all).Groups = nil },
+		"is missing":      func(all []audit.Record) { last[*audit.SharersFixed](all).Round++ },
+		"charged 2 times": func(all []audit.Record) { all[0] = last[*audit.Charged](all) },
+	} {
+		records := s.records()
+		alter(records)
+		if got := s.kept.Recount(records).Problems; len(got) != 1 || !strings.Contains(got[0], want) {
+			s.t.Errorf("problems %q, want %q", got, want)
+		}
+	}
+}
+
+func last[R audit.Record](records []audit.Record) (found R) {
+	for _, r := range records {
+		if one, ok := r.(R); ok {
+			found = one
+		}
+	}
+	return found
 }
 
 // Jobs of several kinds run side by side on three nodes, so that each needs every answer of every
