@@ -72,8 +72,10 @@ func (m masked) ask(ctx context.Context, r *state.Round, q question) (gathered, 
 func (m masked) fixGroups(ctx context.Context, r *state.Round) error {
 	least, enough := int(m.spec.MinimumCohort), false
 	end, err := m.ask(ctx, r, question{asked: r.Cohort,
-		judge: func(_ *state.Round, _, pending []string) ([]string, bool) {
-			m.reports.miss(m.job, pending)
+		judge: func(_ *state.Round, silent, pending []string) ([]string, bool) {
+			if m.reports.miss(m.job, pending); len(pending) == 0 {
+				m.reports.miss(m.job, silent)
+			}
 			nodes := m.announced(r, m.refusers(m.Replica.State(), AttemptOf(m.key()), nil))
 			if len(nodes) < least || enough && len(nodes) < int(r.Goal) {
 				return pending, enough // arranging costs more than counting
@@ -294,26 +296,26 @@ func (m masked) askGroups(
 		}
 	}
 	q.judge = func(_ *state.Round, silent, pending []string) (awaited []string, enough bool) {
-		var missing []string
+		var missing, lost []string // of groups that can reach their need, and of the others
 		enough = true
 		isSilent, isPending, viable := setOf(silent), setOf(pending), 0
 		for i, names := range asked {
-			quiet, _ := split(slices.Clone(names), func(node string) bool { return !isSilent[node] })
-			coming, _ := split(slices.Clone(quiet), func(node string) bool { return !isPending[node] })
+			_, quiet := split(slices.Clone(names), func(node string) bool { return isSilent[node] })
+			gone, coming := split(slices.Clone(quiet), func(node string) bool { return isPending[node] })
 			have := len(names) - len(quiet)
-			if have >= needs[i] && r.Masks.Step > stepInput {
-				quiet, coming = nil, nil
+			if have+len(coming) < needs[i] {
+				lost = append(lost, gone...)
+				continue
 			}
-			missing = append(missing, quiet...)
-			if have+len(coming) >= needs[i] {
-				awaited, enough = append(awaited, coming...), enough && have >= needs[i]
-				viable += len(names)
+			if viable += len(names); have < needs[i] || r.Masks.Step <= stepInput {
+				missing, awaited = append(missing, quiet...), append(awaited, coming...)
+				enough = enough && have >= needs[i]
 			}
 		}
-		m.reports.miss(m.job, missing)
 		if r.Masks.Step < stepUnmask && viable < int(m.spec.MinimumCohort) {
-			return nil, false
+			missing, awaited, enough = nil, nil, false
 		}
+		m.reports.miss(m.job, append(missing, lost...))
 		return awaited, enough
 	}
 	return m.ask(ctx, r, q)
@@ -330,14 +332,16 @@ func setOf(names []string) map[string]bool {
 // short abandons an attempt that misses the minimum cohort before its charge. A job with fixed
 // groups waits for them, so the attempt does not count.
 func (m masked) short(ctx context.Context, have string) error {
-	err := m.tooFew(ctx, have+missingClause(m.OwnReport(m.job).GetMissing()))
+	err := m.tooFew(ctx, have+m.missingClause())
 	if len(m.fixed()) > 0 {
 		return &excusedError{abandonError: err, waits: true}
 	}
 	return err
 }
 
-func missingClause(nodes []string) string {
+// missingClause names the nodes whose answers the last step lacked.
+func (m masked) missingClause() string {
+	nodes := m.OwnReport(m.job).GetMissing()
 	if len(nodes) == 0 {
 		return ""
 	}

@@ -11,8 +11,6 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
-
-	"google.golang.org/protobuf/proto"
 )
 
 // maskingReports holds what this coordinator knew of each job's masked rounds when it last led. The
@@ -27,7 +25,7 @@ type stepReport struct {
 	began time.Time // of the step
 }
 
-// edit changes a job's report.
+// edit changes a job's report. Lists are replaced, never changed in place.
 func (m *maskingReports) edit(job string, change func(*stepReport)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -73,10 +71,10 @@ func (rs *Rounds) OwnReport(job string) *choirv1.MaskingReport {
 	if r == nil {
 		return nil
 	}
-	out := proto.CloneOf(r.MaskingReport)
-	out.StepMs = uint64(max(rs.Config.Now().Sub(r.began), 0).Milliseconds())
-	slices.Sort(out.Missing)
-	return out
+	return &choirv1.MaskingReport{Term: r.Term, Key: r.Key, Step: r.Step,
+		StepMs:  uint64(max(rs.Config.Now().Sub(r.began), 0).Milliseconds()),
+		Missing: slices.Sorted(slices.Values(r.Missing)), LeftOut: r.LeftOut,
+		Evaluations: r.Evaluations}
 }
 
 // explainZeros records why groups send zeros in place of their evaluations, if any do.

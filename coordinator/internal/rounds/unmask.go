@@ -65,7 +65,7 @@ func (m masked) unmask(ctx context.Context, r *state.Round) (*roundUpdates, erro
 		if u.cause != nil {
 			have += fmt.Sprintf(" (%v)", u.cause)
 		}
-		return nil, m.tooFew(ctx, have+missingClause(u.missing()))
+		return nil, m.tooFew(ctx, have+m.missingClause())
 	}
 	return &u.all, nil
 }
