@@ -57,7 +57,8 @@ type plainCarrier struct{ *trial }
 
 func (plainCarrier) collects() bool                                   { return false }
 func (plainCarrier) withhold([]participant, []model.Evaluation) error { return nil }
-func (c plainCarrier) updateBytes() int64                             { return c.algorithm.UpdateBytes() }
+
+func (c plainCarrier) updateBytes() int64 { return c.algorithm.UpdateBytes() }
 
 func (c plainCarrier) add(round int, each []fedavg.Named) (_ *fedavg.Sum, sent int64, err error) {
 	shape := c.algorithm.ShapeIn(uint64(round))

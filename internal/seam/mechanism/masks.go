@@ -39,8 +39,8 @@ func (c *Colluders) UnmarshalJSON(text []byte) error { return c.UnmarshalText(te
 
 // UnmarshalText reads the number of nodes.
 func (c *Colluders) UnmarshalText(text []byte) error {
-	n, err := strconv.ParseUint(string(text), 10, 16)
-	if err != nil {
+	n, err := strconv.ParseInt(string(text), 10, 16)
+	if err != nil || Colluders(n) == NoColluders { // CheckMasks refuses the other negative ones
 		return fmt.Errorf("%.40q is no number of nodes, want one such as 0 or 1", text)
 	}
 	*c = cmp.Or(Colluders(n), NoColluders)
@@ -48,7 +48,14 @@ func (c *Colluders) UnmarshalText(text []byte) error {
 }
 
 // String is the number of nodes.
-func (c Colluders) String() string { return strconv.Itoa(max(int(cmp.Or(c, 1)), 0)) }
+func (c Colluders) String() string { return strconv.Itoa(c.count()) }
+
+func (c Colluders) count() int {
+	if c == NoColluders {
+		return 0
+	}
+	return int(cmp.Or(c, 1))
+}
 
 // Masks are the settings of secure aggregation, with defaults filled in.
 type Masks struct {
@@ -64,7 +71,7 @@ func MasksOf(p Privacy) Masks {
 		return Masks{}
 	}
 	return Masks{On: true, HideAmong: cmp.Or(p.HideAmong, 2),
-		Colluders: max(int(cmp.Or(p.Colluders, 1)), 0), Cipher: cmp.Or(p.Cipher, AES)}
+		Colluders: p.Colluders.count(), Cipher: cmp.Or(p.Cipher, AES)}
 }
 
 // LeastSum is the fewest updates in a sum that is unmasked.

@@ -3,14 +3,12 @@ package jobfile
 import (
 	"fmt"
 
-	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/job/defaults"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/leaf/protocol"
 	"choir.example/internal/seam/mechanism"
 	choirv1 "choir.example/proto/choir/v1"
-
-	"google.golang.org/protobuf/proto"
 )
 
 // fitCohort gives a masked job the cohort that its groups need, unless the file names the keys. A
@@ -53,13 +51,11 @@ func (s *Submission) couldBeMasked() bool {
 	if err != nil || s.file.Protocol > 0 && s.file.Protocol < protocol.V3 {
 		return false
 	}
-	j, spec := s.file, proto.CloneOf(s.Spec)
-	j.Privacy.Updates, settings.Privacy.Updates = fedavg.UpdatesMasked, fedavg.UpdatesMasked
-	s.fitCohort(&j)
-	settings.Compression.Sparse, spec.MinimumCohort = j.Compression.Sparse, j.MinimumCohort
-	spec.Protocol = protocol.V3
-	spec.Algorithm, err = jobspec.Encode(settings)
-	return err == nil && state.CheckSpec(spec) == nil
+	masked := s.source
+	masked.file.Privacy = settings.Privacy // its noise is planned already
+	masked.file.Privacy.Updates = fedavg.UpdatesMasked
+	_, err = masked.resolve(defaults.Plan.Complete)
+	return err == nil
 }
 
 // largeUpdate is the size from which an update takes seconds on a slow line.

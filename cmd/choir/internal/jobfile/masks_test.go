@@ -98,6 +98,7 @@ func TestWhatMasksRefuse(t *testing.T) {
 		"privacy: {updates: masked, hide_among: 1}":                "want 2 to 64",
 		"privacy: {updates: masked, colluders: -1}":                "no number of nodes",
 		"privacy: {updates: masked, hide_among: 60, colluders: 5}": "the largest group",
+		"privacy: {updates: masked, colluders: -2}":                "want 0 to 62",
 		"privacy: {updates: masked, cipher: des}":                  "want aes or chacha20",
 		"privacy: {updates: masked, noise: loud}":                  "want own or shared",
 		"privacy: {updates: masked, colluders: 0}\ngoal: 2":        "at least 3 nodes; raise it",
