@@ -31,8 +31,8 @@ type Policy struct {
 	// delta at which that epsilon holds
 	Delta float64 `json:"delta,omitempty" yaml:"delta" usual:"1e-5"`
 	// shared counts jobs with shared noise at their own epsilon, which holds if the pinned peers are
-	// honest; it needs peers. With own, the usual, they cost the higher epsilon without honest peers
-	Noise string `json:"noise,omitempty" yaml:"noise"`
+	// honest; it needs peers. With own they cost the higher epsilon without honest peers
+	Noise string `json:"noise,omitempty" yaml:"noise" usual:"own"`
 	// the node declines jobs whose minimum_cohort is smaller
 	MinimumCohort uint32 `json:"minimum_cohort,omitempty" yaml:"minimum_cohort"`
 	// masked admits only jobs with secure aggregation; hide_among, colluders or peers imply it

@@ -36,3 +36,17 @@ func TestSpentJobWaitsOnlyForNodesThatMayCome(t *testing.T) {
 		}
 	}
 }
+
+func TestNodeOfLastSharedRoundIsNotLeftOut(t *testing.T) {
+	open := &state.Round{Number: 1, Phase: state.PhaseOpen, Cohort: []string{"a"}}
+	spec, paid := &choirv1.JobSpec{Name: "j", Rounds: 1}, audit.Paid{Rounds: 1, Last: 1}
+	s := &state.State{Jobs: map[string]*state.Job{"j": {Name: "j", Rounds: []*state.Round{open}}},
+		Ledger: audit.Ledger{Accounts: map[string]*audit.Account{
+			"j": {Most: 1, Shared: true, Paid: map[string]audit.Paid{"a": paid}}}}}
+	if why := overBudget(s, spec, "a"); why != "" {
+		t.Errorf("while its attempt is open: %s", why)
+	}
+	if open.Phase = state.PhaseAbandoned; overBudget(s, spec, "a") == "" {
+		t.Error("a further attempt is free")
+	}
+}

@@ -32,6 +32,9 @@ func overBudget(s *state.State, spec *choirv1.JobSpec, node string) string {
 	if j == nil || j.Passed() >= spec.Rounds {
 		return ""
 	}
+	if r := j.Active(); r != nil && r.Number == j.Passed()+1 && r.Invites(node) {
+		return "" // it has paid; with shared noise the ledger would price a further attempt
+	}
 	if limit := s.Ledger.Refuses(j.Name, node, j.Passed()+1); limit != "" {
 		return "another round would pass " + limit
 	}

@@ -62,6 +62,7 @@ const tableFoot = `
 Some settings also rule each other out, whatever the model:
 
 - ` + "`privacy.clip`" + ` does not go with scaffold, feddyn and fednova, whose updates lose their meaning when clipped.
+- [Shared noise](privacy.md#shared-noise) needs masks, one step a round, and a strategy whose nodes send plain gradients.
 - fltrust needs synchronous rounds, and a strategy that keeps no memory on nodes.
 - Asynchronous strategies, fedasync and fedbuff, run only in experiments.
 - In experiments, Byzantine nodes (` + "`fleet.liars`" + `) need what robust rules need, and

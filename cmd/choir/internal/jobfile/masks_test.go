@@ -142,3 +142,15 @@ func TestNotesAboutMasks(t *testing.T) {
 		t.Errorf("at 8 bits: %q", note)
 	}
 }
+
+func TestDefaultsOfSharedNoise(t *testing.T) {
+	const keys = "privacy: {protect: example, epsilon: 3, updates: masked, noise: shared}\n"
+	for named, want := range map[string]string{"": "fedadagrad", "local: {learning_rate: 2}": "",
+		"architecture: {name: logistic}": "fedadagrad", "strategy: {name: fedavgm}": "fedavgm"} {
+		s, settings, _ := submitted(t, keys+named+"\n", federation{protocol: protocol.Current})
+		if p := settings.Privacy; settings.Strategy.Name != want || s.Spec.Rounds != 100 ||
+			p.Steps != 1 || p.SampleRate != .2 {
+			t.Errorf("%q: %d rounds of %+v, %+v", named, s.Spec.Rounds, settings.Strategy, p)
+		}
+	}
+}
