@@ -67,9 +67,9 @@ func (p Policy) trustsPeers() bool { return p.Noise == mechanism.SharedNoise }
 func (p Policy) check() error {
 	switch {
 	case p.Noise != "" && p.Noise != mechanism.OwnNoise && !p.trustsPeers():
-		return setting.Errorf("policy.noise", " is %.40q, want own or shared", p.Noise)
+		return setting.Errorf("Policy.Noise", " is %.40q, want own or shared", p.Noise)
 	case p.trustsPeers() && !p.pinned():
-		return setting.Errorf("policy.noise", " is shared, which needs policy.peers: a lying "+
+		return setting.Errorf("Policy.Noise", " is shared, which needs policy.peers: a lying "+
 			"coordinator could fill a group with nodes that add no noise")
 	}
 	if p.Protect != "" && p.Protect != fedavg.ProtectExample &&

@@ -34,7 +34,7 @@ func shareOfNoise(p fedavg.Privacy, parameters int, source *dp.Source) (func([]f
 // sharedCaveat gives both epsilons of a job with shared noise.
 func sharedCaveat(job string, p fedavg.Privacy) string {
 	_, _, budget := dp.Charges(p)
-	return fmt.Sprintf("note: job %s has %s, and epsilon %.2f otherwise. The officer's cap counts the "+
-		"higher one, and so does each node without policy.noise: shared", job,
+	return fmt.Sprintf("note: job %s has %s, and epsilon %.2f otherwise. The officer's cap counts "+
+		"the higher one, and so does each node without policy.noise: shared", job,
 		mechanism.Of(p).Promise(p), math.Ceil(budget.Epsilon(p.Delta)*100)/100)
 }
