@@ -432,6 +432,21 @@ func TestNoisedUpdateOutlivesItsRows(t *testing.T) {
 	})
 }
 
+// No shares leave before the round is on the disk as used, and the node waits until it can be.
+func TestSharesWaitForTheDisk(t *testing.T) {
+	slow.Test(t)
+	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {
+		a, dir := c.open(c.task(1, 1, 1), stepConfirm, all...), filepath.Join(all[0].dir, masking.Dir)
+		c.ok(os.Rename(dir, dir+".away"))
+		if a.step(stepUnmask); a.shares(all[0]) != nil {
+			t.Error("shares left without a record")
+		}
+		c.ok(os.Rename(dir+".away", dir))
+		time.Sleep(5 * time.Second)
+		a.unmask()
+	})
+}
+
 // Coordinators hear whose shares did not open.
 func TestBadBoxIsNamed(t *testing.T) {
 	why := &masking.Refusal{Err: fmt.Errorf("it refuses: %w", &secagg.Fault{Kind: secagg.BadBox})}

@@ -194,6 +194,9 @@ func (u used) allows(round uint64, s sum) error {
 	return nil
 }
 
+// errNotRecorded says that use may succeed later.
+var errNotRecorded = errors.New("the round cannot be recorded as used")
+
 // use records that an answer is about to be sent. The same answer may be sent again.
 func (r *Records) use(a *answer) error {
 	u, err := r.used(a.key.Job)
@@ -215,5 +218,8 @@ func (r *Records) use(a *answer) error {
 	for _, s := range u.sums {
 		s.write(&w)
 	}
-	return r.save(r.path(a.key.Job, usedFile), w.Buf)
+	if err := r.save(r.path(a.key.Job, usedFile), w.Buf); err != nil {
+		return fmt.Errorf("%w: %w", errNotRecorded, err)
+	}
+	return nil
 }

@@ -7,8 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/pause"
 	"choir.example/privacy/seal"
 	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
@@ -154,8 +156,28 @@ func (s *session) resume(ctx context.Context) error {
 	return s.confirm(ctx)
 }
 
-// confirm signs the survivors, and returns the shares once enough others have signed them.
+// writeAgainAfter is the pause after a record could not be written.
+const writeAgainAfter = 5 * time.Second
+
+// confirm signs the survivors, and returns the shares once enough others have signed them. It
+// outlasts a full disk, because a round whose sum would repeat cannot end without the shares.
 func (s *session) confirm(ctx context.Context) error {
+	for first := true; ; first = false {
+		err := s.confirmOnce(ctx)
+		if !errors.Is(err, errNotRecorded) {
+			return err
+		}
+		if first {
+			s.all.deps.Log.Error("masked round waits for this node", "job", s.key.Job, "error", err)
+		}
+		s.all.locked(func() { s.step = choirv1.Step_STEP_CONFIRM })
+		if err := pause.For(ctx, writeAgainAfter); err != nil {
+			return err
+		}
+	}
+}
+
+func (s *session) confirmOnce(ctx context.Context) error {
 	certificate, err := s.ask(ctx, s.answer.prepared.Confirmation())
 	if err != nil {
 		return err
