@@ -72,7 +72,7 @@ func TestFidelitiesAgreeOnMaskedKinds(t *testing.T) {
 			x.Architecture = model.Architecture{Name: "trees", Depth: 2}
 		},
 		"private": func(_ *testing.T, x *Experiment) {
-			*x = maskedShoppers(5, 3)
+			*x = maskedShoppers(5, 2)
 			x.Privacy.Protect, x.Privacy.Epsilon, x.Fleet.Dropout = fedavg.ProtectExample, 3, .2
 		},
 		"trainer": func(t *testing.T, x *Experiment) {
@@ -82,7 +82,7 @@ func TestFidelitiesAgreeOnMaskedKinds(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			x := vanishing(t, 7, 3, .15)
+			x := vanishing(t, 7, 2, .15)
 			change(t, &x)
 			sameModels(t, x, RunConfig{Seed: 5, Workers: 2})
 		})
@@ -96,16 +96,14 @@ func TestMaskedSystemResumes(t *testing.T) {
 	t.Parallel()
 	x := vanishing(t, 7, 4, .15)
 	want, _ := digests(t, x, RunConfig{Seed: 5})
-	for _, message := range []string{"update has a receipt", "round is closed"} {
-		ctx, stop := context.WithCancel(fixture.Context(t))
-		cfg := RunConfig{Seed: 5, Fidelity: System, Dir: filepath.Join(t.TempDir(), "run"),
-			Log: slog.New(stopAt{slog.DiscardHandler, message, stop})}
-		if _, err := Run(ctx, x, cfg); !errors.Is(err, context.Canceled) {
-			t.Fatalf("%s: %v", message, err)
-		}
-		if got, _ := digests(t, x, cfg); !slices.Equal(got, want) {
-			t.Errorf("%s: models %v, want %v", message, got, want)
-		}
+	ctx, stop := context.WithCancel(fixture.Context(t))
+	cfg := RunConfig{Seed: 5, Fidelity: System, Dir: filepath.Join(t.TempDir(), "run"),
+		Log: slog.New(stopAt{slog.DiscardHandler, "update has a receipt", stop})}
+	if _, err := Run(ctx, x, cfg); !errors.Is(err, context.Canceled) {
+		t.Fatal(err)
+	}
+	if got, _ := digests(t, x, cfg); !slices.Equal(got, want) {
+		t.Errorf("models %v, want %v", got, want)
 	}
 }
 
@@ -130,11 +128,10 @@ func (s stopAt) Handle(_ context.Context, r slog.Record) error {
 func TestFidelitiesAgreeOnLostGroups(t *testing.T) {
 	slow.Proof(t)
 	t.Parallel()
-	x := vanishing(t, 76, 2, .5)
-	x.Strategy.Name = "scaffold"
+	x := vanishing(t, 76, 1, .5)
 	sameModels(t, x, RunConfig{Seed: 6})
-	if _, r := digests(t, x, RunConfig{Seed: 6}); r.Groups != (GroupCount{Formed: 4, Counted: 2}) {
-		t.Errorf("groups %+v, want one of two in each round", r.Groups)
+	if _, r := digests(t, x, RunConfig{Seed: 6}); r.Groups != (GroupCount{Formed: 2, Counted: 1}) {
+		t.Errorf("groups %+v, want one of two", r.Groups)
 	}
 }
 

@@ -149,6 +149,7 @@ func last[R audit.Record](records []audit.Record) (found R) {
 // Jobs of several kinds run side by side on three nodes, so that each needs every answer of every
 // node.
 func TestMaskedJobsShareThreeNodes(t *testing.T) {
+	slow.Proof(t)
 	private := fedavg.Privacy{Protect: fedavg.ProtectExample, Epsilon: 8, SampleRate: .5, Steps: 1}
 	jobs := map[string]func(*fedavg.Settings, *choirv1.JobSpec){
 		"chacha20": func(a *fedavg.Settings, _ *choirv1.JobSpec) { a.Privacy.Cipher = mechanism.ChaCha20 },

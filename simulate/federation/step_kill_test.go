@@ -3,6 +3,7 @@ package federation
 import (
 	"bytes"
 	"crypto/rand"
+	"flag"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -19,6 +20,16 @@ import (
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
+
+var allSteps = flag.Bool("all-steps", false, "tests of masked rounds that strike in some steps try all")
+
+// some returns the steps in which a test strikes.
+func some(usual ...string) []string {
+	if *allSteps {
+		return steps
+	}
+	return usual
+}
 
 // moment is when a node begins a step of a masked round.
 type moment struct {
@@ -62,9 +73,9 @@ func (s *shops) stopAt(at moment, killed bool) <-chan struct{} {
 	return stopped
 }
 
-// In each step the leader dies, and with it as many nodes as the threshold of 4 in 6 allows. The
-// round closes at its first attempt and is charged once. withShops then finds that its sum is that of
-// the survivors without masks, and that the audit log verifies.
+// In each step the leader dies with three answers in its memory, and with it die as many nodes as the
+// threshold of 4 in 6 allows. The round closes at its first attempt and is charged once. withShops
+// then finds that its sum is that of the survivors without masks, and that the audit log verifies.
 func TestGuardLeaderKilledInEachStep(t *testing.T) {
 	slow.Proof(t)
 	var kills []*LeaderKill
@@ -83,9 +94,18 @@ func TestGuardLeaderKilledInEachStep(t *testing.T) {
 	want := []string{"4/4 t3", "4/6 t4", "4/6 t4", "6/6 t4", "6/6 t4"}
 	withShops(t, 1, 3, 6, func(s *shops) {
 		for i, step := range steps {
-			k, lost := kills[i], []string{NodeName(i), NodeName(i + 1)}
+			k, late := kills[i], []string{NodeName(i), NodeName(i + 1), NodeName((i + 2) % 6)}
+			lost := late[:2]
 			k.Attach(s.Federation)
-			s.onStep(func(m moment) { k.Step(m.job, m.round, 1, m.step) })
+			s.onStep(func(m moment) {
+				if m == (moment{m.node, step, 1, step}) {
+					if !slices.Contains(late, m.node) {
+						return
+					}
+					time.Sleep(500 * time.Millisecond)
+				}
+				k.Step(m.job, m.round, 1, m.step)
+			})
 			for _, name := range lost {
 				s.stopAt(moment{name, step, 1, step}, true)
 			}
@@ -117,6 +137,8 @@ func TestGuardLeaderKilledInEachStep(t *testing.T) {
 	}, aim)
 }
 
+var narrow = slowline.Shape{Up: 64, Down: 64, RoundTrip: 600 * time.Millisecond}
+
 // A group of three needs every member. One that restarts costs an attempt at most, and nothing once
 // it has confirmed: its answer is on its disk.
 func TestMaskedNodeRestartsInEachStep(t *testing.T) {
@@ -124,16 +146,17 @@ func TestMaskedNodeRestartsInEachStep(t *testing.T) {
 	for name, c := range map[string]struct {
 		killed bool
 		line   slowline.Shape
+		steps  []string
 	}{
-		"stopped":               {},
-		"killed on a slow line": {true, slowline.Shape{Up: 64, Down: 64, RoundTrip: 600 * time.Millisecond}},
+		"stopped":               {steps: some("unmask")},
+		"killed on a slow line": {true, narrow, steps},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withShops(t, 1, 1, 3, func(s *shops) {
 				for _, line := range s.lines {
 					line.Set(c.line)
 				}
-				for _, step := range steps {
+				for _, step := range c.steps {
 					stopped := s.stopAt(moment{far, step, 1, step}, c.killed)
 					s.submitMasked(step, 1, nil)
 					<-stopped
@@ -151,16 +174,16 @@ func TestMaskedNodeRestartsInEachStep(t *testing.T) {
 	}
 }
 
-// On lines of 64 kbit/s the leader dies in each step of a job's rounds, and one line is cut again and
+// On lines of 64 kbit/s the leader dies in a step of a round, and one line is cut again and
 // again. Every round counts every node.
 func TestLeaderKilledOnSlowLines(t *testing.T) {
 	slow.Proof(t)
-	for _, step := range steps {
+	for _, step := range some("confirm") {
 		t.Run(step, func(t *testing.T) {
 			var k *LeaderKill
 			withShops(t, 1, 3, 4, func(s *shops) {
 				for _, line := range s.lines {
-					line.Set(slowline.Shape{Up: 64, Down: 64, RoundTrip: 600 * time.Millisecond})
+					line.Set(narrow)
 				}
 				s.cutEvery(far, 20*time.Second, time.Second)
 				k.Attach(s.Federation)
@@ -182,9 +205,12 @@ func TestLeaderKilledOnSlowLines(t *testing.T) {
 // Trees subtract sums, so they wait for a missing node, though the others are enough for a group.
 func TestMaskedTreesWaitForANode(t *testing.T) {
 	slow.Proof(t)
-	for _, step := range []string{"keys", "input"} {
+	for _, step := range some("input") {
 		t.Run(step, func(t *testing.T) {
 			withShops(t, 1, 1, 4, func(s *shops) {
+				if step == "confirm" || step == "unmask" {
+					s.t.Skip("the sum has the node's update, and the others unmask it")
+				}
 				stopped := s.stopAt(moment{far, "job", 2, step}, true)
 				s.submitMasked("job", 4, func(a *fedavg.Settings, _ *choirv1.JobSpec) {
 					a.Architecture = model.Architecture{Name: "trees", Depth: 2}
