@@ -4,12 +4,15 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"slices"
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/encoding"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/leaf/setting"
 	"choir.example/internal/seam/mechanism"
+	"choir.example/model/data"
 	"choir.example/node/internal/masking"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
@@ -53,6 +56,31 @@ func (p Policy) allowsUpdates(job mechanism.Masks) error {
 		return forbidden("wants colluders: %d, and the job has %d", want.Colluders, job.Colluders)
 	}
 	return nil
+}
+
+// allowsSchema refuses, on a node with pins, a schema that is narrower than its table's, unless the
+// owner has imported rows under it. The public weight counts the rows that fit the job's schema, so
+// a coordinator that could choose ranges and categories could ask how many rows lie in them.
+func (p Policy) allowsSchema(table *store.Store, job *data.Schema) error {
+	if !p.pinned() || !narrower(job, table.Schema()) {
+		return nil
+	}
+	digest := fmt.Sprintf("%x", job.Digest())
+	if slices.ContainsFunc(table.List(), func(i store.Import) bool { return i.Schema == digest }) {
+		return nil
+	}
+	return forbidden("pins peers, so it wants its table's schema or that of an import, " +
+		"and the job's is narrower")
+}
+
+// narrower reports whether a schema lacks values of one that covers it.
+func narrower(s, own *data.Schema) bool {
+	return slices.ContainsFunc(s.Columns, func(c data.Column) bool {
+		return slices.ContainsFunc(own.Columns, func(o data.Column) bool {
+			return o.Name == c.Name &&
+				(len(c.Categories) < len(o.Categories) || c.Min > o.Min || c.Max < o.Max)
+		})
+	})
 }
 
 // demand returns what the owner wants of a job's groups. It reads the file of peers anew.

@@ -181,6 +181,35 @@ func TestGuardPinnedNodeAmongStrangers(t *testing.T) {
 	})
 }
 
+// The weight counts the rows that fit the job's schema, and leaves before the node knows its group.
+func TestGuardPinnedNodeAnswersNoCountingQuery(t *testing.T) {
+	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {
+		victim, open := all[0], all[1]
+		c.pin(victim, all...)
+		asking := func(round uint64, mostIncome float64) *choirv1.Task {
+			task, schema := c.task(round, 1, 1), nodetest.Schema(t)
+			schema.Columns[1].Max = mostIncome
+			task.Kind, task.Model = choirv1.RoundKind_ROUND_KIND_STATISTICS, nil
+			task.Job.Schema = schema.Encode()
+			c.offer(task, victim, open)
+			return task
+		}
+		few := asking(1, 20)
+		if w := c.announcement(open, few).Weight; w != 3 {
+			t.Errorf("a node without pins announces %d, want its 3 incomes below 20", w)
+		}
+		c.wantDecline(victim, few, stepKeys, "the job's is narrower")
+		c.wantDecline(victim, asking(2, .25), stepKeys, "the job's is narrower") // as with no such row
+
+		grown := nodetest.Schema(t)
+		grown.Columns[1].Max *= 2
+		c.ok(victim.Store().SetSchema(grown))
+		if w := c.announcement(victim, asking(3, 1e6)).Weight; w != 8 {
+			t.Errorf("in the schema of its import it announces %d, want 8", w)
+		}
+	})
+}
+
 func TestGuardPolicyDeclinesWeakerJobs(t *testing.T) {
 	withPuppet(t, 1, func(t *testing.T, c *puppet, all []*member) {
 		m := all[0]

@@ -93,7 +93,7 @@ func (w *trainer) checkTable(job *choirv1.JobSpec, schema *data.Schema) error {
 	if own := table.Schema(); !own.Covers(schema) {
 		return w.otherSchema(job, own, schema)
 	}
-	return nil
+	return w.policy.allowsSchema(table, schema)
 }
 
 // otherSchema refuses a job whose schema the node's does not cover.
