@@ -334,6 +334,37 @@ func TestFixedGroupIsAwaited(t *testing.T) {
 	})
 }
 
+// A member that never confirms costs no attempts either, so only pauses bound the log.
+func TestAttemptsOfAFixedGroupSlowDown(t *testing.T) {
+	slow.Proof(t)
+	withMaskedFleet(t, 1, 3, func(t *testing.T, f *maskedFleet) {
+		fails(1, confirmStep, errBroken, f.nodes[2])
+		f.begin(maskedJob(t, 1, model.Architecture{Name: "trees", Depth: 1}))
+		began := time.Now()
+		f.until("six attempts", func(j *state.Job) bool { return j.Find(1, 6) != nil })
+		if took := time.Since(began); took < 22*time.Second {
+			t.Errorf("six attempts began within %v", took)
+		}
+	})
+}
+
+// When all survivors have answered, no share can replace a wrong one.
+func TestWrongShareWithoutASpareEndsTheWait(t *testing.T) {
+	withMaskedFleet(t, 1, 3, func(t *testing.T, f *maskedFleet) {
+		f.nodes[0].before = func(s *maskedSession, step choirv1.Step, msg []byte) error {
+			if step == unmaskStep {
+				s.spoil(msg)
+			}
+			return nil
+		}
+		f.begin(maskedJob(t, 1, logistic))
+		j := f.until("the end", (*state.Job).Ended)
+		if j.Final == "" || j.Current().Incidents["n00"] != audit.ReasonWrongShare {
+			t.Errorf("the job is %s: %s; incidents %v", j.State, j.Reason, j.Current().Incidents)
+		}
+	})
+}
+
 // Each round loses its leader in another step, while that waits for one more answer.
 func TestMaskedRoundsOutliveTheirLeaders(t *testing.T) {
 	slow.Proof(t)

@@ -84,7 +84,7 @@ func (rs *Rounds) selection(
 	}
 	whole := inWholeGroups(j, out.free, func(string) bool { return true })
 	if (len(out.free) < out.need || whole < int(job.MinimumCohort)) &&
-		waited >= pauseBefore(key.Attempt-j.Past) {
+		waited >= pauseBefore(j, key.Attempt-j.Past) {
 		out.free = append(out.free, again...)
 		slices.Sort(out.free)
 	}
@@ -112,9 +112,14 @@ func inWholeGroups(j *state.Job, nodes []string, able func(node string) bool) (n
 }
 
 // pauseBefore returns how long a repeated attempt waits for other nodes before it invites those
-// again that sent no update.
-func pauseBefore(attempt uint32) time.Duration {
-	return time.Duration(min(attempt, 20)) * time.Duration(min(attempt, 20)) * 250 * time.Millisecond
+// again that sent no update. With fixed groups attempts have no limit, so the pause grows to 15
+// minutes.
+func pauseBefore(j *state.Job, attempt uint32) time.Duration {
+	n := time.Duration(min(attempt, 20))
+	if len(j.Fixed) > 0 {
+		n = time.Duration(min(attempt, 60))
+	}
+	return n * n * 250 * time.Millisecond
 }
 
 // share returns how many of the recently seen nodes a round without a goal needs.
@@ -149,7 +154,8 @@ func triedBefore(j *state.Job, number uint64) map[string]bool {
 			break
 		}
 		for _, name := range r.Cohort {
-			if _, counted := r.Accepted[name]; !counted {
+			// Fixed groups are tried without limit, so one that fails after the cut must pause, too.
+			if _, counted := r.Accepted[name]; !counted || len(j.Fixed) > 0 && r.CutAt > 0 {
 				tried[name] = true
 			}
 		}

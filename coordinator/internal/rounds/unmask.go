@@ -156,7 +156,7 @@ func (u *unmasking) tryGroup(ctx context.Context, group int, answers secagg.Mess
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	bad := errors.Is(failure, secagg.ErrBadSum)
+	bad, few := errors.Is(failure, secagg.ErrBadSum), errors.Is(failure, secagg.ErrTooFew)
 	if err := u.blame(ctx, group, faults, bad); err != nil {
 		return err
 	}
@@ -168,10 +168,10 @@ func (u *unmasking) tryGroup(ctx context.Context, group int, answers secagg.Mess
 	case failure == nil:
 		u.all.counted[group], u.needs[group] = true, 0
 		return u.all.sum.Merge(sum)
-	case errors.Is(failure, secagg.ErrTooFew):
+	case few && uint64(answers.Senders()) != u.round.Masks.Groups[group].Survivors:
 		u.needs[group], u.more = answers.Senders().Len()+1, true
 	default: // a blob that cannot be read now may come back
-		if u.cause = fmt.Errorf("group %d: %w", group+1, failure); bad {
+		if u.cause = fmt.Errorf("group %d: %w", group+1, failure); bad || few {
 			u.needs[group] = 0
 		}
 		u.Config.Log.Warn("group not unmasked", "job", u.job, "round", u.round.Number, "error", u.cause)
