@@ -84,7 +84,7 @@ func (c interrupting) Handle(_ context.Context, r slog.Record) error {
 		if c.Enrolled--; c.Enrolled == 0 {
 			c.strike()
 		}
-	case "update counted":
+	case "update has a receipt":
 		r.Attrs(func(a slog.Attr) bool {
 			if a.Key == "round" && int(a.Value.Uint64()) == c.Round {
 				c.Round = 0
