@@ -135,7 +135,7 @@ func TestFidelitiesAgreeOnLostGroups(t *testing.T) {
 	}
 }
 
-// Of 500 nodes a tenth leaves each round, each at a random step. 99 of 100 rounds count every group.
+// Of 500 nodes a tenth leaves each round, at random steps. 99 of 100 rounds count every group.
 // The run fails if its coordinators count other groups than the results say.
 func TestMaskedFleetOf500(t *testing.T) {
 	if *maskedRounds == 0 {

@@ -122,8 +122,8 @@ func nothingLeaks(t *testing.T, masked bool) {
 	seen.check(t, signed.Bytes(), log.Bytes(), published, wire.Bytes())
 }
 
-// updates collects what nodes hold before masking, what they send before sealing, and backups, which
-// have what coordinators store before it is encrypted.
+// updates collects what nodes hold before masking, what they send before sealing, and backups,
+// which have what coordinators store before it is encrypted.
 type updates struct {
 	masked             bool
 	mu                 sync.Mutex // guards the fields below

@@ -28,7 +28,7 @@ const (
 )
 
 // Each seed draws lines from 32 kbit/s up, with round trips up to 1.5 s, cuts and outages. A job without
-// a duration has every shop in every round, and all serve its release. So has a masked job after it.
+// a duration has every shop in every round, and all serve its release. A masked job follows.
 func TestFleetsOnPoorLines(t *testing.T) {
 	slow.Proof(t)
 	for i := range *lineFleets {

@@ -121,9 +121,11 @@ func TestMaskedJob(t *testing.T) {
 // recountObjects alters the last record of one kind after the other. The recount must notice.
 func (s *shops) recountObjects() {
 	for want, alter := range map[string]func([]audit.Record){
-		"is not the sum":  func(all []audit.Record) { last[*audit.RoundClosed](all).Sum[0]++ },
-		"its unit is":     func(all []audit.Record) { last[*audit.GroupsFixed](all).Unit *= 2 },
-		"survivors 111,":  func(all []audit.Record) { last[*audit.GroupsConfirmed](all).Survivors[0] = 7 },
+		"is not the sum": func(all []audit.Record) { last[*audit.RoundClosed](all).Sum[0]++ },
+		"its unit is":    func(all []audit.Record) { last[*audit.GroupsFixed](all).Unit *= 2 },
+		"survivors 111,": func(all []audit.Record) {
+			last[*audit.GroupsConfirmed](all).Survivors[0] = 7
+		},
 		"not all of 1":    func(all []audit.Record) { last[*audit.GroupsCounted](all).Groups[0] = 2 },
 		"as left out":     func(all []audit.Record) { last[*audit.GroupsCounted](all).Groups = nil },
 		"is missing":      func(all []audit.Record) { last[*audit.SharersFixed](all).Round++ },
@@ -152,8 +154,10 @@ func TestMaskedJobsShareThreeNodes(t *testing.T) {
 	slow.Proof(t)
 	private := fedavg.Privacy{Protect: fedavg.ProtectExample, Epsilon: 8, SampleRate: .5, Steps: 1}
 	jobs := map[string]func(*fedavg.Settings, *choirv1.JobSpec){
-		"chacha20": func(a *fedavg.Settings, _ *choirv1.JobSpec) { a.Privacy.Cipher = mechanism.ChaCha20 },
-		"private":  func(a *fedavg.Settings, _ *choirv1.JobSpec) { a.Privacy = private },
+		"chacha20": func(a *fedavg.Settings, _ *choirv1.JobSpec) {
+			a.Privacy.Cipher = mechanism.ChaCha20
+		},
+		"private": func(a *fedavg.Settings, _ *choirv1.JobSpec) { a.Privacy = private },
 		"shared-noise": func(a *fedavg.Settings, _ *choirv1.JobSpec) {
 			a.Privacy = private
 			a.Privacy.Noise = mechanism.SharedNoise
@@ -232,7 +236,9 @@ func TestPinnedFleetWithANewcomer(t *testing.T) {
 		s.finishIn("all", "4/4 t4")
 
 		stopped := s.stopAt(moment{far, "short", 1, "input"}, false)
-		s.submitMasked("short", 1, func(_ *fedavg.Settings, spec *choirv1.JobSpec) { spec.MaxAttempts = 1 })
+		s.submitMasked("short", 1, func(_ *fedavg.Settings, spec *choirv1.JobSpec) {
+			spec.MaxAttempts = 1
+		})
 		<-stopped
 		s.ended("short", "failed")
 		s.restart(far, false, 0)
@@ -268,7 +274,9 @@ func TestGuardLostGroupDiscardsItsState(t *testing.T) {
 			}
 		})
 		stopped := s.stopAt(moment{far, "job", 2, "confirm"}, true)
-		s.submitMasked("job", 2, func(a *fedavg.Settings, _ *choirv1.JobSpec) { a.Strategy.Name = "scaffold" })
+		s.submitMasked("job", 2, func(a *fedavg.Settings, _ *choirv1.JobSpec) {
+			a.Strategy.Name = "scaffold"
+		})
 		<-stopped
 		job := s.ended("job", "finished")
 		if got := groupsOf(job.Rounds[2]); strings.Count(got, "3/3 t3") != 2 ||

@@ -21,7 +21,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-var allSteps = flag.Bool("all-steps", false, "tests of masked rounds that strike in some steps try all")
+var allSteps = flag.Bool("all-steps", false, "let masked tests strike in all five steps")
 
 // some returns the steps in which a test strikes.
 func some(usual ...string) []string {
@@ -54,8 +54,8 @@ func (s *shops) step(m moment) {
 	}
 }
 
-// stopAt stops a node at the first such moment, and then closes the channel. If it is killed, it says
-// no goodbye.
+// stopAt stops a node at the first such moment, and then closes the channel. If it is killed, it
+// says no goodbye.
 func (s *shops) stopAt(at moment, killed bool) <-chan struct{} {
 	stopped := make(chan struct{})
 	stop := sync.OnceFunc(func() {
@@ -73,9 +73,9 @@ func (s *shops) stopAt(at moment, killed bool) <-chan struct{} {
 	return stopped
 }
 
-// In each step the leader dies with three answers in its memory, and with it die as many nodes as the
-// threshold of 4 in 6 allows. The round closes at its first attempt and is charged once. withShops
-// then finds that its sum is that of the survivors without masks, and that the audit log verifies.
+// In each step the leader dies with three answers in its memory, and with it die as many nodes as
+// a threshold of 4 in 6 allows. The round closes at its first attempt and is charged once. At the
+// end its sum must be that of the survivors without masks, and the audit log must verify.
 func TestGuardLeaderKilledInEachStep(t *testing.T) {
 	slow.Proof(t)
 	var kills []*LeaderKill
@@ -110,11 +110,14 @@ func TestGuardLeaderKilledInEachStep(t *testing.T) {
 				s.stopAt(moment{name, step, 1, step}, true)
 			}
 			s.submitMasked(step, 1, nil)
+			s.until(step+": the step ends under a new leader", 90*time.Second, func() bool {
+				_, _, ok := k.Failover()
+				return ok
+			})
 			job := s.ended(step, "finished")
-			_, took, ok := k.Failover()
-			if len(job.Rounds) != 2 || groupsOf(job.Rounds[1]) != want[i] || !ok {
-				s.t.Fatalf("%s: killed %q; want one attempt with %s:\n%s", step, k.Victim(), want[i],
-					describe(job))
+			_, took, _ := k.Failover()
+			if len(job.Rounds) != 2 || groupsOf(job.Rounds[1]) != want[i] {
+				s.t.Fatalf("%s: want one attempt with %s:\n%s", step, want[i], describe(job))
 			}
 			s.t.Logf("%s: the step ended %v after the kill", step, took)
 			s.must(s.Restart(k.Victim()))
