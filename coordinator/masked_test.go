@@ -22,6 +22,7 @@ import (
 	"choir.example/internal/wire/slowline"
 	"choir.example/model"
 	"choir.example/privacy/audit"
+	"choir.example/privacy/seal"
 	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -469,13 +470,16 @@ func TestExchangeRefusesGarbage(t *testing.T) {
 		}
 		sender.before = func(s *maskedSession, step choirv1.Step, msg []byte) error {
 			key, flipped := s.task.Key, bytes.Clone(msg)
-			if flipped[len(msg)/2] ^= 1; key.Round == 0 {
+			if flipped[len(msg)-1] ^= 1; key.Round == 0 {
 				return nil
 			}
 			for _, bad := range [][]byte{flipped, msg[:len(msg)-1], {0}, make([]byte, 1<<16)} {
 				refuse(own, "n00", &choirv1.ExchangeRequest{Key: key, Step: step, Message: bad})
 			}
 			refuse(other, "n01", &choirv1.ExchangeRequest{Key: key, Step: step, Message: msg})
+			if step == unmaskStep {
+				f.wantSentElsewhere(own, key)
+			}
 			if step != keysStep {
 				return nil
 			}
@@ -513,6 +517,22 @@ func TestExchangeRefusesGarbage(t *testing.T) {
 			t.Errorf("the incident is %q", got)
 		}
 	})
+}
+
+// wantSentElsewhere sends shares that are sealed only to another coordinator. That is no offence.
+func (f *maskedFleet) wantSentElsewhere(client choirv1.MaskingClient, key *choirv1.RoundKey) {
+	other, err := seal.NewEpochKey(1)
+	var sealed []byte
+	if err == nil {
+		sealed, err = seal.SealTo([]byte("shares"), []string{other.Recipient()})
+	}
+	if err == nil {
+		_, err = client.Exchange(f.ctx(),
+			&choirv1.ExchangeRequest{Key: key, Step: unmaskStep, Message: sealed})
+	}
+	if status.Code(err) != codes.Unavailable {
+		f.t.Errorf("shares for another coordinator: %v", err)
+	}
 }
 
 // otherKeys returns valid keys of the node for its attempt, which announce a weight.

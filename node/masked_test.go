@@ -325,6 +325,40 @@ func TestGuardRepeatingSumsKeepTheirNodes(t *testing.T) {
 	}
 }
 
+// A recurring job may come to the same model again. It goes on although a node is away then.
+func TestRecurringSumsMayLoseANode(t *testing.T) {
+	slow.Test(t)
+	withPuppet(t, 4, func(t *testing.T, c *puppet, all []*member) {
+		for round, in := range [][]*member{all, all[:3]} {
+			task := c.task(uint64(round+1), 1, 1)
+			task.Kind, task.Candidates = choirv1.RoundKind_ROUND_KIND_EVALUATE, [][]byte{task.Model}
+			task.Model, task.Job.EveryMs, task.Job.EveryRounds = nil, 60_000, 1
+			a := c.open(task, stepUnmask, in...)
+			if sum := a.unmask(); sum.Count != int64(len(in)) {
+				t.Errorf("run %d counts %d nodes", round+1, sum.Count)
+			}
+			a.end(in...)
+		}
+	})
+}
+
+// The round after a void one has the same model. Nodes that helped to unmask do not measure it again.
+func TestNoSecondEvaluationAfterAVoidRound(t *testing.T) {
+	slow.Test(t)
+	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {
+		for _, m := range all {
+			storetest.Import(t, m.Store(), store.Validation, nodetest.CSV(17))
+		}
+		for round, model := range []uint64{1, 1, 2} {
+			a := c.open(c.task(uint64(round+1), 1, model), stepUnmask, all...)
+			if measured := a.unmask().Evaluations[0].Examples > 0; measured != (round != 1) {
+				t.Errorf("round %d has an evaluation: %v", round+1, measured)
+			}
+			a.end()
+		}
+	})
+}
+
 func TestGuardLostPayloadIsADropOut(t *testing.T) {
 	slow.Test(t)
 	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {

@@ -42,6 +42,7 @@ func TestExitCodesOfWrongUsage(t *testing.T) {
 		{"demo --coordinators 0", exitUsage, "want 1 to 7"},
 		{"demo --nodes 1", exitUsage, "use two nodes"},
 		{"demo --nodes 0", exitUsage, "want 1 to 100"},
+		{"demo --masked --nodes 2", exitUsage, "masks need at least 3"},
 		{"demo --nodes -1", exitUsage, "--nodes is -1, want 1 to 100"},
 		{"demo --nodes=-1", exitUsage, "--nodes is -1, want 1 to 100"},
 		{"demo --no-kill -1", exitUsage, "--no-kill"},

@@ -3,6 +3,7 @@ package rounds
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"slices"
 
 	"choir.example/coordinator/internal/cluster"
@@ -205,12 +206,13 @@ func (rs *Rounds) read(
 			wrong = e.CheckWeight(l.keys.Weight)
 		}
 	case stepUnmask:
-		if !rs.Opens(s, r) {
-			return l, status.Errorf(codes.Unavailable,
-				"exchange: coordinator %s came after the round began; send to another", rs.Name)
-		}
 		l.message, wrong = openBy(rs.epochs,
 			func(k *seal.EpochKey) ([]byte, error) { return seal.OpenFrom(req.Message, k) })
+		// It came after the round began, or after the node's last roster.
+		if !rs.Opens(s, r) || errors.Is(wrong, seal.ErrRecipient) {
+			return l, status.Errorf(codes.Unavailable,
+				"exchange: the shares are not sealed to coordinator %s; send to another", rs.Name)
+		}
 	}
 	if wrong == nil && req.Step != stepKeys {
 		check, err := u.checker(ctx, r, node)

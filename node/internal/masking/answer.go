@@ -28,13 +28,17 @@ type answer struct {
 }
 
 // sumOf says what a task's sum is of. With fixed groups all sums of a job count as the same.
+// Otherwise each run of a recurring job counts anew, as a new job would: if its model had not
+// changed, one absent node would end the job.
 func sumOf(t *choirv1.Task, survivors []ed25519.PublicKey) (s sum) {
 	var w canon.Writer
 	switch d := jobspec.Declare(t.Job); {
 	case d.FixedGroups:
 		w.String("all rounds")
 	case d.Repeats(t.Kind, t.Key.Round):
-		w.Int(int64(t.Kind))
+		if w.Int(int64(t.Kind)); t.Job.EveryMs > 0 {
+			w.Uint(t.Key.Round)
+		}
 		for _, id := range append([][]byte{t.Model, t.Statistics}, t.Candidates...) {
 			w.Bytes(id)
 		}
