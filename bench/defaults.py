@@ -1,6 +1,7 @@
 """Measures jobs without settings on public data, for docs/defaults.md and docs/trees.md.
 
-    CHOIR_DATA=DIR python3 bench/defaults.py [--choir ./choir] [--trees] [--xgboost] [TABLE ...]
+    CHOIR_DATA=DIR python3 bench/defaults.py [--choir ./choir] [--trees] [--masked] [--xgboost]
+                                             [TABLE ...]
 
 For each table it drafts a schema, simulates the default job with three seeds, and prints the mean
 figure on the test rows. It exits with 1 if one misses its bound. DIR has online-shoppers, sba-loans,
@@ -80,8 +81,8 @@ TABLES: dict[str, Callable[[Path], Table]] = {
 TREES_BOUNDS = {"shoppers": 0.930, "loans": 0.803, "taxi": 3.90, "rare": 0.78}
 
 
-def simulate(choir: str, t: Table, home: Path, trees: bool) -> list[dict]:
-    """Returns choir's result for each seed."""
+def simulate(choir: str, t: Table, home: Path, keys: str) -> list[dict]:
+    """Returns choir's result for each seed. keys are further lines of the experiment."""
 
     def run(*args: str) -> str:
         done = subprocess.run([choir, *args], cwd=home, capture_output=True, text=True, check=False)
@@ -96,8 +97,7 @@ def simulate(choir: str, t: Table, home: Path, trees: bool) -> list[dict]:
     (home / "schema.yaml").write_text(draft)
     (home / "x.yaml").write_text(
         f"data: {{path: train.csv, test: test.csv, schema: schema.yaml{by}}}\n"
-        f"partition: {t.partition}\nevaluation: {{every: 1000}}\n"
-        + ("architecture: {name: trees}\n" if trees else "")
+        f"partition: {t.partition}\nevaluation: {{every: 1000}}\n{keys}"
     )
     return [
         json.loads(run("simulate", "run", "x.yaml", "-o", "json", "--set", f"seeds=[{seed}]"))
@@ -136,7 +136,9 @@ def main() -> int:
     parser.add_argument("--choir", default="./choir", help="the binary")
     parser.add_argument("--xgboost", action="store_true", help="also measure XGBoost")
     parser.add_argument("--trees", action="store_true", help="default trees, not the network")
+    parser.add_argument("--masked", action="store_true", help="with secure aggregation")
     args = parser.parse_args()
+    keys = "architecture: {name: trees}\n" * args.trees + "privacy: {updates: masked}\n" * args.masked
     known = list(TREES_BOUNDS) if args.trees else list(TABLES)
     if unknown := set(args.tables) - set(known):
         parser.error(f"no table {unknown.pop()}, want one of {', '.join(known)}")
@@ -149,7 +151,7 @@ def main() -> int:
         if args.trees:
             t.bound = TREES_BOUNDS[name]
         with tempfile.TemporaryDirectory() as home:
-            results = simulate(os.path.abspath(args.choir), t, Path(home), args.trees)
+            results = simulate(os.path.abspath(args.choir), t, Path(home), keys)
         values = [r["figures"][t.figure] for r in results]
         mean = float(np.mean(values))
         kept = mean <= t.bound if t.figure == "rmse" else mean >= t.bound

@@ -707,7 +707,9 @@ func TestPollHidesRowsOfMaskedNodes(t *testing.T) {
 				mask(n)
 				n.measure([]*choirv1.ReleaseRef{{Model: "toy", Version: 2}})
 				s.offer(t, n, 2)
-				n.declineBecause(t.Context(), &choirv1.Task{Job: toyJob(t)},
+				task := &choirv1.Task{Job: toyJob(t)}
+				training(func(s *fedavg.Settings) { s.Privacy.Updates = fedavg.UpdatesMasked })(task)
+				n.declineBecause(t.Context(), task,
 					fmt.Errorf("%w", map[int]error{0: os.ErrInvalid, 200: model.ErrDiverged}[rows]))
 				polls = append(polls, n.request(nil))
 			})

@@ -173,7 +173,7 @@ func (n *Node) declineBecause(ctx context.Context, t *choirv1.Task, why error) {
 	if _, unfit := errors.AsType[*unfitError](why); unfit {
 		n.rememberUnfit(t)
 	} else if errors.Is(why, model.ErrDiverged) && guardOf(t.Job) == (plain{}) &&
-		!n.trainer.hidesRows() {
+		!masksOf(t.Job).On { // the update itself would have told more
 		d.Reason = "its training diverged"
 	}
 	n.decline(d)

@@ -61,7 +61,7 @@ func (nodeFingerprint) Help() string {
 owners of the other nodes, by a way that coordinators do not control. They add it to the file that
 policy.peers names. The key stays when the certificate is renewed. The node may run or be stopped.
 
-Example: choir node fingerprint --config n1.yaml >> peers.txt`
+Example: choir node fingerprint --config n1.yaml`
 }
 
 // Run prints the node's fingerprint.

@@ -199,6 +199,9 @@ func (w decoder) scalar(key string, n *yaml.Node, v reflect.Value) error {
 	}
 	bad := w.fail(n, key, "want %s, not %s", want, describeNode(n))
 	if own, ok := v.Addr().Interface().(encoding.TextUnmarshaler); ok {
+		if v.CanInt() && n.Tag != "!!int" {
+			return bad
+		}
 		if err := own.UnmarshalText([]byte(n.Value)); err != nil {
 			return w.fail(n, key, "%w", err)
 		}
