@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"choir.example/coordinator/state"
@@ -390,6 +391,7 @@ func TestMaskedRoundsOutliveTheirLeaders(t *testing.T) {
 			}
 			f.restart(old)
 			time.Sleep(time.Second)
+			synctest.Wait() // its replica is open before the test reads it
 		}
 		j := f.finished()
 		for round := range uint64(6) {

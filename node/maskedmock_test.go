@@ -97,6 +97,8 @@ func newPuppet(t *testing.T, nodes int, tune func(*Config, *Deps)) *puppet {
 		id, box := c.p.identity(m.name, "c1"), got(seal.OpenKeys(m.dir+"/keys", rand.Reader))
 		c.ok(id.save(m.dir, box.Sub("identity")))
 		m.key, c.members = id.public(), append(c.members, m)
+	}
+	for i, m := range c.members { // their calls read the list
 		c.start(m)
 		storetest.Import(t, storetest.Fill(t, m.Store(), 8+i), store.Validation, nodetest.CSV(4))
 	}
