@@ -14,6 +14,7 @@ import (
 	"choir.example/coordinator/internal/fixture"
 	"choir.example/coordinator/state"
 	"choir.example/internal/leaf/freeport"
+	"choir.example/internal/leaf/slow"
 	"choir.example/privacy/seal"
 )
 
@@ -139,6 +140,7 @@ func TestIdentityIsSealed(t *testing.T) {
 // founding, which left an empty log and no identity, is done again; a log that was used is not
 // taken over.
 func TestLostRaftLogIsRefused(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	root, cfg, deps := founded(t)
 	log, id := filepath.Join(cfg.Dir, cluster.LogFile), filepath.Join(cfg.Dir, identityFile)

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/leaf/slow"
 	"choir.example/model"
 	"choir.example/model/data"
 )
@@ -311,6 +312,7 @@ func TestDistilRefuses(t *testing.T) {
 // and that half of it, and a student of half the width, distilled from schema and sums, are within
 // .002 and .01.
 func TestVariantsOnRealData(t *testing.T) {
+	slow.Test(t)
 	schema, rows, _, err := data.Shoppers()
 	if err != nil {
 		t.Fatal(err)

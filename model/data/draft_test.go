@@ -79,6 +79,7 @@ func TestDraft(t *testing.T) {
 
 // Each file has one column under test, and a label.
 func TestDraftKinds(t *testing.T) {
+	slow.Test(t)
 	column := func(value func(i int) string) string {
 		var b strings.Builder
 		b.WriteString("x;y\n")

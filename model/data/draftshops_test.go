@@ -208,6 +208,7 @@ func TestDraftDoesNotShowAConstant(t *testing.T) {
 }
 
 func TestDraftTellsCodesFromMeasures(t *testing.T) {
+	slow.Test(t)
 	risky := rand.New(rand.NewPCG(1, 1)).Perm(40)
 	d := draftFor(t, madeTable("a,b,c,d,StoreType,hour,customers,amount,balance,late", 6000,
 		func(_ int, r *rand.Rand) []any {
@@ -239,6 +240,7 @@ func TestDraftTellsCodesFromMeasures(t *testing.T) {
 }
 
 func TestDraftLabels(t *testing.T) {
+	slow.Test(t)
 	parcels := func(header string) string {
 		return madeTable(header, 400, func(i int, r *rand.Rand) []any {
 			kg, km := float64(r.IntN(900))/100, r.IntN(300)

@@ -258,6 +258,7 @@ func TestNodeReturnsToOtherCoordinators(t *testing.T) {
 }
 
 func TestRunningNodeFollowsTheOnlyCoordinator(t *testing.T) {
+	slow.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := newCentre(t)
 		token := c.token("node")
@@ -271,6 +272,7 @@ func TestRunningNodeFollowsTheOnlyCoordinator(t *testing.T) {
 
 // Each node enrols with its wrong clock, and outlives its first certificates.
 func TestNodeWithAWrongClockStays(t *testing.T) {
+	slow.Test(t)
 	for _, wrong := range []time.Duration{-30 * aYear, -2 * time.Hour, 2 * time.Hour, 70 * aYear} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCentre(t)

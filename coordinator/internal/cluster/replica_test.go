@@ -314,6 +314,7 @@ func ownersFiles(t *testing.T, dir string) (n int) {
 // Snapshots that an earlier version left readable for others are so no more once the replica is
 // open.
 func TestOldSnapshotsBecomeTheOwners(t *testing.T) {
+	slow.Test(t)
 	s := newSite(t, "ada")
 	first, _ := leader(t, s.seats(t, fixture.SteadyHeartbeat))
 	propose(t, first, s.genesis(t))
@@ -388,6 +389,7 @@ func testLeadershipIsHandedOn(t *testing.T) {
 }
 
 func TestLeadRunsOneReignAtATime(t *testing.T) {
+	slow.Test(t)
 	s := newSite(t, "ada", "bob", "cyd")
 	all := s.seats(t, fixture.SteadyHeartbeat)
 	type reign struct {
@@ -554,6 +556,7 @@ func TestWaitEndsWithItsContext(t *testing.T) {
 // already, an older replica applies neither it nor anything after it, takes no snapshot, and says
 // so.
 func TestNewerCommandStopsAnOlderReplica(t *testing.T) {
+	slow.Test(t)
 	s := newSite(t, "ada")
 	r, _ := leader(t, s.seats(t, fixture.SteadyHeartbeat))
 	propose(t, r, s.genesis(t))
@@ -626,6 +629,7 @@ func TestNewerSnapshotStopsAnOlderReplica(t *testing.T) {
 // Where such a snapshot is on disk, the older version does not start, says why, and does not go
 // back to the snapshot before it, whose log is gone.
 func TestNewerSnapshotOnDisk(t *testing.T) {
+	slow.Test(t)
 	s := newSite(t, "ada")
 	r, _ := leader(t, s.seats(t, fixture.SteadyHeartbeat))
 	propose(t, r, s.genesis(t))

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
+	"choir.example/internal/leaf/slow"
 	"choir.example/internal/seam/mechanism"
 	"choir.example/model"
 	"choir.example/model/data"
@@ -58,6 +59,7 @@ func TestUserIsOneUnit(t *testing.T) {
 }
 
 func TestAnyNoiseGivesStatistics(t *testing.T) {
+	slow.Test(t)
 	s, rows, _, err := data.Shoppers()
 	if err != nil {
 		t.Fatal(err)

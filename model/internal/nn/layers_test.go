@@ -29,6 +29,7 @@ func checkOver(t *testing.T, layers ...LayerSpec) {
 }
 
 func TestConvGradient(t *testing.T) {
+	slow.Test(t)
 	for _, c := range []LayerSpec{
 		{Filters: 4, Kernel: 3},
 		{Filters: 4, Kernel: 3, Padding: 1, Activation: "tanh"},

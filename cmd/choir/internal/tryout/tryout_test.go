@@ -139,6 +139,7 @@ func TestCustomersStayOnOneNodeAndJoiningPays(t *testing.T) {
 }
 
 func TestALabelWithoutCauseBeatsNothing(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	r := run(t, parcels(t, 60, func(float64, int) float64 { return 3 }))
 	if err := r.Print(io.Discard); err != nil || !strings.HasPrefix(r.Verdict(), "No model beats") {
