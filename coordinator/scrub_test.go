@@ -60,9 +60,10 @@ func TestDamagedReleaseIsFoundAndRepaired(t *testing.T) {
 		return strings.HasPrefix(body, "ok\n") && strings.Contains(body,
 			"has damaged since it started: 1,") && strings.Contains(body, "release 1 of toy (float32, ")
 	})
-	if _, err := f.member("c1").blobs.Local(id); err != nil {
-		t.Errorf("not repaired: %v", err)
-	}
+	f.eventually("it is repaired", func() bool { // it is told of when it is found
+		_, err := f.member("c1").blobs.Local(id)
+		return err == nil
+	})
 	reply, err := f.operatorsAt("c2").GetStatus(f.ctx(), &choirv1.StatusRequest{})
 	if err != nil {
 		t.Fatal(err)
