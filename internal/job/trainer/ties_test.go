@@ -93,7 +93,7 @@ func TestStartOutlastsARequest(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	command, start := python.Trainer(t, dir, "json", faulty)
-	gate := []string{"sh", "-c", `until [ -e go ]; do sleep .02; done; exec "$@"`, "sh"}
+	gate := []string{"/bin/sh", "-c", `until [ -e go ]; do sleep .02; done; exec "$@"`, "sh"}
 	p, m := opened(t, Config{Command: slices.Concat(gate, command), Dir: dir},
 		model.Architecture{Model: start})
 	ended, cancel := context.WithCancel(t.Context())
