@@ -1,0 +1,213 @@
+package entropy
+
+import "math/bits"
+
+// A list of numbers below 2^63 begins with two bits that name its code. The reader knows its
+// length.
+const (
+	packed = iota // a width in six bits; each number in that many bits
+	rice          // k in unary; for each number x, x>>k in unary and its k low bits (Rice 1979)
+	gamma         // k in unary; exponential Golomb codes of order k, for heavy tails (Teuhola 1978)
+	sparse        // the count of non-zeros; a list of the runs of zeros; a list of non-zeros less one
+)
+
+const (
+	// widest is the most bits of a number in the codes rice and gamma. No sum of them overflows.
+	widest = 40
+	// A list may be sparse if it has leastSparse numbers, and at most a third are not zero. That
+	// bounds the depth of lists in lists.
+	leastSparse = 16
+)
+
+// list writes u in the shortest code that it finds. It uses up nested.
+func (w *writer) list(u, nested []uint64) {
+	var sum, union uint64
+	var nonZero int
+	for _, x := range u {
+		sum, union = sum+x, union|x
+		if x != 0 {
+			nonZero++
+		}
+	}
+	width := uint(bits.Len64(union))
+	if nonZero > 0 && len(u) >= leastSparse && nonZero <= len(u)/3 {
+		w.sparse(u, nonZero, nested)
+		return
+	}
+	code, k := packed, width
+	if width > 0 && width <= widest {
+		code, k = choose(u, sum, width)
+	}
+	w.put(uint64(code), 2)
+	switch code {
+	case packed:
+		w.packed(u, k)
+	case rice:
+		w.rice(u, k)
+	case gamma:
+		w.gamma(u, k)
+	}
+}
+
+// choose returns the shortest code for u, and its parameter.
+func choose(u []uint64, sum uint64, width uint) (code int, k uint) {
+	n := uint64(len(u))
+	// Rice codes suit a geometric distribution best if 2^k is about 0.7 times the mean plus 0.4.
+	riceK := uint(bits.Len64((sum + n/2) * 33 / 32 / n >> 1))
+	// The order of gamma codes follows the mean logarithm, of every fourth number.
+	var logs uint64
+	for i := 0; i < len(u); i += 4 {
+		logs += uint64(bits.Len64(u[i]))
+	}
+	gammaK := uint(max(1, (logs+n/16)/((n+3)/4)) - 1)
+	var quotients, lengths uint64
+	for _, x := range u {
+		quotients += x >> (riceK & 63)
+		lengths += uint64(bits.Len64(x>>(gammaK&63) + 1 | 1))
+	}
+	packedBits := 5 + n*uint64(width)
+	riceBits := (n+1)*uint64(riceK) + n + quotients
+	gammaBits := (n+1)*uint64(gammaK) + 2*lengths - n
+	switch min(packedBits, riceBits, gammaBits) {
+	case packedBits:
+		return packed, width
+	case riceBits:
+		return rice, riceK
+	}
+	return gamma, gammaK
+}
+
+func (w *writer) packed(u []uint64, width uint) {
+	if w.put(uint64(width), 6); width == 0 {
+		return
+	}
+	for _, x := range u {
+		if width <= word {
+			w.put(x, width)
+		} else {
+			w.put(x&(1<<32-1), 32)
+			w.put(x>>32, width-32)
+		}
+	}
+}
+
+func (w *writer) rice(u []uint64, k uint) {
+	w.unary(uint64(k))
+	k &= 63
+	for _, x := range u {
+		q, low := x>>k, x&(1<<k-1)
+		if n := uint(q) + 1 + k; n <= word {
+			w.put((2*low+1)<<(q&63), n)
+		} else {
+			w.unary(q)
+			w.put(low, k)
+		}
+	}
+}
+
+func (w *writer) gamma(u []uint64, k uint) {
+	w.unary(uint64(k))
+	k &= 63
+	for _, x := range u {
+		x += 1 << k
+		top := uint(bits.Len64(x)-1) & 63
+		q, low := top-k, x^1<<top
+		if n := q + 1 + top; n <= word {
+			w.put((2*low+1)<<(q&63), n)
+		} else {
+			w.unary(uint64(q))
+			w.put(low, top)
+		}
+	}
+}
+
+func (w *writer) sparse(u []uint64, n int, nested []uint64) {
+	runs, values, nested := nested[:n+1], nested[n+1:2*n+1], nested[2*n+1:]
+	gather(u, runs, values)
+	for i := range values {
+		values[i]--
+	}
+	w.put(sparse, 2)
+	w.put(uint64(n), uint(bits.Len(uint(len(u)/3))))
+	w.list(runs[:n], nested)
+	w.list(values, nested)
+}
+
+// list fills u with numbers that are at most a few above 2^63, whatever the bytes are.
+func (r *reader) list(u, nested []uint64) {
+	switch r.take(2) {
+	case packed:
+		r.packed(u)
+	case rice:
+		r.rice(u)
+	case gamma:
+		r.gamma(u)
+	case sparse:
+		r.sparse(u, nested)
+	}
+}
+
+func (r *reader) packed(u []uint64) {
+	width := uint(r.take(6))
+	if width == 0 {
+		clear(u)
+		return
+	}
+	for i := range u {
+		if width <= word {
+			u[i] = r.take(width)
+		} else {
+			u[i] = r.take(32) | r.take(width-32)<<32
+		}
+	}
+}
+
+// parameter reads the k of a code.
+func (r *reader) parameter() uint {
+	k := r.unary()
+	if k > widest {
+		r.bad = true
+		return 0
+	}
+	return uint(k)
+}
+
+func (r *reader) rice(u []uint64) {
+	k := r.parameter()
+	for i := range u {
+		u[i] = r.unary()<<k | r.take(k) // a block has fewer than 2^18 bits
+	}
+}
+
+func (r *reader) gamma(u []uint64) {
+	k := r.parameter()
+	for i := range u {
+		top := uint(r.unary()) + k
+		if top > widest {
+			r.bad = true
+			return
+		}
+		u[i] = r.take(top) + 1<<top - 1<<k
+	}
+}
+
+func (r *reader) sparse(u, nested []uint64) {
+	n := int(r.take(uint(bits.Len(uint(len(u) / 3)))))
+	if len(u) < leastSparse || n == 0 || n > len(u)/3 {
+		r.bad = true
+		return
+	}
+	runs, values, nested := nested[:n], nested[n:2*n], nested[2*n:]
+	r.list(runs, nested)
+	r.list(values, nested)
+	clear(u)
+	at := uint64(0)
+	for i, run := range runs {
+		if at += run; at >= uint64(len(u)) {
+			r.bad = true
+			return
+		}
+		u[at] = values[i] + 1
+		at++
+	}
+}
