@@ -115,6 +115,10 @@ var fieldVersions = map[protoreflect.FullName]uint32{
 	"choir.v1.SignRoster.signer":             protocol.V3,
 	"choir.v1.SignRoster.signature":          protocol.V3,
 
+	"choir.v1.CutRound.ahead":    protocol.V3,
+	"choir.v1.CutRound.ahead_ms": protocol.V3,
+	"choir.v1.OpenRound.adopt":   protocol.V3,
+
 	"choir.v1.Command.fix_groups":    protocol.V3,
 	"choir.v1.FixGroups.key":         protocol.V3,
 	"choir.v1.FixGroups.term":        protocol.V3,

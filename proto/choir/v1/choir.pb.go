@@ -2010,7 +2010,9 @@ type Task struct {
 	// version to write the update in: the newest that the node and all coordinators speak
 	Protocol uint32 `protobuf:"varint,14,opt,name=protocol,proto3" json:"protocol,omitempty"`
 	// the groups of a masked round are fixed. A node without its secrets can only send a stored payload.
-	Grouped       bool `protobuf:"varint,15,opt,name=grouped,proto3" json:"grouped,omitempty"`
+	Grouped bool `protobuf:"varint,15,opt,name=grouped,proto3" json:"grouped,omitempty"`
+	// masked: the attempt for which the node should prepare keys during this one; absent: none
+	Next          *RoundKey `protobuf:"bytes,20,opt,name=next,proto3" json:"next,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2150,6 +2152,13 @@ func (x *Task) GetGrouped() bool {
 	return false
 }
 
+func (x *Task) GetNext() *RoundKey {
+	if x != nil {
+		return x.Next
+	}
+	return nil
+}
+
 type ExchangeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Key   *RoundKey              `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
@@ -2157,6 +2166,7 @@ type ExchangeRequest struct {
 	// canonical (privacy/secagg); empty in the step input. Returned shares are sealed to the task's keys.
 	Message       []byte `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
 	WaitMs        uint64 `protobuf:"varint,4,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"` // how long the coordinator may hold the call; at most 30,000
+	Ahead         bool   `protobuf:"varint,10,opt,name=ahead,proto3" json:"ahead,omitempty"`                // keys or shares for the attempt that the task of key names as next
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2217,6 +2227,13 @@ func (x *ExchangeRequest) GetWaitMs() uint64 {
 		return x.WaitMs
 	}
 	return 0
+}
+
+func (x *ExchangeRequest) GetAhead() bool {
+	if x != nil {
+		return x.Ahead
+	}
+	return false
 }
 
 type ExchangeReply struct {
@@ -7652,6 +7669,7 @@ type MaskingStatus struct {
 	Step          Step                   `protobuf:"varint,1,opt,name=step,proto3,enum=choir.v1.Step" json:"step,omitempty"` // unspecified when the attempt is over
 	Groups        []*GroupStatus         `protobuf:"bytes,2,rep,name=groups,proto3" json:"groups,omitempty"`                 // empty before they are fixed
 	Void          bool                   `protobuf:"varint,3,opt,name=void,proto3" json:"void,omitempty"`                    // the round was charged and gave no sum
+	Adopted       bool                   `protobuf:"varint,10,opt,name=adopted,proto3" json:"adopted,omitempty"`             // its groups were prepared during the round before
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7703,6 +7721,13 @@ func (x *MaskingStatus) GetGroups() []*GroupStatus {
 func (x *MaskingStatus) GetVoid() bool {
 	if x != nil {
 		return x.Void
+	}
+	return false
+}
+
+func (x *MaskingStatus) GetAdopted() bool {
+	if x != nil {
+		return x.Adopted
 	}
 	return false
 }
@@ -10400,8 +10425,9 @@ type OpenRound struct {
 	NoiseSeed []byte `protobuf:"bytes,8,opt,name=noise_seed,json=noiseSeed,proto3" json:"noise_seed,omitempty"`
 	Term      uint64 `protobuf:"varint,9,opt,name=term,proto3" json:"term,omitempty"` // term of the leader that planned the round
 	// blob id of the strategy's state after the previous round (train); empty if it keeps none
-	StrategyState []byte `protobuf:"bytes,10,opt,name=strategy_state,json=strategyState,proto3" json:"strategy_state,omitempty"`
-	TimeMs        int64  `protobuf:"varint,11,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // the leader's clock; 0 in older logs
+	StrategyState []byte     `protobuf:"bytes,10,opt,name=strategy_state,json=strategyState,proto3" json:"strategy_state,omitempty"`
+	TimeMs        int64      `protobuf:"varint,11,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // the leader's clock; 0 in older logs
+	Adopt         *FixGroups `protobuf:"bytes,20,opt,name=adopt,proto3" json:"adopt,omitempty"`                  // masked: the groups that the round before has prepared
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10511,6 +10537,13 @@ func (x *OpenRound) GetTimeMs() int64 {
 		return x.TimeMs
 	}
 	return 0
+}
+
+func (x *OpenRound) GetAdopt() *FixGroups {
+	if x != nil {
+		return x.Adopt
+	}
+	return nil
 }
 
 // FixGroups ends the step keys of a masked round.
@@ -10885,6 +10918,8 @@ type CutRound struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           *RoundKey              `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	Term          uint64                 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
+	Ahead         []byte                 `protobuf:"bytes,3,opt,name=ahead,proto3" json:"ahead,omitempty"`                     // masked: blob id of the keys that the cohort has prepared for the next round
+	AheadMs       int64                  `protobuf:"varint,4,opt,name=ahead_ms,json=aheadMs,proto3" json:"ahead_ms,omitempty"` // with them, the leader's clock
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10929,6 +10964,20 @@ func (x *CutRound) GetKey() *RoundKey {
 func (x *CutRound) GetTerm() uint64 {
 	if x != nil {
 		return x.Term
+	}
+	return 0
+}
+
+func (x *CutRound) GetAhead() []byte {
+	if x != nil {
+		return x.Ahead
+	}
+	return nil
+}
+
+func (x *CutRound) GetAheadMs() int64 {
+	if x != nil {
+		return x.AheadMs
 	}
 	return 0
 }
@@ -12992,7 +13041,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
 	"ReleaseRef\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\x04R\aversion\"\xef\x03\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\"\x97\x04\n" +
 	"\x04Task\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12'\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x13.choir.v1.RoundKindR\x04kind\x12\x12\n" +
@@ -13015,12 +13064,15 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"statistics\x12%\n" +
 	"\x0estrategy_state\x18\r \x01(\fR\rstrategyState\x12\x1a\n" +
 	"\bprotocol\x18\x0e \x01(\rR\bprotocol\x12\x18\n" +
-	"\agrouped\x18\x0f \x01(\bR\agrouped\"\x8e\x01\n" +
+	"\agrouped\x18\x0f \x01(\bR\agrouped\x12&\n" +
+	"\x04next\x18\x14 \x01(\v2\x12.choir.v1.RoundKeyR\x04next\"\xa4\x01\n" +
 	"\x0fExchangeRequest\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\"\n" +
 	"\x04step\x18\x02 \x01(\x0e2\x0e.choir.v1.StepR\x04step\x12\x18\n" +
 	"\amessage\x18\x03 \x01(\fR\amessage\x12\x17\n" +
-	"\await_ms\x18\x04 \x01(\x04R\x06waitMs\"\x94\x01\n" +
+	"\await_ms\x18\x04 \x01(\x04R\x06waitMs\x12\x14\n" +
+	"\x05ahead\x18\n" +
+	" \x01(\bR\x05ahead\"\x94\x01\n" +
 	"\rExchangeReply\x12\"\n" +
 	"\x04step\x18\x01 \x01(\x0e2\x0e.choir.v1.StepR\x04step\x12\x1a\n" +
 	"\bquestion\x18\x02 \x01(\fR\bquestion\x12\x12\n" +
@@ -13474,11 +13526,13 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x03sum\x18\f \x01(\fR\x03sum\x12\x18\n" +
 	"\adeleted\x18\x0e \x01(\bR\adeleted\x12\x17\n" +
 	"\acut_ppm\x18\r \x01(\rR\x06cutPpm\x121\n" +
-	"\amasking\x18\x0f \x01(\v2\x17.choir.v1.MaskingStatusR\amasking\"v\n" +
+	"\amasking\x18\x0f \x01(\v2\x17.choir.v1.MaskingStatusR\amasking\"\x90\x01\n" +
 	"\rMaskingStatus\x12\"\n" +
 	"\x04step\x18\x01 \x01(\x0e2\x0e.choir.v1.StepR\x04step\x12-\n" +
 	"\x06groups\x18\x02 \x03(\v2\x15.choir.v1.GroupStatusR\x06groups\x12\x12\n" +
-	"\x04void\x18\x03 \x01(\bR\x04void\"\xd4\x01\n" +
+	"\x04void\x18\x03 \x01(\bR\x04void\x12\x18\n" +
+	"\aadopted\x18\n" +
+	" \x01(\bR\aadopted\"\xd4\x01\n" +
 	"\vGroupStatus\x12\x1c\n" +
 	"\tthreshold\x18\x01 \x01(\rR\tthreshold\x12\x1d\n" +
 	"\n" +
@@ -13703,7 +13757,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x06Prices\x12\x14\n" +
 	"\x05entry\x18\x01 \x03(\x03R\x05entry\x12\x14\n" +
 	"\x05round\x18\x02 \x03(\x03R\x05round\x12\x16\n" +
-	"\x06budget\x18\x03 \x03(\x03R\x06budget\"\xcd\x02\n" +
+	"\x06budget\x18\x03 \x03(\x03R\x06budget\"\xf8\x02\n" +
 	"\tOpenRound\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12'\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x13.choir.v1.RoundKindR\x04kind\x12\x12\n" +
@@ -13719,7 +13773,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04term\x18\t \x01(\x04R\x04term\x12%\n" +
 	"\x0estrategy_state\x18\n" +
 	" \x01(\fR\rstrategyState\x12\x17\n" +
-	"\atime_ms\x18\v \x01(\x03R\x06timeMs\"\xb6\x01\n" +
+	"\atime_ms\x18\v \x01(\x03R\x06timeMs\x12)\n" +
+	"\x05adopt\x18\x14 \x01(\v2\x13.choir.v1.FixGroupsR\x05adopt\"\xb6\x01\n" +
 	"\tFixGroups\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x12\n" +
@@ -13750,10 +13805,12 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\bAccepted\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
 	"\x06update\x18\x02 \x01(\fR\x06update\x12\x16\n" +
-	"\x06weight\x18\x03 \x01(\x03R\x06weight\"D\n" +
+	"\x06weight\x18\x03 \x01(\x03R\x06weight\"u\n" +
 	"\bCutRound\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x12\n" +
-	"\x04term\x18\x02 \x01(\x04R\x04term\"\xa4\x01\n" +
+	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x14\n" +
+	"\x05ahead\x18\x03 \x01(\fR\x05ahead\x12\x19\n" +
+	"\bahead_ms\x18\x04 \x01(\x03R\aaheadMs\"\xa4\x01\n" +
 	"\x06Charge\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x1c\n" +
 	"\tmechanism\x18\x02 \x01(\tR\tmechanism\x12\x12\n" +
@@ -14215,238 +14272,240 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	32,  // 23: choir.v1.Task.job:type_name -> choir.v1.JobSpec
 	14,  // 24: choir.v1.Task.keys:type_name -> choir.v1.EpochKey
 	13,  // 25: choir.v1.Task.signatures:type_name -> choir.v1.Signature
-	15,  // 26: choir.v1.ExchangeRequest.key:type_name -> choir.v1.RoundKey
-	2,   // 27: choir.v1.ExchangeRequest.step:type_name -> choir.v1.Step
-	2,   // 28: choir.v1.ExchangeReply.step:type_name -> choir.v1.Step
-	28,  // 29: choir.v1.RelayRequest.request:type_name -> choir.v1.ExchangeRequest
-	34,  // 30: choir.v1.JobSpec.where:type_name -> choir.v1.LabelMatch
-	33,  // 31: choir.v1.JobSpec.examples:type_name -> choir.v1.Examples
-	26,  // 32: choir.v1.JobSpec.start:type_name -> choir.v1.ReleaseRef
-	36,  // 33: choir.v1.UploadRequest.header:type_name -> choir.v1.UploadHeader
-	15,  // 34: choir.v1.UploadHeader.key:type_name -> choir.v1.RoundKey
-	39,  // 35: choir.v1.UploadReply.outcome:type_name -> choir.v1.Outcome
-	15,  // 36: choir.v1.OutcomeRequest.key:type_name -> choir.v1.RoundKey
-	40,  // 37: choir.v1.Outcome.receipt:type_name -> choir.v1.Receipt
-	41,  // 38: choir.v1.Outcome.refusal:type_name -> choir.v1.Refusal
-	13,  // 39: choir.v1.Receipt.signatures:type_name -> choir.v1.Signature
-	13,  // 40: choir.v1.Refusal.signatures:type_name -> choir.v1.Signature
-	49,  // 41: choir.v1.Release.variants:type_name -> choir.v1.Variant
-	13,  // 42: choir.v1.Release.signatures:type_name -> choir.v1.Signature
-	47,  // 43: choir.v1.Release.canary:type_name -> choir.v1.Canary
-	63,  // 44: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
-	48,  // 45: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
-	48,  // 46: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
-	50,  // 47: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
-	51,  // 48: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
-	173, // 49: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
-	56,  // 50: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
-	174, // 51: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
-	61,  // 52: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
-	175, // 53: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
-	64,  // 54: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
-	18,  // 55: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
-	62,  // 56: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
-	62,  // 57: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
-	71,  // 58: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
-	78,  // 59: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
-	158, // 60: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	79,  // 61: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
-	158, // 62: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	158, // 63: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	102, // 64: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
-	99,  // 65: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
-	43,  // 66: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
-	46,  // 67: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
-	32,  // 68: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
-	104, // 69: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
-	122, // 70: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
-	49,  // 71: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
-	103, // 72: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
-	17,  // 73: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
-	0,   // 74: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
-	50,  // 75: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
-	105, // 76: choir.v1.RoundStatus.masking:type_name -> choir.v1.MaskingStatus
-	2,   // 77: choir.v1.MaskingStatus.step:type_name -> choir.v1.Step
-	106, // 78: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
-	109, // 79: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
-	15,  // 80: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
-	26,  // 81: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
-	15,  // 82: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
-	2,   // 83: choir.v1.MaskingReport.step:type_name -> choir.v1.Step
-	122, // 84: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
-	122, // 85: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
-	121, // 86: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
-	120, // 87: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
-	118, // 88: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
-	20,  // 89: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
-	17,  // 90: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
-	18,  // 91: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
-	13,  // 92: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
-	129, // 93: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
-	131, // 94: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
-	132, // 95: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
-	133, // 96: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
-	134, // 97: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
-	136, // 98: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
-	140, // 99: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
-	142, // 100: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
-	143, // 101: choir.v1.Command.charge:type_name -> choir.v1.Charge
-	144, // 102: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
-	145, // 103: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
-	146, // 104: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
-	147, // 105: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
-	156, // 106: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
-	148, // 107: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
-	149, // 108: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
-	150, // 109: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
-	151, // 110: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
-	152, // 111: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
-	153, // 112: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
-	155, // 113: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
-	157, // 114: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
-	159, // 115: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
-	160, // 116: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
-	167, // 117: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
-	161, // 118: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
-	162, // 119: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
-	128, // 120: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
-	163, // 121: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
-	164, // 122: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
-	165, // 123: choir.v1.Command.decide:type_name -> choir.v1.Decide
-	166, // 124: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
-	154, // 125: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
-	137, // 126: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
-	139, // 127: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
-	130, // 128: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
-	14,  // 129: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
-	176, // 130: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
-	32,  // 131: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
-	135, // 132: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
-	171, // 133: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
-	15,  // 134: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
-	0,   // 135: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
-	15,  // 136: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
-	138, // 137: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
-	15,  // 138: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
-	15,  // 139: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
-	141, // 140: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
-	15,  // 141: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
-	15,  // 142: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
-	15,  // 143: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
-	50,  // 144: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
-	15,  // 145: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
-	15,  // 146: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
-	49,  // 147: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
-	50,  // 148: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
-	15,  // 149: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
-	171, // 150: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
-	158, // 151: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	158, // 152: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	3,   // 153: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
-	5,   // 154: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
-	11,  // 155: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
-	6,   // 156: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
-	16,  // 157: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
-	35,  // 158: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
-	38,  // 159: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
-	42,  // 160: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
-	45,  // 161: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
-	28,  // 162: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
-	52,  // 163: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
-	54,  // 164: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
-	57,  // 165: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
-	59,  // 166: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
-	65,  // 167: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
-	67,  // 168: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
-	69,  // 169: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
-	72,  // 170: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
-	76,  // 171: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
-	80,  // 172: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
-	82,  // 173: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
-	84,  // 174: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
-	74,  // 175: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
-	86,  // 176: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
-	88,  // 177: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
-	97,  // 178: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
-	99,  // 179: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
-	101, // 180: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
-	101, // 181: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
-	45,  // 182: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
-	42,  // 183: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
-	107, // 184: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
-	110, // 185: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
-	90,  // 186: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
-	92,  // 187: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
-	168, // 188: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
-	96,  // 189: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
-	95,  // 190: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
-	94,  // 191: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
-	111, // 192: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
-	113, // 193: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
-	169, // 194: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
-	8,   // 195: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
-	115, // 196: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
-	43,  // 197: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
-	42,  // 198: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
-	117, // 199: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
-	123, // 200: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
-	125, // 201: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
-	30,  // 202: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
-	4,   // 203: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
-	4,   // 204: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
-	12,  // 205: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
-	7,   // 206: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
-	23,  // 207: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
-	37,  // 208: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
-	39,  // 209: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
-	43,  // 210: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
-	46,  // 211: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
-	29,  // 212: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
-	53,  // 213: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
-	55,  // 214: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
-	58,  // 215: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
-	60,  // 216: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
-	66,  // 217: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
-	68,  // 218: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
-	70,  // 219: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
-	73,  // 220: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
-	77,  // 221: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
-	81,  // 222: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
-	83,  // 223: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
-	85,  // 224: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
-	75,  // 225: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
-	87,  // 226: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
-	89,  // 227: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
-	98,  // 228: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
-	100, // 229: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
-	102, // 230: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
-	102, // 231: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
-	46,  // 232: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
-	43,  // 233: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
-	108, // 234: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
-	43,  // 235: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
-	91,  // 236: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
-	93,  // 237: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
-	43,  // 238: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
-	46,  // 239: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
-	46,  // 240: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
-	100, // 241: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
-	112, // 242: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
-	114, // 243: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
-	170, // 244: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
-	9,   // 245: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
-	116, // 246: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
-	44,  // 247: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
-	43,  // 248: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
-	119, // 249: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
-	124, // 250: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
-	126, // 251: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
-	31,  // 252: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
-	203, // [203:253] is the sub-list for method output_type
-	153, // [153:203] is the sub-list for method input_type
-	153, // [153:153] is the sub-list for extension type_name
-	153, // [153:153] is the sub-list for extension extendee
-	0,   // [0:153] is the sub-list for field type_name
+	15,  // 26: choir.v1.Task.next:type_name -> choir.v1.RoundKey
+	15,  // 27: choir.v1.ExchangeRequest.key:type_name -> choir.v1.RoundKey
+	2,   // 28: choir.v1.ExchangeRequest.step:type_name -> choir.v1.Step
+	2,   // 29: choir.v1.ExchangeReply.step:type_name -> choir.v1.Step
+	28,  // 30: choir.v1.RelayRequest.request:type_name -> choir.v1.ExchangeRequest
+	34,  // 31: choir.v1.JobSpec.where:type_name -> choir.v1.LabelMatch
+	33,  // 32: choir.v1.JobSpec.examples:type_name -> choir.v1.Examples
+	26,  // 33: choir.v1.JobSpec.start:type_name -> choir.v1.ReleaseRef
+	36,  // 34: choir.v1.UploadRequest.header:type_name -> choir.v1.UploadHeader
+	15,  // 35: choir.v1.UploadHeader.key:type_name -> choir.v1.RoundKey
+	39,  // 36: choir.v1.UploadReply.outcome:type_name -> choir.v1.Outcome
+	15,  // 37: choir.v1.OutcomeRequest.key:type_name -> choir.v1.RoundKey
+	40,  // 38: choir.v1.Outcome.receipt:type_name -> choir.v1.Receipt
+	41,  // 39: choir.v1.Outcome.refusal:type_name -> choir.v1.Refusal
+	13,  // 40: choir.v1.Receipt.signatures:type_name -> choir.v1.Signature
+	13,  // 41: choir.v1.Refusal.signatures:type_name -> choir.v1.Signature
+	49,  // 42: choir.v1.Release.variants:type_name -> choir.v1.Variant
+	13,  // 43: choir.v1.Release.signatures:type_name -> choir.v1.Signature
+	47,  // 44: choir.v1.Release.canary:type_name -> choir.v1.Canary
+	63,  // 45: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
+	48,  // 46: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
+	48,  // 47: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
+	50,  // 48: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
+	51,  // 49: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
+	173, // 50: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
+	56,  // 51: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
+	174, // 52: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
+	61,  // 53: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
+	175, // 54: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
+	64,  // 55: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
+	18,  // 56: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
+	62,  // 57: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
+	62,  // 58: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
+	71,  // 59: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
+	78,  // 60: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
+	158, // 61: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	79,  // 62: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
+	158, // 63: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	158, // 64: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	102, // 65: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
+	99,  // 66: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
+	43,  // 67: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
+	46,  // 68: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
+	32,  // 69: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
+	104, // 70: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
+	122, // 71: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
+	49,  // 72: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
+	103, // 73: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
+	17,  // 74: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
+	0,   // 75: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
+	50,  // 76: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
+	105, // 77: choir.v1.RoundStatus.masking:type_name -> choir.v1.MaskingStatus
+	2,   // 78: choir.v1.MaskingStatus.step:type_name -> choir.v1.Step
+	106, // 79: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
+	109, // 80: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
+	15,  // 81: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
+	26,  // 82: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
+	15,  // 83: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
+	2,   // 84: choir.v1.MaskingReport.step:type_name -> choir.v1.Step
+	122, // 85: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
+	122, // 86: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
+	121, // 87: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
+	120, // 88: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
+	118, // 89: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
+	20,  // 90: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
+	17,  // 91: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
+	18,  // 92: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
+	13,  // 93: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
+	129, // 94: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
+	131, // 95: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
+	132, // 96: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
+	133, // 97: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
+	134, // 98: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
+	136, // 99: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
+	140, // 100: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
+	142, // 101: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
+	143, // 102: choir.v1.Command.charge:type_name -> choir.v1.Charge
+	144, // 103: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
+	145, // 104: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
+	146, // 105: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
+	147, // 106: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
+	156, // 107: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
+	148, // 108: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
+	149, // 109: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
+	150, // 110: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
+	151, // 111: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
+	152, // 112: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
+	153, // 113: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
+	155, // 114: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
+	157, // 115: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
+	159, // 116: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
+	160, // 117: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
+	167, // 118: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
+	161, // 119: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
+	162, // 120: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
+	128, // 121: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
+	163, // 122: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
+	164, // 123: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
+	165, // 124: choir.v1.Command.decide:type_name -> choir.v1.Decide
+	166, // 125: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
+	154, // 126: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
+	137, // 127: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
+	139, // 128: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
+	130, // 129: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
+	14,  // 130: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
+	176, // 131: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
+	32,  // 132: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
+	135, // 133: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
+	171, // 134: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
+	15,  // 135: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
+	0,   // 136: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
+	137, // 137: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
+	15,  // 138: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
+	138, // 139: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
+	15,  // 140: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
+	15,  // 141: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
+	141, // 142: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
+	15,  // 143: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
+	15,  // 144: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
+	15,  // 145: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
+	50,  // 146: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
+	15,  // 147: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
+	15,  // 148: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
+	49,  // 149: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
+	50,  // 150: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
+	15,  // 151: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
+	171, // 152: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
+	158, // 153: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	158, // 154: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	3,   // 155: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
+	5,   // 156: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
+	11,  // 157: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
+	6,   // 158: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
+	16,  // 159: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
+	35,  // 160: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
+	38,  // 161: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
+	42,  // 162: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
+	45,  // 163: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
+	28,  // 164: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
+	52,  // 165: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
+	54,  // 166: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
+	57,  // 167: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
+	59,  // 168: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
+	65,  // 169: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
+	67,  // 170: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
+	69,  // 171: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
+	72,  // 172: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
+	76,  // 173: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
+	80,  // 174: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
+	82,  // 175: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
+	84,  // 176: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
+	74,  // 177: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
+	86,  // 178: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
+	88,  // 179: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
+	97,  // 180: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
+	99,  // 181: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
+	101, // 182: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
+	101, // 183: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
+	45,  // 184: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
+	42,  // 185: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
+	107, // 186: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
+	110, // 187: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
+	90,  // 188: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
+	92,  // 189: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
+	168, // 190: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
+	96,  // 191: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
+	95,  // 192: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
+	94,  // 193: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
+	111, // 194: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
+	113, // 195: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
+	169, // 196: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
+	8,   // 197: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
+	115, // 198: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
+	43,  // 199: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
+	42,  // 200: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
+	117, // 201: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
+	123, // 202: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
+	125, // 203: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
+	30,  // 204: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
+	4,   // 205: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
+	4,   // 206: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
+	12,  // 207: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
+	7,   // 208: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
+	23,  // 209: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
+	37,  // 210: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
+	39,  // 211: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
+	43,  // 212: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
+	46,  // 213: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
+	29,  // 214: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
+	53,  // 215: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
+	55,  // 216: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
+	58,  // 217: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
+	60,  // 218: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
+	66,  // 219: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
+	68,  // 220: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
+	70,  // 221: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
+	73,  // 222: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
+	77,  // 223: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
+	81,  // 224: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
+	83,  // 225: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
+	85,  // 226: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
+	75,  // 227: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
+	87,  // 228: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
+	89,  // 229: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
+	98,  // 230: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
+	100, // 231: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
+	102, // 232: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
+	102, // 233: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
+	46,  // 234: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
+	43,  // 235: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
+	108, // 236: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
+	43,  // 237: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
+	91,  // 238: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
+	93,  // 239: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
+	43,  // 240: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
+	46,  // 241: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
+	46,  // 242: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
+	100, // 243: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
+	112, // 244: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
+	114, // 245: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
+	170, // 246: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
+	9,   // 247: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
+	116, // 248: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
+	44,  // 249: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
+	43,  // 250: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
+	119, // 251: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
+	124, // 252: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
+	126, // 253: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
+	31,  // 254: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
+	205, // [205:255] is the sub-list for method output_type
+	155, // [155:205] is the sub-list for method input_type
+	155, // [155:155] is the sub-list for extension type_name
+	155, // [155:155] is the sub-list for extension extendee
+	0,   // [0:155] is the sub-list for field type_name
 }
 
 func init() { file_choir_v1_choir_proto_init() }
