@@ -99,6 +99,12 @@ var fieldVersions = map[protoreflect.FullName]uint32{
 
 	"choir.v1.JobSpec.longest_ms": protocol.V3,
 
+	"choir.v1.CloseRound.shadow":       protocol.V3,
+	"choir.v1.Shadow.blob":             protocol.V3,
+	"choir.v1.Shadow.bytes":            protocol.V3,
+	"choir.v1.Shadow.difference":       protocol.V3,
+	"choir.v1.Shadow.difference_bytes": protocol.V3,
+
 	"choir.v1.SubmitJob.baseline":  protocol.V3,
 	"choir.v1.ControlJob.baseline": protocol.V3,
 	"choir.v1.Baseline.version":    protocol.V3,
