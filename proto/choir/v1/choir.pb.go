@@ -1079,6 +1079,7 @@ type PollRequest struct {
 	RoundTripMs uint32      `protobuf:"varint,14,opt,name=round_trip_ms,json=roundTripMs,proto3" json:"round_trip_ms,omitempty"` // of the node's line, as measured
 	// how the node's releases do, for the models in the last reply's canaries
 	Serving       []*Serving `protobuf:"bytes,20,rep,name=serving,proto3" json:"serving,omitempty"`
+	Keeps         []string   `protobuf:"bytes,21,rep,name=keeps,proto3" json:"keeps,omitempty"` // jobs whose models the node keeps on disk
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1214,6 +1215,13 @@ func (x *PollRequest) GetRoundTripMs() uint32 {
 func (x *PollRequest) GetServing() []*Serving {
 	if x != nil {
 		return x.Serving
+	}
+	return nil
+}
+
+func (x *PollRequest) GetKeeps() []string {
+	if x != nil {
+		return x.Keeps
 	}
 	return nil
 }
@@ -1706,6 +1714,7 @@ type PollReply struct {
 	// releases that some nodes got first. While they are listed, the node reports how its own release
 	// of the model does.
 	Canaries      []*ReleaseRef `protobuf:"bytes,20,rep,name=canaries,proto3" json:"canaries,omitempty"`
+	Forget        []string      `protobuf:"bytes,21,rep,name=forget,proto3" json:"forget,omitempty"` // the jobs in the request's keeps that need no models any more
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1827,6 +1836,13 @@ func (x *PollReply) GetTimeMs() int64 {
 func (x *PollReply) GetCanaries() []*ReleaseRef {
 	if x != nil {
 		return x.Canaries
+	}
+	return nil
+}
+
+func (x *PollReply) GetForget() []string {
+	if x != nil {
+		return x.Forget
 	}
 	return nil
 }
@@ -2013,6 +2029,7 @@ type Task struct {
 	Grouped bool `protobuf:"varint,15,opt,name=grouped,proto3" json:"grouped,omitempty"`
 	// masked: the attempt for which the node should prepare keys during this one; absent: none
 	Next          *RoundKey `protobuf:"bytes,20,opt,name=next,proto3" json:"next,omitempty"`
+	Shadowed      bool      `protobuf:"varint,30,opt,name=shadowed,proto3" json:"shadowed,omitempty"` // model is a shadow, which BlobRequest.base can fetch as differences
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2157,6 +2174,13 @@ func (x *Task) GetNext() *RoundKey {
 		return x.Next
 	}
 	return nil
+}
+
+func (x *Task) GetShadowed() bool {
+	if x != nil {
+		return x.Shadowed
+	}
+	return false
 }
 
 type ExchangeRequest struct {
@@ -3574,9 +3598,12 @@ func (x *Refusal) GetChain() [][]byte {
 }
 
 type BlobRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Offset        uint64                 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"` // Nodes.GetBlob: first byte to send
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Id     []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Offset uint64                 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"` // Nodes.GetBlob: first byte to send
+	// Nodes.GetBlob: an earlier shadow that the node has. The answer is then the chain of differences
+	// from base to id, or empty if there is none.
+	Base          []byte `protobuf:"bytes,3,opt,name=base,proto3" json:"base,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3623,6 +3650,13 @@ func (x *BlobRequest) GetOffset() uint64 {
 		return x.Offset
 	}
 	return 0
+}
+
+func (x *BlobRequest) GetBase() []byte {
+	if x != nil {
+		return x.Base
+	}
+	return nil
 }
 
 type BlobChunk struct {
@@ -7522,10 +7556,12 @@ type RoundStatus struct {
 	Deleted    bool                   `protobuf:"varint,14,opt,name=deleted,proto3" json:"deleted,omitempty"`      // the job's retention has deleted that model
 	// share of the updates' coordinates that were cut because they were outside the grid's range, in
 	// millionths
-	CutPpm        uint32         `protobuf:"varint,13,opt,name=cut_ppm,json=cutPpm,proto3" json:"cut_ppm,omitempty"`
-	Masking       *MaskingStatus `protobuf:"bytes,15,opt,name=masking,proto3" json:"masking,omitempty"` // absent in plain rounds
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	CutPpm  uint32         `protobuf:"varint,13,opt,name=cut_ppm,json=cutPpm,proto3" json:"cut_ppm,omitempty"`
+	Masking *MaskingStatus `protobuf:"bytes,15,opt,name=masking,proto3" json:"masking,omitempty"` // absent in plain rounds
+	// size of the difference that brings nodes to the next round's shadow; 0: they get the whole model
+	DifferenceBytes uint64 `protobuf:"varint,40,opt,name=difference_bytes,json=differenceBytes,proto3" json:"difference_bytes,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *RoundStatus) Reset() {
@@ -7661,6 +7697,13 @@ func (x *RoundStatus) GetMasking() *MaskingStatus {
 		return x.Masking
 	}
 	return nil
+}
+
+func (x *RoundStatus) GetDifferenceBytes() uint64 {
+	if x != nil {
+		return x.DifferenceBytes
+	}
+	return 0
 }
 
 // MaskingStatus describes the secure aggregation of one attempt.
@@ -11070,8 +11113,9 @@ type CloseRound struct {
 	Term          uint64 `protobuf:"varint,7,opt,name=term,proto3" json:"term,omitempty"`
 	// share of the updates' coordinates that were cut because they were outside the grid's range, in
 	// millionths (train)
-	CutPpm        uint32 `protobuf:"varint,8,opt,name=cut_ppm,json=cutPpm,proto3" json:"cut_ppm,omitempty"`
-	Counted       []byte `protobuf:"bytes,9,opt,name=counted,proto3" json:"counted,omitempty"` // masked: bitmap of the groups that are in the sum
+	CutPpm        uint32  `protobuf:"varint,8,opt,name=cut_ppm,json=cutPpm,proto3" json:"cut_ppm,omitempty"`
+	Counted       []byte  `protobuf:"bytes,9,opt,name=counted,proto3" json:"counted,omitempty"` // masked: bitmap of the groups that are in the sum
+	Shadow        *Shadow `protobuf:"bytes,20,opt,name=shadow,proto3" json:"shadow,omitempty"`  // what the next round trains from; absent: the model itself
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11169,6 +11213,82 @@ func (x *CloseRound) GetCounted() []byte {
 	return nil
 }
 
+func (x *CloseRound) GetShadow() *Shadow {
+	if x != nil {
+		return x.Shadow
+	}
+	return nil
+}
+
+// Shadow is a rounded copy of a round's model, which nodes reach by a difference.
+type Shadow struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Blob            []byte                 `protobuf:"bytes,1,opt,name=blob,proto3" json:"blob,omitempty"`             // blob id of its model file
+	Bytes           uint64                 `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`          // size of that file
+	Difference      []byte                 `protobuf:"bytes,3,opt,name=difference,proto3" json:"difference,omitempty"` // blob id of the difference from what the round trained from
+	DifferenceBytes uint64                 `protobuf:"varint,4,opt,name=difference_bytes,json=differenceBytes,proto3" json:"difference_bytes,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *Shadow) Reset() {
+	*x = Shadow{}
+	mi := &file_choir_v1_choir_proto_msgTypes[142]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Shadow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Shadow) ProtoMessage() {}
+
+func (x *Shadow) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[142]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Shadow.ProtoReflect.Descriptor instead.
+func (*Shadow) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{142}
+}
+
+func (x *Shadow) GetBlob() []byte {
+	if x != nil {
+		return x.Blob
+	}
+	return nil
+}
+
+func (x *Shadow) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *Shadow) GetDifference() []byte {
+	if x != nil {
+		return x.Difference
+	}
+	return nil
+}
+
+func (x *Shadow) GetDifferenceBytes() uint64 {
+	if x != nil {
+		return x.DifferenceBytes
+	}
+	return 0
+}
+
 type AbandonRound struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Key    *RoundKey              `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
@@ -11185,7 +11305,7 @@ type AbandonRound struct {
 
 func (x *AbandonRound) Reset() {
 	*x = AbandonRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[142]
+	mi := &file_choir_v1_choir_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11197,7 +11317,7 @@ func (x *AbandonRound) String() string {
 func (*AbandonRound) ProtoMessage() {}
 
 func (x *AbandonRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[142]
+	mi := &file_choir_v1_choir_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11210,7 +11330,7 @@ func (x *AbandonRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbandonRound.ProtoReflect.Descriptor instead.
 func (*AbandonRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{142}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *AbandonRound) GetKey() *RoundKey {
@@ -11274,7 +11394,7 @@ type PublishRelease struct {
 
 func (x *PublishRelease) Reset() {
 	*x = PublishRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[143]
+	mi := &file_choir_v1_choir_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11286,7 +11406,7 @@ func (x *PublishRelease) String() string {
 func (*PublishRelease) ProtoMessage() {}
 
 func (x *PublishRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[143]
+	mi := &file_choir_v1_choir_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11299,7 +11419,7 @@ func (x *PublishRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishRelease.ProtoReflect.Descriptor instead.
 func (*PublishRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{143}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *PublishRelease) GetJob() string {
@@ -11378,7 +11498,7 @@ type RecordIncident struct {
 
 func (x *RecordIncident) Reset() {
 	*x = RecordIncident{}
-	mi := &file_choir_v1_choir_proto_msgTypes[144]
+	mi := &file_choir_v1_choir_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11390,7 +11510,7 @@ func (x *RecordIncident) String() string {
 func (*RecordIncident) ProtoMessage() {}
 
 func (x *RecordIncident) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[144]
+	mi := &file_choir_v1_choir_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11403,7 +11523,7 @@ func (x *RecordIncident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordIncident.ProtoReflect.Descriptor instead.
 func (*RecordIncident) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{144}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *RecordIncident) GetKey() *RoundKey {
@@ -11450,7 +11570,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[145]
+	mi := &file_choir_v1_choir_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11462,7 +11582,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[145]
+	mi := &file_choir_v1_choir_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11475,7 +11595,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{145}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *RevokeToken) GetId() string {
@@ -11494,7 +11614,7 @@ type RevokeNode struct {
 
 func (x *RevokeNode) Reset() {
 	*x = RevokeNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[146]
+	mi := &file_choir_v1_choir_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11506,7 +11626,7 @@ func (x *RevokeNode) String() string {
 func (*RevokeNode) ProtoMessage() {}
 
 func (x *RevokeNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[146]
+	mi := &file_choir_v1_choir_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11519,7 +11639,7 @@ func (x *RevokeNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNode.ProtoReflect.Descriptor instead.
 func (*RevokeNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{146}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *RevokeNode) GetName() string {
@@ -11538,7 +11658,7 @@ type RevokePerson struct {
 
 func (x *RevokePerson) Reset() {
 	*x = RevokePerson{}
-	mi := &file_choir_v1_choir_proto_msgTypes[147]
+	mi := &file_choir_v1_choir_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11550,7 +11670,7 @@ func (x *RevokePerson) String() string {
 func (*RevokePerson) ProtoMessage() {}
 
 func (x *RevokePerson) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[147]
+	mi := &file_choir_v1_choir_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11563,7 +11683,7 @@ func (x *RevokePerson) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePerson.ProtoReflect.Descriptor instead.
 func (*RevokePerson) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{147}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *RevokePerson) GetFingerprint() []byte {
@@ -11588,7 +11708,7 @@ type RequestJoin struct {
 
 func (x *RequestJoin) Reset() {
 	*x = RequestJoin{}
-	mi := &file_choir_v1_choir_proto_msgTypes[148]
+	mi := &file_choir_v1_choir_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11600,7 +11720,7 @@ func (x *RequestJoin) String() string {
 func (*RequestJoin) ProtoMessage() {}
 
 func (x *RequestJoin) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[148]
+	mi := &file_choir_v1_choir_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11613,7 +11733,7 @@ func (x *RequestJoin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestJoin.ProtoReflect.Descriptor instead.
 func (*RequestJoin) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{148}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *RequestJoin) GetTokenId() string {
@@ -11677,7 +11797,7 @@ type ApproveCoordinator struct {
 
 func (x *ApproveCoordinator) Reset() {
 	*x = ApproveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[149]
+	mi := &file_choir_v1_choir_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11689,7 +11809,7 @@ func (x *ApproveCoordinator) String() string {
 func (*ApproveCoordinator) ProtoMessage() {}
 
 func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[149]
+	mi := &file_choir_v1_choir_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11702,7 +11822,7 @@ func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinator.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{149}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *ApproveCoordinator) GetName() string {
@@ -11743,7 +11863,7 @@ type RemoveCoordinator struct {
 
 func (x *RemoveCoordinator) Reset() {
 	*x = RemoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[150]
+	mi := &file_choir_v1_choir_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11755,7 +11875,7 @@ func (x *RemoveCoordinator) String() string {
 func (*RemoveCoordinator) ProtoMessage() {}
 
 func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[150]
+	mi := &file_choir_v1_choir_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11768,7 +11888,7 @@ func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinator.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{150}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *RemoveCoordinator) GetName() string {
@@ -11797,7 +11917,7 @@ type SignRoster struct {
 
 func (x *SignRoster) Reset() {
 	*x = SignRoster{}
-	mi := &file_choir_v1_choir_proto_msgTypes[151]
+	mi := &file_choir_v1_choir_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11809,7 +11929,7 @@ func (x *SignRoster) String() string {
 func (*SignRoster) ProtoMessage() {}
 
 func (x *SignRoster) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[151]
+	mi := &file_choir_v1_choir_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11822,7 +11942,7 @@ func (x *SignRoster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignRoster.ProtoReflect.Descriptor instead.
 func (*SignRoster) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{151}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *SignRoster) GetVersion() uint64 {
@@ -11861,7 +11981,7 @@ type ControlJob struct {
 
 func (x *ControlJob) Reset() {
 	*x = ControlJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[152]
+	mi := &file_choir_v1_choir_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11873,7 +11993,7 @@ func (x *ControlJob) String() string {
 func (*ControlJob) ProtoMessage() {}
 
 func (x *ControlJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[152]
+	mi := &file_choir_v1_choir_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11886,7 +12006,7 @@ func (x *ControlJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJob.ProtoReflect.Descriptor instead.
 func (*ControlJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{152}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *ControlJob) GetJob() string {
@@ -11950,7 +12070,7 @@ type EndJob struct {
 
 func (x *EndJob) Reset() {
 	*x = EndJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[153]
+	mi := &file_choir_v1_choir_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11962,7 +12082,7 @@ func (x *EndJob) String() string {
 func (*EndJob) ProtoMessage() {}
 
 func (x *EndJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[153]
+	mi := &file_choir_v1_choir_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11975,7 +12095,7 @@ func (x *EndJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndJob.ProtoReflect.Descriptor instead.
 func (*EndJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{153}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *EndJob) GetJob() string {
@@ -12025,7 +12145,7 @@ type RotateRoot struct {
 
 func (x *RotateRoot) Reset() {
 	*x = RotateRoot{}
-	mi := &file_choir_v1_choir_proto_msgTypes[154]
+	mi := &file_choir_v1_choir_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12037,7 +12157,7 @@ func (x *RotateRoot) String() string {
 func (*RotateRoot) ProtoMessage() {}
 
 func (x *RotateRoot) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[154]
+	mi := &file_choir_v1_choir_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12050,7 +12170,7 @@ func (x *RotateRoot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRoot.ProtoReflect.Descriptor instead.
 func (*RotateRoot) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{154}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *RotateRoot) GetOld() []byte {
@@ -12107,7 +12227,7 @@ type CertifiedCoordinator struct {
 
 func (x *CertifiedCoordinator) Reset() {
 	*x = CertifiedCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[155]
+	mi := &file_choir_v1_choir_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12119,7 +12239,7 @@ func (x *CertifiedCoordinator) String() string {
 func (*CertifiedCoordinator) ProtoMessage() {}
 
 func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[155]
+	mi := &file_choir_v1_choir_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12132,7 +12252,7 @@ func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertifiedCoordinator.ProtoReflect.Descriptor instead.
 func (*CertifiedCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{155}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *CertifiedCoordinator) GetName() string {
@@ -12167,7 +12287,7 @@ type RenewCoordinator struct {
 
 func (x *RenewCoordinator) Reset() {
 	*x = RenewCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[156]
+	mi := &file_choir_v1_choir_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12179,7 +12299,7 @@ func (x *RenewCoordinator) String() string {
 func (*RenewCoordinator) ProtoMessage() {}
 
 func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[156]
+	mi := &file_choir_v1_choir_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12192,7 +12312,7 @@ func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinator.ProtoReflect.Descriptor instead.
 func (*RenewCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{156}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *RenewCoordinator) GetCoordinator() *CertifiedCoordinator {
@@ -12222,7 +12342,7 @@ type AdmitOfficer struct {
 
 func (x *AdmitOfficer) Reset() {
 	*x = AdmitOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[157]
+	mi := &file_choir_v1_choir_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12234,7 +12354,7 @@ func (x *AdmitOfficer) String() string {
 func (*AdmitOfficer) ProtoMessage() {}
 
 func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[157]
+	mi := &file_choir_v1_choir_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12247,7 +12367,7 @@ func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficer.ProtoReflect.Descriptor instead.
 func (*AdmitOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{157}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *AdmitOfficer) GetKey() []byte {
@@ -12289,7 +12409,7 @@ type DeleteJob struct {
 
 func (x *DeleteJob) Reset() {
 	*x = DeleteJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[158]
+	mi := &file_choir_v1_choir_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12301,7 +12421,7 @@ func (x *DeleteJob) String() string {
 func (*DeleteJob) ProtoMessage() {}
 
 func (x *DeleteJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[158]
+	mi := &file_choir_v1_choir_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12314,7 +12434,7 @@ func (x *DeleteJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJob.ProtoReflect.Descriptor instead.
 func (*DeleteJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{158}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *DeleteJob) GetJob() string {
@@ -12343,7 +12463,7 @@ type DeleteRelease struct {
 
 func (x *DeleteRelease) Reset() {
 	*x = DeleteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[159]
+	mi := &file_choir_v1_choir_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12355,7 +12475,7 @@ func (x *DeleteRelease) String() string {
 func (*DeleteRelease) ProtoMessage() {}
 
 func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[159]
+	mi := &file_choir_v1_choir_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12368,7 +12488,7 @@ func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRelease.ProtoReflect.Descriptor instead.
 func (*DeleteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{159}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *DeleteRelease) GetModel() string {
@@ -12405,7 +12525,7 @@ type RollBack struct {
 
 func (x *RollBack) Reset() {
 	*x = RollBack{}
-	mi := &file_choir_v1_choir_proto_msgTypes[160]
+	mi := &file_choir_v1_choir_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12417,7 +12537,7 @@ func (x *RollBack) String() string {
 func (*RollBack) ProtoMessage() {}
 
 func (x *RollBack) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[160]
+	mi := &file_choir_v1_choir_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12430,7 +12550,7 @@ func (x *RollBack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBack.ProtoReflect.Descriptor instead.
 func (*RollBack) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{160}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *RollBack) GetModel() string {
@@ -12474,7 +12594,7 @@ type PromoteRelease struct {
 
 func (x *PromoteRelease) Reset() {
 	*x = PromoteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[161]
+	mi := &file_choir_v1_choir_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12486,7 +12606,7 @@ func (x *PromoteRelease) String() string {
 func (*PromoteRelease) ProtoMessage() {}
 
 func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[161]
+	mi := &file_choir_v1_choir_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12499,7 +12619,7 @@ func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRelease.ProtoReflect.Descriptor instead.
 func (*PromoteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{161}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *PromoteRelease) GetModel() string {
@@ -12541,7 +12661,7 @@ type Decide struct {
 
 func (x *Decide) Reset() {
 	*x = Decide{}
-	mi := &file_choir_v1_choir_proto_msgTypes[162]
+	mi := &file_choir_v1_choir_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12553,7 +12673,7 @@ func (x *Decide) String() string {
 func (*Decide) ProtoMessage() {}
 
 func (x *Decide) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[162]
+	mi := &file_choir_v1_choir_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12566,7 +12686,7 @@ func (x *Decide) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decide.ProtoReflect.Descriptor instead.
 func (*Decide) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{162}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *Decide) GetRecord() []byte {
@@ -12593,7 +12713,7 @@ type RequireOfficer struct {
 
 func (x *RequireOfficer) Reset() {
 	*x = RequireOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[163]
+	mi := &file_choir_v1_choir_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12605,7 +12725,7 @@ func (x *RequireOfficer) String() string {
 func (*RequireOfficer) ProtoMessage() {}
 
 func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[163]
+	mi := &file_choir_v1_choir_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12618,7 +12738,7 @@ func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequireOfficer.ProtoReflect.Descriptor instead.
 func (*RequireOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{163}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *RequireOfficer) GetCoordinator() string {
@@ -12641,7 +12761,7 @@ type AdoptProtocol struct {
 
 func (x *AdoptProtocol) Reset() {
 	*x = AdoptProtocol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[164]
+	mi := &file_choir_v1_choir_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12653,7 +12773,7 @@ func (x *AdoptProtocol) String() string {
 func (*AdoptProtocol) ProtoMessage() {}
 
 func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[164]
+	mi := &file_choir_v1_choir_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12666,7 +12786,7 @@ func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptProtocol.ProtoReflect.Descriptor instead.
 func (*AdoptProtocol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{164}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *AdoptProtocol) GetVersion() uint32 {
@@ -12692,7 +12812,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[165]
+	mi := &file_choir_v1_choir_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12704,7 +12824,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[165]
+	mi := &file_choir_v1_choir_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12717,7 +12837,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{165}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *BackupRequest) GetUnconfirmed() bool {
@@ -12738,7 +12858,7 @@ type RestorationRequest struct {
 
 func (x *RestorationRequest) Reset() {
 	*x = RestorationRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[166]
+	mi := &file_choir_v1_choir_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12750,7 +12870,7 @@ func (x *RestorationRequest) String() string {
 func (*RestorationRequest) ProtoMessage() {}
 
 func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[166]
+	mi := &file_choir_v1_choir_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12763,7 +12883,7 @@ func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationRequest.ProtoReflect.Descriptor instead.
 func (*RestorationRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{166}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *RestorationRequest) GetLater() uint64 {
@@ -12783,7 +12903,7 @@ type RestorationReply struct {
 
 func (x *RestorationReply) Reset() {
 	*x = RestorationReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[167]
+	mi := &file_choir_v1_choir_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12795,7 +12915,7 @@ func (x *RestorationReply) String() string {
 func (*RestorationReply) ProtoMessage() {}
 
 func (x *RestorationReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[167]
+	mi := &file_choir_v1_choir_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12808,7 +12928,7 @@ func (x *RestorationReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationReply.ProtoReflect.Descriptor instead.
 func (*RestorationReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{167}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *RestorationReply) GetRecord() []byte {
@@ -12831,7 +12951,7 @@ type Baseline struct {
 
 func (x *Baseline) Reset() {
 	*x = Baseline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[168]
+	mi := &file_choir_v1_choir_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12843,7 +12963,7 @@ func (x *Baseline) String() string {
 func (*Baseline) ProtoMessage() {}
 
 func (x *Baseline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[168]
+	mi := &file_choir_v1_choir_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12856,7 +12976,7 @@ func (x *Baseline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Baseline.ProtoReflect.Descriptor instead.
 func (*Baseline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{168}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *Baseline) GetVersion() uint64 {
@@ -12957,7 +13077,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\bRoundKey\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x14\n" +
 	"\x05round\x18\x02 \x01(\x04R\x05round\x12\x18\n" +
-	"\aattempt\x18\x03 \x01(\rR\aattempt\"\x99\x05\n" +
+	"\aattempt\x18\x03 \x01(\rR\aattempt\"\xaf\x05\n" +
 	"\vPollRequest\x12&\n" +
 	"\x04done\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x04done\x12\x17\n" +
 	"\await_ms\x18\x02 \x01(\x04R\x06waitMs\x12?\n" +
@@ -12974,7 +13094,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\aworking\x18\f \x01(\v2\x12.choir.v1.ProgressR\aworking\x12,\n" +
 	"\x06report\x18\r \x01(\v2\x14.choir.v1.NodeReportR\x06report\x12\"\n" +
 	"\rround_trip_ms\x18\x0e \x01(\rR\vroundTripMs\x12+\n" +
-	"\aserving\x18\x14 \x03(\v2\x11.choir.v1.ServingR\aserving\x1a;\n" +
+	"\aserving\x18\x14 \x03(\v2\x11.choir.v1.ServingR\aserving\x12\x14\n" +
+	"\x05keeps\x18\x15 \x03(\tR\x05keeps\x1a;\n" +
 	"\rVersionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x81\x01\n" +
@@ -13015,7 +13136,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x12\n" +
 	"\x04used\x18\x03 \x01(\bR\x04used\x12\x17\n" +
-	"\abad_box\x18\x04 \x01(\rR\x06badBox\"\xc0\x03\n" +
+	"\abad_box\x18\x04 \x01(\rR\x06badBox\"\xd8\x03\n" +
 	"\tPollReply\x12\"\n" +
 	"\x04task\x18\x01 \x01(\v2\x0e.choir.v1.TaskR\x04task\x125\n" +
 	"\taddresses\x18\x02 \x03(\v2\x17.choir.v1.UploadAddressR\taddresses\x12 \n" +
@@ -13031,7 +13152,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	" \x01(\rR\x06busyMs\x12\x1a\n" +
 	"\brollback\x18\v \x01(\bR\brollback\x12\x17\n" +
 	"\atime_ms\x18\x0f \x01(\x03R\x06timeMs\x120\n" +
-	"\bcanaries\x18\x14 \x03(\v2\x14.choir.v1.ReleaseRefR\bcanaries\"H\n" +
+	"\bcanaries\x18\x14 \x03(\v2\x14.choir.v1.ReleaseRefR\bcanaries\x12\x16\n" +
+	"\x06forget\x18\x15 \x03(\tR\x06forget\"H\n" +
 	"\bRoundEnd\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x16\n" +
 	"\x06closed\x18\x02 \x01(\bR\x06closed\"=\n" +
@@ -13041,7 +13163,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
 	"ReleaseRef\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\x04R\aversion\"\x97\x04\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\"\xb3\x04\n" +
 	"\x04Task\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12'\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x13.choir.v1.RoundKindR\x04kind\x12\x12\n" +
@@ -13065,7 +13187,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x0estrategy_state\x18\r \x01(\fR\rstrategyState\x12\x1a\n" +
 	"\bprotocol\x18\x0e \x01(\rR\bprotocol\x12\x18\n" +
 	"\agrouped\x18\x0f \x01(\bR\agrouped\x12&\n" +
-	"\x04next\x18\x14 \x01(\v2\x12.choir.v1.RoundKeyR\x04next\"\xa4\x01\n" +
+	"\x04next\x18\x14 \x01(\v2\x12.choir.v1.RoundKeyR\x04next\x12\x1a\n" +
+	"\bshadowed\x18\x1e \x01(\bR\bshadowed\"\xa4\x01\n" +
 	"\x0fExchangeRequest\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\"\n" +
 	"\x04step\x18\x02 \x01(\x0e2\x0e.choir.v1.StepR\x04step\x12\x18\n" +
@@ -13195,10 +13318,11 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
 	"signatures\x18\x02 \x03(\v2\x13.choir.v1.SignatureR\n" +
 	"signatures\x12\x14\n" +
-	"\x05chain\x18\x03 \x03(\fR\x05chain\"5\n" +
+	"\x05chain\x18\x03 \x03(\fR\x05chain\"I\n" +
 	"\vBlobRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x16\n" +
-	"\x06offset\x18\x02 \x01(\x04R\x06offset\"]\n" +
+	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12\x12\n" +
+	"\x04base\x18\x03 \x01(\fR\x04base\"]\n" +
 	"\tBlobChunk\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\x12\x14\n" +
 	"\x05total\x18\x02 \x01(\x04R\x05total\x12\x0e\n" +
@@ -13507,7 +13631,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\bprogress\x18\x02 \x01(\v2\x12.choir.v1.ProgressR\bprogress\x12\x1d\n" +
 	"\n" +
 	"stalled_ms\x18\x03 \x01(\x04R\tstalledMs\x12\x12\n" +
-	"\x04away\x18\x04 \x01(\bR\x04away\"\xc3\x03\n" +
+	"\x04away\x18\x04 \x01(\bR\x04away\"\xee\x03\n" +
 	"\vRoundStatus\x12\x14\n" +
 	"\x05round\x18\x01 \x01(\x04R\x05round\x12\x18\n" +
 	"\aattempt\x18\x02 \x01(\rR\aattempt\x12'\n" +
@@ -13526,7 +13650,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x03sum\x18\f \x01(\fR\x03sum\x12\x18\n" +
 	"\adeleted\x18\x0e \x01(\bR\adeleted\x12\x17\n" +
 	"\acut_ppm\x18\r \x01(\rR\x06cutPpm\x121\n" +
-	"\amasking\x18\x0f \x01(\v2\x17.choir.v1.MaskingStatusR\amasking\"\x90\x01\n" +
+	"\amasking\x18\x0f \x01(\v2\x17.choir.v1.MaskingStatusR\amasking\x12)\n" +
+	"\x10difference_bytes\x18( \x01(\x04R\x0fdifferenceBytes\"\x90\x01\n" +
 	"\rMaskingStatus\x12\"\n" +
 	"\x04step\x18\x01 \x01(\x0e2\x0e.choir.v1.StepR\x04step\x12-\n" +
 	"\x06groups\x18\x02 \x03(\v2\x15.choir.v1.GroupStatusR\x06groups\x12\x12\n" +
@@ -13816,7 +13941,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\tmechanism\x18\x02 \x01(\tR\tmechanism\x12\x12\n" +
 	"\x04term\x18\x03 \x01(\x04R\x04term\x12$\n" +
 	"\rconfirmations\x18\x04 \x01(\fR\rconfirmations\x12\x1c\n" +
-	"\tconfirmed\x18\x05 \x01(\fR\tconfirmed\"\xa3\x02\n" +
+	"\tconfirmed\x18\x05 \x01(\fR\tconfirmed\"\xcd\x02\n" +
 	"\n" +
 	"CloseRound\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x10\n" +
@@ -13829,7 +13954,15 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x0estrategy_state\x18\x06 \x01(\fR\rstrategyState\x12\x12\n" +
 	"\x04term\x18\a \x01(\x04R\x04term\x12\x17\n" +
 	"\acut_ppm\x18\b \x01(\rR\x06cutPpm\x12\x18\n" +
-	"\acounted\x18\t \x01(\fR\acounted\"\xa0\x01\n" +
+	"\acounted\x18\t \x01(\fR\acounted\x12(\n" +
+	"\x06shadow\x18\x14 \x01(\v2\x10.choir.v1.ShadowR\x06shadow\"}\n" +
+	"\x06Shadow\x12\x12\n" +
+	"\x04blob\x18\x01 \x01(\fR\x04blob\x12\x14\n" +
+	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\x12\x1e\n" +
+	"\n" +
+	"difference\x18\x03 \x01(\fR\n" +
+	"difference\x12)\n" +
+	"\x10difference_bytes\x18\x04 \x01(\x04R\x0fdifferenceBytes\"\xa0\x01\n" +
 	"\fAbandonRound\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x12\n" +
@@ -14065,7 +14198,7 @@ func file_choir_v1_choir_proto_rawDescGZIP() []byte {
 }
 
 var file_choir_v1_choir_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 174)
+var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 175)
 var file_choir_v1_choir_proto_goTypes = []any{
 	(RoundKind)(0),                    // 0: choir.v1.RoundKind
 	(Stage)(0),                        // 1: choir.v1.Stage
@@ -14212,44 +14345,45 @@ var file_choir_v1_choir_proto_goTypes = []any{
 	(*CutRound)(nil),                  // 142: choir.v1.CutRound
 	(*Charge)(nil),                    // 143: choir.v1.Charge
 	(*CloseRound)(nil),                // 144: choir.v1.CloseRound
-	(*AbandonRound)(nil),              // 145: choir.v1.AbandonRound
-	(*PublishRelease)(nil),            // 146: choir.v1.PublishRelease
-	(*RecordIncident)(nil),            // 147: choir.v1.RecordIncident
-	(*RevokeToken)(nil),               // 148: choir.v1.RevokeToken
-	(*RevokeNode)(nil),                // 149: choir.v1.RevokeNode
-	(*RevokePerson)(nil),              // 150: choir.v1.RevokePerson
-	(*RequestJoin)(nil),               // 151: choir.v1.RequestJoin
-	(*ApproveCoordinator)(nil),        // 152: choir.v1.ApproveCoordinator
-	(*RemoveCoordinator)(nil),         // 153: choir.v1.RemoveCoordinator
-	(*SignRoster)(nil),                // 154: choir.v1.SignRoster
-	(*ControlJob)(nil),                // 155: choir.v1.ControlJob
-	(*EndJob)(nil),                    // 156: choir.v1.EndJob
-	(*RotateRoot)(nil),                // 157: choir.v1.RotateRoot
-	(*CertifiedCoordinator)(nil),      // 158: choir.v1.CertifiedCoordinator
-	(*RenewCoordinator)(nil),          // 159: choir.v1.RenewCoordinator
-	(*AdmitOfficer)(nil),              // 160: choir.v1.AdmitOfficer
-	(*DeleteJob)(nil),                 // 161: choir.v1.DeleteJob
-	(*DeleteRelease)(nil),             // 162: choir.v1.DeleteRelease
-	(*RollBack)(nil),                  // 163: choir.v1.RollBack
-	(*PromoteRelease)(nil),            // 164: choir.v1.PromoteRelease
-	(*Decide)(nil),                    // 165: choir.v1.Decide
-	(*RequireOfficer)(nil),            // 166: choir.v1.RequireOfficer
-	(*AdoptProtocol)(nil),             // 167: choir.v1.AdoptProtocol
-	(*BackupRequest)(nil),             // 168: choir.v1.BackupRequest
-	(*RestorationRequest)(nil),        // 169: choir.v1.RestorationRequest
-	(*RestorationReply)(nil),          // 170: choir.v1.RestorationReply
-	(*Baseline)(nil),                  // 171: choir.v1.Baseline
-	nil,                               // 172: choir.v1.PollRequest.VersionsEntry
-	nil,                               // 173: choir.v1.CreateTokenRequest.LabelsEntry
-	nil,                               // 174: choir.v1.TokenStatus.LabelsEntry
-	nil,                               // 175: choir.v1.NodeStatus.LabelsEntry
-	nil,                               // 176: choir.v1.CreateToken.LabelsEntry
+	(*Shadow)(nil),                    // 145: choir.v1.Shadow
+	(*AbandonRound)(nil),              // 146: choir.v1.AbandonRound
+	(*PublishRelease)(nil),            // 147: choir.v1.PublishRelease
+	(*RecordIncident)(nil),            // 148: choir.v1.RecordIncident
+	(*RevokeToken)(nil),               // 149: choir.v1.RevokeToken
+	(*RevokeNode)(nil),                // 150: choir.v1.RevokeNode
+	(*RevokePerson)(nil),              // 151: choir.v1.RevokePerson
+	(*RequestJoin)(nil),               // 152: choir.v1.RequestJoin
+	(*ApproveCoordinator)(nil),        // 153: choir.v1.ApproveCoordinator
+	(*RemoveCoordinator)(nil),         // 154: choir.v1.RemoveCoordinator
+	(*SignRoster)(nil),                // 155: choir.v1.SignRoster
+	(*ControlJob)(nil),                // 156: choir.v1.ControlJob
+	(*EndJob)(nil),                    // 157: choir.v1.EndJob
+	(*RotateRoot)(nil),                // 158: choir.v1.RotateRoot
+	(*CertifiedCoordinator)(nil),      // 159: choir.v1.CertifiedCoordinator
+	(*RenewCoordinator)(nil),          // 160: choir.v1.RenewCoordinator
+	(*AdmitOfficer)(nil),              // 161: choir.v1.AdmitOfficer
+	(*DeleteJob)(nil),                 // 162: choir.v1.DeleteJob
+	(*DeleteRelease)(nil),             // 163: choir.v1.DeleteRelease
+	(*RollBack)(nil),                  // 164: choir.v1.RollBack
+	(*PromoteRelease)(nil),            // 165: choir.v1.PromoteRelease
+	(*Decide)(nil),                    // 166: choir.v1.Decide
+	(*RequireOfficer)(nil),            // 167: choir.v1.RequireOfficer
+	(*AdoptProtocol)(nil),             // 168: choir.v1.AdoptProtocol
+	(*BackupRequest)(nil),             // 169: choir.v1.BackupRequest
+	(*RestorationRequest)(nil),        // 170: choir.v1.RestorationRequest
+	(*RestorationReply)(nil),          // 171: choir.v1.RestorationReply
+	(*Baseline)(nil),                  // 172: choir.v1.Baseline
+	nil,                               // 173: choir.v1.PollRequest.VersionsEntry
+	nil,                               // 174: choir.v1.CreateTokenRequest.LabelsEntry
+	nil,                               // 175: choir.v1.TokenStatus.LabelsEntry
+	nil,                               // 176: choir.v1.NodeStatus.LabelsEntry
+	nil,                               // 177: choir.v1.CreateToken.LabelsEntry
 }
 var file_choir_v1_choir_proto_depIdxs = []int32{
 	10,  // 0: choir.v1.CatchUpReply.chain:type_name -> choir.v1.RosterLink
 	130, // 1: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
 	15,  // 2: choir.v1.PollRequest.done:type_name -> choir.v1.RoundKey
-	172, // 3: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
+	173, // 3: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
 	15,  // 4: choir.v1.PollRequest.finished:type_name -> choir.v1.RoundKey
 	22,  // 5: choir.v1.PollRequest.declined:type_name -> choir.v1.Decline
 	15,  // 6: choir.v1.PollRequest.uncertain:type_name -> choir.v1.RoundKey
@@ -14296,21 +14430,21 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	48,  // 47: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
 	50,  // 48: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
 	51,  // 49: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
-	173, // 50: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
+	174, // 50: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
 	56,  // 51: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
-	174, // 52: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
+	175, // 52: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
 	61,  // 53: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
-	175, // 54: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
+	176, // 54: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
 	64,  // 55: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
 	18,  // 56: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
 	62,  // 57: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
 	62,  // 58: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
 	71,  // 59: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
 	78,  // 60: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
-	158, // 61: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	159, // 61: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
 	79,  // 62: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
-	158, // 63: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	158, // 64: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	159, // 63: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	159, // 64: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
 	102, // 65: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
 	99,  // 66: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
 	43,  // 67: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
@@ -14350,37 +14484,37 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	142, // 101: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
 	143, // 102: choir.v1.Command.charge:type_name -> choir.v1.Charge
 	144, // 103: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
-	145, // 104: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
-	146, // 105: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
-	147, // 106: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
-	156, // 107: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
-	148, // 108: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
-	149, // 109: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
-	150, // 110: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
-	151, // 111: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
-	152, // 112: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
-	153, // 113: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
-	155, // 114: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
-	157, // 115: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
-	159, // 116: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
-	160, // 117: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
-	167, // 118: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
-	161, // 119: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
-	162, // 120: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
+	146, // 104: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
+	147, // 105: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
+	148, // 106: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
+	157, // 107: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
+	149, // 108: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
+	150, // 109: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
+	151, // 110: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
+	152, // 111: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
+	153, // 112: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
+	154, // 113: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
+	156, // 114: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
+	158, // 115: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
+	160, // 116: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
+	161, // 117: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
+	168, // 118: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
+	162, // 119: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
+	163, // 120: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
 	128, // 121: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
-	163, // 122: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
-	164, // 123: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
-	165, // 124: choir.v1.Command.decide:type_name -> choir.v1.Decide
-	166, // 125: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
-	154, // 126: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
+	164, // 122: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
+	165, // 123: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
+	166, // 124: choir.v1.Command.decide:type_name -> choir.v1.Decide
+	167, // 125: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
+	155, // 126: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
 	137, // 127: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
 	139, // 128: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
 	130, // 129: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
 	14,  // 130: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
-	176, // 131: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
+	177, // 131: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
 	32,  // 132: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
 	135, // 133: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
-	171, // 134: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
+	172, // 134: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
 	15,  // 135: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
 	0,   // 136: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
 	137, // 137: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
@@ -14393,119 +14527,120 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	15,  // 144: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
 	15,  // 145: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
 	50,  // 146: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
-	15,  // 147: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
-	15,  // 148: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
-	49,  // 149: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
-	50,  // 150: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
-	15,  // 151: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
-	171, // 152: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
-	158, // 153: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	158, // 154: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	3,   // 155: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
-	5,   // 156: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
-	11,  // 157: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
-	6,   // 158: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
-	16,  // 159: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
-	35,  // 160: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
-	38,  // 161: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
-	42,  // 162: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
-	45,  // 163: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
-	28,  // 164: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
-	52,  // 165: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
-	54,  // 166: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
-	57,  // 167: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
-	59,  // 168: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
-	65,  // 169: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
-	67,  // 170: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
-	69,  // 171: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
-	72,  // 172: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
-	76,  // 173: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
-	80,  // 174: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
-	82,  // 175: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
-	84,  // 176: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
-	74,  // 177: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
-	86,  // 178: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
-	88,  // 179: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
-	97,  // 180: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
-	99,  // 181: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
-	101, // 182: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
-	101, // 183: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
-	45,  // 184: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
-	42,  // 185: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
-	107, // 186: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
-	110, // 187: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
-	90,  // 188: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
-	92,  // 189: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
-	168, // 190: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
-	96,  // 191: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
-	95,  // 192: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
-	94,  // 193: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
-	111, // 194: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
-	113, // 195: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
-	169, // 196: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
-	8,   // 197: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
-	115, // 198: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
-	43,  // 199: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
-	42,  // 200: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
-	117, // 201: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
-	123, // 202: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
-	125, // 203: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
-	30,  // 204: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
-	4,   // 205: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
-	4,   // 206: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
-	12,  // 207: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
-	7,   // 208: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
-	23,  // 209: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
-	37,  // 210: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
-	39,  // 211: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
-	43,  // 212: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
-	46,  // 213: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
-	29,  // 214: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
-	53,  // 215: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
-	55,  // 216: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
-	58,  // 217: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
-	60,  // 218: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
-	66,  // 219: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
-	68,  // 220: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
-	70,  // 221: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
-	73,  // 222: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
-	77,  // 223: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
-	81,  // 224: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
-	83,  // 225: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
-	85,  // 226: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
-	75,  // 227: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
-	87,  // 228: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
-	89,  // 229: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
-	98,  // 230: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
-	100, // 231: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
-	102, // 232: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
-	102, // 233: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
-	46,  // 234: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
-	43,  // 235: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
-	108, // 236: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
-	43,  // 237: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
-	91,  // 238: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
-	93,  // 239: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
-	43,  // 240: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
-	46,  // 241: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
-	46,  // 242: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
-	100, // 243: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
-	112, // 244: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
-	114, // 245: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
-	170, // 246: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
-	9,   // 247: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
-	116, // 248: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
-	44,  // 249: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
-	43,  // 250: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
-	119, // 251: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
-	124, // 252: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
-	126, // 253: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
-	31,  // 254: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
-	205, // [205:255] is the sub-list for method output_type
-	155, // [155:205] is the sub-list for method input_type
-	155, // [155:155] is the sub-list for extension type_name
-	155, // [155:155] is the sub-list for extension extendee
-	0,   // [0:155] is the sub-list for field type_name
+	145, // 147: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
+	15,  // 148: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
+	15,  // 149: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
+	49,  // 150: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
+	50,  // 151: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
+	15,  // 152: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
+	172, // 153: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
+	159, // 154: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	159, // 155: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	3,   // 156: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
+	5,   // 157: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
+	11,  // 158: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
+	6,   // 159: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
+	16,  // 160: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
+	35,  // 161: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
+	38,  // 162: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
+	42,  // 163: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
+	45,  // 164: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
+	28,  // 165: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
+	52,  // 166: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
+	54,  // 167: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
+	57,  // 168: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
+	59,  // 169: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
+	65,  // 170: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
+	67,  // 171: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
+	69,  // 172: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
+	72,  // 173: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
+	76,  // 174: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
+	80,  // 175: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
+	82,  // 176: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
+	84,  // 177: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
+	74,  // 178: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
+	86,  // 179: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
+	88,  // 180: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
+	97,  // 181: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
+	99,  // 182: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
+	101, // 183: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
+	101, // 184: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
+	45,  // 185: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
+	42,  // 186: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
+	107, // 187: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
+	110, // 188: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
+	90,  // 189: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
+	92,  // 190: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
+	169, // 191: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
+	96,  // 192: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
+	95,  // 193: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
+	94,  // 194: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
+	111, // 195: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
+	113, // 196: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
+	170, // 197: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
+	8,   // 198: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
+	115, // 199: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
+	43,  // 200: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
+	42,  // 201: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
+	117, // 202: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
+	123, // 203: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
+	125, // 204: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
+	30,  // 205: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
+	4,   // 206: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
+	4,   // 207: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
+	12,  // 208: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
+	7,   // 209: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
+	23,  // 210: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
+	37,  // 211: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
+	39,  // 212: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
+	43,  // 213: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
+	46,  // 214: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
+	29,  // 215: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
+	53,  // 216: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
+	55,  // 217: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
+	58,  // 218: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
+	60,  // 219: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
+	66,  // 220: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
+	68,  // 221: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
+	70,  // 222: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
+	73,  // 223: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
+	77,  // 224: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
+	81,  // 225: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
+	83,  // 226: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
+	85,  // 227: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
+	75,  // 228: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
+	87,  // 229: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
+	89,  // 230: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
+	98,  // 231: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
+	100, // 232: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
+	102, // 233: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
+	102, // 234: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
+	46,  // 235: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
+	43,  // 236: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
+	108, // 237: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
+	43,  // 238: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
+	91,  // 239: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
+	93,  // 240: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
+	43,  // 241: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
+	46,  // 242: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
+	46,  // 243: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
+	100, // 244: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
+	112, // 245: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
+	114, // 246: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
+	171, // 247: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
+	9,   // 248: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
+	116, // 249: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
+	44,  // 250: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
+	43,  // 251: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
+	119, // 252: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
+	124, // 253: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
+	126, // 254: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
+	31,  // 255: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
+	206, // [206:256] is the sub-list for method output_type
+	156, // [156:206] is the sub-list for method input_type
+	156, // [156:156] is the sub-list for extension type_name
+	156, // [156:156] is the sub-list for extension extendee
+	0,   // [0:156] is the sub-list for field type_name
 }
 
 func init() { file_choir_v1_choir_proto_init() }
@@ -14575,7 +14710,7 @@ func file_choir_v1_choir_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_choir_v1_choir_proto_rawDesc), len(file_choir_v1_choir_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   174,
+			NumMessages:   175,
 			NumExtensions: 0,
 			NumServices:   11,
 		},
