@@ -21,7 +21,8 @@ type Algorithm struct {
 	Rule     Rule              // nil for the weighted mean, which needs only the sum
 	Local    model.TrainConfig // of one node; Seed is set for each round
 	Batch    int               // examples of a step
-	Grid     codec.Grid        // of the vectors of an update
+	Grid     codec.Grid        // of the vectors of an update; see GridOf if it is Adaptive
+	Adaptive bool              // whether each round has grids of its own, see At
 	// whether coordinates are rounded at random, seeded by the node and round, instead of to the
 	// nearest
 	Stochastic bool
@@ -35,6 +36,7 @@ type Algorithm struct {
 	First   []float32 // parameters of the first model; nil: Initial makes them
 
 	running []model.Range // see Settings.Running
+	steps   []int32       // see At
 	head    model.Head
 	written written
 }
@@ -115,7 +117,7 @@ func (a *Algorithm) Shape() Shape {
 		s.Vectors = append(s.Vectors, a.Size())
 	}
 	if a.Clip > 0 {
-		s.ClipSquared = a.Grid.ClipSquared(a.Clip)
+		s.ClipSquared = a.GridOf(0).ClipSquared(a.Clip)
 	}
 	return s
 }

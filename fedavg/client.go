@@ -61,11 +61,12 @@ type Work struct {
 	X, Y   []float32 // the node's examples
 	// in place of X and Y, for examples that do not fit into memory; may be nil
 	Source model.Source
-	Seed   uint64 // of this node in this round
-	Round  uint64 // number of the training round, from 1
-	Epochs int    // in place of the algorithm's; 0 for the algorithm's
-	Pause  func() // called before each step
-	Cache  *Cache // of X and Y, which the client changes; may be nil
+	Seed   uint64  // of this node in this round
+	Round  uint64  // number of the training round, from 1
+	Steps  []int32 // of the adaptive codec in this round, see Algorithm.At
+	Epochs int     // in place of the algorithm's; 0 for the algorithm's
+	Pause  func()  // called before each step
+	Cache  *Cache  // of X and Y, which the client changes; may be nil
 
 	Private  *model.Private // of DP-SGD; nil for plain training
 	Examples int            // with Private, the noised count that stands in for the exact one

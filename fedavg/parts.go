@@ -29,6 +29,8 @@ func (a *Algorithm) checkParts() error {
 		parts.Setting("local.schedule", l.Schedule != model.Schedule{}, parts.Native|parts.OwnSteps),
 		parts.Setting("local.optimiser", l.Optimiser != model.Optimiser{}, parts.Native|parts.OwnSteps),
 		parts.Setting("compression", a.written.compression, parts.OwnSteps),
+		// updates that arrive together may have begun with different steps, and would not add up
+		parts.Setting("compression.codec", a.Adaptive, parts.Rounds),
 		parts.Setting("local.logit_adjustment", l.LogitAdjustment, parts.Native|parts.ExactMetrics),
 		parts.Setting("local.negatives", l.Negatives > 0,
 			parts.Gradients|parts.Native|parts.ExactMetrics),

@@ -89,6 +89,8 @@ func (s LocalSettings) check() error {
 
 // Compression says how deltas are rounded to integers.
 type Compression struct {
+	// adaptive: small updates and downloads, with no other setting; see docs/compression.md
+	Codec string `json:"codec,omitempty" yaml:"codec"`
 	// largest magnitude of a coordinate; larger ones saturate; usually 4
 	Range float64 `json:"range,omitempty" yaml:"range" usual:"4"`
 	// bits of a coordinate, 2 to 24, sent in whole bytes; usually 24
@@ -101,7 +103,9 @@ type Compression struct {
 
 // Usual returns c with usual values in place of missing ones.
 func (c Compression) Usual() Compression {
-	c.Range, c.Bits = cmp.Or(c.Range, 4), cmp.Or(c.Bits, 24)
+	if c.Codec == "" {
+		c.Range, c.Bits = cmp.Or(c.Range, 4), cmp.Or(c.Bits, 24)
+	}
 	return c
 }
 
@@ -109,6 +113,8 @@ func (c Compression) Usual() Compression {
 func (c Compression) grid() (codec.Grid, error) {
 	g := codec.Grid{Range: cmp.Or(c.Range, 4), Bits: c.Bits}
 	switch {
+	case c.Codec != "":
+		return g, c.checkCodec()
 	case !(g.Range >= 1e-6 && g.Range <= 1e6):
 		return g, setting.Errorf("compression.range", " is %v, want 1e-06 to 1e+06", c.Range)
 	case c.Bits != 0 && (c.Bits < 2 || c.Bits > 24):
@@ -117,6 +123,24 @@ func (c Compression) grid() (codec.Grid, error) {
 		return g, setting.Errorf("compression.rounding", " %.40q, want nearest or stochastic", c.Rounding)
 	}
 	return g, nil
+}
+
+// checkCodec refuses an unknown codec, and settings that the codec would ignore.
+func (c Compression) checkCodec() error {
+	const ignored = " has no effect with codec adaptive, which %s; leave one out"
+	switch {
+	case c.Codec != CodecAdaptive:
+		return setting.Errorf("compression.codec", " is %.40q, want adaptive", c.Codec)
+	case c.Range != 0:
+		return setting.Errorf("compression.range", ignored, "chooses its own grids")
+	case c.Bits != 0:
+		return setting.Errorf("compression.bits", ignored, "chooses its own grids")
+	case c.Rounding != "" && c.Rounding != "stochastic":
+		return setting.Errorf("compression.rounding", ignored, "always rounds stochastically")
+	case c.Sparse:
+		return setting.Errorf("compression.sparse", ignored, "spends next to nothing on zeros")
+	}
+	return nil
 }
 
 // Algorithm returns the algorithm for examples with the input's shape and a number of outputs. For
@@ -129,6 +153,7 @@ func (s *Settings) Algorithm(input []int, outputs int, ids ...int) (*Algorithm, 
 	local := s.Local.Usual()
 	a := &Algorithm{
 		Batch: local.Batch, Stochastic: s.Compression.Rounding == "stochastic",
+		Adaptive:  s.Compression.Codec == CodecAdaptive,
 		WeightCap: MaxWeight, Sparse: s.Compression.Sparse, running: s.Running,
 		written: written{s.Strategy.Name, s.Robust.Rule, s.Local.Epochs != 0, s.Local.Batch != 0,
 			s.Local != LocalSettings{}, s.Compression != Compression{}},

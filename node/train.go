@@ -116,7 +116,8 @@ func (w *trainer) work(
 	if err != nil {
 		return err
 	}
-	if err := use(u, encoding.Of(s.ShapeOf(t.Kind, t.Key.GetRound(), len(t.Candidates)))); err != nil {
+	shape := s.At(t.Steps).ShapeOf(t.Kind, t.Key.GetRound(), len(t.Candidates))
+	if err := use(u, encoding.Of(shape)); err != nil {
 		return fmt.Errorf("round %d of job %s: %w", t.Key.GetRound(), t.Job.Name, err)
 	}
 	return nil
@@ -198,6 +199,9 @@ func (w *trainer) check(t *choirv1.Task) (*parsedJob, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := s.CheckSteps(t.Steps); err != nil {
+		return nil, fmt.Errorf("job %s: %w", t.Job.Name, err)
+	}
 	if err := w.admit(t.Job); err != nil {
 		return s, err
 	}
@@ -271,7 +275,7 @@ func (w *trainer) train(
 	begin func(*fedavg.Work) (model.Evaluation, error),
 ) (*fedavg.Update, error) {
 	w.epochTimes.begin()
-	work := fedavg.Work{Seed: nodeSeed(t, w.name), Round: t.Key.Round, Pause: w.pause}
+	work := fedavg.Work{Seed: nodeSeed(t, w.name), Round: t.Key.Round, Steps: t.Steps, Pause: w.pause}
 	before, err := begin(&work)
 	if err != nil {
 		return nil, err

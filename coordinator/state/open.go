@@ -103,6 +103,9 @@ func (t *transition) openRound(c *choirv1.OpenRound) error {
 		return fmt.Errorf("open round %d of job %s: its strategy's state is not the job's: %w",
 			r.Number, j.Name, ErrStale)
 	}
+	if kind == choirv1.RoundKind_ROUND_KIND_TRAIN {
+		r.Steps = j.Steps
+	}
 	if r.Cohort, err = t.cohort(j, spec, kind, c); err != nil {
 		return fmt.Errorf("open round %d of job %s: %w", r.Number, j.Name, err)
 	}
@@ -260,6 +263,9 @@ func planDigest(cluster string, j *Job, r *Round) Digest {
 	if r.Fleet > 0 {
 		w.Uint(uint64(r.Fleet))
 		w.Fixed(r.Strategy[:])
+	}
+	for _, step := range r.Steps {
+		w.Int(int64(step))
 	}
 	return sha256.Sum256(w.Buf)
 }

@@ -105,6 +105,9 @@ func (t *transition) closeRound(c *choirv1.CloseRound) error {
 	if err != nil {
 		return err
 	}
+	if err := j.moveSteps(r, c.Steps); err != nil {
+		return err
+	}
 	if r.Evaluation, err = t.evaluations(spec, r, c.Evaluations); err != nil {
 		return err
 	}

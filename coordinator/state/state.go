@@ -175,6 +175,8 @@ type Job struct {
 	// blob of the strategy's state after the last closed training round
 	Strategy Digest `json:",omitzero"`
 	Best     Best   `json:",omitzero"` // only in jobs that compare their rounds
+	// of the adaptive codec, for the next training round; empty until a round has set them
+	Steps []int32 `json:",omitempty"`
 	// when a resting job trains again, in Unix milliseconds; 0: it does not rest
 	Wakes  int64  `json:",omitempty"`
 	Served Digest `json:",omitzero"` // released model that this run must beat
@@ -249,7 +251,8 @@ type Round struct {
 	// epoch of each coordinator's key that updates are sealed to; removed when the round is over
 	Epochs map[string]uint64 `json:",omitempty"`
 
-	Strategy Digest `json:",omitzero"` // blob of the strategy's state after the previous round
+	Strategy Digest  `json:",omitzero"`  // blob of the strategy's state after the previous round
+	Steps    []int32 `json:",omitempty"` // the job's, when a training round opened
 	// number of nodes that the job may invite, present or not; 0 in jobs without an algorithm
 	Fleet uint32 `json:",omitempty"`
 	// protocol version in force when the round opened; its updates use no newer one

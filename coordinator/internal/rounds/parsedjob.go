@@ -135,7 +135,7 @@ func (rs *Rounds) Shape(j *state.Job, r *state.Round) (fedavg.Shape, error) {
 
 // RoundShape returns the shape that an update in the round must have.
 func (p *ParsedJob) RoundShape(r *state.Round) fedavg.Shape {
-	return p.ShapeOf(r.Kind, r.Number, len(r.Candidates))
+	return p.At(r.Steps).ShapeOf(r.Kind, r.Number, len(r.Candidates))
 }
 
 // firstModel returns the model that a job starts from, with the federated statistics if its
@@ -196,7 +196,7 @@ func (rs *Rounds) next(
 	kept [][]float32,
 	all *roundUpdates,
 ) ([]float32, error) {
-	a := *p.Algorithm
+	a := *p.Algorithm.At(r.Steps)
 	var x, y []float32
 	var err error
 	if a.Strategy.Needs().Public || a.Trusts() {
@@ -212,7 +212,7 @@ func (rs *Rounds) next(
 	if a.Trusts() {
 		x, y = p.rootOf(x, y)
 		counted.Trusted, err = rs.trusted(ctx, &a, fedavg.Work{
-			Global: global, Shared: a.Shared(kept), X: x, Y: y,
+			Global: global, Shared: a.Shared(kept), X: x, Y: y, Steps: r.Steps,
 			Seed: seeds.Derive("choir/trusted/v1", r.Seed, "", r.Number),
 		})
 		if err != nil {

@@ -97,7 +97,7 @@ func (j *Job) readTable(schema *data.Schema) {
 	if len(schema.Tables()) == 0 {
 		return
 	}
-	if mechanism.MasksOf(j.Privacy).Part().Has(parts.OwnLengths) {
+	if mechanism.MasksOf(j.Privacy).Part().Has(parts.OwnLengths) && j.Compression.Codec == "" {
 		j.Compression.Sparse = true // a node changes only the embeddings of its own ids and words
 	}
 	if _, plain := schema.IDColumn(); plain < 0 && len(schema.Tables()) == 1 {

@@ -64,6 +64,12 @@ func (j Job) checkParts(spec *choirv1.JobSpec) error {
 		parts.Setting("public", len(spec.Public) > 0, parts.Native))...)
 }
 
+// At returns the job for a round with the given steps of the adaptive codec.
+func (j Job) At(steps []int32) Job {
+	j.Algorithm = j.Algorithm.At(steps)
+	return j
+}
+
 // Masks returns the job's settings of secure aggregation.
 func (j Job) Masks() mechanism.Masks { return mechanism.MasksOf(j.Privacy) }
 

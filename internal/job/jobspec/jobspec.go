@@ -39,7 +39,7 @@ func Needs(s *fedavg.Settings) uint32 {
 	if layers := s.Architecture.Layers; s.Repeats || len(layers) > 0 && layers[len(layers)-1].Repeats {
 		return protocol.V3
 	}
-	if len(s.Running) > 0 || s.Inputs != "" || s.Init != "" ||
+	if len(s.Running) > 0 || s.Inputs != "" || s.Init != "" || s.Compression.Codec != "" ||
 		mechanism.OnlyMasks(s.Privacy) != (fedavg.Privacy{}) || s.Privacy.Noise != "" {
 		return protocol.V3
 	}

@@ -31,6 +31,10 @@ func WorkDigest(t *choirv1.Task) [32]byte {
 	}
 	w.Bytes(t.GetStatistics())
 	w.Bytes(t.GetStrategyState())
+	w.Uint(uint64(len(t.GetSteps())))
+	for _, step := range t.GetSteps() {
+		w.Int(int64(step))
+	}
 	return sha256.Sum256(w.Buf)
 }
 

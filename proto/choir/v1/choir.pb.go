@@ -2028,8 +2028,11 @@ type Task struct {
 	// the groups of a masked round are fixed. A node without its secrets can only send a stored payload.
 	Grouped bool `protobuf:"varint,15,opt,name=grouped,proto3" json:"grouped,omitempty"`
 	// masked: the attempt for which the node should prepare keys during this one; absent: none
-	Next          *RoundKey `protobuf:"bytes,20,opt,name=next,proto3" json:"next,omitempty"`
-	Shadowed      bool      `protobuf:"varint,30,opt,name=shadowed,proto3" json:"shadowed,omitempty"` // model is a shadow, which BlobRequest.base can fetch as differences
+	Next     *RoundKey `protobuf:"bytes,20,opt,name=next,proto3" json:"next,omitempty"`
+	Shadowed bool      `protobuf:"varint,30,opt,name=shadowed,proto3" json:"shadowed,omitempty"` // model is a shadow, which BlobRequest.base can fetch as differences
+	// of the adaptive codec, one for each vector of an update: the grid's step is 2^(step/4). Absent
+	// until a round has set them.
+	Steps         []int32 `protobuf:"zigzag32,16,rep,packed,name=steps,proto3" json:"steps,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2181,6 +2184,13 @@ func (x *Task) GetShadowed() bool {
 		return x.Shadowed
 	}
 	return false
+}
+
+func (x *Task) GetSteps() []int32 {
+	if x != nil {
+		return x.Steps
+	}
+	return nil
 }
 
 type ExchangeRequest struct {
@@ -11114,8 +11124,9 @@ type CloseRound struct {
 	// share of the updates' coordinates that were cut because they were outside the grid's range, in
 	// millionths (train)
 	CutPpm        uint32  `protobuf:"varint,8,opt,name=cut_ppm,json=cutPpm,proto3" json:"cut_ppm,omitempty"`
-	Counted       []byte  `protobuf:"bytes,9,opt,name=counted,proto3" json:"counted,omitempty"` // masked: bitmap of the groups that are in the sum
-	Shadow        *Shadow `protobuf:"bytes,20,opt,name=shadow,proto3" json:"shadow,omitempty"`  // what the next round trains from; absent: the model itself
+	Counted       []byte  `protobuf:"bytes,9,opt,name=counted,proto3" json:"counted,omitempty"`        // masked: bitmap of the groups that are in the sum
+	Shadow        *Shadow `protobuf:"bytes,20,opt,name=shadow,proto3" json:"shadow,omitempty"`         // what the next round trains from; absent: the model itself
+	Steps         []int32 `protobuf:"zigzag32,10,rep,packed,name=steps,proto3" json:"steps,omitempty"` // of the adaptive codec, for the next round (train); see Task.steps
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11216,6 +11227,13 @@ func (x *CloseRound) GetCounted() []byte {
 func (x *CloseRound) GetShadow() *Shadow {
 	if x != nil {
 		return x.Shadow
+	}
+	return nil
+}
+
+func (x *CloseRound) GetSteps() []int32 {
+	if x != nil {
+		return x.Steps
 	}
 	return nil
 }
@@ -13163,7 +13181,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
 	"ReleaseRef\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\x04R\aversion\"\xb3\x04\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\"\xc9\x04\n" +
 	"\x04Task\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12'\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x13.choir.v1.RoundKindR\x04kind\x12\x12\n" +
@@ -13188,7 +13206,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\bprotocol\x18\x0e \x01(\rR\bprotocol\x12\x18\n" +
 	"\agrouped\x18\x0f \x01(\bR\agrouped\x12&\n" +
 	"\x04next\x18\x14 \x01(\v2\x12.choir.v1.RoundKeyR\x04next\x12\x1a\n" +
-	"\bshadowed\x18\x1e \x01(\bR\bshadowed\"\xa4\x01\n" +
+	"\bshadowed\x18\x1e \x01(\bR\bshadowed\x12\x14\n" +
+	"\x05steps\x18\x10 \x03(\x11R\x05steps\"\xa4\x01\n" +
 	"\x0fExchangeRequest\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\"\n" +
 	"\x04step\x18\x02 \x01(\x0e2\x0e.choir.v1.StepR\x04step\x12\x18\n" +
@@ -13941,7 +13960,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\tmechanism\x18\x02 \x01(\tR\tmechanism\x12\x12\n" +
 	"\x04term\x18\x03 \x01(\x04R\x04term\x12$\n" +
 	"\rconfirmations\x18\x04 \x01(\fR\rconfirmations\x12\x1c\n" +
-	"\tconfirmed\x18\x05 \x01(\fR\tconfirmed\"\xcd\x02\n" +
+	"\tconfirmed\x18\x05 \x01(\fR\tconfirmed\"\xe3\x02\n" +
 	"\n" +
 	"CloseRound\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x10\n" +
@@ -13955,7 +13974,9 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04term\x18\a \x01(\x04R\x04term\x12\x17\n" +
 	"\acut_ppm\x18\b \x01(\rR\x06cutPpm\x12\x18\n" +
 	"\acounted\x18\t \x01(\fR\acounted\x12(\n" +
-	"\x06shadow\x18\x14 \x01(\v2\x10.choir.v1.ShadowR\x06shadow\"}\n" +
+	"\x06shadow\x18\x14 \x01(\v2\x10.choir.v1.ShadowR\x06shadow\x12\x14\n" +
+	"\x05steps\x18\n" +
+	" \x03(\x11R\x05steps\"}\n" +
 	"\x06Shadow\x12\x12\n" +
 	"\x04blob\x18\x01 \x01(\fR\x04blob\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\x12\x1e\n" +
