@@ -62,20 +62,18 @@ func (c operatorsService) evacuate(ctx context.Context, s *state.State, leaving 
 		return errors.New("it is the last one")
 	}
 	for _, id := range liveBlobs(s) {
-		body, err := c.blobs.Get(ctx, id)
-		if err != nil {
+		err := c.blobs.Repair(ctx, id)
+		if own := (*blobs.OwnDiskError)(nil); err != nil &&
+			(leaving != c.cfg.Name || !errors.As(err, &own)) { // one that leaves may have no room
 			return fmt.Errorf("get live blob %v: %w", id, err)
 		}
 		holders := 0
 		if leaving != c.cfg.Name {
-			if err := c.blobs.Keep(id, body); err != nil {
-				return err
-			}
 			holders++
 		}
 		var reasons []error
 		for _, p := range stay {
-			if err := c.blobs.Send(ctx, p, id, body); err != nil {
+			if err := c.blobs.Send(ctx, p, id); err != nil {
 				reasons = append(reasons, fmt.Errorf("%s: %w", p.Name, err))
 				continue
 			}

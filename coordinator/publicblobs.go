@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"choir.example/coordinator/internal/blobs"
@@ -52,14 +53,16 @@ func (c *Coordinator) streamPublic(
 	if !public(c.replica.State(), state.Digest(req.Id)) {
 		return status.Errorf(codes.NotFound, "blob %x is not public", req.Id)
 	}
-	body, err := c.blobs.Get(ctx, [32]byte(req.Id))
-	if err != nil {
-		return status.Errorf(codes.Unavailable, "blob %x: %v", req.Id, err)
+	var sending error
+	err := c.blobs.Serve(ctx, [32]byte(req.Id), req.Offset, publicChunk,
+		func(m *choirv1.BlobChunk) error { sending = send(m); return sending })
+	switch {
+	case err == nil || sending != nil:
+		return sending
+	case errors.Is(err, blobs.ErrOffset):
+		return status.Errorf(codes.OutOfRange, "blob %x: %v", req.Id, err)
 	}
-	if req.Offset > uint64(len(body)) {
-		return status.Errorf(codes.OutOfRange, "blob %x has only %d bytes", req.Id, len(body))
-	}
-	return blobs.SendFrom(req.Id, body, req.Offset, publicChunk, send)
+	return status.Errorf(codes.Unavailable, "blob %x: %v", req.Id, err)
 }
 
 // publicChunk is the size of a chunk for nodes, in bytes. A cut connection loses the chunk under way;

@@ -1,37 +1,137 @@
 package blobs
 
 import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+
 	"choir.example/internal/wire/rpc"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
+// windowBytes is how much of a blob on disk each download holds.
+const windowBytes = 128 << 10
+
+// ErrOffset says that a download is to begin behind the end of its blob.
+var ErrOffset = errors.New("the offset is behind the blob's end")
+
 // Send streams a blob in chunks. The first chunk carries the id and the length.
 func Send(id, body []byte, send func(*choirv1.BlobChunk) error) error {
-	return SendFrom(id, body, 0, rpc.ChunkBytes, send)
+	c := chunks{&choirv1.BlobChunk{Id: id, Total: uint64(len(body))}, rpc.ChunkBytes, send}
+	return c.write(body)
 }
 
-// SendFrom is Send from an offset on, in chunks of a size.
-func SendFrom(id, body []byte, offset uint64, size int, send func(*choirv1.BlobChunk) error) error {
-	m := &choirv1.BlobChunk{Id: id, Total: uint64(len(body)), Offset: offset}
-	for body = body[offset:]; ; {
-		n := min(len(body), size)
-		m.Data, body = body[:n], body[n:]
-		if err := send(m); err != nil {
+// Serve streams a blob from an offset on, in chunks of a size. Callers share a blob that fits into
+// the store's memory, and read a larger one from its file.
+func (s *Store) Serve(
+	ctx context.Context, id [32]byte, offset uint64, size int, send func(*choirv1.BlobChunk) error,
+) error {
+	c := chunks{&choirv1.BlobChunk{Id: id[:], Offset: offset}, size, send}
+	if info, err := os.Stat(s.Path(id)); err != nil || info.Size() > memoryBytes {
+		r, err := s.Open(ctx, id)
+		if err != nil {
 			return err
 		}
-		if len(body) == 0 {
-			return nil
+		defer r.Close()
+		return c.copy(r)
+	}
+	body, err := s.Get(ctx, id)
+	if err != nil {
+		return err
+	}
+	if c.next.Total = uint64(len(body)); offset > c.next.Total {
+		return ErrOffset
+	}
+	return c.write(body[offset:])
+}
+
+// sendAll is Send for a reader.
+func sendAll(id []byte, r *Reader, send func(*choirv1.BlobChunk) error) error {
+	c := chunks{&choirv1.BlobChunk{Id: id}, rpc.ChunkBytes, send}
+	return c.copy(r)
+}
+
+// chunks cuts a blob into messages.
+type chunks struct {
+	next *choirv1.BlobChunk
+	size int
+	send func(*choirv1.BlobChunk) error
+}
+
+// write sends at least one chunk. gRPC reads b later, so it must not change.
+func (c *chunks) write(b []byte) error {
+	for {
+		n := min(len(b), c.size)
+		m := c.next
+		m.Data, b, c.next = b[:n], b[n:], &choirv1.BlobChunk{}
+		if err := c.send(m); err != nil || len(b) == 0 {
+			return err
 		}
-		m = &choirv1.BlobChunk{}
 	}
 }
 
-// Receive reads a blob stream to its end.
+// copy sends r from the first chunk's offset on.
+func (c *chunks) copy(r *Reader) error {
+	if c.next.Total = uint64(r.Size()); c.next.Offset > c.next.Total {
+		return ErrOffset
+	}
+	for at := int64(c.next.Offset); ; {
+		window := make([]byte, min(r.Size()-at, int64(max(c.size, windowBytes))))
+		if n, err := r.ReadAt(window, at); n < len(window) {
+			return err
+		}
+		at += int64(len(window))
+		if err := c.write(window); err != nil || at == r.Size() {
+			return err
+		}
+	}
+}
+
+// Receive reads a blob stream to its end. It does not trust the announced size: beyond a first
+// allocation, memory grows only with received data.
 func Receive(recv func() (*choirv1.BlobChunk, error)) (body, id []byte, err error) {
 	first, err := recv()
 	if err != nil {
 		return nil, nil, err
 	}
-	body, err = receiveRest(first, recv)
-	return body, first.Id, err
+	body = make([]byte, 0, min(first.Total, 64<<20))
+	err = receiveRest(first, recv, func(b []byte) error {
+		if len(body)+len(b) > cap(body) {
+			body = slices.Grow(body, min(int(first.Total)-len(body), 3*len(body)))
+		}
+		body = append(body, b...)
+		return nil
+	})
+	if err != nil {
+		return nil, first.Id, err
+	}
+	return body, first.Id, nil
+}
+
+// receiveRest hands the bytes of a blob stream to use, from its first chunk to its end.
+func receiveRest(
+	first *choirv1.BlobChunk, recv func() (*choirv1.BlobChunk, error), use func([]byte) error,
+) (err error) {
+	if first.Total > MaxBytes {
+		return fmt.Errorf("blob of %d bytes, at most %d are allowed", first.Total, MaxBytes)
+	}
+	for m, got := first, uint64(0); ; {
+		if got += uint64(len(m.Data)); got > first.Total {
+			return fmt.Errorf("%d bytes instead of %d", got, first.Total)
+		}
+		if err := use(m.Data); err != nil || got == first.Total {
+			return err
+		}
+		switch m, err = recv(); {
+		case errors.Is(err, io.EOF):
+			return fmt.Errorf("stream ended after %d of %d bytes", got, first.Total)
+		case err != nil:
+			return err
+		case len(m.Data) == 0:
+			return fmt.Errorf("empty chunk after %d of %d bytes", got, first.Total)
+		}
+	}
 }

@@ -2,8 +2,6 @@ package blobs
 
 import (
 	"errors"
-	"iter"
-	"os"
 	"sync"
 	"time"
 
@@ -57,27 +55,21 @@ func (r *diskSpace) look() error {
 // come.
 func (s *Store) CheckWritable() error {
 	if bytes, due := s.space.due(time.Now()); due {
-		s.space.note(s.Write(func() error { return s.probe(bytes) }), bytes)
+		s.space.note(s.probe(bytes), bytes)
 	}
 	return s.space.look()
 }
 
-// probe writes a blob of this size and removes it.
+// probe writes a blob of this size and removes it. Sealed, its zeros are no longer zeros, so the
+// file system cannot skip them.
 func (s *Store) probe(bytes int) error {
-	if err := makeDirs(s.Dir); err != nil {
-		return err
-	}
-	name, err := s.draft([32]byte{}, zeros(bytes))
-	_ = os.Remove(name) // the next start removes what remains
-	return err
-}
-
-// zeros returns the leaves of a blob of zeros. Sealed, they are no longer zeros, so the file system
-// cannot skip them.
-func zeros(bytes int) iter.Seq[[]byte] {
-	return func(yield func([]byte) bool) {
-		leaf := make([]byte, min(bytes, blob.LeafBytes))
-		for left := bytes; left > 0 && yield(leaf[:min(left, len(leaf))]); left -= len(leaf) {
+	file := sealedFile{store: s}
+	defer file.abandon()
+	zeros := make([]byte, min(bytes, blob.LeafBytes))
+	for left := bytes; left > 0; left -= len(zeros) {
+		if err := file.add(zeros[:min(left, len(zeros))]); err != nil {
+			return err
 		}
 	}
+	return file.write(func() error { return file.f.Sync() })
 }

@@ -17,7 +17,7 @@ func (s *Store) Inspect(id [32]byte) (size int64, err error) {
 	info, err := os.Stat(s.Path(id))
 	if err == nil {
 		size = info.Size()
-		_, err = s.Local(id)
+		err = s.verify(id)
 	}
 	switch {
 	case errors.Is(err, fs.ErrNotExist):

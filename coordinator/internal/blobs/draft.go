@@ -1,0 +1,226 @@
+package blobs
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"choir.example/coordinator/internal/disk"
+	"choir.example/internal/leaf/blob"
+	"choir.example/privacy/seal"
+)
+
+// draftBytes is the largest blob that a draft collects in memory.
+const draftBytes = 8 << 20
+
+// PutQuorumFrom is PutQuorum for the bytes that write writes, of which there are about so many; 0
+// if that is not known. It never holds a large blob in memory. The writer's errors may be ignored.
+func (s *Store) PutQuorumFrom(
+	ctx context.Context, about int, write func(io.Writer) error,
+) (id [32]byte, holders []string, err error) {
+	d := &draft{store: s}
+	defer d.close()
+	if about > draftBytes {
+		d.spill()
+		about = blob.LeafBytes
+	}
+	d.pending = make([]byte, 0, about)
+	if err := write(d); err != nil || d.err != nil {
+		return id, nil, cmp.Or(d.err, err)
+	}
+	if d.file == nil {
+		return s.PutQuorum(ctx, d.pending)
+	}
+	d.flush()
+	if id = d.leaves.ID(); d.err == nil {
+		d.refused(d.file.reseal(id))
+	}
+	if d.commit(); d.err != nil {
+		return id, nil, d.err
+	}
+	return s.quorum(ctx, id, func() error { return nil },
+		func(ctx context.Context, p Peer) error { return s.Send(ctx, p, id) })
+}
+
+// draft is a blob that is being written. A large one goes to the disk leaf by leaf.
+type draft struct {
+	store   *Store
+	pending []byte // not in the file yet
+	size    int
+	file    *sealedFile // nil while the blob is small
+	leaves  blob.Leaves // of what is in the file
+	err     error       // the first one; it ends the draft
+}
+
+// spill gives the draft its file. The id is not known yet, so the leaves are sealed for a random
+// one.
+func (d *draft) spill() {
+	d.file = &sealedFile{store: d.store}
+	rand.Read(d.file.id[:])
+}
+
+// Write implements io.Writer. If the disk refuses the bytes, the error is an *OwnDiskError.
+func (d *draft) Write(b []byte) (int, error) {
+	if d.size += len(b); d.size > MaxBytes && d.err == nil {
+		d.err = tooLarge(d.size)
+	}
+	if d.file == nil && d.size > draftBytes {
+		d.spill()
+		held := d.pending
+		d.pending = make([]byte, 0, blob.LeafBytes)
+		d.add(held)
+	}
+	if d.add(b); d.err != nil {
+		return 0, d.err
+	}
+	return len(b), nil
+}
+
+func (d *draft) add(b []byte) {
+	if d.file == nil {
+		d.pending = append(d.pending, b...)
+		return
+	}
+	for len(b) > 0 && d.err == nil {
+		n := min(len(b), blob.LeafBytes-len(d.pending))
+		if d.pending, b = append(d.pending, b[:n]...), b[n:]; len(d.pending) == blob.LeafBytes {
+			d.flush()
+		}
+	}
+}
+
+// flush writes the pending bytes as a leaf.
+func (d *draft) flush() {
+	if len(d.pending) > 0 && d.err == nil {
+		d.leaves.Add(d.pending)
+		d.refused(d.file.add(d.pending))
+		d.pending = d.pending[:0]
+	}
+}
+
+// refused ends the draft if the disk has returned an error.
+func (d *draft) refused(err error) {
+	if err != nil {
+		d.store.space.note(err, d.size)
+		d.err = &OwnDiskError{fmt.Errorf("store blob: %w", err)}
+	}
+}
+
+// commit gives the file its name.
+func (d *draft) commit() {
+	if d.err == nil {
+		d.refused(d.file.commit())
+	}
+	if d.err == nil {
+		d.store.space.note(nil, d.size)
+	}
+}
+
+// close removes what was not stored.
+func (d *draft) close() {
+	if d.file != nil {
+		d.file.abandon()
+	}
+}
+
+func tooLarge(bytes int) error {
+	return fmt.Errorf("store blob of %d bytes: at most %d are allowed", bytes, MaxBytes)
+}
+
+// sealedFile is the temporary file of a blob. It takes the gate for each write, so its writer may
+// wait for the network in between.
+type sealedFile struct {
+	store *Store
+	id    [32]byte // for which the leaves are sealed
+	f     *os.File // nil before the first write
+	size  int64    // of the blob so far
+	buf   []byte
+}
+
+// write calls f, after it has created the file if there is none.
+func (w *sealedFile) write(f func() error) error {
+	return w.store.Write(func() (err error) {
+		if w.f == nil {
+			w.store.swept.Do(w.store.sweep)
+			if err = makeDirs(w.store.Dir); err == nil {
+				w.f, err = os.CreateTemp(w.store.Dir, ".new-*") // mode 0600
+			}
+		}
+		if err != nil {
+			return err
+		}
+		return f()
+	})
+}
+
+// add appends leaves. Only the last one of a blob may be short.
+func (w *sealedFile) add(leaves []byte) error {
+	for leaf := range slices.Chunk(leaves, blob.LeafBytes) {
+		if err := w.put(w.id, int(w.size/blob.LeafBytes), leaf); err != nil {
+			return err
+		}
+		w.size += int64(len(leaf))
+	}
+	return nil
+}
+
+// put seals a blob's i-th leaf into its place.
+func (w *sealedFile) put(id [32]byte, i int, leaf []byte) error {
+	w.buf = w.store.Box.AppendSeal(slices.Grow(w.buf[:0], len(leaf)+seal.Overhead),
+		leafPlace(id, i), leaf)
+	return w.write(func() error {
+		_, err := w.f.WriteAt(w.buf, int64(i)*sealedLeaf)
+		return err
+	})
+}
+
+// reseal binds the leaves to another id.
+func (w *sealedFile) reseal(id [32]byte) error {
+	from, buf := leafFile{w.store, w.id, w.f, w.size}, make([]byte, sealedLeaf)
+	for i := range from.count() {
+		leaf, err := from.leaf(i, buf)
+		if err == nil {
+			err = w.put(id, i, leaf)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	w.id = id
+	return nil
+}
+
+// commit stores the blob completely or not at all, even if the power fails: it syncs and renames
+// the file, and syncs the directory.
+func (w *sealedFile) commit() error {
+	path := w.store.Path(w.id)
+	err := w.write(func() error {
+		if err := errors.Join(w.f.Sync(), w.f.Close(), makeDirs(filepath.Dir(path))); err != nil {
+			return err
+		}
+		if err := os.Rename(w.f.Name(), path); err != nil {
+			return err
+		}
+		w.f = nil
+		return disk.SyncDir(filepath.Dir(path))
+	})
+	if err == nil {
+		w.store.lengths.note(w.id, w.size)
+	}
+	return err
+}
+
+// abandon removes the file unless it was committed. The next start removes what remains.
+func (w *sealedFile) abandon() {
+	if w.f != nil {
+		_ = w.f.Close()
+		_ = w.store.Write(func() error { return os.Remove(w.f.Name()) })
+		w.f = nil
+	}
+}

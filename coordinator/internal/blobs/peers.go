@@ -1,0 +1,266 @@
+package blobs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"choir.example/internal/leaf/blob"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// errOtherBytes says that a peer has sent something else than the blob.
+var errOtherBytes = errors.New("the bytes are not the blob announced")
+
+// A blobStream returns the next chunk of a blob.
+type blobStream = func() (*choirv1.BlobChunk, error)
+
+// fetchAny gets a blob from a peer into memory, and stores it if the disk has room.
+func (s *Store) fetchAny(ctx context.Context, id [32]byte) (body []byte, err error) {
+	err = s.askPeers(ctx, id, func(recv blobStream) (err error) {
+		if body, _, err = Receive(recv); err == nil && blob.ID(body) != id {
+			err = errOtherBytes
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	if err := s.Keep(id, body); err != nil {
+		s.putFailed(err)
+	}
+	return body, nil
+}
+
+// copyAny gets a blob from a peer onto this disk.
+func (s *Store) copyAny(ctx context.Context, id [32]byte) error {
+	return s.askPeers(ctx, id, func(recv blobStream) error {
+		first, err := recv()
+		if err != nil {
+			return err
+		}
+		return s.receive(id, first, recv)
+	})
+}
+
+// receive writes a stream to the disk, and stores it if it is the blob.
+func (s *Store) receive(id [32]byte, first *choirv1.BlobChunk, recv blobStream) error {
+	d := &draft{store: s, file: &sealedFile{store: s, id: id},
+		size: int(min(first.Total, MaxBytes))}
+	defer d.close()
+	d.pending = make([]byte, 0, min(d.size, blob.LeafBytes))
+	err := receiveRest(first, recv, func(b []byte) error { d.add(b); return d.err })
+	if err != nil && d.err == nil {
+		return err
+	}
+	if d.flush(); d.err == nil && d.leaves.ID() != id {
+		return errOtherBytes
+	}
+	if d.commit(); d.err != nil {
+		s.putFailed(d.err)
+	}
+	return d.err
+}
+
+// askPeers asks the peers one by one for a blob, until take accepts a stream.
+func (s *Store) askPeers(ctx context.Context, id [32]byte, take func(blobStream) error) error {
+	reasons := []error{fmt.Errorf("get blob %x: %w", id, ErrMissing)}
+	for _, p := range s.Peers() {
+		err := fetch(ctx, p, id, take)
+		if own := (*OwnDiskError)(nil); err == nil || errors.As(err, &own) {
+			return err
+		}
+		reasons = append(reasons, fmt.Errorf("%s: %w", p.Name, err))
+	}
+	return errors.Join(reasons...)
+}
+
+// fetch fetches a blob from one peer, for as long as that peer keeps sending.
+func fetch(ctx context.Context, p Peer, id [32]byte, take func(blobStream) error) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	client, err := p.Client()
+	if err != nil {
+		return err
+	}
+	stalled := time.AfterFunc(stallTimeout, cancel)
+	defer stalled.Stop()
+	stream, err := client.FetchBlob(ctx, &choirv1.BlobRequest{Id: id[:]})
+	if err != nil {
+		return err
+	}
+	return take(func() (*choirv1.BlobChunk, error) {
+		stalled.Reset(stallTimeout)
+		defer stalled.Stop() // our own disk may take its time
+		return stream.Recv()
+	})
+}
+
+// PutQuorum stores a blob on a majority of the voters, including this one. It returns the blob's id
+// and the voters that hold it. Other voters get the blob in the background unless they are behind.
+// body must not change afterwards.
+func (s *Store) PutQuorum(
+	ctx context.Context, body []byte,
+) (id [32]byte, holders []string, err error) {
+	id = blob.ID(body)
+	return s.quorum(ctx, id, func() error { return s.Keep(id, body) },
+		func(ctx context.Context, p Peer) error {
+			return put(ctx, p, int64(len(body)),
+				func(send func(*choirv1.BlobChunk) error) error { return Send(id[:], body, send) })
+		})
+}
+
+// quorum calls keep for this disk and send for each peer, and waits for a majority.
+func (s *Store) quorum(
+	ctx context.Context, id [32]byte, keep func() error, send func(context.Context, Peer) error,
+) (_ [32]byte, holders []string, err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	peers := s.Peers()
+	majority := (len(peers)+1)/2 + 1
+	type result struct {
+		name string
+		err  error
+	}
+	results := make(chan result, len(peers))
+	for _, p := range peers {
+		s.Spawn(func(background context.Context) {
+			results <- result{p.Name, s.offer(background, ctx, p, send)}
+		})
+	}
+	if err := keep(); err != nil {
+		return id, nil, &OwnDiskError{err}
+	}
+	holders = []string{s.Self} // Apply requires the proposer among the holders
+	var reasons []error
+	for range peers {
+		if len(holders) >= majority {
+			break
+		}
+		select {
+		case r := <-results:
+			if r.err != nil {
+				reasons = append(reasons, fmt.Errorf("%s: %w", r.name, r.err))
+			} else {
+				holders = append(holders, r.name)
+			}
+		case <-ctx.Done():
+			return id, nil, ctx.Err()
+		}
+	}
+	if len(holders) < majority {
+		return id, nil, fmt.Errorf("blob %x is on %d voters, a majority is %d: %w", id, len(holders),
+			majority, errors.Join(reasons...))
+	}
+	slices.Sort(holders)
+	return id, holders, nil
+}
+
+// OwnDiskError says that this coordinator's disk did not take a blob.
+type OwnDiskError struct{ error }
+
+func (e *OwnDiskError) Unwrap() error { return e.error }
+
+// offer waits for a free slot to a peer while the caller waits for the quorum. It then sends the
+// blob, even if the caller no longer waits.
+func (s *Store) offer(
+	background, caller context.Context, p Peer, send func(context.Context, Peer) error,
+) error {
+	lane := s.lane(p.Name)
+	select {
+	case lane <- struct{}{}:
+		defer func() { <-lane }()
+		return send(background, p)
+	case <-caller.Done():
+		return caller.Err()
+	}
+}
+
+func (s *Store) lane(peer string) chan struct{} {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.lanes == nil {
+		s.lanes = map[string]chan struct{}{}
+	}
+	if s.lanes[peer] == nil {
+		s.lanes[peer] = make(chan struct{}, blobLane)
+	}
+	return s.lanes[peer]
+}
+
+// Send sends a blob to a peer. The peer answers when the blob is synced, or at once if it already
+// has it.
+func (s *Store) Send(ctx context.Context, p Peer, id [32]byte) error {
+	r, err := s.Open(ctx, id)
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	return put(ctx, p, r.Size(),
+		func(send func(*choirv1.BlobChunk) error) error { return sendAll(id[:], r, send) })
+}
+
+// put opens a stream to a peer, into which write sends a blob of the given size.
+func put(
+	ctx context.Context, p Peer, size int64, write func(send func(*choirv1.BlobChunk) error) error,
+) error {
+	ctx, cancel := context.WithTimeout(ctx, blobTimeout+time.Duration(size>>20)*time.Second)
+	defer cancel()
+	client, err := p.Client()
+	if err != nil {
+		return err
+	}
+	stream, err := client.PutBlob(ctx)
+	if err != nil {
+		return err
+	}
+	if err := write(stream.Send); err != nil && !errors.Is(err, io.EOF) {
+		return err
+	}
+	_, err = stream.CloseAndRecv()
+	return err
+}
+
+// ServePut stores a blob that a peer sends. If the blob is already here, ServePut answers after the
+// first chunk.
+func (s *Store) ServePut(stream choirv1.Peers_PutBlobServer) error {
+	first, err := stream.Recv()
+	if err != nil {
+		return err
+	}
+	if len(first.Id) != 32 {
+		return status.Error(codes.InvalidArgument, "put blob: no id")
+	}
+	id := [32]byte(first.Id)
+	if s.verify(id) == nil && s.Check() == nil {
+		return stream.SendAndClose(&choirv1.PutBlobReply{})
+	}
+	if err := s.receive(id, first, stream.Recv); err != nil {
+		if own := (*OwnDiskError)(nil); errors.As(err, &own) {
+			return status.Errorf(codes.Unavailable, "put blob: %v", err)
+		}
+		return status.Errorf(codes.InvalidArgument, "put blob: %v", err)
+	}
+	return stream.SendAndClose(&choirv1.PutBlobReply{})
+}
+
+// ServeFetch streams a blob from this disk.
+func (s *Store) ServeFetch(
+	req *choirv1.BlobRequest, stream choirv1.Peers_FetchBlobServer,
+) error {
+	if len(req.Id) != 32 {
+		return status.Error(codes.InvalidArgument, "fetch blob: no id")
+	}
+	r, err := s.openLocal([32]byte(req.Id))
+	if err != nil {
+		return status.Errorf(codes.NotFound, "fetch blob %x: not here", req.Id)
+	}
+	defer r.Close()
+	return sendAll(req.Id, r, stream.Send)
+}

@@ -1,0 +1,211 @@
+package blobs
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"choir.example/internal/leaf/blob"
+	"choir.example/privacy/seal"
+)
+
+// sealedLeaf is the size of a whole leaf on disk.
+const sealedLeaf = blob.LeafBytes + seal.Overhead
+
+// A Reader reads a blob without holding it in memory. It returns only verified bytes. It is not for
+// concurrent use.
+type Reader struct {
+	*io.SectionReader
+	file *repairingFile // nil for a blob in memory
+}
+
+// Close releases the blob's file.
+func (r *Reader) Close() {
+	if r.file != nil {
+		r.file.close()
+	}
+}
+
+func readerOf(body []byte) *Reader {
+	return &Reader{SectionReader: io.NewSectionReader(bytes.NewReader(body), 0, int64(len(body)))}
+}
+
+// Open returns a reader of a blob, which it first copies from a peer if this disk lacks it. ctx
+// also limits the reads, as one that finds damage fetches the blob again.
+func (s *Store) Open(ctx context.Context, id [32]byte) (*Reader, error) {
+	if body, ok := s.recall(id); ok {
+		return readerOf(body), nil
+	}
+	f, err := s.openOrFetch(ctx, id)
+	if own := (*OwnDiskError)(nil); errors.As(err, &own) { // only memory is left
+		body, err := s.Get(ctx, id)
+		if err != nil {
+			return nil, err
+		}
+		return readerOf(body), nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return f.reader(func() (leafFile, error) { return s.openOrFetch(ctx, id) }), nil
+}
+
+func (s *Store) openOrFetch(ctx context.Context, id [32]byte) (leafFile, error) {
+	done, err := s.Acquire(ctx, id)
+	if err != nil {
+		return leafFile{}, fmt.Errorf("get blob %x: %w", id, err)
+	}
+	defer done()
+	if f, err := s.openVerified(id); err == nil {
+		return f, nil
+	}
+	if err := s.copyAny(ctx, id); err != nil {
+		return leafFile{}, err
+	}
+	return s.openVerified(id)
+}
+
+// openLocal is Open without the peers.
+func (s *Store) openLocal(id [32]byte) (*Reader, error) {
+	f, err := s.openVerified(id)
+	if err != nil {
+		return nil, err
+	}
+	return f.reader(func() (leafFile, error) { return leafFile{}, ErrMissing }), nil
+}
+
+// openVerified opens a blob whose length is right. The seals prove the rest, leaf by leaf.
+func (s *Store) openVerified(id [32]byte) (leafFile, error) {
+	f, err := s.openFile(id)
+	if err != nil || s.lengths.has(id, f.size) {
+		return f, err
+	}
+	if err := f.verify(func([]byte) {}); err != nil {
+		f.close()
+		return leafFile{}, err
+	}
+	return f, nil
+}
+
+// verify reads all of a blob on this disk. It removes a damaged file, which is then fetched again.
+func (s *Store) verify(id [32]byte) error {
+	f, err := s.openFile(id)
+	if err != nil {
+		return err
+	}
+	defer f.close()
+	return f.verify(func([]byte) {})
+}
+
+// Local is verify that also returns the blob.
+func (s *Store) Local(id [32]byte) ([]byte, error) {
+	f, err := s.openFile(id)
+	if err != nil {
+		return nil, err
+	}
+	defer f.close()
+	body := make([]byte, 0, f.size)
+	if err := f.verify(func(leaf []byte) { body = append(body, leaf...) }); err != nil {
+		return nil, err
+	}
+	return body, nil
+}
+
+// leafFile is the open file of a blob.
+type leafFile struct {
+	store *Store
+	id    [32]byte
+	f     *os.File
+	size  int64 // of the blob
+}
+
+func (s *Store) openFile(id [32]byte) (leafFile, error) {
+	f, err := os.Open(s.Path(id))
+	if err != nil {
+		return leafFile{}, err
+	}
+	file := leafFile{store: s, id: id, f: f}
+	info, err := f.Stat()
+	if err != nil {
+		file.close()
+		return leafFile{}, err
+	}
+	whole, rest := info.Size()/sealedLeaf, info.Size()%sealedLeaf
+	if rest > 0 && rest <= seal.Overhead {
+		file.close()
+		return leafFile{}, s.discard(id)
+	}
+	file.size = whole*blob.LeafBytes + max(rest-seal.Overhead, 0)
+	return file, nil
+}
+
+func (f leafFile) close() { _ = f.f.Close() } // only read
+
+// count returns the number of leaves.
+func (f leafFile) count() int { return int((f.size + blob.LeafBytes - 1) / blob.LeafBytes) }
+
+// leaf reads the i-th leaf into buf, which has room for it and its seal.
+func (f leafFile) leaf(i int, buf []byte) ([]byte, error) {
+	buf = buf[:min(f.size-int64(i)*blob.LeafBytes, blob.LeafBytes)+seal.Overhead]
+	if _, err := f.f.ReadAt(buf, int64(i)*sealedLeaf); errors.Is(err, io.EOF) {
+		return nil, seal.ErrSealed // cut since it was opened
+	} else if err != nil {
+		return nil, fmt.Errorf("read blob %x: %w", f.id, err)
+	}
+	return f.store.Box.OpenInPlace(leafPlace(f.id, i), buf)
+}
+
+// verify hands each leaf to use, which must not keep it, and checks the blob's id.
+func (f leafFile) verify(use func(leaf []byte)) error {
+	var leaves blob.Leaves
+	buf := make([]byte, min(f.size+seal.Overhead, sealedLeaf))
+	for i := range f.count() {
+		leaf, err := f.leaf(i, buf)
+		if errors.Is(err, seal.ErrSealed) {
+			return f.store.discard(f.id)
+		}
+		if err != nil {
+			return err
+		}
+		leaves.Add(leaf)
+		use(leaf)
+	}
+	if leaves.ID() != f.id {
+		return f.store.discard(f.id)
+	}
+	f.store.lengths.note(f.id, f.size)
+	return nil
+}
+
+func (f leafFile) reader(again func() (leafFile, error)) *Reader {
+	file := &repairingFile{f, again}
+	return &Reader{io.NewSectionReader(file, 0, f.size), file}
+}
+
+// repairingFile reads through the store's shared leaves. It replaces a file that turns out to be
+// damaged.
+type repairingFile struct {
+	leafFile
+	again func() (leafFile, error)
+}
+
+// ReadAt implements io.ReaderAt within the blob's length.
+func (r *repairingFile) ReadAt(b []byte, at int64) (n int, err error) {
+	if n, err = r.store.leaves.read(r.leafFile, b, at); err == nil {
+		return n, nil
+	}
+	r.store.lengths.forget(r.id) // so the next to open the file reads all of it
+	if errors.Is(err, seal.ErrSealed) {
+		_ = r.store.verify(r.id) // removes it, unless another reader has replaced it
+	}
+	fresh, err := r.again()
+	if err != nil {
+		return 0, err
+	}
+	r.close()
+	r.leafFile = fresh
+	return r.store.leaves.read(fresh, b, at)
+}
