@@ -12,6 +12,9 @@ var (
 	ErrTooFew = errors.New("fewer nodes than the threshold")
 	// ErrBadSum means that a group's sum cannot be recovered, whoever else answers.
 	ErrBadSum = errors.New("the group's sum is wrong")
+	// ErrWrapped means that a sum with a Modular section failed its check. Most likely it outgrew
+	// its ring, which is nobody's fault. A wrong mask looks the same.
+	ErrWrapped = errors.New("the sum outgrew its ring")
 
 	errStep = errors.New("the node is not at this step")
 )

@@ -12,6 +12,8 @@ type Section struct {
 	Length int
 	Bits   int  // 1 to 64
 	Signed bool // two's complement; unsigned numbers of 64 bits are cast to and from int64
+	// whether only the sum must fit, and each input is sent modulo 2^Bits
+	Modular bool
 }
 
 // Layout is the shape of an input. Every member must compute the same one by itself, from public
@@ -68,7 +70,8 @@ func (l Layout) check() error {
 func (l Layout) append(b []byte) []byte {
 	b = le.AppendUint32(append(b, byte(l.Cipher)), uint32(len(l.Sections)))
 	for _, s := range l.Sections {
-		b = append(le.AppendUint32(b, uint32(s.Length)), byte(s.Bits), flag(s.Signed))
+		b = append(le.AppendUint32(b, uint32(s.Length)), byte(s.Bits),
+			flag(s.Signed)|flag(s.Modular)<<1)
 	}
 	return b
 }
@@ -76,9 +79,9 @@ func (l Layout) append(b []byte) []byte {
 func (r *reader) layout() Layout {
 	l := Layout{Cipher: Cipher(r.byte()), Sections: make([]Section, r.count(4, sectionSize))}
 	for i := range l.Sections {
-		length, bits, signed := int(r.uint(4)), r.byte(), r.byte()
-		r.require(signed <= 1)
-		l.Sections[i] = Section{length, bits, signed == 1}
+		length, bits, flags := int(r.uint(4)), r.byte(), r.byte()
+		r.require(flags <= 3)
+		l.Sections[i] = Section{length, bits, flags&1 != 0, flags&2 != 0}
 	}
 	r.require(l.check() == nil)
 	return l

@@ -23,7 +23,7 @@ func edgy(random *rand.Rand, s Section) []int64 {
 func TestPackedNumbersAddLikeSingleOnesAtEveryWidth(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for width := 1; width <= 64; width++ {
-		s := Section{chunkLength + 1 + random.IntN(200), width, width%3 != 0}
+		s := Section{chunkLength + 1 + random.IntN(200), width, width%3 != 0, false}
 		a, b := edgy(random, s), edgy(random, s)
 		sum := func(member int, numbers []int64) *Sum {
 			out := &Sum{members: setOf(member), layout: Layout{AES, []Section{s}}}
@@ -49,7 +49,7 @@ func TestPackedNumbersAddLikeSingleOnesAtEveryWidth(t *testing.T) {
 func TestTheCheckWordIsThatOfBigIntegers(t *testing.T) {
 	random, p := rand.New(rand.NewPCG(3, 4)), big.NewInt(prime)
 	for _, signed := range []bool{true, false} {
-		numbers := append(edgy(random, Section{500, 64, signed}), prime, -prime, prime+1)
+		numbers := append(edgy(random, Section{500, 64, signed, false}), prime, -prime, prime+1)
 		v := &View{}
 		c, stream := v.newChecker(), make([]byte, 8*len(numbers))
 		v.newChecker().coefficients.XORKeyStream(stream, stream)

@@ -33,7 +33,7 @@ func SelfTest(c Cipher) error {
 // knownInput is the test vector of DESIGN.md.
 func knownInput(c Cipher) ([]byte, error) {
 	v := &View{digest: digest("self-test"), layout: Layout{c, []Section{
-		{2100, 31, true}, {70, 13, false}, {5, 64, true},
+		{2100, 31, true, false}, {70, 13, false, false}, {5, 64, true, false},
 	}}}
 	seed := v.digest[:]
 	secret, err := agree(maskKey(seed), [32]byte{9})

@@ -39,7 +39,7 @@ func TestSumsMergeInAnyOrderAndKeepTheirArguments(t *testing.T) {
 func TestMaskingAllocatesLittleButItsResult(t *testing.T) {
 	slow.Test(t)
 	r := newRound(t, 3, usual)
-	r.layout = Layout{AES, []Section{{1 << 20, 31, true}}}
+	r.layout = Layout{AES, []Section{{1 << 20, 31, true, false}}}
 	r.share(r.all()).open(setOf(0))
 	dst := make([]byte, 0, r.layout.Size())
 	var before, after runtime.MemStats

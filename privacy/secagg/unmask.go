@@ -33,7 +33,7 @@ func (t *Total) Read(section, offset int, dst []int64) {
 //
 // A wrong share is replaced by another member's. If too few remain, the error wraps ErrTooFew, and
 // a call with more answers may succeed; little work was lost. After a wrong dealer, a wrong mask or
-// a wrap, it wraps ErrBadSum. Faults are returned with or without an error.
+// a wrap, it wraps ErrBadSum, but see ErrWrapped. Faults are returned with or without an error.
 func (v *View) Unmask(
 	ctx context.Context, sum *Sum, shares, answers Messages,
 ) (*Total, []Fault, error) {
@@ -85,6 +85,9 @@ func (v *View) remove(ctx context.Context, sum *Sum, masks []mask) (*Total, erro
 		c.pack(data[c.from:c.to], numbers)
 	}
 	if checker.word != addCheck(sum.check, m.check, false) {
+		if slices.ContainsFunc(v.layout.Sections, func(s Section) bool { return s.Modular }) {
+			return nil, ErrWrapped
+		}
 		return nil, fmt.Errorf("%w: its check word differs, so a node masked wrongly or the sum "+
 			"wrapped", ErrBadSum)
 	}

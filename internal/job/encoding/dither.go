@@ -3,6 +3,7 @@ package encoding
 import (
 	"crypto/sha256"
 	"encoding/binary"
+	"math"
 	"math/rand/v2"
 	"slices"
 
@@ -12,8 +13,9 @@ import (
 // reading is one pass over an update.
 type reading struct {
 	*fedavg.Update
-	seed   uint64
-	random *rand.ChaCha8 // nil until it is needed
+	rotated [][]float32 // see Held
+	seed    uint64
+	random  *rand.ChaCha8 // nil until it is needed
 }
 
 // dither returns the random numbers with which the update is rounded.
@@ -37,6 +39,15 @@ func (u *reading) dither() *rand.ChaCha8 {
 			b = b[:0]
 			for _, q := range part {
 				b = le.AppendUint32(b, uint32(q))
+			}
+		}
+	}
+	for _, v := range u.rotated {
+		for part := range slices.Chunk(v, chunk) {
+			h.Write(b)
+			b = b[:0]
+			for _, x := range part {
+				b = le.AppendUint32(b, math.Float32bits(x))
 			}
 		}
 	}

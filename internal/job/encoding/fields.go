@@ -22,6 +22,9 @@ type field struct {
 	read func(u *reading, offset int, dst []int64)
 	// write puts sums of such numbers into an empty sum that has room for them.
 	write func(s *fedavg.Sum, offset int, src []int64)
+
+	ring int     // bits that only the sum must fit into; 0 if the bounds decide
+	step float64 // of a vector that is rounded, in the units of the sum
 }
 
 // fields lists all numbers of an update. Without evaluates it leaves out the evaluations, whose sum
@@ -45,6 +48,9 @@ func (r Round) fields(unit uint64, evaluates bool) (all []field) {
 }
 
 func (r Round) vector(i int, unit uint64) (all []field) {
+	if r.narrow() {
+		return []field{r.rotated(i, unit)}
+	}
 	if r.Tally == nil {
 		return []field{r.weighted(i, unit)}
 	}
@@ -75,7 +81,7 @@ func (r Round) weighted(i int, unit uint64) field {
 	largest := func(w int64) int64 { // the second bound is that of fedavg.Sum
 		return min((w*limit+1<<shift-1)>>shift, w*fedavg.MaxQ>>shift)
 	}
-	return field{name: "vector", length: r.Shape.Vectors[i],
+	return field{name: "vector", length: r.Shape.Vectors[i], step: float64(unit),
 		bounds: func(weight uint64) (least, most int64) {
 			most = largest(factor(int64(weight)))
 			return -most, most

@@ -12,10 +12,9 @@ import (
 )
 
 // frame is how the updates of one group become integers in rings, and how their total becomes a
-// sum. The widths of the rings never change that sum.
+// sum. Who the sharers are never changes that sum.
 type frame struct {
 	round  Round
-	unit   uint64
 	fields []field
 	layout secagg.Layout // a section for each field, just wide enough for all sharers
 }
@@ -27,13 +26,17 @@ func (r Round) frame(unit uint64, weights []uint64, evaluates bool) (*frame, err
 	if err := r.checkGroup(unit, weights); err != nil {
 		return nil, err
 	}
-	f := &frame{r, unit, r.fields(unit, evaluates), secagg.Layout{Cipher: Cipher(r.Masks)}}
+	if r.members == nil {
+		r = r.Among(weights, len(weights))
+	}
+	f := &frame{r, r.fields(unit, evaluates), secagg.Layout{Cipher: Cipher(r.Masks)}}
 	for _, field := range f.fields {
 		least, most := field.total(weights)
 		s := secagg.Section{Length: field.length, Bits: max(bits.Len64(uint64(most)), 1)}
 		if least < 0 {
 			s.Bits, s.Signed = 1+bits.Len64(uint64(max(most, -least-1))), true
 		}
+		s.Modular = field.ring > 0
 		f.layout.Sections = append(f.layout.Sections, s)
 	}
 	return f, nil
@@ -41,6 +44,9 @@ func (r Round) frame(unit uint64, weights []uint64, evaluates bool) (*frame, err
 
 // total returns the range of the sums over nodes with these weights.
 func (f *field) total(weights []uint64) (least, most int64) {
+	if f.ring > 0 {
+		return -1 << (f.ring - 1), 1<<(f.ring-1) - 1
+	}
 	for _, w := range weights {
 		low, high := f.bounds(w)
 		least, most = least+low, most+high
@@ -50,7 +56,11 @@ func (f *field) total(weights []uint64) (least, most int64) {
 
 func (f *field) check(offset int, numbers []int64, least, most int64) error {
 	for k, x := range numbers {
-		if x < least || x > most {
+		switch {
+		case x >= least && x <= most:
+		case f.ring > 0:
+			return secagg.ErrWrapped
+		default:
 			return fmt.Errorf("%s: number %d is outside [%d, %d]", f.name, offset+k, least, most)
 		}
 	}
@@ -111,17 +121,17 @@ func (f *frame) checkEvaluations(s *fedavg.Sum) error {
 }
 
 // checkClip refuses a vector that is longer than clipped updates add up to. Each node's rounding
-// moves each coordinate by less than a unit.
+// moves each coordinate by less than a step. Rotating back moves it by less than 1.
 func (f *frame) checkClip(s *fedavg.Sum) error {
 	clipSquared := f.round.Shape.ClipSquared
 	for i := 0; clipSquared > 0 && i < len(s.Vectors); i++ {
-		var squared float64
-		for _, x := range s.Vectors[i] {
-			squared += float64(float64(x) * float64(x))
+		moved := float64(float64(s.Count) * f.fields[i].step)
+		if f.fields[i].ring > 0 {
+			moved++
 		}
 		clipped := float64(float64(s.Weight) * math.Sqrt(float64(clipSquared)))
-		rounded := float64(float64(s.Count*int64(f.unit)) * math.Sqrt(float64(len(s.Vectors[i]))))
-		if math.Sqrt(squared) > (clipped+rounded)*(1+1e-6) {
+		rounded := float64(moved * math.Sqrt(float64(len(s.Vectors[i]))))
+		if norm(s.Vectors[i]) > (clipped+rounded)*(1+1e-6) {
 			return fmt.Errorf("vector %d: norm exceeds the clip norm", i)
 		}
 	}

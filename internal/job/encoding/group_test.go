@@ -120,7 +120,8 @@ func (g *group) unmask(payloads [][]byte) (*fedavg.Sum, error) {
 func (g *group) sum(n int) *fedavg.Sum {
 	g.Helper()
 	got := must(g.unmask(g.payloads(n)))(g)
-	want := must(g.round.Unmasked(g.Unit, g.Evaluates(g.shares.Senders()), g.held[:n]...))(g)
+	evaluates := g.Evaluates(g.shares.Senders())
+	want := must(g.round.In(g.Group).Unmasked(g.Unit, evaluates, g.held[:n]...))(g)
 	if got.Digest() != want.Digest() {
 		g.Fatal("the sum under masks is not the sum without them")
 	}

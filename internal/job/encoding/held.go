@@ -11,9 +11,10 @@ import (
 
 // Held is an update that waits on its node until the node knows its group.
 type Held struct {
-	round  Round
-	update *fedavg.Update
-	seed   uint64
+	round   Round
+	update  *fedavg.Update
+	rotated [][]float32 // in place of the update's vectors; may be nil
+	seed    uint64
 }
 
 // Hold checks and copies an update. seed is the node's in this round. It is the same in every
@@ -22,7 +23,11 @@ func (r Round) Hold(u *fedavg.Update, seed uint64) (*Held, error) {
 	if err := u.Check(r.Shape); err != nil {
 		return nil, err
 	}
-	h := &Held{r, u.Clone(), seed}
+	h, rest := &Held{round: r, seed: seed}, *u
+	if r.narrow() {
+		h.rotated, rest.Vectors = r.rotate(u), nil
+	}
+	h.update = rest.Clone()
 	for i := range h.update.Evaluations {
 		e := &h.update.Evaluations[i]
 		if n := r.furtherSums(); len(e.Sums) > 0 && len(e.Sums) != n {
@@ -47,7 +52,7 @@ func (h *Held) Evaluated() bool {
 // boxes of the sharers. It masks only once.
 func (h *Held) Encode(head fedavg.Header, n *secagg.Node, sharers secagg.Set) ([]byte, error) {
 	g := n.Group()
-	f, err := h.round.frame(g.Unit, g.Weights(sharers), g.Evaluates(sharers))
+	f, err := h.round.In(g).frame(g.Unit, g.Weights(sharers), g.Evaluates(sharers))
 	if err != nil {
 		return nil, fmt.Errorf("mask update: %w", err)
 	}
@@ -56,7 +61,7 @@ func (h *Held) Encode(head fedavg.Header, n *secagg.Node, sharers secagg.Set) ([
 
 // input returns one pass over the update's numbers. It refuses a number that could wrap the sum.
 func (h *Held) input(f *frame) secagg.Input {
-	u, weight := &reading{Update: h.update, seed: h.seed}, h.Weight()
+	u, weight := &reading{Update: h.update, rotated: h.rotated, seed: h.seed}, h.Weight()
 	return func(section, offset int, dst []int64) error {
 		field := &f.fields[section]
 		field.read(u, offset, dst)
@@ -66,7 +71,8 @@ func (h *Held) input(f *frame) secagg.Input {
 }
 
 // Unmasked returns what the masked updates of one group add up to, bit for bit, without any masks.
-// unit and evaluates are those of the group.
+// unit and evaluates are those of the group; see also Among. The error is secagg.ErrWrapped if the
+// sum does not fit its ring.
 func (r Round) Unmasked(unit uint64, evaluates bool, group ...*Held) (*fedavg.Sum, error) {
 	var weights []uint64
 	for _, h := range group {

@@ -38,7 +38,7 @@ func (r Round) Masked(roster *secagg.Roster, sharers []secagg.Set) (*Masked, err
 		if sharers[i].Len() < g.Threshold() {
 			continue
 		}
-		f, err := r.frame(g.Unit, g.Weights(sharers[i]), g.Evaluates(sharers[i]))
+		f, err := r.In(g).frame(g.Unit, g.Weights(sharers[i]), g.Evaluates(sharers[i]))
 		if err == nil {
 			m.groups[i].view, err = g.View(sharers[i], f.layout)
 		}

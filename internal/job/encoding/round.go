@@ -27,12 +27,23 @@ type Round struct {
 	Counts int
 	// of the evaluated model
 	Outputs int
+
+	// whether the job has the adaptive codec, and this round may be void; see Rotates
+	Adaptive bool
+	// of the round, one for each vector; without them the round is exact. See Follow
+	Steps []int32
+	// of the round; it chooses the rotation
+	Number uint64
+
+	members   []uint64 // see Among
+	threshold int
 }
 
 // Training describes a training round of an algorithm, without evaluations.
 func Training(a *fedavg.Algorithm, number uint64) Round {
 	r := Round{Shape: a.ShapeIn(number), Masks: mechanism.MasksOf(a.Privacy), Means: true,
-		Limit: int64(a.Grid.Limit()), WeightCap: a.WeightCap, Outputs: a.Network.Outputs()}
+		Limit: int64(a.Grid.Limit()), WeightCap: a.WeightCap, Outputs: a.Network.Outputs(),
+		Number: number}
 	if t := family.Of(a.Network.Family()).Tally(number, a.Recount); t != nil {
 		r.Limit = fedavg.MaxQ
 		r.Tally, _ = t.(family.Bounded)

@@ -1,0 +1,84 @@
+// Package hadamard rotates vectors at random: it flips signs and applies the fast Walsh-Hadamard
+// transform (Ailon and Chazelle 2006). However uneven a vector is, its rotated coordinates are
+// about normal with one variance. Lengths and sums are preserved.
+//
+// Nothing is padded. A vector whose length is no power of two is transformed twice, first at its
+// start and then at its end. The two blocks overlap, and each holds more than half of the vector.
+// So no coordinate gets twice the mean variance.
+//
+// The arithmetic is float32 without fused operations, and gives the same bits on every processor.
+package hadamard
+
+import (
+	"math"
+	"math/bits"
+	"math/rand/v2"
+)
+
+// Rotate rotates v in place. The seed chooses the rotation.
+func Rotate(v []float32, seed uint64) {
+	for i, block := range blocks(v) {
+		flip(block, rand.NewPCG(seed, uint64(i)))
+		transform(block)
+	}
+}
+
+// Restore undoes Rotate, up to an error of about a millionth of the vector's length.
+func Restore(v []float32, seed uint64) {
+	all := blocks(v)
+	for i := len(all) - 1; i >= 0; i-- {
+		transform(all[i])
+		flip(all[i], rand.NewPCG(seed, uint64(i)))
+	}
+}
+
+func blocks(v []float32) [][]float32 {
+	if len(v)&(len(v)-1) == 0 {
+		return [][]float32{v}
+	}
+	n := 1 << (bits.Len(uint(len(v))) - 1)
+	return [][]float32{v[:n], v[len(v)-n:]}
+}
+
+// flip gives the coordinates random signs, and scales them so that transform keeps the length.
+func flip(v []float32, random *rand.PCG) {
+	scale := math.Float32bits(float32(1 / math.Sqrt(float64(len(v)))))
+	var signs uint64
+	for i := range v {
+		if i%64 == 0 {
+			signs = random.Uint64()
+		}
+		v[i] = float32(v[i] * math.Float32frombits(scale|uint32(signs)<<31))
+		signs >>= 1
+	}
+}
+
+// transform multiplies v, whose length is a power of two, by Sylvester's Hadamard matrix. It
+// recurses, so that most of the work is done in the cache.
+func transform(v []float32) {
+	switch n := len(v); {
+	case n == 2:
+		v[0], v[1] = v[0]+v[1], v[0]-v[1]
+	case n == 4:
+		v[0], v[1], v[2], v[3] = butterfly(v[0], v[1], v[2], v[3])
+	case n == 8:
+		a, b, c, d := butterfly(v[0], v[1], v[2], v[3])
+		e, f, g, h := butterfly(v[4], v[5], v[6], v[7])
+		v[0], v[1], v[2], v[3], v[4], v[5], v[6], v[7] = a+e, b+f, c+g, d+h, a-e, b-f, c-g, d-h
+	case n > 8:
+		n /= 4
+		a, b, c, d := v[:n], v[n:][:n], v[2*n:][:n], v[3*n:][:n]
+		transform(a)
+		transform(b)
+		transform(c)
+		transform(d)
+		for i := range a {
+			a[i], b[i], c[i], d[i] = butterfly(a[i], b[i], c[i], d[i])
+		}
+	}
+}
+
+func butterfly(a, b, c, d float32) (_, _, _, _ float32) {
+	a, b, c, d = a+b, a-b, c+d, c-d
+	return a + c, b + d, a - c, b - d
+}
