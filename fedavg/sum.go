@@ -2,8 +2,10 @@ package fedavg
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"errors"
 	"fmt"
+	"hash"
 	"math"
 	"slices"
 
@@ -230,11 +232,16 @@ func foldCounts(dst *[]int64, src []int64, sign int64) bool {
 
 // Encode returns the sum's canonical encoding, with each part at the least width that holds it.
 func (s *Sum) Encode() []byte {
+	return s.encode(func(w *canon.Writer) { writeVectors(w, s.Vectors) })
+}
+
+// encode returns the buffer of a Writer that got the encoding. vectors writes the vectors.
+func (s *Sum) encode(vectors func(*canon.Writer)) []byte {
 	w := canon.Writer{Buf: make([]byte, 0, roomBefore)}
 	w.Uint(versionFor(s.Cut, s.Evaluations))
 	w.Int(s.Weight)
 	w.Int(s.Count)
-	writeVectors(&w, s.Vectors)
+	vectors(&w)
 	writeInts(&w, s.Scalars)
 	writeEvaluations(&w, s.Evaluations)
 	for _, n := range s.Evaluated {
@@ -247,12 +254,24 @@ func (s *Sum) Encode() []byte {
 // DecodeSum decodes what Encode wrote, and nothing else. The sum shares no memory with b.
 func DecodeSum(b []byte) (*Sum, error) {
 	r := canon.NewReader(b)
+	s, err := readSum(r, func(s *Sum) { s.Vectors = readVectors[int64](r) })
+	if err != nil {
+		return nil, err
+	}
+	if err := s.Check(); err != nil {
+		return nil, fmt.Errorf("decode sum: %w", err)
+	}
+	return s, nil
+}
+
+// readSum reads a sum to its end. vectors reads the vectors into s, which has its weight and count.
+func readSum(r *canon.Reader, vectors func(s *Sum)) (*Sum, error) {
 	version, err := readVersion(r)
 	if err != nil {
 		return nil, fmt.Errorf("decode sum: %w", err)
 	}
 	s := &Sum{Weight: r.Int(), Count: r.Int()}
-	s.Vectors = readVectors[int64](r)
+	vectors(s)
 	s.Scalars = readInts[int64](r)
 	s.Evaluations = readEvaluations(r)
 	for range s.Evaluations {
@@ -262,15 +281,14 @@ func DecodeSum(b []byte) (*Sum, error) {
 	if err := r.Close(); err != nil {
 		return nil, fmt.Errorf("decode sum: %w", err)
 	}
-	if err := s.Check(); err != nil {
-		return nil, fmt.Errorf("decode sum: %w", err)
-	}
 	return s, nil
 }
 
 // Check returns an error for values that no sum of checked updates can have, so that merging
 // decoded sums cannot overflow.
-func (s *Sum) Check() error {
+func (s *Sum) Check() error { return s.check(lengths(s.Vectors)) }
+
+func (s *Sum) check(coordinates int64) error {
 	if s.Count < 0 || s.Count > MaxUpdates || s.Weight < s.Count ||
 		s.Weight > min(s.Count*MaxWeight, MaxTotalWeight) {
 		return fmt.Errorf("weight %d or count %d is outside its bounds", s.Weight, s.Count)
@@ -303,7 +321,7 @@ func (s *Sum) Check() error {
 			return fmt.Errorf("evaluation %d: %w", i, err)
 		}
 	}
-	return s.Cut.check(s.Count, lengths(s.Vectors))
+	return s.Cut.check(s.Count, coordinates)
 }
 
 // within reports whether all of v lie in [-bound, bound].
@@ -317,7 +335,20 @@ func within(v []int64, bound int64) bool {
 }
 
 // Digest identifies the sum: SHA-256 over a domain string and its encoding.
-func (s *Sum) Digest() [32]byte { return DigestOf(s.Encode()) }
+func (s *Sum) Digest() [32]byte {
+	h := SumHash()
+	_, _ = s.WriteTo(h) // a hash takes everything
+	return [32]byte(h.Sum(nil))
+}
 
 // DigestOf is the digest of an encoded sum.
-func DigestOf(encoded []byte) [32]byte { return digest("choir/sum/v1", encoded) }
+func DigestOf(encoded []byte) [32]byte { return digest(domainSum, encoded) }
+
+const domainSum = "choir/sum/v1"
+
+// SumHash returns the hash that gives DigestOf what is written to it.
+func SumHash() hash.Hash {
+	h := sha256.New()
+	h.Write([]byte(domainSum))
+	return h
+}

@@ -125,9 +125,30 @@ type Shape struct {
 	Summed bool
 }
 
+// coordinates is the length of all vectors together.
+func (s Shape) coordinates() (n int64) {
+	for _, length := range s.Vectors {
+		n += int64(length)
+	}
+	return n
+}
+
 // Check returns an error if the update does not fit the shape or exceeds the grid's bounds. The
 // text says what is wrong and may be shown to the node.
 func (u *Update) Check(s Shape) error {
+	if err := u.checkHead(s); err != nil {
+		return err
+	}
+	for i, v := range u.Vectors {
+		if err := checkVector(v, s.Vectors[i], s.ClipSquared); err != nil {
+			return fmt.Errorf("vector %d: %w", i, err)
+		}
+	}
+	return u.checkTail(s)
+}
+
+// checkHead checks what a payload has before the coordinates of its vectors.
+func (u *Update) checkHead(s Shape) error {
 	if u.Weight <= 0 || u.Weight > s.WeightCap || u.Weight > MaxWeight {
 		return fmt.Errorf("weight %d is outside [1, %d]", u.Weight, min(s.WeightCap, MaxWeight))
 	}
@@ -137,11 +158,11 @@ func (u *Update) Check(s Shape) error {
 	if len(u.Vectors) != len(s.Vectors) {
 		return fmt.Errorf("%d vectors, want %d", len(u.Vectors), len(s.Vectors))
 	}
-	for i, v := range u.Vectors {
-		if err := checkVector(v, s.Vectors[i], s.ClipSquared); err != nil {
-			return fmt.Errorf("vector %d: %w", i, err)
-		}
-	}
+	return nil
+}
+
+// checkTail checks what a payload has after its vectors.
+func (u *Update) checkTail(s Shape) error {
 	if len(u.Scalars) != s.Scalars {
 		return fmt.Errorf("%d scalars, want %d", len(u.Scalars), s.Scalars)
 	}
@@ -163,7 +184,7 @@ func (u *Update) Check(s Shape) error {
 			return fmt.Errorf("evaluation %d: %w", i, err)
 		}
 	}
-	return u.Cut.check(1, lengths(u.Vectors))
+	return u.Cut.check(1, s.coordinates())
 }
 
 func checkVector(v []int32, length int, clipSquared int64) error {
@@ -300,16 +321,28 @@ func DecodePayload(b []byte) (*Payload, error) { return decodePayload(b, maxCoor
 // Decode is DecodePayload for bytes from somebody else. Sparse vectors get no more memory than the
 // shape's need.
 func (s Shape) Decode(b []byte) (*Payload, error) {
-	most := s.Scalars
-	for _, n := range s.Vectors {
-		most += n
-	}
-	return decodePayload(b, most)
+	return decodePayload(b, s.Scalars+int(s.coordinates()))
 }
 
 func decodePayload(b []byte, most int) (*Payload, error) {
-	b, sparse := bytes.CutPrefix(b, []byte{versionSparse})
-	r := canon.NewReader(b)
+	return readPayload(canon.NewReader(b), most, func(r *canon.Reader, p *Payload) {
+		if p.Sparse {
+			p.Vectors = readSparse(r, most)
+		} else {
+			p.Vectors = readVectors[int32](r)
+		}
+	})
+}
+
+// readPayload reads a payload to its end. vectors reads the vectors into p, which has all that
+// comes before them.
+func readPayload(
+	r *canon.Reader, most int, vectors func(r *canon.Reader, p *Payload),
+) (*Payload, error) {
+	sparse := bytes.Equal(r.Peek(1), []byte{versionSparse})
+	if sparse {
+		r.Next(1)
+	}
 	version, err := readVersion(r)
 	if err != nil {
 		return nil, fmt.Errorf("decode update: %w", err)
@@ -323,11 +356,8 @@ func decodePayload(b []byte, most int) (*Payload, error) {
 	copy(p.Plan[:], r.Fixed(32))
 	copy(p.Model[:], r.Fixed(32))
 	p.Weight = r.Int()
-	if p.Sparse = sparse; sparse {
-		p.Vectors = readSparse(r, most)
-	} else {
-		p.Vectors = readVectors[int32](r)
-	}
+	p.Sparse = sparse
+	vectors(r, p)
 	if p.sparseScalars() {
 		p.Scalars = readSparseScalars(r, most)
 	} else {

@@ -14,6 +14,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"choir.example/internal/leaf/packed"
 	"choir.example/model/kernel"
 )
 
@@ -156,7 +157,7 @@ func PackWidth[T Int](dst []byte, v []T, width int) []byte {
 func packBody[T Int](out []byte, v []T, width int) {
 	done := 0
 	switch width {
-	case 3: // two at a time, as unpack3 reads them
+	case 3: // two at a time
 		done = len(v) / 2
 		for i := range done {
 			two := v[2*i : 2*i+2]
@@ -208,62 +209,8 @@ func UnpackInts[T Int](width int, body []byte) ([]T, error) {
 		return nil, fmt.Errorf("%d bytes are no integers of width %d", len(body), width)
 	}
 	v := make([]T, len(body)/width)
-	bits := unpackBody(v, body, width)
-	if width > 1 && bits>>(8*(width-1)-1) == 0 {
-		return nil, fmt.Errorf("integers of width %d need less", width)
-	}
-	if narrow := T(1)<<31 < 0; narrow && bits>>31 != 0 {
-		return nil, fmt.Errorf("integers of width %d do not fit 32 bits", width)
+	if err := packed.CheckWidth[T](width, packed.Unpack(v, body, width)); err != nil {
+		return nil, err
 	}
 	return v, nil
-}
-
-// unpackBody reads len(v) integers of a width and returns the union of their bits, with negative
-// ones inverted.
-func unpackBody[T Int](v []T, body []byte, width int) (bits uint64) {
-	done := 0
-	switch {
-	case len(body) < 8:
-	case width == 3:
-		done = (len(body) - 8) / 6
-		bits = unpack3(v[:2*done], body)
-	case width == 4:
-		done = len(v) / 2
-		bits = unpack4(v[:2*done], body)
-	}
-	shift := 64 - 8*width
-	for i := 2 * done; i < len(v); i++ {
-		var word [8]byte
-		copy(word[:], body[i*width:min(i*width+8, len(body))])
-		x := int64(binary.LittleEndian.Uint64(word[:])<<shift) >> shift
-		bits |= uint64(x ^ x>>63)
-		v[i] = T(x)
-	}
-	return bits
-}
-
-// unpack3 reads an even number of three-byte integers, the usual width of a delta, two at a time.
-func unpack3[T Int](v []T, body []byte) uint64 {
-	var bits uint32
-	for i := range len(v) / 2 {
-		pair := binary.LittleEndian.Uint64(body[6*i:])
-		x, y := int32(pair<<8)>>8, int32(pair>>16)>>8
-		bits |= uint32(x^x>>31) | uint32(y^y>>31)
-		two := v[2*i : 2*i+2]
-		two[0], two[1] = T(x), T(y)
-	}
-	return uint64(bits)
-}
-
-// unpack4 reads an even number of four-byte integers, two at a time.
-func unpack4[T Int](v []T, body []byte) uint64 {
-	var bits uint32
-	for i := range len(v) / 2 {
-		pair := binary.LittleEndian.Uint64(body[8*i:])
-		x, y := int32(pair), int32(pair>>32)
-		bits |= uint32(x^x>>31) | uint32(y^y>>31)
-		two := v[2*i : 2*i+2]
-		two[0], two[1] = T(x), T(y)
-	}
-	return uint64(bits)
 }

@@ -14,6 +14,7 @@
 package canon
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -55,10 +56,11 @@ func (w *Writer) String(s string) {
 // Fixed appends bytes without their length, which the reader must know.
 func (w *Writer) Fixed(b []byte) { w.Buf = append(w.Buf, b...) }
 
-// Reader takes canonical values from the front of a byte slice.
+// Reader takes canonical values from the front of a byte slice or a stream.
 type Reader struct {
 	buf []byte
 	err error
+	stream
 }
 
 // NewReader reads from b, which must not change while the results of Bytes and Fixed are in use:
@@ -78,7 +80,7 @@ func (r *Reader) Fail(format string, args ...any) {
 
 // Uint reads a minimal varint.
 func (r *Reader) Uint() uint64 {
-	if r.err != nil {
+	if r.Peek(binary.MaxVarintLen64); r.err != nil {
 		return 0
 	}
 	v, n := binary.Uvarint(r.buf)
@@ -116,7 +118,7 @@ func (r *Reader) Bool() bool {
 // in the rest of the input, so a hostile one does not make the caller allocate much memory.
 func (r *Reader) Len(size int) int {
 	n := r.Uint()
-	if r.err == nil && n > uint64(len(r.buf)/max(size, 1)) {
+	if r.err == nil && n > uint64(r.Left()/max(size, 1)) {
 		r.Fail("count %d is more than the input holds", n)
 	}
 	if r.err != nil {
@@ -133,24 +135,22 @@ func (r *Reader) String() string { return string(r.Bytes()) }
 
 // Fixed reads n bytes. The result is a part of the input, not a copy.
 func (r *Reader) Fixed(n int) []byte {
-	if r.err == nil && (n < 0 || n > len(r.buf)) {
-		r.Fail("truncated")
+	if r.from == nil {
+		return r.Next(n)
 	}
-	if r.err != nil {
-		return nil
+	if r.keep -= n; r.keep < 0 && n <= r.Left() {
+		r.Fail("a value of %d bytes is too long", n)
 	}
-	b := r.buf[:n:n]
-	r.buf = r.buf[n:]
-	return b
+	return bytes.Clone(r.Next(n))
 }
 
 // More reports whether there are bytes left to read and no error so far.
-func (r *Reader) More() bool { return r.err == nil && len(r.buf) > 0 }
+func (r *Reader) More() bool { return r.err == nil && r.Left() > 0 }
 
 // Close returns the first error, or one that says that bytes are left over.
 func (r *Reader) Close() error {
-	if r.err == nil && len(r.buf) > 0 {
-		r.Fail("%d bytes left over", len(r.buf))
+	if r.err == nil && r.Left() > 0 {
+		r.Fail("%d bytes left over", r.Left())
 	}
 	return r.err
 }

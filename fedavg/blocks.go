@@ -1,0 +1,148 @@
+package fedavg
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"slices"
+
+	"choir.example/internal/leaf/canon"
+	"choir.example/internal/leaf/packed"
+	"choir.example/model/codec"
+)
+
+// blockLength is how many integers of a vector are read or written at a time.
+const blockLength = 4096
+
+// ints reads what writeInts wrote, block by block.
+type ints[T codec.Int] struct {
+	r             *canon.Reader
+	length, width int
+	read          int
+	last, all     uint64 // unions of bits, see packed.Unpack: of the last block, and of all so far
+}
+
+func openInts[T codec.Int](r *canon.Reader) *ints[T] {
+	v := &ints[T]{r: r, length: r.Len(1)}
+	if v.length == 0 {
+		return v
+	}
+	if b := r.Next(1); len(b) == 1 {
+		v.width = int(b[0])
+	}
+	if v.width < 1 || v.width > 8 {
+		r.Fail("integer width %d", v.width)
+	} else if v.length > r.Left()/v.width {
+		r.Fail("truncated")
+	}
+	if r.Err() != nil {
+		v.length = 0
+	}
+	return v
+}
+
+// next reads as many integers as fit into block. The result is empty at the end and after an error.
+func (v *ints[T]) next(block []T) []T {
+	block = block[:min(len(block), v.length-v.read)]
+	body := v.r.Next(len(block) * v.width)
+	if len(body) == 0 {
+		return nil
+	}
+	v.last = packed.Unpack(block, body, v.width)
+	v.all |= v.last
+	if v.read += len(block); v.read == v.length {
+		if err := packed.CheckWidth[T](v.width, v.all); err != nil {
+			v.r.Fail("%v", err)
+		}
+	}
+	return block
+}
+
+// blocks yields the rest of the integers in block, each time with the index of the first.
+func (v *ints[T]) blocks(block []T) iter.Seq2[int, []T] {
+	return func(yield func(int, []T) bool) {
+		for q := v.next(block); len(q) > 0 && yield(v.read-len(q), q); {
+			q = v.next(block)
+		}
+	}
+}
+
+// within reports whether the bits of the last block prove that it lies within ±bound.
+func (v *ints[T]) within(bound int64) bool { return bound > 0 && v.last < uint64(bound) }
+
+// hold moves the integers, none of which is read yet, into memory. It returns a second reader.
+func (v *ints[T]) hold() *ints[T] {
+	body := make([]byte, v.length*v.width)
+	_, _ = io.ReadFull(v.r, body) // the Reader keeps its error
+	second := *v
+	v.r, second.r = canon.NewReader(body), canon.NewReader(body)
+	return &second
+}
+
+// WriteTo writes what Encode returns, in pieces.
+func (s *Sum) WriteTo(to io.Writer) (n int64, err error) {
+	write := func(b []byte) {
+		if err == nil {
+			var k int
+			k, err = to.Write(b)
+			n += int64(k)
+		}
+	}
+	write(s.encode(func(w *canon.Writer) {
+		w.Uint(uint64(len(s.Vectors)))
+		for _, v := range s.Vectors {
+			if w.Uint(uint64(len(v))); len(v) == 0 {
+				continue
+			}
+			width := codec.Width(v)
+			write(append(w.Buf, byte(width)))
+			for block := range slices.Chunk(v, blockLength) {
+				w.Buf = codec.PackWidth(w.Buf[:0], block, width)
+				write(w.Buf[1:])
+			}
+			w.Buf = w.Buf[:0]
+		}
+	}))
+	return n, err
+}
+
+// MergeFrom is DecodeSum and Merge without a second sum: it adds the encoded sum of size bytes
+// while it reads it from r. After an error the sum may hold a part of it, and must be discarded.
+func (s *Sum) MergeFrom(from io.Reader, size int64) error {
+	r := canon.NewStream(from, size, besideVectors(len(s.Scalars), len(s.Evaluations)))
+	o, err := readSum(r, func(o *Sum) {
+		if o.Vectors = make([][]int64, readParts(r)); len(o.Vectors) != len(s.Vectors) {
+			r.Fail("%d vectors, want %d", len(o.Vectors), len(s.Vectors))
+		}
+		for i, v := range s.Vectors {
+			if err := mergeVector(v, openInts[int64](r), o.Weight*MaxQ); err != nil {
+				r.Fail("vector %d %v", i, err)
+			}
+		}
+	})
+	if err != nil {
+		return err
+	}
+	if err := o.check(lengths(s.Vectors)); err != nil {
+		return fmt.Errorf("decode sum: %w", err)
+	}
+	return s.withoutVectors(func() error { return s.Merge(o) })
+}
+
+// mergeVector adds integers, which must lie within ±bound, to a vector.
+func mergeVector(sum []int64, v *ints[int64], bound int64) error {
+	if v.length != len(sum) {
+		return fmt.Errorf("has length %d, want %d", v.length, len(sum))
+	}
+	for at, q := range v.blocks(make([]int64, min(blockLength, len(sum)))) {
+		if !v.within(bound) && !within(q, bound) {
+			return errors.New("is outside ±weight·2^23")
+		}
+		acc := sum[at:][:len(q)]
+		for i, x := range q {
+			acc[i] += x
+		}
+	}
+	return nil
+}

@@ -1,0 +1,79 @@
+// Package packed reads integers that lie side by side at one width of whole bytes, in little-endian
+// two's complement, as package codec writes them. A vector may be read in any number of pieces.
+package packed
+
+import (
+	"encoding/binary"
+	"fmt"
+)
+
+// Int is the type of integers that can be packed.
+type Int interface{ ~int32 | ~int64 }
+
+// CheckWidth returns an error if integers with this union of bits, as Unpack returns it, would fit
+// a smaller width, or do not fit T.
+func CheckWidth[T Int](width int, bits uint64) error {
+	if width > 1 && bits>>(8*(width-1)-1) == 0 {
+		return fmt.Errorf("integers of width %d need less", width)
+	}
+	if narrow := T(1)<<31 < 0; narrow && bits>>31 != 0 {
+		return fmt.Errorf("integers of width %d do not fit 32 bits", width)
+	}
+	return nil
+}
+
+// Unpack reads len(v) integers of a width and returns the union of their bits, with negative
+// ones inverted.
+func Unpack[T Int](v []T, body []byte, width int) (bits uint64) {
+	done := 0
+	switch {
+	case len(body) < 8:
+	case width == 3:
+		done = (len(body) - 8) / 6
+		bits = unpack3(v[:2*done], body)
+	case width == 4:
+		done = len(v) / 2
+		bits = unpack4(v[:2*done], body)
+	}
+	shift := 64 - 8*width
+	i := 2 * done
+	for ; i < len(v) && i*width+8 <= len(body); i++ {
+		x := int64(binary.LittleEndian.Uint64(body[i*width:])<<(shift&63)) >> (shift & 63)
+		bits |= uint64(x ^ x>>63)
+		v[i] = T(x)
+	}
+	for ; i < len(v); i++ {
+		var word [8]byte
+		copy(word[:], body[i*width:min(i*width+8, len(body))])
+		x := int64(binary.LittleEndian.Uint64(word[:])<<shift) >> shift
+		bits |= uint64(x ^ x>>63)
+		v[i] = T(x)
+	}
+	return bits
+}
+
+// unpack3 reads an even number of three-byte integers, the usual width of a delta, two at a time.
+func unpack3[T Int](v []T, body []byte) uint64 {
+	var bits uint32
+	for i := range len(v) / 2 {
+		pair := binary.LittleEndian.Uint64(body[6*i:])
+		x, y := int32(pair<<8)>>8, int32(pair>>16)>>8
+		bits |= uint32(x^x>>31) | uint32(y^y>>31)
+		two := v[2*i : 2*i+2]
+		two[0], two[1] = T(x), T(y)
+	}
+	return uint64(bits)
+}
+
+// unpack4 reads an even number of four-byte integers, two at a time.
+func unpack4[T Int](v []T, body []byte) uint64 {
+	var bits uint32
+	for i := range len(v) / 2 {
+		pair := binary.LittleEndian.Uint64(body[8*i:])
+		x, y := int32(pair), int32(pair>>32)
+		bits |= uint32(x^x>>31) | uint32(y^y>>31)
+		two := v[2*i : 2*i+2]
+		two[0], two[1] = T(x), T(y)
+	}
+	return uint64(bits)
+}
