@@ -260,6 +260,19 @@ func (j *journal) received() (keys []*choirv1.RoundKey) {
 	return keys
 }
 
+// latestMasked returns the attempts of masked updates that have an outcome, and are the latest of
+// their job. Coordinators keep one decline for a job, which an older attempt must not replace.
+func (j *journal) latestMasked(outcome string) (keys []*choirv1.RoundKey) {
+	seen := map[string]bool{}
+	for _, s := range slices.Backward(j.all()) {
+		if !seen[s.Job] && s.Outcome == outcome && s.Policy == mechanism.Masked {
+			keys = append(keys, &choirv1.RoundKey{Job: s.Job, Round: s.Round, Attempt: s.Attempt})
+		}
+		seen[s.Job] = true
+	}
+	return keys
+}
+
 // last returns the latest update of an attempt.
 func (j *journal) last(key *choirv1.RoundKey) (Sent, bool) {
 	j.mu.Lock()

@@ -302,6 +302,17 @@ func (n *Node) declineLost(keys ...*choirv1.RoundKey) {
 	}
 }
 
+// settleDoubts declines the attempts in doubt once a poll has brought no task. A task of their own
+// job settles them, too.
+func (n *Node) settleDoubts(t *choirv1.Task) {
+	n.inDoubt = slices.DeleteFunc(n.inDoubt, func(key *choirv1.RoundKey) bool {
+		if t == nil {
+			n.declineLost(key)
+		}
+		return t == nil || t.Key.GetJob() == key.Job
+	})
+}
+
 // uploadMeanwhile sends masked updates while the node works on a task, until ctx ends. The rounds
 // of other jobs then need not wait for that task. It reports whether it left answers to be fetched.
 func (n *Node) uploadMeanwhile(ctx context.Context) (sent bool) {

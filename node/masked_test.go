@@ -393,6 +393,23 @@ func TestGuardLostPayloadIsADropOut(t *testing.T) {
 	})
 }
 
+// A node stops before its receipt. If the update was accepted, it gets no further task, and the
+// round would wait for its shares.
+func TestRestartWithoutAReceiptDeclines(t *testing.T) {
+	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {
+		c.service.upload = func(choirv1.Nodes_UploadServer) error {
+			return status.Error(codes.Unavailable, "")
+		}
+		a, m := c.open(c.task(1, 1, 1), stepInput, all...), all[0]
+		m.stop()
+		flip(t, m.files("spool/*")[0])
+		c.change(func() { m.declines = nil })
+		c.restart(m)
+		time.Sleep(time.Second)
+		c.wantDecline(m, a.Task, stepConfirm, "no longer has its secrets")
+	})
+}
+
 // One node is stuck in the task of another job, and all three begin to rest.
 func TestGuardAnswersDuringAnotherJob(t *testing.T) {
 	slow.Test(t)

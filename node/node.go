@@ -53,11 +53,14 @@ type Node struct {
 	offers   offers
 
 	// for the goroutine of a task while there is one, otherwise for Run's
-	unanswered bool               // the spool has updates to ask about
-	declined   []*choirv1.Decline // declines to send with the next poll
-	unfitJobs  []dataNeeds        // jobs that the node's data do not suit, at most maxUnfit
-	outlined   *choirv1.Task      // the last task, if its schema is a blob
-	paused     *choirv1.Progress  // the task that the node's stop interrupted, if it can resume
+	unanswered bool // the spool has updates to ask about
+	// Masked updates that had no answer at the start. No task comes for one that was accepted, yet
+	// its round waits for the node's shares. So the node declines them after a poll without a task.
+	inDoubt   []*choirv1.RoundKey
+	declined  []*choirv1.Decline // declines to send with the next poll
+	unfitJobs []dataNeeds        // jobs that the node's data do not suit, at most maxUnfit
+	outlined  *choirv1.Task      // the last task, if its schema is a blob
+	paused    *choirv1.Progress  // the task that the node's stop interrupted, if it can resume
 
 	// for the goroutine that follows releases
 	complaints map[string]bool   // warnings about releases that were logged
@@ -297,7 +300,8 @@ func (n *Node) takeTasks(ctx context.Context) (finished []*choirv1.RoundKey, _ e
 	if err := n.resume(ctx); err != nil && ctx.Err() == nil {
 		return nil, err
 	}
-	n.declineLost(n.journal.received()...)
+	n.declineLost(n.journal.latestMasked(OutcomeReceived)...)
+	n.inDoubt = n.journal.latestMasked(OutcomePending)
 	// coordinators that replay their log offer old rounds again
 	finished = n.journal.finished(n.id.root.NotBefore)
 	for ctx.Err() == nil {
@@ -316,6 +320,7 @@ func (n *Node) takeTasks(ctx context.Context) (finished []*choirv1.RoundKey, _ e
 		} else if err != nil {
 			return nil, err
 		}
+		n.settleDoubts(reply.Task)
 		busy := false
 		if reply.Task != nil {
 			finished = finish(finished, reply.Task.Key)

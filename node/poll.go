@@ -25,6 +25,9 @@ func finish(finished []*choirv1.RoundKey, key *choirv1.RoundKey) []*choirv1.Roun
 // request returns a poll request with the node's state.
 func (n *Node) request(finished []*choirv1.RoundKey) *choirv1.PollRequest {
 	req := n.requestDuringTask(finished)
+	if len(n.inDoubt) > 0 {
+		req.WaitMs = 0
+	}
 	req.Declined = append(req.Declined, n.declined...)
 	req.Uncertain = n.trainer.strategyState.unsettledKeys()
 	for _, key := range n.journal.received() {
