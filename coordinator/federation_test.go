@@ -306,8 +306,10 @@ func (f *testFederation) leader() string {
 		for _, v := range f.voters {
 			if m := f.member(v.Name); m != nil {
 				if l, _ := m.replica.Leader(); l != "" && f.member(l) != nil {
+					// it refuses calls until it has seen that the election is over
+					_, doubt := f.member(l).upToDate.look()
 					name = l
-					return true
+					return !errors.Is(doubt, errNoLeader)
 				}
 			}
 		}

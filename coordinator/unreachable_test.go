@@ -83,6 +83,7 @@ func virtualCluster(t *testing.T, n int, faults *sync.Map) *testFederation {
 		time.Sleep(time.Minute) // for the timers of gossip and raft
 	})
 	time.Sleep(10 * time.Second)
+	synctest.Wait() // orders the test's reads after what the coordinators wrote at their start
 	return f
 }
 
