@@ -221,7 +221,8 @@ func (n *Node) hold(ctx context.Context, t *choirv1.Task, h fedavg.Header) error
 		if t.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN && w.records.Measured(t.Job.Name, t.Model) {
 			clear(u.Evaluations) // after a void round the same numbers would enter a second sum
 		}
-		held, err := s.Round(t.Kind, t.Key.Round, len(t.Candidates)).Hold(u, nodeSeed(t, w.name))
+		round := s.At(t.Steps).Round(t.Kind, t.Key.Round, len(t.Candidates))
+		held, err := round.Hold(u, nodeSeed(t, w.name))
 		if err != nil {
 			return err
 		}

@@ -103,9 +103,7 @@ func (t *transition) openRound(c *choirv1.OpenRound) error {
 		return fmt.Errorf("open round %d of job %s: its strategy's state is not the job's: %w",
 			r.Number, j.Name, ErrStale)
 	}
-	if kind == choirv1.RoundKind_ROUND_KIND_TRAIN {
-		r.Steps = j.Steps
-	}
+	r.Steps = j.stepsFor(r)
 	if r.Cohort, err = t.cohort(j, spec, kind, c); err != nil {
 		return fmt.Errorf("open round %d of job %s: %w", r.Number, j.Name, err)
 	}

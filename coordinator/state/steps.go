@@ -2,10 +2,26 @@ package state
 
 import (
 	"fmt"
+	"slices"
 
 	"choir.example/internal/leaf/steps"
 	choirv1 "choir.example/proto/choir/v1"
 )
+
+// stepsFor returns the steps of a round that opens. A masked run begins with an exact round: its
+// updates may be of any size, and a wrap would leave it no model to release.
+func (j *Job) stepsFor(r *Round) []int32 {
+	if r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN || r.Masks != nil && !j.Unjudged {
+		return nil
+	}
+	return j.Steps
+}
+
+// failed reports whether a group's sum failed its check. In a narrow ring its wrong masks would
+// pass for a wrap, and void the next round.
+func (m *Masks) failed() bool {
+	return slices.ContainsFunc(m.Groups, func(g Group) bool { return g.Failed })
+}
 
 // moveSteps gives a job the steps of the adaptive codec that a closing round has chosen. Whatever
 // the leader proposes, they move by a bounded factor. Only a masked round may take them away.
@@ -14,7 +30,7 @@ func (j *Job) moveSteps(r *Round, next []int32) error {
 	case r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN && len(next) > 0:
 		return fmt.Errorf("%w: steps after a %v round", ErrFormat, r.Kind)
 	case r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN:
-	case r.Masks != nil && len(next) == 0:
+	case r.Masks != nil && (len(next) == 0 || r.Masks.Repeats || r.Masks.failed()):
 		j.Steps = nil
 	default:
 		if err := steps.Check(r.Steps, next); err != nil {

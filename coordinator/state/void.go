@@ -40,10 +40,11 @@ func (t *transition) useUp(j *Job, r *Round, spec *choirv1.JobSpec, skipped bool
 		return nil
 	}
 	r.Masks.Void, r.Masks.Skipped = true, skipped
-	if !skipped && r.Attempt > j.Forgiven { // a restore forgives
+	// A restore forgives. A round with steps may have wrapped, which the next, exact one cannot.
+	if !skipped && r.Attempt > j.Forgiven && len(r.Steps) == 0 {
 		j.Voids++
 	}
-	j.Voided, j.Forgiven = r.Number, 0
+	j.Voided, j.Forgiven, j.Steps = r.Number, 0, nil
 	t.record(&audit.RoundVoid{Job: j.Name, Round: r.Number, Attempt: r.Attempt, Skipped: skipped})
 	barren := fmt.Sprintf("no training round closed; round %d, the last, is void: %s",
 		r.Number, r.Reason)

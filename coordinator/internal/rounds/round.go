@@ -95,6 +95,7 @@ type roundUpdates struct {
 	each []fedavg.Named // by name, if the algorithm needs each update
 	// by group of a masked round: whether it is in the sum
 	counted []bool
+	steps   []int32 // of the adaptive codec, that follow from a masked round's sums
 }
 
 // merge adds up the committed batches of a round after its cut. It modifies the sums in own.
@@ -195,7 +196,7 @@ func (rs *Rounds) close(
 	sum := all.sum
 	digest := sum.Digest()
 	cmd := &choirv1.CloseRound{Key: r.Key(job), Sum: digest[:], Term: r.Term,
-		Counted: state.Bitmap(all.counted)}
+		Counted: state.Bitmap(all.counted), Steps: all.steps}
 	if !m.model.IsZero() {
 		cmd.Model = m.model[:]
 	}

@@ -76,7 +76,7 @@ func (u *setup) encodingOf(r *state.Round) (encoding.Round, error) {
 	if err != nil {
 		return encoding.Round{}, err
 	}
-	return p.Round(r.Kind, r.Number, len(r.Candidates)), nil
+	return p.At(r.Steps).Round(r.Kind, r.Number, len(r.Candidates)), nil
 }
 
 // encodeKeys writes the blob of FixGroups.

@@ -162,7 +162,12 @@ func (u *unmasking) tryGroup(ctx context.Context, group int, answers secagg.Mess
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
+	if failure == nil {
+		failure = u.follow(group, sum)
+	}
 	switch {
+	case errors.Is(failure, secagg.ErrWrapped):
+		return wrapped(group)
 	case failure == nil && u.all.sum == nil:
 		u.all.sum, u.all.counted[group], u.needs[group] = sum, true, 0
 	case failure == nil:

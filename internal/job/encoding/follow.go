@@ -4,28 +4,19 @@ import (
 	"math"
 
 	"choir.example/fedavg"
+	"choir.example/internal/leaf/steps"
 )
 
-// Under masks, a round's steps say how large its sums are expected to be. Each is the exponent, in
-// quarters of an octave, of a vector's root mean square on the grid, divided by the group's reach.
-// They follow the sums alone. All arithmetic here is the same on every processor.
+// Under masks, a round's steps say how large its sums are expected to be: each is the root mean
+// square of a vector's weighted sum, divided by the group's reach. They follow the sums alone. All
+// arithmetic here is the same on every processor.
 
-// The range of a step under masks, and how far it moves from one rotated round to the next. It
-// falls slowly, because one quiet round must not make the next one wrap.
-const (
-	LeastStep, MostStep = -16, 104
-	MostFall, MostRise  = 2, 8
-)
+// mostFall is how far a step falls from one rotated round to the next. It is little, because one
+// quiet round must not make the next one wrap.
+const mostFall = steps.Octave / 2
 
-// deviation returns 2^(step/4).
-func deviation(step int32) float64 {
-	step = min(max(step, LeastStep), MostStep)
-	quarters := [4]float64{1, 1.189207115002721, math.Sqrt2, 1.681792830507429}
-	return math.Ldexp(quarters[step&3], int(step>>2))
-}
-
-// reach is how much longer a weighted sum is than its updates. That is Σw if they agree, and √Σw²
-// if they are independent. The geometric mean is within a factor of 3 of both.
+// reach is how much longer a weighted sum is than its updates. That is Σw if they agree, and
+// √Σw² if they are independent. In a group, the geometric mean is within a factor of 3 of both.
 func reach(weights []uint64) float64 {
 	var sum, squares uint64
 	for _, w := range weights {
@@ -37,25 +28,22 @@ func reach(weights []uint64) float64 {
 // Follow returns the next round's steps, given the sum of one more group and the weights of its
 // survivors. next is what it returned for the other groups, or nil; the largest sum decides. It
 // returns nil if the round's vectors are never rotated.
-func (r Round) Follow(next []int32, sum *fedavg.Sum, weights []uint64) []int32 {
+func (r Round) Follow(next []int32, sum *fedavg.Sum, weights []uint64) (all []int32) {
 	if !r.Rotates() {
 		return nil
 	}
-	steps := make([]int32, len(sum.Vectors))
 	for i, v := range sum.Vectors {
-		least, most := int32(LeastStep), int32(MostStep)
+		seen := norm(v) / math.Sqrt(float64(len(v))) / reach(weights)
+		step := steps.Nearest(max(seen, 1) * r.Spacing)
 		if r.narrow() {
-			least, most = max(least, r.Steps[i]-MostFall), min(most, r.Steps[i]+MostRise)
+			step = min(max(step, r.Steps[i]-mostFall), r.Steps[i]+steps.MostRise)
 		}
 		if next != nil {
-			least = next[i]
+			step = max(step, next[i])
 		}
-		seen := norm(v) / math.Sqrt(float64(len(v))) / reach(weights)
-		for steps[i] = least; steps[i] < most && deviation(steps[i]) < seen; {
-			steps[i]++
-		}
+		all = append(all, step)
 	}
-	return steps
+	return all
 }
 
 func norm(v []int64) float64 {

@@ -8,6 +8,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/leaf/hadamard"
 	"choir.example/internal/leaf/seeds"
+	"choir.example/internal/leaf/steps"
 	"choir.example/privacy/secagg"
 )
 
@@ -29,7 +30,7 @@ const (
 )
 
 // Rotates reports whether the round's vectors are rotated, if it has steps. Nothing may round
-// after shared noise, and a tally is exact.
+// after shared noise.
 func (r Round) Rotates() bool {
 	return r.Adaptive && !r.Shape.Summed && len(r.Shape.Vectors) > 0 && r.Shape.Vectors[0] >= shortest
 }
@@ -70,7 +71,7 @@ func (r Round) rotate(u *fedavg.Update) (all [][]float32) {
 // Rounding errors grow with the root of the group's size, so four times the nodes take a bit more.
 // It takes further bits if the heavy members could drop out and leave a sum of mostly errors.
 func (r Round) ring(i int, unit uint64) (step float64, width int) {
-	half := room * deviation(r.Steps[i])
+	half := room * steps.Size(r.Steps[i]) / r.Spacing
 	width = 8 + (bits.Len(uint(len(r.members)-1))+1)/2
 	lightest := slices.Sorted(slices.Values(r.members))[:min(r.threshold, len(r.members))]
 	most := max(math.Ldexp(coarsest*half*reach(lightest), 1-width), float64(unit))

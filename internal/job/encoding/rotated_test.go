@@ -9,6 +9,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/encoding"
+	"choir.example/internal/leaf/steps"
 	"choir.example/privacy/secagg"
 )
 
@@ -17,7 +18,7 @@ const rotatedLength = 5000
 // adaptive is a round of a job with the codec, which has no steps yet.
 func adaptive(length int) encoding.Round {
 	r := vectors(length, fedavg.MaxQ)
-	r.Adaptive, r.Number = true, 2
+	r.Adaptive, r.Spacing, r.Number = true, 0x1p-21, 2
 	return r
 }
 
@@ -130,7 +131,7 @@ func TestGuardAWrapOfTheNarrowRingIsFound(t *testing.T) {
 func TestGuardARotatedRowIsNoMultipleOfItsWeight(t *testing.T) {
 	const weight = 1009
 	r := adaptive(rotatedLength)
-	r.Steps = []int32{math.MinInt32}
+	r.Steps = []int32{steps.Finest}
 	u := drawn(vectors(rotatedLength, 7), 1, weight)[0]
 	zeros := update(5, make([]int32, rotatedLength)...)
 	near := 0
@@ -145,13 +146,13 @@ func TestGuardARotatedRowIsNoMultipleOfItsWeight(t *testing.T) {
 
 func TestGuardTheRotatedDitherFollowsTheUpdate(t *testing.T) {
 	r := adaptive(rotatedLength)
-	r.Steps = []int32{40}
+	r.Steps = []int32{-44}
 	u := uneven(rotatedLength, 100, 1000)[0]
 	sent := func() []int64 { return must(unmasked(t, r, 1, u))(t).Vectors[0] }
 	truth, again := sent(), sent()
 	u.Vectors[0][0]++
 	if e := relativeError(sent(), truth); e < .5 || !slices.Equal(truth, again) {
-		t.Errorf("a close guess of the update foresees its rounding up to %.2f, or it does not repeat", e)
+		t.Errorf("a close guess foresees the rounding up to %.2f, or it does not repeat", e)
 	}
 }
 
@@ -184,10 +185,11 @@ func TestGuardStepsFollowSumsByABoundedFactor(t *testing.T) {
 	weights := []int64{900, 500, 700}
 	r := after(t, adaptive(rotatedLength), uneven(rotatedLength, 1000, weights...))
 	for scale, move := range map[float64]int32{
-		0: -encoding.MostFall, 1000: 0, 2000: 4, 100_000: encoding.MostRise,
+		0: -2, 1000: 0, 2000: 4, 100_000: steps.MostRise,
 	} {
-		if next := after(t, r, uneven(rotatedLength, scale, weights...)); next.Steps[0] != r.Steps[0]+move {
-			t.Errorf("scale %v moves the step from %v to %v, want by %d", scale, r.Steps, next.Steps, move)
+		next := after(t, r, uneven(rotatedLength, scale, weights...)).Steps
+		if next[0] != r.Steps[0]+move {
+			t.Errorf("scale %v moves the step from %v to %v, want by %d", scale, r.Steps, next, move)
 		}
 	}
 	small, larger := plainSum(t, r.Shape, uneven(rotatedLength, 1, weights...)...), r.Steps[0]+3
@@ -204,7 +206,7 @@ func TestGuardSomeRoundsAreNeverRotated(t *testing.T) {
 		"short": short} {
 		updates := uneven(r.Shape.Vectors[0], 10, 900, 500, 700)
 		want := must(unmasked(t, r, 1, updates...))(t)
-		r.Steps = []int32{40}
+		r.Steps = []int32{-44}
 		if must(unmasked(t, r, 1, updates...))(t).Digest() != want.Digest() ||
 			r.Follow(nil, want, weightsOf(updates)) != nil {
 			t.Errorf("%s: the round has steps", name)
@@ -217,7 +219,8 @@ func BenchmarkHoldAndMask(b *testing.B) {
 	const length = 1_000_000
 	updates := slices.Repeat(uneven(length, 1000, 1000), 50)
 	exact := adaptive(length)
-	for name, r := range map[string]encoding.Round{"exact": exact, "rotated": after(b, exact, updates)} {
+	rounds := map[string]encoding.Round{"exact": exact, "rotated": after(b, exact, updates)}
+	for name, r := range rounds {
 		b.Run(name, func(b *testing.B) {
 			short := newGroup(b, vectors(1, 1), slices.Repeat([]*fedavg.Update{update(1000, 0)}, 50)...)
 			for i := 0; b.Loop(); i++ {

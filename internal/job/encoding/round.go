@@ -30,8 +30,10 @@ type Round struct {
 
 	// whether the job has the adaptive codec, and this round may be void; see Rotates
 	Adaptive bool
-	// of the round, one for each vector; without them the round is exact. See Follow
+	// of the round, one for each vector, checked by steps.Check; without them the round is exact
 	Steps []int32
+	// distance between neighbours on the vectors' grid
+	Spacing float64
 	// of the round; it chooses the rotation
 	Number uint64
 
@@ -43,12 +45,19 @@ type Round struct {
 func Training(a *fedavg.Algorithm, number uint64) Round {
 	r := Round{Shape: a.ShapeIn(number), Masks: mechanism.MasksOf(a.Privacy), Means: true,
 		Limit: int64(a.Grid.Limit()), WeightCap: a.WeightCap, Outputs: a.Network.Outputs(),
-		Number: number}
+		Adaptive: a.Adaptive && !repeats(a), Spacing: a.Grid.Step(), Number: number}
 	if t := family.Of(a.Network.Family()).Tally(number, a.Recount); t != nil {
-		r.Limit = fedavg.MaxQ
+		r.Limit, r.Adaptive = fedavg.MaxQ, false
 		r.Tally, _ = t.(family.Bounded)
 	}
 	return r
+}
+
+// repeats reports whether updates follow from the model and the rows alone. After a void round
+// they would enter a second sum, so they must not risk a wrap.
+func repeats(a *fedavg.Algorithm) bool {
+	_, once := a.Strategy.(fedavg.FedSGD)
+	return (once || a.Local.Optimiser.Kind == "gd") && !a.Privacy.Protects()
 }
 
 // Terms returns what a job asks of its groups.

@@ -23,6 +23,8 @@ type Job struct {
 	Schema     *data.Schema // schema of the rows, with the job's inputs; nil if examples are tensors
 	Task       task.Task    // what the model is asked
 	Protection protect.Protection
+
+	steps []int32 // see At
 }
 
 // Builder makes an algorithm from a specification. It is Algorithm, or a function of an experiment
@@ -66,7 +68,7 @@ func (j Job) checkParts(spec *choirv1.JobSpec) error {
 
 // At returns the job for a round with the given steps of the adaptive codec.
 func (j Job) At(steps []int32) Job {
-	j.Algorithm = j.Algorithm.At(steps)
+	j.Algorithm, j.steps = j.Algorithm.At(steps), steps
 	return j
 }
 
@@ -108,6 +110,7 @@ func (j Job) Round(kind choirv1.RoundKind, number uint64, candidates int) encodi
 	switch kind {
 	case choirv1.RoundKind_ROUND_KIND_TRAIN:
 		r = encoding.Training(j.Algorithm, number)
+		r.Steps = j.steps
 	case choirv1.RoundKind_ROUND_KIND_STATISTICS: // other inputs only add counts
 		if standard, err := j.Schema.WithInputs(data.InputsStandard); err == nil {
 			r.Counts = j.Schema.StatLen() - standard.StatLen()

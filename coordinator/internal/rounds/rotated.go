@@ -1,0 +1,30 @@
+package rounds
+
+import (
+	"fmt"
+
+	"choir.example/fedavg"
+	"choir.example/privacy/secagg"
+)
+
+// follow lets the next round's steps follow the sum of a group. The caller holds mu.
+func (u *unmasking) follow(group int, sum *fedavg.Sum) error {
+	e, err := u.setup.encodingOf(u.round)
+	if err != nil {
+		return err
+	}
+	g := &u.round.Masks.Groups[group]
+	var weights []uint64
+	for _, node := range g.Names(g.Survivors) {
+		weights = append(weights, uint64(u.round.Accepted[node].Weight))
+	}
+	u.all.steps = e.Follow(u.all.steps, sum, weights)
+	return nil
+}
+
+// wrapped voids a round in which a group's sum outgrew its narrow ring. To go on with the other
+// groups would leave out just the largest updates.
+func wrapped(group int) error {
+	return &abandonError{fmt.Sprintf("group %d: %v, as its updates grew; the next round is exact",
+		group+1, secagg.ErrWrapped)}
+}
