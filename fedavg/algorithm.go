@@ -112,7 +112,10 @@ func (a *Algorithm) Each() bool { return a.Rule != nil || a.Strategy.Needs().Eac
 func (a *Algorithm) Shape() Shape {
 	needs := a.Strategy.Needs()
 	s := Shape{Scalars: scalarDigits * a.scalarCount(), WeightCap: a.maxWeight(), Sparse: a.Sparse,
-		Summed: mechanism.SharesNoise(a.Privacy)}
+		Summed: mechanism.SharesNoise(a.Privacy), Coded: a.Adaptive}
+	if a.Grid.Bits <= mostBits {
+		s.Bits = a.Grid.Bits
+	}
 	for range 1 + needs.Vectors {
 		s.Vectors = append(s.Vectors, a.Size())
 	}

@@ -8,19 +8,22 @@ import (
 	"slices"
 
 	"choir.example/internal/leaf/canon"
+	"choir.example/internal/leaf/entropy"
 	"choir.example/internal/leaf/packed"
 	"choir.example/model/codec"
 )
 
 // blockLength is how many integers of a vector are read or written at a time.
-const blockLength = 4096
+const blockLength = 2 * entropy.Block
 
-// ints reads what writeInts wrote, block by block.
+// ints reads a list of integers block by block: what writeInts wrote, unless it has decode.
 type ints[T codec.Int] struct {
 	r             *canon.Reader
 	length, width int
 	read          int
 	last, all     uint64 // unions of bits, see packed.Unpack: of the last block, and of all so far
+	// fills a block from r in another format, and returns what stands for last
+	decode func(block []T) uint64
 }
 
 func openInts[T codec.Int](r *canon.Reader) *ints[T] {
@@ -45,6 +48,12 @@ func openInts[T codec.Int](r *canon.Reader) *ints[T] {
 // next reads as many integers as fit into block. The result is empty at the end and after an error.
 func (v *ints[T]) next(block []T) []T {
 	block = block[:min(len(block), v.length-v.read)]
+	if v.decode != nil && len(block) > 0 {
+		if v.last, v.read = v.decode(block), v.read+len(block); v.r.Err() != nil {
+			return nil
+		}
+		return block
+	}
 	body := v.r.Next(len(block) * v.width)
 	if len(body) == 0 {
 		return nil

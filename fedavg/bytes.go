@@ -4,27 +4,46 @@ import (
 	"cmp"
 	"encoding/binary"
 
+	"choir.example/internal/leaf/canon"
+	"choir.example/internal/leaf/entropy"
 	"choir.example/internal/seam/family"
 	"choir.example/model/codec"
 )
 
 // Bytes is the size of the update's numbers in a payload: the part that grows with the model.
-// Names, digests, signatures and encryption add some hundred bytes.
+// Names, digests, signatures and encryption add some hundred bytes. A coded update is padded to
+// its size class.
 func (u *Update) Bytes() int {
-	n := intLen(u.Weight) + uintLen(len(u.Vectors)) + intsLen(u.Scalars)
+	f, scalars := u.format(), canon.Writer{}
+	f.writeScalars(&scalars, u)
+	n := intLen(u.Weight) + uintLen(len(u.Vectors)) + len(scalars.Buf)
 	for _, v := range u.Vectors {
-		if u.Sparse {
+		switch {
+		case f.coded:
+			n += uintLen(len(v)) + entropy.Size(v)
+		case f.sparse:
 			runs, values := runsOf(v)
-			n += uintLen(len(v)) + intsLen(runs) + intsLen(values)
-		} else {
-			n += intsLen(v)
+			n += uintLen(len(v)) + intsLen(runs) + f.valuesLen(values)
+		default:
+			n += f.valuesLen(v)
 		}
+	}
+	if f.coded {
+		return entropy.Class(n)
 	}
 	return n
 }
 
+// valuesLen is the number of bytes that writeValues writes.
+func (f format) valuesLen(v []int32) int {
+	if f.bits == 0 {
+		return intsLen(v)
+	}
+	return uintLen(len(v)) + entropy.FixedSize(len(v), f.bits)
+}
+
 // intsLen is the number of bytes that writeInts writes.
-func intsLen[T codec.Int](v []T) int {
+func intsLen(v []int32) int {
 	if len(v) == 0 {
 		return 1
 	}
@@ -46,13 +65,16 @@ func (a *Algorithm) ModelBytes() int64 {
 }
 
 // UpdateBytes estimates Update.Bytes before there is an update. It assumes that coordinates need
-// all bits of the grid, in whole bytes, and eight bytes for each scalar.
+// all bits of the grid, or one bit with the adaptive codec, and eight bytes for each scalar.
 func (a *Algorithm) UpdateBytes() int64 {
 	if f, ok := family.Of(a.Network.Family()).(family.Growing); ok {
 		_, n := f.UsualBytes()
 		return n
 	}
 	needs := a.Strategy.Needs()
-	width := int64(cmp.Or(a.Grid.Bits, 24)+7) / 8
-	return int64(1+needs.Vectors)*width*int64(a.Size()) + 8*int64(a.scalarCount())
+	bits := int64(cmp.Or(a.Grid.Bits, 24))
+	if a.Adaptive {
+		bits = 1
+	}
+	return int64(1+needs.Vectors)*((bits*int64(a.Size())+7)/8) + 8*int64(a.scalarCount())
 }

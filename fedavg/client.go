@@ -94,7 +94,7 @@ func (c *Client) Update(ctx context.Context, w Work) (*Update, error) {
 	if err != nil {
 		return nil, err
 	}
-	u.Sparse = c.a.Sparse
+	u.Sparse, u.Coded, u.Bits = c.a.Sparse, c.a.Adaptive, c.learner.shape().Bits
 	return u, nil
 }
 

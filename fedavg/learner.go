@@ -45,7 +45,7 @@ func (a *Algorithm) Counts(round uint64) bool { return a.tally(round) != nil }
 // ShapeIn describes the updates of a training round, without their evaluations.
 func (a *Algorithm) ShapeIn(round uint64) Shape {
 	s := a.learner(round).shape()
-	s.Sparse = a.Sparse
+	s.Sparse, s.Coded = a.Sparse, a.Adaptive
 	return s
 }
 

@@ -54,8 +54,7 @@ type scan struct {
 func (c *scan) read(from io.Reader, size int64) (*Payload, error) {
 	s := c.shape
 	r := canon.NewStream(from, size, besideVectors(s.Scalars, s.Evaluations))
-	most := s.Scalars + int(s.coordinates())
-	p, err := readPayload(r, most, func(r *canon.Reader, p *Payload) { c.vectors(r, p, most) })
+	p, err := readPayload(r, s.room(), c.vectors)
 	if err != nil {
 		return nil, err
 	}
@@ -66,8 +65,9 @@ func (c *scan) read(from io.Reader, size int64) (*Payload, error) {
 // names, scalars, and the histograms and further sums of evaluations.
 func besideVectors(scalars, evaluations int) int { return 128<<10 + 8*scalars + evaluations<<17 }
 
-// vectors reads the vectors of a payload. Sparse ones have at most most coordinates in all.
-func (c *scan) vectors(r *canon.Reader, p *Payload, most int) {
+// vectors reads the vectors of a payload.
+func (c *scan) vectors(r *canon.Reader, f format, p *Payload) {
+	most := int(c.shape.coordinates())
 	if n := readParts(r); n > 0 {
 		p.Vectors = make([][]int32, n)
 		c.block = make([]int32, min(blockLength, most+1))
@@ -78,10 +78,10 @@ func (c *scan) vectors(r *canon.Reader, p *Payload, most int) {
 	}
 	for c.vector = 0; c.vector < len(p.Vectors) && r.Err() == nil; c.vector++ {
 		c.squared = 0
-		if p.Sparse {
-			most -= c.sparse(r, most)
+		if f.sparse {
+			most -= c.sparse(r, f, most)
 		} else {
-			c.dense(r)
+			most = max(0, most-c.dense(f.openValues(r, most)))
 		}
 		if clip := c.shape.ClipSquared; clip > 0 && c.squared > float64(clip) {
 			c.refuse("norm exceeds the clip norm")
@@ -103,14 +103,14 @@ func (c *scan) begin(length int) {
 }
 
 // check checks the next values of the vector. at is the coordinate of the first, or -1 if that is
-// not known. narrow says that they are known to lie within ±MaxQ.
+// not known. narrow says that they are known to lie within the shape's limit.
 func (c *scan) check(q []int32, at int, narrow bool) {
-	if !narrow {
-		i := slices.IndexFunc(q, func(x int32) bool { return x > MaxQ || x < -MaxQ })
+	if limit := c.shape.limit(); !narrow {
+		i := slices.IndexFunc(q, func(x int32) bool { return x > limit || x < -limit })
 		if i >= 0 && at < 0 {
-			c.refuse("%d is outside ±2^23", q[i])
+			c.refuse("%s", outside(q[i], limit))
 		} else if i >= 0 {
-			c.refuse("coordinate %d: %d is outside ±2^23", at+i, q[i])
+			c.refuse("coordinate %d: %s", at+i, outside(q[i], limit))
 		}
 	}
 	if c.shape.ClipSquared > 0 {
@@ -131,18 +131,18 @@ func (c *scan) take(q []int32, at int, narrow bool) {
 	}
 }
 
-// dense reads what writeInts wrote.
-func (c *scan) dense(r *canon.Reader) {
-	v := openInts[int32](r)
+// dense reads a vector with all its coordinates, and returns its length.
+func (c *scan) dense(v *ints[int32]) int {
 	c.begin(v.length)
 	for at, q := range v.blocks(c.block) {
-		c.take(q, at, v.within(MaxQ))
+		c.take(q, at, v.within(int64(c.shape.limit())))
 	}
+	return v.length
 }
 
 // sparse reads one vector that writeSparse wrote, and returns its length. To add the values it
 // holds the runs, as they are packed.
-func (c *scan) sparse(r *canon.Reader, most int) int {
+func (c *scan) sparse(r *canon.Reader, f format, most int) int {
 	length := r.Uint()
 	if length > uint64(most) {
 		r.Fail("a sparse vector of %d coordinates, want at most %d", length, most)
@@ -165,11 +165,11 @@ func (c *scan) sparse(r *canon.Reader, most int) int {
 	if err := runs.r.Err(); err != nil {
 		r.Fail("%v", err)
 	}
-	values := openInts[int32](r)
+	values := f.openValues(r, most)
 	fit = fit && sums[0]+sums[1] <= int64(length) && sums[1] == int64(values.length)
 	for _, q := range values.blocks(c.block) {
 		fit = fit && !slices.Contains(q, 0)
-		if c.check(q, -1, values.within(MaxQ)); fit && c.adds() {
+		if c.check(q, -1, values.within(int64(c.shape.limit()))); fit && c.adds() {
 			place.add(c.into.Vectors[c.vector], q, int64(c.factor))
 		}
 	}

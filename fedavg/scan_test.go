@@ -17,10 +17,12 @@ import (
 var scanFormats = map[string]func(*Payload){
 	"dense":  func(*Payload) {},
 	"sparse": func(p *Payload) { p.Sparse = true },
+	"coded":  func(p *Payload) { p.Coded = true },
 }
 
 func scanShape(lengths ...int) Shape {
-	return Shape{Vectors: lengths, Scalars: 2, Evaluations: 1, WeightCap: 9, Sparse: true}
+	return Shape{Vectors: lengths, Scalars: 2, Evaluations: 1, WeightCap: 9, Sparse: true,
+		Coded: true}
 }
 
 // scanPayload has runs of zeros and of values below top.
@@ -74,6 +76,24 @@ func TestStreamsAddUpAsWholePayloads(t *testing.T) {
 			b := scanPayload(s, top, format).Encode()
 			if !agree(t, s, b, inPlace) || !agree(t, s, b, inPieces) {
 				t.Errorf("%s up to %d is refused", name, top)
+			}
+		}
+	}
+}
+
+func TestStreamsOfPackedBits(t *testing.T) {
+	for name, format := range scanFormats {
+		for _, bits := range []int{2, 5, 12, 23} {
+			s := scanShape(2*blockLength+3, 0, 5)
+			s.Bits = bits
+			p := scanPayload(s, s.limit(), format)
+			if p.Bits = bits; !agree(t, s, p.Encode(), inPlace) || !agree(t, s, p.Encode(), inPieces) {
+				t.Errorf("%s with %d bits is refused", name, bits)
+			}
+			for _, beyond := range []int32{-s.limit() - 1, s.limit() + 1} {
+				if p.Vectors[2][4] = beyond; agree(t, s, p.Encode(), inPieces) {
+					t.Errorf("%s with %d bits: %d passes", name, bits, beyond)
+				}
 			}
 		}
 	}

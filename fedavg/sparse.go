@@ -10,7 +10,7 @@ import (
 // zeros. Runs of zeros and of other values take turns, zeros first. Only the first run may be
 // empty, and zeros at the end have no run. So each vector has one encoding.
 
-// maxCoordinates bounds the sparse vectors of a payload whose shape is not known.
+// maxCoordinates bounds the sparse and coded vectors of a payload whose shape is not known.
 const maxCoordinates = 1 << 28
 
 // runsOf returns the lengths of a vector's runs, and its values without the zeros.
@@ -29,36 +29,32 @@ func runsOf(v []int32) (runs, values []int32) {
 	}
 }
 
-func writeSparse(w *canon.Writer, vs [][]int32) {
-	w.Uint(uint64(len(vs)))
-	for _, v := range vs {
-		runs, values := runsOf(v)
-		w.Uint(uint64(len(v)))
-		writeInts(w, runs)
-		writeInts(w, values)
-	}
+func (f format) writeSparse(w *canon.Writer, v []int32) {
+	runs, values := runsOf(v)
+	w.Uint(uint64(len(v)))
+	writeInts(w, runs)
+	f.writeValues(w, values)
 }
 
-// readSparse reads what writeSparse wrote, up to most coordinates in all.
-func readSparse(r *canon.Reader, most int) (vs [][]int32) {
-	for n := readParts(r); len(vs) < n && r.Err() == nil; {
-		length, runs, values := r.Uint(), readInts[int32](r), readInts[int32](r)
-		if length > uint64(most) {
-			r.Fail("a sparse vector of %d coordinates, want at most %d", length, most)
-		} else if !runsFit(int64(length), runs, values) {
-			r.Fail("the runs of a sparse vector do not fit its length and values")
-		}
-		if r.Err() != nil {
-			return nil
-		}
-		v := make([]int32, length)
-		for rest := v; len(runs) > 0; runs = runs[2:] {
-			copy(rest[runs[0]:], values[:runs[1]])
-			rest, values = rest[runs[0]+runs[1]:], values[runs[1]:]
-		}
-		vs, most = append(vs, v), most-len(v)
+// readSparse reads what writeSparse wrote, up to most coordinates.
+func (f format) readSparse(r *canon.Reader, most int) []int32 {
+	length := r.Uint()
+	if length > uint64(most) {
+		r.Fail("a sparse vector of %d coordinates, want at most %d", length, most)
 	}
-	return vs
+	runs, values := readInts[int32](r), f.readValues(r, most)
+	if !runsFit(int64(length), runs, values) {
+		r.Fail("the runs of a sparse vector do not fit its length and values")
+	}
+	if r.Err() != nil {
+		return nil
+	}
+	v := make([]int32, length)
+	for rest := v; len(runs) > 0; runs = runs[2:] {
+		copy(rest[runs[0]:], values[:runs[1]])
+		rest, values = rest[runs[0]+runs[1]:], values[runs[1]:]
+	}
+	return v
 }
 
 // runsFit reports whether runsOf returns these runs and values for a vector of the length.
@@ -77,10 +73,8 @@ func runsFit(length int64, runs, values []int32) bool {
 // A sparse update without vectors, such as histograms, has sparse scalars: their number, and then
 // a varint for each. A 0 stands for a whole run of zeros, whose length follows it.
 
-// maxScalars bounds sparse scalars. The histograms of the widest schema have half as many.
+// maxScalars bounds sparse and coded scalars. The histograms of the widest schema have half as many.
 const maxScalars = 1 << 24
-
-func (u *Update) sparseScalars() bool { return u.Sparse && len(u.Vectors) == 0 }
 
 func writeSparseScalars(w *canon.Writer, v []int64) {
 	w.Uint(uint64(len(v)))

@@ -1,7 +1,6 @@
 package fedavg
 
 import (
-	"bytes"
 	"reflect"
 	"slices"
 	"testing"
@@ -21,7 +20,7 @@ func FuzzSparsePayload(f *testing.F) {
 		f.Add(b)
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if p, err := shape.Decode(b); err == nil && !bytes.Equal(p.Encode(), b) {
+		if p, err := shape.Decode(b); err == nil && !writtenAgain(p, b) {
 			t.Errorf("%x is encoded again as %x", b, p.Encode())
 		}
 	})
@@ -46,7 +45,7 @@ func FuzzSparseScalars(f *testing.F) {
 		}
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if p, err := shape.Decode(b); err == nil && !slices.Equal(p.Encode(), b) {
+		if p, err := shape.Decode(b); err == nil && !writtenAgain(p, b) {
 			t.Fatal("two encodings of one payload")
 		}
 	})

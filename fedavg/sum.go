@@ -243,11 +243,11 @@ func (s *Sum) encode(vectors func(*canon.Writer)) []byte {
 	w.Int(s.Count)
 	vectors(&w)
 	writeInts(&w, s.Scalars)
-	writeEvaluations(&w, s.Evaluations)
+	format{}.writeEvaluations(&w, s.Evaluations)
 	for _, n := range s.Evaluated {
 		w.Int(n)
 	}
-	writeEnd(&w, s.Cut, s.Evaluations)
+	format{}.writeEnd(&w, s.Cut, s.Evaluations)
 	return w.Buf
 }
 
@@ -273,11 +273,11 @@ func readSum(r *canon.Reader, vectors func(s *Sum)) (*Sum, error) {
 	s := &Sum{Weight: r.Int(), Count: r.Int()}
 	vectors(s)
 	s.Scalars = readInts[int64](r)
-	s.Evaluations = readEvaluations(r)
+	s.Evaluations = format{}.readEvaluations(r, MaxParts)
 	for range s.Evaluations {
 		s.Evaluated = append(s.Evaluated, r.Int())
 	}
-	s.Cut = readEnd(r, version, s.Evaluations)
+	s.Cut = format{}.readEnd(r, version, s.Evaluations)
 	if err := r.Close(); err != nil {
 		return nil, fmt.Errorf("decode sum: %w", err)
 	}

@@ -19,7 +19,6 @@
 package fedavg
 
 import (
-	"bytes"
 	"cmp"
 	"crypto/sha256"
 	"errors"
@@ -27,6 +26,7 @@ import (
 	"slices"
 
 	"choir.example/internal/leaf/canon"
+	"choir.example/internal/leaf/head"
 	"choir.example/model"
 	"choir.example/model/codec"
 	"choir.example/model/task"
@@ -72,6 +72,11 @@ type Update struct {
 	Evaluations []model.Evaluation
 	Cut         Cut  // of Vectors; Updates is 1 if it was counted
 	Sparse      bool // whether the encoding leaves out the zeros of Vectors, or of Scalars alone
+	// bits that the encoding gives a coordinate, unless whole bytes are shorter; 0 for whole bytes.
+	// Coordinators read it from protocol 3 on
+	Bits int
+	// whether the encoding is entropy-coded and padded, whatever Sparse and Bits say
+	Coded bool
 }
 
 // Cut counts the coordinates that lay outside the grid's range and were sent as its limit. If
@@ -123,6 +128,8 @@ type Shape struct {
 	ClipSquared int64 // largest squared L2 norm of each vector on the grid; 0 for no bound
 	// whether vectors are sums over a node's examples already, which add up without their weight
 	Summed bool
+	Bits   int  // of the vectors' grid, which bounds them, if fewer than 24; otherwise 0
+	Coded  bool // whether updates may be entropy-coded
 }
 
 // coordinates is the length of all vectors together.
@@ -140,7 +147,7 @@ func (u *Update) Check(s Shape) error {
 		return err
 	}
 	for i, v := range u.Vectors {
-		if err := checkVector(v, s.Vectors[i], s.ClipSquared); err != nil {
+		if err := checkVector(v, s.Vectors[i], s.limit(), s.ClipSquared); err != nil {
 			return fmt.Errorf("vector %d: %w", i, err)
 		}
 	}
@@ -152,8 +159,8 @@ func (u *Update) checkHead(s Shape) error {
 	if u.Weight <= 0 || u.Weight > s.WeightCap || u.Weight > MaxWeight {
 		return fmt.Errorf("weight %d is outside [1, %d]", u.Weight, min(s.WeightCap, MaxWeight))
 	}
-	if u.Sparse && !s.Sparse {
-		return errors.New("sparse vectors, which the job does not ask for")
+	if err := u.checkFormat(s); err != nil {
+		return err
 	}
 	if len(u.Vectors) != len(s.Vectors) {
 		return fmt.Errorf("%d vectors, want %d", len(u.Vectors), len(s.Vectors))
@@ -187,15 +194,31 @@ func (u *Update) checkTail(s Shape) error {
 	return u.Cut.check(1, s.coordinates())
 }
 
-func checkVector(v []int32, length int, clipSquared int64) error {
+// checkFormat refuses an encoding that the shape does not allow.
+func (u *Update) checkFormat(s Shape) error {
+	switch {
+	case u.Sparse && !s.Sparse:
+		return errors.New("sparse vectors, which the job does not ask for")
+	case u.Coded && !s.Coded:
+		return errors.New("entropy-coded integers, which the job does not ask for")
+	case u.Bits != 0 && u.Bits != s.Bits:
+		return fmt.Errorf("coordinates of %d bits, which the job does not ask for", u.Bits)
+	}
+	return nil
+}
+
+// limit is the largest magnitude of a coordinate.
+func (s Shape) limit() int32 { return codec.Grid{Bits: s.Bits}.Limit() }
+
+func checkVector(v []int32, length int, limit int32, clipSquared int64) error {
 	if len(v) != length {
 		return fmt.Errorf("length %d, want %d", len(v), length)
 	}
 	// rounded above 2^53, in the same order as codec.Clip does, so that both see the same norm
 	var squared float64
 	for i, q := range v {
-		if q > MaxQ || q < -MaxQ {
-			return fmt.Errorf("coordinate %d: %d is outside ±2^23", i, q)
+		if q > limit || q < -limit {
+			return fmt.Errorf("coordinate %d: %s", i, outside(q, limit))
 		}
 		squared += float64(int64(q) * int64(q))
 	}
@@ -203,6 +226,14 @@ func checkVector(v []int32, length int, clipSquared int64) error {
 		return fmt.Errorf("norm exceeds the clip norm")
 	}
 	return nil
+}
+
+// outside says that q is beyond the grid's limit.
+func outside(q, limit int32) string {
+	if limit == MaxQ {
+		return fmt.Sprintf("%d is outside ±2^23", q)
+	}
+	return fmt.Sprintf("%d is outside ±%d", q, limit)
 }
 
 // CheckEvaluation returns an error for counts that no model gives on up to most examples. With more
@@ -232,8 +263,11 @@ const (
 	versionPlain = 3
 	versionCut   = 4 // ends with Cut
 	versionSums  = 5 // ends with Cut, which may be zero, and with the further sums of each evaluation
-	// payloads only: the vectors are sparse, and one of the versions above follows
+
+	// In payloads these may come before one of the versions above; see format. 7 is for masks.
 	versionSparse = 6
+	versionCoded  = 8
+	versionPacked = 9 // and the number of bits
 )
 
 func versionFor(c Cut, es []model.Evaluation) uint64 {
@@ -247,7 +281,7 @@ func versionFor(c Cut, es []model.Evaluation) uint64 {
 }
 
 // writeEnd writes what the versions after versionPlain have at their end.
-func writeEnd(w *canon.Writer, c Cut, es []model.Evaluation) {
+func (f format) writeEnd(w *canon.Writer, c Cut, es []model.Evaluation) {
 	version := versionFor(c, es)
 	if version >= versionCut {
 		w.Int(c.Updates)
@@ -255,19 +289,19 @@ func writeEnd(w *canon.Writer, c Cut, es []model.Evaluation) {
 	}
 	if version >= versionSums {
 		for i := range es {
-			writeInts(w, es[i].Sums)
+			f.writeCounts(w, es[i].Sums)
 		}
 	}
 }
 
 // readEnd reads what writeEnd wrote into an encoding of the version.
-func readEnd(r *canon.Reader, version uint64, es []model.Evaluation) (c Cut) {
+func (f format) readEnd(r *canon.Reader, version uint64, es []model.Evaluation) (c Cut) {
 	if version >= versionCut {
 		c = Cut{r.Int(), r.Int()}
 	}
 	if version >= versionSums {
 		for i := range es {
-			es[i].Sums = readInts[int64](r)
+			es[i].Sums = f.counts(maxSums)(r)
 		}
 	}
 	if versionFor(c, es) != version {
@@ -285,98 +319,70 @@ func readVersion(r *canon.Reader) (uint64, error) {
 	return v, nil
 }
 
-// Encode returns the canonical encoding of the payload: the bytes that a node signs. The result
+// Encode returns the encoding of the payload: the bytes that a node signs. The result
 // belongs to the caller.
 func (p *Payload) Encode() []byte {
 	w := canon.Writer{Buf: make([]byte, 0, roomBefore)}
-	vectors := writeVectors[int32]
-	if p.Sparse {
-		w.Uint(versionSparse)
-		vectors = writeSparse
-	}
+	f := p.format()
+	f.write(&w)
 	w.Uint(versionFor(p.Cut, p.Evaluations))
-	w.String(p.Cluster)
-	w.String(p.Job)
-	w.Uint(p.Round)
-	w.Uint(uint64(p.Attempt))
-	w.String(p.Node)
-	w.Fixed(p.Plan[:])
-	w.Fixed(p.Model[:])
-	w.Int(p.Weight)
-	vectors(&w, p.Vectors)
-	if p.sparseScalars() {
-		writeSparseScalars(&w, p.Scalars)
-	} else {
-		writeInts(&w, p.Scalars)
+	head.Write(&w, head.Header(p.Header), p.Weight)
+	f.writeVectors(&w, p.Vectors)
+	f.writeScalars(&w, &p.Update)
+	f.writeEvaluations(&w, p.Evaluations)
+	f.writeEnd(&w, p.Cut, p.Evaluations)
+	if f.coded {
+		writePadding(&w)
 	}
-	writeEvaluations(&w, p.Evaluations)
-	writeEnd(&w, p.Cut, p.Evaluations)
 	return w.Buf
 }
 
-// DecodePayload decodes what Encode wrote, and nothing else. The result shares no memory with b.
-// Counts larger than b can hold are an error. It does not know the shape: call Check on the result.
-func DecodePayload(b []byte) (*Payload, error) { return decodePayload(b, maxCoordinates) }
-
-// Decode is DecodePayload for bytes from somebody else. Sparse vectors get no more memory than the
-// shape's need.
-func (s Shape) Decode(b []byte) (*Payload, error) {
-	return decodePayload(b, s.Scalars+int(s.coordinates()))
+// DecodePayload decodes what Encode wrote. It accepts nothing else, except that the same integers
+// have several encodings with Bits or Coded. The result shares no memory with b. Counts larger
+// than b can hold are an error. It does not know the shape: call Check on the result.
+func DecodePayload(b []byte) (*Payload, error) {
+	return decodePayload(b, room{maxCoordinates, maxCoordinates, MaxParts})
 }
 
-func decodePayload(b []byte, most int) (*Payload, error) {
-	return readPayload(canon.NewReader(b), most, func(r *canon.Reader, p *Payload) {
-		if p.Sparse {
-			p.Vectors = readSparse(r, most)
-		} else {
-			p.Vectors = readVectors[int32](r)
-		}
+// Decode is DecodePayload for bytes from somebody else. Sparse, packed and coded integers get no
+// more memory than the shape needs.
+func (s Shape) Decode(b []byte) (*Payload, error) { return decodePayload(b, s.room()) }
+
+// room bounds what a payload may have in formats with more integers than bytes.
+type room struct{ coordinates, scalars, evaluations int }
+
+func (s Shape) room() room { return room{int(s.coordinates()), s.Scalars, s.Evaluations} }
+
+func decodePayload(b []byte, most room) (*Payload, error) {
+	return readPayload(canon.NewReader(b), most, func(r *canon.Reader, f format, p *Payload) {
+		p.Vectors = f.readVectors(r, most.coordinates)
 	})
 }
 
 // readPayload reads a payload to its end. vectors reads the vectors into p, which has all that
 // comes before them.
 func readPayload(
-	r *canon.Reader, most int, vectors func(r *canon.Reader, p *Payload),
+	r *canon.Reader, most room, vectors func(r *canon.Reader, f format, p *Payload),
 ) (*Payload, error) {
-	sparse := bytes.Equal(r.Peek(1), []byte{versionSparse})
-	if sparse {
-		r.Next(1)
-	}
+	size := r.Left()
+	f := readFormat(r)
 	version, err := readVersion(r)
 	if err != nil {
 		return nil, fmt.Errorf("decode update: %w", err)
 	}
-	p := &Payload{}
-	p.Cluster = r.String()
-	p.Job = r.String()
-	p.Round = r.Uint()
-	p.Attempt = readUint32(r)
-	p.Node = r.String()
-	copy(p.Plan[:], r.Fixed(32))
-	copy(p.Model[:], r.Fixed(32))
-	p.Weight = r.Int()
-	p.Sparse = sparse
-	vectors(r, p)
-	if p.sparseScalars() {
-		p.Scalars = readSparseScalars(r, most)
-	} else {
-		p.Scalars = readInts[int64](r)
+	h, weight := head.Read(r)
+	p := &Payload{Header(h), Update{Weight: weight, Sparse: f.sparse, Bits: f.bits, Coded: f.coded}}
+	vectors(r, f, p)
+	p.Scalars = f.readScalars(r, len(p.Vectors), most.scalars)
+	p.Evaluations = f.readEvaluations(r, most.evaluations)
+	p.Cut = f.readEnd(r, version, p.Evaluations)
+	if f.coded {
+		readPadding(r, size-r.Left())
 	}
-	p.Evaluations = readEvaluations(r)
-	p.Cut = readEnd(r, version, p.Evaluations)
 	if err := r.Close(); err != nil {
 		return nil, fmt.Errorf("decode update: %w", err)
 	}
 	return p, nil
-}
-
-func readUint32(r *canon.Reader) uint32 {
-	v := r.Uint()
-	if v > 1<<32-1 {
-		r.Fail("%d does not fit 32 bits", v)
-	}
-	return uint32(v)
 }
 
 // Bytes to reserve before and after the vectors of an encoding; more is rarely needed.
@@ -455,24 +461,30 @@ func readParts(r *canon.Reader) int {
 	return n
 }
 
-func writeEvaluations(w *canon.Writer, es []model.Evaluation) {
+func (f format) writeEvaluations(w *canon.Writer, es []model.Evaluation) {
 	w.Uint(uint64(len(es)))
 	for i := range es {
 		e := &es[i]
 		w.Int(e.Examples)
 		w.Int(e.Correct)
 		w.Int(e.Loss)
-		writeInts(w, e.Positives)
-		writeInts(w, e.Negatives)
+		f.writeCounts(w, e.Positives)
+		f.writeCounts(w, e.Negatives)
 	}
 }
 
-func readEvaluations(r *canon.Reader) []model.Evaluation {
+// readEvaluations reads what writeEvaluations wrote. If they are coded, it reads at most most.
+func (f format) readEvaluations(r *canon.Reader, most int) []model.Evaluation {
 	var es []model.Evaluation
-	for n := readParts(r); len(es) < n && r.Err() == nil; {
+	n := readParts(r)
+	if f.coded && n > most {
+		r.Fail("%d evaluations, want at most %d", n, most)
+	}
+	for len(es) < n && r.Err() == nil {
+		histogram := f.counts(2 * model.Bins)
 		es = append(es, model.Evaluation{
 			Examples: r.Int(), Correct: r.Int(), Loss: r.Int(),
-			Positives: readInts[int64](r), Negatives: readInts[int64](r),
+			Positives: histogram(r), Negatives: histogram(r),
 		})
 	}
 	return es

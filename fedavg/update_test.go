@@ -323,7 +323,7 @@ func FuzzDecodePayload(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if !bytes.Equal(p.Encode(), b) {
+		if !writtenAgain(p, b) {
 			t.Errorf("%x is written as %x", b, p.Encode())
 		}
 		shape := shapeOf(&p.Update)

@@ -117,7 +117,7 @@ func (w *trainer) work(
 		return err
 	}
 	shape := s.At(t.Steps).ShapeOf(t.Kind, t.Key.GetRound(), len(t.Candidates))
-	if err := use(u, encoding.Of(shape)); err != nil {
+	if err := use(u, encoding.Of(shape).In(t.Protocol)); err != nil {
 		return fmt.Errorf("round %d of job %s: %w", t.Key.GetRound(), t.Job.Name, err)
 	}
 	return nil

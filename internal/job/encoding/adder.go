@@ -62,10 +62,14 @@ func (plain) Group(string) int         { return 0 }
 // a run for each coordinate, and half as many values.
 func (a plain) Limit() int64 {
 	s, width := a.shape, int64(4)
-	if s.Sparse {
+	if s.Sparse || s.Coded {
 		width = 6
 	}
-	return 60<<10 + int64(s.Scalars)*9 + int64(s.Evaluations)*(20<<10) + width*coordinates(s)
+	n := 60<<10 + int64(s.Scalars)*9 + int64(s.Evaluations)*(20<<10) + width*coordinates(s)
+	if s.Coded {
+		n += n / 4 // scalars take up to 10 bytes, and padding adds an eighth
+	}
+	return n
 }
 
 func (a plain) Decode(payload []byte) (*Payload, error) {

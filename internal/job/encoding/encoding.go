@@ -10,19 +10,34 @@
 // Both end in a fedavg.Sum. Round.Unmasked gives the bits of a masked sum without any masks.
 package encoding
 
-import "choir.example/fedavg"
+import (
+	"choir.example/fedavg"
+	"choir.example/internal/leaf/protocol"
+)
 
-// Encoding writes the updates of a round without masks: every coordinate, or in a sparse shape all
-// but the runs of zeros. It is safe for concurrent use.
-type Encoding struct{ shape fedavg.Shape }
+// Encoding writes the updates of a round without masks, as its shape says: in whole bytes or in
+// the grid's bits, with or without the runs of zeros, or entropy-coded. It is safe for concurrent
+// use.
+type Encoding struct {
+	shape fedavg.Shape
+	bits  int // that coordinates are packed at; 0 for whole bytes
+}
 
 // Of returns the encoding of a round's updates.
-func Of(shape fedavg.Shape) Encoding { return Encoding{shape} }
+func Of(shape fedavg.Shape) Encoding { return Encoding{shape, shape.Bits} }
+
+// In returns the encoding for coordinators that speak a version of the protocol.
+func (e Encoding) In(version uint32) Encoding {
+	if version < protocol.V3 {
+		e.bits = 0
+	}
+	return e
+}
 
 // Encode returns the payload that a node signs. It refuses what coordinators would refuse.
 func (e Encoding) Encode(h fedavg.Header, u *fedavg.Update) ([]byte, error) {
 	p := &fedavg.Payload{Header: h, Update: *u}
-	p.Sparse = e.shape.Sparse
+	p.Sparse, p.Bits, p.Coded = e.shape.Sparse, e.bits, e.shape.Coded
 	if err := p.Check(e.shape); err != nil {
 		return nil, err
 	}

@@ -2,27 +2,20 @@ package encoding
 
 import (
 	"fmt"
-	"math"
 
 	"choir.example/fedavg"
 	"choir.example/internal/leaf/canon"
+	"choir.example/internal/leaf/head"
 )
 
-// versionMasked begins a masked payload or sum. Those of package fedavg begin with 3 to 6.
+// versionMasked begins a masked payload or sum. Those of package fedavg begin with other numbers.
 const versionMasked = 7
 
 // appendHead appends what a masked payload has before its input. docs/wire.md has the format.
 func appendHead(dst []byte, h fedavg.Header, weight int64) []byte {
 	w := canon.Writer{Buf: dst}
 	w.Uint(versionMasked)
-	w.String(h.Cluster)
-	w.String(h.Job)
-	w.Uint(h.Round)
-	w.Uint(uint64(h.Attempt))
-	w.String(h.Node)
-	w.Fixed(h.Plan[:])
-	w.Fixed(h.Model[:])
-	w.Int(weight)
+	head.Write(&w, head.Header(h), weight)
 	return w.Buf
 }
 
@@ -32,18 +25,11 @@ func decodeMasked(payload []byte) (*Payload, error) {
 	if version := r.Uint(); version != versionMasked {
 		r.Fail("version %d is not that of a masked update", version)
 	}
-	p.Cluster, p.Job, p.Round = r.String(), r.String(), r.Uint()
-	attempt := r.Uint()
-	if attempt > math.MaxUint32 {
-		r.Fail("attempt %d does not fit 32 bits", attempt)
-	}
-	p.Attempt, p.Node = uint32(attempt), r.String()
-	copy(p.Plan[:], r.Fixed(32))
-	copy(p.Model[:], r.Fixed(32))
-	if p.Weight = r.Int(); r.Err() != nil {
+	h, weight := head.Read(r)
+	if r.Err() != nil {
 		return nil, fmt.Errorf("decode update: %w", r.Err())
 	}
-	p.masked = payload[len(appendHead(nil, p.Header, p.Weight)):]
+	p.Header, p.Weight, p.masked = fedavg.Header(h), weight, r.Fixed(r.Left())
 	return p, nil
 }
 

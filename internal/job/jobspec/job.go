@@ -93,7 +93,7 @@ func CheckCohort(spec *choirv1.JobSpec) error {
 func (j Job) ShapeOf(kind choirv1.RoundKind, round uint64, candidates int) fedavg.Shape {
 	switch kind {
 	case choirv1.RoundKind_ROUND_KIND_STATISTICS:
-		return fedavg.Shape{WeightCap: j.WeightCap, Scalars: j.Schema.StatLen(),
+		return fedavg.Shape{WeightCap: j.WeightCap, Scalars: j.Schema.StatLen(), Coded: j.Adaptive,
 			// histograms are mostly zeros
 			Sparse: j.Schema.Inputs() != data.InputsStandard && j.Masks().Part().Has(parts.OwnLengths)}
 	case choirv1.RoundKind_ROUND_KIND_TRAIN:
@@ -101,7 +101,8 @@ func (j Job) ShapeOf(kind choirv1.RoundKind, round uint64, candidates int) fedav
 		shape.Evaluations, shape.Task = 1, j.Task
 		return shape
 	}
-	return fedavg.Shape{WeightCap: j.WeightCap, Evaluations: candidates, Task: j.Task}
+	return fedavg.Shape{WeightCap: j.WeightCap, Evaluations: candidates, Task: j.Task,
+		Coded: j.Adaptive}
 }
 
 // Round is ShapeOf with all that masks need to know beside it.

@@ -26,7 +26,7 @@ import (
 const Block = 2048
 
 // ErrCorrupt is the error for bytes that do not begin with a vector of the length and type.
-var ErrCorrupt = errors.New("entropy-coded integers are corrupt or truncated")
+var ErrCorrupt = errors.New("coded integers are corrupt or truncated")
 
 // Bound is the most bytes that Append writes, and that Decode reads, for n integers of type T.
 func Bound[T int32 | int64](n int) int {
