@@ -486,7 +486,7 @@ func TestExchangeRefusesGarbage(t *testing.T) {
 				return nil
 			}
 			for _, req := range []*choirv1.ExchangeRequest{{}, {Step: step, Message: msg}, {Key: key},
-				{Key: key, Step: step}, {Key: key, Step: 6, Message: msg}, {Key: key, Step: -1}} {
+				{Key: key, Step: step}, {Key: key, Step: 7, Message: msg}, {Key: key, Step: -1}} {
 				refuse(own, "n00", req)
 			}
 			for _, req := range []*choirv1.RelayRequest{{},

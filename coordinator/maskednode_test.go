@@ -40,6 +40,7 @@ const (
 	inputStep   = choirv1.Step_STEP_INPUT
 	confirmStep = choirv1.Step_STEP_CONFIRM
 	unmaskStep  = choirv1.Step_STEP_UNMASK
+	probeStep   = choirv1.Step_STEP_PROBE
 )
 
 // maskedFleet is a federation in virtual time, and nodes that speak the masked protocol over its
@@ -67,6 +68,8 @@ type maskedNode struct {
 	line   slowline.Line
 	// it says that it has validation rows
 	validates bool
+	// its probes are wrong
+	miscomputes bool
 	// before gets each message, which it may change. If it returns an error, the node gives up the
 	// attempt: it declines, unless the error is errSilent or errVanish.
 	before func(s *maskedSession, step choirv1.Step, msg []byte) error
@@ -312,6 +315,11 @@ func (s *maskedSession) run(ctx context.Context) error {
 			}
 		case unmaskStep:
 			msg, err = s.prepared.Unmask(question)
+		case probeStep:
+			if msg, _ = node.MaskZeros(); s.miscomputes {
+				msg[len(msg)-8] ^= 1
+			}
+			msg, err = node.SignProbe(msg)
 		}
 	}
 	return err

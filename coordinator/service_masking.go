@@ -91,8 +91,8 @@ func (e *exchange) advance(
 		return reply, nil, nil // otherwise this replica is behind
 	}
 	reply, err = e.rounds.Reply(ctx, s, r, e.node, e.req)
-	if reply != nil || err != nil || r.Masks.Step != e.req.Step || len(e.req.Message) == 0 ||
-		e.delivered == reign.Done() {
+	if reply != nil || err != nil || r.Masks.Step != rounds.RoundStep(e.req.Step) ||
+		len(e.req.Message) == 0 || e.delivered == reign.Done() {
 		return reply, nil, err
 	}
 	ctx, cancel := context.WithCancel(ctx)

@@ -348,6 +348,9 @@ func (c operatorsService) RemoveCoordinator(
 		return nil, status.Errorf(codes.FailedPrecondition,
 			"remove coordinator %s: it is the last one, which stays", req.Name)
 	}
+	if err := s.CheckRemoval(req.Name); err != nil { // before it signs its resignation
+		return nil, rpcError("remove coordinator "+req.Name, err)
+	}
 	if err := c.quorate(ctx, s, req.Name); err != nil {
 		return nil, status.Errorf(codes.FailedPrecondition, "remove coordinator %s: %v", req.Name, err)
 	}

@@ -253,9 +253,11 @@ type Observer struct {
 	// never leaves the process
 	Holding func(job string, round uint64, attempt uint32, payload []byte)
 	// when a step of a masked round begins, before the node does anything for it: keys, shares,
-	// input, confirm or unmask. If Run's context ends during the call, the node does not take the
-	// step.
+	// input, confirm, unmask or probe. If Run's context ends during the call, the node does not take
+	// the step.
 	Step func(job string, round uint64, attempt uint32, step string)
+	// a masked payload or probe, before it is signed. A change acts like a fault of the machine.
+	Masked func(masked []byte)
 	// verified receipt for an update; a masked update may yet be left out of the sum
 	Receipt func(r audit.Receipt, payload []byte)
 	Refused func(r audit.Refusal) // verified refusal

@@ -127,7 +127,8 @@ func (n *Node) openSessions(box *seal.Box) (err error) {
 	w.records, err = masking.OpenRecords(n.cfg.Dir, box.Sub(masking.Dir),
 		n.id.root.Subject.CommonName, !n.journal.noSync)
 	w.sessions = masking.New(masking.Deps{Key: n.id.key, Rand: n.deps.Rand, Log: n.deps.Log,
-		Records: w.records, Ended: n.sessionEnded, Step: n.observeStep, Exchange: n.exchange})
+		Records: w.records, Ended: n.sessionEnded, Step: n.observeStep, Exchange: n.exchange,
+		Masked: n.observeMasked})
 	n.sessions = w.sessions
 	return err
 }
@@ -163,6 +164,12 @@ func (n *Node) observeStep(key *choirv1.RoundKey, step choirv1.Step) error {
 		return errLeaves
 	}
 	return nil
+}
+
+func (n *Node) observeMasked(masked []byte) {
+	if f := n.deps.Observe.Masked; f != nil {
+		f(masked)
+	}
 }
 
 // errSecretsLost declines an attempt whose session has ended, or whose payload is lost. To mask a
@@ -232,6 +239,7 @@ func (n *Node) hold(ctx context.Context, t *choirv1.Task, h fedavg.Header) error
 			if err != nil {
 				return err
 			}
+			n.observeMasked(payload)
 			return n.spool.put(h, payload)
 		}
 		if f := n.deps.Observe.Holding; f != nil {

@@ -137,7 +137,7 @@ func (t *transition) continueJob(j *Job, rounds uint64) error {
 
 // resetAttempts restarts the count for max_attempts. The numbers of the attempts go on.
 func (j *Job) resetAttempts(spec *choirv1.JobSpec) {
-	j.Forgiven, j.Voids = 0, 0
+	j.Forgiven, j.Voids, j.Broken = 0, 0, nil
 	if next, _, ok := j.Next(spec); ok {
 		j.Forgiven = next.Attempt - 1
 	}

@@ -29,6 +29,7 @@ func (t *transition) recordIncident(c *choirv1.RecordIncident) error {
 	if c.Reason == audit.ReasonGroupSum {
 		return t.failGroup(j, r, c.Node)
 	}
+	j.noteBroken(c.Node, c.Reason)
 	if !audit.Graver(c.Reason, r.Incidents[c.Node]) {
 		return nil
 	}

@@ -278,8 +278,8 @@ func (m masked) close(c *choirv1.CloseRound) error {
 	return m.advance(own.Step, r.Count, "updates in counted groups")
 }
 
-// failGroup records once that the sum of a node's group failed its check. Nobody can tell which
-// member is at fault, so the incident names the group.
+// failGroup records once that the sum of a node's group failed its check. The sum does not tell
+// which member is at fault, so the incident names the group.
 func (t *transition) failGroup(j *Job, r *Round, node string) error {
 	i, _, _ := r.Masks.Place(node)
 	switch g := &r.Masks.Groups[i]; {

@@ -151,6 +151,9 @@ func (t *transition) removeCoordinator(c *choirv1.RemoveCoordinator) error {
 		return fmt.Errorf("%w: the coordinators have changed since %s was asked to leave; try again",
 			ErrState, c.Name)
 	}
+	if err := t.CheckRemoval(c.Name); err != nil {
+		return err
+	}
 	gone := t.Coordinators[i]
 	t.Coordinators = slices.Delete(slices.Clone(t.Coordinators), i, i+1)
 	t.Voters = t.index

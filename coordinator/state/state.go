@@ -207,6 +207,8 @@ type Job struct {
 	// a training round has closed since the last evaluation or release
 	Unjudged bool   `json:",omitempty"`
 	Final    string `json:",omitempty"` // why it cannot be continued, and the cure
+	// sorted nodes that spoilt a sum; they are not invited until the job is continued
+	Broken []string `json:",omitempty"`
 }
 
 // Round phases.

@@ -189,6 +189,7 @@ const (
 	// only in masked rounds
 	ReasonWrongShare   = "wrong-share"   // it returned another share than it was given
 	ReasonWrongDealer  = "wrong-dealer"  // its shares do not give the seed that it announced
+	ReasonWrongMasks   = "wrong-masks"   // it masked the zeros of a probe wrongly
 	ReasonBoxSender    = "box-sender"    // a peer could not open its shares; either is at fault
 	ReasonBoxRecipient = "box-recipient" // it is that peer
 	ReasonGroupSum     = "group-sum"     // a group's sum failed its check; see GroupName
@@ -207,7 +208,8 @@ func KnownReason(reason string) bool {
 // MaskingReason reports whether only masked rounds have incidents for a reason.
 func MaskingReason(reason string) bool {
 	switch reason {
-	case ReasonWrongShare, ReasonWrongDealer, ReasonBoxSender, ReasonBoxRecipient, ReasonGroupSum:
+	case ReasonWrongShare, ReasonWrongDealer, ReasonBoxSender, ReasonBoxRecipient, ReasonGroupSum,
+		ReasonWrongMasks:
 		return true
 	}
 	return false
@@ -223,8 +225,10 @@ func gravity(reason string) int {
 		return 0
 	case ReasonWrongShare, ReasonWrongDealer:
 		return 2
-	case ReasonEquivocation:
+	case ReasonWrongMasks:
 		return 3
+	case ReasonEquivocation:
+		return 4
 	}
 	return 1
 }

@@ -19,6 +19,9 @@
 //	confirm  Node.Confirm           View.CheckConfirmation, Group.Certificate
 //	unmask   Prepared.Unmask        View.CheckAnswer, View.Unmask
 //
+// If a sum fails its check, survivors mask zeros with public secrets (Node.MaskZeros), and
+// View.WrongMaskers names those whose results are wrong.
+//
 // Members that dealt shares are the sharers, and those whose inputs are in the sum the survivors.
 // Any member may vanish in any step, as long as t remain (Terms.Threshold). The coordinator's side
 // keeps no state, so another coordinator can continue from the stored messages.

@@ -26,7 +26,7 @@ type target struct {
 // FuzzMessages gives any bytes to each step of both sides, in the middle of an honest round.
 func FuzzMessages(f *testing.F) {
 	r := newRound(f, 4, usual, func(_ int, c *Config) { c.Owner.Peers = pins(0, 1, 2, 3) })
-	targets := slices.Concat(nodeTargets(r), coordinatorTargets(r), storedTargets(r))
+	targets := slices.Concat(nodeTargets(r), coordinatorTargets(r), storedTargets(r), probeTargets(r))
 	for i, target := range targets {
 		f.Add(uint8(i), target.honest)
 		f.Add(uint8(i), target.honest[:len(target.honest)-1])

@@ -13,8 +13,8 @@ var knownAnswers = [...]string{
 }
 
 // SelfTest masks a fixed input with fixed secrets, and compares the result with the known one. A
-// wrong mask costs a whole group its round, and nobody can tell whose it was. So a node should run
-// this test before it announces keys. It takes less than a millisecond.
+// wrong mask costs a whole group its round, so a node should run this test before it announces
+// keys. It takes less than a millisecond.
 func SelfTest(c Cipher) error {
 	if err := c.check(); err != nil {
 		return err

@@ -35,9 +35,10 @@ const maxExchanged = secagg.MaxMessage + 4<<10
 // gRPC codes.
 func CheckExchange(req *choirv1.ExchangeRequest) error {
 	switch n := len(req.GetMessage()); {
-	case req.GetKey() == nil || req.Step < stepKeys || req.Step > stepUnmask:
+	case req.GetKey() == nil || req.Step < stepKeys || req.Step > stepProbe:
 		return status.Error(codes.InvalidArgument, "exchange: the round or the step is missing")
-	case n > maxExchanged || (n == 0) != (req.Step == stepInput):
+	case n > maxExchanged || (n == 0) != (req.Step == stepInput) ||
+		req.Step == stepProbe && n != secagg.ProbeSize:
 		return status.Errorf(codes.InvalidArgument,
 			"exchange: the step %s takes no message of %d bytes", stepName(req.Step), n)
 	}
@@ -46,7 +47,7 @@ func CheckExchange(req *choirv1.ExchangeRequest) error {
 
 func stepName(step choirv1.Step) string {
 	return map[choirv1.Step]string{stepKeys: "keys", stepShares: "shares", stepInput: "input",
-		stepConfirm: "confirm", stepUnmask: "unmask"}[step]
+		stepConfirm: "confirm", stepUnmask: "unmask", stepProbe: "probe"}[step]
 }
 
 // Reply returns what follows a node's request in a masked round: the next step's question, or the
@@ -62,6 +63,9 @@ func (rs *Rounds) Reply(
 			why += rs.setupOf(s, req.Key.Job, r).whyLeftOut(ctx, r, node)
 		}
 		return &choirv1.ExchangeReply{Step: req.Step, Over: true, Reason: why}, nil
+	}
+	if req.Step == stepUnmask && failed(r, node) {
+		return &choirv1.ExchangeReply{Step: stepProbe}, nil
 	}
 	if r.Masks.Step <= req.Step {
 		return nil, nil
@@ -79,6 +83,8 @@ func (rs *Rounds) Reply(
 func uncounted(r *state.Round, node string) string {
 	group, i, placed := r.Masks.Place(node)
 	switch {
+	case r.Over() && r.Incidents[node] == audit.ReasonWrongMasks:
+		return "the node computes wrong masks; check its hardware, and install the program again"
 	case r.Phase == state.PhaseAbandoned:
 		return "abandoned: " + r.Reason
 	case r.Accepted == nil:
@@ -168,7 +174,7 @@ func (rs *Rounds) Receive(ctx context.Context, node string, req *choirv1.Exchang
 	s := rs.Replica.State()
 	r := s.Jobs[req.Key.Job].Find(req.Key.Round, req.Key.Attempt)
 	switch {
-	case r == nil || r.Masks != nil && !r.Over() && r.Masks.Step < req.Step:
+	case r == nil || r.Masks != nil && !r.Over() && r.Masks.Step < RoundStep(req.Step):
 		return status.Error(codes.Unavailable, "relay: this coordinator has not heard of the step")
 	case r.Masks == nil || req.Step == stepInput:
 		return status.Error(codes.InvalidArgument, "relay: the round takes no such message")
@@ -184,6 +190,9 @@ func (rs *Rounds) Receive(ctx context.Context, node string, req *choirv1.Exchang
 
 // keep puts a message into the mailbox, unless its attempt has ended meanwhile.
 func (rs *Rounds) keep(job string, r *state.Round, node string, l letter) {
+	if l.probe {
+		node = probeSlot(node)
+	}
 	rs.mail.put(job, r, node, l)
 	if now := rs.Latest(job, r); now == nil || now.Over() {
 		rs.mail.drop(job, r)
@@ -205,6 +214,8 @@ func (rs *Rounds) read(
 		if l.keys, wrong = secagg.ReadKeys(u.work, node, s.Nodes[node].Key, req.Message); wrong == nil {
 			wrong = e.CheckWeight(l.keys.Weight)
 		}
+	case stepProbe:
+		return u.readProbe(ctx, r, node, req.Message)
 	case stepUnmask:
 		l.message, wrong = openBy(rs.epochs,
 			func(k *seal.EpochKey) ([]byte, error) { return seal.OpenFrom(req.Message, k) })

@@ -28,6 +28,7 @@ type stepMail struct {
 type letter struct {
 	message []byte               // in the step unmask it is opened, and secret
 	keys    *secagg.Announcement // in the step keys
+	probe   bool                 // it is a probe, which comes during the step unmask
 }
 
 // put keeps a message for a round's present step, and drops those of earlier steps. It replaces the

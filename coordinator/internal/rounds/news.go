@@ -39,7 +39,7 @@ func (n *News) Tell() {
 func IsNews(old, now *state.State) bool {
 	sameRound := func(a, b *state.Job) bool {
 		return len(a.Rounds) == len(b.Rounds) && collects(a) == collects(b) &&
-			maskedStep(a) == maskedStep(b)
+			maskedStep(a) == maskedStep(b) && failedGroups(a) == failedGroups(b)
 	}
 	sameList := func(a, b []state.Release) bool { // states share what has not changed
 		return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0])

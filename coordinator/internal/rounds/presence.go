@@ -271,6 +271,7 @@ func (rs *Rounds) Sightings(
 		&choirv1.PresenceRequest{Job: job, SeenMs: uint64(within / time.Millisecond)}) {
 		all.take(reply)
 	}
+	all.markBroken(s.Jobs[job])
 	return all
 }
 

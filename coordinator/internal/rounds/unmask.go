@@ -60,12 +60,15 @@ func (m masked) unmask(ctx context.Context, r *state.Round) (*roundUpdates, erro
 			return nil, err
 		}
 	}
+	if err := m.probe(ctx); err != nil {
+		return nil, err
+	}
 	if counted, _ := u.count(); counted < int(m.spec.MinimumCohort) {
 		have := fmt.Sprintf("%d of %d updates unmasked", counted, r.Count)
 		if u.cause != nil {
 			have += fmt.Sprintf(" (%v)", u.cause)
 		}
-		return nil, m.tooFew(ctx, have+m.missingClause())
+		return nil, m.tooFew(ctx, have+brokenClause(m.Replica.State().Jobs[m.job])+m.missingClause())
 	}
 	return &u.all, nil
 }

@@ -90,7 +90,10 @@ func (s *session) run(ctx context.Context, w *Work) error {
 	if err := s.prepare(node, w, question); err != nil {
 		return err
 	}
-	return s.confirm(ctx)
+	if err := s.confirm(ctx); err != nil {
+		return err
+	}
+	return s.probe(ctx, node, w.Bytes)
 }
 
 func (s *session) newNode(w *Work) (*secagg.Node, error) {
@@ -153,14 +156,15 @@ func (s *session) resume(ctx context.Context) error {
 	if err := s.enter(ctx, choirv1.Step_STEP_CONFIRM); err != nil {
 		return err
 	}
-	return s.confirm(ctx)
+	return cmp.Or(s.confirm(ctx), error(errNoProbe))
 }
 
 // writeAgainAfter is the pause after a record could not be written.
 const writeAgainAfter = 5 * time.Second
 
 // confirm signs the survivors, and returns the shares once enough others have signed them. It
-// outlasts a full disk, because a round whose sum would repeat cannot end without the shares.
+// outlasts a full disk, because a round whose sum would repeat cannot end without the shares. It
+// returns nil only if a probe is to follow.
 func (s *session) confirm(ctx context.Context) error {
 	for first := true; ; first = false {
 		err := s.confirmOnce(ctx)
@@ -211,7 +215,7 @@ func (s *session) ask(ctx context.Context, message []byte) ([]byte, error) {
 		return nil, errCounted
 	case reply.Over:
 		return nil, &LeftOut{reply.Reason}
-	case reply.Step != s.step+1 || s.step == choirv1.Step_STEP_UNMASK:
+	case reply.Step != s.step+1 || s.step == choirv1.Step_STEP_PROBE:
 		return nil, &Refusal{fmt.Errorf("it was asked for step %s after step %s", StepName(reply.Step),
 			StepName(s.step))}
 	}
@@ -226,7 +230,7 @@ func (s *session) enter(ctx context.Context, step choirv1.Step) error {
 	return ctx.Err()
 }
 
-// StepName returns keys, shares, input, confirm or unmask.
+// StepName returns keys, shares, input, confirm, unmask or probe.
 func StepName(step choirv1.Step) string {
 	return strings.ToLower(strings.TrimPrefix(step.String(), "STEP_"))
 }

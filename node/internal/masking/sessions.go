@@ -41,6 +41,8 @@ type Deps struct {
 	// Step is called when a step begins, before the session does anything for it. An error ends the
 	// session.
 	Step func(*choirv1.RoundKey, choirv1.Step) error
+	// Masked gets the masked zeros of a probe before they are signed.
+	Masked func([]byte)
 	// Ended is told why a session ended: nil if its update is in the round's sum. It returns what
 	// coordinators must hear, or nil. It is not called if Admit or a stop ends a session that may
 	// still count.
@@ -143,7 +145,7 @@ type Round struct {
 	Job     string `json:"job"`
 	Round   uint64 `json:"round"`
 	Attempt uint32 `json:"attempt"`
-	Step    string `json:"step"` // keys, shares, input, confirm or unmask
+	Step    string `json:"step"` // keys, shares, input, confirm, unmask or probe
 	// nodes whose masks cover the update, the node included; 0 before the step input, and after a
 	// restart
 	Among int `json:"among,omitempty"`

@@ -147,6 +147,7 @@ const (
 	Step_STEP_INPUT       Step = 3 // sharers upload their masked updates
 	Step_STEP_CONFIRM     Step = 4 // survivors sign who survived
 	Step_STEP_UNMASK      Step = 5 // survivors return shares
+	Step_STEP_PROBE       Step = 6 // survivors of a group whose sum failed mask zeros; the round stays at unmask
 )
 
 // Enum value maps for Step.
@@ -158,6 +159,7 @@ var (
 		3: "STEP_INPUT",
 		4: "STEP_CONFIRM",
 		5: "STEP_UNMASK",
+		6: "STEP_PROBE",
 	}
 	Step_value = map[string]int32{
 		"STEP_UNSPECIFIED": 0,
@@ -166,6 +168,7 @@ var (
 		"STEP_INPUT":       3,
 		"STEP_CONFIRM":     4,
 		"STEP_UNMASK":      5,
+		"STEP_PROBE":       6,
 	}
 )
 
@@ -14127,7 +14130,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x11STAGE_DOWNLOADING\x10\x01\x12\x13\n" +
 	"\x0fSTAGE_COMPUTING\x10\x02\x12\x11\n" +
 	"\rSTAGE_TRAINER\x10\x03\x12\x13\n" +
-	"\x0fSTAGE_UPLOADING\x10\x04*o\n" +
+	"\x0fSTAGE_UPLOADING\x10\x04*\x7f\n" +
 	"\x04Step\x12\x14\n" +
 	"\x10STEP_UNSPECIFIED\x10\x00\x12\r\n" +
 	"\tSTEP_KEYS\x10\x01\x12\x0f\n" +
@@ -14135,7 +14138,9 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
 	"STEP_INPUT\x10\x03\x12\x10\n" +
 	"\fSTEP_CONFIRM\x10\x04\x12\x0f\n" +
-	"\vSTEP_UNMASK\x10\x052\xf3\x01\n" +
+	"\vSTEP_UNMASK\x10\x05\x12\x0e\n" +
+	"\n" +
+	"STEP_PROBE\x10\x062\xf3\x01\n" +
 	"\tEnrolment\x125\n" +
 	"\x05Enrol\x12\x16.choir.v1.EnrolRequest\x1a\x14.choir.v1.EnrolReply\x125\n" +
 	"\x05Renew\x12\x16.choir.v1.RenewRequest\x1a\x14.choir.v1.EnrolReply\x122\n" +

@@ -115,6 +115,7 @@ func thresholds(g groups.Group) string {
 var faults = map[string]string{
 	audit.ReasonWrongShare:   "node %s returned a wrong share%s",
 	audit.ReasonWrongDealer:  "node %s dealt shares that do not give its seed%s",
+	audit.ReasonWrongMasks:   "node %s computed wrong masks%s",
 	audit.ReasonBoxSender:    "node %s sent shares that did not open%s; either may be at fault",
 	audit.ReasonBoxRecipient: "node %s could not open a peer's shares%s; either may be at fault",
 	audit.ReasonGroupSum:     "the sum of %s failed its check%s, and was left out",

@@ -1,0 +1,162 @@
+package rounds
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"choir.example/coordinator/state"
+	"choir.example/privacy/audit"
+	"choir.example/privacy/secagg"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// When a group's sum has failed, its survivors take one more step: they mask zeros, and the leader
+// names those whose result is wrong. The round itself stays at the step unmask.
+
+const (
+	stepProbe = choirv1.Step_STEP_PROBE
+	// longest wait for probes. A node that misses it is probed again when its next sum fails.
+	probeWait = 30 * time.Second
+)
+
+// RoundStep returns the step at which a round is while its nodes take a step.
+func RoundStep(step choirv1.Step) choirv1.Step {
+	if step == stepProbe {
+		return stepUnmask
+	}
+	return step
+}
+
+// failed reports whether the sum of a node's group has failed its check.
+func failed(r *state.Round, node string) bool {
+	group, _, placed := r.Masks.Place(node)
+	return placed && r.Masks.Groups[group].Failed
+}
+
+// failedGroups counts the groups of a job's open round whose survivors are asked for probes.
+func failedGroups(j *state.Job) (n int) {
+	if r := j.Active(); r != nil && r.Masks != nil {
+		for _, g := range r.Masks.Groups {
+			if g.Failed {
+				n++
+			}
+		}
+	}
+	return n
+}
+
+// probeSlot is where the mailbox has a node's probe, beside its shares. No node has such a name.
+func probeSlot(node string) string { return "probe of " + node }
+
+// readProbe verifies that a probe is a survivor's own.
+func (u *setup) readProbe(
+	ctx context.Context, r *state.Round, node string, msg []byte,
+) (letter, error) {
+	adder, err := u.masked(ctx, r)
+	if err != nil {
+		return letter{}, status.Errorf(codes.Unavailable, "exchange: %v", err)
+	}
+	group, member, _ := r.Masks.Place(node)
+	if err := adder.View(group).CheckProbe(member, msg); err != nil {
+		return letter{}, status.Errorf(codes.InvalidArgument, "node %s, round %d: %v", node, r.Number,
+			err)
+	}
+	return letter{message: msg, probe: true}, nil
+}
+
+// probe waits for the probes of the groups whose sums have failed, and records who masks wrongly.
+func (m masked) probe(ctx context.Context) error {
+	r := m.now()
+	q := question{step: stepProbe, most: probeWait,
+		answered: func(_ *state.Round, node string) bool {
+			_, ok := m.mail.get(m.job, r, probeSlot(node))
+			return ok
+		},
+		judge: func(_ *state.Round, _, pending []string) ([]string, bool) { return pending, true }}
+	for _, g := range r.Masks.Groups {
+		if g.Failed {
+			q.asked = append(q.asked, g.Names(g.Survivors)...)
+		}
+	}
+	if len(q.asked) == 0 {
+		return nil
+	}
+	m.Replica.AnnounceCommit() // other coordinators hold the survivors' calls
+	if _, err := m.gather(ctx, m.job, r, q); err != nil {
+		return err
+	}
+	for group, g := range r.Masks.Groups {
+		if !g.Failed {
+			continue
+		}
+		for _, node := range g.Names(uint64(m.wrongMaskers(ctx, r, group))) {
+			c := &choirv1.RecordIncident{Key: m.key(), Node: node, Reason: audit.ReasonWrongMasks}
+			if err := m.ProposeAsLeader(ctx,
+				&choirv1.Command{Body: &choirv1.Command_RecordIncident{RecordIncident: c}}); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// wrongMaskers judges the probes that a group has sent. The round goes on if they cannot be judged.
+func (m masked) wrongMaskers(ctx context.Context, r *state.Round, group int) (wrong secagg.Set) {
+	members := r.Masks.Groups[group].Members
+	probes := make(secagg.Messages, len(members))
+	for i, node := range members {
+		l, _ := m.mail.get(m.job, r, probeSlot(node))
+		probes[i] = l.message
+	}
+	log := m.Config.Log.With("job", m.job, "round", r.Number, "group", group+1)
+	adder, err := m.setup.masked(ctx, r)
+	if err == nil {
+		wrong, err = adder.View(group).WrongMaskers(probes)
+	}
+	if err != nil {
+		log.Warn("probes not judged", "error", err)
+		return 0
+	}
+	log.Info("masks probed", "answers", probes.Senders().Len(),
+		"wrong", r.Masks.Groups[group].Names(uint64(wrong)))
+	return wrong
+}
+
+// brokenClause names the nodes that a job has found broken.
+func brokenClause(j *state.Job) string {
+	if j == nil || len(j.Broken) == 0 {
+		return ""
+	}
+	return " (wrong masks: " + some(j.Broken) + ")"
+}
+
+// markBroken makes the nodes that a job has found broken unfit for it. j may be nil.
+func (all Sightings) markBroken(j *state.Job) {
+	if j == nil {
+		return
+	}
+	for _, node := range j.Broken {
+		if one, ok := all[node]; ok {
+			one.Unfit = whyBroken(j, node)
+			all[node] = one
+		}
+	}
+}
+
+// whyBroken says why a job leaves out a broken node, and the cure.
+func whyBroken(j *state.Job, node string) string {
+	const fault = "it computes wrong masks; check its hardware and install the program again, then "
+	again := fmt.Sprintf("stop and continue job %s", j.Name)
+	switch {
+	case j.Final != "":
+		return fault + "submit a new job"
+	case !j.Whole([]string{node}):
+		return fault + again + ". Its fixed group waits for it; to go on without it, revoke it and " +
+			"submit a new job"
+	}
+	return fault + again
+}
