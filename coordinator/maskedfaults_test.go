@@ -55,13 +55,15 @@ func TestProbesOutliveTheirLeader(t *testing.T) {
 		release := f.nodes[2].holdAt(0, probeStep)
 		f.begin(maskedJob(t, 1, logistic))
 		f.until("the failed sum", func(j *state.Job) bool {
-			return j.Active() != nil && len(j.Active().Masks.Groups) > 0 && j.Active().Masks.Groups[0].Failed
+			r := j.Active()
+			return r != nil && len(r.Masks.Groups) > 0 && r.Masks.Groups[0].Failed
 		})
 		time.Sleep(time.Second)
 		key, own := f.at(0, unmaskStep).Key("job"), f.connect(f.leader(), f.nodes[1].cred)
 		for _, size := range []int{1, 96, 97} { // none of them may replace the node's probe
-			if _, err := choirv1.NewMaskingClient(own).Exchange(f.ctx(), &choirv1.ExchangeRequest{Key: key,
-				Step: probeStep, Message: make([]byte, size)}); status.Code(err) != codes.InvalidArgument {
+			_, err := choirv1.NewMaskingClient(own).Exchange(f.ctx(),
+				&choirv1.ExchangeRequest{Key: key, Step: probeStep, Message: make([]byte, size)})
+			if status.Code(err) != codes.InvalidArgument {
 				t.Errorf("%d zero bytes as a probe: %v", size, err)
 			}
 		}
@@ -91,7 +93,8 @@ func (s *maskedSession) misdeal(step choirv1.Step, msg []byte) error {
 		share[0] = 1
 		work, entries := jobspec.WorkDigest(s.task), msg[:len(msg)-ed25519.SignatureSize]
 		setup := sha256.Sum256(slices.Concat([]byte(domain+"setup\x00"), work[:], group.Question))
-		hash := sha256.Sum256(slices.Concat([]byte(domain+"share\x00"), setup[:], []byte{0, 0, 0}, share))
+		hash := sha256.Sum256(slices.Concat([]byte(domain+"share\x00"), setup[:], []byte{0, 0, 0},
+			share))
 		copy(entries, hash[:])
 		copy(msg[len(entries):],
 			ed25519.Sign(s.cred.Key, slices.Concat([]byte(domain+"shares\x00"), setup[:], entries)))
@@ -228,9 +231,11 @@ func TestLastOpenerOfARoundStays(t *testing.T) {
 		f.at(0, unmaskStep)
 		join()
 		err := f.remove("c1")
-		if release(); status.Code(err) != codes.FailedPrecondition {
-			time.Sleep(10 * time.Minute)
-			t.Fatalf("removal: %v; then %v", err, f.jobStatus("job"))
+		raced := f.member("c1").proposer.Commit(f.ctx(), &choirv1.Command{ // checked before the charge
+			Body: &choirv1.Command_RemoveCoordinator{
+				RemoveCoordinator: &choirv1.RemoveCoordinator{Name: "c1"}}}, nil)
+		if release(); status.Code(err) != codes.FailedPrecondition || !cluster.IsRefusal(raced) {
+			t.Fatalf("removal: %v; in the log: %v", err, raced)
 		}
 		says(t, err.Error(), "round 0 of job job", "choir job stop job")
 		f.sums(f.finished(), 0, f.nodes)

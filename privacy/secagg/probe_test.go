@@ -71,7 +71,8 @@ func TestProbeNeedsAMaskedInput(t *testing.T) {
 	r.nodes[1].Erase()
 	for _, n := range r.nodes {
 		_, masking := n.MaskZeros()
-		if _, signing := n.SignProbe(nil); !errors.Is(masking, errStep) || !errors.Is(signing, errStep) {
+		_, signing := n.SignProbe(nil)
+		if !errors.Is(masking, errStep) || !errors.Is(signing, errStep) {
 			t.Errorf("at step %d: %v; %v", n.step, masking, signing)
 		}
 	}
@@ -93,7 +94,7 @@ func TestProbeIsBoundToMemberAndView(t *testing.T) {
 // The test vector of DESIGN.md.
 func TestKnownProbe(t *testing.T) {
 	v := &View{digest: digest("self-test"), layout: Layout{AES, []Section{
-		{2100, 31, true}, {70, 13, false}, {5, 64, true},
+		{2100, 31, true, false}, {70, 13, false, false}, {5, 64, true, false},
 	}}}
 	const want = "6791b633a51708480d48ad50c7cc2484c04bf65a3c34d782ba7a8ae7efc4e15b"
 	if got := digest("probe", v.maskZeros()); hex.EncodeToString(got[:]) != want {

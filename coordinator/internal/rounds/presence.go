@@ -151,6 +151,7 @@ func (p *Presence) BeginExchange(node string, now func() time.Time) (done func()
 	defer p.mu.Unlock()
 	r := p.of(node)
 	r.calls, r.exchanges, r.recalled = r.calls+1, r.exchanges+1, false
+	r.protocol = max(r.protocol, protocol.V3) // it may have polled only elsewhere
 	return func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
