@@ -111,8 +111,8 @@ func (a *Algorithm) Each() bool { return a.Rule != nil || a.Strategy.Needs().Eac
 // Shape describes the updates of this algorithm, without their evaluations.
 func (a *Algorithm) Shape() Shape {
 	needs := a.Strategy.Needs()
-	s := Shape{Scalars: scalarDigits * a.scalarCount(), WeightCap: a.maxWeight(), Sparse: a.Sparse,
-		Summed: mechanism.SharesNoise(a.Privacy), Coded: a.Adaptive}
+	s := Shape{Scalars: a.scalarsLen(), WeightCap: a.maxWeight(), Sparse: a.Sparse,
+		Summed: mechanism.SharesNoise(a.Privacy), Coded: a.Adaptive, Ballots: a.ballots()}
 	if a.Grid.Bits <= mostBits {
 		s.Bits = a.Grid.Bits
 	}
@@ -124,6 +124,9 @@ func (a *Algorithm) Shape() Shape {
 	}
 	return s
 }
+
+// scalarsLen is the number of integers in an update's Scalars.
+func (a *Algorithm) scalarsLen() int { return scalarDigits*a.scalarCount() + ballotLen*a.ballots() }
 
 // maxWeight is the largest weight that an update may have.
 func (a *Algorithm) maxWeight() int64 {

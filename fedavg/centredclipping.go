@@ -33,7 +33,7 @@ func (r CentredClipping) Combine(c *Combination) error {
 		for i, v := range c.Vectors {
 			lengths[i] = distance(c.Out, v)
 		}
-		shares, total := clipShares(lengths, r.Radius), 0.
+		shares, total := clipShares(lengths, c.onGrid(r.Radius)), 0.
 		for i, s := range shares {
 			shares[i] = s / n
 			total += shares[i]

@@ -18,6 +18,7 @@ import (
 // nodes in turn.
 type Client struct {
 	a         *Algorithm
+	round     *Algorithm // a at the steps of the last update
 	engine    engine
 	learner   learner // of the last update
 	local     Local
@@ -34,7 +35,7 @@ func NewClient(a *Algorithm) (*Client, error) {
 		return nil, fmt.Errorf("client: %w", err)
 	}
 	needs := a.Strategy.Needs()
-	c := &Client{a: a, learner: gradients{a}, scalars: make([]int64, scalarDigits*a.scalarCount()),
+	c := &Client{a: a, learner: gradients{a}, scalars: make([]int64, a.scalarsLen()),
 		running: make([]float64, a.scalarCount()-needs.Scalars)}
 	c.local = Local{
 		Network: a.trained(), Memory: a.FirstMemory(), Vectors: a.zeros(needs.Vectors),
@@ -89,7 +90,10 @@ func (c *Client) Update(ctx context.Context, w Work) (*Update, error) {
 	if err := c.begin(ctx, &w); err != nil {
 		return nil, err
 	}
-	c.learner = c.a.learner(w.Round)
+	if err := c.a.CheckSteps(w.Steps); err != nil {
+		return nil, err
+	}
+	c.round, c.learner = c.a.At(w.Steps), c.a.learner(w.Round)
 	u, err := c.learner.contribute(c, &w)
 	if err != nil {
 		return nil, err
@@ -189,7 +193,7 @@ func (c *Client) begin(ctx context.Context, w *Work) error {
 
 // encode makes an update from what the strategy left in local.
 func (c *Client) encode(seed uint64) (*Update, error) {
-	l, a := &c.local, c.a
+	l, a := &c.local, c.round
 	c.engine.subtract()
 	for _, r := range c.changed {
 		if l.Scale != 1 {
@@ -202,11 +206,11 @@ func (c *Client) encode(seed uint64) (*Update, error) {
 		if i > 0 {
 			v = l.Vectors[i-1]
 		}
+		if a.follows() {
+			c.prepare(v, i)
+		}
 		if err := c.quantise(v, q, seed, i); err != nil {
 			return nil, fmt.Errorf("vector %d of the update: %w", i, err)
-		}
-		if a.Clip > 0 {
-			codec.Clip(q, a.Grid.ClipSquared(a.Clip))
 		}
 	}
 	for i, v := range l.Memory {
@@ -225,23 +229,31 @@ func (c *Client) encode(seed uint64) (*Update, error) {
 	return u, nil
 }
 
-// quantise puts the i-th vector on the grid, where it changed; q is zero elsewhere.
+// quantise puts the i-th vector on its grid, where it changed, and clips it; q is zero elsewhere.
 func (c *Client) quantise(v []float32, q []int32, seed uint64, i int) error {
-	random := rand.NewPCG(seed, 0x726f756e64+uint64(i))
+	a, grid, random := c.round, c.round.GridOf(i), rand.NewPCG(seed, 0x726f756e64+uint64(i))
 	for _, r := range c.changed {
 		part := c.engine.apart(v[r.From:r.To])
 		var saturated int
 		var err error
-		if c.a.Stochastic {
-			saturated, err = c.a.Grid.QuantiseRandomly(part, q[r.From:r.To], random)
+		if a.Stochastic || a.follows() {
+			saturated, err = grid.QuantiseRandomly(part, q[r.From:r.To], random)
 		} else {
-			saturated, err = c.a.Grid.Quantise(part, q[r.From:r.To])
+			saturated, err = grid.Quantise(part, q[r.From:r.To])
 		}
 		if err != nil {
 			// the lengths are the same
 			return fmt.Errorf("from parameter %d on: %w: %w", r.From, err, model.ErrDiverged)
 		}
-		c.saturated += saturated
+		if c.saturated += saturated; a.follows() {
+			c.mirrorRounding(i, r.From, part, q[r.From:r.To])
+		}
+	}
+	if a.Clip > 0 && a.follows() {
+		trim(q, grid.ClipSquared(a.Clip), random)
+	}
+	if a.Clip > 0 {
+		codec.Clip(q, grid.ClipSquared(a.Clip))
 	}
 	return nil
 }

@@ -28,6 +28,7 @@ func (GeometricMedian) Needs() RuleNeeds { return RuleNeeds{} }
 
 // Combine implements Rule.
 func (r GeometricMedian) Combine(c *Combination) error {
+	r.Smoothing = c.onGrid(r.Smoothing)
 	weighted(c.Vectors, r.weights(squaredDistances(c.Vectors), len(c.Vectors)), c.Out)
 	return nil
 }

@@ -68,7 +68,7 @@ func (g gradients) advance(global []float32, state [][]float32, c Counted) ([]fl
 	if g.Network != nil {
 		size = min(g.Size(), size)
 	}
-	next, err := g.step(global[:size], state, c, g.Grid.Step())
+	next, err := g.step(global[:size], state, c, func(i int) float64 { return g.GridOf(i).Step() })
 	if err != nil {
 		return nil, err
 	}

@@ -21,7 +21,7 @@ func (r NormBound) Combine(c *Combination) error {
 	for i, v := range c.Vectors {
 		norms[i] = norm(v)
 	}
-	shares := clipShares(norms, r.Norm)
+	shares := clipShares(norms, c.onGrid(r.Norm))
 	for i := range shares {
 		shares[i] /= float64(len(shares))
 	}

@@ -1,5 +1,7 @@
 package fedavg
 
+import "cmp"
+
 // A Rule combines vectors in place of the weighted mean, so that a few liars cannot decide the
 // result. It is called once a round for each vector of the updates. It keeps nothing between calls:
 // what it must remember is part of the server's state. To give the same bits on every processor, it
@@ -30,4 +32,10 @@ type Combination struct {
 	Trusted []int32   // nil unless RuleNeeds.Trusted
 	Seed    uint64    // of this round, for rules that draw
 	Out     []float64 // the result, in steps of the grid; starts as zeros
+	// With the adaptive codec each round has a grid of its own. A rule's settings are on
+	// Algorithm.Grid, and one of its steps is Finer steps of this round. 0 stands for 1.
+	Finer float64
 }
+
+// onGrid converts a length on Algorithm.Grid to the grid of the vectors.
+func (c *Combination) onGrid(length float64) float64 { return float64(length * cmp.Or(c.Finer, 1)) }

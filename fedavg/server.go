@@ -25,10 +25,10 @@ func (a *Algorithm) Combine(global []float32, state [][]float32, c Counted) ([]f
 	return a.learner(c.Round).advance(global, state, c)
 }
 
-// step is Combine for the parameters that are trained. An integer of the mean update changes a
-// parameter by step.
+// step is Combine for the parameters that are trained. An integer of the mean update's i-th vector
+// stands for step(i).
 func (a *Algorithm) step(
-	global []float32, state [][]float32, c Counted, step float64,
+	global []float32, state [][]float32, c Counted, step func(i int) float64,
 ) ([]float32, error) {
 	needs, s := a.Strategy.Needs(), c.Sum
 	if err := a.checkRound(global, state, &c); err != nil {
@@ -46,8 +46,9 @@ func (a *Algorithm) step(
 		if err != nil {
 			return nil, err
 		}
+		size := step(i)
 		for k, v := range mean {
-			mean[k] = float64(v * step)
+			mean[k] = float64(v * size)
 		}
 		r.means = append(r.means, mean)
 	}
@@ -55,7 +56,7 @@ func (a *Algorithm) step(
 		r.scalars = append(r.scalars, a.scalar(i, s, each))
 	}
 	if needs.Each {
-		r.Each = singles(each, step)
+		r.Each = singles(each, step(0))
 	}
 	if err := a.Strategy.Server(r); err != nil {
 		return nil, serverError(err)
@@ -70,7 +71,7 @@ func (a *Algorithm) step(
 // checkRound returns an error if the input does not belong to a round of this algorithm.
 func (a *Algorithm) checkRound(global []float32, state [][]float32, c *Counted) error {
 	needs, s := a.Strategy.Needs(), c.Sum
-	if len(s.Vectors) != 1+needs.Vectors || len(s.Scalars) != scalarDigits*a.scalarCount() ||
+	if len(s.Vectors) != 1+needs.Vectors || len(s.Scalars) != a.scalarsLen() ||
 		len(state) != a.stateVectors() || len(s.Vectors[0]) != len(global) {
 		return fmt.Errorf("the sum does not fit a model of %d parameters", len(global))
 	}
@@ -113,6 +114,9 @@ func (a *Algorithm) combine(
 		return nil, err
 	}
 	rc := &Combination{Out: out, Seed: c.Seed}
+	if a.follows() {
+		rc.Finer = a.Grid.Step() / a.GridOf(i).Step()
+	}
 	for _, u := range each {
 		rc.Vectors, rc.Weights = append(rc.Vectors, u.Vectors[i]), append(rc.Weights, u.Weight)
 	}
@@ -123,13 +127,13 @@ func (a *Algorithm) combine(
 		return out, a.Rule.Combine(rc)
 	}
 	for _, v := range memory[i] {
-		rc.Last = append(rc.Last, float64(v))
+		rc.Last = append(rc.Last, rc.onGrid(float64(v)))
 	}
 	if err := a.Rule.Combine(rc); err != nil {
 		return nil, err
 	}
 	for k, v := range out {
-		memory[i][k] = float32(v)
+		memory[i][k] = float32(v / rc.onGrid(1))
 	}
 	return out, nil
 }

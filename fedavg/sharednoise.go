@@ -44,7 +44,8 @@ func (n noisedSum) advance(global []float32, state [][]float32, c Counted) ([]fl
 	if err != nil {
 		return nil, err
 	}
-	return n.step(global, state, c, -n.Local.Rate*p.Clip/float64(grid.Clip)/p.SampleRate)
+	step := -n.Local.Rate * p.Clip / float64(grid.Clip) / p.SampleRate
+	return n.step(global, state, c, func(int) float64 { return step })
 }
 
 // checkSharedNoise refuses a model and a noise that no grid holds.

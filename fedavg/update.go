@@ -118,6 +118,7 @@ type Payload struct {
 type Shape struct {
 	Vectors     []int // length of each vector
 	Scalars     int   // number of scalars
+	Ballots     int   // number of votes on the adaptive codec's steps, which the scalars end with
 	Evaluations int   // number of evaluations, at most MaxParts
 	// what the evaluated model is asked; nil: it follows from Classes
 	Task task.Task
@@ -177,6 +178,9 @@ func (u *Update) checkTail(s Shape) error {
 		if bound := u.Weight * MaxQ; v > bound || v < -bound {
 			return fmt.Errorf("scalar %d: %d is outside ±weight·2^23", i, v)
 		}
+	}
+	if err := checkBallots(u.Scalars, s.Ballots); err != nil {
+		return err
 	}
 	if len(u.Evaluations) != s.Evaluations {
 		return fmt.Errorf("%d evaluations, want %d", len(u.Evaluations), s.Evaluations)

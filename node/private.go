@@ -214,7 +214,11 @@ func paidFile(job string) string { return "paid-" + jobFile(job) }
 
 // paidFor says which tasks an update answers.
 func paidFor(t *choirv1.Task) string {
-	return fmt.Sprintf("%s %d %x %x", accountKey(t.Job), t.Key.Round, t.Model, t.StrategyState)
+	tasks := fmt.Sprintf("%s %d %x %x", accountKey(t.Job), t.Key.Round, t.Model, t.StrategyState)
+	if len(t.Steps) > 0 { // its integers mean nothing on another grid
+		tasks += fmt.Sprint(t.Steps)
+	}
+	return tasks
 }
 
 // keepPaid saves an update with the strategy's memory, or no update with the text of an error.

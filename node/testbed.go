@@ -33,6 +33,7 @@ type Place struct {
 	// training examples, one after the other, and their targets; read-only while a node has the slot
 	X, Y    []float32
 	Trainer *outside.Program // of an external model; nil for other models
+	Steps   []int32          // of the adaptive codec in the round that the node works on; the node sets them
 
 	client    *fedavg.Client
 	algorithm string // algorithm of client
@@ -66,6 +67,7 @@ func (w *trainer) reportUpdate(
 	if w.testbed == nil || t.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN {
 		return nil
 	}
+	w.slot.Steps = t.Steps
 	return w.testbed.Computed(w.name, t.Key.GetRound(), u, err)
 }
 

@@ -52,7 +52,7 @@ func (a *asyncEngine) fillBuffer() (each []fedavg.Named, err error) {
 		each = append(each, fedavg.Named{Node: f.name, Update: f.update})
 	}
 	if t.attack != nil {
-		if err := t.forge(a.version+1, each); err != nil {
+		if err := t.forge(a.version+1, nil, each); err != nil {
 			return nil, err
 		}
 	}

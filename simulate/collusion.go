@@ -19,15 +19,17 @@ type collusion struct {
 	expected []string      // nodes whose updates will count
 	done     chan struct{} // closed when the forged updates are ready, or cannot be made
 
-	mu       sync.Mutex // guards the fields below
-	computed map[string]*fedavg.Update
-	err      error // why nothing was forged; final once done is closed
+	mu         sync.Mutex // guards the fields below
+	computed   map[string]*fedavg.Update
+	steps      []int32 // of the adaptive codec
+	knowsSteps bool    // a resumed run learns them from the first node that trains again
+	err        error   // why nothing was forged; final once done is closed
 }
 
 // collude returns the collusion of a round, or nil if no liar takes part.
 func (t *trial) collude(m *participation) *collusion {
 	c := &collusion{trial: t, round: m.number, done: make(chan struct{}),
-		computed: map[string]*fedavg.Update{}}
+		computed: map[string]*fedavg.Update{}, knowsSteps: !t.algorithm.Adaptive}
 	for _, p := range m.trainers() {
 		c.expected = append(c.expected, p.name)
 	}
@@ -59,16 +61,20 @@ func (c *collusion) restore(kept *updateStore) {
 // add takes in a copy of a node's update. For a liar it returns a function that waits for the
 // forged update.
 func (c *collusion) add(
-	node string, u *fedavg.Update,
+	node string, u *fedavg.Update, steps []int32,
 ) (lie func(ctx context.Context) (*fedavg.Update, error)) {
 	err := c.store.put(c.round, node, u)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if err != nil {
+	waited := !c.knowsSteps
+	c.steps, c.knowsSteps = steps, true
+	switch {
+	case err != nil:
 		c.finish(err)
-	} else if c.computed[node] == nil {
-		// otherwise it was computed before an interruption, and may be forged already
+	case c.computed[node] == nil:
 		c.record(node, u.Clone())
+	case waited: // computed before an interruption; without waiting it may be forged already
+		c.record(node, c.computed[node])
 	}
 	if !c.trial.lies(c.trial.nodeIndex[node]) {
 		return nil
@@ -87,8 +93,8 @@ func (c *collusion) add(
 // record takes in an update. The caller holds mu, or is the only one with access.
 func (c *collusion) record(node string, u *fedavg.Update) {
 	c.computed[node] = u
-	if len(c.computed) == len(c.expected) {
-		c.finish(c.trial.forge(c.round, c.updates()))
+	if len(c.computed) == len(c.expected) && c.knowsSteps {
+		c.finish(c.trial.forge(c.round, c.steps, c.updates()))
 	}
 }
 

@@ -56,7 +56,7 @@ func (t *trial) poison(node int, x, y []float32) {
 
 // forge replaces the liars' updates by those that their attack makes from the round's updates. The
 // updates must be in order of node names, and must not be shared.
-func (t *trial) forge(number int, each []fedavg.Named) error {
+func (t *trial) forge(number int, steps []int32, each []fedavg.Named) error {
 	var honest, liars []fedavg.Named
 	for _, u := range each {
 		if t.lies(t.nodeIndex[u.Node]) {
@@ -68,10 +68,11 @@ func (t *trial) forge(number int, each []fedavg.Named) error {
 	if len(liars) == 0 {
 		return nil
 	}
-	shape := t.algorithm.Shape()
+	a := t.algorithm.At(steps)
+	shape := a.Shape()
 	for i := range shape.Vectors {
 		seed := seeds.Derive("choir/forge/v1", t.seed(number), "", uint64(i))
-		r := &attack.Round{Step: t.algorithm.Grid.Step(), Rand: rand.New(rand.NewPCG(seed, 0)),
+		r := &attack.Round{Step: a.GridOf(i).Step(), Rand: rand.New(rand.NewPCG(seed, 0)),
 			Sent: make([][]float64, len(liars))}
 		for _, u := range honest {
 			r.Honest = append(r.Honest, u.Vectors[i])
@@ -88,7 +89,7 @@ func (t *trial) forge(number int, each []fedavg.Named) error {
 				return fmt.Errorf("%s: the attack sends %d coordinates, want %d", liars[k].Node, len(v),
 					len(liars[k].Vectors[i]))
 			}
-			toGrid(v, liars[k].Vectors[i], t.algorithm.Grid, shape.ClipSquared)
+			toGrid(v, liars[k].Vectors[i], a.GridOf(i), shape.ClipSquared)
 		}
 	}
 	return nil

@@ -60,6 +60,7 @@ type engine struct {
 	workers  []*worker
 	global   []float32
 	state    [][]float32    // server state
+	steps    []int32        // of the adaptive codec, for the next round
 	memories *memories      // of the nodes
 	caches   []fedavg.Cache // by node
 }
@@ -89,12 +90,13 @@ func (e *engine) round(ctx context.Context, number int) (counted int, err error)
 	m := &mathRound{
 		number: number, seed: t.seed(number), global: e.global, shared: t.algorithm.Shared(e.state),
 		drawn: drawn, failed: make([]error, len(drawn)), memories: e.memories, caches: e.caches,
+		steps: e.steps,
 	}
 	next, err := m.run(ctx, t, e.workers, e.state)
 	if err != nil {
 		return 0, err
 	}
-	e.global = next
+	e.global, e.steps = next, m.nextSteps
 	return len(plan.counted()), nil
 }
 
@@ -111,6 +113,8 @@ type mathRound struct {
 	failed   []error      // by index in drawn
 	each     []fedavg.Named
 	collects bool // whether workers leave their updates in each without adding them
+
+	steps, nextSteps []int32 // of the adaptive codec, in this round and after it
 }
 
 // run trains all drawn nodes and combines their updates.
@@ -145,19 +149,21 @@ func (m *mathRound) run(
 		}
 	}
 	if c.Each = m.each; t.algorithm.Trusts() {
-		work := fedavg.Work{Global: m.global, Shared: m.shared,
+		work := fedavg.Work{Global: m.global, Shared: m.shared, Steps: m.steps,
 			Seed: seeds.Derive("choir/trusted/v1", m.seed, "", uint64(m.number))}
 		if c.Trusted, err = workers[0].trusted(ctx, work); err != nil {
 			return nil, err
 		}
 	}
-	return t.algorithm.Combine(m.global, state, c)
+	a := t.algorithm.At(m.steps)
+	m.nextSteps = a.NextSteps(c.Round, c.Sum)
+	return a.Combine(m.global, state, c)
 }
 
 // addCollected lets the liars forge their updates, and adds up all updates.
 func (m *mathRound) addCollected(t *trial) (*fedavg.Sum, error) {
 	if t.attack != nil {
-		if err := t.forge(m.number, m.each); err != nil {
+		if err := t.forge(m.number, m.steps, m.each); err != nil {
 			return nil, err
 		}
 	}
@@ -209,7 +215,7 @@ func (w *worker) train(ctx context.Context, m *mathRound) *fedavg.Sum {
 		u, err := w.update(ctx, p.node, fedavg.Work{
 			Global: m.global, Shared: m.shared, Memory: m.memories.of(p.node), X: w.x, Y: w.y,
 			Source: w.source, Epochs: p.epochs, Round: uint64(m.number), Cache: &m.caches[p.node],
-			Seed: w.trial.nodeSeed(m.number, p.name),
+			Seed: w.trial.nodeSeed(m.number, p.name), Steps: m.steps,
 		})
 		if err == nil && !m.collects {
 			w.trial.sent.Add(int64(u.Bytes()))

@@ -25,6 +25,7 @@ type Snapshot struct {
 	identity string              // of the experiment and its seed
 	global   []float32           // model after Round
 	state    [][]float32         // server state
+	steps    []int32             // of the adaptive codec
 	memories map[int][][]float32 // of the nodes that have one, by index
 	async    *asyncState         // nil unless the strategy is asynchronous
 	compared *comparison         // nil unless the run compares its rounds
@@ -46,6 +47,7 @@ type snapshotHeader struct {
 	State      int         `json:"state"`      // number of server vectors
 	Memory     int         `json:"memory"`     // number of vectors for each node
 	Nodes      []int       `json:"nodes"`      // nodes that have a memory, in order
+	Steps      []int32     `json:"steps,omitempty"`
 	Async      *asyncState `json:"aloft,omitempty"`
 	Compared   *comparison `json:"compared,omitempty"`
 }
@@ -55,7 +57,7 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	h := snapshotHeader{
 		Round: s.Round, Identity: s.identity, Result: s.Result, Parameters: len(s.global),
 		State: len(s.state), Nodes: slices.Sorted(maps.Keys(s.memories)), Async: s.async,
-		Compared: s.compared,
+		Compared: s.compared, Steps: s.steps,
 	}
 	vectors := append([][]float32{s.global}, s.state...)
 	for _, node := range h.Nodes {
@@ -149,7 +151,7 @@ func (h *snapshotHeader) snapshot(b []byte) (*Snapshot, error) {
 		return vs
 	}
 	s := &Snapshot{Round: h.Round, Result: h.Result, identity: h.Identity, compared: h.Compared,
-		memories: map[int][][]float32{}}
+		memories: map[int][][]float32{}, steps: h.Steps}
 	s.global, s.state = take(1)[0], take(h.State)
 	for _, node := range h.Nodes {
 		s.memories[node] = take(h.Memory)
@@ -215,10 +217,11 @@ func (e *engine) restore(s *Snapshot) error {
 	if err := e.trial.restore(); err != nil {
 		return err
 	}
-	if len(s.global) != len(e.global) || len(s.state) != len(e.state) {
+	if len(s.global) != len(e.global) || len(s.state) != len(e.state) ||
+		e.trial.algorithm.CheckSteps(s.steps) != nil {
 		return errSnapshotMismatch
 	}
-	e.global, e.state, e.memories.byNode = s.global, s.state, s.memories
+	e.global, e.state, e.memories.byNode, e.steps = s.global, s.state, s.memories, s.steps
 	return nil
 }
 
@@ -226,7 +229,7 @@ func (e *engine) restore(s *Snapshot) error {
 // asynchronous.
 func (e *engine) keep(round int, underWay *asyncState) error {
 	return e.trial.keep(&Snapshot{Round: round, global: e.global, state: e.state,
-		memories: e.memories.byNode, async: underWay})
+		memories: e.memories.byNode, steps: e.steps, async: underWay})
 }
 
 // keep completes a snapshot and passes it to RunConfig.Keep, unless the round is the last.

@@ -136,7 +136,7 @@ func (b *testbed) Computed(
 		return nil // the run is stopping; the node trains again when the run is resumed
 	}
 	b.mu.Lock()
-	c := b.round(int(round))
+	c, steps := b.round(int(round)), b.stepsOf(name)
 	b.mu.Unlock()
 	b.record(c, name, err)
 	switch {
@@ -145,7 +145,17 @@ func (b *testbed) Computed(
 	case c.collusion == nil:
 		return nil
 	}
-	return b.lying(c, c.collusion.add(name, u))
+	return b.lying(c, c.collusion.add(name, u, steps))
+}
+
+// stepsOf returns the steps with which a node trains in its slot. The caller holds mu.
+func (b *testbed) stepsOf(name string) []int32 {
+	for _, s := range b.inUse {
+		if s.node == name {
+			return s.Steps
+		}
+	}
+	return nil
 }
 
 // Return implements node.Lab.

@@ -126,6 +126,7 @@ func (t *transition) openRound(c *choirv1.OpenRound) error {
 		Model: r.Model, Candidates: digestBytes(r.Candidates), Strategy: r.Strategy,
 		Cohort: r.Cohort, MinimumCohort: spec.MinimumCohort, Goal: r.Goal,
 	})
+	t.recordSteps(j, r)
 	return nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"choir.example/internal/leaf/steps"
+	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -39,4 +40,16 @@ func (j *Job) moveSteps(r *Round, next []int32) error {
 		j.Steps = next
 	}
 	return nil
+}
+
+// recordSteps records the steps of a round that has just opened, if it has any.
+func (t *transition) recordSteps(j *Job, r *Round) {
+	if len(r.Steps) == 0 {
+		return
+	}
+	record := &audit.RoundSteps{Job: j.Name, Round: r.Number, Attempt: r.Attempt}
+	for _, step := range r.Steps {
+		record.Steps = append(record.Steps, int64(step))
+	}
+	t.record(record)
 }

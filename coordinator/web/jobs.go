@@ -190,6 +190,10 @@ func trainingOf(spec *choirv1.JobSpec) []fact {
 	if len(spec.Algorithm) > 0 {
 		local, compression = local.Usual(), compression.Usual()
 	}
+	grid := fact{"Range of a change", fmt.Sprintf("±%g", compression.Range)}
+	if compression.Codec != "" {
+		grid = fact{"Codec", compression.Codec}
+	}
 	return []fact{
 		{"Architecture", architecture},
 		{"Local training",
@@ -197,7 +201,7 @@ func trainingOf(spec *choirv1.JobSpec) []fact {
 				local.Batch, local.LearningRate)},
 		{"Strategy", cmp.Or(s.Strategy.Name, "fedavg")},
 		{"Robust rule", cmp.Or(s.Robust.Rule, "mean")},
-		{"Range of a change", fmt.Sprintf("±%g", compression.Range)},
+		grid,
 		{"Clip norm", orZero(s.Privacy.Clip, "none")},
 	}
 }

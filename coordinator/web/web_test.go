@@ -465,7 +465,7 @@ func TestEveryKindOfRecordIsReadable(t *testing.T) {
 		&audit.JobTerms{}, &audit.Decision{}, &audit.OfficerRequired{}, &audit.WrittenOff{},
 		&audit.Dated{}, &audit.ReleaseDeleted{}, &audit.ProtocolAdopted{}, &audit.Baseline{},
 		&audit.GroupsFixed{}, &audit.SharersFixed{}, &audit.GroupsConfirmed{}, &audit.GroupsCounted{},
-		&audit.RoundVoid{},
+		&audit.RoundVoid{}, &audit.RoundSteps{},
 	}
 	for i, r := range records {
 		if r.Kind() != audit.Kind(i+1) {

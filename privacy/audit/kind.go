@@ -47,6 +47,7 @@ const (
 	KindGroupsConfirmed
 	KindGroupsCounted
 	KindRoundVoid
+	KindRoundSteps
 )
 
 // kinds is the table of records. For a new kind, add a constant above, a type with the methods of
@@ -92,6 +93,7 @@ var kinds = [...]recordKind{
 	KindGroupsConfirmed:     kindOf("groups confirmed", (*history).confirmGroups),
 	KindGroupsCounted:       kindOf("groups counted", (*history).countGroups),
 	KindRoundVoid:           kindOf("round void", (*history).void),
+	KindRoundSteps:          kindOf("round steps", (*history).setSteps),
 }
 
 // recordKind tells how to decode and verify records of one kind.

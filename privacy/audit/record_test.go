@@ -100,6 +100,7 @@ var examples = []example{
 	{&GroupsConfirmed{"j", 1, 2, dig(0xaa), []uint64{7, 0}}, "01 26 016a 01 02 <aa> 020700"},
 	{&GroupsCounted{"j", 1, 2, []uint32{2}, []string{"n"}}, "01 27 016a 01 02 0102 01016e"},
 	{&RoundVoid{"j", 1, 2, true}, "01 28 016a 01 02 01"},
+	{&RoundSteps{"j", 1, 2, []int64{-3, 1}}, "01 29 016a 01 02 02 05 02"},
 	{&ReleaseDeleted{"m", 3}, "01 21 016d 03"},
 	{&ProtocolAdopted{3}, "01 22 03"},
 	{&Baseline{"j", "m", 3, [32]byte{}}, "01 23 016a 016d 03" + strings.Repeat("00", 32)},

@@ -40,6 +40,9 @@ type jobHistory struct {
 	made     map[uint64][32]byte // model of each closed training round
 	tested   [][32]byte          // candidates of the closed evaluation round; nil before it
 
+	steps   []int32 // of the adaptive codec, in the last round that had some
+	stepped uint64  // number of that round
+
 	terms            *JobTerms // nil in older logs
 	approved, halted bool      // by an officer
 
@@ -69,6 +72,7 @@ type attemptHistory struct {
 	weight   int64
 	masks    *masking
 	void     bool
+	stepped  bool              // whether its steps are recorded
 	refused  map[string]string // reason of a node's last incident
 }
 

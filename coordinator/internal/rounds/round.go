@@ -181,6 +181,9 @@ func (rs *Rounds) storeNext(
 	if global.Params, err = rs.next(ctx, j, p, r, global.Params, kept, all); err != nil {
 		return m, err
 	}
+	if r.Masks == nil { // masked updates have no votes; unmasking found their steps
+		all.steps = p.At(r.Steps).NextSteps(r.Number, all.sum)
+	}
 	if m.model, err = rs.storeModel(ctx, global); err != nil || len(kept) == 0 {
 		return m, err
 	}

@@ -1,0 +1,53 @@
+package audit
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"choir.example/internal/leaf/steps"
+)
+
+// RoundSteps follows the opening of a training round whose updates are rounded by the adaptive
+// codec. A round with the codec's first steps has no such record.
+type RoundSteps struct {
+	Job     string
+	Round   uint64
+	Attempt uint32
+	Steps   []int64 // of each vector of an update: the grid's step is 2^(step/4)
+}
+
+// Kind returns the kind of the record.
+func (*RoundSteps) Kind() Kind { return KindRoundSteps }
+
+func (r *RoundSteps) visit(v visitor) {
+	visitAttempt(v, &r.Job, &r.Round, &r.Attempt)
+	list(v, &r.Steps, v.int)
+}
+
+// setSteps checks that the steps precede the round's updates, and lie near those before. Under
+// masks a round without steps may lie in between, so only their bounds are checked.
+func (h *history) setSteps(r *RoundSteps) error {
+	j, a, err := h.at(r, r.Job, r.Round, r.Attempt, phaseOpen)
+	if err != nil {
+		return err
+	}
+	next := make([]int32, len(r.Steps))
+	for i, step := range r.Steps {
+		next[i] = int32(min(max(step, steps.Finest-1), steps.Coarsest+1))
+	}
+	if a.masks != nil {
+		j.steps = nil
+	}
+	switch err = steps.Check(j.steps, next); {
+	case a.RoundKind != roundTraining || a.stepped || len(a.batches) > 0 || len(next) == 0:
+		err = errors.New("steps come once, when a training round opens")
+	case j.steps != nil && j.stepped == r.Round && !slices.Equal(j.steps, next):
+		err = errors.New("its attempts have different steps")
+	}
+	if err != nil {
+		return fmt.Errorf("round %d of job %s: %w", r.Round, r.Job, err)
+	}
+	j.steps, j.stepped, a.stepped = next, r.Round, true
+	return nil
+}
