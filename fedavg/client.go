@@ -73,7 +73,7 @@ type Work struct {
 	Examples int            // with Private, the noised count that stands in for the exact one
 
 	Trainer Trainer // of an external model, in place of X and Y
-	// whether the client may overwrite Global of an external model, which saves as much memory. A
+	// whether Update may overwrite Global, which saves as much memory. With an external model, a
 	// strategy without further vectors, scalars or memory must then not read it or Params after Train
 	Spend bool
 }

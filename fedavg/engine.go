@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 
+	"choir.example/internal/leaf/raw"
+	"choir.example/internal/seam/mechanism"
 	"choir.example/model"
 	"choir.example/model/kernel"
 )
@@ -27,48 +29,68 @@ type engine interface {
 type native struct {
 	*Client
 	trainer *model.Trainer
+	spends  bool // see begin
 }
 
-func newNative(c *Client, trainer *model.Trainer) native {
+func newNative(c *Client, trainer *model.Trainer) *native {
 	c.local.Params = make([]float32, c.a.Size())
-	for range 1 + len(c.local.Vectors) {
+	c.q = [][]int32{nil}
+	for range c.local.Vectors {
 		c.q = append(c.q, make([]int32, c.a.Size()))
 	}
-	return native{c, trainer}
+	return &native{Client: c, trainer: trainer}
 }
 
-func (native) begin(*Work) error              { return nil }
-func (c native) touched() []model.Range       { return c.trainer.Touched() }
-func (native) apart(part []float32) []float32 { return part }
+// begin finds memory for the delta's integers. If the work allows it, they take the place of the
+// global model, which nobody reads after subtract. Shared noise writes them during the training.
+func (c *native) begin(w *Work) error {
+	spent := c.spends
+	if c.spends = w.Spend && !mechanism.SharesNoise(c.a.Privacy); c.spends {
+		c.q[0] = nil
+	} else if spent || c.q[0] == nil {
+		c.q[0] = make([]int32, c.a.Size())
+	}
+	return nil
+}
 
-func (c native) train(ctx context.Context, cfg model.TrainConfig) (model.Training, error) {
+func (c *native) touched() []model.Range       { return c.trainer.Touched() }
+func (*native) apart(part []float32) []float32 { return part }
+
+func (c *native) train(ctx context.Context, cfg model.TrainConfig) (model.Training, error) {
 	w := c.local.work
 	cfg.Private = w.Private // no strategy can leave it out
+	cfg.Start = c.local.Global
 	if w.Source != nil {
 		return c.trainer.TrainFrom(ctx, c.local.Params, w.Source, cfg)
 	}
 	return c.trainer.Train(ctx, c.local.Params, w.X, w.Y, cfg)
 }
 
-func (c native) loss(context.Context) (float64, error) {
+func (c *native) loss(context.Context) (float64, error) {
 	if from := c.local.work.Source; from != nil {
 		return c.trainer.LossFrom(c.local.Global, from)
 	}
 	return c.trainer.Loss(c.local.Global, c.local.work.X, c.local.work.Y)
 }
 
-func (c native) subtract() {
+func (c *native) subtract() {
 	c.findChanged()
 	for _, r := range c.changed {
 		kernel.Axpy(c.local.Params[r.From:r.To], -1, c.local.Global[r.From:r.To])
 	}
+	if c.spends {
+		c.q[0] = raw.Ints(c.local.Global)
+		clear(c.q[0])
+	}
 }
 
 // findChanged finds the parts that changed, and zeroes the update's vectors.
-func (c native) findChanged() {
+func (c *native) findChanged() {
 	for _, q := range c.q {
 		for _, r := range c.changed {
-			clear(q[r.From:r.To])
+			if q != nil {
+				clear(q[r.From:r.To])
+			}
 		}
 	}
 	c.changed = append(c.changed[:0], c.local.Touched()...)
@@ -79,7 +101,7 @@ func (c native) findChanged() {
 
 // changedElsewhere reports whether the strategy wrote where training did not. Looking costs less
 // than quantising zeros.
-func (c native) changedElsewhere() bool {
+func (c *native) changedElsewhere() bool {
 	l, at := &c.local, 0
 	same := func(to int) bool {
 		for _, v := range l.Vectors {

@@ -41,25 +41,14 @@ func (a *Algorithm) step(
 		State: state[:needs.State],
 		Count: int(s.Count), Fleet: c.Fleet, Public: a.Public,
 	}
-	for i := range s.Vectors {
-		mean, err := a.combine(i, &c, each, state[needs.State:])
-		if err != nil {
-			return nil, err
-		}
-		size := step(i)
-		for k, v := range mean {
-			mean[k] = float64(v * size)
-		}
-		r.means = append(r.means, mean)
-	}
 	for i := range needs.Scalars {
 		r.scalars = append(r.scalars, a.scalar(i, s, each))
 	}
 	if needs.Each {
 		r.Each = singles(each, step(0))
 	}
-	if err := a.Strategy.Server(r); err != nil {
-		return nil, serverError(err)
+	if err := a.serve(r, &c, each, state[needs.State:], step); err != nil {
+		return nil, err
 	}
 	a.combineRunning(r.Next, s, each)
 	if err := a.checkStep(r.Next, state); err != nil {

@@ -146,5 +146,5 @@ func (m ownFormat) encode() ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("encode %s: %w", what, err)
 	}
-	return safetensors.Encode(description, m.Network.c.Tensors.FileTensors(m.Params, m.Quantised))
+	return m.Network.c.Tensors.Encode(description, m.Params, m.Quantised)
 }

@@ -51,7 +51,7 @@ func TestSparseFileRefuses(t *testing.T) {
 	kept, mask := flat.PackSparse(q[0].Weights) // 99 weights: the last byte has 5 bits to spare
 	encoded := func(kept, mask []byte, name string) []byte {
 		var ts []safetensors.Tensor
-		for _, own := range n.c.Tensors.FileTensors(nil, q) {
+		for _, own := range tensorsOf(t, n, nil, q) {
 			switch own.Name {
 			case "layers.0.weight":
 				own.Body, own.Shape = kept, []int{len(kept)}

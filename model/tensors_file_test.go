@@ -32,7 +32,7 @@ func TestReadTensors(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := network.Initial(1)
-	ts := network.c.Tensors.FileTensors(want, nil)
+	ts := tensorsOf(t, network, want, nil)
 	rename := func(names ...string) []safetensors.Tensor {
 		out := slices.Clone(ts)
 		for i, name := range names {
@@ -81,7 +81,7 @@ func TestReadTensors(t *testing.T) {
 		t.Fatal(err)
 	}
 	want = alike.Initial(1)
-	ts = alike.c.Tensors.FileTensors(want, nil)
+	ts = tensorsOf(t, alike, want, nil)
 	numbered := rename("8.bias", "8.weight", "10.bias", "10.weight")
 	if got, err := alike.ReadTensors(foreign(numbered...)); err != nil || !slices.Equal(got, want) {
 		t.Errorf("numbers in names: %v, %v, want %v", got, err, want)
@@ -91,4 +91,22 @@ func TestReadTensors(t *testing.T) {
 		!strings.Contains(err.Error(), "no other name tells") {
 		t.Errorf("two tensors of one shape: %v", err)
 	}
+}
+
+// tensorsOf returns the tensors of a network's file, in the network's order.
+func tensorsOf(t *testing.T, n *Network, params []float32, q []Int8Tensor) []safetensors.Tensor {
+	t.Helper()
+	file, err := n.c.Tensors.Encode("", params, q)
+	if err != nil {
+		t.Fatal(err)
+	}
+	f, err := safetensors.Read(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	place := func(own safetensors.Tensor) int {
+		return slices.IndexFunc(n.Tensors(), func(t Tensor) bool { return t.Name == own.Name })
+	}
+	slices.SortStableFunc(f.Tensors, func(a, b safetensors.Tensor) int { return place(a) - place(b) })
+	return f.Tensors
 }

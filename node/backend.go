@@ -94,6 +94,7 @@ func (byChoir) evaluateOwn(context.Context) (model.Evaluation, error) {
 func (byChoir) update(
 	ctx context.Context, client *fedavg.Client, work fedavg.Work,
 ) (*fedavg.Update, error) {
+	work.Spend = true // each task decodes its own model
 	return client.Update(ctx, work)
 }
 

@@ -9,11 +9,11 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
-	"runtime/debug"
 	"slices"
 	"time"
 
 	outside "choir.example/internal/job/trainer"
+	"choir.example/internal/leaf/memory"
 	"choir.example/model"
 )
 
@@ -179,13 +179,7 @@ func probeSaved(s *outside.Session) error {
 	return nil
 }
 
-// large is the size in bytes from which copies of a model are not left to the garbage collector,
-// which would let them double the node's memory.
-const large = 64 << 20
+const large = memory.Large
 
 // freeIfLarge returns unused memory to the system, after work on a model of that many bytes.
-func freeIfLarge(bytes int) {
-	if bytes >= large {
-		debug.FreeOSMemory()
-	}
-}
+func freeIfLarge(bytes int) { memory.Release(bytes) }

@@ -85,10 +85,10 @@ func (p partials) read(name string) (body []byte) {
 	}
 	path := filepath.Join(p.dir, name)
 	file, _ := os.ReadFile(path)
-	rest := file
+	rest, body := file, file[:0] // the contents move to the front
 	for len(rest) >= 4 && uint64(binary.BigEndian.Uint32(rest)) <= uint64(len(rest)-4) {
 		end := 4 + int(binary.BigEndian.Uint32(rest))
-		part, err := p.box.Open(segmentPlace(name, len(body)), rest[4:end])
+		part, err := p.box.OpenInPlace(segmentPlace(name, len(body)), rest[4:end])
 		if err != nil {
 			break
 		}
@@ -96,6 +96,9 @@ func (p partials) read(name string) (body []byte) {
 	}
 	if len(rest) > 0 {
 		_ = os.Truncate(path, int64(len(file)-len(rest)))
+	}
+	if len(body) == 0 {
+		return nil
 	}
 	return body
 }

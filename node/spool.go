@@ -87,7 +87,7 @@ func (s *spool) read(name string) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read spool: %w", err)
 	}
-	payload, err := s.box.Open([]byte("spool|"+name), sealed)
+	payload, err := s.box.OpenInPlace([]byte("spool|"+name), sealed)
 	if err != nil {
 		return nil, fmt.Errorf("spooled update %s: %w", name, err)
 	}

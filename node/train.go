@@ -13,6 +13,7 @@ import (
 	"choir.example/internal/job/encoding"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/protect"
+	"choir.example/internal/leaf/memory"
 	"choir.example/internal/leaf/protocol"
 	"choir.example/internal/leaf/seeds"
 	"choir.example/internal/wire/rpc"
@@ -108,6 +109,7 @@ func (w *trainer) work(
 	defer cancel()
 	do(func() { u, err = w.compute(bounded, t, s) })
 	w.busy.Store(false)
+	w.dropBuffers(s)
 	if lie := w.reportUpdate(t, u, err); lie != nil {
 		leave()
 		leave = func() {}
@@ -121,6 +123,14 @@ func (w *trainer) work(
 		return fmt.Errorf("round %d of job %s: %w", t.Key.GetRound(), t.Job.Name, err)
 	}
 	return nil
+}
+
+// dropBuffers frees what training a large model took. The update has memory of its own.
+func (w *trainer) dropBuffers(s *parsedJob) {
+	if bytes := 4 * s.Network.Size(); bytes >= memory.Large && w.slot == &w.ownSlot {
+		w.ownSlot.client = nil
+		memory.Release(bytes)
+	}
 }
 
 // erasureTries is how often a node begins a piece of work whose rows are erased meanwhile.
@@ -437,6 +447,8 @@ func (w *trainer) evaluate(
 	}
 	u := &fedavg.Update{}
 	for _, id := range t.Candidates {
+		w.takeBack() // one model at a time
+		memory.Release(4 * s.Network.Size())
 		m, err := w.model(ctx, id, s.Schema)
 		if err == nil && m.Schema == nil && s.Schema != nil {
 			err = fmt.Errorf("model %x has no schema", id)
@@ -462,6 +474,7 @@ func (w *trainer) model(
 	if err != nil {
 		return nil, err
 	}
+	defer memory.Release(len(body))
 	m, err := model.DecodeAny(body)
 	if err != nil {
 		return nil, fmt.Errorf("model %x: %w", id, err)

@@ -15,6 +15,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/yamlfile"
+	"choir.example/internal/leaf/memory"
 	"choir.example/model/kernel"
 	"choir.example/privacy/seal"
 	"github.com/alecthomas/kong"
@@ -66,7 +67,10 @@ const (
 	exitUsage = 2 // wrong usage
 )
 
-func main() { os.Exit(process(&cli.Terminal{Out: os.Stdout, Err: os.Stderr})) }
+func main() {
+	memory.Pace()
+	os.Exit(process(&cli.Terminal{Out: os.Stdout, Err: os.Stderr}))
+}
 
 // process runs the command line of this process and returns the exit code.
 func process(t *cli.Terminal) int {

@@ -44,8 +44,7 @@ func (s *Store) PutQuorumFrom(
 	if d.commit(); d.err != nil {
 		return id, nil, d.err
 	}
-	return s.quorum(ctx, id, func() error { return nil },
-		func(ctx context.Context, p Peer) error { return s.Send(ctx, p, id) })
+	return s.replicate(ctx, id)
 }
 
 // draft is a blob that is being written. A large one goes to the disk leaf by leaf.

@@ -108,12 +108,23 @@ func fetch(ctx context.Context, p Peer, id [32]byte, take func(blobStream) error
 func (s *Store) PutQuorum(
 	ctx context.Context, body []byte,
 ) (id [32]byte, holders []string, err error) {
-	id = blob.ID(body)
+	if id = blob.ID(body); len(body) > memoryBytes { // a slow peer must not keep it in memory
+		if err := s.Keep(id, body); err != nil {
+			return id, nil, &OwnDiskError{err}
+		}
+		return s.replicate(ctx, id)
+	}
 	return s.quorum(ctx, id, func() error { return s.Keep(id, body) },
 		func(ctx context.Context, p Peer) error {
 			return put(ctx, p, int64(len(body)),
 				func(send func(*choirv1.BlobChunk) error) error { return Send(id[:], body, send) })
 		})
+}
+
+// replicate is PutQuorum for a blob that is on this disk.
+func (s *Store) replicate(ctx context.Context, id [32]byte) ([32]byte, []string, error) {
+	return s.quorum(ctx, id, func() error { return nil },
+		func(ctx context.Context, p Peer) error { return s.Send(ctx, p, id) })
 }
 
 // quorum calls keep for this disk and send for each peer, and waits for a majority.

@@ -12,6 +12,7 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/memory"
 	"choir.example/internal/leaf/protocol"
 	"choir.example/internal/leaf/seeds"
 	"choir.example/model"
@@ -183,6 +184,8 @@ func (rs *Rounds) initial(ctx context.Context, j *state.Job) (state.Digest, erro
 
 // storeModel encodes a model and stores it on a quorum.
 func (rs *Rounds) storeModel(ctx context.Context, m *model.Model) (state.Digest, error) {
+	memory.Release(4 * len(m.Params)) // what it was made of
+	defer memory.Release(4 * len(m.Params))
 	body, err := m.Encode()
 	if err != nil {
 		return state.Digest{}, &abandonError{err.Error()}
@@ -258,6 +261,7 @@ func (rs *Rounds) kept(ctx context.Context, p *ParsedJob, id state.Digest) ([][]
 	if err != nil {
 		return nil, &abandonError{fmt.Sprintf("state %v of the strategy is lost: %v", id, err)}
 	}
+	defer memory.Release(len(body))
 	kept, err := fedavg.DecodeState(body, len(p.FirstState()), p.Size())
 	if err != nil {
 		return nil, &abandonError{fmt.Sprintf("state %v of the strategy: %v", id, err)}

@@ -9,6 +9,7 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/stopping"
+	"choir.example/internal/leaf/memory"
 	"choir.example/internal/leaf/seeds"
 	"choir.example/model"
 	"choir.example/model/data"
@@ -87,12 +88,13 @@ func (rs *Rounds) publish(ctx context.Context, term uint64, job, spent string) e
 		names := jobspec.Variants(spec)
 		cmd.Round, cmd.Evaluation = winner.Round, j.Closed(spec.Rounds+1).Key(job)
 		for i, id := range winner.Variants {
-			body, err := rs.blobs.Get(ctx, id)
+			file, err := rs.blobs.Open(ctx, id)
 			if err != nil {
 				return &abandonError{fmt.Sprintf("variant %s is lost: %v", names[i], err)}
 			}
+			file.Close()
 			cmd.Variants = append(cmd.Variants,
-				&choirv1.Variant{Name: names[i], Blob: id[:], Bytes: uint64(len(body))})
+				&choirv1.Variant{Name: names[i], Blob: id[:], Bytes: uint64(file.Size())})
 		}
 	}
 	return rs.ProposeAsLeader(ctx,
@@ -188,6 +190,7 @@ func (rs *Rounds) LoadModel(ctx context.Context, id state.Digest) (*model.Model,
 	if err != nil {
 		return nil, &abandonError{fmt.Sprintf("model %v is lost: %v", id, err)}
 	}
+	defer memory.Release(len(body))
 	m, err := model.DecodeAny(body)
 	if err != nil {
 		return nil, &abandonError{fmt.Sprintf("model %v: %v", id, err)}

@@ -12,6 +12,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/job/encoding"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/memory"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -24,6 +25,7 @@ func (rs *Rounds) round(ctx context.Context, term uint64, job string) error {
 	if err != nil {
 		return err
 	}
+	defer rs.tidy(job)
 	updates := rs.aggregationOf(job, r)          // plain or masked
 	if err := updates.collect(ctx); err != nil { // 4: every coordinator ingests; the leader waits
 		return err
@@ -41,6 +43,15 @@ func (rs *Rounds) round(ctx context.Context, term uint64, job string) error {
 		return err
 	}
 	return rs.close(ctx, job, r, counted, made) // 8
+}
+
+// tidy frees the sum and the models of a round, before the updates of the next one arrive.
+func (rs *Rounds) tidy(job string) {
+	if j := rs.Replica.State().Jobs[job]; j != nil {
+		if p, err := rs.ParsedJob(j); err == nil {
+			memory.Release(4 * p.Network.Size())
+		}
+	}
 }
 
 // open returns the job's active round, or plans and opens one.
@@ -170,6 +181,7 @@ func (rs *Rounds) storeStatistics(
 func (rs *Rounds) storeNext(
 	ctx context.Context, j *state.Job, p *ParsedJob, r *state.Round, all *roundUpdates,
 ) (m roundResult, err error) {
+	memory.Release(4 * p.Network.Size()) // what the sum was made of
 	global, err := rs.LoadModel(ctx, r.Model)
 	if err != nil {
 		return m, err

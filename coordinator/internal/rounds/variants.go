@@ -6,6 +6,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/memory"
 	"choir.example/internal/leaf/seeds"
 	"choir.example/model"
 	"choir.example/model/compress"
@@ -31,6 +32,7 @@ func (rs *Rounds) compressed(
 	}
 	var out []*choirv1.Variant
 	for _, name := range jobspec.Variants(p.spec) {
+		memory.Release(4 * len(c.float.Params)) // the variant before
 		m, err := c.variant(ctx, name)
 		if err := ctx.Err(); err != nil {
 			return nil, err
@@ -38,6 +40,7 @@ func (rs *Rounds) compressed(
 		if err != nil { // a retry would fail too: the same model and seed give the same variants
 			return nil, &abandonError{err.Error()}
 		}
+		memory.Release(4 * len(c.float.Params))
 		body, err := m.Encode()
 		if err != nil {
 			return nil, &abandonError{err.Error()}

@@ -15,8 +15,31 @@ import (
 // weight tensor comes with a tensor of scales, and with a mask if it is sparse, and all others stay
 // float32. Weight tensors have their outputs first, as in other programs.
 
-// FileTensors returns the tensors of a file that holds params, or quantised if it is not nil.
-func (l Layout) FileTensors(params []float32, quantised []Int8Tensor) []safetensors.Tensor {
+// Encode returns the file that holds params, or quantised if it is not nil. The file is the only
+// copy that it makes.
+func (l Layout) Encode(
+	description string, params []float32, quantised []Int8Tensor,
+) ([]byte, error) {
+	ts := l.unturned(params, quantised)
+	file, err := safetensors.Encode(description, ts)
+	if err != nil || quantised != nil {
+		return file, err
+	}
+	bodies, end := map[string][]byte{}, len(file)
+	for _, t := range slices.Backward(ts) { // Encode has sorted them as in the file
+		bodies[t.Name], end = file[end-len(t.Body):end], end-len(t.Body)
+	}
+	for _, t := range l {
+		if t.Weight && !t.Grows {
+			transpose(raw.Floats(bodies[t.Name]), params[t.Offset:][:t.Len()], t.Len()/t.Outputs())
+		}
+	}
+	return file, nil
+}
+
+// unturned returns the tensors of that file, in the memory of the arguments. So float32 weights
+// still have their inputs first.
+func (l Layout) unturned(params []float32, quantised []Int8Tensor) []safetensors.Tensor {
 	var ts []safetensors.Tensor
 	for i, t := range l {
 		switch {
@@ -24,7 +47,7 @@ func (l Layout) FileTensors(params []float32, quantised []Int8Tensor) []safetens
 			used := withoutEnd(params[t.Offset:][:t.Len()])
 			ts = append(ts, stored(t.Name, "F32", []int{len(used)}, raw.Bytes(used)))
 		case quantised == nil:
-			ts = append(ts, stored(t.Name, "F32", FileShape(t), raw.Bytes(ToFile(t, params))))
+			ts = append(ts, stored(t.Name, "F32", FileShape(t), raw.Bytes(params[t.Offset:][:t.Len()])))
 		case t.scales() > 0:
 			ts = append(ts, quantised[i].inFile(t)...)
 		default:
@@ -182,25 +205,28 @@ func ToFile(t Tensor, params []float32) []float32 {
 	if !t.Weight {
 		return slices.Clone(body)
 	}
-	return transposed(body, t.Len()/t.Outputs(), t.Outputs())
+	turned := make([]float32, len(body))
+	transpose(turned, body, t.Len()/t.Outputs())
+	return turned
 }
 
 // fromFile reads the tensor into the flat parameters.
 func (t Tensor) fromFile(params []float32, file []byte) error {
 	body := params[t.Offset : t.Offset+t.Len()]
-	if err := unpackFinite(body, file); err != nil || !t.Weight {
-		return err
+	if !t.Weight {
+		return unpackFinite(body, file)
 	}
-	copy(body, transposed(body, t.Outputs(), t.Len()/t.Outputs()))
+	if transpose(body, raw.Floats(file), t.Outputs()); !Finite(body) {
+		return ErrNaN
+	}
 	return nil
 }
 
-// transposed returns a copy of a matrix of rows × columns as columns × rows.
-func transposed(x []float32, rows, columns int) []float32 {
-	y := make([]float32, len(x))
-	kernel.Transpose(kernel.Matrix{Data: y, Stride: rows}, kernel.Matrix{Data: x, Stride: columns},
+// transpose writes a matrix of so many rows as one of so many columns.
+func transpose(dst, x []float32, rows int) {
+	columns := len(x) / rows
+	kernel.Transpose(kernel.Matrix{Data: dst, Stride: rows}, kernel.Matrix{Data: x, Stride: columns},
 		rows, columns)
-	return y
 }
 
 func unpackFinite(dst []float32, body []byte) error {

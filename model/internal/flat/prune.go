@@ -5,7 +5,7 @@ import "slices"
 // Prune sets the share of weights with the smallest magnitudes to 0. Among equal ones, the first
 // go.
 func (l Layout) Prune(params []float32, share float64) {
-	var sizes []float32
+	sizes := make([]float32, 0, len(params))
 	var weights [][]float32 // the parts that become int8
 	for _, t := range l {
 		if t.scales() > 0 {

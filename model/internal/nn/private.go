@@ -97,7 +97,8 @@ func (t *Trainer) trainPrivately(
 	t.touched = append(t.touched[:0], flat.Range{From: 0, To: len(params)})
 	t.stepped = append(t.stepped[:0], t.touched...)
 	t.state.begin(len(params), t.touched, cfg.Optimiser)
-	t.Reset(t.before, params)
+	t.remember(params, cfg.Start)
+	defer t.forget()
 	if done, err = t.privateSteps(ctx, params, x, y, cfg); err == nil {
 		err = t.explain(nil, params, nil, done) // without the examples, which it would quote
 	}

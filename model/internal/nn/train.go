@@ -1,13 +1,16 @@
 package nn
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"slices"
 
+	"choir.example/internal/leaf/raw"
 	"choir.example/internal/leaf/setting"
 	"choir.example/internal/seam/family"
 	"choir.example/model/internal/flat"
@@ -41,6 +44,9 @@ type TrainConfig struct {
 	Redraw func(epoch int)
 	// Private trains with differential privacy, unless it is nil.
 	Private *Private
+	// Start may be another copy of the parameters, which does not change during the training. The
+	// trainer then needs none of its own to go back to. It ignores one that differs.
+	Start []float32
 }
 
 // Validate returns an error that names the first setting out of range.
@@ -87,9 +93,10 @@ type Trainer struct {
 	tables  []*tables    // one for each node; nil unless it is a lookup
 	touched []flat.Range // parameters that this training may change
 	stepped []flat.Range // parameters with a gradient in this step
-	// copy of the touched parameters before training, to restore them after an error
+	// the touched parameters before this training, to restore them after an error
 	before []float32
-	matrix inMemory // the examples of Train
+	copied []float32 // memory for before, unless the caller has a copy
+	matrix inMemory  // the examples of Train
 	pcg    rand.PCG
 	rng    *rand.Rand
 	state  // for everything but plain SGD
@@ -102,9 +109,7 @@ func NewTrainer(network *Network, batch int) (*Trainer, error) {
 	if err := network.CheckBatch(batch); err != nil {
 		return nil, fmt.Errorf("trainer: %w", err)
 	}
-	t := allocateTrainer(network, batch)
-	t.before = make([]float32, network.Size())
-	return t, nil
+	return allocateTrainer(network, batch), nil
 }
 
 // allocateTrainer returns a trainer with the buffers of the forward and the backward pass.
@@ -184,7 +189,8 @@ func (t *Trainer) Train(
 func (t *Trainer) run(
 	ctx context.Context, params []float32, from family.Source, x []float32, cfg *TrainConfig,
 ) (Training, error) {
-	t.Reset(t.before, params)
+	t.remember(params, cfg.Start)
+	defer t.forget()
 	done, err := t.epochs(ctx, params, from, x, cfg)
 	if err == nil || errors.Is(err, ErrDiverged) {
 		err = t.explain(err, params, x, done)
@@ -195,6 +201,24 @@ func (t *Trainer) run(
 	}
 	return done, nil
 }
+
+// remember sets before for one training.
+func (t *Trainer) remember(params, start []float32) {
+	differs := func(r flat.Range) bool {
+		return !bytes.Equal(raw.Bytes(params[r.From:r.To]), raw.Bytes(start[r.From:r.To]))
+	}
+	if t.before = start; len(start) != len(params) || len(start) > 0 && &start[0] == &params[0] ||
+		slices.ContainsFunc(t.touched, differs) {
+		if t.copied == nil {
+			t.copied = make([]float32, len(params))
+		}
+		t.before = t.copied
+		t.Reset(t.before, params)
+	}
+}
+
+// forget lets go of the caller's copy.
+func (t *Trainer) forget() { t.before = nil }
 
 func (t *Trainer) epochs(
 	ctx context.Context, params []float32, from family.Source, x []float32, cfg *TrainConfig,
