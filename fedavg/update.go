@@ -26,6 +26,7 @@ import (
 	"slices"
 
 	"choir.example/internal/leaf/canon"
+	"choir.example/internal/leaf/entropy"
 	"choir.example/internal/leaf/head"
 	"choir.example/model"
 	"choir.example/model/codec"
@@ -218,15 +219,20 @@ func checkVector(v []int32, length int, limit int32, clipSquared int64) error {
 	if len(v) != length {
 		return fmt.Errorf("length %d, want %d", len(v), length)
 	}
+	if int64(1)<<(entropy.Width(v)-1) > int64(limit) {
+		if i := slices.IndexFunc(v, func(q int32) bool { return q > limit || q < -limit }); i >= 0 {
+			return fmt.Errorf("coordinate %d: %s", i, outside(v[i], limit))
+		}
+	}
+	if clipSquared <= 0 {
+		return nil
+	}
 	// rounded above 2^53, in the same order as codec.Clip does, so that both see the same norm
 	var squared float64
-	for i, q := range v {
-		if q > limit || q < -limit {
-			return fmt.Errorf("coordinate %d: %s", i, outside(q, limit))
-		}
+	for _, q := range v {
 		squared += float64(int64(q) * int64(q))
 	}
-	if clipSquared > 0 && squared > float64(clipSquared) {
+	if squared > float64(clipSquared) {
 		return fmt.Errorf("norm exceeds the clip norm")
 	}
 	return nil

@@ -34,7 +34,7 @@ func eachCase(b *testing.B, do func(b *testing.B, c codedCase, x []float32, q []
 	}
 }
 
-// BenchmarkEncode rounds float32 stochastically, checks the integers, and writes a coded payload.
+// BenchmarkEncode rounds float32, checks the integers, and writes a coded payload.
 func BenchmarkEncode(b *testing.B) {
 	eachCase(b, func(b *testing.B, c codedCase, x []float32, q []int32, _ []byte) {
 		c.encode(b, x, q)

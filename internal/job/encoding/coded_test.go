@@ -49,7 +49,12 @@ var codedCases = []codedCase{
 
 // encode rounds x into q, and returns its payload.
 func (c codedCase) encode(t testing.TB, x []float32, q []int32) []byte {
-	_, err := codec.Grid{Range: c.step * codec.MaxQ}.QuantiseRandomly(x, q, rand.NewPCG(3, 4))
+	var err error
+	if grid := (codec.Grid{Range: c.step * codec.MaxQ}); c.name == "difference" {
+		_, err = grid.Quantise(x, q) // on the way down, to the nearest
+	} else {
+		_, err = grid.QuantiseRandomly(x, q, rand.NewPCG(3, 4))
+	}
 	ok(t, err)
 	u := &fedavg.Update{Vectors: [][]int32{q}, Weight: 1}
 	return must(encoding.Of(codedShape(len(q))).Encode(fedavg.Header{}, u))(t)

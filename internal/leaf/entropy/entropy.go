@@ -44,7 +44,7 @@ func bitsOf[T int32 | int64]() int {
 // scratch is the memory for the lists of one block. It lives on the stack.
 type scratch struct {
 	runs, values [Block]uint64
-	nested       [Block + 16]uint64 // each level of sparse lists has a third of the one above
+	nested       [Block + 32]uint64 // each level of sparse lists has a third of the one above
 }
 
 // Append appends the encoding of v to dst.
@@ -83,17 +83,31 @@ func appendBlock[T int32 | int64](dst []byte, v []T, s *scratch) []byte {
 // gather finds the non-zero integers of v and the run of zeros before each, and returns their
 // number. It may write to one more place than that, if v has it.
 func gather[T int32 | int64 | uint64](v []T, runs, values []uint64) (n int) {
-	for i, x := range v {
+	i := 0
+	for ; i+4 <= len(v) && n+4 <= len(runs); i += 4 { // no jumps, which could not be predicted
+		four, places, at := v[i:i+4:i+4], runs[n:n+4:n+4], uint64(i)
+		a := oneIf(four[0] != 0)
+		b := a + oneIf(four[1] != 0)
+		c := b + oneIf(four[2] != 0)
+		places[0], places[a&3], places[b&3], places[c&3] = at, at+1, at+2, at+3
+		n += c + oneIf(four[3] != 0)
+	}
+	for ; i < len(v); i++ {
 		runs[n] = uint64(i)
-		if x != 0 { // no jump, which the processor could not predict
-			n++
-		}
+		n += oneIf(v[i] != 0)
 	}
 	next := uint64(0)
 	for i, at := range runs[:n] {
 		runs[i], values[i], next = at-next, uint64(v[at]), at+1
 	}
 	return n
+}
+
+func oneIf(b bool) int {
+	if b {
+		return 1
+	}
+	return 0
 }
 
 // Decode fills dst from the front of b, and returns the rest of b. It allocates nothing, and its

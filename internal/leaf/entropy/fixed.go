@@ -7,11 +7,14 @@ import (
 
 // Width returns the fewest bits that hold each of v in two's complement.
 func Width(v []int32) int {
-	var union int32
-	for _, x := range v {
-		union |= x ^ x>>31
+	var union uint32 // of the places where a bit differs from the one below it
+	for ; len(v) >= 4; v = v[4:] {
+		union |= uint32((v[0] ^ v[0]<<1) | (v[1] ^ v[1]<<1) | (v[2] ^ v[2]<<1) | (v[3] ^ v[3]<<1))
 	}
-	return 1 + bits.Len32(uint32(union))
+	for _, x := range v {
+		union |= uint32(x ^ x<<1)
+	}
+	return bits.Len32(union | 1)
 }
 
 // FixedSize is the number of bytes that n integers of a width take.

@@ -1,6 +1,9 @@
 package entropy
 
-import "math/bits"
+import (
+	"math"
+	"math/bits"
+)
 
 // A list of numbers below 2^63 begins with two bits that name its code. The reader knows its
 // length.
@@ -24,10 +27,7 @@ func (w *writer) list(u, nested []uint64) {
 	var sum, union uint64
 	var nonZero int
 	for _, x := range u {
-		sum, union = sum+x, union|x
-		if x != 0 {
-			nonZero++
-		}
+		sum, union, nonZero = sum+x, union|x, nonZero+oneIf(x != 0)
 	}
 	width := uint(bits.Len64(union))
 	if nonZero > 0 && len(u) >= leastSparse && nonZero <= len(u)/3 {
@@ -57,17 +57,17 @@ func choose(u []uint64, sum uint64, width uint) (code int, k uint) {
 	// The order of gamma codes follows the mean logarithm, of every fourth number.
 	var logs uint64
 	for i := 0; i < len(u); i += 4 {
-		logs += uint64(bits.Len64(u[i]))
+		logs += uint64(log2(2*u[i] + 1))
 	}
 	gammaK := uint(max(1, (logs+n/16)/((n+3)/4)) - 1)
 	var quotients, lengths uint64
 	for _, x := range u {
 		quotients += x >> (riceK & 63)
-		lengths += uint64(bits.Len64(x>>(gammaK&63) + 1 | 1))
+		lengths += uint64(log2(x>>(gammaK&63) + 1))
 	}
 	packedBits := 5 + n*uint64(width)
 	riceBits := (n+1)*uint64(riceK) + n + quotients
-	gammaBits := (n+1)*uint64(gammaK) + 2*lengths - n
+	gammaBits := (n+1)*uint64(gammaK) + n + 2*lengths
 	switch min(packedBits, riceBits, gammaBits) {
 	case packedBits:
 		return packed, width
@@ -91,38 +91,55 @@ func (w *writer) packed(u []uint64, width uint) {
 	}
 }
 
+// rice writes Rice codes. Like the other loops below, it keeps a word of codes in a register. The
+// masks of shifts change nothing, but save the compiler's checks.
 func (w *writer) rice(u []uint64, k uint) {
 	w.unary(uint64(k))
-	k &= 63
+	var codes uint64
+	var used uint
+	mask := uint64(1)<<k - 1
 	for _, x := range u {
-		q, low := x>>k, x&(1<<k-1)
-		if n := uint(q) + 1 + k; n <= word {
-			w.put((2*low+1)<<(q&63), n)
-		} else {
-			w.unary(q)
-			w.put(low, k)
+		q, low := uint(x>>(k&63)), x&mask
+		if used+q+1+k > word {
+			w.put(codes, used)
+			if codes, used = 0, 0; q+1+k > word {
+				w.unary(uint64(q))
+				w.put(low, k)
+				continue
+			}
 		}
+		codes, used = codes|(2*low+1)<<((used+q)&63), used+q+1+k
 	}
+	w.put(codes, used)
 }
 
 func (w *writer) gamma(u []uint64, k uint) {
 	w.unary(uint64(k))
-	k &= 63
+	var codes uint64
+	var used uint
+	offset := uint64(1) << k
 	for _, x := range u {
-		x += 1 << k
-		top := uint(bits.Len64(x)-1) & 63
-		q, low := top-k, x^1<<top
-		if n := q + 1 + top; n <= word {
-			w.put((2*low+1)<<(q&63), n)
-		} else {
-			w.unary(uint64(q))
-			w.put(low, top)
+		top := log2(x + offset)
+		q, low := top-k, (x+offset)^1<<(top&63)
+		if used+q+1+top > word {
+			w.put(codes, used)
+			if codes, used = 0, 0; q+1+top > word {
+				w.unary(uint64(q))
+				w.put(low, top)
+				continue
+			}
 		}
+		codes, used = codes|(2*low+1)<<((used+q)&63), used+q+1+top
 	}
+	w.put(codes, used)
 }
 
+// log2 returns the place of the highest bit of x, from 1 to 2^53. A float's exponent gives it
+// twice as fast as bits.Len64 does on AMD's processors.
+func log2(x uint64) uint { return uint(math.Float64bits(float64(int64(x)))>>52) - 1023 }
+
 func (w *writer) sparse(u []uint64, n int, nested []uint64) {
-	runs, values, nested := nested[:n+1], nested[n+1:2*n+1], nested[2*n+1:]
+	runs, values, nested := nested[:n+4], nested[n+4:2*n+4], nested[2*n+4:]
 	gather(u, runs, values)
 	for i := range values {
 		values[i]--
@@ -173,21 +190,48 @@ func (r *reader) parameter() uint {
 }
 
 func (r *reader) rice(u []uint64) {
-	k := r.parameter()
-	for i := range u {
-		u[i] = r.unary()<<k | r.take(k) // a block has fewer than 2^18 bits
+	k := r.parameter() & 63
+	mask := uint64(1)<<k - 1
+	for i := 0; i < len(u); {
+		codes, left := r.peek(), uint(word)
+		for ; i < len(u); i++ {
+			q := uint(bits.TrailingZeros64(codes | 1<<word))
+			if q+1+k > left {
+				break
+			}
+			codes >>= (q + 1) & 63
+			u[i], codes, left = uint64(q)<<k|codes&mask, codes>>k, left-(q+1+k)
+		}
+		if r.at += word - left; left == word {
+			u[i] = r.unary()<<k | r.take(k) // a block has fewer than 2^18 bits
+			i++
+		}
 	}
 }
 
 func (r *reader) gamma(u []uint64) {
 	k := r.parameter()
-	for i := range u {
-		top := uint(r.unary()) + k
-		if top > widest {
-			r.bad = true
-			return
+	offset := uint64(1) << k
+	for i := 0; i < len(u); {
+		codes, left := r.peek(), uint(word)
+		for ; i < len(u); i++ {
+			q := uint(bits.TrailingZeros64(codes | 1<<word))
+			n := 2*q + 1 + k
+			if n > left {
+				break
+			}
+			high := offset << (q & 63)
+			u[i], codes, left = codes>>((q+1)&63)&(high-1)+high-offset, codes>>(n&63), left-n
 		}
-		u[i] = r.take(top) + 1<<top - 1<<k
+		if r.at += word - left; left == word {
+			top := uint(r.unary()) + k
+			if top > word {
+				r.bad = true
+				return
+			}
+			u[i] = r.take(top) + 1<<top - offset
+			i++
+		}
 	}
 }
 
