@@ -164,8 +164,8 @@ func (n *fleetNode) upload(ctx context.Context, task *choirv1.Task) error {
 	}
 	u := &rounds.VerifiedUpdate{
 		Digest: sha256.Sum256(fmt.Append(nil, n.name, key)), Dropped: make(chan struct{}),
-		Payload: &encoding.Payload{
-			Payload: fedavg.Payload{Header: fedavg.Header{Node: n.name}, Update: n.f.update}},
+		Node: n.name, Weight: n.f.update.Weight,
+		Plain: (&fedavg.Payload{Header: fedavg.Header{Node: n.name}, Update: n.f.update}).Encode(),
 		// there is no envelope: a batch is kept as its sum
 		SealedTo: func([]string) bool { return false },
 	}

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"bytes"
 	"context"
 	"crypto/ed25519"
 	"crypto/rand"
@@ -391,9 +392,8 @@ func (a *attempt) unmask() *fedavg.Sum {
 	var plain []*encoding.Held
 	for i := range a.survivors.All() {
 		m := a.in[i]
-		p := got(masked.Decode(a.message(m, a.Task, stepInput)))
-		a.ok(masked.Check(p))
-		a.ok(sum.Add(p))
+		payload := a.message(m, a.Task, stepInput)
+		got(sum.AddFrom(bytes.NewReader(payload), int64(len(payload))))
 		answers[i] = a.shares(m)
 		plain = append(plain,
 			got(round.Hold(&got(fedavg.DecodePayload(m.held)).Update, nodeSeed(a.Task, m.name))))

@@ -11,12 +11,10 @@ import (
 // SealTo encrypts bytes to age recipients.
 func SealTo(plain []byte, recipients []string) ([]byte, error) { return sealTo(recipients, plain) }
 
-func sealTo(recipients []string, parts ...[]byte) ([]byte, error) {
+func parseRecipients(recipients []string) (to []age.Recipient, err error) {
 	if len(recipients) == 0 {
 		return nil, fmt.Errorf("seal: no recipients")
 	}
-	var to []age.Recipient
-	size := 200 * (len(recipients) + 1)
 	for _, text := range recipients {
 		r, err := age.ParseX25519Recipient(text)
 		if err != nil {
@@ -24,6 +22,15 @@ func sealTo(recipients []string, parts ...[]byte) ([]byte, error) {
 		}
 		to = append(to, r)
 	}
+	return to, nil
+}
+
+func sealTo(recipients []string, parts ...[]byte) ([]byte, error) {
+	to, err := parseRecipients(recipients)
+	if err != nil {
+		return nil, err
+	}
+	size := 200 * (len(recipients) + 1)
 	for _, p := range parts {
 		size += len(p) + len(p)/4096 + 64
 	}

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"hash"
 	"slices"
 
 	"choir.example/internal/leaf/canon"
@@ -22,10 +23,16 @@ const (
 // UpdateDigest identifies an update: SHA-256 over a domain string and the signed payload. It does
 // not cover the recipients, so an update can be sealed again when the coordinators change.
 func UpdateDigest(payload []byte) [32]byte {
-	h := sha256.New()
-	h.Write([]byte(domainUpdate))
+	h := UpdateHash()
 	h.Write(payload)
 	return [32]byte(h.Sum(nil))
+}
+
+// UpdateHash returns the hash that gives the UpdateDigest of what is written to it.
+func UpdateHash() hash.Hash {
+	h := sha256.New()
+	h.Write([]byte(domainUpdate))
+	return h
 }
 
 // envelopeMessage binds an update to the recipients it is sealed to, sorted.
@@ -104,6 +111,20 @@ func DecryptUpdate(envelope []byte, key *EpochKey) (*SignedUpdate, error) {
 // memory.
 func decodeEnvelope(plain []byte) (*SignedUpdate, error) {
 	r := canon.NewReader(plain)
+	u, err := readEnvelopeHead(r)
+	if err != nil {
+		return nil, err
+	}
+	u.Payload = r.Bytes()
+	if err := r.Close(); err != nil {
+		return nil, err
+	}
+	u.Digest = UpdateDigest(u.Payload)
+	return u, nil
+}
+
+// readEnvelopeHead reads what an envelope has before the length of its payload.
+func readEnvelopeHead(r *canon.Reader) (*SignedUpdate, error) {
 	if v := r.Uint(); r.Err() == nil && v != envelopeVersion {
 		return nil, fmt.Errorf("version %d is not known", v)
 	}
@@ -115,12 +136,7 @@ func decodeEnvelope(plain []byte) (*SignedUpdate, error) {
 		}
 	}
 	u.signature, u.envelope = r.Fixed(ed25519.SignatureSize), r.Fixed(ed25519.SignatureSize)
-	u.Payload = r.Bytes()
-	if err := r.Close(); err != nil {
-		return nil, err
-	}
-	u.Digest = UpdateDigest(u.Payload)
-	return u, nil
+	return u, r.Err()
 }
 
 // SealedTo reports whether the node sealed the update to all of these recipients.

@@ -17,6 +17,17 @@ func topBits(width, words int) []uint64 {
 	return tops
 }
 
+// topsByWidth keeps the results of topBits.
+type topsByWidth [65][]uint64
+
+func (t *topsByWidth) of(c chunk) []uint64 {
+	words := c.size() / 8
+	if len(t[c.Bits]) < words {
+		t[c.Bits] = topBits(c.Bits, words)
+	}
+	return t[c.Bits][:words]
+}
+
 // addPacked adds src to dst. With their top bits cleared, no number carries into the next. The top
 // bits are then added without carry (Warren, Hacker's Delight, section 2-18).
 func addPacked(dst, src []byte, tops []uint64) {

@@ -17,6 +17,11 @@ type Sum struct {
 	owned   bool // whether data may be written
 }
 
+var (
+	errTwice     = errors.New("both masked sums hold the input of one node")
+	errOtherView = errors.New("the masked sums are of different groups, sharers or layouts")
+)
+
 // DecodeSum reads what Sum.Encode or Node.Mask wrote. The sum keeps b, and never writes to it.
 func DecodeSum(b []byte) (*Sum, error) {
 	r := reader{rest: b}
@@ -60,7 +65,7 @@ func (s *Sum) Add(o *Sum) error {
 		s.data, s.owned = bytes.Clone(o.data), true
 		return nil
 	case s.members&o.members != 0:
-		return errors.New("both masked sums hold the input of one node")
+		return errTwice
 	}
 	return s.combine(o, false)
 }
@@ -78,21 +83,18 @@ func (s *Sum) Sub(o *Sum) error {
 
 func (s *Sum) combine(o *Sum, subtract bool) error {
 	if !o.isOf(s.view, s.layout) {
-		return errors.New("the masked sums are of different groups, sharers or layouts")
+		return errOtherView
 	}
 	if !s.owned {
 		s.data, s.owned = bytes.Clone(s.data), true
 	}
-	var tops [65][]uint64 // by width
+	var tops topsByWidth
 	for c := range s.layout.chunks() {
-		packed, words := s.data[c.from:c.to], c.size()/8
-		if len(tops[c.Bits]) < words {
-			tops[c.Bits] = topBits(c.Bits, words)
-		}
+		packed := s.data[c.from:c.to]
 		if subtract {
-			subPacked(packed, o.data[c.from:c.to], tops[c.Bits][:words])
+			subPacked(packed, o.data[c.from:c.to], tops.of(c))
 		} else {
-			addPacked(packed, o.data[c.from:c.to], tops[c.Bits][:words])
+			addPacked(packed, o.data[c.from:c.to], tops.of(c))
 		}
 		c.trim(packed)
 	}

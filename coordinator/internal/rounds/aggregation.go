@@ -92,7 +92,7 @@ func accepted(r *state.Round, node string) bool {
 // combine merges the committed batches and charges the round.
 func (p plain) combine(ctx context.Context) (*roundUpdates, error) {
 	s, r := p.Replica.State(), p.now()
-	all, err := p.merge(ctx, s, s.Jobs[p.job], r, p.PartialSums.Take(AttemptOf(p.key())))
+	all, err := p.merge(ctx, s, s.Jobs[p.job], r, p.ownSums(ctx, AttemptOf(p.key())))
 	if err == nil && r.Phase == state.PhaseCut {
 		err = p.charge(ctx, &choirv1.Charge{})
 	}

@@ -1,6 +1,7 @@
 package rounds
 
 import (
+	"bytes"
 	"testing"
 
 	"choir.example/coordinator/state"
@@ -18,13 +19,17 @@ func TestPartialsAreBounded(t *testing.T) {
 	p := PartialSums{byJob: map[string]*attemptPartials{}}
 	first, second := AttemptOf(&choirv1.RoundKey{Job: "a", Round: 1, Attempt: 1}),
 		AttemptOf(&choirv1.RoundKey{Job: "a", Round: 1, Attempt: 2})
-	sum := encoding.Plain(fedavg.Shape{Vectors: []int{half}}).NewSum()
+	adder := encoding.Plain(fedavg.Shape{Vectors: []int{half}})
+	sum := adder.NewSum()
 	for i := range byte(3) {
-		p.Add(first, state.Digest{i}, PartialSum{Sum: sum})
-		p.Add(first, state.Digest{i}, PartialSum{Sum: sum})
+		p.Add(first, state.Digest{i}, PartialSum{Sum: sum, bytes: 8 * half})
+		p.Add(first, state.Digest{i}, PartialSum{Sum: sum, bytes: 8 * half})
 	}
 	if n := len(p.byJob["a"].batches); n != 2 || p.byJob["a"].bytes != partialBytes {
 		t.Errorf("%d batches, %d bytes", n, p.byJob["a"].bytes)
+	}
+	if p.empty(first, adder) != sum || len(p.byJob["a"].batches) != 1 {
+		t.Error("a third sum was made, for which there is no room")
 	}
 	p.Add(second, state.Digest{9}, PartialSum{Sum: sum})
 	if p.Take(first) != nil {
@@ -42,28 +47,38 @@ func TestBatchIsOpenToAllVoters(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, open := range []bool{true, false} {
-		u := &VerifiedUpdate{envelope: []byte{1}, Payload: &encoding.Payload{},
-			SealedTo: func([]string) bool { return open }}
-		body, err := encodeBatch([]*VerifiedUpdate{u}, make([]byte, 1000), []string{key.Recipient()})
-		if err != nil {
-			t.Fatal(err)
+	sum := encoding.Plain(fedavg.Shape{Vectors: []int{1000}}).NewSum()
+	_, size := encoding.Digest(sum)
+	withSpool(t, func(t *testing.T, s testSpool) {
+		w := s.send("a", "", 0, "0123456789")
+		envelope, _ := w.hold()
+		defer w.end(false)
+		for _, c := range []struct {
+			open, each bool
+			form       byte
+		}{{true, false, batchEnvelopes}, {false, false, batchPartial}, {true, true, batchEnvelopes},
+			{false, true, batchPayloads}} {
+			u := &VerifiedUpdate{envelope: envelope, Plain: []byte{1},
+				SealedTo: func([]string) bool { return c.open }}
+			var b bytes.Buffer
+			body := new(Rounds).batchBody([]*VerifiedUpdate{u}, sum, size, c.each,
+				[]string{key.Recipient()})
+			if err := body.write(&b); err != nil || int64(b.Len()) > body.about {
+				t.Fatalf("%+v: %d bytes of about %d: %v", c, b.Len(), body.about, err)
+			}
+			// read as coordinators of versions 1 and 2 do
+			r, want := canon.NewReader(b.Bytes()), []byte("0123456789")
+			form, got := r.Uint(), []byte(nil)
+			if form == batchEnvelopes && r.Uint() == 1 {
+				got = r.Bytes()
+			} else if got, err = seal.OpenFrom(r.Bytes(), key); c.each {
+				want = []byte{1, 1, 1}
+			} else {
+				want = encoding.PlainSum(sum).Encode()
+			}
+			if form != uint64(c.form) || !bytes.Equal(got, want) || r.Close() != nil {
+				t.Errorf("%+v: form %d with %d bytes: %v, %v", c, form, len(got), err, r.Close())
+			}
 		}
-		want := uint64(batchPartial)
-		if open {
-			want = batchEnvelopes
-		}
-		if form := canon.NewReader(body).Uint(); form != want {
-			t.Errorf("sealed to all voters %v: form %d, want %d", open, form, want)
-		}
-		if body, err = encodeEach([]*VerifiedUpdate{u}, []string{key.Recipient()}); err != nil {
-			t.Fatal(err)
-		}
-		if want = batchPayloads; open {
-			want = batchEnvelopes
-		}
-		if form := canon.NewReader(body).Uint(); form != want {
-			t.Errorf("one by one, sealed to all voters %v: form %d, want %d", open, form, want)
-		}
-	}
+	})
 }

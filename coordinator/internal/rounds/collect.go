@@ -2,19 +2,17 @@ package rounds
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
-	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/state"
-	"choir.example/fedavg"
 	"choir.example/internal/job/encoding"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
+
+	"golang.org/x/sync/errgroup"
 )
 
 // Attempt names one attempt at one round of a job.
@@ -37,12 +35,14 @@ type Collector struct {
 	key    Attempt
 	adder  encoding.Adder
 	each   bool   // batches keep each update, not their sum
-	room   places // for updates in memory; more wait in the spool
+	room   places // for verified updates; more wait in the spool
+	busy   places // has one place, which is taken while batches are committed
 
 	mu        sync.Mutex // guards the fields below
 	receiving int        // uploads that are not verified yet
 	pending   []*VerifiedUpdate
 	taken     map[string]*VerifiedUpdate // by node: pending, being committed, or committed here
+	ended     bool                       // no batch follows
 	wake      chan struct{}              // signals a change; buffers one
 }
 
@@ -55,11 +55,13 @@ func (rs *Rounds) Collector(key Attempt, adder encoding.Adder, each bool) *Colle
 	}
 	k := &Collector{rounds: rs, key: key, adder: adder, each: each,
 		room:  make(places, 2*rs.Config.BatchUpdates),
+		busy:  make(places, 1),
 		taken: map[string]*VerifiedUpdate{},
 		wake:  make(chan struct{}, 1)}
 	rs.collectors[key] = k
 	rs.tasks.Spawn(func(ctx context.Context) {
 		k.run(ctx)
+		k.end()
 		rs.spool.dropAttempt(key)
 		rs.mu.Lock()
 		delete(rs.collectors, key)
@@ -95,16 +97,21 @@ func (k *Collector) EndUpload() {
 func (k *Collector) Add(u *VerifiedUpdate) (*VerifiedUpdate, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if old, ok := k.taken[u.Payload.Node]; ok {
+	if k.ended {
+		u.leave()
+		close(u.Dropped)
+		return u, nil
+	}
+	if old, ok := k.taken[u.Node]; ok {
 		if old.Digest == u.Digest {
 			return old, nil
 		}
 		return nil, &refusedUpdate{
 			reason: audit.ReasonEquivocation, first: old.Digest[:], second: u.Digest[:],
-			err: fmt.Errorf("node %s signed two different updates for one attempt", u.Payload.Node),
+			err: fmt.Errorf("node %s signed two different updates for one attempt", u.Node),
 		}
 	}
-	k.taken[u.Payload.Node] = u
+	k.taken[u.Node] = u
 	k.pending = append(k.pending, u)
 	k.signal()
 	return u, nil
@@ -122,7 +129,7 @@ func (k *Collector) InMemory() (n int) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, u := range k.taken {
-		if u.Payload != nil || u.envelope != nil {
+		if u.Plain != nil || u.envelope != nil {
 			n++
 		}
 	}
@@ -138,14 +145,31 @@ func (k *Collector) run(ctx context.Context) {
 		}
 		groups := map[int][]*VerifiedUpdate{}
 		for _, u := range batch {
-			group := k.adder.Group(u.Payload.Node)
+			group := k.adder.Group(u.Node)
 			groups[group] = append(groups[group], u)
 		}
-		var wg sync.WaitGroup
+		k.busy <- struct{}{}
+		var g errgroup.Group
+		g.SetLimit(sumsThatFit(k.adder))
 		for _, batch := range groups { // masks cancel only within a group
-			wg.Go(func() { k.settle(ctx, batch, k.commit(ctx, batch)) })
+			g.Go(func() error {
+				k.settle(ctx, batch, k.commit(ctx, batch))
+				return nil
+			})
 		}
-		wg.Wait()
+		_ = g.Wait()
+		<-k.busy
+	}
+}
+
+// end gives up the updates that came too late for a batch.
+func (k *Collector) end() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.ended = true
+	for _, u := range k.take(len(k.pending)) {
+		u.leave()
+		close(u.Dropped)
 	}
 }
 
@@ -164,16 +188,13 @@ func (k *Collector) settle(ctx context.Context, batch []*VerifiedUpdate, err err
 	}
 	k.rounds.Config.CountUpdates(outcome, len(batch))
 	for _, u := range batch {
-		if u.leave != nil {
-			u.leave()
-		}
-		if err != nil {
-			delete(k.taken, u.Payload.Node)
+		if u.leave(); err != nil {
+			delete(k.taken, u.Node)
 			close(u.Dropped)
 			continue
 		}
-		k.rounds.spool.drop(sender{k.key, u.Payload.Node})
-		k.taken[u.Payload.Node] = &VerifiedUpdate{Digest: u.Digest, Dropped: u.Dropped}
+		k.rounds.spool.drop(sender{k.key, u.Node})
+		k.taken[u.Node] = &VerifiedUpdate{Digest: u.Digest, Dropped: u.Dropped}
 	}
 }
 
@@ -255,132 +276,4 @@ func (k *Collector) open() bool {
 	}
 	r := j.Find(k.key.Round, k.key.Number)
 	return r != nil && r.Phase == state.PhaseOpen
-}
-
-// commit stores a batch on a quorum and proposes it. If the log refuses nodes that are already
-// counted, commit subtracts their updates and tries again. It survives changes of leader until the
-// attempt is over.
-func (k *Collector) commit(ctx context.Context, batch []*VerifiedUpdate) error {
-	slices.SortFunc(batch,
-		func(a, b *VerifiedUpdate) int { return strings.Compare(a.Payload.Node, b.Payload.Node) })
-	sum := k.adder.NewSum()
-	for _, u := range batch {
-		if err := sum.Add(u.Payload); err != nil {
-			return err
-		}
-	}
-	for len(batch) > 0 {
-		id, digest, err := k.propose(ctx, batch, sum)
-		if err == nil && !k.each {
-			k.rounds.PartialSums.Add(k.key, id, PartialSum{sum, digest})
-		}
-		var twice *state.DuplicateError
-		if !errors.As(err, &twice) {
-			return err
-		}
-		left := batch[:0:0]
-		for _, u := range batch {
-			if !slices.Contains(twice.Nodes, u.Payload.Node) {
-				left = append(left, u)
-				continue
-			}
-			k.equivocation(u)
-			if err := sum.Sub(u.Payload); err != nil {
-				return err
-			}
-		}
-		batch = left
-	}
-	return nil
-}
-
-// equivocation records an incident if a node's update differs from the counted one.
-func (k *Collector) equivocation(u *VerifiedUpdate) {
-	j := k.rounds.Replica.State().Jobs[k.key.Job]
-	if j == nil {
-		return
-	}
-	if r := j.Find(k.key.Round, k.key.Number); r != nil {
-		if a, ok := r.Accepted[u.Payload.Node]; ok && a.Update != u.Digest {
-			k.rounds.incident(k.key, u.Payload.Node, audit.ReasonEquivocation, a.Update[:], u.Digest[:])
-		}
-	}
-}
-
-// propose proposes one batch until its outcome is known. It returns the batch's blob and the digest
-// of its sum.
-func (k *Collector) propose(
-	ctx context.Context, batch []*VerifiedUpdate, sum encoding.Sum,
-) (id, digest state.Digest, err error) {
-	encoded := sum.Encode()
-	s := k.rounds.Replica.State()
-	r := s.Jobs[k.key.Job].Find(k.key.Round, k.key.Number)
-	if r == nil || r.Over() {
-		return id, digest, fmt.Errorf("round %d: %w", k.key.Round, state.ErrStale)
-	}
-	body, err := k.encode(batch, encoded, recipients(s, r))
-	if err != nil {
-		return id, digest, err
-	}
-	cmd := &choirv1.AcceptBatch{
-		Key:    &choirv1.RoundKey{Job: k.key.Job, Round: k.key.Round, Attempt: k.key.Number},
-		Weight: sum.Weight(), Coordinator: k.rounds.Name,
-	}
-	digest = fedavg.DigestOf(encoded)
-	cmd.Sum = digest[:]
-	for _, u := range batch {
-		cmd.Accepted = append(cmd.Accepted,
-			&choirv1.Accepted{Node: u.Payload.Node, Update: u.Digest[:], Weight: u.Payload.Weight})
-	}
-	err = k.rounds.Retry(ctx, func() error {
-		raw, holders, err := k.rounds.blobs.PutQuorum(ctx, body)
-		if err != nil {
-			return err
-		}
-		id = raw
-		cmd.Batch, cmd.Holders = id[:], holders
-		err = k.rounds.Propose(ctx,
-			&choirv1.Command{Body: &choirv1.Command_AcceptBatch{AcceptBatch: cmd}})
-		if err == nil || cluster.IsRefusal(err) {
-			return err
-		}
-		if k.committed(id) { // only the reply was lost
-			return nil
-		}
-		if !k.open() {
-			return fmt.Errorf("round %d: %w", k.key.Round, state.ErrStale)
-		}
-		return err
-	})
-	return id, digest, err
-}
-
-// encode writes a batch in the form that the algorithm needs.
-func (k *Collector) encode(
-	batch []*VerifiedUpdate, sum []byte, recipients []string,
-) ([]byte, error) {
-	if k.each {
-		return encodeEach(batch, recipients)
-	}
-	return encodeBatch(batch, sum, recipients)
-}
-
-// committed reports whether this replica's log holds the batch.
-func (k *Collector) committed(id [32]byte) bool {
-	j := k.rounds.Replica.State().Jobs[k.key.Job]
-	if j == nil {
-		return false
-	}
-	r := j.Find(k.key.Round, k.key.Number)
-	return r != nil && slices.ContainsFunc(r.Batches, func(b state.Batch) bool { return b.ID == id })
-}
-
-// recipients returns the epoch recipients of a round's batches, in order of the coordinators'
-// names.
-func recipients(s *state.State, r *state.Round) []string {
-	var out []string
-	for _, k := range s.RoundKeys(r) {
-		out = append(out, k.Recipient)
-	}
-	return out
 }

@@ -4,23 +4,15 @@ import (
 	"bytes"
 	"crypto/ed25519"
 	"fmt"
+	"io"
 
 	"choir.example/coordinator/state"
+	"choir.example/fedavg"
 	"choir.example/internal/job/encoding"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 )
-
-// VerifiedUpdate is an update that passed every check on receipt.
-type VerifiedUpdate struct {
-	Payload  *encoding.Payload
-	Digest   state.Digest
-	envelope []byte // as received, kept until the batch is on a quorum
-	SealedTo func(recipients []string) bool
-	Dropped  chan struct{} // closed if the batch was not committed here; the node then sends again
-	leave    func()        // frees its place in the collector; may be nil
-}
 
 // refusedUpdate is the error of a refused update: the reason that is recorded and the text for the
 // node.
@@ -37,61 +29,91 @@ func refuse(reason, format string, args ...any) error {
 	return &refusedUpdate{reason: reason, err: fmt.Errorf(format, args...)}
 }
 
-// openEnvelope decrypts an envelope and verifies both signatures of the node that it names.
+// payloadReader reads a payload as encoding.Adder's Scan does.
+type payloadReader func(r io.Reader, size int64) (*fedavg.Payload, error)
+
+// openedUpdate is an update that its node has signed.
+type openedUpdate struct {
+	payload *fedavg.Payload
+	signed  *seal.SignedUpdate
+	misfit  error // why it must not enter a sum
+}
+
+// openEnvelope decrypts an envelope, has read read its payload meanwhile, and verifies both
+// signatures of the node that it names.
 func (rs *Rounds) openEnvelope(
-	s *state.State, adder encoding.Adder, envelope []byte,
-) (*VerifiedUpdate, error) {
-	signed, err := openBy(rs.epochs,
-		func(k *seal.EpochKey) (*seal.SignedUpdate, error) { return seal.DecryptUpdate(envelope, k) })
-	if err != nil {
-		return nil, refuse(audit.ReasonDecrypt, "open envelope: %w", err)
+	s *state.State, envelope io.Reader, size int64, read payloadReader,
+) (u openedUpdate, err error) {
+	in, err := seal.OpenUpdate(envelope, size, rs.epochs.All()...)
+	if err == nil {
+		u.payload, u.misfit = read(in, in.Size)
+		u.signed, err = in.Finish()
 	}
-	p, err := adder.Decode(signed.Payload)
 	if err != nil {
-		return nil, refuse(audit.ReasonEncoding, "%w", err)
+		return u, refuse(audit.ReasonDecrypt, "open envelope: %w", err)
+	}
+	p := u.payload
+	if p == nil {
+		return u, refuse(audit.ReasonEncoding, "%w", u.misfit)
 	}
 	node, ok := s.Nodes[p.Node]
 	if !ok {
-		return nil, refuse(audit.ReasonSignature, "the update names node %q, which is not enrolled",
+		return u, refuse(audit.ReasonSignature, "the update names node %q, which is not enrolled",
 			p.Node)
 	}
-	if err := signed.Verify(ed25519.PublicKey(node.Key)); err != nil {
-		return nil, refuse(audit.ReasonSignature, "verify update of node %s: %w", p.Node, err)
+	if err := u.signed.Verify(ed25519.PublicKey(node.Key)); err != nil {
+		return u, refuse(audit.ReasonSignature, "verify update of node %s: %w", p.Node, err)
 	}
-	return &VerifiedUpdate{Payload: p, Digest: signed.Digest, envelope: envelope,
-		SealedTo: signed.SealedTo,
-		Dropped:  make(chan struct{})}, nil
+	return u, nil
 }
 
-// verify checks a received envelope against the round that it answers.
+// verify checks a received envelope, to its last byte, against the round that it answers. It adds
+// nothing to any sum.
 func (rs *Rounds) verify(
 	s *state.State, j *state.Job, r *state.Round, adder encoding.Adder, node string,
-	h *choirv1.UploadHeader, envelope []byte,
+	h *choirv1.UploadHeader, envelope *spooled,
 ) (*VerifiedUpdate, error) {
-	u, err := rs.openEnvelope(s, adder, envelope)
+	u := &VerifiedUpdate{Node: node, envelope: envelope, budget: &rs.plainBudget,
+		Dropped: make(chan struct{})}
+	var opened openedUpdate
+	err := envelope.read(func(in io.Reader) (err error) {
+		opened, err = rs.openEnvelope(s, in, envelope.size(), u.keeping(adder.Scan))
+		return err
+	})
+	if err == nil {
+		err = opened.answers(s, j, r, node, h)
+	}
 	if err != nil {
+		u.forgetPlain()
 		return nil, err
 	}
-	p := u.Payload
-	switch {
+	u.Weight, u.Digest = opened.payload.Weight, opened.signed.Digest
+	u.SealedTo = opened.signed.SealedTo
+	return u, nil
+}
+
+// answers refuses an update that is not the node's answer to the round.
+func (u openedUpdate) answers(
+	s *state.State, j *state.Job, r *state.Round, node string, h *choirv1.UploadHeader,
+) error {
+	switch p := u.payload; {
 	case p.Node != node:
-		return nil, refuse(audit.ReasonSignature, "node %s sent an update of node %s", node, p.Node)
-	case !bytes.Equal(u.Digest[:], h.Update):
-		return nil, refuse(audit.ReasonEncoding, "the update's digest is not the announced one")
+		return refuse(audit.ReasonSignature, "node %s sent an update of node %s", node, p.Node)
+	case !bytes.Equal(u.signed.Digest[:], h.Update):
+		return refuse(audit.ReasonEncoding, "the update's digest is not the announced one")
 	case p.Cluster != s.Cluster:
-		return nil, refuse(audit.ReasonReplay, "the update is of federation %q, not %q", p.Cluster,
+		return refuse(audit.ReasonReplay, "the update is of federation %q, not %q", p.Cluster,
 			s.Cluster)
 	case p.Job != j.Name || p.Round != r.Number || p.Attempt != r.Attempt:
-		return nil, refuse(audit.ReasonReplay,
+		return refuse(audit.ReasonReplay,
 			"the update answers round %d attempt %d of job %q, not round %d attempt %d of job %q",
 			p.Round, p.Attempt, p.Job, r.Number, r.Attempt, j.Name)
 	case p.Plan != r.Plan:
-		return nil, refuse(audit.ReasonReplay, "the update answers another plan of the round")
+		return refuse(audit.ReasonReplay, "the update answers another plan of the round")
 	case p.Model != r.Model:
-		return nil, refuse(audit.ReasonReplay, "the update started from another model than the round's")
+		return refuse(audit.ReasonReplay, "the update started from another model than the round's")
+	case u.misfit != nil:
+		return refuse(audit.ReasonShape, "%w", u.misfit)
 	}
-	if err := adder.Check(p); err != nil {
-		return nil, refuse(audit.ReasonShape, "%w", err)
-	}
-	return u, nil
+	return nil
 }

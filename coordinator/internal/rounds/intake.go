@@ -26,6 +26,7 @@ func (rs *Rounds) RecordConflict(
 	if err != nil {
 		return err
 	}
+	u.leave()
 	counted := r.Accepted[node].Update
 	rs.incident(key, node, audit.ReasonEquivocation, counted[:], u.Digest[:])
 	return nil
@@ -85,8 +86,8 @@ func (rs *Rounds) receiveUpdate(
 	}
 	defer done()
 	in := &upload{rounds: rs, stream: stream, header: h, node: node}
-	return in.take(room, func(envelope []byte) (*VerifiedUpdate, error) {
-		rs.Config.CountBytes(len(envelope))
+	return in.take(room, func(envelope *spooled) (*VerifiedUpdate, error) {
+		rs.Config.CountBytes(int(envelope.size()))
 		return rs.verify(s, j, r, adder, node, h, envelope)
 	})
 }

@@ -118,14 +118,18 @@ func (rs *Rounds) merge(
 		return nil, err
 	}
 	all := &roundUpdates{}
-	var each func(*fedavg.Payload)
+	shape := p.RoundShape(r)
+	var each func([]byte) error
 	if p.PerUpdate(r) {
-		each = func(u *fedavg.Payload) {
-			all.each = append(all.each,
-				fedavg.Named{Node: u.Node, Update: &u.Update})
+		each = func(payload []byte) error {
+			u, err := shape.Decode(payload)
+			if err == nil {
+				all.each = append(all.each, fedavg.Named{Node: u.Node, Update: &u.Update})
+			}
+			return err
 		}
 	}
-	sum, err := rs.addBatches(ctx, s, r, encoding.Plain(p.RoundShape(r)), r.Batches, own, each)
+	sum, err := rs.addBatches(ctx, s, r, encoding.Plain(shape), r.Batches, own, each)
 	if err != nil {
 		return nil, &abandonError{err.Error()}
 	}

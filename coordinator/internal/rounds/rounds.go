@@ -2,9 +2,9 @@
 //
 // A round is one function, (*Rounds).round in round.go, which the leader runs. Every coordinator
 // receives the updates of nodes (intake.go), verifies them (ingest.go) and commits them in batches
-// (collect.go, batch.go). Decisions go into the shared log through cluster.Proposer; package state
-// says what they do. Masked rounds have more steps (masked.go, unmask.go), whose messages any
-// coordinator relays to the leader (exchange.go).
+// (collect.go, commit.go, batch.go), which the leader adds up (merge.go). Decisions go into the
+// shared log through cluster.Proposer; package state says what they do. Masked rounds have more
+// steps (masked.go, unmask.go), whose messages any coordinator relays to the leader (exchange.go).
 //
 // Package coordinator uses it and answers the calls of nodes and operators. Rounds reaches its
 // coordinator only through its own fields.
@@ -75,6 +75,7 @@ type Rounds struct {
 	spool         *spool
 	verifying     places       // one for each update being verified
 	turns         atomic.Int64 // counts the updates that had their turn at that
+	plainBudget   plainBudget
 	PartialSums   PartialSums
 	jobs          jobCache
 	mail          mailbox

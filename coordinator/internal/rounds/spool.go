@@ -57,6 +57,10 @@ type partial struct {
 	slowFrom   time.Time
 	writer     *spooling   // nil between streams
 	expiry     *time.Timer // runs between streams
+	holders    int         // of the complete envelope, which does not change while there are any
+	removed    bool        // its file goes with the last holder
+
+	writing sync.Mutex // is held during a write, so that none follows the next stream's; before mu
 }
 
 // spooling is one stream's access to a partial.
@@ -66,6 +70,7 @@ type spooling struct {
 	file   *os.File
 	offset int64       // of the next chunk
 	stop   func(error) // ends the stream
+	lost   error       // why the stream no longer has the partial; guarded by spool.mu
 }
 
 func openSpool(dir string, g *disk.Gate, quota int64) (*spool, error) {
@@ -97,7 +102,7 @@ func (s *spool) begin(from sender, h *choirv1.UploadHeader, stop func(error)) (*
 		return nil, err
 	}
 	s.mu.Lock()
-	p, err := s.partialFor(from, string(h.Envelope), int64(h.Size))
+	p, err := s.partialFor(from, string(h.Envelope), int64(h.Size), h.Resume)
 	if err != nil {
 		s.mu.Unlock()
 		return nil, err
@@ -119,9 +124,9 @@ func (s *spool) begin(from sender, h *choirv1.UploadHeader, stop func(error)) (*
 
 // partialFor returns a sender's partial of an envelope. A new one replaces those that the sender
 // has abandoned. s.mu must be held.
-func (s *spool) partialFor(from sender, digest string, size int64) (*partial, error) {
+func (s *spool) partialFor(from sender, digest string, size int64, resume bool) (*partial, error) {
 	for _, p := range slices.Clone(s.partials[from]) {
-		if digest != "" && p.digest == digest && p.size == size {
+		if digest != "" && p.digest == digest && p.size == size && (resume || p.holders == 0) {
 			return p, nil
 		}
 		if p.writer == nil {
@@ -177,6 +182,7 @@ func (s *spool) slow() (slow []*partial, size int64) {
 // detach ends a partial's stream, or stops its expiry.
 func (p *partial) detach(why error) {
 	if p.writer != nil {
+		p.writer.lost = why
 		p.writer.stop(why)
 	}
 	if p.expiry != nil {
@@ -188,12 +194,20 @@ func (p *partial) detach(why error) {
 // remove deletes a partial. s.mu must be held.
 func (s *spool) remove(p *partial, why error) {
 	p.detach(why)
-	s.used -= p.size
 	rest := slices.DeleteFunc(s.partials[p.sender], func(o *partial) bool { return o == p })
 	if s.partials[p.sender] = rest; len(rest) == 0 {
 		delete(s.partials, p.sender)
 	}
-	if s.Check() == nil {
+	p.removed = true
+	s.free(p)
+}
+
+// free deletes the file of a partial that is removed and has no holder. s.mu must be held.
+func (s *spool) free(p *partial) {
+	if !p.removed || p.holders > 0 {
+		return
+	}
+	if s.used -= p.size; s.Check() == nil {
 		_ = os.Remove(p.path) // the next start deletes what remains
 	}
 }
@@ -230,6 +244,14 @@ func (w *spooling) write(chunk []byte) error {
 	if err := w.spool.Check(); err != nil {
 		return err
 	}
+	w.part.writing.Lock()
+	defer w.part.writing.Unlock()
+	w.spool.mu.Lock()
+	lost := w.lost
+	w.spool.mu.Unlock()
+	if lost != nil {
+		return lost
+	}
 	if _, err := w.file.WriteAt(chunk, w.offset); err != nil {
 		return fmt.Errorf("spool update: %w", err)
 	}
@@ -240,15 +262,6 @@ func (w *spooling) write(chunk []byte) error {
 		w.part.have = w.offset
 	}
 	return nil
-}
-
-// read returns the complete envelope.
-func (w *spooling) read() ([]byte, error) {
-	envelope := make([]byte, w.part.size)
-	if _, err := w.file.ReadAt(envelope, 0); err != nil {
-		return nil, fmt.Errorf("read spooled update: %w", err)
-	}
-	return envelope, nil
 }
 
 // end ends the stream's access. With keep, an upload that can resume stays until it expires.

@@ -2,6 +2,7 @@ package rounds
 
 import (
 	"os"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -44,6 +45,17 @@ func (s testSpool) send(node, envelope string, offset int64, chunk string) *spoo
 	return w
 }
 
+func (s testSpool) read(w *spooling) (string, error) {
+	e, err := w.hold()
+	if err != nil {
+		return "", err
+	}
+	defer e.release()
+	var all strings.Builder
+	err = e.copyTo(&all)
+	return all.String(), err
+}
+
 func (s testSpool) holds(want int) {
 	s.t.Helper()
 	synctest.Wait()
@@ -64,11 +76,40 @@ func TestOnlyTheSameEnvelopeResumes(t *testing.T) {
 		broken := s.send("a", "new", 3, "345")
 		w := s.send("a", "new", 6, "6789")
 		broken.end(false)
-		if got, err := w.read(); string(got) != "0123456789" || s.stopped["a"] != errTakenOver {
+		if got, err := s.read(w); got != "0123456789" || s.stopped["a"] != errTakenOver {
 			t.Errorf("%q, %v; the first stream ended with %v", got, err, s.stopped["a"])
 		}
 		s.dropAttempt(Attempt{})
 		w.end(true)
+		s.holds(0)
+	})
+}
+
+// An envelope that waits for its batch is read again, so no stream may change it, and it outlasts
+// its upload.
+func TestHeldEnvelopeStaysAsItIs(t *testing.T) {
+	withSpool(t, func(t *testing.T, s testSpool) {
+		broken := s.send("a", "e", 0, "012")
+		w := s.send("a", "e", 3, "3456789")
+		e, err := w.hold()
+		if err != nil || broken.write([]byte("xxx")) != errTakenOver {
+			t.Errorf("a stream that was taken over still writes; %v", err)
+		}
+		broken.end(false)
+		w.end(true)
+		anew, err := s.begin(sender{node: "a"},
+			&choirv1.UploadHeader{Size: 10, Envelope: []byte("e")}, func(error) {})
+		if err != nil || anew.write([]byte("xxxxxxxxxx")) != nil {
+			t.Fatal(err)
+		}
+		anew.end(false)
+		s.dropAttempt(Attempt{})
+		s.holds(1)
+		var got strings.Builder
+		if err := e.copyTo(&got); err != nil || got.String() != "0123456789" {
+			t.Errorf("%q, %v", &got, err)
+		}
+		e.release()
 		s.holds(0)
 	})
 }

@@ -34,7 +34,7 @@ type upload struct {
 
 // take spools the envelope, waits for a place in room and a turn to verify, and verifies it.
 func (u *upload) take(
-	room places, verify func(envelope []byte) (*VerifiedUpdate, error),
+	room places, verify func(*spooled) (*VerifiedUpdate, error),
 ) (*VerifiedUpdate, error) {
 	ctx, stop := context.WithCancelCause(u.stream.Context())
 	defer stop(nil)
@@ -60,7 +60,7 @@ func (u *upload) take(
 		<-room
 		return nil, err
 	}
-	verified.leave = func() { <-room }
+	verified.room = room
 	return verified, nil
 }
 
@@ -129,22 +129,37 @@ func (u *upload) await(ctx context.Context, p places) error {
 	}
 }
 
-// open reads and verifies the envelope when its turn has come.
+// open verifies the envelope when its turn has come. The result holds it.
 func (u *upload) open(
-	ctx context.Context, w *spooling, resumed bool, verify func([]byte) (*VerifiedUpdate, error),
-) (*VerifiedUpdate, error) {
+	ctx context.Context, w *spooling, resumed bool, verify func(*spooled) (*VerifiedUpdate, error),
+) (verified *VerifiedUpdate, err error) {
 	if err := u.await(ctx, u.rounds.verifying); err != nil {
 		return nil, err
 	}
 	defer func() { <-u.rounds.verifying; u.rounds.turns.Add(1) }()
-	envelope, err := w.read()
+	envelope, err := w.hold()
 	if err != nil {
 		return nil, err
 	}
-	if resumed && sha256.Sum256(envelope) != [sha256.Size]byte(u.header.Envelope) {
-		return nil, status.Error(codes.DataLoss, "upload: its parts do not fit together; send again")
+	if resumed {
+		err = u.fitsTogether(envelope)
 	}
-	return verify(envelope)
+	if err == nil {
+		verified, err = verify(envelope)
+	}
+	if err != nil {
+		envelope.release()
+	}
+	return verified, err
+}
+
+// fitsTogether checks an envelope that came in several streams against its announced digest.
+func (u *upload) fitsTogether(envelope *spooled) error {
+	digest, err := envelope.digest()
+	if err == nil && digest != [sha256.Size]byte(u.header.Envelope) {
+		return status.Error(codes.DataLoss, "upload: its parts do not fit together; send again")
+	}
+	return err
 }
 
 // timedUpload is an upload whose next message must arrive in time, so that a stalled one ends.

@@ -2,49 +2,49 @@ package encoding
 
 import (
 	"errors"
+	"io"
 
 	"choir.example/fedavg"
-	"choir.example/privacy/secagg"
 )
 
-// Adder reads the payloads of one round on a coordinator, and adds them up. It is safe for
-// concurrent use.
+// Adder reads the payloads of one round on a coordinator, and adds them up. It reads them as
+// streams of a known size, and never holds their vectors. It is safe for concurrent use.
 type Adder interface {
 	// Limit is the most bytes that a payload has.
 	Limit() int64
-	// Decode reads somebody else's payload, in no more memory than the round needs.
-	Decode(payload []byte) (*Payload, error)
-	// Check refuses a decoded payload that must not enter a sum.
-	Check(p *Payload) error
+	// Scan reads and checks somebody else's payload. The result has at least the header and the
+	// weight. It comes with an error if the payload can be read, but must not enter a sum.
+	Scan(r io.Reader, size int64) (*fedavg.Payload, error)
 	// NewSum returns an empty sum.
 	NewSum() Sum
-	// DecodeSum reads what a sum of this round encoded.
-	DecodeSum(b []byte) (Sum, error)
+	// SumBytes is the memory that a sum takes.
+	SumBytes() int
 	// Group returns a node's group, or -1. A sum holds updates of one group.
 	Group(node string) int
 }
 
-// Payload is a decoded payload. Of a masked update it shows only the weight.
-type Payload struct {
-	fedavg.Payload
-	masked []byte      // as secagg encodes an input
-	input  *secagg.Sum // the same, after Check
-}
-
-// Sum adds up checked payloads exactly, in any order. It is not for concurrent use, and is
-// unchanged after an error.
+// Sum adds up payloads exactly, in any order. It is not for concurrent use. After an error it may
+// hold a part of what was being added, and must be cleared.
 type Sum interface {
-	Add(p *Payload) error
-	// Sub subtracts a payload that was added.
-	Sub(p *Payload) error
+	// AddFrom is Adder.Scan that also adds the payload.
+	AddFrom(r io.Reader, size int64) (*fedavg.Payload, error)
 	// Merge adds another sum of the same round and group.
 	Merge(o Sum) error
-	// Encode returns the canonical encoding, which fedavg.DigestOf identifies.
-	Encode() []byte
+	// MergeFrom adds what such a sum wrote.
+	MergeFrom(r io.Reader, size int64) error
+	// WriteTo writes the canonical encoding, which Digest identifies.
+	WriteTo(w io.Writer) (int64, error)
+	// Clear empties the sum, and keeps its memory.
+	Clear()
 	Weight() int64
 	Count() int64
-	// Size is the memory that the sum takes, in bytes.
-	Size() int
+}
+
+// Digest returns the digest of a sum's encoding, and its size in bytes.
+func Digest(s Sum) (digest [32]byte, size int64) {
+	h := fedavg.SumHash()
+	size, _ = s.WriteTo(h) // a hash takes everything
+	return [32]byte(h.Sum(nil)), size
 }
 
 var errMixed = errors.New("plain and masked updates do not add up")
@@ -54,9 +54,9 @@ func Plain(shape fedavg.Shape) Adder { return plain{shape} }
 
 type plain struct{ shape fedavg.Shape }
 
-func (a plain) Check(p *Payload) error { return p.Check(a.shape) }
-func (a plain) NewSum() Sum            { return plainSum{fedavg.NewSum(a.shape)} }
-func (plain) Group(string) int         { return 0 }
+func (a plain) NewSum() Sum    { return &plainSum{fedavg.NewSum(a.shape), a.shape} }
+func (a plain) SumBytes() int  { return 8 * (a.shape.Scalars + int(coordinates(a.shape))) }
+func (plain) Group(string) int { return 0 }
 
 // Limit has room for the header and for the histograms of evaluations. At worst a sparse vector has
 // a run for each coordinate, and half as many values.
@@ -72,50 +72,45 @@ func (a plain) Limit() int64 {
 	return n
 }
 
-func (a plain) Decode(payload []byte) (*Payload, error) {
-	p, err := a.shape.Decode(payload)
-	if err != nil {
-		return nil, err
-	}
-	return &Payload{Payload: *p}, nil
-}
-
-func (a plain) DecodeSum(b []byte) (Sum, error) {
-	sum, err := fedavg.DecodeSum(b)
-	if err != nil {
-		return nil, err
-	}
-	if err := fedavg.NewSum(a.shape).Merge(sum); err != nil { // not the round's shape
-		return nil, err
-	}
-	return plainSum{sum}, nil
+func (a plain) Scan(r io.Reader, size int64) (*fedavg.Payload, error) {
+	return a.shape.Scan(r, size)
 }
 
 // PlainSum returns what a sum without masks holds, and nil for a masked one.
 func PlainSum(s Sum) *fedavg.Sum {
-	p, _ := s.(plainSum)
-	return p.sum
+	if p, ok := s.(*plainSum); ok {
+		return p.sum
+	}
+	return nil
 }
 
-type plainSum struct{ sum *fedavg.Sum }
+type plainSum struct {
+	sum   *fedavg.Sum
+	shape fedavg.Shape
+}
 
-func (s plainSum) Add(p *Payload) error { return s.sum.Add(&p.Update) }
-func (s plainSum) Sub(p *Payload) error { return s.sum.Sub(&p.Update) }
-func (s plainSum) Encode() []byte       { return s.sum.Encode() }
-func (s plainSum) Weight() int64        { return s.sum.Weight }
-func (s plainSum) Count() int64         { return s.sum.Count }
+func (s *plainSum) AddFrom(r io.Reader, size int64) (*fedavg.Payload, error) {
+	return s.sum.AddFrom(s.shape, r, size)
+}
 
-func (s plainSum) Merge(o Sum) error {
+func (s *plainSum) MergeFrom(r io.Reader, size int64) error { return s.sum.MergeFrom(r, size) }
+func (s *plainSum) WriteTo(w io.Writer) (int64, error)      { return s.sum.WriteTo(w) }
+func (s *plainSum) Weight() int64                           { return s.sum.Weight }
+func (s *plainSum) Count() int64                            { return s.sum.Count }
+
+func (s *plainSum) Merge(o Sum) error {
 	if other := PlainSum(o); other != nil {
 		return s.sum.Merge(other)
 	}
 	return errMixed
 }
 
-func (s plainSum) Size() int {
-	size := 8 * len(s.sum.Scalars)
-	for _, v := range s.sum.Vectors {
-		size += 8 * len(v)
+func (s *plainSum) Clear() {
+	vectors, rest := s.sum.Vectors, s.shape
+	for _, v := range vectors {
+		clear(v)
 	}
-	return size
+	rest.Vectors = nil
+	*s.sum = *fedavg.NewSum(rest)
+	s.sum.Vectors = vectors
 }

@@ -1,6 +1,7 @@
 package encoding
 
 import (
+	"bytes"
 	"reflect"
 	"slices"
 	"testing"
@@ -23,8 +24,8 @@ func TestEncodingsAddUpAlike(t *testing.T) {
 			if err != nil || int64(len(payload)) > e.Limit() {
 				t.Fatalf("%d bytes, limit %d: %v", len(payload), e.Limit(), err)
 			}
-			p, err := e.Decode(payload)
-			if err != nil || p.Sparse != sparse || e.Check(p) != nil || sum.Add(p) != nil {
+			p, err := sum.AddFrom(bytes.NewReader(payload), int64(len(payload)))
+			if err != nil || p.Sparse != sparse {
 				t.Fatalf("sparse %v: %v", sparse, err)
 			}
 		}

@@ -1,10 +1,13 @@
 package encoding_test
 
 import (
+	"bytes"
 	"crypto/ed25519"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"testing"
+	"testing/iotest"
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/encoding"
@@ -82,14 +85,27 @@ func (g *group) payloads(n int) (all [][]byte) {
 	return all
 }
 
-func (g *group) checked(payload []byte) *encoding.Payload {
+// stream gives bytes as a coordinator reads them.
+func stream(b []byte) (io.Reader, int64) { return iotest.HalfReader(bytes.NewReader(b)), int64(len(b)) }
+
+func encoded(s encoding.Sum) []byte {
+	var b bytes.Buffer
+	_, _ = s.WriteTo(&b) // a buffer takes everything
+	return b.Bytes()
+}
+
+// batch returns the sum of payloads, which must pass.
+func (g *group) batch(payloads ...[]byte) encoding.Sum {
 	g.Helper()
-	if int64(len(payload)) > g.adder.Limit() {
-		g.Fatalf("%d bytes, above the limit of %d", len(payload), g.adder.Limit())
+	sum := g.adder.NewSum()
+	for _, payload := range payloads {
+		if int64(len(payload)) > g.adder.Limit() {
+			g.Fatalf("%d bytes, above the limit of %d", len(payload), g.adder.Limit())
+		}
+		must(g.adder.Scan(stream(payload)))(g)
+		must(sum.AddFrom(stream(payload)))(g)
 	}
-	p := must(g.adder.Decode(payload))(g)
-	ok(g, g.adder.Check(p))
-	return p
+	return sum
 }
 
 // unmask adds up the payloads of the first nodes, each as a batch that is stored and read again.
@@ -99,9 +115,7 @@ func (g *group) unmask(payloads [][]byte) (*fedavg.Sum, error) {
 	confirmations, answers := make(secagg.Messages, len(g.nodes)), make(secagg.Messages, len(g.nodes))
 	var prepared []*secagg.Prepared
 	for i, payload := range payloads {
-		batch := g.adder.NewSum()
-		ok(g, batch.Add(g.checked(payload)))
-		ok(g, all.Merge(must(g.adder.DecodeSum(batch.Encode()))(g)))
+		ok(g, all.MergeFrom(stream(encoded(g.batch(payload)))))
 		prepared = append(prepared, must(g.nodes[i].Confirm(survivors))(g))
 		confirmations[i] = prepared[i].Confirmation()
 	}

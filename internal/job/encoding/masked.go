@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 
 	"choir.example/fedavg"
 	"choir.example/internal/leaf/canon"
@@ -57,9 +58,6 @@ func (m *Masked) View(group int) *secagg.View { return m.groups[group].view }
 // Limit implements Adder.
 func (m *Masked) Limit() int64 { return headBytes + m.limit }
 
-// Decode implements Adder. The result keeps payload, which must not change.
-func (m *Masked) Decode(payload []byte) (*Payload, error) { return decodeMasked(payload) }
-
 // Group implements Adder.
 func (m *Masked) Group(node string) int {
 	if group, _, ok := m.roster.Find(node); ok {
@@ -68,44 +66,36 @@ func (m *Masked) Group(node string) int {
 	return -1
 }
 
-// Check implements Adder. Masks hide the numbers, so only Unmask can judge those.
-func (m *Masked) Check(p *Payload) (err error) {
+// Scan implements Adder. Masks hide the numbers, so only Unmask can judge those.
+func (m *Masked) Scan(r io.Reader, size int64) (*fedavg.Payload, error) {
+	return m.scan(r, size, nil)
+}
+
+// scan reads a payload, and adds its input to a sum unless that is nil.
+func (m *Masked) scan(from io.Reader, size int64, into *secagg.Sum) (*fedavg.Payload, error) {
+	r := canon.NewStream(from, size, headBytes)
+	p, err := readHead(r)
+	if err != nil {
+		return nil, err
+	}
 	group, member, ok := m.roster.Find(p.Node)
 	if !ok || m.View(group) == nil {
-		return fmt.Errorf("node %s is in no group that masks updates", p.Node)
+		return p, fmt.Errorf("node %s is in no group that masks updates", p.Node)
 	}
 	if want := m.round.weight(m.roster.Groups[group].Members[member].Weight); p.Weight != want {
-		return fmt.Errorf("weight %d, but the node announced %d", p.Weight, want)
+		return p, fmt.Errorf("weight %d, but the node announced %d", p.Weight, want)
 	}
-	if p.input == nil {
-		p.input, err = m.View(group).ReadInput(member, p.masked)
+	if err := m.View(group).ScanInput(member, r, into); err != nil {
+		return p, err
 	}
-	return err
+	return p, r.Close()
 }
 
 // NewSum implements Adder. The sum belongs to the group of the first update in it.
 func (m *Masked) NewSum() Sum { return &maskedSum{of: m} }
 
-// DecodeSum implements Adder. The sum keeps b. Merge and Unmask compare its view.
-func (m *Masked) DecodeSum(b []byte) (Sum, error) {
-	r := canon.NewReader(b)
-	version, group := r.Uint(), r.Uint()
-	if r.Err() != nil || version != versionMasked || group >= uint64(len(m.groups)) ||
-		m.groups[group].view == nil {
-		return nil, errors.New("decode sum: it is not the masked sum of a group of this round")
-	}
-	s, g := &maskedSum{of: m, group: int(group)}, m.groups[group]
-	b = b[len(s.head()):]
-	sum, err := secagg.DecodeSum(b)
-	if err != nil {
-		return nil, fmt.Errorf("decode sum: %w", err)
-	}
-	if len(b) != g.frame.layout.Size() || sum.Members()&^g.sharers != 0 {
-		return nil, fmt.Errorf("decode sum: it is not of the sharers of group %d", group+1)
-	}
-	s.sum = *sum
-	return s, nil
-}
+// SumBytes implements Adder.
+func (m *Masked) SumBytes() int { return int(m.limit) }
 
 // Unmask returns the sum of a group's survivors, which are the nodes in s. For shares, answers, the
 // faults and the errors see secagg.View.Unmask. A sum that no checked updates have is an ErrBadSum,
@@ -139,13 +129,12 @@ type maskedSum struct {
 	sum   secagg.Sum
 }
 
-var errUnchecked = errors.New("the update is not masked, or was not checked")
-
-func (s *maskedSum) Add(p *Payload) error {
-	if p.input == nil {
-		return errUnchecked
+func (s *maskedSum) AddFrom(r io.Reader, size int64) (*fedavg.Payload, error) {
+	p, err := s.of.scan(r, size, &s.sum) // it refuses another group's view
+	if err == nil {
+		s.group = s.of.Group(p.Node)
 	}
-	return s.add(s.of.Group(p.Node), p.input)
+	return p, err
 }
 
 func (s *maskedSum) Merge(o Sum) error {
@@ -153,37 +142,41 @@ func (s *maskedSum) Merge(o Sum) error {
 	if !ok {
 		return errMixed
 	}
-	if other.Count() == 0 {
-		return nil
+	err := s.sum.Add(&other.sum)
+	if err == nil && other.Count() > 0 {
+		s.group = other.group
 	}
-	return s.add(other.group, &other.sum)
+	return err
 }
 
-func (s *maskedSum) add(group int, o *secagg.Sum) error {
-	if err := s.sum.Add(o); err != nil { // it refuses another group's view
-		return err
+func (s *maskedSum) MergeFrom(from io.Reader, size int64) error {
+	r := canon.NewStream(from, size, 0)
+	version, group := r.Uint(), r.Uint()
+	if r.Err() != nil || version != versionMasked || group >= uint64(len(s.of.groups)) ||
+		s.of.groups[group].view == nil {
+		return errors.New("decode sum: it is not the masked sum of a group of this round")
 	}
-	s.group = group
-	return nil
-}
-
-func (s *maskedSum) Sub(p *Payload) error {
-	if p.input == nil {
-		return errUnchecked
+	if err := s.of.groups[group].view.ScanSum(r, &s.sum); err != nil {
+		return fmt.Errorf("decode sum: %w", err)
 	}
-	return s.sum.Sub(p.input)
+	s.group = int(group)
+	return r.Close()
 }
 
-func (s *maskedSum) head() []byte {
-	var w canon.Writer
-	w.Uint(versionMasked)
-	w.Uint(uint64(s.group))
-	return w.Buf
+func (s *maskedSum) WriteTo(w io.Writer) (int64, error) {
+	var head canon.Writer
+	head.Uint(versionMasked)
+	head.Uint(uint64(s.group))
+	n, err := w.Write(head.Buf)
+	if err != nil {
+		return int64(n), err
+	}
+	rest, err := s.sum.WriteTo(w)
+	return int64(n) + rest, err
 }
 
-func (s *maskedSum) Encode() []byte { return s.sum.Encode(s.head()) }
-func (s *maskedSum) Count() int64   { return int64(s.sum.Members().Len()) }
-func (s *maskedSum) Size() int      { return int(s.of.limit) }
+func (s *maskedSum) Clear()       { s.sum.Reset() }
+func (s *maskedSum) Count() int64 { return int64(s.sum.Members().Len()) }
 
 func (s *maskedSum) Weight() (sum int64) {
 	for member := range s.sum.Members().All() {

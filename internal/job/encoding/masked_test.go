@@ -307,32 +307,37 @@ func TestANodeRefusesWhatCouldWrapOrShowItsWeight(t *testing.T) {
 	}
 }
 
-func TestBatchesAddAndSubtractInAnyOrder(t *testing.T) {
+func TestBatchesAddUpInAnyOrder(t *testing.T) {
 	r := vectors(50, 127)
 	g := newGroup(t, r, drawn(r, 4, 3, 5, 9)...)
 	payloads := g.payloads(3)
-	first, second := g.adder.NewSum(), g.adder.NewSum()
-	for _, i := range []int{0, 1, 2} {
-		ok(t, first.Add(g.checked(payloads[i])))
-	}
-	ok(t, errors.Join(first.Sub(g.checked(payloads[1])), second.Add(g.checked(payloads[2])),
-		second.Add(g.checked(payloads[0]))))
-	if !bytes.Equal(first.Encode(), second.Encode()) || first.Weight() != 12 || first.Count() != 2 {
+	first, second := g.batch(payloads...), g.batch(payloads[2], payloads[0])
+	first.Clear()
+	must(first.AddFrom(stream(payloads[0])))(t)
+	ok(t, first.Merge(g.batch(payloads[2])))
+	if !bytes.Equal(encoded(first), encoded(second)) || first.Weight() != 12 || first.Count() != 2 {
 		t.Errorf("the sums differ, or have weight %d of %d updates", first.Weight(), first.Count())
 	}
-	plain := encoding.Plain(r.Shape)
-	_, asPlain := plain.Decode(payloads[0])
-	_, asMasked := g.adder.Decode(must(encoding.Of(r.Shape).Encode(fedavg.Header{Node: "n00"},
-		drawn(r, 4, 3)[0]))(t))
-	heavier, renamed := must(g.adder.Decode(payloads[0]))(t), must(g.adder.Decode(payloads[0]))(t)
-	heavier.Weight, renamed.Node, renamed.Weight = 4, "n01", 5
+	plain, good := encoding.Plain(r.Shape), payloads[0]
+	failure := func(_ *fedavg.Payload, err error) error { return err }
+	scan := func(b []byte) error { return failure(g.adder.Scan(stream(b))) }
+	weightAt := bytes.Index(good, []byte("n00")) + 3 + 2*32
+	changed := func(node string, weight byte) []byte {
+		b := bytes.Replace(good, []byte("n00"), []byte(node), 1)
+		b[weightAt] = 2 * weight
+		return b
+	}
+	ok(t, scan(changed("n00", 3)))
 	for what, err := range map[string]error{
-		"a node twice":        first.Add(g.checked(payloads[0])),
-		"an absent node":      first.Sub(g.checked(payloads[1])),
-		"an unchecked update": first.Add(must(g.adder.Decode(payloads[1]))(t)),
-		"a plain sum":         first.Merge(plain.NewSum()), "a masked sum": plain.NewSum().Merge(first),
-		"a masked payload": asPlain, "a plain payload": asMasked,
-		"another weight": g.adder.Check(heavier), "another node's input": g.adder.Check(renamed),
+		"a node twice":  failure(first.AddFrom(stream(good))),
+		"a batch twice": first.MergeFrom(stream(encoded(second))),
+		"a plain sum":   first.Merge(plain.NewSum()), "a masked sum": plain.NewSum().Merge(first),
+		"a masked payload": failure(plain.Scan(stream(good))),
+		"a plain payload": scan(must(encoding.Of(r.Shape).Encode(fedavg.Header{Node: "n00"},
+			drawn(r, 4, 3)[0]))(t)),
+		"another weight": scan(changed("n00", 4)), "another node's input": scan(changed("n01", 5)),
+		"a byte less": scan(good[:len(good)-1]), "a byte more": scan(append(bytes.Clone(good), 0)),
+		"a last byte with padding": scan(append(bytes.Clone(good[:len(good)-1]), 0xff)),
 	} {
 		if err == nil {
 			t.Errorf("%s was taken", what)
@@ -354,23 +359,24 @@ func TestJobsKnowTheSizesOfGroups(t *testing.T) {
 func FuzzMaskedPayload(f *testing.F) {
 	r := vectors(5, 127)
 	g := newGroup(f, r, drawn(r, 5, 3, 5, 9)...)
-	batch := g.adder.NewSum()
-	for _, payload := range g.payloads(2) {
-		f.Add(payload)
-		ok(f, batch.Add(g.checked(payload)))
+	payloads := g.payloads(2)
+	batch := g.batch(payloads...)
+	for _, b := range append(payloads, encoded(batch)) {
+		f.Add(b)
 	}
-	f.Add(batch.Encode())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		h, weight, unread := encoding.ReadHeader(b)
-		if p, err := g.adder.Decode(b); err == nil && g.adder.Check(p) == nil {
-			sum := g.adder.NewSum()
-			ok(t, errors.Join(unread, sum.Add(p)))
-			if p.Header != h || sum.Weight() != weight || !bytes.HasSuffix(b, sum.Encode()[2:]) {
+		sum := g.adder.NewSum()
+		if p, err := g.adder.Scan(stream(b)); err == nil {
+			_, err = sum.AddFrom(stream(b))
+			ok(t, errors.Join(unread, err))
+			if p.Header != h || sum.Weight() != weight || !bytes.HasSuffix(b, encoded(sum)[2:]) {
 				t.Error("the payload is not what was read")
 			}
+			must(secagg.DecodeSum(encoded(sum)[2:]))(t) // it passes when it is read whole, too
 		}
-		if sum, err := g.adder.DecodeSum(b); err == nil {
-			if !bytes.Equal(sum.Encode(), b) || sum.Weight() > 17 {
+		if sum.Clear(); sum.MergeFrom(stream(b)) == nil {
+			if !bytes.Equal(encoded(sum), b) || sum.Weight() > 17 {
 				t.Error("the sum is not what was read")
 			}
 			_ = sum.Merge(batch) // it must not panic

@@ -19,9 +19,9 @@ func appendHead(dst []byte, h fedavg.Header, weight int64) []byte {
 	return w.Buf
 }
 
-// decodeMasked reads the head of a masked payload. The result keeps the rest.
-func decodeMasked(payload []byte) (*Payload, error) {
-	r, p := canon.NewReader(payload), &Payload{}
+// readHead reads what appendHead wrote.
+func readHead(r *canon.Reader) (*fedavg.Payload, error) {
+	p := &fedavg.Payload{}
 	if version := r.Uint(); version != versionMasked {
 		r.Fail("version %d is not that of a masked update", version)
 	}
@@ -29,14 +29,14 @@ func decodeMasked(payload []byte) (*Payload, error) {
 	if r.Err() != nil {
 		return nil, fmt.Errorf("decode update: %w", r.Err())
 	}
-	p.Header, p.Weight, p.masked = fedavg.Header(h), weight, r.Fixed(r.Left())
+	p.Header, p.Weight = fedavg.Header(h), weight
 	return p, nil
 }
 
 // ReadHeader returns the header and the weight of any payload, without knowing its round.
 func ReadHeader(payload []byte) (h fedavg.Header, weight int64, err error) {
 	if len(payload) > 0 && payload[0] == versionMasked {
-		p, err := decodeMasked(payload)
+		p, err := readHead(canon.NewReader(payload))
 		if err != nil {
 			return h, 0, err
 		}

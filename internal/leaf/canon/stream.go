@@ -63,11 +63,15 @@ func (r *Reader) Next(n int) []byte {
 }
 
 // Read implements io.Reader over the rest of the input.
-func (r *Reader) Read(p []byte) (int, error) {
+func (r *Reader) Read(p []byte) (n int, err error) {
 	if r.err == nil && r.Left() == 0 {
 		return 0, io.EOF
 	}
-	n := copy(p, r.Next(min(len(p), r.Left(), max(len(r.buf), 1))))
+	if len(r.buf) > 0 || r.err != nil {
+		n = copy(p, r.Next(min(len(p), len(r.buf))))
+	} else {
+		n = r.take(p, min(len(p), 1))
+	}
 	return n, r.err
 }
 
@@ -77,11 +81,17 @@ func (r *Reader) fill(n int) {
 		r.window = make([]byte, min(n+windowBytes, r.Left()))
 	}
 	have := copy(r.window, r.buf)
-	got, err := io.ReadAtLeast(r.from, r.window[have:min(len(r.window), have+r.left)], n-have)
-	r.buf, r.left = r.window[:have+got], r.left-got
+	r.buf = r.window[:have+r.take(r.window[have:], n-have)]
+}
+
+// take reads at least so many bytes from the source into p, and returns their number.
+func (r *Reader) take(p []byte, least int) int {
+	got, err := io.ReadAtLeast(r.from, p[:min(len(p), r.left)], least)
+	r.left -= got
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		r.Fail("truncated")
 	} else {
 		r.err = err
 	}
+	return got
 }

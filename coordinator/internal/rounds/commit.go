@@ -1,0 +1,190 @@
+package rounds
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"choir.example/coordinator/internal/cluster"
+	"choir.example/coordinator/state"
+	"choir.example/internal/job/encoding"
+	"choir.example/privacy/audit"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// commit adds up a batch, stores it on a quorum and proposes it. If the log refuses nodes that are
+// already counted, commit begins again without them. It survives changes of leader until the
+// attempt is over.
+//
+// The sum is this batch's alone until the log has accepted it. So an update that fails while it is
+// read again spoils nothing that counts.
+func (k *Collector) commit(ctx context.Context, batch []*VerifiedUpdate) error {
+	if !k.open() {
+		return k.stale()
+	}
+	batch = slices.SortedFunc(slices.Values(batch),
+		func(a, b *VerifiedUpdate) int { return strings.Compare(a.Node, b.Node) })
+	sums := &k.rounds.PartialSums
+	kept, id := PartialSum{Sum: sums.empty(k.key, k.adder), bytes: k.adder.SumBytes()}, spare
+	defer func() {
+		if k.underWay() { // otherwise nobody would take the sum
+			sums.Add(k.key, id, kept)
+		}
+	}()
+	for len(batch) > 0 {
+		if err := k.addUp(ctx, kept.Sum, batch); err != nil {
+			return err
+		}
+		blob, digest, err := k.propose(ctx, batch, kept.Sum)
+		if err == nil && !k.each {
+			id, kept.Digest = blob, digest
+		}
+		twice, ok := errors.AsType[*state.DuplicateError](err)
+		if !ok {
+			return err
+		}
+		batch = slices.DeleteFunc(batch, func(u *VerifiedUpdate) bool {
+			counted := slices.Contains(twice.Nodes, u.Node)
+			if counted {
+				k.equivocation(u)
+			}
+			return counted
+		})
+		kept.Sum.Clear()
+	}
+	return nil
+}
+
+// underWay reports whether the attempt is not over, according to this replica.
+func (k *Collector) underWay() bool {
+	r := k.rounds.Replica.State().Jobs[k.key.Job].Find(k.key.Round, k.key.Number)
+	return r != nil && !r.Over()
+}
+
+func (k *Collector) stale() error { return fmt.Errorf("round %d: %w", k.key.Round, state.ErrStale) }
+
+// addUp adds the updates of a batch to a sum, one after the other.
+func (k *Collector) addUp(ctx context.Context, sum encoding.Sum, batch []*VerifiedUpdate) error {
+	for _, u := range batch {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		err := k.rounds.readPayload(u, func(r io.Reader, size int64) error {
+			_, err := sum.AddFrom(r, size)
+			return err
+		})
+		if err != nil {
+			return fmt.Errorf("add the update of node %s: %w", u.Node, err)
+		}
+	}
+	return nil
+}
+
+// equivocation records an incident if a node's update differs from the counted one.
+func (k *Collector) equivocation(u *VerifiedUpdate) {
+	j := k.rounds.Replica.State().Jobs[k.key.Job]
+	if j == nil {
+		return
+	}
+	if r := j.Find(k.key.Round, k.key.Number); r != nil {
+		if a, ok := r.Accepted[u.Node]; ok && a.Update != u.Digest {
+			k.rounds.incident(k.key, u.Node, audit.ReasonEquivocation, a.Update[:], u.Digest[:])
+		}
+	}
+}
+
+// propose proposes one batch until its outcome is known. It returns the batch's blob and the digest
+// of its sum.
+func (k *Collector) propose(
+	ctx context.Context, batch []*VerifiedUpdate, sum encoding.Sum,
+) (id, digest state.Digest, err error) {
+	digest, size := encoding.Digest(sum)
+	s := k.rounds.Replica.State()
+	r := s.Jobs[k.key.Job].Find(k.key.Round, k.key.Number)
+	if r == nil || r.Over() {
+		return id, digest, k.stale()
+	}
+	body := k.rounds.batchBody(batch, sum, size, k.each, recipients(s, r))
+	cmd := &choirv1.AcceptBatch{
+		Key:    &choirv1.RoundKey{Job: k.key.Job, Round: k.key.Round, Attempt: k.key.Number},
+		Weight: sum.Weight(), Coordinator: k.rounds.Name, Sum: digest[:],
+	}
+	for _, u := range batch {
+		cmd.Accepted = append(cmd.Accepted,
+			&choirv1.Accepted{Node: u.Node, Update: u.Digest[:], Weight: u.Weight})
+	}
+	var unreadable error
+	err = k.rounds.Retry(ctx, func() (err error) {
+		id, cmd.Holders, err = k.store(ctx, body, id)
+		if _, ok := errors.AsType[*spoolError](err); ok { // trying again does not mend it
+			unreadable = err
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		cmd.Batch = id[:]
+		return k.accept(ctx, cmd)
+	})
+	return id, digest, errors.Join(err, unreadable)
+}
+
+// store stores a batch on a quorum. Sealing gives other bytes each time, so a batch that an earlier
+// try has left on this disk is copied from there. It thus keeps its id, and counts once.
+func (k *Collector) store(
+	ctx context.Context, body batchBody, earlier state.Digest,
+) (state.Digest, []string, error) {
+	blobs := k.rounds.blobs
+	if !earlier.IsZero() && blobs.Has(earlier) {
+		body.write = func(w io.Writer) error {
+			r, err := blobs.Open(ctx, earlier)
+			if err != nil {
+				return err
+			}
+			defer r.Close()
+			_, err = io.Copy(w, r)
+			return err
+		}
+	}
+	id, holders, err := blobs.PutQuorumFrom(ctx, int(body.about), body.write)
+	return cmp.Or(state.Digest(id), earlier), holders, err
+}
+
+// accept proposes a stored batch once.
+func (k *Collector) accept(ctx context.Context, cmd *choirv1.AcceptBatch) error {
+	err := k.rounds.Propose(ctx,
+		&choirv1.Command{Body: &choirv1.Command_AcceptBatch{AcceptBatch: cmd}})
+	switch {
+	case err == nil || cluster.IsRefusal(err):
+		return err
+	case k.committed(state.Digest(cmd.Batch)): // only the reply was lost
+		return nil
+	case !k.open():
+		return k.stale()
+	}
+	return err
+}
+
+// committed reports whether this replica's log holds the batch.
+func (k *Collector) committed(id [32]byte) bool {
+	j := k.rounds.Replica.State().Jobs[k.key.Job]
+	if j == nil {
+		return false
+	}
+	r := j.Find(k.key.Round, k.key.Number)
+	return r != nil && slices.ContainsFunc(r.Batches, func(b state.Batch) bool { return b.ID == id })
+}
+
+// recipients returns the epoch recipients of a round's batches, in order of the coordinators'
+// names.
+func recipients(s *state.State, r *state.Round) []string {
+	var out []string
+	for _, k := range s.RoundKeys(r) {
+		out = append(out, k.Recipient)
+	}
+	return out
+}

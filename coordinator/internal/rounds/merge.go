@@ -1,0 +1,221 @@
+package rounds
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"choir.example/coordinator/state"
+	"choir.example/fedavg"
+	"choir.example/internal/job/encoding"
+	"choir.example/internal/leaf/canon"
+	"choir.example/privacy/seal"
+)
+
+// addBatches adds up committed batches of one group, in the memory of a sum in own if there is one.
+// It reads the batches that own lacks from their blobs, in pieces, and checks them against the log.
+// If each is not nil, it gets every payload, and a batch that holds only a sum is refused.
+func (rs *Rounds) addBatches(
+	ctx context.Context, s *state.State, r *state.Round, adder encoding.Adder, batches []state.Batch,
+	own map[state.Digest]PartialSum, each func(payload []byte) error,
+) (encoding.Sum, error) {
+	m := &merging{rounds: rs, state: s, round: r, adder: adder, each: each}
+	var stored []state.Batch
+	for _, b := range batches {
+		switch p, ok := own[b.ID]; {
+		case !ok || p.Digest != b.Sum || p.Sum.Weight() != b.Weight ||
+			p.Sum.Count() != int64(len(b.Nodes)):
+			stored = append(stored, b)
+		case m.sum == nil:
+			m.sum = p.Sum
+		default:
+			if err := m.sum.Merge(p.Sum); err != nil {
+				return nil, err
+			}
+		}
+	}
+	for _, p := range own {
+		if m.sum == nil {
+			m.sum = p.Sum
+			m.sum.Clear()
+		}
+	}
+	if m.sum == nil {
+		m.sum = adder.NewSum()
+	}
+	for _, b := range stored {
+		if err := m.addStored(ctx, b); err != nil {
+			return nil, err
+		}
+	}
+	return m.sum, nil
+}
+
+// merging adds stored batches to a sum. After an error that sum is discarded.
+type merging struct {
+	rounds *Rounds
+	state  *state.State
+	round  *state.Round
+	adder  encoding.Adder
+	each   func(payload []byte) error // may be nil
+	sum    encoding.Sum
+	apart  encoding.Sum // for one batch at a time; nil until it is needed
+}
+
+var errOtherSum = errors.New("it does not hold the sum that was committed")
+
+// addStored adds a batch from its blob.
+func (m *merging) addStored(ctx context.Context, b state.Batch) error {
+	blob, err := m.rounds.blobs.Open(ctx, b.ID)
+	if err != nil {
+		return fmt.Errorf("batch %v is lost: %w", b.ID, err)
+	}
+	defer blob.Close()
+	if err := m.add(canon.NewStream(blob, blob.Size(), 0), b); err != nil {
+		return fmt.Errorf("open batch %v: %w", b.ID, err)
+	}
+	return nil
+}
+
+// add adds a batch of any form.
+func (m *merging) add(r *canon.Reader, b state.Batch) (err error) {
+	weight, count := m.sum.Weight()+b.Weight, m.sum.Count()+int64(len(b.Nodes))
+	switch form := r.Uint(); {
+	case r.Err() != nil:
+	case form == batchEnvelopes:
+		err = m.addUpdates(r, b, m.readEnvelope)
+	case form == batchPayloads:
+		err = m.readSealed(r, func(plain io.Reader, size int64) error {
+			return m.addUpdates(canon.NewStream(plain, size, 0), b, readBarePayload)
+		})
+	case form == batchPartial && m.each == nil:
+		err = m.readSealed(r, func(plain io.Reader, size int64) error { return m.addSum(plain, size, b) })
+	default:
+		err = fmt.Errorf("form %d is not known, or not what the algorithm needs", form)
+	}
+	if err == nil {
+		err = r.Close()
+	}
+	if err == nil && (m.sum.Weight() != weight || m.sum.Count() != count) {
+		err = errOtherSum
+	}
+	return err
+}
+
+// readSealed lets f read the sealed Bytes that follow.
+func (m *merging) readSealed(r *canon.Reader, f func(plain io.Reader, size int64) error) error {
+	plain, err := seal.OpenPieces(r, int64(r.Len(1)), m.rounds.epochs.All()...)
+	if err != nil {
+		return err
+	}
+	err = f(plain, plain.Size)
+	return cmp.Or(plain.Close(), err)
+}
+
+// addSum adds the encoded sum of a batch.
+func (m *merging) addSum(r io.Reader, size int64, b state.Batch) error {
+	h := fedavg.SumHash()
+	if err := m.sum.MergeFrom(io.TeeReader(r, h), size); err != nil {
+		return err
+	}
+	if state.Digest(h.Sum(nil)) != b.Sum {
+		return errOtherSum
+	}
+	return nil
+}
+
+// updateReader has read read the payload in the next size bytes. It returns the update's node and
+// digest.
+type updateReader func(r io.Reader, size int64, read payloadReader) (string, state.Digest, error)
+
+func (m *merging) readEnvelope(
+	r io.Reader, size int64, read payloadReader,
+) (node string, digest state.Digest, err error) {
+	u, err := m.rounds.openEnvelope(m.state, r, size, read)
+	if err = cmp.Or(err, u.misfit); err != nil {
+		return "", digest, err
+	}
+	return u.payload.Node, u.signed.Digest, nil
+}
+
+// readBarePayload reads a payload that a coordinator verified and sealed again. Its accepted digest
+// covers what the node signed.
+func readBarePayload(
+	r io.Reader, size int64, read payloadReader,
+) (node string, digest state.Digest, err error) {
+	h := seal.UpdateHash()
+	p, err := read(io.TeeReader(r, h), size)
+	if err != nil {
+		return "", digest, err
+	}
+	return p.Node, state.Digest(h.Sum(nil)), nil
+}
+
+// addUpdates adds a list of updates, which must be exactly those that the log has accepted in the
+// batch. That fixes their sum. Its digest is compared, too, unless this would take a second sum
+// for which there is no room.
+func (m *merging) addUpdates(r *canon.Reader, b state.Batch, next updateReader) error {
+	into, missing := m.sumFor(), slices.Clone(b.Nodes)
+	for n := r.Len(1); n > 0; n-- {
+		size := int64(r.Len(1))
+		if r.Err() != nil {
+			break
+		}
+		node, digest, err := next(r, size, m.adding(into))
+		if err != nil {
+			return err
+		}
+		i := slices.Index(missing, node)
+		if i < 0 || m.round.Accepted[node].Update != digest {
+			return fmt.Errorf("it holds an update of node %s that was not accepted", node)
+		}
+		missing = slices.Delete(missing, i, i+1)
+	}
+	if err := r.Close(); err != nil || len(missing) > 0 {
+		return cmp.Or(err, errOtherSum)
+	}
+	if into.Count() == int64(len(b.Nodes)) {
+		if digest, _ := encoding.Digest(into); digest != b.Sum {
+			return errOtherSum
+		}
+	}
+	if into == m.apart {
+		return m.sum.Merge(into)
+	}
+	return nil
+}
+
+// sumFor returns the sum to which the updates of a batch are added.
+func (m *merging) sumFor() encoding.Sum {
+	switch {
+	case m.sum.Count() == 0 || sumsThatFit(m.adder) == 1:
+		return m.sum
+	case m.apart == nil:
+		m.apart = m.adder.NewSum()
+	default:
+		m.apart.Clear()
+	}
+	return m.apart
+}
+
+// adding returns a reader that adds payloads to a sum, and hands them to m.each.
+func (m *merging) adding(sum encoding.Sum) payloadReader {
+	if m.each == nil {
+		return sum.AddFrom
+	}
+	return func(r io.Reader, size int64) (*fedavg.Payload, error) {
+		payload := make([]byte, size)
+		if _, err := io.ReadFull(r, payload); err != nil {
+			return nil, err
+		}
+		p, err := sum.AddFrom(bytes.NewBuffer(payload), size)
+		if err != nil {
+			return p, err
+		}
+		return p, m.each(payload)
+	}
+}

@@ -1,0 +1,115 @@
+package rounds
+
+import (
+	"context"
+	"sync"
+
+	"choir.example/coordinator/state"
+	"choir.example/internal/job/encoding"
+)
+
+// PartialSums holds the sums of the batches that this coordinator committed, so that a leader need
+// not read its own batches back. After a restart, and for batches of other coordinators, the leader
+// reads the blob instead.
+type PartialSums struct {
+	mu    sync.Mutex // guards byJob
+	byJob map[string]*attemptPartials
+}
+
+// attemptPartials are the batches of a job's latest attempt, up to partialBytes.
+type attemptPartials struct {
+	key     Attempt
+	bytes   int
+	batches map[state.Digest]PartialSum
+}
+
+// PartialSum is the sum of one batch and the digest under which it was proposed.
+type PartialSum struct {
+	Sum    encoding.Sum
+	Digest state.Digest
+	bytes  int // of memory
+}
+
+// spare stands for the batch of a sum that is kept only for its memory.
+var spare state.Digest
+
+// partialBytes bounds the sums of an attempt in memory, unless one alone is larger. It fits eight
+// batches of a model with a million parameters, at eight bytes each. Further batches are read back
+// from their blobs.
+const partialBytes = 64 << 20
+
+// sumsThatFit returns how many sums of a round may be in memory at once.
+func sumsThatFit(adder encoding.Adder) int { return max(1, partialBytes/max(1, adder.SumBytes())) }
+
+// Add keeps the sum of a committed batch if there is room. p then owns the sum.
+func (p *PartialSums) Add(key Attempt, batch state.Digest, one PartialSum) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	known := p.byJob[key.Job]
+	if known == nil || known.key != key {
+		known = &attemptPartials{key: key, batches: map[state.Digest]PartialSum{}}
+		p.byJob[key.Job] = known
+	}
+	if _, twice := known.batches[batch]; twice ||
+		known.bytes > 0 && known.bytes+one.bytes > partialBytes {
+		return
+	}
+	known.bytes += one.bytes
+	known.batches[batch] = one
+}
+
+// empty returns an empty sum for the next batch. If there is no room for one more, it gives up a sum
+// that it keeps, whose batch is then read back.
+func (p *PartialSums) empty(key Attempt, adder encoding.Adder) encoding.Sum {
+	if sum := p.evict(key, adder.SumBytes()); sum != nil {
+		sum.Clear()
+		return sum
+	}
+	return adder.NewSum()
+}
+
+func (p *PartialSums) evict(key Attempt, bytes int) encoding.Sum {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	known := p.byJob[key.Job]
+	if known == nil || known.key != key {
+		return nil
+	}
+	_, hasSpare := known.batches[spare]
+	for batch, one := range known.batches {
+		if batch == spare || !hasSpare && known.bytes+bytes > partialBytes {
+			known.bytes -= one.bytes
+			delete(known.batches, batch)
+			return one.Sum
+		}
+	}
+	return nil
+}
+
+// Take removes and returns the sums of an attempt, by batch.
+func (p *PartialSums) Take(key Attempt) map[state.Digest]PartialSum {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	known := p.byJob[key.Job]
+	if known == nil || known.key != key {
+		return nil
+	}
+	delete(p.byJob, key.Job)
+	return known.batches
+}
+
+// ownSums takes the sums of an attempt that is cut. If there is room for only one, it first waits
+// until the collector has given that back.
+func (rs *Rounds) ownSums(ctx context.Context, key Attempt) map[state.Digest]PartialSum {
+	rs.mu.Lock()
+	k := rs.collectors[key]
+	rs.mu.Unlock()
+	if k != nil && sumsThatFit(k.adder) == 1 {
+		select {
+		case k.busy <- struct{}{}:
+			<-k.busy
+		case <-ctx.Done():
+		}
+	}
+	return rs.PartialSums.Take(key)
+}
