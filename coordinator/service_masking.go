@@ -30,7 +30,9 @@ func (c maskingService) Exchange(
 		return nil, err
 	}
 	e := &exchange{Coordinator: c.Coordinator, node: caller(ctx).Name, req: req}
-	defer c.rounds.Presence.BeginExchange(e.node, c.deps.Now)()
+	if !req.Ahead { // such a call is held between rounds, too, and must not get a resting node invited
+		defer c.rounds.Presence.BeginExchange(e.node, c.deps.Now)()
+	}
 	if err := (nodesService{Coordinator: c.Coordinator}).replayed(ctx); err != nil {
 		return nil, status.Errorf(codes.Unavailable, "exchange: %v", err)
 	}
@@ -90,15 +92,16 @@ func (e *exchange) advance(
 		}
 		return reply, nil, nil // otherwise this replica is behind
 	}
-	reply, err = e.rounds.Reply(ctx, s, r, e.node, e.req)
-	if reply != nil || err != nil || r.Masks.Step != rounds.RoundStep(e.req.Step) ||
-		len(e.req.Message) == 0 || e.delivered == reign.Done() {
+	r, req := rounds.Adopter(s.Jobs[key.Job], r, e.req)
+	reply, err = e.rounds.Reply(ctx, s, r, e.node, req)
+	if reply != nil || err != nil || r.Masks.Step != rounds.TakenIn(req) || len(req.Message) == 0 ||
+		e.delivered == reign.Done() {
 		return reply, nil, err
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(reign, cancel)()
-	ok, err := e.rounds.Deliver(ctx, s, r, e.node, e.req)
+	ok, err := e.rounds.Deliver(ctx, s, r, e.node, req)
 	switch {
 	case ok:
 		e.delivered = reign.Done()

@@ -324,7 +324,9 @@ func (n *Node) takeTasks(ctx context.Context) (finished []*choirv1.RoundKey, _ e
 		busy := false
 		if reply.Task != nil {
 			finished = finish(finished, reply.Task.Key)
+			release := n.sessions.Claim(reply.Task)
 			busy = n.work(ctx, reply.Task, finished)
+			release()
 		}
 		if !busy {
 			n.rest(ctx, reply)

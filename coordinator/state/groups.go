@@ -25,6 +25,12 @@ type Masks struct {
 	Void, Skipped bool `json:",omitempty"`
 	// the leader's clock when it opened, in Unix milliseconds
 	Time int64 `json:",omitempty"`
+
+	// blob of the keys that the cohort has prepared for the next round, and the leader's clock then
+	Ahead   Digest `json:",omitzero"`
+	AheadAt int64  `json:",omitempty"`
+	// Keys is the Ahead of the round before
+	Adopted bool `json:",omitempty"`
 }
 
 // Group is a set of nodes whose masks cancel in their sum.
@@ -150,6 +156,7 @@ func (m *Masks) edit() *Masks {
 func (m *Masks) compact() *Masks {
 	if m = m.edit(); m != nil {
 		m.Keys, m.Shares, m.Confirmations, m.Time = Digest{}, Digest{}, Digest{}, 0
+		m.Ahead, m.AheadAt = Digest{}, 0
 		for i := range m.Groups {
 			m.Groups[i].Members = nil
 		}

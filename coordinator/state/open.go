@@ -127,7 +127,7 @@ func (t *transition) openRound(c *choirv1.OpenRound) error {
 		Cohort: r.Cohort, MinimumCohort: spec.MinimumCohort, Goal: r.Goal,
 	})
 	t.recordSteps(j, r)
-	return nil
+	return t.adopt(j, r, c)
 }
 
 // startsWith reports whether the job begins with this round because it has no statistics round. The

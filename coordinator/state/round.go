@@ -51,6 +51,9 @@ func (t *transition) cutRound(c *choirv1.CutRound) error {
 	if err := t.counting(j, r, j.MustSpec()).cut(); err != nil {
 		return err
 	}
+	if err := r.noteAhead(c); err != nil {
+		return err
+	}
 	r.Phase, r.CutAt = PhaseCut, t.index
 	t.record(&audit.RoundCut{Job: j.Name, Round: r.Number, Attempt: r.Attempt, Count: uint64(r.Count),
 		Weight: r.Weight})
@@ -246,7 +249,8 @@ func (t *transition) countAttempt(
 	j *Job, r *Round, spec *choirv1.JobSpec, c *choirv1.AbandonRound,
 ) {
 	// An honest node is invited in vain once; a lying one must not keep the job from failing.
-	if c.Waits || c.Spent && jobspec.Declare(spec).Privacy.Protects() &&
+	// Adopted groups may fail where fresh ones would not, and only a first attempt has them.
+	if c.Waits || r.Adopted() || c.Spent && jobspec.Declare(spec).Privacy.Protects() &&
 		int64(r.Attempt-j.Past) <= int64(len(t.Nodes)) {
 		j.Forgiven = max(j.Forgiven, j.Past) + 1
 	}

@@ -13,6 +13,7 @@ type Group struct {
 	Members []Member // in the order of their names
 
 	setup [32]byte // binds the work and all of the above but the names
+	work  [32]byte // that the members do; it is not the setup's if they have adopted that
 }
 
 // Threshold returns how many members must take part in every step.
@@ -52,7 +53,9 @@ func (g *Group) Message() []byte {
 
 func (g *Group) all() Set { return everyone(len(g.Members)) }
 
-func (g *Group) bind(work [32]byte) { g.setup = digest("setup", work[:], g.Message()) }
+func (g *Group) bind(work [32]byte) {
+	g.setup, g.work = digest("setup", work[:], g.Message()), work
+}
 
 // group reads what Message wrote. The result needs check and bind.
 func (r *reader) group() *Group {

@@ -16,7 +16,9 @@ type Config struct {
 	// Work is a hash of all that the node's input was computed from, apart from its own rows:
 	// federation, job, round, attempt and model. The node must compute it itself. Nodes with
 	// different work refuse each other.
-	Work      [32]byte
+	Work [32]byte
+	// Ahead says that the work is not known yet, and Work names only the attempt; see Node.Adopt.
+	Ahead     bool
 	Weight    uint64 // public, at most 2^62
 	Evaluated bool   // public: whether the node has validation rows
 	Job       Terms
@@ -254,7 +256,7 @@ func (n *Node) Mask(dst []byte, l Layout, in Input) ([]byte, error) {
 	if n.step > opened {
 		return nil, errors.New("the node has already used its masks")
 	}
-	if n.step < opened {
+	if n.step < opened || n.config.Ahead {
 		return nil, errStep
 	}
 	v, err := n.group.View(n.sharers, l)

@@ -25,7 +25,7 @@ func (g *Group) View(sharers Set, l Layout) (*View, error) {
 	}
 	l.Sections = slices.Clone(l.Sections)
 	facts := l.append(le.AppendUint64(nil, uint64(sharers)))
-	return &View{g, sharers, l, digest("view", g.setup[:], facts)}, nil
+	return &View{g, sharers, l, digest("view", g.setup[:], g.work[:], facts)}, nil
 }
 
 // Digest identifies the view.

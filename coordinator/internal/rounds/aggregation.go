@@ -9,10 +9,12 @@ import (
 )
 
 // An aggregation is the leader's part in turning the updates of one attempt into their sum, plain
-// or masked. Both methods go on from the step that the log has reached.
+// or masked. Its methods go on from the step that the log has reached.
 type aggregation interface {
 	// collect returns when the round can be cut.
 	collect(ctx context.Context) error
+	// prepare adds to the cut what the nodes have prepared for the next round.
+	prepare(ctx context.Context, c *choirv1.CutRound) error
 	// combine charges a round that is cut, and only then returns its sum.
 	combine(ctx context.Context) (*roundUpdates, error)
 }

@@ -37,6 +37,8 @@ func CheckExchange(req *choirv1.ExchangeRequest) error {
 	switch n := len(req.GetMessage()); {
 	case req.GetKey() == nil || req.Step < stepKeys || req.Step > stepProbe:
 		return status.Error(codes.InvalidArgument, "exchange: the round or the step is missing")
+	case req.Ahead && req.Step != stepKeys && req.Step != stepShares:
+		return status.Error(codes.InvalidArgument, "exchange: only keys and shares are sent ahead")
 	case n > maxExchanged || (n == 0) != (req.Step == stepInput) ||
 		req.Step == stepProbe && n != secagg.ProbeSize:
 		return status.Errorf(codes.InvalidArgument,
@@ -50,6 +52,20 @@ func stepName(step choirv1.Step) string {
 		stepConfirm: "confirm", stepUnmask: "unmask", stepProbe: "probe"}[step]
 }
 
+// TakenIn returns the step of its round in which the leader takes a request's message. It is
+// unspecified for shares that were sent ahead, which wait for the next round.
+func TakenIn(req *choirv1.ExchangeRequest) choirv1.Step {
+	switch {
+	case req.Ahead && req.Step == stepKeys:
+		return stepInput
+	case req.Ahead:
+		return choirv1.Step_STEP_UNSPECIFIED
+	case req.Step == stepProbe:
+		return stepUnmask
+	}
+	return req.Step
+}
+
 // Reply returns what follows a node's request in a masked round: the next step's question, or the
 // end. It returns nil while the round has not passed the request's step.
 func (rs *Rounds) Reply(
@@ -57,6 +73,9 @@ func (rs *Rounds) Reply(
 ) (*choirv1.ExchangeReply, error) {
 	if r.Masks == nil {
 		return nil, status.Error(codes.InvalidArgument, "exchange: the round is not masked")
+	}
+	if req.Ahead {
+		return rs.replyAhead(ctx, s, r, node, req)
 	}
 	if why := uncounted(r, node); why != "" || r.Over() {
 		if _, _, placed := r.Masks.Place(node); !placed && !r.Over() && r.Invites(node) {
@@ -174,11 +193,11 @@ func (rs *Rounds) Receive(ctx context.Context, node string, req *choirv1.Exchang
 	s := rs.Replica.State()
 	r := s.Jobs[req.Key.Job].Find(req.Key.Round, req.Key.Attempt)
 	switch {
-	case r == nil || r.Masks != nil && !r.Over() && r.Masks.Step < RoundStep(req.Step):
+	case r == nil || r.Masks != nil && !r.Over() && r.Masks.Step < TakenIn(req):
 		return status.Error(codes.Unavailable, "relay: this coordinator has not heard of the step")
 	case r.Masks == nil || req.Step == stepInput:
 		return status.Error(codes.InvalidArgument, "relay: the round takes no such message")
-	case r.Over() || r.Masks.Step > req.Step || uncounted(r, node) != "":
+	case r.Over() || r.Masks.Step > TakenIn(req) || uncounted(r, node) != "":
 		return nil
 	}
 	l, err := rs.read(ctx, s, r, node, req)
@@ -211,7 +230,14 @@ func (rs *Rounds) read(
 		if err != nil {
 			return l, status.Errorf(codes.Unavailable, "exchange: %v", err)
 		}
-		if l.keys, wrong = secagg.ReadKeys(u.work, node, s.Nodes[node].Key, req.Message); wrong == nil {
+		work := u.work
+		if req.Ahead {
+			if u.next().key == nil {
+				return l, status.Error(codes.InvalidArgument, "exchange: the round prepares no other")
+			}
+			work = u.next().work
+		}
+		if l.keys, wrong = secagg.ReadKeys(work, node, s.Nodes[node].Key, req.Message); wrong == nil {
 			wrong = e.CheckWeight(l.keys.Weight)
 		}
 	case stepProbe:

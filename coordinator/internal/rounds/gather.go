@@ -24,6 +24,7 @@ type question struct {
 	step     choirv1.Step // unspecified in a plain round, which has only one
 	asked    []string
 	fresh    bool // the step began under this leader, so response times mean something
+	adopted  bool // the nodes are in groups, but have yet to do the task, as in the step keys
 	answered func(r *state.Round, node string) bool
 	// judge returns the nodes for which the step waits, and whether the round could go on without
 	// them. silent are the nodes without an answer, and pending those of them that may still send
@@ -51,9 +52,12 @@ func (rs *Rounds) gather(
 	defer over.Stop()
 	ask := time.NewTicker(declinesAgain)
 	defer ask.Stop()
+	if q.adopted {
+		q.step = choirv1.Step_STEP_KEYS
+	}
 	began, key, timed := time.Now(), r.Key(job), timedStep{job, r.Kind, q.step}
 	p := patience{key: AttemptOf(key), busy: time.Duration(len(q.asked)) * nodeLoad,
-		duration: duration, grouped: q.step > choirv1.Step_STEP_KEYS,
+		duration: duration, grouped: q.step > choirv1.Step_STEP_KEYS, adopted: q.adopted,
 		lastTime: func(node string) time.Duration { return rs.responseTimes.of(timed, node) }}
 	silent := slices.Clone(q.asked)
 	for {
@@ -120,7 +124,8 @@ func (rs *Rounds) usual(step timedStep, nodes []string, p *patience) time.Durati
 		return limit
 	}
 	usual := rs.responseTimes.waitLimit(step, nodes, limit)
-	if p.grouped { // a member's work is lost if it is left out, so it may find another coordinator
+	// A member's work is lost if it is left out, so it may find another coordinator.
+	if p.grouped || p.adopted {
 		usual = min(max(usual, minimumWait+moveTime), limit)
 	}
 	return usual

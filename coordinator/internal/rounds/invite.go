@@ -70,6 +70,9 @@ func (rs *Rounds) selection(
 				out.coming++
 			}
 		case one.Working == job.Name: // still at an earlier round
+			if j.Current().Adopted() && key.Attempt > j.Past+1 && waited < moveTime {
+				out.coming++ // it is about to hear that the adopted groups have failed
+			}
 		case tried[name]:
 			again = append(again, name)
 		default:
@@ -151,6 +154,9 @@ func triedBefore(j *state.Job, number uint64) map[string]bool {
 	tried := map[string]bool{}
 	for _, r := range slices.Backward(j.Rounds) {
 		if r.Number != number || r.Phase != state.PhaseAbandoned || r.Attempt <= j.Past {
+			break
+		}
+		if r.Adopted() { // its nodes get a chance with fresh keys
 			break
 		}
 		for _, name := range r.Cohort {

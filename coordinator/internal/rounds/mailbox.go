@@ -27,7 +27,7 @@ type stepMail struct {
 // letter is a node's verified message.
 type letter struct {
 	message []byte               // in the step unmask it is opened, and secret
-	keys    *secagg.Announcement // in the step keys
+	keys    *secagg.Announcement // in the step keys; in the step input, for the next round
 	probe   bool                 // it is a probe, which comes during the step unmask
 }
 

@@ -64,6 +64,12 @@ func (m masked) ask(ctx context.Context, r *state.Round, q question) (gathered, 
 			return ok
 		}
 	}
+	switch {
+	case r.Adopted() && q.step == stepShares: // they were sent ahead, and are only relayed now
+		q.fresh, q.most = false, grace+time.Duration(len(q.asked))*nodeLoad
+	case r.Adopted() && q.step == stepInput:
+		q.adopted = true
+	}
 	m.reports.begin(m.Replica.State(), m.key(), q.step, m.Replica.Term(), m.Config.Now())
 	return m.gather(ctx, m.job, r, q)
 }

@@ -147,7 +147,7 @@ func MaskingStatus(r *state.Round) *choirv1.MaskingStatus {
 	if r.Masks == nil {
 		return nil
 	}
-	out := &choirv1.MaskingStatus{Void: r.Masks.Void}
+	out := &choirv1.MaskingStatus{Void: r.Masks.Void, Adopted: r.Masks.Adopted}
 	if !r.Over() {
 		out.Step = r.Masks.Step
 	}

@@ -27,6 +27,7 @@ type patience struct {
 	lastTime func(node string) time.Duration // that it needed; 0 if unknown
 	duration time.Duration                   // the job's
 	grouped  bool                            // the nodes have done the task, and are in groups
+	adopted  bool                            // they are in groups before they have done it
 
 	open      time.Duration // now
 	seenAt    time.Duration // of the view

@@ -23,14 +23,6 @@ const (
 	probeWait = 30 * time.Second
 )
 
-// RoundStep returns the step at which a round is while its nodes take a step.
-func RoundStep(step choirv1.Step) choirv1.Step {
-	if step == stepProbe {
-		return stepUnmask
-	}
-	return step
-}
-
 // failed reports whether the sum of a node's group has failed its check.
 func failed(r *state.Round, node string) bool {
 	group, _, placed := r.Masks.Place(node)

@@ -30,7 +30,7 @@ func (rs *Rounds) round(ctx context.Context, term uint64, job string) error {
 	if err := updates.collect(ctx); err != nil { // 4: every coordinator ingests; the leader waits
 		return err
 	}
-	if err := rs.cut(ctx, job, r); err != nil { // 5
+	if err := rs.cut(ctx, job, r, updates); err != nil { // 5
 		return err
 	}
 	// 6: merge what was committed, charge before anything is made from it
@@ -72,6 +72,7 @@ func (rs *Rounds) open(ctx context.Context, term uint64, job string) (*state.Rou
 			plan.Candidates = append(plan.Candidates, v.Blob)
 		}
 	}
+	rs.adopt(ctx, plan)
 	if err := rs.ProposeAsLeader(ctx,
 		&choirv1.Command{Body: &choirv1.Command_OpenRound{OpenRound: plan}}); err != nil {
 		return nil, err
@@ -90,14 +91,15 @@ func (rs *Rounds) Latest(job string, r *state.Round) *state.Round {
 }
 
 // cut ends collection. Only updates committed before this log entry count.
-func (rs *Rounds) cut(ctx context.Context, job string, r *state.Round) error {
+func (rs *Rounds) cut(ctx context.Context, job string, r *state.Round, updates aggregation) error {
 	if rs.Latest(job, r).Phase != state.PhaseOpen {
 		return nil
 	}
-	return rs.ProposeAsLeader(ctx,
-		&choirv1.Command{Body: &choirv1.Command_CutRound{CutRound: &choirv1.CutRound{
-			Key: r.Key(job), Term: r.Term,
-		}}})
+	c := &choirv1.CutRound{Key: r.Key(job), Term: r.Term}
+	if err := updates.prepare(ctx, c); err != nil {
+		return err
+	}
+	return rs.ProposeAsLeader(ctx, &choirv1.Command{Body: &choirv1.Command_CutRound{CutRound: c}})
 }
 
 // roundUpdates are the updates of a round after its cut.

@@ -22,8 +22,9 @@ type setup struct {
 	job    *state.Job
 	opened uint64   // raft index of the attempt
 	work   [32]byte // over which nodes sign their keys
+	next   func() nextAttempt
 
-	keys                  lazy[fixedKeys]
+	keys, ahead           lazy[fixedKeys]
 	shares, confirmations lazy[[]secagg.Messages]
 	adder                 lazy[*encoding.Masked]
 }
@@ -50,6 +51,7 @@ func (rs *Rounds) setupOf(s *state.State, job string, r *state.Round) *setup {
 	}
 	u = &setup{rounds: rs, job: s.Jobs[job], opened: r.Opened,
 		work: jobspec.WorkDigest(TaskOf(s, s.Jobs[job], r))}
+	u.next = sync.OnceValue(func() nextAttempt { return rs.nextOf(s, s.Jobs[job], r) })
 	if now := rs.Latest(job, r); now != nil && !now.Over() {
 		if rs.setups.byJob == nil {
 			rs.setups.byJob = map[string]*setup{}
@@ -91,19 +93,30 @@ func encodeKeys(roster *secagg.Roster, leftOut []secagg.LeftOut) []byte {
 	return w.Buf
 }
 
+// readKeys reads what encodeKeys wrote.
+func (rs *Rounds) readKeys(ctx context.Context, id state.Digest) (k fixedKeys, err error) {
+	body, err := rs.blobs.Get(ctx, id)
+	if err != nil {
+		return k, fmt.Errorf("read the groups' keys: %w", err)
+	}
+	rd := canon.NewReader(body)
+	k.roster, err = secagg.DecodeRoster(rd.Bytes())
+	for n := rd.Len(2); n > 0 && rd.Err() == nil; n-- {
+		k.leftOut = append(k.leftOut, secagg.LeftOut{Name: rd.String(), Reason: rd.String()})
+	}
+	if err = errors.Join(err, rd.Close()); err != nil {
+		return k, fmt.Errorf("read the groups' keys: %w", err)
+	}
+	return k, nil
+}
+
 func (u *setup) fixedKeys(ctx context.Context, r *state.Round) (fixedKeys, error) {
 	return u.keys.get(ctx, func() (k fixedKeys, err error) {
-		body, err := u.rounds.blobs.Get(ctx, r.Masks.Keys)
-		if err != nil {
-			return k, fmt.Errorf("read the groups' keys: %w", err)
+		if k, err = u.rounds.readKeys(ctx, r.Masks.Keys); err != nil {
+			return k, err
 		}
-		rd := canon.NewReader(body)
-		k.roster, err = secagg.DecodeRoster(rd.Bytes())
-		for n := rd.Len(2); n > 0 && rd.Err() == nil; n-- {
-			k.leftOut = append(k.leftOut, secagg.LeftOut{Name: rd.String(), Reason: rd.String()})
-		}
-		if err = errors.Join(err, rd.Close()); err != nil {
-			return k, fmt.Errorf("read the groups' keys: %w", err)
+		if r.Adopted() {
+			k.roster = k.roster.Adopt(u.work)
 		}
 		if !slices.EqualFunc(k.roster.Groups, r.Masks.Groups, sameMembers) {
 			return k, errors.New("the groups' keys are not those of the committed groups")

@@ -49,7 +49,7 @@ func Blobs(r *state.Round) []state.Digest {
 		ids = append(ids, b.ID)
 	}
 	if m := r.Masks; m != nil {
-		ids = append(ids, m.Keys, m.Shares, m.Confirmations)
+		ids = append(ids, m.Keys, m.Shares, m.Confirmations, m.Ahead)
 	}
 	return ids
 }

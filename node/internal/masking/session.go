@@ -63,6 +63,7 @@ type session struct {
 	done   chan struct{}
 	masked bool    // the payload has reached the spool
 	answer *answer // once it is saved
+	ahead  *ahead  // the setup that it adopts; nil if it announces fresh keys
 
 	// written under all.mu
 	step             choirv1.Step
@@ -72,12 +73,14 @@ type session struct {
 
 // run takes all steps of a round.
 func (s *session) run(ctx context.Context, w *Work) error {
-	node, err := s.newNode(w)
-	if err != nil {
-		return err
+	if s.ahead != nil {
+		defer s.ahead.end()
 	}
-	defer node.Erase()
-	if err := s.mask(ctx, node, w); err != nil {
+	node, err := s.mask(ctx, w)
+	if node != nil {
+		defer node.Erase()
+	}
+	if err != nil {
 		return err
 	}
 	upload := proto.CloneOf(w.Task)
@@ -96,45 +99,73 @@ func (s *session) run(ctx context.Context, w *Work) error {
 	return s.probe(ctx, node, w.Bytes)
 }
 
-func (s *session) newNode(w *Work) (*secagg.Node, error) {
+func (all *Sessions) config(w *Work) secagg.Config {
 	masks := jobspec.Declare(w.Task.Job).Masks
-	return secagg.NewNode(secagg.Config{Key: s.all.deps.Key, Work: jobspec.WorkDigest(w.Task),
+	return secagg.Config{Key: all.deps.Key, Work: jobspec.WorkDigest(w.Task),
 		Weight: w.Weight, Evaluated: w.Evaluated, Owner: w.Owner,
-		Job: secagg.Terms{HideAmong: masks.HideAmong, Colluders: masks.Colluders}}, s.all.deps.Rand)
+		Job: secagg.Terms{HideAmong: masks.HideAmong, Colluders: masks.Colluders}}
 }
 
-// mask takes the steps up to the masked payload, and then forgets the update.
-func (s *session) mask(ctx context.Context, node *secagg.Node, w *Work) error {
+// mask takes the steps up to the masked payload, and then forgets the update. The caller erases the
+// node, if there is one.
+func (s *session) mask(ctx context.Context, w *Work) (*secagg.Node, error) {
 	defer s.all.locked(func() { s.held, w.Mask, w.Rows = 0, nil, nil })
 	if rows := w.Rows; rows != nil {
 		defer rows.AfterErase(func() { s.end(rows.Err()) })()
 	}
 	if err := s.enter(ctx, choirv1.Step_STEP_KEYS); err != nil {
-		return err
+		return nil, err
 	}
-	group, err := s.ask(ctx, node.Keys())
+	j, err := s.join(ctx, w)
 	if err != nil {
-		return err
+		return j.node, err
+	}
+	s.all.locked(func() { s.among, s.threshold = j.sharers.Len(), j.node.Group().Threshold() })
+	if w.Rows != nil && w.Rows.Err() != nil {
+		return j.node, w.Rows.Err()
+	}
+	s.all.prepareNext(w)
+	err = w.Mask(j.node, j.sharers)
+	s.masked = err == nil
+	return j.node, cmp.Or(err, ctx.Err())
+}
+
+func (s *session) join(ctx context.Context, w *Work) (joined, error) {
+	if s.ahead != nil {
+		return s.adopt(ctx, w)
+	}
+	return s.all.join(s.all.config(w), func(m []byte) ([]byte, error) { return s.ask(ctx, m) })
+}
+
+// join takes the steps keys and shares with fresh secrets. ask returns the question that follows a
+// message.
+func (all *Sessions) join(c secagg.Config, ask func([]byte) ([]byte, error)) (_ joined, err error) {
+	node, err := secagg.NewNode(c, all.deps.Rand)
+	if err != nil {
+		return joined{}, err
+	}
+	defer func() {
+		if err != nil {
+			node.Erase()
+		}
+	}()
+	group, err := ask(node.Keys())
+	if err != nil {
+		return joined{}, err
 	}
 	shares, err := node.Share(group)
 	if err != nil {
-		return &Refusal{fmt.Errorf("it refuses its group: %w", err)}
+		return joined{}, &Refusal{fmt.Errorf("it refuses its group: %w", err)}
 	}
-	boxes, err := s.ask(ctx, shares)
+	boxes, err := ask(shares)
 	if err != nil {
-		return err
+		return joined{}, err
 	}
 	sharers, err := node.Open(boxes)
 	if err != nil {
-		return &Refusal{fmt.Errorf("it refuses its peers' shares: %w", err)}
+		return joined{}, &Refusal{fmt.Errorf("it refuses its peers' shares: %w", err)}
 	}
-	s.all.locked(func() { s.among, s.threshold = sharers.Len(), node.Group().Threshold() })
-	if w.Rows != nil && w.Rows.Err() != nil {
-		return w.Rows.Err()
-	}
-	err = w.Mask(node, sharers)
-	s.masked = err == nil
-	return cmp.Or(err, ctx.Err())
+	return joined{node, sharers}, nil
 }
 
 // prepare saves the answer for one set of survivors. The node's other secrets are gone afterwards.
@@ -253,10 +284,18 @@ func (s *session) finish(why error, stopped bool) {
 	if err := all.deps.Records.eraseAnswer(s.key.Job); err != nil { // Admit tries again
 		all.deps.Log.Error("answer of a masked round is not erased", "job", s.key.Job, "error", err)
 	}
-	if why == errReplaced { // coordinators know how the attempt ended, and this node does not
-		return
+	// After errReplaced, coordinators know how the attempt ended, and this node does not.
+	if why != errReplaced && why != errReported {
+		all.report(s.key, why)
 	}
-	if d := all.deps.Ended(s.key, why); d != nil {
+}
+
+// errReported ends a session whose end is already reported.
+var errReported = errors.New("the node has declined the attempt")
+
+// report tells the node why it has left an attempt, and coordinators if they must hear it.
+func (all *Sessions) report(key *choirv1.RoundKey, why error) {
+	if d := all.deps.Ended(key, why); d != nil {
 		all.Decline(d)
 	}
 }

@@ -50,23 +50,27 @@ type Deps struct {
 }
 
 // Sessions are the masked rounds that a node is in. It is safe for concurrent use, but only one
-// goroutine at a time may call Admit and Begin.
+// goroutine at a time may call Claim, Admit and Begin.
 type Sessions struct {
-	deps    Deps
-	spawn   func(s *session, steps func(context.Context) error) // set by Start
-	uploads chan struct{}                                       // signals that waiting has grown
+	deps       Deps
+	spawn      func(s *session, steps func(context.Context) error) // set by Start
+	spawnAhead func(a *ahead, steps func(context.Context) error)   // likewise
+	claimed    *ahead                                              // for the task under way
+	uploads    chan struct{}                                       // signals that waiting has grown
 
-	mu       sync.Mutex          // guards the fields below, and the Round and held of sessions
-	byJob    map[string]*session // that run
-	waiting  []*choirv1.Task     // whose masked payloads are in the spool, one for a job
-	declines []*choirv1.Decline  // that no coordinator has heard
-	wake     func()              // ends the poll under way
+	mu       sync.Mutex              // guards the fields below, and the Round and held of sessions
+	byJob    map[string]*session     // that run
+	ahead    map[string]*ahead       // by job: setups that no task has claimed
+	changed  map[string]announcement // by job: the last one, while the node does not prepare
+	waiting  []*choirv1.Task         // whose masked payloads are in the spool, one for a job
+	declines []*choirv1.Decline      // that no coordinator has heard
+	wake     func()                  // ends the poll under way
 }
 
 // New returns sessions that do not run yet.
 func New(deps Deps) *Sessions {
 	return &Sessions{deps: deps, uploads: make(chan struct{}, 1), byJob: map[string]*session{},
-		wake: func() {}}
+		ahead: map[string]*ahead{}, changed: map[string]announcement{}, wake: func() {}}
 }
 
 // Start lets sessions run until ctx ends or stop is called, which waits for them. It resumes those
@@ -74,6 +78,9 @@ func New(deps Deps) *Sessions {
 func (all *Sessions) Start(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
+	all.spawnAhead = func(a *ahead, steps func(context.Context) error) {
+		wg.Go(all.startAhead(ctx, a, steps))
+	}
 	all.spawn = func(s *session, steps func(context.Context) error) {
 		running, end := context.WithCancelCause(ctx)
 		s.all, s.end, s.done = all, end, make(chan struct{})
@@ -137,6 +144,7 @@ func (all *Sessions) Admit(key *choirv1.RoundKey) error {
 // Begin starts the session of a task that was admitted.
 func (all *Sessions) Begin(w Work) {
 	s := &session{key: w.Task.Key, held: w.Bytes}
+	s.ahead, all.claimed = all.claimed, nil
 	all.spawn(s, func(ctx context.Context) error { return s.run(ctx, &w) })
 }
 

@@ -1,0 +1,154 @@
+package rounds
+
+import (
+	"context"
+	"time"
+
+	"choir.example/coordinator/internal/cluster"
+	"choir.example/coordinator/state"
+	"choir.example/internal/job/encoding"
+	"choir.example/internal/job/jobspec"
+	"choir.example/privacy/secagg"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// Nodes prepare the next round beside the present one, so that it needs three exchanges in a row
+// and not five. They send its keys during the step input, and the cut names its groups. Their shares
+// then wait in held calls. If the next round draws the same cohort, it opens at the step shares and
+// finds them there. Any other round begins with fresh keys.
+
+// adoptWithin is how long after a cut its groups may be adopted. Later, a node has more likely
+// restarted or imported rows.
+const adoptWithin = time.Minute
+
+// nextAttempt is the attempt that a round prepares.
+type nextAttempt struct {
+	key  *choirv1.RoundKey // nil if there is none
+	work [32]byte          // over which nodes sign their keys for it
+}
+
+// Next returns the attempt that the nodes of an open round should prepare, or nil.
+func (rs *Rounds) Next(s *state.State, job string, r *state.Round) *choirv1.RoundKey {
+	if r.Masks == nil {
+		return nil
+	}
+	return rs.setupOf(s, job, r).next().key
+}
+
+// nextOf names no attempt if it would hardly adopt the keys. Nor does it in a private job, where an
+// attempt that fails for a stale setup would cost budget, or in an experiment, which draws who
+// leaves in which step.
+func (rs *Rounds) nextOf(s *state.State, j *state.Job, r *state.Round) (next nextAttempt) {
+	spec := j.MustSpec()
+	sampled := r.Fleet > state.MaxMasked || spec.Goal > 0 && spec.Goal < r.Fleet
+	if r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN || r.Number >= spec.Rounds || sampled ||
+		rs.Config.Available != nil || jobspec.Declare(spec).Privacy.Protects() {
+		return next
+	}
+	p, err := rs.ParsedJob(j)
+	if err != nil { // the round itself reports it
+		return next
+	}
+	isTally := func(number uint64) bool { return p.Round(r.Kind, number, 0).Tally != nil }
+	if isTally(r.Number) != isTally(r.Number+1) { // nodes announce other weights for a tally
+		return next
+	}
+	next.key = &choirv1.RoundKey{Job: j.Name, Round: r.Number + 1, Attempt: j.Past + 1}
+	next.work = jobspec.AheadDigest(TaskOf(s, j, r), next.key)
+	return next
+}
+
+// prepare adds the next round's groups to the cut, if the whole cohort has survived, has sent keys
+// for it, and finds room in them.
+func (m masked) prepare(ctx context.Context, c *choirv1.CutRound) error {
+	r := m.now()
+	nodes := m.announced(r, func(node string) bool { return !accepted(r, node) })
+	if len(nodes) < len(r.Cohort) {
+		return nil
+	}
+	terms := encoding.Terms(jobspec.Declare(m.spec).Masks)
+	roster, leftOut := secagg.Arrange(m.job, m.setup.next().work, terms, nodes, m.fixed())
+	if len(leftOut) > 0 {
+		return nil
+	}
+	id, err := m.storeUncached(ctx, encodeKeys(roster, nil))
+	c.Ahead, c.AheadMs = id[:], m.Config.Now().UnixMilli()
+	return err
+}
+
+func (plain) prepare(context.Context, *choirv1.CutRound) error { return nil }
+
+// sinceAhead returns how long ago a round's cut named groups for the next.
+func (rs *Rounds) sinceAhead(r *state.Round) time.Duration {
+	return rs.Config.Now().Sub(time.UnixMilli(r.Masks.AheadAt))
+}
+
+// adopt adds to a plan the groups that were prepared for it, if the log would take them.
+func (rs *Rounds) adopt(ctx context.Context, open *choirv1.OpenRound) {
+	s := rs.Replica.State()
+	j := s.Jobs[open.Key.Job]
+	if j == nil {
+		return
+	}
+	last := j.Preparer(open.Key, open.Kind)
+	if last == nil || rs.sinceAhead(last) > adoptWithin {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, cluster.PeerTimeout)
+	defer cancel()
+	k, err := rs.readKeys(ctx, last.Masks.Ahead)
+	if err != nil || !k.roster.SignedFor(jobspec.AheadDigest(TaskOf(s, j, last), open.Key)) {
+		return // the blob is deleted, or the job was changed
+	}
+	open.Adopt = groupsOf(last, k.roster)
+	open.Adopt.Key, open.Adopt.Term, open.Adopt.Blob = open.Key, open.Term, last.Masks.Ahead[:]
+	if rs.wouldOpen(s, open) != nil {
+		open.Adopt = nil
+	}
+}
+
+// Adopter turns a request that a node made ahead, during round r, into an ordinary one of the round
+// that has adopted the keys. It returns any other request as it is.
+func Adopter(
+	j *state.Job, r *state.Round, req *choirv1.ExchangeRequest,
+) (*state.Round, *choirv1.ExchangeRequest) {
+	if !req.Ahead || r.Phase != state.PhaseClosed {
+		return r, req
+	}
+	next := j.Find(r.Number+1, j.Past+1)
+	if !next.Adopted() {
+		return r, req
+	}
+	return next, &choirv1.ExchangeRequest{Key: next.Key(j.Name), Step: req.Step, Message: req.Message}
+}
+
+// replyAhead is Reply for a request that was made ahead, and that no round has adopted.
+func (rs *Rounds) replyAhead(
+	ctx context.Context, s *state.State, r *state.Round, node string, req *choirv1.ExchangeRequest,
+) (*choirv1.ExchangeReply, error) {
+	over := &choirv1.ExchangeReply{Step: req.Step, Over: true,
+		Reason: "the next round begins with fresh keys"}
+	switch j := s.Jobs[req.Key.Job]; {
+	case uncounted(r, node) != "" || j.Current() != r:
+		return over, nil
+	case r.Phase == state.PhaseOpen && rs.Next(s, j.Name, r) != nil:
+		return nil, nil
+	case r.Masks.Ahead.IsZero() || rs.sinceAhead(r) > 2*adoptWithin: // clocks differ
+		return over, nil
+	case req.Step == stepShares:
+		return nil, nil
+	}
+	k, err := rs.setupOf(s, req.Key.Job, r).ahead.get(ctx,
+		func() (fixedKeys, error) { return rs.readKeys(ctx, r.Masks.Ahead) })
+	if err != nil {
+		return nil, status.Errorf(codes.Unavailable, "exchange: %v", err)
+	}
+	group, _, ok := k.roster.Find(node)
+	if !ok {
+		return over, nil
+	}
+	return &choirv1.ExchangeReply{Step: stepShares, Question: k.roster.Groups[group].Message()}, nil
+}

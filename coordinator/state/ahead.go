@@ -1,0 +1,60 @@
+package state
+
+import (
+	"fmt"
+	"slices"
+
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/protobuf/proto"
+)
+
+// During a masked round its cohort may announce keys for the next one. The cut names their groups,
+// and the next round can open with them, at the step shares.
+
+// noteAhead records the keys that a cut names for the next round.
+func (r *Round) noteAhead(c *choirv1.CutRound) (err error) {
+	if len(c.Ahead) == 0 && c.AheadMs == 0 {
+		return nil
+	}
+	if r.Masks == nil || r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN {
+		return fmt.Errorf("%w: only a masked training round prepares the next", ErrFormat)
+	}
+	r.Masks.AheadAt = c.AheadMs
+	r.Masks.Ahead, err = digest("ahead", c.Ahead)
+	return err
+}
+
+// Preparer returns the round whose keys an attempt may adopt, or nil. Keys serve one input, so only
+// the first attempt at the next round has one.
+func (j *Job) Preparer(key *choirv1.RoundKey, kind choirv1.RoundKind) *Round {
+	if key.Round == 0 || key.Attempt != j.Past+1 || kind != choirv1.RoundKind_ROUND_KIND_TRAIN {
+		return nil
+	}
+	last := j.Closed(key.Round - 1)
+	if last == nil || last.Masks == nil || last.Masks.Ahead.IsZero() || last.Attempt <= j.Past {
+		return nil
+	}
+	return last
+}
+
+// Adopted reports whether the round opened with groups that the round before had prepared.
+func (r *Round) Adopted() bool { return r != nil && r.Masks != nil && r.Masks.Adopted }
+
+// adopt fixes the groups of a round that has just opened, if the command has any.
+func (t *transition) adopt(j *Job, r *Round, c *choirv1.OpenRound) error {
+	if c.Adopt == nil {
+		return nil
+	}
+	switch last := j.Preparer(c.Key, c.Kind); {
+	case last == nil || r.Masks == nil || !proto.Equal(c.Adopt.Key, c.Key) ||
+		!slices.Equal(c.Adopt.Blob, last.Masks.Ahead[:]):
+		return fmt.Errorf("%w: these groups were not prepared for round %d attempt %d",
+			ErrFormat, r.Number, r.Attempt)
+	case !slices.Equal(r.Cohort, last.Cohort) || r.Goal < r.Invited:
+		return fmt.Errorf("%w: round %d does not want exactly the nodes that have prepared it",
+			ErrCohort, r.Number)
+	}
+	r.Masks.Adopted = true
+	return t.fixGroups(c.Adopt)
+}

@@ -1,0 +1,188 @@
+package masking
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"choir.example/internal/job/jobspec"
+	"choir.example/privacy/secagg"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/protobuf/proto"
+)
+
+// keepAhead is how long a setup that has its group waits for its task.
+const keepAhead = 10 * time.Minute
+
+// ahead takes the steps keys and shares of a job's next round, beside the session of the present
+// one. Its secrets stay in its goroutine, which hands them to one session or erases them.
+type ahead struct {
+	key   *choirv1.RoundKey // of the attempt that it prepares
+	work  [32]byte          // over which it signs its keys
+	end   context.CancelFunc
+	ready chan joined   // unbuffered
+	done  chan struct{} // closed when the goroutine has no secrets left
+	err   error         // why it handed nothing on; valid after done
+}
+
+// joined is a node that has opened the boxes of its group's sharers.
+type joined struct {
+	node    *secagg.Node
+	sharers secagg.Set
+}
+
+// announcement is what a node's peers know of its update.
+type announcement struct {
+	weight    uint64
+	evaluated bool
+}
+
+// prepareNext begins to prepare the attempt that a task names as the next.
+func (all *Sessions) prepareNext(w *Work) {
+	t := w.Task
+	if t.Next.GetJob() != t.Key.Job || t.Next.Round != t.Key.Round+1 || !all.isSteady(w) {
+		return
+	}
+	c := all.config(w)
+	c.Work, c.Ahead = jobspec.AheadDigest(t, t.Next), true
+	a := &ahead{key: t.Next, work: c.Work, ready: make(chan joined), done: make(chan struct{})}
+	all.spawnAhead(a, func(ctx context.Context) error { return all.runAhead(ctx, a, t.Key, c) })
+}
+
+// startAhead makes a setup its job's, and returns what its goroutine does.
+func (all *Sessions) startAhead(
+	ctx context.Context, a *ahead, steps func(context.Context) error,
+) func() {
+	ctx, a.end = context.WithCancel(ctx)
+	all.locked(func() {
+		if old := all.ahead[a.key.Job]; old != nil {
+			old.end()
+		}
+		all.ahead[a.key.Job] = a
+	})
+	return func() {
+		defer close(a.done)
+		defer all.drop(a)
+		a.err = steps(ctx)
+	}
+}
+
+// isSteady reports whether the node is likely to announce the same in the next round. After a
+// change has cost it a round, it waits for two rounds in a row with the same announcement. So a
+// node whose rows change all the time loses one round, and not every other.
+func (all *Sessions) isSteady(w *Work) (steady bool) {
+	all.locked(func() {
+		job, now := w.Task.Key.Job, announcement{w.Weight, w.Evaluated}
+		was, changed := all.changed[job]
+		if steady = !changed || was == now; steady {
+			delete(all.changed, job)
+		} else {
+			all.changed[job] = now
+		}
+	})
+	return steady
+}
+
+func (all *Sessions) noteChange(w *Work) {
+	all.locked(func() {
+		if len(all.changed) >= maxSessions { // most are of jobs that have ended
+			clear(all.changed)
+		}
+		all.changed[w.Task.Key.Job] = announcement{w.Weight, w.Evaluated}
+	})
+}
+
+// drop ends a setup, unless a task has claimed it.
+func (all *Sessions) drop(a *ahead) {
+	all.locked(func() {
+		if all.ahead[a.key.Job] == a {
+			delete(all.ahead, a.key.Job)
+			a.end()
+		}
+	})
+}
+
+// runAhead joins a group during an attempt, and waits for the session that adopts it.
+func (all *Sessions) runAhead(
+	ctx context.Context, a *ahead, during *choirv1.RoundKey, c secagg.Config,
+) error {
+	expiry := time.AfterFunc(math.MaxInt64, func() { all.drop(a) }) // the cut may take hours
+	defer expiry.Stop()
+	step := choirv1.Step_STEP_KEYS
+	j, err := all.join(c, func(message []byte) ([]byte, error) {
+		reply, err := all.deps.Exchange(ctx,
+			&choirv1.ExchangeRequest{Key: during, Step: step, Message: message, Ahead: true})
+		expiry.Reset(keepAhead)
+		switch step++; {
+		case err != nil:
+			return nil, err
+		case reply.Over:
+			return nil, &LeftOut{reply.Reason}
+		case reply.Step != step:
+			return nil, &Refusal{fmt.Errorf("it was asked ahead for step %s", StepName(reply.Step))}
+		}
+		return reply.Question, nil
+	})
+	if _, blames := errors.AsType[*secagg.Fault](err); blames { // boxes come only from an open round
+		all.report(a.key, err)
+		return errReported
+	}
+	if err != nil {
+		return err
+	}
+	select {
+	case a.ready <- j:
+		return nil
+	case <-ctx.Done():
+		j.node.Erase()
+		return ctx.Err()
+	}
+}
+
+// Claim is called with each task before the node works on it. If the task's groups are those that
+// the node has prepared, Claim clears its Grouped, as the node has yet to do it, and the session
+// that Begin starts for it adopts the setup. Any other setup of the job is erased, and so is this
+// one if no session has it when release is called.
+func (all *Sessions) Claim(t *choirv1.Task) (release func()) {
+	var a *ahead
+	all.locked(func() {
+		a = all.ahead[t.Key.GetJob()]
+		delete(all.ahead, t.Key.GetJob())
+	})
+	if a == nil {
+		return func() {}
+	}
+	if !t.Grouped || !proto.Equal(t.Key, a.key) || jobspec.AheadDigest(t, t.Key) != a.work {
+		a.end()
+		return func() {}
+	}
+	t.Grouped, all.claimed = false, a
+	return func() {
+		if all.claimed == a {
+			all.claimed = nil
+			a.end()
+		}
+	}
+}
+
+// adopt passes the steps keys and shares with the setup that was prepared for the session.
+func (s *session) adopt(ctx context.Context, w *Work) (j joined, err error) {
+	if err := s.enter(ctx, choirv1.Step_STEP_SHARES); err != nil {
+		return j, err
+	}
+	select {
+	case j = <-s.ahead.ready:
+	case <-s.ahead.done:
+		return j, s.ahead.err
+	case <-ctx.Done():
+		return j, ctx.Err()
+	}
+	if err = j.node.Adopt(s.all.config(w)); err != nil {
+		s.all.noteChange(w)
+		return j, &Refusal{err}
+	}
+	return j, s.enter(ctx, choirv1.Step_STEP_INPUT)
+}
