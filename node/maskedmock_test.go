@@ -50,6 +50,7 @@ type puppet struct {
 	epoch   *seal.EpochKey
 	service *service
 	members []*member
+	spoil   func(answers slot, question []byte) []byte // changes questions; may be nil
 
 	mu       sync.Mutex // guards the fields below, and those of members from offered on
 	changed  chan struct{}
@@ -208,6 +209,9 @@ func (c *puppet) Exchange(
 	ctx context.Context, r *choirv1.ExchangeRequest,
 ) (*choirv1.ExchangeReply, error) {
 	at, reply := slotOf(c.caller(ctx).name, r.Key, r.Step), &choirv1.ExchangeReply{Step: r.Step}
+	if r.Ahead {
+		at = slotOf(at.node, aheadOf(r.Key), r.Step)
+	}
 	if r.Step != stepInput {
 		c.change(func() { c.messages[at] = r.Message })
 	}
@@ -295,6 +299,9 @@ func (c *puppet) forget(step choirv1.Step) {
 
 // ask puts a step's question to a node. The caller settles.
 func (c *puppet) ask(m *member, t *choirv1.Task, step choirv1.Step, question []byte) {
+	if c.spoil != nil {
+		question = c.spoil(slotOf(m.name, t.Key, step-1), question)
+	}
 	reply := &choirv1.ExchangeReply{Step: step, Question: question}
 	c.change(func() { c.replies[slotOf(m.name, t.Key, step-1)] = reply })
 }

@@ -1,0 +1,168 @@
+package node
+
+import (
+	"bytes"
+	"encoding/binary"
+	"testing"
+	"time"
+
+	"choir.example/internal/job/encoding"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/slow"
+	"choir.example/node/internal/nodetest"
+	"choir.example/node/internal/storetest"
+	"choir.example/node/store"
+	"choir.example/privacy/secagg"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/protobuf/proto"
+)
+
+// aheadOf is the key under which the puppet keeps what nodes send ahead during an attempt.
+func aheadOf(k *choirv1.RoundKey) *choirv1.RoundKey {
+	return &choirv1.RoundKey{Job: k.Job + " ahead", Round: k.Round, Attempt: k.Attempt}
+}
+
+// preparing returns a task that asks nodes to prepare the next round.
+func (c *puppet) preparing(round uint64) *choirv1.Task {
+	t := c.task(round, 1, round)
+	t.Next = &choirv1.RoundKey{Job: t.Key.Job, Round: round + 1, Attempt: 1}
+	return t
+}
+
+// prepare gives the members their group and boxes for the next round, whose task is t. The result
+// has yet to be offered.
+func (a *attempt) prepare(t *choirv1.Task) *attempt {
+	a.t.Helper()
+	early := &attempt{puppet: a.puppet, Task: &choirv1.Task{Key: aheadOf(a.Key)}, in: a.in}
+	work := jobspec.AheadDigest(a.Task, a.Next)
+	var announced []*secagg.Announcement
+	for _, m := range a.in {
+		announced = append(announced,
+			got(secagg.ReadKeys(work, m.name, m.key, a.message(m, early.Task, stepKeys))))
+	}
+	early.roster, _ = secagg.Arrange(a.Key.Job, work, encoding.Terms(masksOf(a.Job)), announced, nil)
+	for _, m := range a.in {
+		a.ask(m, early.Task, stepShares, early.roster.Groups[0].Message())
+	}
+	a.settle()
+	early.step(stepInput)
+	t.Grouped = true
+	for i, shares := range early.all(stepShares) {
+		a.change(func() { a.messages[slotOf(a.in[i].name, t.Key, stepShares)] = shares })
+	}
+	return &attempt{puppet: a.puppet, Task: t, in: a.in, survivors: a.survivors,
+		roster: early.roster.Adopt(jobspec.WorkDigest(t))}
+}
+
+// A prepared setup masks one input, of its own attempt. The next round's keys are new again.
+func TestGuardPreparedSetupServesOnce(t *testing.T) {
+	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {
+		first := c.open(c.preparing(1), stepUnmask, all...)
+		second := first.prepare(c.preparing(2))
+		c.offer(second.Task, all...)
+		second.step(stepConfirm)
+		second.step(stepUnmask)
+		if sum := second.unmask(); sum.Weight != 8+9+10 || second.all(stepKeys).Senders() != 0 {
+			t.Errorf("weight %d, keys of %b", sum.Weight, second.all(stepKeys).Senders())
+		}
+		seen := map[string]bool{}
+		for _, key := range []*choirv1.RoundKey{first.Key, aheadOf(first.Key), aheadOf(second.Key)} {
+			keys := c.message(all[0], &choirv1.Task{Key: key}, stepKeys)
+			for _, at := range []int{32, 64, 96} { // channel key, mask key, hash of the seed
+				seen[string(keys[at:at+32])] = true
+			}
+		}
+		if len(seen) != 9 {
+			t.Errorf("%d different secrets in three rounds, want 9", len(seen))
+		}
+
+		// The old group is replayed for round 3: ahead to one node, and after fresh keys to another.
+		old, third := second.roster.Groups[0].Message(), c.task(3, 1, 3)
+		early := &choirv1.Task{Key: aheadOf(second.Key)}
+		c.ask(all[0], early, stepShares, old)
+		c.offer(third, all[1])
+		c.ask(all[1], third, stepShares, old)
+		grouped := proto.CloneOf(third)
+		grouped.Grouped = true
+		c.offer(grouped, all[0])
+		c.wantDecline(all[1], third, stepShares, "it refuses its group")
+		if c.wantDecline(all[0], third, stepInput, "no longer has its secrets"); c.message(all[0],
+			early, stepShares) != nil {
+			t.Error("it dealt shares to a replayed group")
+		}
+	})
+}
+
+// Whatever else comes first, the setup of round 2 is gone, and the node says so without training.
+func TestGuardPreparedSetupIsErased(t *testing.T) {
+	slow.Test(t)
+	withPuppet(t, 6, func(t *testing.T, c *puppet, all []*member) {
+		second := c.open(c.preparing(1), stepUnmask, all...).prepare(c.task(2, 1, 2))
+		changed := func(change func(*choirv1.Task)) *choirv1.Task {
+			other := proto.CloneOf(second.Task)
+			change(other)
+			return other
+		}
+		c.offer(changed(func(t *choirv1.Task) { t.Key.Attempt = 2 }), all[0])
+		c.offer(changed(func(t *choirv1.Task) { t.Job.Rounds++ }), all[1])
+		c.offer(changed(func(t *choirv1.Task) { t.Grouped, t.Model = false, t.Model[1:] }), all[2])
+		c.offer(changed(func(t *choirv1.Task) { t.Model = t.Model[1:] }), all[3]) // the task fails
+		c.restart(all[4])
+		c.offer(second.Task, all[:5]...)
+		time.Sleep(11 * time.Minute)
+		c.offer(second.Task, all[5])
+		for _, m := range all {
+			c.wantDecline(m, second.Task, stepInput, "no longer has its secrets")
+		}
+	})
+}
+
+// In an adopted round one node gets another model, and one has new rows.
+func TestGuardAdoptedRoundBindsModelAndWeight(t *testing.T) {
+	withPuppet(t, 6, func(t *testing.T, c *puppet, all []*member) {
+		a := c.open(c.preparing(1), stepUnmask, all...).prepare(c.task(2, 1, 2))
+		victim, grown, other := all[4], all[5], c.task(2, 1, 7)
+		other.Grouped = true
+		storetest.Import(t, grown.Store(), store.Train, nodetest.CSV(30))
+		c.offer(other, victim)
+		c.offer(a.Task, append(all[:4:4], grown)...)
+		c.wantDecline(grown, a.Task, stepInput, "not as it announced")
+
+		round := got(jobspec.Parse(a.Job, nil)).Round(a.Kind, 2, 0)
+		masked := got(round.Masked(a.roster, []secagg.Set{a.survivors}))
+		for _, m := range all[3:5] {
+			if err := masked.Check(got(masked.Decode(c.message(m, a.Task, stepInput)))); (err != nil) !=
+				(m == victim) {
+				t.Errorf("the input of %s: %v", m.name, err)
+			}
+		}
+		survivors := binary.BigEndian.AppendUint64(nil, 0b011111)
+		for _, m := range all[:5] {
+			c.ask(m, a.Task, stepConfirm, survivors)
+		}
+		c.settle()
+		c.ask(victim, a.Task, stepUnmask, got(a.roster.Groups[0].Certificate(a.all(stepConfirm))))
+		c.settle()
+		c.wantDecline(victim, a.Task, stepUnmask, "it refuses to unmask")
+	})
+}
+
+// A box that was sent ahead and does not open is blamed before the task comes.
+func TestMaskedBadBoxAheadIsNamed(t *testing.T) {
+	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {
+		first := c.open(c.preparing(1), stepUnmask, all...)
+		at := slotOf(all[0].name, aheadOf(first.Key), stepShares)
+		c.spoil = func(s slot, question []byte) []byte {
+			if s == at {
+				question = bytes.Clone(question)
+				question[len(question)-1] ^= 1
+			}
+			return question
+		}
+		second := first.prepare(c.task(2, 1, 2))
+		if d := c.declined(all[0], second.Task); d.GetBadBox() != 3 {
+			t.Errorf("it declined with %v", d)
+		}
+	})
+}

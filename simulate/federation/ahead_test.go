@@ -1,0 +1,223 @@
+package federation
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"choir.example/fedavg"
+	"choir.example/internal/leaf/slow"
+	"choir.example/internal/wire/slowline"
+	"choir.example/model"
+	"choir.example/model/data"
+	"choir.example/node"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// wantAttempts waits for a job's end, and compares its training attempts. Each is its round, a for
+// adopted groups or f for fresh keys, and its number of updates, or x if it was abandoned.
+func (s *shops) wantAttempts(name, want string) *choirv1.JobStatus {
+	s.t.Helper()
+	job := s.ended(name, "finished")
+	var got []string
+	for _, r := range job.Rounds[1:] {
+		one := fmt.Sprint(r.Round, map[bool]string{true: "a", false: "f"}[r.Masking.Adopted])
+		if r.State == "closed" {
+			got = append(got, fmt.Sprint(one, r.Accepted))
+		} else {
+			got = append(got, one+"x")
+		}
+	}
+	if strings.Join(got, " ") != want {
+		s.t.Errorf("attempts %v, want %s:\n%s", got, want, describe(job))
+	}
+	return job
+}
+
+// starts returns a function that tells how long a node needed from one round's upload to another's.
+func (s *shops) starts(name string) func(from, to uint64) time.Duration {
+	var at sync.Map
+	s.onStep(func(m moment) {
+		if m.node == name && m.step == "input" {
+			at.Store(m.round, time.Now())
+		}
+	})
+	return func(from, to uint64) time.Duration {
+		first, _ := at.Load(from)
+		last, _ := at.Load(to)
+		return last.(time.Time).Sub(first.(time.Time))
+	}
+}
+
+func trees(a *fedavg.Settings, _ *choirv1.JobSpec) {
+	a.Architecture = model.Architecture{Name: "trees", Depth: 2}
+}
+
+// oneAttempt makes a job fail at the first attempt that counts as failed.
+func oneAttempt(_ *fedavg.Settings, spec *choirv1.JobSpec) { spec.MaxAttempts = 1 }
+
+// Three nodes of four train the same trees twice. With a goal the cohort counts as sampled, so
+// nothing is prepared.
+func TestMaskedRoundsAheadSaveTwoRoundTrips(t *testing.T) {
+	const trip = 400 * time.Millisecond
+	var trips [2]float64
+	var models [2][]byte
+	t.Run("runs", func(t *testing.T) {
+		for i, want := range []string{"1f3 2f3 3f3 4f3", "1f3 2a3 3a3 4a3"} {
+			t.Run(want, func(t *testing.T) {
+				withShops(t, 1, 1, 4, func(s *shops) {
+					s.StopNode(NodeName(3))
+					for _, line := range s.lines {
+						line.Set(slowline.Shape{RoundTrip: trip})
+					}
+					between := s.starts(far)
+					s.submitMasked("job", 4, func(a *fedavg.Settings, spec *choirv1.JobSpec) {
+						if trees(a, spec); i == 0 {
+							spec.Goal = 3
+						}
+					})
+					models[i] = s.wantAttempts("job", want).Rounds[4].Model
+					trips[i] = between(2, 4).Seconds() / 2 / trip.Seconds()
+					s.restart(NodeName(3), false, 0)
+				})
+			})
+		}
+	})
+	t.Logf("round trips a round: %.2f with fresh keys, %.2f prepared", trips[0], trips[1])
+	if trips[0]-trips[1] < 1.9 || !bytes.Equal(models[0], models[1]) {
+		t.Errorf("round trips %.2f, models %x", trips, models)
+	}
+}
+
+// addRow changes a node's weight.
+func (s *shops) addRow(name string, round uint64) {
+	var file bytes.Buffer
+	rows := noisyRows(s.rng, int(round), false)
+	s.must(data.WriteCSV(&file, s.cfg.Schema, rows))
+	_, err := s.Node(name).Store().Import(s.t.Context(), &file,
+		node.Source{Name: fmt.Sprint(round), Part: node.Train})
+	s.must(err)
+}
+
+// A node's rows change after rounds 1 to 3. It drops out of round 2, and from then on announces
+// nothing ahead until its weight has settled. If its group needs it, the round is tried again, which
+// does not count as a failure. Nobody waits for it.
+func TestMaskedNodeWhoseRowsChangeDropsOutOnce(t *testing.T) {
+	for nodes, want := range map[int]string{
+		3: "1f3 2ax 2f3 3a3 4a3",
+		4: "1f4 2a3 3f4 4f4 5f4 6a4",
+	} {
+		t.Run(fmt.Sprint(nodes), func(t *testing.T) {
+			if nodes == 3 {
+				slow.Proof(t)
+			}
+			withShops(t, 1, 1, nodes, func(s *shops) {
+				changes := map[int]uint64{3: 1, 4: 3}[nodes]
+				var seen sync.Map
+				s.onStep(func(m moment) {
+					if m.node == far && m.step == "shares" && m.round >= 1 && m.round <= changes {
+						if _, again := seen.LoadOrStore(m.round, true); !again {
+							s.addRow(far, m.round)
+						}
+					}
+				})
+				between := s.starts(NodeName(2))
+				s.submitMasked("job", uint64(2*nodes-2), oneAttempt)
+				s.wantAttempts("job", want)
+				if took := between(1, 3); took > 1500*time.Millisecond {
+					s.t.Errorf("two rounds took %v", took)
+				}
+				declined := fmt.Sprint(s.status(far).Declined)
+				if strings.Count(declined, "not as it announced") != 1 {
+					s.t.Errorf("it declined %s", declined)
+				}
+			})
+		})
+	}
+}
+
+// A node restarts after it has prepared round 2, so its secrets are gone. A fixed group is tried
+// again whole; another goes on without the node for one round.
+func TestMaskedNodeRestartsWithAPreparedSetup(t *testing.T) {
+	slow.Proof(t)
+	for want, change := range map[string]func(*fedavg.Settings, *choirv1.JobSpec){
+		"1f4 2ax 2f4 3a4": trees,
+		"1f4 2a3 3f4":     oneAttempt,
+	} {
+		t.Run(want, func(t *testing.T) {
+			withShops(t, 1, 1, 4, func(s *shops) {
+				stopped := s.stopAt(moment{far, "job", 1, "unmask"}, false)
+				s.onStep(func(m moment) { // the round ends when the node is back
+					if m.node != far && m.round == 1 && m.step == "unmask" {
+						time.Sleep(time.Second)
+					}
+				})
+				between := s.starts(NodeName(2))
+				s.submitMasked("job", 3, change)
+				<-stopped
+				s.restart(far, false, 0)
+				s.wantAttempts("job", want)
+				if took := between(1, 3); took > 2500*time.Millisecond {
+					s.t.Errorf("two rounds took %v", took)
+				}
+			})
+		})
+	}
+}
+
+// A newcomer is in the very next round, which therefore has fresh keys.
+func TestMaskedNewcomerEndsAPreparedSetup(t *testing.T) {
+	slow.Proof(t)
+	withShops(t, 1, 1, 4, func(s *shops) {
+		s.StopNode(far)
+		waits, back := make(chan struct{}), make(chan struct{})
+		wait := sync.OnceFunc(func() { close(waits) })
+		s.onStep(func(m moment) {
+			if m.round == 2 && m.step == "unmask" {
+				wait()
+				<-back
+			}
+		})
+		s.submitMasked("job", 4, oneAttempt)
+		<-waits
+		s.restart(far, false, 0)
+		time.Sleep(time.Second)
+		close(back)
+		s.wantAttempts("job", "1f3 2a3 3f4 4a4")
+	})
+}
+
+// The leader dies in an adopted round, when the next is prepared too. Its successor has the groups
+// from the log and the shares from the nodes.
+func TestMaskedSetupOutlivesItsLeader(t *testing.T) {
+	slow.Proof(t)
+	for _, step := range some("confirm") {
+		t.Run(step, func(t *testing.T) {
+			var k *LeaderKill
+			withShops(t, 1, 3, 4, func(s *shops) {
+				for _, line := range s.lines {
+					line.Set(slowline.Shape{RoundTrip: 50 * time.Millisecond})
+				}
+				k.Attach(s.Federation)
+				s.onStep(func(m moment) { k.Step(m.job, m.round, 1, m.step) })
+				s.submitMasked("job", 3, oneAttempt)
+				job := s.finishIn("job", "4/4 t3")
+				if _, _, ok := k.Failover(); !ok {
+					s.t.Error("the leader was not killed")
+				}
+				// Before the cut, the keys may reach the new leader too late.
+				afterCut := step == "confirm" || step == "unmask"
+				if !job.Rounds[2].Masking.Adopted || afterCut && !job.Rounds[3].Masking.Adopted {
+					s.t.Errorf("rounds 2 and 3 are not adopted: %v", job.Rounds)
+				}
+			}, func(_ *shops, cfg *FederationConfig) {
+				k = NewLeaderKill("job", 2, cfg.Network, time.Now)
+				k.At(step)
+				cfg.Coordinator = k.Observer()
+			})
+		})
+	}
+}
