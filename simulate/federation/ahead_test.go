@@ -64,12 +64,13 @@ func oneAttempt(_ *fedavg.Settings, spec *choirv1.JobSpec) { spec.MaxAttempts = 
 func TestMaskedRoundsAheadSaveTwoRoundTrips(t *testing.T) {
 	const trip = 400 * time.Millisecond
 	var trips [2]float64
-	var models [2][]byte
+	var sums [2]string
 	t.Run("runs", func(t *testing.T) {
 		for i, want := range []string{"1f3 2f3 3f3 4f3", "1f3 2a3 3a3 4a3"} {
 			t.Run(want, func(t *testing.T) {
 				withShops(t, 1, 1, 4, func(s *shops) {
 					s.StopNode(NodeName(3))
+					time.Sleep(10 * time.Second)
 					for _, line := range s.lines {
 						line.Set(slowline.Shape{RoundTrip: trip})
 					}
@@ -79,7 +80,9 @@ func TestMaskedRoundsAheadSaveTwoRoundTrips(t *testing.T) {
 							spec.Goal = 3
 						}
 					})
-					models[i] = s.wantAttempts("job", want).Rounds[4].Model
+					for _, r := range s.wantAttempts("job", want).Rounds {
+						sums[i] += fmt.Sprintf("%.4x %.4x; ", r.Sum, r.Model)
+					}
 					trips[i] = between(2, 4).Seconds() / 2 / trip.Seconds()
 					s.restart(NodeName(3), false, 0)
 				})
@@ -87,8 +90,8 @@ func TestMaskedRoundsAheadSaveTwoRoundTrips(t *testing.T) {
 		}
 	})
 	t.Logf("round trips a round: %.2f with fresh keys, %.2f prepared", trips[0], trips[1])
-	if trips[0]-trips[1] < 1.9 || !bytes.Equal(models[0], models[1]) {
-		t.Errorf("round trips %.2f, models %x", trips, models)
+	if trips[0]-trips[1] < 1.9 || sums[0] != sums[1] {
+		t.Errorf("round trips %.2f, sums and models %q", trips, sums)
 	}
 }
 

@@ -176,6 +176,8 @@ func TestMaskedJobsShareThreeNodes(t *testing.T) {
 		for name := range jobs {
 			if job := s.finishIn(name, "3/3 t3"); (job.Epsilon > 0) != (name != "chacha20") {
 				s.t.Errorf("job %s has spent an epsilon of %v", name, job.Epsilon)
+			} else if job.Epsilon > 0 && job.Rounds[2].Masking.Adopted {
+				s.t.Errorf("the private job %s has prepared a round ahead", name)
 			}
 		}
 		if !overlapped.Load() {

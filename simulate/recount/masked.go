@@ -23,16 +23,39 @@ type groups struct {
 	confirmed *audit.GroupsConfirmed
 	summed    *audit.GroupsCounted
 	charges   int
+	before    *groups // of the job's closed round before; may be nil
+}
+
+// maskedSum is unmasked for either kind of groups. The log does not say whether they were prepared
+// during the round before. If so, a member that dropped out has announced what it held then.
+func (k *Keeper) maskedSum(a attempt, r *round, held []Held) (*fedavg.Sum, int, error) {
+	sum, leftOut, err := k.unmasked(a, &r.groups, held, nil)
+	b := r.before
+	if err == nil && sum.Digest() == r.closed.Sum || b == nil || b.fixed == nil || b.check() != nil {
+		return sum, leftOut, err
+	}
+	_, announced, _ := k.updates(attempt{a.job, b.opened.Round, b.opened.Attempt}, b,
+		slices.Concat(b.fixed.Members(b.opened.Cohort)...), nil) // its own recount reports the error
+	for _, h := range held {
+		delete(announced, h.Receipt.Node)
+	}
+	if ahead, n, failed := k.unmasked(a, &r.groups, held, announced); failed == nil {
+		return ahead, n, nil
+	}
+	return sum, leftOut, err
 }
 
 // unmasked returns the sum that a closed masked round must have: that of the counted groups'
 // survivors, in the same encoding without masks. leftOut is the number of receipts in other groups.
-func (k *Keeper) unmasked(a attempt, r *groups, held []Held) (_ *fedavg.Sum, leftOut int, _ error) {
+// ahead has updates that stand for the announcements of some other members; it may be nil.
+func (k *Keeper) unmasked(
+	a attempt, r *groups, held []Held, ahead map[string]*encoding.Held,
+) (_ *fedavg.Sum, leftOut int, _ error) {
 	if err := r.check(); err != nil {
 		return nil, 0, err
 	}
 	members := r.fixed.Members(r.opened.Cohort)
-	round, updates, err := k.updates(a, r, slices.Concat(members...))
+	round, updates, err := k.updates(a, r, slices.Concat(members...), ahead)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -88,7 +111,7 @@ func (r *groups) check() error {
 
 // updates returns the encoding of a round, and what its groups' members held.
 func (k *Keeper) updates(
-	a attempt, r *groups, members []string,
+	a attempt, r *groups, members []string, ahead map[string]*encoding.Held,
 ) (round encoding.Round, updates map[string]*encoding.Held, err error) {
 	spec := k.jobs[a.job]
 	if spec == nil {
@@ -102,6 +125,10 @@ func (k *Keeper) updates(
 	seed, heaviest := seeds.Derive("choir/round/v1", spec.Seed, a.job, a.round), uint64(1)
 	updates = map[string]*encoding.Held{}
 	for _, name := range members {
+		if updates[name] = ahead[name]; updates[name] != nil {
+			heaviest = max(heaviest, updates[name].Weight())
+			continue
+		}
 		p, err := fedavg.DecodePayload(k.plain[a][name])
 		if err == nil {
 			updates[name], err = round.Hold(&p.Update, seeds.Derive("choir/node/v1", seed, name, a.round))

@@ -85,9 +85,11 @@ func (k *Keeper) Recount(records []audit.Record) Tally {
 		mine[a] = append(mine[a], h)
 	}
 	var t Tally
+	last := map[string]*groups{} // by job: its last closed round
 	for _, a := range order {
 		switch r := rounds[a]; {
 		case r.closed != nil:
+			r.before, last[a.job] = last[a.job], &r.groups
 			t.round(k, a, r, mine[a])
 		case !r.abandoned && len(mine[a])+len(r.counted) > 0: // an abandoned attempt counts nobody
 			t.Receipts += len(mine[a])
@@ -189,7 +191,7 @@ func (k *Keeper) sum(a attempt, r *round, held []Held) (_ *fedavg.Sum, leftOut i
 		}
 	}
 	if r.fixed != nil {
-		return k.unmasked(a, &r.groups, held)
+		return k.maskedSum(a, r, held)
 	}
 	sum, err := add(held)
 	return sum, 0, err
