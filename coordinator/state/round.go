@@ -249,10 +249,12 @@ func (t *transition) countAttempt(
 	j *Job, r *Round, spec *choirv1.JobSpec, c *choirv1.AbandonRound,
 ) {
 	// An honest node is invited in vain once; a lying one must not keep the job from failing.
-	// Adopted groups may fail where fresh ones would not, and only a first attempt has them.
-	if c.Waits || r.Adopted() || c.Spent && jobspec.Declare(spec).Privacy.Protects() &&
+	if c.Waits || c.Spent && jobspec.Declare(spec).Privacy.Protects() &&
 		int64(r.Attempt-j.Past) <= int64(len(t.Nodes)) {
 		j.Forgiven = max(j.Forgiven, j.Past) + 1
+	}
+	if r.Adopted() { // such groups may fail where fresh ones would not; only a first attempt has them
+		j.Forgiven = max(j.Forgiven, r.Attempt)
 	}
 	if tries := r.Attempt - max(j.Forgiven, j.Past); tries >= spec.MaxAttempts {
 		t.end(j, JobFailed,
