@@ -30,7 +30,7 @@ func (c maskingService) Exchange(
 		return nil, err
 	}
 	e := &exchange{Coordinator: c.Coordinator, node: caller(ctx).Name, req: req}
-	if !req.Ahead { // such a call is held between rounds, too, and must not get a resting node invited
+	if !req.Ahead { // held between rounds, it would get a resting node invited
 		defer c.rounds.Presence.BeginExchange(e.node, c.deps.Now)()
 	}
 	if err := (nodesService{Coordinator: c.Coordinator}).replayed(ctx); err != nil {

@@ -254,7 +254,7 @@ type Observer struct {
 	Holding func(job string, round uint64, attempt uint32, payload []byte)
 	// when a step of a masked round begins, before the node does anything for it: keys, shares,
 	// input, confirm, unmask or probe. If Run's context ends during the call, the node does not take
-	// the step.
+	// the step. A round that was prepared ahead passes keys and shares when the node has trained.
 	Step func(job string, round uint64, attempt uint32, step string)
 	// a masked payload or probe, before it is signed. A change acts like a fault of the machine.
 	Masked func(masked []byte)

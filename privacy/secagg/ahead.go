@@ -30,7 +30,8 @@ func (n *Node) Adopt(now Config) error {
 }
 
 func (d Demand) equal(o Demand) bool {
-	return d.Terms == o.Terms && (d.Peers == nil) == (o.Peers == nil) && slices.Equal(d.Peers, o.Peers)
+	return d.Terms == o.Terms && (d.Peers == nil) == (o.Peers == nil) &&
+		slices.Equal(d.Peers, o.Peers)
 }
 
 // SignedFor reports whether the members signed their keys for this Config.Work.

@@ -26,10 +26,13 @@
 // Any member may vanish in any step, as long as t remain (Terms.Threshold). The coordinator's side
 // keeps no state, so another coordinator can continue from the stored messages.
 //
+// The first two steps may come before the work is known (Config.Ahead). Node.Adopt and Roster.Adopt
+// then bind them to it.
+//
 // # What a node insists on
 //
-//  1. All members signed their keys for the node's own work. No key occurs twice, the node's own
-//     are present, and the group meets the terms of the job and of the owner.
+//  1. All members signed their keys for the node's own work, or ahead for its attempt. No key
+//     occurs twice, the node's own are present, and the group meets the terms of job and owner.
 //  2. Its keys serve one group, and its masks cover one input.
 //  3. There are t sharers, and every box opens and fits its hashes before the node masks.
 //  4. It confirms one set of at least t survivors, all of them sharers, itself included.

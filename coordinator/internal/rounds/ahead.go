@@ -16,9 +16,9 @@ import (
 )
 
 // Nodes prepare the next round beside the present one, so that it needs three exchanges in a row
-// and not five. They send its keys during the step input, and the cut names its groups. Their shares
-// then wait in held calls. If the next round draws the same cohort, it opens at the step shares and
-// finds them there. Any other round begins with fresh keys.
+// and not five. They send its keys during the step input, and the cut names its groups. Their
+// shares then wait in held calls. If the next round draws the same cohort, it opens at the step
+// shares and finds them there. Any other round begins with fresh keys.
 
 // adoptWithin is how long after a cut its groups may be adopted. Later, a node has more likely
 // restarted or imported rows.

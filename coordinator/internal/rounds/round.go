@@ -91,12 +91,12 @@ func (rs *Rounds) Latest(job string, r *state.Round) *state.Round {
 }
 
 // cut ends collection. Only updates committed before this log entry count.
-func (rs *Rounds) cut(ctx context.Context, job string, r *state.Round, updates aggregation) error {
+func (rs *Rounds) cut(ctx context.Context, job string, r *state.Round, a aggregation) error {
 	if rs.Latest(job, r).Phase != state.PhaseOpen {
 		return nil
 	}
 	c := &choirv1.CutRound{Key: r.Key(job), Term: r.Term}
-	if err := updates.prepare(ctx, c); err != nil {
+	if err := a.prepare(ctx, c); err != nil {
 		return err
 	}
 	return rs.ProposeAsLeader(ctx, &choirv1.Command{Body: &choirv1.Command_CutRound{CutRound: c}})
