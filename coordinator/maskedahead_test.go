@@ -63,7 +63,8 @@ func TestMaskedKeysAheadAreCheckedAndExpire(t *testing.T) {
 				flipped := bytes.Clone(good)
 				flipped[40] ^= 1
 				for _, bad := range [][]byte{flipped, good[1:], nil, s.otherKeys(t, 2), s.keysAhead(key)} {
-					if _, err := s.sendAhead(f.end, keysStep, bad); status.Code(err) != codes.InvalidArgument {
+					_, err := s.sendAhead(f.end, keysStep, bad)
+					if status.Code(err) != codes.InvalidArgument {
 						t.Errorf("%d bytes ahead: %v", len(bad), err)
 					}
 				}

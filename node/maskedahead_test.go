@@ -132,8 +132,9 @@ func TestGuardAdoptedRoundBindsModelAndWeight(t *testing.T) {
 		round := got(jobspec.Parse(a.Job, nil)).Round(a.Kind, 2, 0)
 		masked := got(round.Masked(a.roster, []secagg.Set{a.survivors}))
 		for _, m := range all[3:5] {
-			if err := masked.Check(got(masked.Decode(c.message(m, a.Task, stepInput)))); (err != nil) !=
-				(m == victim) {
+			input := c.message(m, a.Task, stepInput)
+			_, err := masked.Scan(bytes.NewReader(input), int64(len(input)))
+			if input == nil || (err != nil) != (m == victim) {
 				t.Errorf("the input of %s: %v", m.name, err)
 			}
 		}

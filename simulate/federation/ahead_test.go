@@ -106,8 +106,8 @@ func (s *shops) addRow(name string, round uint64) {
 }
 
 // A node's rows change after rounds 1 to 3. It drops out of round 2, and from then on announces
-// nothing ahead until its weight has settled. If its group needs it, the round is tried again, which
-// does not count as a failure. Nobody waits for it.
+// nothing ahead until its weight has settled. If its group needs it, the round is tried again,
+// which does not count as a failure. Nobody waits for it.
 func TestMaskedNodeWhoseRowsChangeDropsOutOnce(t *testing.T) {
 	for nodes, want := range map[int]string{
 		3: "1f3 2ax 2f3 3a3 4a3",
