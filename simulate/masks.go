@@ -1,6 +1,7 @@
 package simulate
 
 import (
+	"cmp"
 	"crypto/ed25519"
 	"fmt"
 	"math/rand/v2"
@@ -18,8 +19,9 @@ import (
 type carrier interface {
 	// collects reports whether add needs all updates of a round at once.
 	collects() bool
-	// add returns the sum of a round's updates, and the bytes that they take. It may use them up.
-	add(round int, each []fedavg.Named) (sum *fedavg.Sum, sent int64, err error)
+	// add returns the sum of a round's updates, and the bytes that they take. It may use them up,
+	// and choose the next steps. The error may be secagg.ErrWrapped.
+	add(m *mathRound) (sum *fedavg.Sum, sent int64, err error)
 	// leaves returns the step of a round at which a node drops out, or "" if it does so at once.
 	leaves(seed uint64, name string) (step string)
 	// settle decides which of the updates that are in time enter the sum. Samplers call it
@@ -60,10 +62,10 @@ func (plainCarrier) withhold([]participant, []model.Evaluation) error { return n
 
 func (c plainCarrier) updateBytes() int64 { return c.algorithm.UpdateBytes() }
 
-func (c plainCarrier) add(round int, each []fedavg.Named) (_ *fedavg.Sum, sent int64, err error) {
-	shape := c.algorithm.ShapeIn(uint64(round))
+func (c plainCarrier) add(m *mathRound) (_ *fedavg.Sum, sent int64, err error) {
+	shape := c.algorithm.ShapeIn(uint64(m.number))
 	sum := fedavg.NewSum(shape)
-	for _, u := range each {
+	for _, u := range m.each {
 		if err = u.Check(shape); err == nil {
 			err = sum.Add(u.Update)
 		}
@@ -83,21 +85,24 @@ type maskedCarrier struct {
 	keys map[string]secagg.Announcement // by node; made once, because no secret is ever used
 }
 
+const everybody = ^secagg.Set(0)
+
 func (*maskedCarrier) collects() bool { return true }
 
 func (c *maskedCarrier) updateBytes() int64 {
 	return encoding.Training(c.algorithm, 2).UsualBytes() // round 1 may be one that counts
 }
 
-func (c *maskedCarrier) add(round int, each []fedavg.Named) (_ *fedavg.Sum, sent int64, _ error) {
-	r, held := encoding.Training(c.algorithm, uint64(round)), map[string]*encoding.Held{}
+func (c *maskedCarrier) add(m *mathRound) (_ *fedavg.Sum, sent int64, failure error) {
+	r, held := encoding.Training(c.algorithm, uint64(m.number)), map[string]*encoding.Held{}
+	r.Steps = m.steps
 	var members []secagg.Member
-	for i, u := range each {
-		h, err := r.Hold(u.Update, c.nodeSeed(round, u.Node))
+	for i, u := range m.each {
+		h, err := r.Hold(u.Update, c.nodeSeed(m.number, u.Node))
 		if err != nil {
 			return nil, 0, fmt.Errorf("%s: %w", u.Node, err)
 		}
-		held[u.Node], each[i].Update = h, nil // h has a copy
+		held[u.Node], m.each[i].Update = h, nil // h has a copy
 		members = append(members, secagg.Member{Name: u.Node, Weight: h.Weight()})
 	}
 	roster, err := c.arrange(members)
@@ -105,30 +110,28 @@ func (c *maskedCarrier) add(round int, each []fedavg.Named) (_ *fedavg.Sum, sent
 		return nil, 0, err
 	}
 	all, counted := fedavg.NewSum(r.Shape), map[string]bool{}
-	for _, p := range c.participation(round).counted() {
+	for _, p := range c.participation(m.number).counted() {
 		counted[p.name] = true
 	}
 	for _, g := range roster.Groups {
 		var group []*encoding.Held
 		var weights []uint64
-		for _, m := range g.Members {
-			if weights = append(weights, m.Weight); counted[m.Name] {
-				group = append(group, held[m.Name])
+		for _, member := range g.Members {
+			if counted[member.Name] {
+				group, weights = append(group, held[member.Name]), append(weights, member.Weight)
 			}
 		}
 		if len(group) == 0 {
 			continue
 		}
-		sum, err := r.Unmasked(g.Unit, false, group...)
+		sent += int64(len(group)) * r.In(g).MaskedBytes(g.Unit, false, g.Weights(everybody)...)
+		sum, err := r.In(g).Unmasked(g.Unit, false, group...)
 		if err == nil {
-			err = all.Merge(sum)
+			m.nextSteps, err = r.Follow(m.nextSteps, sum, weights), all.Merge(sum)
 		}
-		if err != nil {
-			return nil, 0, err
-		}
-		sent += int64(len(group)) * r.MaskedBytes(g.Unit, false, weights...)
+		failure = cmp.Or(failure, err) // the other groups have sent their bytes all the same
 	}
-	return all, sent, nil
+	return all, sent, failure
 }
 
 func (c *maskedCarrier) withhold(nodes []participant, each []model.Evaluation) error {
@@ -141,7 +144,6 @@ func (c *maskedCarrier) withhold(nodes []participant, each []model.Evaluation) e
 		return err
 	}
 	for i, p := range nodes {
-		const everybody = ^secagg.Set(0)
 		if g, _, placed := roster.Find(p.name); !placed || !roster.Groups[g].Evaluates(everybody) {
 			each[i] = model.Evaluation{}
 		}

@@ -2,6 +2,7 @@ package simulate
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -11,6 +12,7 @@ import (
 	"choir.example/internal/leaf/seeds"
 	"choir.example/model"
 	"choir.example/model/data"
+	"choir.example/privacy/secagg"
 )
 
 // math runs the trial by calling the functions that nodes and coordinators call.
@@ -87,15 +89,20 @@ func (e *engine) round(ctx context.Context, number int) (counted int, err error)
 	if len(drawn) == 0 || plan.impossible != nil {
 		return 0, plan.impossible // a round that is skipped keeps the model
 	}
+	kept, commit := e.draft()
 	m := &mathRound{
 		number: number, seed: t.seed(number), global: e.global, shared: t.algorithm.Shared(e.state),
 		drawn: drawn, failed: make([]error, len(drawn)), memories: e.memories, caches: e.caches,
-		steps: e.steps,
+		steps: e.steps, kept: kept,
 	}
 	next, err := m.run(ctx, t, e.workers, e.state)
-	if err != nil {
+	if t.wrapped = errors.Is(err, secagg.ErrWrapped); t.wrapped {
+		e.steps = nil
+		return 0, nil
+	} else if err != nil {
 		return 0, err
 	}
+	commit()
 	e.global, e.steps = next, m.nextSteps
 	return len(plan.counted()), nil
 }
@@ -108,6 +115,7 @@ type mathRound struct {
 	shared   [][]float32
 	drawn    []participant
 	memories *memories
+	kept     *memories // for the next round, see draft
 	caches   []fedavg.Cache
 	next     atomic.Int64 // next index in drawn
 	failed   []error      // by index in drawn
@@ -156,7 +164,9 @@ func (m *mathRound) run(
 		}
 	}
 	a := t.algorithm.At(m.steps)
-	m.nextSteps = a.NextSteps(c.Round, c.Sum)
+	if !t.masks().On { // masked updates have no votes; the carrier found their steps
+		m.nextSteps = a.NextSteps(c.Round, c.Sum)
+	}
 	return a.Combine(m.global, state, c)
 }
 
@@ -167,7 +177,7 @@ func (m *mathRound) addCollected(t *trial) (*fedavg.Sum, error) {
 			return nil, err
 		}
 	}
-	sum, sent, err := t.carrier.add(m.number, m.each)
+	sum, sent, err := t.carrier.add(m)
 	if t.sent.Add(sent); !t.algorithm.Each() {
 		m.each = nil
 	}
@@ -227,7 +237,7 @@ func (w *worker) train(ctx context.Context, m *mathRound) *fedavg.Sum {
 			return w.sum
 		}
 		if !p.lost {
-			m.memories.keep(p.node, w.client.Memory())
+			m.kept.keep(p.node, w.client.Memory())
 			w.trial.saturated.Add(int64(w.client.Saturated()))
 		}
 		if m.each != nil {

@@ -305,6 +305,9 @@ func (t *trial) finishRound(
 // point returns the state after a round, before its model is measured.
 func (t *trial) point(round, counted int) Point {
 	a := t.summary(round)
+	if t.wrapped {
+		a.skipped, a.groupsCounted, counted, t.wrapped = voidByWrap, 0, 0, false
+	}
 	return Point{
 		Round: round, Accuracy: math.NaN(), Loss: math.NaN(), Counted: counted,
 		Dropped: a.dropped, Late: a.late, Skipped: a.skipped, Seconds: a.seconds,

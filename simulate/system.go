@@ -330,12 +330,16 @@ func (s *systemRun) follow(ctx context.Context) error {
 	s.halt = stop
 	s.stopFollowing() // the run may have failed already
 	s.mu.Unlock()
+	var latest []byte // a void round keeps the model
 	last, err := s.f.WaitJob(within, jobName, func(status *choirv1.JobStatus) {
 		for _, r := range status.Rounds {
+			if len(r.Model) > 0 {
+				latest = r.Model
+			}
 			if r.State != "closed" && !r.Masking.GetVoid() || int(r.Round) != s.done+1 || s.ended {
 				continue
 			}
-			if err := s.roundClosed(within, r); err != nil {
+			if err := s.roundClosed(within, r, latest); err != nil {
 				stop(err)
 				return
 			}
@@ -356,14 +360,15 @@ func (s *systemRun) follow(ctx context.Context) error {
 		federation.ErrFederation)
 }
 
-// roundClosed takes in a round.
-func (s *systemRun) roundClosed(ctx context.Context, r *choirv1.RoundStatus) error {
+// roundClosed takes in a round, and the blob of the model after it.
+func (s *systemRun) roundClosed(ctx context.Context, r *choirv1.RoundStatus, blob []byte) error {
 	t, round := s.trial, int(r.Round)
 	plan := t.participation(round)
-	if err := plan.compare(r); err != nil {
+	t.wrapped = wrapped(r)
+	if err := plan.compare(r); err != nil && !t.wrapped {
 		return fmt.Errorf("round %d: %w%s: %w", r.Round, err, s.lastWarning(), federation.ErrFederation)
 	}
-	body, err := s.f.Blob(ctx, r.Model)
+	body, err := s.f.Blob(ctx, blob)
 	if err != nil {
 		return fmt.Errorf("round %d: %w", r.Round, err)
 	}

@@ -61,6 +61,7 @@ type trial struct {
 	// Of the current round:
 	sent      atomic.Int64 // bytes of updates
 	saturated atomic.Int64 // coordinates outside the grid
+	wrapped   bool         // whether the round is void, see voidByWrap
 }
 
 // blankTrial returns a trial that has read and checked nothing.

@@ -18,6 +18,7 @@ import (
 // groups is what the records say of a masked attempt.
 type groups struct {
 	opened    *audit.RoundOpened
+	steps     []int32
 	fixed     *audit.GroupsFixed // nil in a plain round
 	sharers   *audit.SharersFixed
 	confirmed *audit.GroupsConfirmed
@@ -73,10 +74,15 @@ func (k *Keeper) unmasked(
 				number, confirmed, survivors)
 		}
 		var summed []*encoding.Held
+		var weights []uint64
+		for _, name := range members[g] {
+			weights = append(weights, updates[name].Weight())
+		}
 		for i := range survivors.All() {
 			summed = append(summed, updates[members[g][i]])
 		}
-		sum, err := round.Unmasked(uint64(r.fixed.Unit), r.evaluates(g, members[g], updates), summed...)
+		sum, err := round.Among(weights, int(r.fixed.Groups[g].Threshold)).Unmasked(
+			uint64(r.fixed.Unit), r.evaluates(g, members[g], updates), summed...)
 		if err == nil {
 			err = total.Merge(sum)
 		}
@@ -121,6 +127,7 @@ func (k *Keeper) updates(
 	if err != nil {
 		return round, nil, err
 	}
+	job = job.At(r.steps)
 	round = job.Round(choirv1.RoundKind(r.opened.RoundKind), a.round, len(r.opened.Candidates))
 	seed, heaviest := seeds.Derive("choir/round/v1", spec.Seed, a.job, a.round), uint64(1)
 	updates = map[string]*encoding.Held{}

@@ -106,6 +106,11 @@ func read(records []audit.Record, at func(attempt) *round) {
 		switch r := r.(type) {
 		case *audit.RoundOpened:
 			at(attempt{r.Job, r.Round, r.Attempt}).opened = r
+		case *audit.RoundSteps:
+			x := at(attempt{r.Job, r.Round, r.Attempt})
+			for _, step := range r.Steps {
+				x.steps = append(x.steps, int32(step))
+			}
 		case *audit.GroupsFixed:
 			at(attempt{r.Job, r.Round, r.Attempt}).fixed = r
 		case *audit.SharersFixed:

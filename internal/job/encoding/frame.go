@@ -149,8 +149,9 @@ func (r Round) MaskedBytes(unit uint64, evaluates bool, weights ...uint64) int64
 }
 
 // UsualBytes estimates the size of a masked update before there is one. It assumes 16 nodes with
-// 4,096 examples each.
+// 4,096 examples each, and a round that is rotated if it can be.
 func (r Round) UsualBytes() int64 {
+	r.Steps = make([]int32, len(r.Shape.Vectors))
 	weight := uint64(min(4096, r.Shape.WeightCap))
 	if r.Tally != nil {
 		weight = 4096

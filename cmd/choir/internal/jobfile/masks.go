@@ -66,11 +66,14 @@ func (s *Submission) costOfMasks() string {
 	if err != nil || s.Spec.Rounds == 0 {
 		return ""
 	}
-	masked := j.Round(choirv1.RoundKind_ROUND_KIND_TRAIN, 1, 0).UsualBytes()
+	round := j.Round(choirv1.RoundKind_ROUND_KIND_TRAIN, 1, 0)
+	masked := round.UsualBytes()
 	sent := "masks make each node send about " + size(masked) + " a round"
 	switch plain := j.UpdateBytes(); {
 	case masked < largeUpdate:
 		return ""
+	case j.Adaptive && round.Tally == nil && !round.Rotates():
+		return sent + ": with shared noise, or one full step a round, the codec leaves updates exact"
 	case j.Counts(1) || j.Schema != nil && len(j.Schema.Tables()) > 0:
 		return sent + ", however few rows it has: masked updates cannot leave out their zeros"
 	case 2*masked > 3*plain:

@@ -141,6 +141,13 @@ func TestNotesAboutMasks(t *testing.T) {
 	if note := s.MasksNote(); !strings.Contains(note, "about 143 kB a round, in place of 91 kB") {
 		t.Errorf("at 8 bits: %q", note)
 	}
+	for strategy, want := range map[string]string{"fedavg": "about 121 kB", "fedsgd": "updates exact"} {
+		s, _, _ = submitted(t, masked+"\ncompression: {codec: adaptive}\nstrategy: {name: "+strategy+
+			"}\narchitecture: {name: mlp, hidden: [300, 300]}\n", federation{protocol: protocol.Current})
+		if note := s.MasksNote(); !strings.Contains(note, want) {
+			t.Errorf("%s with the codec: %q, want %q", strategy, note, want)
+		}
+	}
 }
 
 func TestDefaultsOfSharedNoise(t *testing.T) {

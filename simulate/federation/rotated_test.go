@@ -1,0 +1,102 @@
+package federation
+
+import (
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"choir.example/fedavg"
+	"choir.example/internal/leaf/slow"
+	"choir.example/privacy/audit"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// submitRotated submits a masked job with the codec. Its model has two hidden layers of a width.
+func (s *shops) submitRotated(rounds uint64, width int, change func(*fedavg.Settings)) {
+	s.submitMasked("job", rounds, func(a *fedavg.Settings, spec *choirv1.JobSpec) {
+		a.Architecture.Hidden, a.Compression.Codec = []int{width, width}, fedavg.CodecAdaptive
+		if spec.MaxAttempts = 1; change != nil {
+			change(a)
+		}
+	})
+}
+
+// rotatedRounds returns the rounds that had steps.
+func (s *shops) rotatedRounds() (rounds []uint64) {
+	for _, r := range s.records() {
+		if steps, ok := r.(*audit.RoundSteps); ok {
+			rounds = append(rounds, steps.Round)
+		}
+	}
+	return rounds
+}
+
+// The model has the size of the 2NN. Everything that a node sends in a round counts: keys, shares,
+// evaluations, envelopes, polls and TLS.
+func TestTenMaskedNodesSendAThirdOfFloat32(t *testing.T) {
+	slow.Proof(t)
+	const width = 444
+	const float32Bytes = 4 * (width*width + 4*width + 1) // without the first layer's weights
+	withShops(t, 1, 1, 10, func(s *shops) {
+		var mu sync.Mutex
+		sent := map[moment]int64{}
+		s.onStep(func(m moment) {
+			mu.Lock()
+			defer mu.Unlock()
+			sent[m] = s.cfg.Network.Sent(m.node)
+		})
+		s.submitRotated(3, width, nil)
+		s.finishIn("job", "10/10 t6")
+		mu.Lock()
+		defer mu.Unlock()
+		for _, name := range s.Nodes() {
+			bytes := sent[moment{name, "job", 3, "input"}] - sent[moment{name, "job", 2, "input"}]
+			if bytes > float32Bytes/3 || bytes < float32Bytes/4 {
+				s.t.Errorf("%s sent %d bytes in round 2, and float32 has %d", name, bytes, float32Bytes)
+			} else if name == far {
+				s.t.Logf("%d bytes, %.3f of float32", bytes, float64(bytes)/float32Bytes)
+			}
+		}
+	})
+}
+
+// A shop with a hundred times the rows joins in round 2. Its group's sum wraps, and the leader dies
+// just before it would find out. The other group's sum is right, and yet the round is void.
+func TestGuardAWrapVoidsOneRound(t *testing.T) {
+	var kill *LeaderKill
+	large := NodeName(6)
+	withShops(t, 1, 3, 7, func(s *shops) {
+		s.pin(s.Nodes()[:3]...)
+		s.pin(s.Nodes()[3:]...)
+		s.StopNode(large)
+		time.Sleep(time.Minute)
+		kill.Attach(s.Federation)
+		s.onStep(func(m moment) {
+			if m == (moment{NodeName(0), "job", 1, "confirm"}) {
+				s.restart(large, false, 0)
+				time.Sleep(5 * time.Second)
+			}
+			kill.Step(m.job, m.round, 1, m.step)
+		})
+		s.submitRotated(4, 64, func(a *fedavg.Settings) { a.Strategy.Name = "scaffold" })
+		job := s.ended("job", "finished")
+		for _, r := range job.Rounds {
+			if wraps := r.Round == 2; r.Masking.Void != wraps || (r.State == "closed") == wraps ||
+				strings.Contains(r.Reason, "outgrew its ring") != wraps {
+				s.t.Fatalf("want round 2 void by a wrap:\n%s", describe(job))
+			}
+		}
+		if got := s.rotatedRounds(); len(got) != 2 || got[0] != 2 || got[1] != 4 || kill.Victim() == "" {
+			s.t.Errorf("rounds %v are rotated, want 2 and 4; %q was killed", got, kill.Victim())
+		}
+		if i := last[*audit.Incident](s.records()); i != nil {
+			s.t.Errorf("somebody is blamed: %+v", i)
+		}
+	}, func(s *shops, cfg *FederationConfig) {
+		cfg.Parts[6].Train = noisyRows(s.rng, 2000, false)
+		kill = NewLeaderKill("job", 2, cfg.Network, time.Now)
+		kill.At("unmask")
+		cfg.Coordinator = kill.Observer()
+	})
+}

@@ -1,0 +1,67 @@
+package simulate
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"choir.example/fedavg"
+	"choir.example/internal/leaf/python"
+	"choir.example/internal/leaf/slow"
+	"choir.example/simulate/partition"
+)
+
+// rotating is a masked experiment with the codec, whose model is just large enough to be rotated.
+func rotating(t *testing.T, nodes, rounds int, dropout float64) Experiment {
+	x := vanishing(t, nodes, rounds, dropout)
+	x.Architecture.Hidden, x.Compression.Codec = []int{64, 64}, fedavg.CodecAdaptive
+	return x
+}
+
+// One node has most of the rows. When it joins a cohort of small ones, the sum wraps.
+func TestFidelitiesAgreeOnAWrap(t *testing.T) {
+	x := rotating(t, 6, 5, 0)
+	x.Own = manyNodes(t, 6, 1200, 4).Own
+	x.Partition = partition.Settings{Kind: "quantity-power-law", Nodes: 6, Exponent: 6, Least: 2}
+	x.Strategy.Name, x.Cohort.Nodes, x.Local.Batch = "scaffold", 3, 2
+	x.Local.LearningRate = .01
+	_, r := digests(t, x, RunConfig{Seed: 3})
+	if want := []SkippedRound{{2, voidByWrap}}; !slices.Equal(r.Skipped, want) {
+		t.Errorf("rounds without a model: %v, want %v", r.Skipped, want)
+	}
+	sameModels(t, x, RunConfig{Seed: 3})
+}
+
+func TestFidelitiesAgreeOnRotatedKinds(t *testing.T) {
+	slow.Proof(t)
+	t.Parallel()
+	for name, change := range map[string]func(*testing.T, *Experiment){
+		"nodes leave": func(_ *testing.T, x *Experiment) { x.Fleet.Dropout = .25 },
+		"clip":        func(_ *testing.T, x *Experiment) { x.Privacy.Clip = .01 },
+		"trainer": func(t *testing.T, x *Experiment) {
+			_, external := logisticPair(t)
+			external.Privacy, external.Compression = x.Privacy, x.Compression
+			*x = withTrainer(t, external, "json", strings.NewReplacer(`"bias": [0]`,
+				`"bias": [0], "idle": [0] * 5000`, `"bias": [sum(errors)]`,
+				`"bias": [sum(errors)], "idle": [0] * 5000`).Replace(python.Example(t, "plain.py")))
+		},
+		"private": func(_ *testing.T, x *Experiment) {
+			hidden := x.Architecture.Hidden
+			*x = maskedShoppers(4, 3)
+			x.Architecture.Hidden, x.Compression.Codec = hidden, fedavg.CodecAdaptive
+			x.Privacy.Protect, x.Privacy.Epsilon = fedavg.ProtectExample, 3
+			x.Privacy.Steps, x.Privacy.SampleRate = 2, .02
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			x := rotating(t, 7, 3, 0)
+			change(t, &x)
+			sameModels(t, x, RunConfig{Seed: 5, Workers: 2})
+			_, rotated := digests(t, x, RunConfig{Seed: 5})
+			x.Compression.Codec = ""
+			if _, exact := digests(t, x, RunConfig{Seed: 5}); rotated.BytesUp > exact.BytesUp*3/4 {
+				t.Errorf("%d bytes up, and %d without the codec", rotated.BytesUp, exact.BytesUp)
+			}
+		})
+	}
+}
