@@ -20,6 +20,8 @@ import (
 	"choir.example/simulate/federation"
 	"choir.example/simulate/partition"
 	"choir.example/simulate/recount"
+
+	"golang.org/x/sync/errgroup"
 )
 
 // DemoConfig configures the demo.
@@ -65,8 +67,8 @@ func (d *demo) run(ctx context.Context) (_ *DemoResult, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, d.f.Close()) }()
-	for _, step := range []func(context.Context) error{d.train, d.measure, d.audit, d.recount,
-		d.predict, d.baselines, d.unprotected} {
+	for _, step := range []func(context.Context) error{d.trainAll, d.measure, d.audit, d.recount,
+		d.predict, d.unprotected} {
 		if err := step(ctx); err != nil {
 			return nil, err
 		}
@@ -306,9 +308,22 @@ func (d *demo) follow(s *choirv1.JobStatus) {
 	}
 }
 
+// trainAll trains the federation and, while that waits for disks and elections, the baselines.
+func (d *demo) trainAll(ctx context.Context) error {
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { return d.baselines(ctx) })
+	g.Go(func() error {
+		err := d.train(ctx)
+		if err == nil {
+			d.progress("training the baselines")
+		}
+		return err
+	})
+	return g.Wait()
+}
+
 // baselines trains on each node's data alone, and on all data together.
 func (d *demo) baselines(ctx context.Context) error {
-	d.progress("training the baselines")
 	local, central, err := d.about.baselines(ctx, d.plain, d.schema, d.parts)
 	if err != nil {
 		return err

@@ -4,7 +4,9 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"runtime"
 	"slices"
+	"sync"
 	"time"
 
 	"choir.example/model"
@@ -30,7 +32,13 @@ func Measure(m *model.Model, rows []data.Row) Score {
 func predict(m *model.Model, rows []data.Row) (outputs, y []float32) {
 	x, y := m.Statistics.Matrix(rows)
 	outputs = make([]float32, len(y)*m.Network.Outputs())
-	m.Predictor().Predict(x, outputs)
+	in, out, share := m.Network.Inputs(), m.Network.Outputs(), len(y)/runtime.GOMAXPROCS(0)+1
+	var wg sync.WaitGroup
+	for from := 0; from < len(y); from += share {
+		to := min(from+share, len(y))
+		wg.Go(func() { m.Predictor().Predict(x[from*in:to*in], outputs[from*out:to*out]) })
+	}
+	wg.Wait()
 	return outputs, y
 }
 
@@ -137,7 +145,7 @@ func (d *demo) measure(ctx context.Context) error {
 		}
 		if v.Name == "float32" {
 			judged.Key, judged.Name = "federated", "the federation"
-			d.result.Trained = append(d.result.Trained, judged)
+			d.result.Trained = slices.Insert(d.result.Trained, 0, judged)
 			d.point(d.cfg.Rounds, v.Evaluation)
 			if d.result.HistogramGap, err = sumsGap(m, all[0].Validation); err != nil {
 				return err

@@ -38,7 +38,7 @@ type Optimiser struct {
 var optimisers = map[string]struct {
 	state int
 	takes string
-	step  func(o Optimiser, rate float64, steps int, params, grad, first, second []float32)
+	step  func(o Optimiser, rate float64, bias moments, params, grad, first, second []float32)
 }{
 	"":         {0, "", Optimiser.sgd},
 	"sgd":      {0, "", Optimiser.sgd},
@@ -90,16 +90,16 @@ func kindsWith(setting string) (kinds []string) {
 // plain reports whether steps may be taken during the backward pass.
 func (o Optimiser) plain() bool { return (o.Kind == "" || o.Kind == "sgd") && o.Decay == 0 }
 
-func (o Optimiser) sgd(rate float64, _ int, params, grad, _, _ []float32) {
+func (o Optimiser) sgd(rate float64, _ moments, params, grad, _, _ []float32) {
 	kernel.Axpby(params, float32(-rate), grad, float32(1-rate*o.Decay))
 }
 
-func (o Optimiser) momentum(rate float64, _ int, params, grad, velocity, _ []float32) {
+func (o Optimiser) momentum(rate float64, _ moments, params, grad, velocity, _ []float32) {
 	kernel.Momentum(params, velocity, grad, kernel.MomentumStep{Keep: float32(cmp.Or(o.Momentum, .9)),
 		Decay: float32(o.Decay), FromV: float32(rate)})
 }
 
-func (o Optimiser) nesterov(rate float64, _ int, params, grad, velocity, _ []float32) {
+func (o Optimiser) nesterov(rate float64, _ moments, params, grad, velocity, _ []float32) {
 	keep := cmp.Or(o.Momentum, .9)
 	kernel.Momentum(params, velocity, grad, kernel.MomentumStep{
 		Keep: float32(keep), Decay: float32(o.Decay), FromV: float32(rate * keep), FromG: float32(rate)})
@@ -113,7 +113,7 @@ func (o Optimiser) decayed(params, grad []float32) []float32 {
 	return grad
 }
 
-func (o Optimiser) rmsprop(rate float64, _ int, params, grad, squares, _ []float32) {
+func (o Optimiser) rmsprop(rate float64, _ moments, params, grad, squares, _ []float32) {
 	keep := cmp.Or(o.Beta2, .99)
 	g := o.decayed(params, grad)
 	kernel.Adaptive(params, g, squares, g,
@@ -121,18 +121,32 @@ func (o Optimiser) rmsprop(rate float64, _ int, params, grad, squares, _ []float
 			Rate: float32(rate), Root: 1, Epsilon: float32(cmp.Or(o.Epsilon, 1e-8)), Shrink: 1})
 }
 
-func (o Optimiser) adagrad(rate float64, _ int, params, grad, squares, _ []float32) {
+func (o Optimiser) adagrad(rate float64, _ moments, params, grad, squares, _ []float32) {
 	g := o.decayed(params, grad)
 	kernel.Adaptive(params, g, squares, g, kernel.AdaptiveStep{AddM: 1, KeepV: 1, AddV: 1,
 		Rate: float32(rate), Root: 1, Epsilon: float32(cmp.Or(o.Epsilon, 1e-8)), Shrink: 1})
 }
 
-func (o Optimiser) adam(rate float64, steps int, params, grad, mean, squares []float32) {
-	beta1, beta2 := cmp.Or(o.Beta1, .9), cmp.Or(o.Beta2, .999)
+// moments has one number for each of Adam's two moments.
+type moments struct{ first, second float64 }
+
+func (o Optimiser) betas() (beta1, beta2 float64) {
+	return cmp.Or(o.Beta1, .9), cmp.Or(o.Beta2, .999)
+}
+
+// bias returns Adam's bias corrections after some steps. It is computed once a step, because the
+// powers cost more than the update of an embedding row.
+func (o Optimiser) bias(steps int) moments {
+	beta1, beta2 := o.betas()
+	return moments{1 - math.Pow(beta1, float64(steps)), 1 - math.Pow(beta2, float64(steps))}
+}
+
+func (o Optimiser) adam(rate float64, bias moments, params, grad, mean, squares []float32) {
+	beta1, beta2 := o.betas()
 	s := kernel.AdaptiveStep{
 		KeepM: float32(beta1), AddM: float32(1 - beta1), KeepV: float32(beta2), AddV: float32(1 - beta2),
-		Rate:    float32(rate / (1 - math.Pow(beta1, float64(steps)))),
-		Root:    float32(1 / math.Sqrt(1-math.Pow(beta2, float64(steps)))),
+		Rate:    float32(rate / bias.first),
+		Root:    float32(1 / math.Sqrt(bias.second)),
 		Epsilon: float32(cmp.Or(o.Epsilon, 1e-8)), Shrink: 1,
 	}
 	if o.Kind == "adamw" {

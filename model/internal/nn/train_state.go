@@ -81,7 +81,10 @@ func (t *Trainer) update(params []float32, rate float64, number int, cfg *TrainC
 	if cfg.Clip > 0 {
 		t.clip(cfg.Clip)
 	}
-	o := optimisers[cfg.Optimiser.Kind]
+	o, bias := optimisers[cfg.Optimiser.Kind], moments{}
+	if o.state > 1 {
+		bias = cfg.Optimiser.bias(number)
+	}
 	for _, r := range t.stepped {
 		var first, second []float32
 		if o.state > 0 {
@@ -90,7 +93,7 @@ func (t *Trainer) update(params []float32, rate float64, number int, cfg *TrainC
 		if o.state > 1 {
 			second = t.second[r.From:r.To]
 		}
-		o.step(cfg.Optimiser, rate, number, params[r.From:r.To], t.grad[r.From:r.To], first, second)
+		o.step(cfg.Optimiser, rate, bias, params[r.From:r.To], t.grad[r.From:r.To], first, second)
 	}
 }
 
