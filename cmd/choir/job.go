@@ -95,6 +95,9 @@ func (c *jobSubmit) Run(ctx context.Context, t *cli.Terminal) error {
 	if note := req.MasksNote(); note != "" {
 		fmt.Fprintln(t.Err, "choir: note:", note)
 	}
+	if note := req.BytesNote(); note != "" {
+		fmt.Fprintln(t.Err, "choir:", note)
+	}
 	spec := req.Spec
 	plan := newPlanView(&choirv1.JobStatus{Algorithm: spec.Algorithm, LastRound: spec.Rounds,
 		Patience: spec.Patience, MinGainPpm: spec.MinGainPpm, ReleasesBest: jobspec.ReleasesBest(spec)})
@@ -182,6 +185,8 @@ type roundView struct {
 	Metrics quality.Quality `json:"metrics"`
 	// share of the updates' coordinates that lay outside compression.range
 	Cut float64 `json:"cut"`
+	// share of the coordinates that a coarse grid rounded to zero in all updates
+	Erased float64 `json:"erased,omitempty"`
 
 	Masking *groups.Attempt `json:"masking,omitempty"`
 }
@@ -196,7 +201,8 @@ func newJobView(s *choirv1.JobStatus) jobView {
 		v.Rounds = append(v.Rounds, roundView{
 			Round: r.Round, Attempt: r.Attempt, Kind: roundKind(r.Kind), State: r.State, Reason: r.Reason,
 			Invited: r.Invited, Accepted: r.Accepted, Rejected: r.Refused, Metrics: quality.Of(r.Evaluation),
-			Cut: float64(r.CutPpm) / 1e6, Masking: groups.Of(r.Masking),
+			Cut: float64(r.CutPpm) / 1e6, Erased: float64(r.ErasedPpm) / 1e6,
+			Masking: groups.Of(r.Masking),
 		})
 	}
 	for _, n := range s.LeftOut {
@@ -310,6 +316,9 @@ func (c *jobShow) Run(ctx context.Context, t *cli.Terminal) error {
 		fmt.Fprintf(t.Out,
 			"since round %d compression.range has been too small: %.3g %% of the updates' coordinates were cut in that round; set a larger range\n",
 			v.Rounds[i].Round, 100*v.Rounds[i].Cut)
+	}
+	if i := slices.IndexFunc(v.Rounds, func(r roundView) bool { return r.Erased > 0 }); i >= 0 {
+		fmt.Fprintln(t.Out, v.Rounds[i].erasedText())
 	}
 	if s.Earlier > 0 {
 		fmt.Fprintf(t.Out, "%d earlier attempts at rounds are not shown; --last 0 shows all\n", s.Earlier)

@@ -38,7 +38,8 @@ published a release and did not. A job with the key every rests between its runs
 waits.
 
 When a round takes more than five seconds, it names the slow nodes and shows their progress. Of a
-masked round it shows groups, thresholds and survivors, and the step at which it waits.
+masked round it shows groups, thresholds and survivors, and the step at which it waits. It warns
+once if the job's compression clips or erases much of the updates.
 
 Example: choir job watch purchase`
 }
@@ -92,6 +93,7 @@ type jobNews struct {
 	left    map[leftOut]bool // nodes that were printed as left out
 	slow    []string         // last printed lines about slow nodes
 	slowAt  time.Time
+	warned  bool // of the grid
 }
 
 // print prints the job's state and the finished attempts that it has not printed before.
@@ -113,7 +115,11 @@ func (w *jobNews) print(v jobView) error {
 		if text := r.Masking.Summary(); text != "" {
 			line += "; " + text
 		}
-		if _, err := fmt.Fprintln(w.out, line+inBrackets(r.Reason)); err != nil {
+		line += inBrackets(r.Reason)
+		if warning := r.gridWarning(); warning != "" && !w.warned {
+			line, w.warned = fmt.Sprintf("%s\n%s: %s", line, v.Name, warning), true
+		}
+		if _, err := fmt.Fprintln(w.out, line); err != nil {
 			return err
 		}
 	}
@@ -148,6 +154,27 @@ func (w *jobNews) print(v jobView) error {
 		}
 	}
 	return nil
+}
+
+// muchCut is the share of clipped coordinates from which a model suffers. They are the largest ones.
+const muchCut = .001
+
+// gridWarning says that the job's grid spoils the round's updates, or is empty.
+func (r roundView) gridWarning() string {
+	switch {
+	case r.Erased > 0:
+		return "warning: " + r.erasedText()
+	case r.Cut >= muchCut:
+		return fmt.Sprintf("warning: in round %d the grid clipped %.3g %% of the updates' coordinates; "+
+			"set a larger compression.range, or compression: {codec: adaptive}", r.Round, 100*r.Cut)
+	}
+	return ""
+}
+
+func (r roundView) erasedText() string {
+	return fmt.Sprintf("in round %d the grid rounded %.3g %% of the coordinates to zero in all "+
+		"updates; set compression: {codec: adaptive}, or more bits, a smaller range or rounding: "+
+		"stochastic", r.Round, 100*r.Erased)
 }
 
 // follow calls each with every status of a job until the job ends. If a coordinator dies, it asks

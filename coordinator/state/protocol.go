@@ -104,6 +104,7 @@ var fieldVersions = map[protoreflect.FullName]uint32{
 	"choir.v1.Shadow.bytes":            protocol.V3,
 	"choir.v1.Shadow.difference":       protocol.V3,
 	"choir.v1.Shadow.difference_bytes": protocol.V3,
+	"choir.v1.CloseRound.erased_ppm":   protocol.V3,
 	"choir.v1.CloseRound.steps":        protocol.V3,
 
 	"choir.v1.SubmitJob.baseline":  protocol.V3,

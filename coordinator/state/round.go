@@ -114,10 +114,11 @@ func (t *transition) closeRound(c *choirv1.CloseRound) error {
 	if r.Evaluation, err = t.evaluations(spec, r, c.Evaluations); err != nil {
 		return err
 	}
-	if r.CutPPM = c.CutPpm; r.CutPPM > 1e6 || r.CutPPM > 0 &&
+	r.CutPPM, r.ErasedPPM = c.CutPpm, c.ErasedPpm
+	if lost := max(r.CutPPM, r.ErasedPPM); lost > 1e6 || lost > 0 &&
 		r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN {
-		return fmt.Errorf("%w: %d millionths of a %v round's coordinates were cut",
-			ErrFormat, r.CutPPM, r.Kind)
+		return fmt.Errorf("%w: %d millionths of a %v round's coordinates were cut or erased",
+			ErrFormat, lost, r.Kind)
 	}
 	if r.Next, err = optional("model", c.Model); err != nil {
 		return err

@@ -261,6 +261,8 @@ type Round struct {
 	Protocol uint32 `json:",omitempty"`
 	// share of the updates' coordinates outside the grid's range, in millionths
 	CutPPM uint32 `json:",omitempty"`
+	// share of the sum's coordinates that a coarse grid rounded to zero, in millionths
+	ErasedPPM uint32 `json:",omitempty"`
 
 	// nil in a plain round. In a masked one, Goal becomes the number of members and then of sharers,
 	// and the close reduces Count and Weight to the counted groups.

@@ -63,9 +63,9 @@ func (r *Report) Figures() (all []Figure) {
 		all = append(all, Figure{file + "-accuracy", accuracy.SVG(), ""},
 			Figure{file + "-loss", loss.SVG(), ""})
 		if unit, word, ok := p.traffic(); ok {
-			c := p.chart("accuracy by bytes", word+" that all nodes sent", accuracyOf)
+			c := p.chart("accuracy by bytes", word+" that all nodes sent and received", accuracyOf)
 			for i, s := range p.setups {
-				c.Lines[i].X = s.sentUntil(c.Lines[i].X, unit)
+				c.Lines[i].X = s.bytesUntil(c.Lines[i].X, unit)
 			}
 			all = append(all, Figure{file + "-bytes", c.SVG(), ""})
 		}
@@ -149,19 +149,17 @@ func (s *Setup) curve(of func(simulate.Measured) float64) (l plot.Line) {
 	return l
 }
 
-// traffic returns the unit for the bytes of setups, if they differ in bytes.
-func (p panel) traffic() (unit float64, word string, differ bool) {
-	least, most, total := math.Inf(1), 0.0, 0.0
+// traffic returns the unit for the bytes of setups, if all of them know their bytes.
+func (p panel) traffic() (unit float64, word string, known bool) {
+	total := 0.0
 	for _, s := range p.setups {
-		sent := s.SentARound().Mean
-		if math.IsNaN(sent) {
+		if math.IsNaN(s.SentARound().Mean) {
 			return 0, "", false
 		}
-		least, most = min(least, sent), max(most, sent)
-		total = max(total, sent*float64(s.Runs[0].Result.Rounds))
+		total = max(total, s.bytesUntil([]float64{float64(len(s.Runs[0].Points))}, 1)[0])
 	}
 	unit, word = unitOf(total)
-	return unit, word, most > 1.01*least
+	return unit, word, true
 }
 
 // unitOf returns the largest unit of which a total has more than ten.
@@ -177,8 +175,9 @@ func unitOf(total float64) (unit float64, word string) {
 	return 1, "bytes"
 }
 
-// sentUntil returns how much all nodes had sent after each round, as the mean over the seeds.
-func (s *Setup) sentUntil(rounds []float64, unit float64) []float64 {
+// bytesUntil returns how much all nodes had sent and received after each round, as the mean over
+// the seeds.
+func (s *Setup) bytesUntil(rounds []float64, unit float64) []float64 {
 	out := make([]float64, len(rounds))
 	for i, round := range rounds {
 		n := 0.0
@@ -187,7 +186,7 @@ func (s *Setup) sentUntil(rounds []float64, unit float64) []float64 {
 				continue
 			}
 			for _, p := range r.Points[:int(round)] {
-				out[i] += float64(p.Sent)
+				out[i] += float64(p.Sent + p.Received)
 			}
 			n++
 		}

@@ -109,6 +109,7 @@ type roundUpdates struct {
 	// by group of a masked round: whether it is in the sum
 	counted []bool
 	steps   []int32 // of the adaptive codec, that follow from a masked round's sums
+	erased  uint32  // see erasedMillionths
 }
 
 // merge adds up the committed batches of a round after its cut. It modifies the sums in own.
@@ -199,6 +200,7 @@ func (rs *Rounds) storeNext(
 	if global.Params, err = rs.next(ctx, j, p, r, global.Params, kept, all); err != nil {
 		return m, err
 	}
+	all.erased = erasedIn(p, r, all.sum)
 	if r.Masks == nil { // masked updates have no votes; unmasking found their steps
 		all.steps = p.At(r.Steps).NextSteps(r.Number, all.sum)
 	}
@@ -217,7 +219,7 @@ func (rs *Rounds) close(
 	sum := all.sum
 	digest := sum.Digest()
 	cmd := &choirv1.CloseRound{Key: r.Key(job), Sum: digest[:], Term: r.Term,
-		Counted: state.Bitmap(all.counted), Steps: all.steps}
+		Counted: state.Bitmap(all.counted), Steps: all.steps, ErasedPpm: all.erased}
 	if !m.model.IsZero() {
 		cmd.Model = m.model[:]
 	}

@@ -7569,8 +7569,9 @@ type RoundStatus struct {
 	Deleted    bool                   `protobuf:"varint,14,opt,name=deleted,proto3" json:"deleted,omitempty"`      // the job's retention has deleted that model
 	// share of the updates' coordinates that were cut because they were outside the grid's range, in
 	// millionths
-	CutPpm  uint32         `protobuf:"varint,13,opt,name=cut_ppm,json=cutPpm,proto3" json:"cut_ppm,omitempty"`
-	Masking *MaskingStatus `protobuf:"bytes,15,opt,name=masking,proto3" json:"masking,omitempty"` // absent in plain rounds
+	CutPpm    uint32         `protobuf:"varint,13,opt,name=cut_ppm,json=cutPpm,proto3" json:"cut_ppm,omitempty"`
+	ErasedPpm uint32         `protobuf:"varint,16,opt,name=erased_ppm,json=erasedPpm,proto3" json:"erased_ppm,omitempty"` // as in CloseRound
+	Masking   *MaskingStatus `protobuf:"bytes,15,opt,name=masking,proto3" json:"masking,omitempty"`                       // absent in plain rounds
 	// size of the difference that brings nodes to the next round's shadow; 0: they get the whole model
 	DifferenceBytes uint64 `protobuf:"varint,40,opt,name=difference_bytes,json=differenceBytes,proto3" json:"difference_bytes,omitempty"`
 	unknownFields   protoimpl.UnknownFields
@@ -7701,6 +7702,13 @@ func (x *RoundStatus) GetDeleted() bool {
 func (x *RoundStatus) GetCutPpm() uint32 {
 	if x != nil {
 		return x.CutPpm
+	}
+	return 0
+}
+
+func (x *RoundStatus) GetErasedPpm() uint32 {
+	if x != nil {
+		return x.ErasedPpm
 	}
 	return 0
 }
@@ -11126,7 +11134,10 @@ type CloseRound struct {
 	Term          uint64 `protobuf:"varint,7,opt,name=term,proto3" json:"term,omitempty"`
 	// share of the updates' coordinates that were cut because they were outside the grid's range, in
 	// millionths (train)
-	CutPpm        uint32  `protobuf:"varint,8,opt,name=cut_ppm,json=cutPpm,proto3" json:"cut_ppm,omitempty"`
+	CutPpm uint32 `protobuf:"varint,8,opt,name=cut_ppm,json=cutPpm,proto3" json:"cut_ppm,omitempty"`
+	// share of the sum's coordinates that are zero, in millionths, if the grid is so coarse that
+	// rounding made them so; otherwise 0 (train)
+	ErasedPpm     uint32  `protobuf:"varint,11,opt,name=erased_ppm,json=erasedPpm,proto3" json:"erased_ppm,omitempty"`
 	Counted       []byte  `protobuf:"bytes,9,opt,name=counted,proto3" json:"counted,omitempty"`        // masked: bitmap of the groups that are in the sum
 	Shadow        *Shadow `protobuf:"bytes,20,opt,name=shadow,proto3" json:"shadow,omitempty"`         // what the next round trains from; absent: the model itself
 	Steps         []int32 `protobuf:"zigzag32,10,rep,packed,name=steps,proto3" json:"steps,omitempty"` // of the adaptive codec, for the next round (train); see Task.steps
@@ -11216,6 +11227,13 @@ func (x *CloseRound) GetTerm() uint64 {
 func (x *CloseRound) GetCutPpm() uint32 {
 	if x != nil {
 		return x.CutPpm
+	}
+	return 0
+}
+
+func (x *CloseRound) GetErasedPpm() uint32 {
+	if x != nil {
+		return x.ErasedPpm
 	}
 	return 0
 }
@@ -13653,7 +13671,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\bprogress\x18\x02 \x01(\v2\x12.choir.v1.ProgressR\bprogress\x12\x1d\n" +
 	"\n" +
 	"stalled_ms\x18\x03 \x01(\x04R\tstalledMs\x12\x12\n" +
-	"\x04away\x18\x04 \x01(\bR\x04away\"\xee\x03\n" +
+	"\x04away\x18\x04 \x01(\bR\x04away\"\x8d\x04\n" +
 	"\vRoundStatus\x12\x14\n" +
 	"\x05round\x18\x01 \x01(\x04R\x05round\x12\x18\n" +
 	"\aattempt\x18\x02 \x01(\rR\aattempt\x12'\n" +
@@ -13671,7 +13689,9 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x05model\x18\v \x01(\fR\x05model\x12\x10\n" +
 	"\x03sum\x18\f \x01(\fR\x03sum\x12\x18\n" +
 	"\adeleted\x18\x0e \x01(\bR\adeleted\x12\x17\n" +
-	"\acut_ppm\x18\r \x01(\rR\x06cutPpm\x121\n" +
+	"\acut_ppm\x18\r \x01(\rR\x06cutPpm\x12\x1d\n" +
+	"\n" +
+	"erased_ppm\x18\x10 \x01(\rR\terasedPpm\x121\n" +
 	"\amasking\x18\x0f \x01(\v2\x17.choir.v1.MaskingStatusR\amasking\x12)\n" +
 	"\x10difference_bytes\x18( \x01(\x04R\x0fdifferenceBytes\"\x90\x01\n" +
 	"\rMaskingStatus\x12\"\n" +
@@ -13963,7 +13983,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\tmechanism\x18\x02 \x01(\tR\tmechanism\x12\x12\n" +
 	"\x04term\x18\x03 \x01(\x04R\x04term\x12$\n" +
 	"\rconfirmations\x18\x04 \x01(\fR\rconfirmations\x12\x1c\n" +
-	"\tconfirmed\x18\x05 \x01(\fR\tconfirmed\"\xe3\x02\n" +
+	"\tconfirmed\x18\x05 \x01(\fR\tconfirmed\"\x82\x03\n" +
 	"\n" +
 	"CloseRound\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x10\n" +
@@ -13975,7 +13995,9 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\vevaluations\x18\x05 \x03(\v2\x17.choir.v1.EvaluationSumR\vevaluations\x12%\n" +
 	"\x0estrategy_state\x18\x06 \x01(\fR\rstrategyState\x12\x12\n" +
 	"\x04term\x18\a \x01(\x04R\x04term\x12\x17\n" +
-	"\acut_ppm\x18\b \x01(\rR\x06cutPpm\x12\x18\n" +
+	"\acut_ppm\x18\b \x01(\rR\x06cutPpm\x12\x1d\n" +
+	"\n" +
+	"erased_ppm\x18\v \x01(\rR\terasedPpm\x12\x18\n" +
 	"\acounted\x18\t \x01(\fR\acounted\x12(\n" +
 	"\x06shadow\x18\x14 \x01(\v2\x10.choir.v1.ShadowR\x06shadow\x12\x14\n" +
 	"\x05steps\x18\n" +

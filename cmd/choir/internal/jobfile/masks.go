@@ -81,10 +81,3 @@ func (s *Submission) costOfMasks() string {
 	}
 	return ""
 }
-
-func size(bytes int64) string {
-	if bytes < 1e6 {
-		return fmt.Sprintf("%d kB", (bytes+500)/1000)
-	}
-	return fmt.Sprintf("%.1f MB", float64(bytes)/1e6)
-}

@@ -1,0 +1,60 @@
+package jobfile
+
+import (
+	"fmt"
+
+	"choir.example/fedavg"
+	"choir.example/internal/job/defaults"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/protocol"
+)
+
+// BytesNote says what a training round costs each node, and suggests the adaptive codec where it
+// would save seconds. It is empty for a job without rounds, or whose model is not known yet.
+func (s *Submission) BytesNote() string {
+	j, err := jobspec.Parse(s.Spec, nil)
+	if err != nil || s.Spec.Rounds == 0 {
+		return ""
+	}
+	c := j.Cost()
+	note := fmt.Sprintf("a round costs each node about %s down and %s up", size(c.Down), size(c.Up))
+	if c.AtMost {
+		note = fmt.Sprintf("a round costs each node about %s down, and up to %s up", size(c.Down),
+			size(c.Up))
+	}
+	if c.First > c.Down {
+		note += fmt.Sprintf(", after a first download of %s", size(c.First))
+	}
+	if coded, ok := s.withCodec(); ok && j.WantsCodec() {
+		c = coded.Cost()
+		note += fmt.Sprintf("; with compression: {codec: adaptive} it would be %s and at most %s",
+			size(c.Down), size(c.Up))
+	}
+	return note
+}
+
+// withCodec returns the job with the adaptive codec, unless its file has chosen a compression or
+// rules the codec out.
+func (s *Submission) withCodec() (_ jobspec.Job, ok bool) {
+	settings, err := jobspec.Settings(s.Spec)
+	if err != nil || s.file.Compression != (fedavg.Compression{}) ||
+		s.file.Protocol > 0 && s.file.Protocol < protocol.V3 {
+		return jobspec.Job{}, false
+	}
+	coded := s.source
+	coded.file.Privacy = settings.Privacy // its noise is planned already
+	coded.file.Compression.Codec = fedavg.CodecAdaptive
+	spec, err := coded.resolve(defaults.Plan.Complete)
+	if err != nil {
+		return jobspec.Job{}, false
+	}
+	j, err := jobspec.Parse(spec, nil)
+	return j, err == nil
+}
+
+func size(bytes int64) string {
+	if bytes < 1e6 {
+		return fmt.Sprintf("%d kB", (bytes+500)/1000)
+	}
+	return fmt.Sprintf("%.1f MB", float64(bytes)/1e6)
+}

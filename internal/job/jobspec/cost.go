@@ -1,0 +1,43 @@
+package jobspec
+
+import (
+	"choir.example/internal/seam/family"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// Cost estimates the bytes of one node in a training round.
+type Cost struct {
+	First, Down int64 // the download of a node's first round, and of the later ones
+	Up          int64
+	AtMost      bool // updates leave out their zeros, so Up may be far too high
+}
+
+// envelopeBytes is about what tasks, signatures, keys and receipts add in each direction.
+const envelopeBytes = 2000
+
+// Cost estimates the bytes of the job's second round, or of its only one.
+func (j Job) Cost() Cost {
+	c := Cost{First: j.ModelBytes(), Down: j.ModelBytes(), Up: j.UpdateBytes(), AtMost: j.Sparse}
+	if j.Adaptive && j.learnsByGradients() {
+		c.Down -= 4 * int64(j.Network.Size())
+		c.Down += int64(j.Size()) / 4 // a difference has about two bits a parameter
+	}
+	if j.Masks().On {
+		c.Up, c.AtMost = j.Round(choirv1.RoundKind_ROUND_KIND_TRAIN, 2, 0).UsualBytes(), false
+	}
+	c.First, c.Down, c.Up = c.First+envelopeBytes, c.Down+envelopeBytes, c.Up+envelopeBytes
+	return c
+}
+
+func (j Job) learnsByGradients() bool {
+	return family.Of(j.Network.Family()).Tally(2, j.Recount) == nil
+}
+
+// costlyRound is the number of bytes from which a round takes seconds on a shop's line.
+const costlyRound = 256 << 10
+
+// WantsCodec reports whether the job lacks the adaptive codec, and would gain much from it.
+func (j Job) WantsCodec() bool {
+	c := j.Cost()
+	return !j.Adaptive && j.learnsByGradients() && c.Down+c.Up >= costlyRound
+}
