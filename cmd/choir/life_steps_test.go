@@ -26,6 +26,10 @@ var lifeOperations = []lifeOperation{
 	{"train on", 1, func(l *life) bool { return l.submit("start: m") }},
 	{"recur", 3, func(l *life) bool { return l.submit("every: 3m" + pick(l, "", "", "\ncanary: 50%")) }},
 	{"train with masks", 4, (*life).submitMasked},
+	{"train with the codec", 4, (*life).submitCoded},
+	{"train with few bits", 1, func(l *life) bool {
+		return l.submit("compression: {bits: 11, rounding: stochastic}")
+	}},
 	{"pin the peers", 1, (*life).pinPeers},
 	{"require masks", 1, (*life).requireMasks},
 	{"wait", 4, (*life).wait},

@@ -28,7 +28,8 @@ func run(x simulate.Experiment, seed uint64, accuracies ...float64) Run {
 		m := simulate.Measured{Accuracy: a, Loss: 1 - a}
 		r.Final = m
 		r.Series = append(r.Series, simulate.Measurement{Round: i + 1, Measured: m})
-		points = append(points, simulate.Point{Round: i + 1, Accuracy: a, Loss: 1 - a, Sent: 10})
+		points = append(points, simulate.Point{Round: i + 1, Accuracy: a, Loss: 1 - a, Sent: 10,
+			Received: 20})
 	}
 	return Run{x, r, points,
 		&partition.Picture{Examples: []int{3, 1}, Labels: [][]int{{3, 0}, {0, 1}}}}
@@ -64,8 +65,8 @@ func TestSeedsAreOneSetup(t *testing.T) {
 			t.Errorf("curve %+v, want %+v", l, want)
 		}
 	}
-	if sent := s.sentUntil([]float64{1, 2}, 10); sent[0] != 1 || sent[1] != 2 {
-		t.Errorf("sent %v, want 1 and 2 tens", sent)
+	if sent := s.bytesUntil([]float64{1, 2}, 10); sent[0] != 3 || sent[1] != 6 {
+		t.Errorf("sent and received %v, want 3 and 6 tens", sent)
 	}
 }
 

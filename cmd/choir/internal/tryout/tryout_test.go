@@ -15,6 +15,7 @@ import (
 
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/leaf/slow"
+	"choir.example/model/data"
 )
 
 // config writes a file of rows and its schema.
@@ -167,5 +168,19 @@ func TestRunRefuses(t *testing.T) {
 	c.Progress = func(string, int, int, int) { cancel() }
 	if _, err := Run(ctx, c); err != context.Canceled {
 		t.Errorf("interrupted: %v", err)
+	}
+}
+
+func TestLargeModelsGetTheCodec(t *testing.T) {
+	for buckets, want := range map[int]bool{50: false, 50_000: true} {
+		schema := &data.Schema{Name: "s", Unit: "row", Label: "y", Columns: []data.Column{
+			{Name: "note", Kind: data.Text, Length: 4, Buckets: buckets, Words: 1},
+			{Name: "y", Kind: data.Boolean, Required: true}}}
+		c := candidate{name: "network"}
+		c.compress(schema)
+		if got := strings.Contains(c.keys, "codec: adaptive"); got != want ||
+			(c.settings.Compression.Codec != "") != want {
+			t.Errorf("%d buckets: keys %q, %+v", buckets, c.keys, c.settings.Compression)
+		}
 	}
 }

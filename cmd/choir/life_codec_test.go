@@ -1,0 +1,8 @@
+package main
+
+// submitCoded submits a job with the adaptive codec, which may be masked, recur or start from a
+// release. Nodes that were off then need chains or snapshots.
+func (l *life) submitCoded() bool {
+	return l.submit("compression: {codec: adaptive}" + pick(l, "", "", "\nprivacy: {updates: masked}") +
+		pick(l, "", "", "\nevery: 3m", "\nstart: m"))
+}
