@@ -28,8 +28,7 @@ func run(x simulate.Experiment, seed uint64, accuracies ...float64) Run {
 		m := simulate.Measured{Accuracy: a, Loss: 1 - a}
 		r.Final = m
 		r.Series = append(r.Series, simulate.Measurement{Round: i + 1, Measured: m})
-		points = append(points, simulate.Point{Round: i + 1, Accuracy: a, Loss: 1 - a, Sent: 10,
-			Received: 20})
+		points = append(points, simulate.Point{Round: i + 1, Accuracy: a, Loss: 1 - a, Sent: 10})
 	}
 	return Run{x, r, points,
 		&partition.Picture{Examples: []int{3, 1}, Labels: [][]int{{3, 0}, {0, 1}}}}
@@ -63,6 +62,11 @@ func TestSeedsAreOneSetup(t *testing.T) {
 		if l.X[i] != want.X[i] || math.Abs(l.Y[i]-want.Y[i]) > 1e-12 || l.Low[i] != want.Low[i] ||
 			l.High[i] != want.High[i] {
 			t.Errorf("curve %+v, want %+v", l, want)
+		}
+	}
+	for _, r := range s.Runs {
+		for i := range r.Points {
+			r.Points[i].Received = 20
 		}
 	}
 	if sent := s.bytesUntil([]float64{1, 2}, 10); sent[0] != 3 || sent[1] != 6 {
