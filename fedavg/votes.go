@@ -82,7 +82,7 @@ func (a *Algorithm) vote(ballot []int64, i int, norm float64) {
 	choice := c.stay
 	if norm > 0 {
 		want := steps.Nearest(a.toRMS(i) * norm / math.Sqrt(float64(a.Size())))
-		choice += int32(math.Round(float64(want-from) / float64(c.apart)))
+		choice += int32(math.Ceil(float64(want-from)/float64(c.apart) - .5)) // the finer of two
 	}
 	clear(ballot)
 	ballot[min(max(choice, 0), c.most)] = 1

@@ -150,6 +150,9 @@ var brokenRuns = map[string]struct {
 		x.Robust, x.Fleet.Liars = fedavg.RobustSettings{Rule: "median", F: 1},
 			attack.Settings{Attack: "inner-product", Nodes: 1, Scale: 5}
 	}},
+	"the codec, and a liar who waits": {change: func(x *Experiment) {
+		x.Compression.Codec, x.Fleet.Liars = fedavg.CodecAdaptive, attack.Settings{Attack: "gaussian", Nodes: 1}
+	}},
 	"three coordinators": {change: func(*Experiment) {}, coordinators: 3},
 }
 

@@ -20,11 +20,14 @@ def train(model, rows, task):
     return 100
 choir.evaluator(lambda model, task: (100, 0, model["norm.running_var"][0]))
 choir.serve({"a": [0], "norm.running_var": [1]})`)
+	coded := withCodec(x)
 	x.Strategy.Name, x.Compression = "fedadam", fedavg.Compression{Bits: 8, Range: .1}
 	for _, f := range []Fidelity{Math, System} {
-		got := resultOf(t, x, RunConfig{Workers: 1, Fidelity: f}).Final.Loss
-		if math.Abs(got-.05) > 1e-5 {
-			t.Errorf("%s: the variance is %v, want 0.05", f, got)
+		for _, x := range []Experiment{x, coded} {
+			got := resultOf(t, x, RunConfig{Workers: 1, Fidelity: f}).Final.Loss
+			if math.Abs(got-.05) > 1e-5 {
+				t.Errorf("%s, %+v: the variance is %v, want 0.05", f, x.Compression, got)
+			}
 		}
 	}
 }

@@ -27,6 +27,8 @@ func TestWorkDigestCoversTheTask(t *testing.T) {
 			task.Job = &choirv1.JobSpec{Seed: 1}
 		case f.Name() == "candidates":
 			task.Candidates = [][]byte{nil}
+		case f.Name() == "steps":
+			task.Steps = []int32{0}
 		default:
 			m.Set(f, protoreflect.ValueOf(map[protoreflect.Kind]any{protoreflect.BytesKind: []byte{1},
 				protoreflect.StringKind: "a", protoreflect.Uint64Kind: uint64(1), protoreflect.BoolKind: true,

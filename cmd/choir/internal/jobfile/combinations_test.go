@@ -40,6 +40,7 @@ var (
 	settingsOfJobs = []string{
 		private, masked, "inputs: piecewise",
 		"privacy: {clip: 1}", "compression: {sparse: true}", "compression: {bits: 8}",
+		"compression: {codec: adaptive}",
 		"strategy: {name: fedprox, mu: 0.1}", "strategy: {name: fedadam}", "strategy: {name: scaffold}",
 		"strategy: {name: q-fedavg, q: 1}", "strategy: {name: fedper, personal_last: 1}",
 		"strategy: {name: feddf}",
@@ -64,7 +65,7 @@ Some settings also rule each other out, whatever the model:
 - ` + "`privacy.clip`" + ` does not go with scaffold, feddyn and fednova, whose updates lose their meaning when clipped.
 - [Shared noise](privacy.md#shared-noise) needs masks, one step a round, and a strategy whose nodes send plain gradients.
 - fltrust needs synchronous rounds, and a strategy that keeps no memory on nodes.
-- Asynchronous strategies, fedasync and fedbuff, run only in experiments.
+- Asynchronous strategies, fedasync and fedbuff, run only in experiments, and not with the adaptive codec.
 - In experiments, Byzantine nodes (` + "`fleet.liars`" + `) need what robust rules need, and
   ` + "`evaluation.personal.epochs`" + ` what fedper needs.
 
