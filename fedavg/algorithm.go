@@ -21,7 +21,7 @@ type Algorithm struct {
 	Rule     Rule              // nil for the weighted mean, which needs only the sum
 	Local    model.TrainConfig // of one node; Seed is set for each round
 	Batch    int               // examples of a step
-	Grid     codec.Grid        // of the vectors of an update; see GridOf if it is Adaptive
+	Grid     codec.Grid        // of the vectors of an update; if Adaptive, only the first: see GridOf
 	Adaptive bool              // whether each round has grids of its own, see At
 	// whether coordinates are rounded at random, seeded by the node and round, instead of to the
 	// nearest

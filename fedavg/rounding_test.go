@@ -122,7 +122,7 @@ func TestMemoriesMirrorTheServer(t *testing.T) {
 			t.Errorf("%s: the server has %v, the node %v", s.Name, state[0], client.Memory()[0])
 		}
 		sum = NewSum(a.Shape())
-		w.Steps = nil
+		w = work(a)
 		u, err = client.Update(t.Context(), w)
 		must(t, err)
 		must(t, sum.Add(u))

@@ -26,10 +26,10 @@ func (s *Settings) FitTo(e *model.External) error {
 	case len(running) == 0 || averages && grid.Range == usual.Range && grid.Bits == usual.Bits:
 	case s.Privacy.Clip == 0 && name != "fedasync" && name != "fedbuff":
 		s.Running = running
-	case averages && grid.Range >= 1: // variances begin at 1, so the delta can carry them
+	case averages && grid.Range >= 1 && grid.Codec == "": // variances begin at 1, so the delta can carry them
 	case s.Privacy.Clip != 0:
 		return setting.Errorf("privacy.clip", " keeps running statistics in the delta, where this "+
-			"strategy or compression.range distorts them; leave one out"+cure)
+			"strategy or compression distorts them; leave one out"+cure)
 	default:
 		return setting.Errorf("strategy.name", " is asynchronous, and would distort running "+
 			"statistics with these settings; choose a strategy with rounds"+cure)

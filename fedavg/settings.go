@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"choir.example/internal/leaf/setting"
+	"choir.example/internal/leaf/steps"
 	"choir.example/internal/seam/family"
 	"choir.example/internal/seam/mechanism"
 	"choir.example/internal/seam/parts"
@@ -91,7 +92,8 @@ func (s LocalSettings) check() error {
 type Compression struct {
 	// adaptive: small updates and downloads, with no other setting; see docs/compression.md
 	Codec string `json:"codec,omitempty" yaml:"codec"`
-	// largest magnitude of a coordinate; larger ones saturate; usually 4
+	// largest magnitude of a coordinate; larger ones saturate. With the codec it holds for the
+	// first round, and is 32 without masks; usually 4
 	Range float64 `json:"range,omitempty" yaml:"range" usual:"4"`
 	// bits of a coordinate, 2 to 24, sent in whole bytes; usually 24
 	Bits int `json:"bits,omitempty" yaml:"bits" usual:"24"`
@@ -113,10 +115,10 @@ func (c Compression) Usual() Compression {
 func (c Compression) grid() (codec.Grid, error) {
 	g := codec.Grid{Range: cmp.Or(c.Range, 4), Bits: c.Bits}
 	switch {
-	case c.Codec != "":
-		return g, c.checkCodec()
 	case !(g.Range >= 1e-6 && g.Range <= 1e6):
 		return g, setting.Errorf("compression.range", " is %v, want 1e-06 to 1e+06", c.Range)
+	case c.Codec != "":
+		return g, c.checkCodec()
 	case c.Bits != 0 && (c.Bits < 2 || c.Bits > 24):
 		return g, setting.Errorf("compression.bits", " is %d, want 2 to 24", c.Bits)
 	case c.Rounding != "" && c.Rounding != "nearest" && c.Rounding != "stochastic":
@@ -131,8 +133,6 @@ func (c Compression) checkCodec() error {
 	switch {
 	case c.Codec != CodecAdaptive:
 		return setting.Errorf("compression.codec", " is %.40q, want adaptive", c.Codec)
-	case c.Range != 0:
-		return setting.Errorf("compression.range", ignored, "chooses its own grids")
 	case c.Bits != 0:
 		return setting.Errorf("compression.bits", ignored, "chooses its own grids")
 	case c.Rounding != "" && c.Rounding != "stochastic":
@@ -177,6 +177,9 @@ func (s *Settings) Algorithm(input []int, outputs int, ids ...int) (*Algorithm, 
 	}
 	if err := s.protect(a); err != nil {
 		return nil, err
+	}
+	if a.follows() && s.Compression.Range == 0 {
+		a.Grid = gridAt(steps.First)
 	}
 	if a.Rule, err = s.Robust.rule(a.Grid.Step()); err != nil {
 		return nil, err

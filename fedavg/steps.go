@@ -45,8 +45,10 @@ func (a *Algorithm) GridOf(i int) codec.Grid {
 	if !a.follows() {
 		return a.Grid
 	}
-	return codec.Grid{Range: steps.Size(a.stepOf(i)) * MaxQ}
+	return gridAt(a.stepOf(i))
 }
+
+func gridAt(step int32) codec.Grid { return codec.Grid{Range: steps.Size(step) * MaxQ} }
 
 // stepOf returns the step of the i-th vector. Under a clip norm all vectors have the delta's,
 // because one bound on the integers holds for them all.
@@ -54,11 +56,10 @@ func (a *Algorithm) stepOf(i int) int32 {
 	if a.Clip > 0 {
 		i = 0
 	}
-	step := int32(steps.First)
 	if i < len(a.steps) {
-		step = a.steps[i]
+		return min(a.steps[i], a.coarsest())
 	}
-	return min(step, a.coarsest())
+	return min(steps.Nearest(a.Grid.Step()), a.coarsest())
 }
 
 // coarsest is the largest step. Rounding adds up to a quarter of a squared step to the square of

@@ -115,6 +115,18 @@ func TestStepIsInPlaceByRoundTwo(t *testing.T) {
 	}
 }
 
+func TestRangeHoldsForTheFirstRound(t *testing.T) {
+	for limit, cut := range map[float64]bool{0: true, 1024: false} {
+		a := line(t, Settings{Compression: Compression{Codec: CodecAdaptive, Range: limit},
+			Local: LocalSettings{LearningRate: 10}})
+		client, err := NewClient(a)
+		must(t, err)
+		if _, err = client.Update(t.Context(), work(a)); err != nil || (client.Saturated() > 0) != cut {
+			t.Errorf("range %v: %d coordinates are cut, %v", limit, client.Saturated(), err)
+		}
+	}
+}
+
 func TestSmallModelsGetFinerSteps(t *testing.T) {
 	for size, ratio := range map[int]float64{256: 1. / 64, 4096: 1. / 4} {
 		v := newVoters(t, size, Settings{})
@@ -207,7 +219,7 @@ func TestCodecRefusals(t *testing.T) {
 	for want, s := range map[string]Settings{
 		"codec is \"zip\", want adaptive": {Compression: Compression{Codec: "zip"}},
 		"bits has no effect":              {Compression: Compression{Codec: CodecAdaptive, Bits: 8}},
-		"range has no effect":             {Compression: Compression{Codec: CodecAdaptive, Range: 1}},
+		"range is -1":                     {Compression: Compression{Codec: CodecAdaptive, Range: -1}},
 		"rounding has no effect":          {Compression: Compression{Codec: CodecAdaptive, Rounding: "nearest"}},
 		"sparse has no effect":            {Compression: Compression{Codec: CodecAdaptive, Sparse: true}},
 		"codec needs synchronous rounds":  {Compression: byCodec, Strategy: StrategySettings{Name: "fedbuff"}},
