@@ -10,6 +10,7 @@ import (
 	"choir.example/model"
 	"choir.example/simulate/attack"
 	"choir.example/simulate/dataset"
+	"choir.example/simulate/internal/fixture"
 	"choir.example/simulate/partition"
 )
 
@@ -52,7 +53,7 @@ func TestCodecWithEveryStrategy(t *testing.T) {
 			if c.ServerRate > 0 { // an adaptive server moves each parameter of a wide model as far
 				x.Strategy.ServerRate /= 8
 			}
-			if c.Name == "fedsgd" { // its loss would swing from round to round, with any codec
+			if c.Name == "fedsgd" { // at 1 it becomes unstable after 20 rounds, also without the codec
 				x.Local.LearningRate = .5
 			}
 			if fewer := learnsAsWell(t, x); fewer < 3 {
@@ -120,7 +121,8 @@ func TestCodecInBothFidelities(t *testing.T) {
 			*x = Experiment{Data: table, Architecture: model.Architecture{Name: "trees"}}
 		},
 		"counts and a network": func(x *Experiment) {
-			*x = Experiment{Data: dataset.DataSettings{Name: "purchases", Users: 30},
+			*x = Experiment{Data: dataset.DataSettings{Name: "online-retail",
+				Path: fixture.Files(t, map[string]string{"purchases.csv": fixture.Purchases(4)})},
 				Head: model.Head{Recommend: "both"}}
 		},
 	} {

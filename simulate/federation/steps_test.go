@@ -8,6 +8,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/protocol"
 	"choir.example/internal/leaf/slow"
 	"choir.example/model"
 	"choir.example/node"
@@ -24,6 +25,7 @@ func (s *shops) submitCoded(rounds uint64, change func(*choirv1.JobSpec)) {
 	s.must(err)
 	s.submit("job", 16, func(spec *choirv1.JobSpec) {
 		spec.Algorithm, spec.Rounds, spec.MinimumCohort = algorithm, rounds, uint32(len(s.Nodes()))
+		spec.Protocol = protocol.V3
 		change(spec)
 	})
 }
