@@ -188,6 +188,28 @@ func TestFurtherAttemptIsFree(t *testing.T) {
 	nodetest.WantError(t, err, "forgets what was spent")
 }
 
+// The codec rounds what is paid for. An update answers only the steps that it was rounded to.
+func TestPaidUpdateBelongsToItsSteps(t *testing.T) {
+	b := newPrivateTrainer(t, 300, .5)
+	b.settings.Compression.Codec = fedavg.CodecAdaptive
+	at := func(attempt uint32, steps ...int32) *choirv1.Task {
+		task := b.round(1, attempt)
+		task.Steps = steps
+		return task
+	}
+	b.do(b.round(0, 0))
+	first := bytesOf(b.do(at(0, -40)))
+	paid := b.ledger.read().Spent
+	b.restart()
+	b.refuses(at(1, 99), "step 99 is outside")
+	if bytesOf(b.do(at(1, -40))) != first || b.ledger.read().Spent != paid {
+		t.Error("a further attempt sends other numbers, or is not free")
+	}
+	if bytesOf(b.do(at(2, -44))) == first || b.ledger.read().Spent == paid {
+		t.Error("other steps get the same integers, or new ones for free")
+	}
+}
+
 func TestFailedTrainingIsPaidOnce(t *testing.T) {
 	b := newPrivateTrainer(t, 300, .5)
 	b.settings.Strategy = fedavg.StrategySettings{Name: "fedprox", Mu: 1000}

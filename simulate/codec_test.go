@@ -10,7 +10,6 @@ import (
 	"choir.example/model"
 	"choir.example/simulate/attack"
 	"choir.example/simulate/dataset"
-	"choir.example/simulate/internal/fixture"
 	"choir.example/simulate/partition"
 )
 
@@ -120,11 +119,7 @@ func TestCodecInBothFidelities(t *testing.T) {
 		"trees": func(x *Experiment) {
 			*x = Experiment{Data: table, Architecture: model.Architecture{Name: "trees"}}
 		},
-		"counts and a network": func(x *Experiment) {
-			*x = Experiment{Data: dataset.DataSettings{Name: "online-retail",
-				Path: fixture.Files(t, map[string]string{"purchases.csv": fixture.Purchases(4)})},
-				Head: model.Head{Recommend: "both"}}
-		},
+		"counts and a network": func(x *Experiment) { *x = smallShop(t, "both") },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
