@@ -48,6 +48,7 @@ var arrows = map[string][]string{
 	"internal/job/encoding":  {"fedavg", "model", "privacy/secagg"},
 	"internal/job/protect":   {"fedavg", "model", "privacy/dp"},
 	"internal/job/trainer":   {"fedavg", "model"},
+	"internal/job/shadow":    {"fedavg", "model"},
 	"internal/job/jobspec": {"internal/job/encoding", "internal/job/protect", "proto/choir/v1",
 		"internal/job/stopping", "fedavg", "model"},
 

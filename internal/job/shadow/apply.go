@@ -1,0 +1,99 @@
+package shadow
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+
+	"choir.example/internal/leaf/entropy"
+	"choir.example/internal/leaf/raw"
+)
+
+const (
+	version = 1       // first byte of a difference
+	block   = 1 << 16 // integers that are coded together
+)
+
+var errCut = errors.New("it is cut short, or longer than the model")
+
+// Apply adds a chain of differences, one behind the other, to the shadow in file. After an error
+// file is spoilt. A chain for another shadow need not be an error: check the digest of the result.
+func Apply(file, chain []byte) error {
+	from := bodyStart(file)
+	if from == 0 {
+		return errors.New("apply differences: the shadow is not a model file")
+	}
+	a := applier{steps: make([]int32, min(block, len(file)/4)), rest: chain}
+	for i := 1; len(a.rest) > 0; i++ {
+		if i > MaxChain {
+			return fmt.Errorf("apply differences: there are more than %d", MaxChain)
+		}
+		if err := a.apply(file[from:]); err != nil {
+			return fmt.Errorf("apply difference %d: %w", i, err)
+		}
+	}
+	return nil
+}
+
+// applier reads a chain.
+type applier struct {
+	rest  []byte
+	steps []int32 // of one block
+}
+
+// apply applies the next difference to a file's tensors.
+func (a *applier) apply(body []byte) error {
+	if len(a.rest) < 5 || a.rest[0] != version {
+		return errors.New("it is cut short, or of an unknown version")
+	}
+	step := math.Float32frombits(binary.LittleEndian.Uint32(a.rest[1:]))
+	if !(step >= stepOf(finest) && step <= stepOf(coarsest)) {
+		return fmt.Errorf("its step is %v", step)
+	}
+	for a.rest = a.rest[5:]; ; {
+		rounded, err := a.span(&body)
+		if err == nil {
+			err = a.add(rounded, step)
+		}
+		if err != nil {
+			return err
+		}
+		copied, err := a.span(&body)
+		if err != nil || len(rounded)+len(copied) == 0 {
+			return err
+		}
+		if copy(copied, a.rest) < len(copied) {
+			return errCut
+		}
+		a.rest = a.rest[len(copied):]
+	}
+}
+
+// span reads a count, and cuts that many numbers off the front of body.
+func (a *applier) span(body *[]byte) ([]byte, error) {
+	n, size := binary.Uvarint(a.rest)
+	if size <= 0 || n > uint64(len(*body)/4) {
+		return nil, errCut
+	}
+	span := (*body)[:4*n]
+	a.rest, *body = a.rest[size:], (*body)[4*n:]
+	return span, nil
+}
+
+// add moves each number of a span by the steps that the chain has for it.
+func (a *applier) add(span []byte, step float32) (err error) {
+	for len(span) > 0 {
+		steps := a.steps[:min(block, len(span)/4)]
+		if a.rest, err = entropy.Decode(steps, a.rest); err != nil {
+			return err
+		}
+		x := raw.Floats(span[:4*len(steps)])
+		for i, q := range steps {
+			// The conversion forbids a fused multiply-add. Subtracting keeps a negative zero.
+			x[i] -= float32(float32(-q) * step)
+		}
+		span = span[copy(span, raw.Bytes(x)):] // x is a copy only if the file is not aligned
+	}
+	return nil
+}

@@ -1,0 +1,133 @@
+package shadow
+
+import (
+	"encoding/binary"
+	"math"
+	"sort"
+
+	"choir.example/internal/leaf/entropy"
+	"choir.example/internal/leaf/raw"
+	"choir.example/model"
+)
+
+// A level names a step. Eight levels make an octave, and level 0 is the step 1.
+const (
+	finest   = -100 * 8
+	coarsest = 102 * 8
+	largest  = 1 << 100 // number of a model; the coarsest step rounds every gap to zero
+	// fineness is the root mean square of a gap over the finest step that it gets. A finer one would
+	// cost bytes and change nothing.
+	fineness = 32
+)
+
+// stepOf returns the step of a level. It has four significant bits.
+func stepOf(level int) float32 { return float32(math.Ldexp(float64(8+level&7), level>>3-3)) }
+
+// gap is what a shadow lacks of the exact model. Its arithmetic is the same on every processor.
+type gap struct {
+	shadow, exact []float32
+	spans         []span
+	rounded       int     // numbers in all spans
+	steps         []int32 // of one block
+}
+
+// span has numbers that are rounded, from from to to, and then some that are copied, up to end.
+type span struct{ from, to, end int }
+
+func newGap(shadow, exact []byte, copied []model.Range) *gap {
+	g := &gap{shadow: raw.Floats(shadow), exact: raw.Floats(exact)}
+	at, n := 0, len(g.exact)
+	for _, r := range append(copied, model.Range{From: n, To: n}) {
+		if at < r.To {
+			g.spans, g.rounded = append(g.spans, span{at, r.From, r.To}), g.rounded+r.From-at
+		}
+		at = r.To
+	}
+	g.steps = make([]int32, min(block, n))
+	return g
+}
+
+// difference rounds the gap to about the finest step that stays within the budget.
+func (g *gap) difference() (_ []byte, ok bool) {
+	rms, ok := g.rms()
+	if !ok {
+		return nil, false
+	}
+	budget := Budget(g.rounded)
+	level := finest + sort.Search(coarsest-finest,
+		func(i int) bool { return float64(stepOf(finest+i)) >= rms/fineness })
+	level += sort.Search(min(coarsest-level, 127),
+		func(i int) bool { return g.estimate(stepOf(level+i)) <= int64(budget) })
+	for range 2 {
+		if b, size := g.encode(stepOf(level), budget); size <= budget {
+			return b, true
+		}
+		level = min(level+1, coarsest)
+	}
+	level += sort.Search(coarsest-level, func(i int) bool { // the sample was misleading
+		_, size := g.encode(stepOf(level+i), budget)
+		return size <= budget
+	})
+	b, _ := g.encode(stepOf(level), budget)
+	return b, true
+}
+
+// rms returns the root mean square of the gap. ok is false if a number is too large.
+func (g *gap) rms() (_ float64, ok bool) {
+	sum := 0.0
+	for _, s := range g.spans {
+		for i, x := range g.exact[s.from:s.to] {
+			x, y := float64(x), float64(g.shadow[s.from+i])
+			if !(math.Abs(x) <= largest && math.Abs(y) <= largest) {
+				return 0, false
+			}
+			sum += float64((x - y) * (x - y))
+		}
+	}
+	return math.Sqrt(sum / float64(max(g.rounded, 1))), true
+}
+
+// round writes the nearest number of steps for each number from at on.
+func (g *gap) round(steps []int32, at int, step float32) {
+	exact, shadow, inverse := g.exact[at:][:len(steps)], g.shadow[at:][:len(steps)], 1/float64(step)
+	for i := range steps {
+		// at most fineness times the root of the count, so it fits
+		steps[i] = int32(math.RoundToEven(float64((float64(exact[i]) - float64(shadow[i])) * inverse)))
+	}
+}
+
+// estimate returns the bytes that a step costs, judged by evenly spread runs of numbers.
+func (g *gap) estimate(step float32) int64 {
+	const run = 128
+	stride := max(run, g.rounded/(block/run)+1)
+	sample, skip := g.steps[:0], 0
+	for _, s := range g.spans {
+		at := s.from + skip
+		for ; at < s.to; at += stride {
+			n := min(run, s.to-at, cap(sample)-len(sample))
+			g.round(sample[len(sample):][:n], at, step)
+			sample = sample[:len(sample)+n]
+		}
+		skip = at - s.to
+	}
+	return int64(len(entropy.Append(nil, sample))) * int64(g.rounded) / int64(max(len(sample), 1))
+}
+
+// encode returns the difference for a step, and how many of its bytes are not copied numbers.
+func (g *gap) encode(step float32, budget int) (b []byte, size int) {
+	b = append(make([]byte, 0, budget+budget/8), version)
+	b = binary.LittleEndian.AppendUint32(b, math.Float32bits(step))
+	for _, s := range g.spans {
+		b = binary.AppendUvarint(b, uint64(s.to-s.from))
+		before := len(b)
+		for at := s.from; at < s.to; at += block {
+			steps := g.steps[:min(block, s.to-at)]
+			g.round(steps, at, step)
+			b = entropy.Append(b, steps)
+		}
+		size += len(b) - before
+		b = binary.AppendUvarint(b, uint64(s.end-s.to))
+		b = append(b, raw.Bytes(g.exact[s.to:s.end])...)
+	}
+	return append(b, 0, 0), size
+}
