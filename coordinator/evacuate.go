@@ -100,7 +100,7 @@ func liveBlobs(s *state.State) (out []state.Digest) {
 		}
 	}
 	for _, j := range s.Jobs {
-		add(j.Model, j.Statistics, j.Strategy, j.Best.Model)
+		add(j.Model, j.Statistics, j.Strategy, j.Best.Model, j.Shadow.Blob)
 		add(schemaBlob(j)) // a job that has ended may be continued
 		if spec := j.MustSpec(); !j.Ended() {
 			for _, id := range [][]byte{spec.Validation, spec.Public} {

@@ -264,7 +264,7 @@ func blobTitle(s *state.State, id state.Digest) string {
 		switch {
 		case j.Model == id, j.Best.Model == id:
 			return fmt.Sprintf("a model of job %s (blob %s)", name, short)
-		case j.Statistics == id, j.Strategy == id:
+		case j.Statistics == id, j.Strategy == id, j.Shadow.Blob == id:
 			return fmt.Sprintf("what job %s needs to go on (blob %s)", name, short)
 		}
 	}

@@ -147,8 +147,9 @@ func addRounds(out *choirv1.JobStatus, j *state.Job, part span) {
 		rs := &choirv1.RoundStatus{
 			Round: r.Number, Attempt: r.Attempt, Kind: r.Kind, State: r.Phase, Reason: r.Reason,
 			Invited: r.Invited, Accepted: r.Count, Refused: r.Refused, Weight: r.Weight, CutPpm: r.CutPPM,
-			ErasedPpm: r.ErasedPPM,
-			Masking:   rounds.MaskingStatus(r),
+			ErasedPpm:       r.ErasedPPM,
+			Masking:         rounds.MaskingStatus(r),
+			DifferenceBytes: r.DifferenceBytes,
 		}
 		if !r.Next.IsZero() {
 			rs.Model, rs.Deleted = r.Next[:], r.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN && !kept[r] &&

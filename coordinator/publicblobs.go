@@ -17,11 +17,12 @@ import (
 // never public.
 func public(s *state.State, id state.Digest) bool {
 	for _, j := range s.Jobs {
-		if j.Model == id || j.Statistics == id || j.Strategy == id {
+		if j.Model == id || j.Statistics == id || j.Strategy == id || j.Shadow.Blob == id {
 			return true
 		}
 		for _, r := range j.Rounds {
-			if r.Model == id || r.Next == id || r.Strategy == id || slices.Contains(r.Candidates, id) {
+			if r.Model == id || r.Next == id || r.Strategy == id || r.Shadow == id ||
+				slices.Contains(r.Candidates, id) {
 				return true
 			}
 		}
@@ -52,6 +53,9 @@ func (c *Coordinator) streamPublic(
 	}
 	if !public(c.replica.State(), state.Digest(req.Id)) {
 		return status.Errorf(codes.NotFound, "blob %x is not public", req.Id)
+	}
+	if len(req.Base) > 0 {
+		return c.streamChain(ctx, req, send)
 	}
 	var sending error
 	err := c.blobs.Serve(ctx, [32]byte(req.Id), req.Offset, publicChunk,

@@ -158,9 +158,11 @@ func neededBlobs(s *state.State) (needed map[state.Digest]bool, hoarder string) 
 }
 
 // idleBlobs returns what a job needs if it is resumed, approved or continued: its public sets, and the
-// variants that it has measured. They are not live, because older versions have deleted them.
+// variants that it has measured. They are not live, because older versions have deleted them. Nor
+// are differences: a node that cannot get them fetches the shadow whole.
 func idleBlobs(j *state.Job) (ids []state.Digest) {
 	spec := j.MustSpec()
+	ids = j.Shadow.Blobs()
 	for _, id := range [][]byte{spec.Validation, spec.Public} {
 		if len(id) == len(state.Digest{}) {
 			ids = append(ids, state.Digest(id))

@@ -90,7 +90,7 @@ func (c nodesService) answer(
 	}
 	reply.Addresses, reply.Head = c.addresses(s, reply.Task), c.ownHead(s)
 	reply.Ended, reply.Officers = ended(s, node, req.Uncertain), s.OfficerKeys()
-	reply.Canaries = canary.Running(s)
+	reply.Canaries, reply.Forget = canary.Running(s), doneWith(s, req.Keeps)
 	reply.Rollback = slices.ContainsFunc(reply.Releases, func(ref *choirv1.ReleaseRef) bool {
 		r, _ := s.Release(ref.Model, ref.Version)
 		return r.From > 0

@@ -45,6 +45,9 @@ func (c *Coordinator) report(old, now *state.State) {
 }
 
 func (c *Coordinator) reportJob(was, now *state.Job) {
+	if was != nil {
+		c.upkeep.past.add(c.deps.Now(), droppedShadows(was, now)...)
+	}
 	for i, r := range now.Rounds {
 		var old *state.Round
 		if was != nil && i < len(was.Rounds) {

@@ -9,7 +9,6 @@ import (
 	"math"
 	"time"
 
-	"choir.example/internal/leaf/blob"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/grpc/codes"
@@ -26,6 +25,7 @@ const (
 // download is a blob on its way. It resumes at any coordinator.
 type download struct {
 	id       []byte
+	base     []byte // if set, the download is the chain of differences from this blob to id
 	disk     partials
 	progress func(done, total uint64) // may be nil
 
@@ -37,12 +37,12 @@ type download struct {
 	wrote   time.Time
 }
 
-// fetch returns a blob. It verifies the blob's id.
+// fetch returns a blob, whose id it verifies, or a chain, whose result the caller must verify.
 func (c *client) fetch(ctx context.Context, d *download) ([]byte, error) {
 	if len(d.id) != 32 {
 		return nil, fmt.Errorf("fetch blob: id of %d bytes", len(d.id))
 	}
-	if d.body = d.disk.read(hex.EncodeToString(d.id)); d.isComplete() {
+	if d.body = d.disk.read(d.file()); d.isComplete() {
 		return d.body, nil
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -62,12 +62,20 @@ func (c *client) fetch(ctx context.Context, d *download) ([]byte, error) {
 	return d.body, nil
 }
 
-func (d *download) isComplete() bool { return blob.ID(d.body) == [32]byte(d.id) }
+// file names the download on disk.
+func (d *download) file() string {
+	if d.base != nil {
+		return chainFile(d.base)
+	}
+	return hex.EncodeToString(d.id)
+}
+
+func (d *download) isComplete() bool { return d.base == nil && hasID(d.body, d.id) }
 
 func (d *download) restart() { d.body, d.written = nil, 0 }
 
 func (d *download) save() {
-	d.disk.write(hex.EncodeToString(d.id), d.written, d.body[d.written:])
+	d.disk.write(d.file(), d.written, d.body[d.written:])
 	d.written, d.wrote = len(d.body), time.Now()
 }
 
@@ -75,7 +83,11 @@ func (d *download) save() {
 func (d *download) resume(ctx context.Context, w *watchdog) error {
 	resumed := len(d.body) > 0
 	err := d.receive(ctx, w)
-	if err == nil && d.isComplete() || err != nil && status.Code(err) != codes.OutOfRange {
+	if d.base != nil && status.Code(err) == codes.DataLoss {
+		return &finalError{err}
+	}
+	if err == nil && (d.base != nil || d.isComplete()) ||
+		err != nil && status.Code(err) != codes.OutOfRange {
 		return err
 	}
 	if d.restart(); resumed { // the beginning may have been wrong, which is not this coordinator's fault
@@ -86,7 +98,8 @@ func (d *download) resume(ctx context.Context, w *watchdog) error {
 
 // receive reads one stream to its end.
 func (d *download) receive(ctx context.Context, w *watchdog) error {
-	stream, err := w.link.GetBlob(ctx, &choirv1.BlobRequest{Id: d.id, Offset: uint64(len(d.body))})
+	stream, err := w.link.GetBlob(ctx,
+		&choirv1.BlobRequest{Id: d.id, Base: d.base, Offset: uint64(len(d.body))})
 	if err != nil {
 		return err
 	}

@@ -59,6 +59,7 @@ type Node struct {
 	inDoubt   []*choirv1.RoundKey
 	declined  []*choirv1.Decline // declines to send with the next poll
 	unfitJobs []dataNeeds        // jobs that the node's data do not suit, at most maxUnfit
+	task      *choirv1.Task      // the task under way, once it has its schema
 	outlined  *choirv1.Task      // the last task, if its schema is a blob
 	paused    *choirv1.Progress  // the task that the node's stop interrupted, if it can resume
 

@@ -67,10 +67,11 @@ func (p partials) write(name string, offset int, b []byte) {
 		return
 	}
 	defer f.Close()
+	segment := make([]byte, 4, 4+min(len(b), segmentBytes)+seal.Overhead)
 	for part := range slices.Chunk(b, segmentBytes) {
-		sealed := p.box.Seal(segmentPlace(name, offset), part)
-		length := binary.BigEndian.AppendUint32(nil, uint32(len(sealed)))
-		if _, err := f.Write(append(length, sealed...)); err != nil {
+		segment = p.box.AppendSeal(segment[:4], segmentPlace(name, offset), part)
+		binary.BigEndian.PutUint32(segment, uint32(len(segment)-4))
+		if _, err := f.Write(segment); err != nil {
 			_ = os.Remove(f.Name()) // a full disk has better uses
 			return
 		}
@@ -78,13 +79,36 @@ func (p partials) write(name string, offset int, b []byte) {
 	}
 }
 
-// read returns a file's contents up to its first damage, and cuts the file there.
-func (p partials) read(name string) (body []byte) {
-	if p.dir == "" {
-		return nil
+// take makes a file hold body. If another directory has that file already, both share it.
+func (p partials) take(name string, body []byte, from partials) {
+	p.remove(name)
+	if from.dir == "" || os.MkdirAll(p.dir, 0o700) != nil ||
+		os.Link(filepath.Join(from.dir, name), filepath.Join(p.dir, name)) != nil {
+		p.write(name, 0, body)
 	}
-	path := filepath.Join(p.dir, name)
-	file, _ := os.ReadFile(path)
+}
+
+func (p partials) remove(name string) {
+	if p.dir != "" {
+		_ = os.Remove(filepath.Join(p.dir, name))
+	}
+}
+
+// read returns a file's contents up to its first damage, and cuts the file there.
+func (p partials) read(name string) []byte {
+	body, damage := p.peek(name)
+	if damage >= 0 {
+		_ = os.Truncate(filepath.Join(p.dir, name), int64(damage))
+	}
+	return body
+}
+
+// peek is read without a change to the file. damage is where that begins, or -1.
+func (p partials) peek(name string) (body []byte, damage int) {
+	if damage = -1; p.dir == "" {
+		return nil, damage
+	}
+	file, _ := os.ReadFile(filepath.Join(p.dir, name))
 	rest, body := file, file[:0] // the contents move to the front
 	for len(rest) >= 4 && uint64(binary.BigEndian.Uint32(rest)) <= uint64(len(rest)-4) {
 		end := 4 + int(binary.BigEndian.Uint32(rest))
@@ -95,12 +119,12 @@ func (p partials) read(name string) (body []byte) {
 		body, rest = append(body, part...), rest[end:]
 	}
 	if len(rest) > 0 {
-		_ = os.Truncate(path, int64(len(file)-len(rest)))
+		damage = len(file) - len(rest)
 	}
 	if len(body) == 0 {
-		return nil
+		return nil, damage
 	}
-	return body
+	return body, damage
 }
 
 func (p partials) files() []os.DirEntry {
@@ -112,7 +136,7 @@ func (p partials) files() []os.DirEntry {
 func (p partials) keepOnly(names ...string) {
 	for _, e := range p.files() {
 		if !slices.Contains(names, e.Name()) {
-			_ = os.Remove(filepath.Join(p.dir, e.Name()))
+			p.remove(e.Name())
 		}
 	}
 }

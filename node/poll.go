@@ -35,6 +35,7 @@ func (n *Node) request(finished []*choirv1.RoundKey) *choirv1.PollRequest {
 			req.Uncertain = append(req.Uncertain, key)
 		}
 	}
+	req.Keeps = n.keptJobs()
 	n.unfitJobs, req.Unfit = n.checkUnfitJobs()
 	return req
 }
@@ -66,6 +67,8 @@ func (n *Node) poll(ctx context.Context, finished []*choirv1.RoundKey) (*choirv1
 	if stop(); err == nil {
 		n.declined = nil
 		n.hear(ctx, req, reply)
+		n.forgetKept(slices.DeleteFunc(reply.Forget,
+			func(job string) bool { return !slices.Contains(req.Keeps, job) }))
 	}
 	return reply, err
 }

@@ -117,6 +117,9 @@ func (n *Node) fetchRelease(
 	if body, ok := n.savedModel(model, v); ok && !n.trainer.hidesRows() {
 		return body, nil
 	}
+	if body, _ := n.findKept(v.Blob[:]); body != nil {
+		return body, nil
+	}
 	disk.keepOnly(hex.EncodeToString(v.Blob[:]))
 	return n.client.fetch(ctx, &download{id: v.Blob[:], disk: disk})
 }

@@ -21,10 +21,12 @@ import (
 func (n *Node) handleTask(ctx context.Context, t *choirv1.Task) bool {
 	defer n.progress.begin(t)()
 	disk := n.partialsFor(t)
-	disk.keepOnly(transfersOf(t)...)
+	disk.keepOnly(append(transfersOf(t), chainFile(n.baseOf(t)))...)
 	t, err := n.withSchema(ctx, t)
 	if err == nil {
+		n.task = t
 		err = n.perform(ctx, t)
+		n.task = nil
 	} else {
 		n.declineBecause(ctx, t, err)
 	}
@@ -64,13 +66,27 @@ func transfersOf(t *choirv1.Task) []string {
 	return names
 }
 
-// fetchForTask fetches a blob that the task under way needs.
+// fetchForTask returns a blob that the task under way needs. The nodes of an experiment may be many,
+// so they keep blobs only where differences need them.
 func (n *Node) fetchForTask(ctx context.Context, id []byte) ([]byte, error) {
+	defer n.progress.compute()
+	if n.task == nil || n.deps.Lab != nil && !n.trainer.lastJob.Adaptive {
+		return n.fetchWhole(ctx, n.downloadForTask(id))
+	}
+	return n.fetchKept(ctx, n.task, id)
+}
+
+// downloadForTask begins a download that the node reports as its progress.
+func (n *Node) downloadForTask(id []byte) *download {
 	d := &download{id: id, disk: n.partialsOf(ofTask),
 		progress: n.progress.in(choirv1.Stage_STAGE_DOWNLOADING)}
 	d.progress(0, 0)
-	defer n.progress.compute()
-	if t := n.outlined; t != nil && bytes.Equal(id, t.Model) {
+	return d
+}
+
+// fetchWhole fetches a blob of the task under way.
+func (n *Node) fetchWhole(ctx context.Context, d *download) ([]byte, error) {
+	if t := n.outlined; t != nil && bytes.Equal(d.id, t.Model) {
 		return n.fetchAfterHeader(ctx, t, d)
 	}
 	return n.client.fetch(ctx, d)

@@ -61,6 +61,7 @@ type engine struct {
 	trial    *trial
 	workers  []*worker
 	global   []float32
+	shadow   []float32      // what nodes train from; nil: global
 	state    [][]float32    // server state
 	steps    []int32        // of the adaptive codec, for the next round
 	memories *memories      // of the nodes
@@ -95,6 +96,10 @@ func (e *engine) round(ctx context.Context, number int) (counted int, err error)
 		drawn: drawn, failed: make([]error, len(drawn)), memories: e.memories, caches: e.caches,
 		steps: e.steps, kept: kept,
 	}
+	file, err := e.startFromShadow(m)
+	if err != nil {
+		return 0, err
+	}
 	next, err := m.run(ctx, t, e.workers, e.state)
 	if t.wrapped = errors.Is(err, secagg.ErrWrapped); t.wrapped {
 		e.steps = nil
@@ -104,7 +109,7 @@ func (e *engine) round(ctx context.Context, number int) (counted int, err error)
 	}
 	commit()
 	e.global, e.steps = next, m.nextSteps
-	return len(plan.counted()), nil
+	return len(plan.counted()), e.moveShadow(number, file)
 }
 
 // mathRound is the state of one round.
@@ -112,6 +117,7 @@ type mathRound struct {
 	number   int
 	seed     uint64
 	global   []float32
+	start    []float32 // what nodes train from: global, or its shadow
 	shared   [][]float32
 	drawn    []participant
 	memories *memories
@@ -223,7 +229,7 @@ func (w *worker) train(ctx context.Context, m *mathRound) *fedavg.Sum {
 		p := m.drawn[i]
 		w.gather("train", p.node, w.trial.parts[p.node])
 		u, err := w.update(ctx, p.node, fedavg.Work{
-			Global: m.global, Shared: m.shared, Memory: m.memories.of(p.node), X: w.x, Y: w.y,
+			Global: m.start, Shared: m.shared, Memory: m.memories.of(p.node), X: w.x, Y: w.y,
 			Source: w.source, Epochs: p.epochs, Round: uint64(m.number), Cache: &m.caches[p.node],
 			Seed: w.trial.nodeSeed(m.number, p.name), Steps: m.steps,
 		})

@@ -28,6 +28,7 @@ type drawnNode struct {
 	sends   bool    // it sends an update, even if too late
 	leaves  string  // step of a masked round at which it drops out after its keys; "": it stays
 	arrives float64 // seconds after the round began
+	before  int     // last round in which it was drawn, and got the model; 0: none
 }
 
 // participation says who is drawn for a round and what happens to them. It follows from the
@@ -78,6 +79,7 @@ type sampler struct {
 	devices   []device // by node index; nil if nothing takes time and all nodes are always available
 	payload   payload
 	last      participation
+	drawnIn   map[int]int // by node index: the last round in which it was drawn
 }
 
 // newSampler draws the devices, and refuses a fleet that cannot fill its rounds.
@@ -197,6 +199,7 @@ func (c *sampler) drawNext() {
 		m.drawn = append(m.drawn,
 			drawnNode{participant: participant{name: name, node: t.nodeIndex[name]}, sends: true})
 	}
+	c.noteDrawn(&m)
 	c.drawFailures(&m, seed, drawn)
 	if c.decideOutcomes(&m, goal, seed); m.skipped == "" {
 		if m.impossible = t.carrier.settle(&m); m.groups > 0 {
@@ -243,7 +246,7 @@ func selected(goal int, over float64, fleet int) int {
 func (c *sampler) decideOutcomes(m *participation, goal int, seed uint64) {
 	s := &c.trial.x.Fleet
 	for i := range m.drawn {
-		c.setArrival(&m.drawn[i])
+		c.setArrival(&m.drawn[i], m.number)
 	}
 	arrivals := m.arrivals(seed)
 	for _, d := range arrivals[min(goal, len(arrivals)):] {
@@ -318,20 +321,21 @@ func shareOf(share float64, n int, seed uint64) int {
 
 // setArrival sets when an update arrives. One that would miss the deadline has fewer epochs or is
 // late.
-func (c *sampler) setArrival(d *drawnNode) {
+func (c *sampler) setArrival(d *drawnNode, round int) {
 	if c.devices == nil {
 		return
 	}
 	s, node := &c.trial.x.Fleet, c.devices[d.node]
 	epoch := node.train * float64(len(c.trial.parts[d.node]))
 	epochs := cmp.Or(d.epochs, c.trial.algorithm.Local.Epochs)
-	d.arrives = node.transfer(c.payload) + float64(epochs)*epoch
+	transfer := node.transfer(c.expectedPayload(d.before, round))
+	d.arrives = transfer + float64(epochs)*epoch
 	if d.outcome != inTime || s.Deadline == 0 || d.arrives <= s.Deadline {
 		return
 	}
-	if fit := (s.Deadline - node.transfer(c.payload)) / epoch; s.Partial && fit >= 1 {
+	if fit := (s.Deadline - transfer) / epoch; s.Partial && fit >= 1 {
 		d.epochs = int(fit)
-		d.arrives = node.transfer(c.payload) + float64(d.epochs)*epoch
+		d.arrives = transfer + float64(d.epochs)*epoch
 		return
 	}
 	d.outcome = late
@@ -367,11 +371,11 @@ func (c *sampler) summary(round int) roundSummary {
 	m := c.round(round)
 	a := roundSummary{
 		dropped: m.count(dropped), late: m.count(late), skipped: m.skipped, seconds: m.end,
-		received: int64(len(m.drawn)) * c.payload.down,
-		groups:   m.groups, groupsCounted: m.groupsCounted,
+		groups: m.groups, groupsCounted: m.groupsCounted,
 	}
 	for i := range m.drawn {
 		d := &m.drawn[i]
+		a.received += c.download(d.before, round, c.trial.differences.of)
 		if d.sends && (d.outcome != inTime || d.lost || m.skipped != "") {
 			a.tooLate += c.payload.up
 		}

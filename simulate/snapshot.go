@@ -29,6 +29,9 @@ type Snapshot struct {
 	memories map[int][][]float32 // of the nodes that have one, by index
 	async    *asyncState         // nil unless the strategy is asynchronous
 	compared *comparison         // nil unless the run compares its rounds
+
+	shadow      []float32 // nil unless nodes train from a shadow of the model
+	differences differences
 }
 
 // ErrTorn means that a snapshot is incomplete or was altered.
@@ -50,6 +53,9 @@ type snapshotHeader struct {
 	Steps      []int32     `json:"steps,omitempty"`
 	Async      *asyncState `json:"aloft,omitempty"`
 	Compared   *comparison `json:"compared,omitempty"`
+
+	Shadows     int         `json:"shadows,omitempty"` // 1 if a shadow follows the other vectors
+	Differences differences `json:"differences,omitempty"`
 }
 
 // WriteTo writes the snapshot.
@@ -57,7 +63,7 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	h := snapshotHeader{
 		Round: s.Round, Identity: s.identity, Result: s.Result, Parameters: len(s.global),
 		State: len(s.state), Nodes: slices.Sorted(maps.Keys(s.memories)), Async: s.async,
-		Compared: s.compared, Steps: s.steps,
+		Compared: s.compared, Steps: s.steps, Differences: s.differences,
 	}
 	vectors := append([][]float32{s.global}, s.state...)
 	for _, node := range h.Nodes {
@@ -66,6 +72,9 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	}
 	if s.async != nil {
 		vectors = append(vectors, s.async.models...)
+	}
+	if s.shadow != nil {
+		h.Shadows, vectors = 1, append(vectors, s.shadow)
 	}
 	head, err := json.Marshal(h)
 	if err != nil {
@@ -131,12 +140,13 @@ func (h *snapshotHeader) snapshot(b []byte) (*Snapshot, error) {
 	switch {
 	case n == 0 && len(b) == 0 && h.State == 0 && len(h.Nodes) == 0 && h.Async == nil:
 		// fidelity system
-		return &Snapshot{Round: h.Round, Result: h.Result, identity: h.Identity, compared: h.Compared}, nil
+		return &Snapshot{Round: h.Round, Result: h.Result, identity: h.Identity, compared: h.Compared,
+			differences: h.Differences}, nil
 	case n < 1 || len(b)%4 != 0 || held%n != 0 || h.State < 0 || h.State > held || h.Memory < 0:
 		return nil, ErrTorn
 	case h.Memory > 0 && len(h.Nodes) > held/h.Memory: // the product could overflow
 		return nil, ErrTorn
-	case 1+h.State+h.Memory*len(h.Nodes)+models != held/n:
+	case h.Shadows < 0 || h.Shadows > 1 || 1+h.State+h.Memory*len(h.Nodes)+models+h.Shadows != held/n:
 		return nil, ErrTorn
 	}
 	take := func(count int) [][]float32 {
@@ -151,13 +161,16 @@ func (h *snapshotHeader) snapshot(b []byte) (*Snapshot, error) {
 		return vs
 	}
 	s := &Snapshot{Round: h.Round, Result: h.Result, identity: h.Identity, compared: h.Compared,
-		memories: map[int][][]float32{}, steps: h.Steps}
+		memories: map[int][][]float32{}, steps: h.Steps, differences: h.Differences}
 	s.global, s.state = take(1)[0], take(h.State)
 	for _, node := range h.Nodes {
 		s.memories[node] = take(h.Memory)
 	}
 	if s.async = h.Async; s.async != nil {
 		s.async.models = take(models)
+	}
+	if h.Shadows > 0 {
+		s.shadow = take(1)[0]
 	}
 	return s, nil
 }
@@ -203,6 +216,7 @@ func (t *trial) restore() error {
 	if s.compared != nil {
 		t.validator.comparison = *s.compared
 	}
+	t.differences = maps.Clone(s.differences)
 	report := t.result.Report
 	*t.result = s.Result
 	t.result.Report = report
@@ -222,6 +236,7 @@ func (e *engine) restore(s *Snapshot) error {
 		return errSnapshotMismatch
 	}
 	e.global, e.state, e.memories.byNode, e.steps = s.global, s.state, s.memories, s.steps
+	e.shadow = s.shadow
 	return nil
 }
 
@@ -229,7 +244,7 @@ func (e *engine) restore(s *Snapshot) error {
 // asynchronous.
 func (e *engine) keep(round int, underWay *asyncState) error {
 	return e.trial.keep(&Snapshot{Round: round, global: e.global, state: e.state,
-		memories: e.memories.byNode, steps: e.steps, async: underWay})
+		memories: e.memories.byNode, steps: e.steps, async: underWay, shadow: e.shadow})
 }
 
 // keep completes a snapshot and passes it to RunConfig.Keep, unless the round is the last.
@@ -240,6 +255,7 @@ func (t *trial) keep(s *Snapshot) (err error) {
 	if s.identity, err = t.identity(); err != nil {
 		return err
 	}
+	s.differences = t.differences
 	if s.Result = *t.timedResult(); t.validator != nil {
 		s.compared = new(t.validator.comparison)
 	}

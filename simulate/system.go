@@ -380,6 +380,7 @@ func (s *systemRun) roundClosed(ctx context.Context, r *choirv1.RoundStatus, blo
 	if err != nil {
 		return fmt.Errorf("round %d: %w", r.Round, err)
 	}
+	t.noteDifference(round, int64(r.DifferenceBytes))
 	t.sent.Store(sent)
 	t.saturated.Store(saturated)
 	reached, err := t.finishRound(ctx, round, len(plan.counted()), params)

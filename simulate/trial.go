@@ -58,6 +58,8 @@ type trial struct {
 	result          *Result
 	lastModel       []float32 // of the last closed round; in the end, the released one
 
+	differences differences
+
 	// Of the current round:
 	sent      atomic.Int64 // bytes of updates
 	saturated atomic.Int64 // coordinates outside the grid

@@ -90,7 +90,7 @@ func (t *transition) follow(j *Job, spec *choirv1.JobSpec, b *choirv1.Baseline) 
 		return err
 	}
 	if !j.From.IsZero() {
-		j.Model, j.Strategy = j.From, Digest{}
+		j.startOver(j.From)
 	}
 	t.record(&audit.Baseline{Job: j.Name, Model: r.Model, Version: r.Version, Start: j.From})
 	return nil

@@ -104,6 +104,9 @@ func (t *transition) openRound(c *choirv1.OpenRound) error {
 			r.Number, j.Name, ErrStale)
 	}
 	r.Steps = j.stepsFor(r)
+	if kind == choirv1.RoundKind_ROUND_KIND_TRAIN {
+		r.Shadow = j.Shadow.Blob
+	}
 	if r.Cohort, err = t.cohort(j, spec, kind, c); err != nil {
 		return fmt.Errorf("open round %d of job %s: %w", r.Number, j.Name, err)
 	}
@@ -265,6 +268,9 @@ func planDigest(cluster string, j *Job, r *Round) Digest {
 	}
 	for _, step := range r.Steps {
 		w.Int(int64(step))
+	}
+	if !r.Shadow.IsZero() {
+		w.Fixed(r.Shadow[:])
 	}
 	return sha256.Sum256(w.Buf)
 }

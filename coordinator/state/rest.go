@@ -57,7 +57,7 @@ func (t *transition) trainAgain(j *Job, c *choirv1.ControlJob) error {
 		return err
 	}
 	if j.Served = t.servedModel(j, spec); !j.Served.IsZero() && j.Served != j.Model {
-		j.Model, j.Strategy = j.Served, Digest{}
+		j.startOver(j.Served)
 	}
 	j.Wakes, j.Reason, j.Early, j.Best = 0, "", 0, Best{}
 	j.restartCurve(spec)

@@ -127,6 +127,9 @@ func (t *transition) closeRound(c *choirv1.CloseRound) error {
 	if err != nil {
 		return err
 	}
+	if err := j.moveShadow(r, c.Shadow); err != nil {
+		return err
+	}
 	r.Phase, r.Ended, j.Forgiven = PhaseClosed, t.index, 0
 	wantModel := r.Kind != choirv1.RoundKind_ROUND_KIND_EVALUATE
 	wantStatistics := r.Kind == choirv1.RoundKind_ROUND_KIND_STATISTICS
@@ -177,6 +180,9 @@ func closedRecord(j *Job, r *Round, statistics, strategy Digest) *audit.RoundClo
 	record := &audit.RoundClosed{
 		Job: j.Name, Round: r.Number, Attempt: r.Attempt, Count: uint64(r.Count), Weight: r.Weight,
 		Sum: r.Sum, Model: r.Next, Statistics: statistics, Strategy: strategy,
+	}
+	if r.DifferenceBytes > 0 {
+		record.Shadow = j.Shadow.Blob
 	}
 	if len(r.Evaluation) > 0 {
 		e := r.Evaluation[0]

@@ -200,6 +200,8 @@ type Job struct {
 	Approved string `json:",omitempty"` // officer whose approval holds
 	Halted   string `json:",omitempty"` // who halted it and why, until an officer approves it
 
+	Shadow Shadow `json:",omitzero"` // of Model
+
 	// The following fields are for jobs with masks.
 	Fixed  [][]string `json:",omitempty"` // sorted members of its fixed groups; see Whole
 	Voided uint64     `json:",omitempty"` // number of the last void round
@@ -263,6 +265,10 @@ type Round struct {
 	CutPPM uint32 `json:",omitempty"`
 	// share of the sum's coordinates that a coarse grid rounded to zero, in millionths
 	ErasedPPM uint32 `json:",omitempty"`
+
+	Shadow Digest `json:",omitzero"` // the job's, when a training round opened
+	// size of the difference that it closed with; 0 if there was none
+	DifferenceBytes uint64 `json:",omitempty"`
 
 	// nil in a plain round. In a masked one, Goal becomes the number of members and then of sharers,
 	// and the close reduces Count and Weight to the counted groups.

@@ -130,8 +130,10 @@ type RoundClosed struct {
 	Model                               [32]byte
 	Statistics                          [32]byte
 	EvalExamples, EvalCorrect, EvalLoss int64
-	// strategy state for the next round; not written if it is zero
+	// strategy state for the next round; not written if it and all that follows are zero
 	Strategy [32]byte
+	// rounded copy of Model that the next round's nodes train from; not written if it is zero
+	Shadow [32]byte
 }
 
 // RoundAbandoned ends an attempt without a result.
@@ -322,7 +324,12 @@ func (r *RoundClosed) visit(v visitor) {
 	v.int(&r.EvalExamples)
 	v.int(&r.EvalCorrect)
 	v.int(&r.EvalLoss)
-	trailingDigest(v, &r.Strategy)
+	if none := [32]byte{}; v.more(r.Strategy != none || r.Shadow != none) {
+		v.digest(&r.Strategy)
+		if trailingDigest(v, &r.Shadow); r.Strategy == none && r.Shadow == none {
+			v.fail("a digest of zeros at the end")
+		}
+	}
 }
 
 func (r *RoundAbandoned) visit(v visitor) {

@@ -336,6 +336,10 @@ func (h *history) close(r *RoundClosed) error {
 	if r.Strategy != none && a.RoundKind != roundTraining {
 		return fmt.Errorf("round %d of job %s closed with a strategy's state, which a round of kind %d does not have", r.Round, r.Job, a.RoundKind)
 	}
+	if r.Shadow != none && a.RoundKind != roundTraining {
+		return fmt.Errorf("round %d of job %s closed with a shadow, which a round of kind %d does not "+
+			"have", r.Round, r.Job, a.RoundKind)
+	}
 	if r.EvalCorrect < 0 || r.EvalCorrect > r.EvalExamples || r.EvalLoss < 0 ||
 		a.RoundKind == roundStatistics && r.EvalExamples != 0 {
 		return fmt.Errorf("round %d of job %s closed with %d of %d examples correct and a loss of %d",

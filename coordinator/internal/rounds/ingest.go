@@ -110,7 +110,7 @@ func (u openedUpdate) answers(
 			p.Round, p.Attempt, p.Job, r.Number, r.Attempt, j.Name)
 	case p.Plan != r.Plan:
 		return refuse(audit.ReasonReplay, "the update answers another plan of the round")
-	case p.Model != r.Model:
+	case p.Model != r.Start():
 		return refuse(audit.ReasonReplay, "the update started from another model than the round's")
 	case u.misfit != nil:
 		return refuse(audit.ReasonShape, "%w", u.misfit)

@@ -142,7 +142,10 @@ func (rs *Rounds) merge(
 }
 
 // roundResult holds the blobs that a round made. A field is zero if the round makes no such blob.
-type roundResult struct{ model, statistics, strategy state.Digest }
+type roundResult struct {
+	model, statistics, strategy state.Digest
+	shadow                      *choirv1.Shadow
+}
 
 // store makes and stores a round's result: the next model for a training round, or the statistics
 // and the initial model for a statistics round.
@@ -158,9 +161,11 @@ func (rs *Rounds) store(
 	case choirv1.RoundKind_ROUND_KIND_STATISTICS:
 		return rs.storeStatistics(ctx, p, all.sum)
 	case choirv1.RoundKind_ROUND_KIND_TRAIN:
-		return rs.storeNext(ctx, j, p, r, all)
+		if m, err = rs.storeNext(ctx, j, p, r, all); err == nil {
+			m.shadow, err = rs.storeShadow(ctx, p, r, m.model)
+		}
 	}
-	return m, nil
+	return m, err
 }
 
 // storeStatistics makes and stores the federated statistics and the initial model.
@@ -221,7 +226,7 @@ func (rs *Rounds) close(
 	cmd := &choirv1.CloseRound{Key: r.Key(job), Sum: digest[:], Term: r.Term,
 		Counted: state.Bitmap(all.counted), Steps: all.steps, ErasedPpm: all.erased}
 	if !m.model.IsZero() {
-		cmd.Model = m.model[:]
+		cmd.Model, cmd.Shadow = m.model[:], m.shadow
 	}
 	if !m.statistics.IsZero() {
 		cmd.Statistics = m.statistics[:]

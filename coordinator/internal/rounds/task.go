@@ -9,8 +9,8 @@ import (
 func TaskOf(s *state.State, j *state.Job, r *state.Round) *choirv1.Task {
 	t := &choirv1.Task{Key: r.Key(j.Name), Kind: r.Kind, Plan: r.Plan[:], Job: j.MustSpec(),
 		Seed: r.Seed, Cluster: s.Cluster, Steps: r.Steps}
-	if !r.Model.IsZero() {
-		t.Model = r.Model[:]
+	if start := r.Start(); !start.IsZero() {
+		t.Model, t.Shadowed = start[:], !r.Shadow.IsZero()
 	}
 	if !j.Statistics.IsZero() {
 		t.Statistics = j.Statistics[:]
@@ -44,7 +44,7 @@ func Keeps(r *state.Round, node string) bool {
 
 // Blobs lists the blobs that a round needs only until it is over.
 func Blobs(r *state.Round) []state.Digest {
-	ids := append([]state.Digest{r.Strategy}, r.Candidates...)
+	ids := append([]state.Digest{r.Strategy, r.Shadow}, r.Candidates...)
 	for _, b := range r.Batches {
 		ids = append(ids, b.ID)
 	}

@@ -1,0 +1,52 @@
+package rounds
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"choir.example/coordinator/state"
+	"choir.example/internal/job/shadow"
+	"choir.example/internal/leaf/memory"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// storeShadow moves what a round trained from toward the model that it made, and stores the result
+// and the difference. It returns nil if the next round trains from that model itself.
+func (rs *Rounds) storeShadow(
+	ctx context.Context, p *ParsedJob, r *state.Round, made state.Digest,
+) (*choirv1.Shadow, error) {
+	if !shadow.Follows(p.Algorithm, r.Number) {
+		return nil, nil
+	}
+	defer memory.Release(4 * p.Network.Size())
+	file, err := rs.ownCopy(ctx, r.Start())
+	if err != nil { // nodes will fetch the model whole, and a new shadow begins there
+		rs.Config.Log.Warn("the shadow of the model is lost", "job", p.spec.Name, "error", err)
+		return nil, ctx.Err()
+	}
+	exact, err := rs.blobs.Get(ctx, made)
+	if err != nil {
+		return nil, fmt.Errorf("model %v: %w", made, err)
+	}
+	difference, ok := shadow.Follow(file, exact, p.Network)
+	if !ok {
+		return nil, nil
+	}
+	id, err := rs.storeUncached(ctx, file) // few nodes need it whole
+	if err != nil {
+		return nil, err
+	}
+	link, err := rs.StoreBlob(ctx, difference)
+	return &choirv1.Shadow{Blob: id[:], Bytes: uint64(len(file)),
+		Difference: link[:], DifferenceBytes: uint64(len(difference))}, err
+}
+
+// ownCopy returns a blob that the caller may change.
+func (rs *Rounds) ownCopy(ctx context.Context, id state.Digest) ([]byte, error) {
+	if body, err := rs.blobs.Local(id); err == nil {
+		return body, nil
+	}
+	body, err := rs.blobs.Get(ctx, id)
+	return slices.Clone(body), err
+}

@@ -1,0 +1,27 @@
+// Package diskspace says whether a node may fill its disk further.
+package diskspace
+
+import (
+	"fmt"
+	"syscall"
+)
+
+// reserved is how many bytes of a disk stay free, or a tenth of a smaller disk. The node needs them
+// for its own work and to remove what did not fit; other programs on the machine need some, too.
+const reserved = 64 << 20
+
+// Check refuses to write so many bytes to a directory if that would use some of the reserved space.
+// The error matches syscall.ENOSPC, as if it came from the disk.
+func Check(dir string, bytes uint64) error {
+	var disk syscall.Statfs_t
+	if err := syscall.Statfs(dir, &disk); err != nil {
+		return nil // the write will fail if there is no space
+	}
+	block := uint64(disk.Bsize)
+	free, keep := disk.Bavail*block, min(uint64(reserved), disk.Blocks*block/10)
+	if free < keep+bytes {
+		return fmt.Errorf("the disk is full: %d MB are free, and %d MB must stay free; "+
+			"make room and try again: %w", free>>20, keep>>20, syscall.ENOSPC)
+	}
+	return nil
+}

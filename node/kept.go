@@ -1,0 +1,250 @@
+package node
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"unicode/utf8"
+
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/shadow"
+	"choir.example/internal/leaf/blob"
+	"choir.example/internal/leaf/diskspace"
+	"choir.example/privacy/audit"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/protobuf/proto"
+)
+
+// A node keeps what it has fetched for a job until the job ends: the model that it last trained from
+// with what came along, and the candidates of the last evaluation. Files are named by their blob
+// ids. One that is damaged, or had no room, is fetched again.
+
+// Directories of a job's kept blobs, and the file that names the model last trained from.
+const (
+	keptTraining   = "training"
+	keptCandidates = "candidates"
+	baseFile       = "base"
+)
+
+func (n *Node) keptDir() string { return filepath.Join(n.cfg.Dir, "kept") }
+
+// kept returns one directory of a job's kept blobs.
+func (n *Node) kept(job, part string) partials {
+	return partials{filepath.Join(n.keptDir(), jobFile(job), part), n.box}
+}
+
+// keptFor returns the directory for a task's blobs.
+func (n *Node) keptFor(t *choirv1.Task) partials {
+	if len(t.Candidates) > 0 {
+		return n.kept(t.Key.GetJob(), keptCandidates)
+	}
+	return n.kept(t.Key.GetJob(), keptTraining)
+}
+
+// keptJobs returns the names of the jobs with kept blobs.
+func (n *Node) keptJobs() (jobs []string) {
+	entries, _ := os.ReadDir(n.keptDir())
+	for _, e := range entries {
+		if name, err := hex.DecodeString(e.Name()); err == nil && utf8.Valid(name) {
+			jobs = append(jobs, string(name))
+		}
+	}
+	return jobs
+}
+
+// findKept returns a blob that any job has kept, and its directory. body is nil if there is none.
+func (n *Node) findKept(id []byte) (body []byte, in partials) {
+	for _, job := range n.keptJobs() {
+		for _, part := range []string{keptTraining, keptCandidates} {
+			in = n.kept(job, part)
+			if body, _ = in.peek(hex.EncodeToString(id)); body != nil && hasID(body, id) {
+				return body, in
+			}
+		}
+	}
+	return nil, partials{}
+}
+
+func hasID(body, id []byte) bool {
+	own := blob.ID(body)
+	return bytes.Equal(own[:], id)
+}
+
+// forgetKept removes the blobs of jobs that have ended. While the node has a release to take it
+// waits, because that is usually one of the candidates.
+func (n *Node) forgetKept(jobs []string) {
+	offered, _ := n.offers.list()
+	if n.server != nil && slices.ContainsFunc(offered, func(o offer) bool { return o.queued }) {
+		return
+	}
+	for _, job := range jobs {
+		_ = os.RemoveAll(filepath.Join(n.keptDir(), jobFile(job))) // the next poll names it again
+	}
+}
+
+// baseOf returns the id of the model from which differences may lead to a task's, nil if there is
+// none.
+func (n *Node) baseOf(t *choirv1.Task) []byte {
+	if !t.Shadowed {
+		return nil
+	}
+	id, _ := n.keptFor(t).peek(baseFile)
+	return id
+}
+
+// chainFile names the download of the differences from a base. A later round's chain begins with
+// the same bytes.
+func chainFile(base []byte) string { return "chain-" + hex.EncodeToString(base) }
+
+// fetchKept returns a blob of a task: from the disk, by differences, or whole. It then keeps the
+// blob in place of older ones.
+func (n *Node) fetchKept(ctx context.Context, t *choirv1.Task, id []byte) (body []byte, err error) {
+	body, from := n.findKept(id)
+	isModel := bytes.Equal(id, t.Model)
+	if body == nil && isModel {
+		body = n.catchUp(ctx, t)
+	} else if body == nil && len(t.Candidates) > 0 {
+		body = n.servedCandidate(t, id)
+	}
+	if body == nil {
+		d := n.downloadForTask(id)
+		if body, err = n.fetchWhole(ctx, d); err != nil {
+			return nil, err
+		}
+		if d.written == len(body) {
+			from = d.disk
+		}
+	}
+	to := n.keptFor(t)
+	if isModel || len(t.Candidates) > 0 {
+		to.keepOnly(transfersOf(t)...)
+	}
+	// twice the size leaves room for the update
+	if diskspace.Check(n.cfg.Dir, 2*uint64(len(body))) == nil && to != from {
+		to.take(hex.EncodeToString(id), body, from)
+	}
+	if isModel {
+		to.write(baseFile, 0, id)
+	}
+	return body, nil
+}
+
+// catchUp makes a task's model from the one that the node trained from before. It returns nil if
+// the model must be fetched whole.
+func (n *Node) catchUp(ctx context.Context, t *choirv1.Task) []byte {
+	base := n.baseOf(t)
+	if len(base) != len(t.Model) {
+		return nil
+	}
+	file, _ := n.findKept(base)
+	if file == nil {
+		return nil
+	}
+	d := n.downloadForTask(t.Model)
+	d.base = base
+	chain, err := n.client.fetch(ctx, d)
+	if ctx.Err() != nil || err == nil && len(chain) == 0 {
+		return nil
+	}
+	if d.disk.remove(d.file()); err == nil {
+		err = shadow.Apply(file, chain)
+	}
+	if err == nil && !hasID(file, t.Model) {
+		err = errors.New("they give another model than the task names")
+	}
+	if err != nil {
+		n.deps.Log.Warn("differences not used; fetching the whole model", "job", t.Key.GetJob(),
+			"round", t.Key.GetRound(), "error", err)
+		return nil
+	}
+	return file
+}
+
+// servedCandidate returns a candidate if it is the release that the node has saved. A node whose
+// rows are protected does not tell which release that is.
+func (n *Node) servedCandidate(t *choirv1.Task, id []byte) []byte {
+	if len(id) != 32 || n.trainer.hidesRows() {
+		return nil
+	}
+	body, _ := n.savedModel(t.Job.GetModel(), &audit.Variant{Name: n.cfg.Variant, Blob: [32]byte(id)})
+	return body
+}
+
+// A schema that lists a catalogue has megabytes. Tasks name it as a blob, and the header of each
+// round's model repeats it. A node keeps both on disk, so that it fetches them once for a job.
+
+// maxCatalogues is the number of files that a node keeps, two for a job.
+const maxCatalogues = 16
+
+// catalogues returns the directory of these files.
+func (n *Node) catalogues() partials {
+	p := n.partialsOf(ofTask)
+	if p.dir != "" {
+		p.dir = filepath.Join(n.cfg.Dir, "catalogues")
+	}
+	return p
+}
+
+// withSchema returns a task whose job has its whole schema.
+func (n *Node) withSchema(ctx context.Context, t *choirv1.Task) (*choirv1.Task, error) {
+	if n.outlined = nil; !jobspec.IsOutline(t.Job) {
+		return t, nil
+	}
+	name := hex.EncodeToString(t.Job.SchemaBlob)
+	schema := n.catalogues().read(name)
+	if !hasID(schema, t.Job.SchemaBlob) {
+		var err error
+		if schema, err = n.fetchForTask(ctx, t.Job.SchemaBlob); err != nil {
+			return t, fmt.Errorf("schema of job %s: %w", t.Job.Name, err)
+		}
+		n.keepCatalogue(name, schema)
+	}
+	whole := proto.CloneOf(t)
+	jobspec.Fill(whole.Job, schema)
+	n.outlined = t
+	return whole, nil
+}
+
+// fetchAfterHeader fetches the model of a task. It lets the download resume after the header of the
+// job's last model. Should that differ, the download begins again.
+func (n *Node) fetchAfterHeader(ctx context.Context, t *choirv1.Task, d *download) ([]byte, error) {
+	name := fmt.Sprintf("header-%x", sha256.Sum256(append([]byte(t.Job.Name), t.Statistics...)))
+	header, file := n.catalogues().read(name), hex.EncodeToString(d.id)
+	if len(d.disk.read(file)) < len(header) {
+		d.disk.write(file, 0, header)
+	}
+	body, err := n.client.fetch(ctx, d)
+	if len(body) >= 8 { // a safetensors file begins with the length of its header
+		now := body[:min(binary.LittleEndian.Uint64(body), uint64(len(body)))]
+		if !bytes.Equal(now, header) {
+			n.keepCatalogue(name, now)
+		}
+	}
+	return body, err
+}
+
+// keepCatalogue saves a file, and removes the oldest ones.
+func (n *Node) keepCatalogue(name string, body []byte) {
+	disk := n.catalogues()
+	var files []os.FileInfo
+	for _, e := range disk.files() {
+		if info, err := e.Info(); err == nil {
+			files = append(files, info)
+		}
+	}
+	slices.SortFunc(files, func(a, b os.FileInfo) int { return b.ModTime().Compare(a.ModTime()) })
+	var newest []string
+	for _, f := range files[:min(len(files), maxCatalogues-1)] {
+		newest = append(newest, f.Name())
+	}
+	disk.keepOnly(newest...)
+	disk.write(name, 0, body)
+}

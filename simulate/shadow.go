@@ -1,0 +1,103 @@
+package simulate
+
+import (
+	"choir.example/internal/job/shadow"
+	"choir.example/model"
+)
+
+// startFromShadow sets what the nodes of a round train from. It returns that as a file, if the
+// round ends with a difference.
+func (e *engine) startFromShadow(m *mathRound) (file []byte, err error) {
+	if m.start = e.shadow; m.start == nil {
+		m.start = e.global
+	}
+	if !shadow.Follows(e.trial.algorithm, uint64(m.number)) {
+		return nil, nil
+	}
+	return e.trial.encodeModel(m.start)
+}
+
+// moveShadow moves the file that a round trained from toward the new model, as a leader does.
+func (e *engine) moveShadow(round int, file []byte) error {
+	t := e.trial
+	e.shadow = nil
+	if t.noteDifference(round, 0); file == nil {
+		return nil
+	}
+	exact, err := t.encodeModel(e.global)
+	if err != nil {
+		return err
+	}
+	difference, ok := shadow.Follow(file, exact, t.algorithm.Network)
+	if !ok {
+		return nil
+	}
+	m, err := model.DecodeAny(file)
+	if err != nil {
+		return err
+	}
+	e.shadow = m.Params
+	t.noteDifference(round, int64(len(difference)))
+	return nil
+}
+
+// differences has the bytes of the difference that each round ended with, under the adaptive codec.
+// 0 means that the next model went down whole. A round that made no model is missing.
+type differences map[int]int64
+
+func (d differences) of(round int) (bytes int64, changed bool) {
+	bytes, changed = d[round]
+	return bytes, changed
+}
+
+func (t *trial) noteDifference(round int, bytes int64) {
+	if !t.algorithm.Adaptive {
+		return
+	}
+	if t.differences == nil {
+		t.differences = differences{}
+	}
+	t.differences[round] = bytes
+}
+
+// noteDrawn tells the nodes of a round when they were drawn before.
+func (c *sampler) noteDrawn(m *participation) {
+	if m.number == 1 {
+		c.drawnIn = map[int]int{}
+	}
+	for i := range m.drawn {
+		d := &m.drawn[i]
+		d.before, c.drawnIn[d.node] = c.drawnIn[d.node], m.number
+	}
+}
+
+// download returns the bytes that a node fetches in a round, if it has the model of an earlier one:
+// the differences since then or the whole model, whichever is smaller, and the strategy's state.
+func (c *sampler) download(before, round int, difference func(round int) (int64, bool)) int64 {
+	a := c.trial.algorithm
+	if before == 0 || !a.Adaptive {
+		return c.payload.down
+	}
+	whole, sum, links := 4*int64(a.Network.Size()), int64(0), 0
+	for r := before; r < round; r++ {
+		if bytes, changed := difference(r); changed {
+			if sum, links = sum+bytes, links+1; bytes == 0 || sum >= whole || links > shadow.MaxChain {
+				return c.payload.down
+			}
+		}
+	}
+	return sum + max(c.payload.down-whole, 0)
+}
+
+// expectedPayload is the payload that decides when a node's update arrives. Cohorts are drawn
+// before any model exists, so it takes each difference at its largest.
+func (c *sampler) expectedPayload(before, round int) payload {
+	a, p := c.trial.algorithm, c.payload
+	p.down = c.download(before, round, func(r int) (int64, bool) {
+		if !shadow.Follows(a, uint64(r)) {
+			return 0, true
+		}
+		return int64(shadow.Budget(a.Network.Size())), true
+	})
+	return p
+}
