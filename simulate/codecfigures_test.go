@@ -16,8 +16,8 @@ var codecSeeds = flag.Int("codec-seeds", 0, "seeds of TestCodecFigures; 0: skip 
 
 // codecExperiments have ten non-IID nodes and 30 rounds. Nodes with images hold 1,000 on average.
 func codecExperiments(t *testing.T, dir string) []Experiment {
-	images, err := dataset.Load(dataset.DataSettings{Name: "fashion-mnist",
-		Path: filepath.Join(dir, "fashion-mnist")})
+	images, err := new(dataset.Loader).Load(dataset.DataSettings{Name: "fashion-mnist",
+		Path: filepath.Join(dir, "fashion-mnist")}, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
