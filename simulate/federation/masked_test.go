@@ -194,15 +194,28 @@ func TestMaskedJobsShareThreeNodes(t *testing.T) {
 // The counts of a recommender are masked like its gradients.
 func TestMaskedRecommender(t *testing.T) {
 	slow.Proof(t)
+	withShops(t, 1, 1, 3, func(s *shops) {
+		s.submitMasked("job", 2, func(a *fedavg.Settings, _ *choirv1.JobSpec) {
+			a.Architecture = model.Architecture{Name: "next-item"}
+			a.Head.Recommend, a.Local.Negatives = model.RecommendBoth, 4
+		})
+		job := s.finishIn("job", "3/3 t3")
+		before, after := job.Rounds[1].Evaluation, job.Rounds[2].Evaluation
+		if after.GetExamples() == 0 || after.Correct <= before.GetCorrect() {
+			s.t.Errorf("before the counts %v, after them %v", before, after)
+		}
+	}, withPurchases)
+}
+
+// withPurchases gives the shops purchases of twelve items.
+func withPurchases(s *shops, cfg *FederationConfig) {
 	schema, err := data.ParseSchema([]byte(`{"name": "purchases", "unit": "purchase", "label": "item",
 		"columns": [
 		{"name": "customer", "kind": "id", "hashed": true, "max": 9999, "owner": true, "required": true},
 		{"name": "at", "kind": "time", "required": true},
 		{"name": "history", "kind": "sequence", "length": 4, "max": 12, "of": "item", "by": "customer"},
 		{"name": "item", "kind": "id", "min": 1, "max": 12, "required": true}]}`))
-	if err != nil {
-		t.Fatal(err)
-	}
+	s.must(err)
 	var customers atomic.Int64
 	purchases := func(w io.Writer, _ []data.Row) error { // everybody buys items in their order
 		text := "customer,at,item\n"
@@ -215,17 +228,7 @@ func TestMaskedRecommender(t *testing.T) {
 		_, err := io.WriteString(w, text)
 		return err
 	}
-	withShops(t, 1, 1, 3, func(s *shops) {
-		s.submitMasked("job", 2, func(a *fedavg.Settings, _ *choirv1.JobSpec) {
-			a.Architecture = model.Architecture{Name: "next-item"}
-			a.Head.Recommend, a.Local.Negatives = model.RecommendBoth, 4
-		})
-		job := s.finishIn("job", "3/3 t3")
-		before, after := job.Rounds[1].Evaluation, job.Rounds[2].Evaluation
-		if after.GetExamples() == 0 || after.Correct <= before.GetCorrect() {
-			s.t.Errorf("before the counts %v, after them %v", before, after)
-		}
-	}, func(_ *shops, cfg *FederationConfig) { cfg.Schema, cfg.WriteCSV = schema, purchases })
+	cfg.Schema, cfg.WriteCSV = schema, purchases
 }
 
 // Pinned nodes count a newcomer as a colluder. So they unmask no sum that lacks one of them, and
