@@ -45,6 +45,7 @@ var arrows = map[string][]string{
 	"internal/wire/jobwatch": {"proto/choir/v1"},
 	"internal/job/defaults":  {"internal/job/stopping", "fedavg", "model"},
 	"internal/job/stopping":  {"model"},
+	"internal/job/footprint": {"fedavg"},
 	"internal/job/encoding":  {"fedavg", "model", "privacy/secagg"},
 	"internal/job/protect":   {"fedavg", "model", "privacy/dp"},
 	"internal/job/trainer":   {"fedavg", "model"},

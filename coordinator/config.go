@@ -16,6 +16,7 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/memory"
 	"choir.example/internal/leaf/scrape"
 	"choir.example/internal/leaf/setting"
 	"choir.example/privacy/seal"
@@ -50,6 +51,8 @@ type Config struct {
 	// age at which the newest epoch key is replaced, in [1 min, 30 d]; default 24 h
 	EpochLife time.Duration
 	MaxUpdate int64 // largest envelope in bytes, in [1 KiB, 1 GiB]; default 1 GiB
+	// the size, such as 8GiB, beyond which it declines a job; default: the machine's or container's
+	Memory string
 }
 
 // Voter is a founding coordinator.
@@ -103,6 +106,9 @@ func (c Config) check() error {
 			return setting.Errorf(f.field, " is missing")
 		}
 	}
+	if _, err := c.memoryBytes(); err != nil {
+		return setting.Errorf("Memory", " is %.40q, %w", c.Memory, err)
+	}
 	if err := c.checkAddresses(); err != nil {
 		return err
 	}
@@ -122,6 +128,24 @@ func (c Config) check() error {
 		}
 	}
 	return fmt.Errorf("%s is not among Voters", c.Name)
+}
+
+// leastMemory is the program and a small model, in bytes.
+const leastMemory = 96 << 20
+
+// memoryBytes returns the coordinator's memory, 0 if the system does not say.
+func (c Config) memoryBytes() (int64, error) {
+	if c.Memory == "" {
+		if all, known := memory.Available(); known {
+			return all, nil
+		}
+		return 0, nil
+	}
+	size, err := memory.ParseSize(c.Memory)
+	if err == nil && size < leastMemory {
+		err = fmt.Errorf("want at least %s", memory.Size(leastMemory))
+	}
+	return size, err
 }
 
 // checkAddresses refuses an address that nobody can dial. Log, tokens and contexts would keep it.

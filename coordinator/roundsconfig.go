@@ -7,6 +7,7 @@ import (
 
 // roundsConfig is what the rounds of this coordinator need to know.
 func (c *Coordinator) roundsConfig() rounds.Config {
+	memory, _ := c.cfg.memoryBytes() // the configuration is valid
 	return rounds.Config{
 		Log: c.deps.Log, Now: c.deps.Now, BatchUpdates: c.cfg.BatchUpdates, BatchDelay: c.cfg.BatchDelay,
 		Algorithm: c.deps.Algorithm, Available: c.deps.Available, Trusted: c.deps.Trusted,
@@ -15,7 +16,7 @@ func (c *Coordinator) roundsConfig() rounds.Config {
 				f(c.cfg.Name, roundEvent(job, r), err)
 			}
 		},
-		MaxUpdateBytes: c.cfg.MaxUpdate, MaxUploads: c.cfg.Uploads,
+		MaxUpdateBytes: c.cfg.MaxUpdate, MaxUploads: c.cfg.Uploads, Memory: memory,
 		ReserveUpload: func(node string, bytes int64) (func(), error) {
 			return c.limits.carry(node, bytes, c.cfg.MaxUpdate)
 		},

@@ -298,6 +298,11 @@ func (c nodesService) Upload(stream choirv1.Nodes_UploadServer) error {
 			"upload: coordinator %s came after the round began and cannot open its updates; send to another",
 			c.cfg.Name)
 	case out.GetPending():
+		if j := s.Jobs[key.Job]; j != nil {
+			if err := c.rounds.Fits(j); err != nil {
+				return status.Errorf(codes.Unavailable, "upload: send to another coordinator: %v", err)
+			}
+		}
 		defer c.busy()()
 		u, err := c.rounds.Ingest(stream, s, key, node, h)
 		if err != nil {

@@ -11,6 +11,7 @@ import (
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/memory"
 	"choir.example/internal/leaf/protocol"
 	"choir.example/internal/seam/mechanism"
 	"choir.example/internal/wire/rpc"
@@ -134,6 +135,10 @@ func (c operatorsService) SubmitJob(
 func (c *Coordinator) submit(
 	ctx context.Context, req *choirv1.SubmitJobRequest, start func() error,
 ) (*choirv1.SubmitJobReply, error) {
+	needs, err := c.checkMemory(req.Spec, 0)
+	if err != nil {
+		return nil, err
+	}
 	sets, err := rounds.TakePublicSets(req)
 	if err == nil {
 		err = start()
@@ -180,7 +185,8 @@ func (c *Coordinator) submit(
 		return nil, rpcError("submit job", err)
 	}
 	if s, err := jobspec.Settings(req.Spec); err == nil {
-		c.deps.Log.Info("job has "+mechanism.Of(s.Privacy).Promise(s.Privacy), "job", req.Spec.Name)
+		c.deps.Log.Info("job has "+mechanism.Of(s.Privacy).Promise(s.Privacy), "job", req.Spec.Name,
+			"memory", memory.Size(needs))
 	}
 	return &choirv1.SubmitJobReply{Name: req.Spec.Name}, nil
 }

@@ -90,13 +90,21 @@ func (c rolloutsService) Push(stream choirv1.Rollouts_PushServer) error {
 	if req == nil {
 		return status.Error(codes.InvalidArgument, "push: the first message has no job")
 	}
+	var tooLarge error
 	file, _, err := blobs.Receive(func() (*choirv1.BlobChunk, error) {
 		m, err := stream.Recv()
 		if err == nil && m.GetModel() == nil {
 			err = status.Error(codes.InvalidArgument, "push: a message without a part of the model")
 		}
+		if total := m.GetModel().GetTotal(); err == nil && total > 0 { // the first part
+			_, tooLarge = c.checkMemory(req.Spec, total)
+			err = tooLarge
+		}
 		return m.GetModel(), err
 	})
+	if tooLarge != nil {
+		return tooLarge
+	}
 	if err != nil {
 		return status.Errorf(codes.InvalidArgument, "push: %v", err)
 	}

@@ -57,13 +57,17 @@ func (r Bucketing) Combine(c *Combination) error {
 
 // roundedMean is the mean of vectors on the grid.
 func roundedMean(vectors [][]int32) []int32 {
-	sum, out, count := make([]int64, len(vectors[0])), make([]int32, len(vectors[0])),
-		float64(len(vectors))
-	for _, v := range vectors {
-		kernel.AddScaled(sum, v, 1)
-	}
-	for i, s := range sum {
-		out[i] = int32(math.RoundToEven(float64(s) / count))
+	out, count := make([]int32, len(vectors[0])), float64(len(vectors))
+	block := make([]int64, min(len(out), meanBlock))
+	for at := 0; at < len(out); at += len(block) {
+		sum := block[:min(len(block), len(out)-at)]
+		clear(sum)
+		for _, v := range vectors {
+			kernel.AddScaled(sum, v[at:][:len(sum)], 1)
+		}
+		for i, s := range sum {
+			out[at+i] = int32(math.RoundToEven(float64(s) / count))
+		}
 	}
 	return out
 }

@@ -115,6 +115,7 @@ func (a *Algorithm) combine(
 	if !a.remembers() {
 		return out, a.Rule.Combine(rc)
 	}
+	rc.Last = make([]float64, 0, len(memory[i]))
 	for _, v := range memory[i] {
 		rc.Last = append(rc.Last, rc.onGrid(float64(v)))
 	}

@@ -6,6 +6,8 @@ import (
 	"flag"
 	"fmt"
 	"math"
+	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -48,36 +50,72 @@ func TestLargeModel(t *testing.T) {
 }
 
 // peaksOf runs a job of a large mlp, and returns the peaks of resident memory over the model's size.
+// They must lie within the estimates. A further node is too small, and so tells the nodes' estimate.
 func peaksOf(t *testing.T, keys string) (coordinator, node float64) {
 	s := newSite(t)
 	s.bootstrap()
 	var nodes []string
 	for i := range *largeNodes {
-		name := fmt.Sprint("n", i+1)
-		write(t, s.path(name+".yaml"), fmt.Sprintf("name: %[1]s\ndir: %[1]s\nhttp: 127.0.0.1:%s\n"+
-			"health: 127.0.0.1:%s\n", name, freeport.Port(t), freeport.Port(t)))
-		s.enrol(name)
-		s.generate(name, i, 160)
-		nodes = append(nodes, name)
+		nodes = append(nodes, s.nodeWith(i+1, ""))
 	}
+	small, c1 := s.nodeWith(0, "memory: 48MiB"), s.procs["c1"]
 	// The coordinator has opened its keys with 256 MiB of scrypt. Linux forgets that peak here.
-	write(t, fmt.Sprintf("/proc/%d/clear_refs", s.procs["c1"].cmd.Process.Pid), "5")
+	write(t, fmt.Sprintf("/proc/%d/clear_refs", c1.cmd.Process.Pid), "5")
 	width := int(math.Sqrt(float64(*largeParameters))) - 12 // the rest is in the other layers
-	s.submitText("large", fmt.Sprintf("schema: shop.yaml\nrounds: 3\nduration: 20m\ngoal: %d\n"+
-		"minimum_cohort: %[1]d\narchitecture: {name: mlp, hidden: [%d, %[2]d]}\n%s\n",
+	s.submitText("large", fmt.Sprintf("schema: shop.yaml\nrounds: 3\nduration: 20m\n"+
+		"minimum_cohort: %d\narchitecture: {name: mlp, hidden: [%d, %[2]d]}\n%s\n",
 		len(nodes), width, keys))
+	s.until(10*time.Minute, "memory: it needs about", "job", "show", "large")
 	if j := s.ended("large", time.Hour); j.State != "finished" {
 		t.Fatalf("%+v", j)
 	}
+	declined := s.choir("node", "status", "--config", small+".yaml")
 	for _, n := range nodes {
 		if keys == "" {
 			s.until(10*time.Minute, "probability", append([]string{"predict", "large", "--config",
 				n + ".yaml"}, strings.Fields(session)...)...)
+			node = max(node, float64(s.procs[n].status(t, "VmHWM:"))) // with the node's comparisons
+			continue
 		}
-		node = max(node, float64(s.procs[n].status(t, "VmHWM:")))
+		estimate := largestSize(t, declined, "its update: about ") + 32<<20 // and the program
+		node = max(node, peakWithin(t, n, s.procs[n], estimate))
 	}
-	coordinator, model := float64(s.procs["c1"].status(t, "VmHWM:")), 4*float64(*largeParameters)
+	coordinator = peakWithin(t, "c1", c1, largestSize(t, c1.log.String(), " memory="))
+	model := 4 * float64(*largeParameters)
 	t.Logf("model %.0f MB: coordinator %.0f MB, %.2f times; node %.0f MB, %.2f times", model/1e6,
 		coordinator/1e6, coordinator/model, node/1e6, node/model)
 	return coordinator / model, node / model
+}
+
+// nodeWith enrols a node that has some rows, and further keys in its configuration.
+func (s *site) nodeWith(number int, keys string) (name string) {
+	name = fmt.Sprint("n", number)
+	write(s.t, s.path(name+".yaml"), fmt.Sprintf("name: %[1]s\ndir: %[1]s\nhttp: 127.0.0.1:%s\n"+
+		"health: 127.0.0.1:%s\n%s\n", name, freeport.Port(s.t), freeport.Port(s.t), keys))
+	s.enrol(name)
+	s.generate(name, number+1, 160)
+	return name
+}
+
+// peakWithin returns a process's peak. Estimates leave out mapped files, which Linux can drop.
+func peakWithin(t *testing.T, name string, p *process, estimate int64) float64 {
+	peak, mapped := p.status(t, "VmHWM:"), p.status(t, "RssFile:")
+	t.Logf("%s: %d MB, of which %d are mapped files; the estimate is %d", name, peak/1e6, mapped/1e6,
+		estimate/1e6)
+	if peak-mapped > estimate {
+		t.Errorf("%s takes more than its estimate", name)
+	}
+	return float64(peak)
+}
+
+// largestSize returns the largest size that follows some words in a text.
+func largestSize(t *testing.T, text, words string) (bytes int64) {
+	for _, m := range regexp.MustCompile(words+`(\d+)MiB`).FindAllStringSubmatch(text, -1) {
+		n, _ := strconv.ParseInt(m[1], 10, 64)
+		bytes = max(bytes, n<<20)
+	}
+	if bytes == 0 {
+		t.Fatalf("no size behind %q:\n%s", words, text)
+	}
+	return bytes
 }

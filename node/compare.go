@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"time"
 
+	"choir.example/internal/job/footprint"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/leaf/pause"
 	"choir.example/internal/seam/parts"
@@ -194,7 +195,8 @@ func (n *Node) trainAlone(ctx context.Context, name string) error {
 		return err
 	}
 	var alone *float64
-	if err = n.trainer.examples.Budget().CheckModel(job.Algorithm, 1); err == nil {
+	need := footprint.Node(job.Algorithm, 1) + footprint.Evaluation(job.Algorithm)/2 // and the release
+	if err = n.trainer.examples.Budget().CheckModel(need, 0); err == nil {
 		alone, err = compare.Alone(ctx, &job, spec.Seed, rows, n.aside(ctx))
 	}
 	if stopped := cmp.Or(rows.Err(), ctx.Err()); stopped != nil {

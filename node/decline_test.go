@@ -7,7 +7,9 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
+	"choir.example/fedavg"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/store"
@@ -79,6 +81,50 @@ func TestDeclineIsTold(t *testing.T) {
 		n.declineBecause(ctx, few, errors.New("it stops"))
 		if len(n.declined) > 0 {
 			t.Error("a node that stops declines")
+		}
+	})
+}
+
+// A node declines a model that is too large before it fetches it. Its owner and the coordinators
+// both get the figures.
+func TestLargeModelIsDeclined(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newTestFederation(t, "test")
+		cred := p.certify("coordinator", "c1")
+		task := p.statisticsTask(cred, "c1")
+		task.Kind, task.Model = choirv1.RoundKind_ROUND_KIND_TRAIN, make([]byte, 32)
+		training(func(s *fedavg.Settings) { s.Architecture.Hidden = []int{2000, 2000} })(task)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		told := make(chan string, 1)
+		p.serve("c1", cred, p.root, &service{
+			poll: func(ctx context.Context, r *choirv1.PollRequest) (*choirv1.PollReply, error) {
+				if r.Done == nil {
+					return &choirv1.PollReply{Task: task}, nil
+				}
+				if len(r.Declined) > 0 && len(r.Unfit) > 0 && len(told) == 0 {
+					told <- r.Unfit[0].Reason // the job's status lists the node with it
+				}
+				return hold(ctx, r)
+			},
+			blob: func(*choirv1.BlobRequest, choirv1.Nodes_GetBlobServer) error {
+				t.Error("the node fetches the model")
+				return nil
+			}})
+		n := p.node(t.TempDir(), func(cfg *Config, _ *Deps) { cfg.Memory = "48MiB" }, "c1")
+		if err := n.Store().SetSchema(nodetest.Schema(t)); err != nil {
+			t.Fatal(err)
+		}
+		storetest.Import(t, n.Store(), store.Train, nodetest.CSV(5))
+		if err := n.Run(ctx); err != nil || len(told) == 0 {
+			t.Fatalf("nothing is told; %v", err)
+		}
+		if got := <-told; !strings.HasSuffix(got, "memory: it needs about 100MiB and has 48MiB") {
+			t.Errorf("told %q", got)
+		}
+		if status, err := n.Status(); err != nil || len(status.Declined) != 1 ||
+			!strings.Contains(status.Declined[0].Reason, "set memory: 100MiB") {
+			t.Errorf("the owner reads %+v, %v", status.Declined, err)
 		}
 	})
 }

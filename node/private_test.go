@@ -330,7 +330,7 @@ func TestPrivateRowsAreNotDealt(t *testing.T) {
 	}
 	deal(101, store.Shares{Train: 80, Held: 20})
 	b.refuses(b.round(0, 0), "--part")
-	polled := dataNeeds{b.round(0, 0).Job, nodetest.Schema(t)}
+	polled := dataNeeds{job: b.round(0, 0).Job, schema: nodetest.Schema(t)}
 	nodetest.WantError(t, b.checkExamples(polled), "--part") // so that it is not invited again
 }
 

@@ -187,7 +187,11 @@ func refusalOf(err error) error {
 	case errors.Is(err, examples.ErrNone):
 		return errNoExamples
 	case errors.As(err, &short):
-		return &unfitError{short.Error(), "the job does not fit into its memory"}
+		public := "the job does not fit into its memory"
+		if short.Figures != "" {
+			public += ": " + short.Figures
+		}
+		return &unfitError{short.Error(), public}
 	case errors.As(err, &read):
 		return unreadable(read)
 	}
@@ -227,11 +231,8 @@ func (w *trainer) check(t *choirv1.Task) (*parsedJob, error) {
 	if s.Schema == nil && t.Kind == choirv1.RoundKind_ROUND_KIND_STATISTICS {
 		return s, fmt.Errorf("job %s has no schema to gather statistics of", t.Job.Name)
 	}
-	if t.Kind == choirv1.RoundKind_ROUND_KIND_EVALUATE {
-		return s, nil
-	}
-	return s, refusalOf(w.examples.Budget().CheckBeside(s.Algorithm, max(t.Key.GetRound(), 1),
-		heldBytes(s, t)/2+w.sessions.Held(t.Job.Name)))
+	return s, refusalOf(w.examples.Budget().CheckModel(memoryFor(t, s),
+		w.sessions.Held(t.Job.Name)))
 }
 
 // checkData explains why the node's data do not suit a job. schema is the job's, nil if it needs

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"choir.example/internal/job/footprint"
 	"choir.example/internal/leaf/pause"
 	"choir.example/model"
 	"choir.example/model/data"
@@ -23,6 +24,7 @@ import (
 type dataNeeds struct {
 	job    *choirv1.JobSpec
 	schema *data.Schema // of the job; nil if it needs tensors
+	memory int64        // bytes that its model takes
 }
 
 // maxUnfit is the maximum number of unsuitable jobs in a poll.
@@ -39,7 +41,7 @@ func (n *Node) rememberUnfit(t *choirv1.Task) {
 	n.unfitJobs = slices.DeleteFunc(n.unfitJobs,
 		func(w dataNeeds) bool { return w.job.Name == t.Job.Name })
 	n.unfitJobs = append(n.unfitJobs[max(0, len(n.unfitJobs)-maxUnfit+1):],
-		dataNeeds{t.Job, s.Schema})
+		dataNeeds{t.Job, s.Schema, memoryFor(t, s)})
 }
 
 // checkUnfitJobs returns the remembered jobs that the node's data or policy still do not suit,
@@ -57,11 +59,20 @@ func (n *Node) checkUnfitJobs() (unmet []dataNeeds, told []*choirv1.Unfit) {
 
 // checkExamples explains why the node cannot work for a job with its present data.
 func (w *trainer) checkExamples(of dataNeeds) error {
-	if err := cmp.Or(w.admit(of.job), w.checkData(of.job, of.schema)); err != nil ||
-		of.schema == nil {
+	if err := cmp.Or(w.admit(of.job), w.checkData(of.job, of.schema),
+		refusalOf(w.examples.Budget().CheckModel(of.memory, 0))); err != nil || of.schema == nil {
 		return err
 	}
 	return guardOf(of.job).checkRows(w, of)
+}
+
+// memoryFor estimates what the model of a task takes. A statistics round already asks for what
+// training will take.
+func memoryFor(t *choirv1.Task, s *parsedJob) int64 {
+	if t.Kind == choirv1.RoundKind_ROUND_KIND_EVALUATE {
+		return footprint.Evaluation(s.Algorithm)
+	}
+	return footprint.Node(s.Algorithm, max(t.Key.GetRound(), 1))
 }
 
 // table returns the table of a schema.

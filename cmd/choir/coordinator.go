@@ -82,6 +82,9 @@ type coordinatorFile struct {
 	// number of updates that are verified at once, 1 to 1024; others wait
 	Uploads   int   `yaml:"uploads"`
 	MaxUpdate int64 `yaml:"max_update"` // largest update in bytes, 1 KiB to 1 GiB
+	// a job that needs more memory than this, such as 8GiB, is declined; default: the machine's or
+	// the container's
+	Memory string `yaml:"memory"`
 	// age at which the key that updates are encrypted to is replaced, 1m to 720h. It is also replaced
 	// after each job
 	EpochLife time.Duration `yaml:"epoch_life"`
@@ -132,7 +135,7 @@ func (f coordinatorFile) config() coordinator.Config {
 	c.Heartbeat, c.BatchUpdates, c.BatchDelay, c.Uploads, c.MaxUpdate = f.Heartbeat, f.BatchUpdates,
 		f.BatchDelay, f.Uploads, f.MaxUpdate
 	c.Health, c.EpochLife, c.Metrics = f.Health, f.EpochLife, scrape.Config(f.Metrics)
-	c.OfficerRequired = f.Officer == "required"
+	c.OfficerRequired, c.Memory = f.Officer == "required", f.Memory
 	return c
 }
 

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 
 	"choir.example/internal/wire/rpc"
@@ -30,7 +29,7 @@ func (s *Store) Serve(
 	ctx context.Context, id [32]byte, offset uint64, size int, send func(*choirv1.BlobChunk) error,
 ) error {
 	c := chunks{&choirv1.BlobChunk{Id: id[:], Offset: offset}, size, send}
-	if info, err := os.Stat(s.Path(id)); err != nil || info.Size() > memoryBytes {
+	if file := s.Size(id); file == 0 || file > memoryBytes {
 		r, err := s.Open(ctx, id)
 		if err != nil {
 			return err

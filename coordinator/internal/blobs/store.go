@@ -80,6 +80,15 @@ func (s *Store) Has(id [32]byte) bool {
 	return err == nil
 }
 
+// Size returns about how long a blob is; 0 if it is not on this disk.
+func (s *Store) Size(id [32]byte) int64 {
+	info, err := os.Stat(s.Path(id))
+	if err != nil {
+		return 0
+	}
+	return info.Size()
+}
+
 // Put stores a blob durably on this disk and returns its id. It verifies an existing copy, because
 // this coordinator then counts towards the quorum.
 func (s *Store) Put(body []byte) ([32]byte, error) {

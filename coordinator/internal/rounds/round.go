@@ -25,7 +25,6 @@ func (rs *Rounds) round(ctx context.Context, term uint64, job string) error {
 	if err != nil {
 		return err
 	}
-	defer rs.tidy(job)
 	updates := rs.aggregationOf(job, r)          // plain or masked
 	if err := updates.collect(ctx); err != nil { // 4: every coordinator ingests; the leader waits
 		return err
@@ -33,6 +32,11 @@ func (rs *Rounds) round(ctx context.Context, term uint64, job string) error {
 	if err := rs.cut(ctx, job, r, updates); err != nil { // 5
 		return err
 	}
+	done, err := rs.reserve(ctx, job)
+	if err != nil {
+		return err
+	}
+	defer done()
 	// 6: merge what was committed, charge before anything is made from it
 	counted, err := updates.combine(ctx)
 	if err != nil {
@@ -43,15 +47,6 @@ func (rs *Rounds) round(ctx context.Context, term uint64, job string) error {
 		return err
 	}
 	return rs.close(ctx, job, r, counted, made) // 8
-}
-
-// tidy frees the sum and the models of a round, before the updates of the next one arrive.
-func (rs *Rounds) tidy(job string) {
-	if j := rs.Replica.State().Jobs[job]; j != nil {
-		if p, err := rs.ParsedJob(j); err == nil {
-			memory.Release(4 * p.Network.Size())
-		}
-	}
 }
 
 // open returns the job's active round, or plans and opens one.
@@ -280,9 +275,12 @@ func (rs *Rounds) RunJob(ctx context.Context, term uint64, job string) {
 		}
 		spec := j.MustSpec()
 		var err error
+		tooLarge := rs.Fits(j)
 		switch _, _, more := j.Next(spec); {
 		case j.Wakes > 0:
 			err = rs.rest(ctx, term, j)
+		case tooLarge != nil && (more || j.Active() != nil || jobspec.Publishes(spec)):
+			err = &abandonError{tooLarge.Error()} // the job fails, and an operator can continue it
 		case more || j.Active() != nil:
 			err = rs.round(ctx, term, job)
 			if spent := (*spentError)(nil); errors.As(err, &spent) {

@@ -26,6 +26,8 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
 	"choir.example/privacy/seal"
+
+	"golang.org/x/sync/semaphore"
 )
 
 // Config configures Rounds.
@@ -43,6 +45,7 @@ type Config struct {
 	// StepFailed is called when no model could be made from an attempt's updates; may be nil.
 	StepFailed     func(job string, r *state.Round, err error)
 	MaxUpdateBytes int64 // bytes of an update's envelope
+	Memory         int64 // bytes that the coordinator may use; 0 if that is not known
 	MaxUploads     int   // verified at once
 
 	// ReserveUpload counts the bytes that a node is sending, and refuses too many.
@@ -78,6 +81,7 @@ type Rounds struct {
 	plainBudget   plainBudget
 	PartialSums   PartialSums
 	jobs          jobCache
+	steps         *semaphore.Weighted // bytes of the steps under way
 	mail          mailbox
 	setups        setups
 	reports       maskingReports
@@ -99,6 +103,7 @@ func New(
 		PartialSums: PartialSums{byJob: map[string]*attemptPartials{}},
 		jobs:        jobCache{byJob: map[string]*cachedJob{}},
 		verifying:   make(places, cfg.MaxUploads), collectors: map[Attempt]*Collector{},
+		steps:    semaphore.NewWeighted(cfg.forSteps()),
 		offences: map[offence]bool{}, leftOut: map[string]string{},
 	}
 	rs.diskFailed = disk.RateLimitedError(cfg.Log,

@@ -145,6 +145,9 @@ func (u *unmasking) try(ctx context.Context) error {
 	u.more = false
 	work, ctx := errgroup.WithContext(ctx)
 	work.SetLimit(runtime.GOMAXPROCS(0))
+	if u.isLarge(u.job) { // each group has sums of its own
+		work.SetLimit(1)
+	}
 	for group, need := range slices.Clone(u.needs) {
 		if answers := u.mail.of(u.job, u.round, group); need > 0 && answers.Senders().Len() >= need {
 			work.Go(func() error { return u.tryGroup(ctx, group, answers) })

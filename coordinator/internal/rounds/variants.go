@@ -20,8 +20,12 @@ import (
 func (rs *Rounds) compressed(
 	ctx context.Context, j *state.Job, p *ParsedJob, id state.Digest,
 ) ([]*choirv1.Variant, error) {
+	done, err := rs.reserve(ctx, j.Name)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
 	c := compressor{job: p}
-	var err error
 	if c.float, err = rs.LoadModel(ctx, id); err != nil {
 		return nil, err
 	}

@@ -11,16 +11,11 @@ package examples
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
-	"math"
 	"strconv"
-	"strings"
 
 	"choir.example/fedavg"
 	"choir.example/internal/leaf/memory"
-	"choir.example/internal/seam/family"
-	"choir.example/internal/seam/parts"
 )
 
 const (
@@ -65,23 +60,13 @@ func NewBudget(size string, rows int) (b Budget, err error) {
 }
 
 func parseSize(text string) (int64, error) {
-	unit := strings.TrimLeft(text, "0123456789.")
-	number, err := strconv.ParseFloat(strings.TrimSuffix(text, unit), 64)
-	bytes, known := map[string]float64{"kb": 1e3, "mb": 1e6, "gb": 1e9, "tb": 1e12, "kib": 1 << 10,
-		"mib": 1 << 20, "gib": 1 << 30, "tib": 1 << 40}[strings.ToLower(strings.TrimSpace(unit))]
-	switch size := number * bytes; {
-	case err != nil || !known:
-		return 0, errors.New("want a size with a unit, such as 64MiB or 2GiB")
-	case size < LeastMemory:
+	size, err := memory.ParseSize(text)
+	if err == nil && size < LeastMemory {
 		return 0, fmt.Errorf("want at least %s, which the program and a small model need",
-			Size(LeastMemory))
-	default:
-		return int64(min(size, math.MaxInt, 1<<50)), nil
+			memory.Size(LeastMemory))
 	}
+	return size, err
 }
-
-// Size writes bytes as a size that NewBudget reads, rounded up.
-func Size(bytes int64) string { return fmt.Sprintf("%dMiB", (bytes+mib-1)/mib) }
 
 // SoftLimit is the limit for Go's runtime that keeps the process within the budget.
 func (b Budget) SoftLimit() int64 { return b.Memory - outsideGo }
@@ -96,46 +81,42 @@ func (b Budget) forRounds() int64 { return b.forRows() / 4 * 3 }
 func (b Budget) aside() int64 { return b.forRows() / 4 }
 
 // ShortError says that something cannot stream, and does not fit into the budget.
-type ShortError struct{ text string }
+type ShortError struct {
+	text string
+	// Figures are what others may know. They are empty if they follow from the node's rows.
+	Figures string
+}
 
 func (e *ShortError) Error() string { return e.text }
 
 // short returns the error for something that needs so many bytes, and would fit a budget of enough.
-func (b Budget) short(what string, need, enough int64, otherwise string) error {
+func (b Budget) short(what string, need, enough int64, otherwise string) *ShortError {
 	if !b.Named {
-		return &ShortError{fmt.Sprintf("%s: about %s, too much for this machine; %s", what, Size(need),
-			otherwise)}
+		return &ShortError{text: fmt.Sprintf("%s: about %s, too much for this machine; %s", what,
+			memory.Size(need), otherwise)}
 	}
-	return &ShortError{fmt.Sprintf("%s: about %s, too much for this node's memory of %s; "+
-		"set memory: %s in its configuration, or %s", what, Size(need), Size(b.Memory), Size(enough),
-		otherwise)}
+	return &ShortError{text: fmt.Sprintf("%s: about %s, too much for this node's memory of %s; "+
+		"set memory: %s in its configuration, or %s", what, memory.Size(need), memory.Size(b.Memory),
+		memory.Size(enough), otherwise)}
 }
 
-// CheckModel refuses a job whose model cannot fit, by the least that a training round needs.
-func (b Budget) CheckModel(a *fedavg.Algorithm, round uint64) error {
-	return b.CheckBeside(a, round, 0)
-}
-
-// CheckBeside is CheckModel while so many bytes are held for masked rounds.
-func (b Budget) CheckBeside(a *fedavg.Algorithm, round uint64, held int64) error {
-	f, needs := family.Part(a.Network.Family()), a.Strategy.Needs()
-	values := int64(a.Network.Size())
-	if f.Has(parts.Gradients | parts.Native) { // the trained model, and a copy to go back to
-		values += int64(a.Size()) * int64(2+needs.Memory+needs.Shared)
+// CheckModel refuses work on a model that takes so many bytes, while others are held for masked
+// rounds.
+func (b Budget) CheckModel(bytes, held int64) error {
+	what := "the model and its update"
+	if bytes += held; held > 0 {
+		what += ", with " + memory.Size(held) + " for updates that wait for their masks"
 	}
-	for i, n := range a.ShapeIn(round).Vectors {
-		if i > 0 || f.Has(parts.Native) { // a trainer's delta takes the model's place
-			values += int64(n)
-		}
-	}
-	what, bytes := "the model and its update", 4*values+held
-	if held > 0 {
-		what += ", with " + Size(held) + " for updates that wait for their masks"
-	}
-	if fits, _ := memory.Fits(bytes); fits && (!b.Named || bytes <= (b.Memory-program)/16*11) {
+	enough, has := program+(bytes/11+1)*16, b.Memory
+	if fits, most := memory.Fits(program + bytes); !fits { // no setting helps
+		b.Named, enough, has = false, program+bytes, most
+		what += " (the node can get " + memory.Size(most) + ")"
+	} else if !b.Named || bytes <= (b.Memory-program)/16*11 {
 		return nil
 	}
-	return b.short(what, bytes, program+(bytes/11+1)*16, "train a smaller model")
+	short := b.short(what, bytes, enough, "train a smaller model")
+	short.Figures = fmt.Sprintf("it needs about %s and has %s", memory.Size(enough), memory.Size(has))
+	return short
 }
 
 // HistoryRows is the number of a table's newest rows from which predictions know what customers

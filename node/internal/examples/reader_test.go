@@ -359,7 +359,7 @@ func TestBudget(t *testing.T) {
 		}
 	}
 	b, _ := NewBudget("48MiB", 100)
-	table, large := sales(t, 150, 100), network("fedavg")
+	table := sales(t, 150, 100)
 	if cuts := b.Cuts(table); len(cuts) != 1 ||
 		!strings.Contains(cuts[0], "the newest 100 of the 150 training rows of sales; round_rows") {
 		t.Errorf("cuts: %q", cuts)
@@ -367,10 +367,10 @@ func TestBudget(t *testing.T) {
 	if cuts := b.Cuts(purchases(t, 240, 0)); cuts != nil {
 		t.Errorf("a recommender's cuts: %q", cuts)
 	}
-	check(t, b.CheckModel(lessonOf(t, table, large).Algorithm, 1))
-	large.Architecture.Hidden = []int{1000, 1000}
-	job := lessonOf(t, table, large).Algorithm
-	nodetest.WantError(t, b.CheckModel(job, 1), "about 17MiB", "memory of 48MiB", "set memory: 56MiB")
-	b, _ = NewBudget("56MiB", 0)
-	check(t, b.CheckModel(job, 1))
+	check(t, b.CheckModel(11<<20, 0))
+	nodetest.WantError(t, b.CheckModel(16_200_000, 0), "about 16MiB", "memory of 48MiB",
+		"set memory: 55MiB")
+	nodetest.WantError(t, b.CheckModel(11<<20, 1<<20), "about 12MiB", "1MiB for updates that wait")
+	b, _ = NewBudget("55MiB", 0)
+	check(t, b.CheckModel(16_200_000, 0))
 }

@@ -1,0 +1,111 @@
+package coordinator
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"choir.example/coordinator/state"
+	"choir.example/fedavg"
+	"choir.example/internal/leaf/protocol"
+	"choir.example/model"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// withMemory restarts a coordinator with another setting.
+func (f *testFederation) withMemory(name, size string) {
+	m := f.kill(name)
+	m.cfg.Memory = size
+	f.restart(m)
+	synctest.Wait()
+	f.leader()
+}
+
+func TestJobTooLargeIsRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := startInMemory(t, 1)
+		f.withMemory("c1", "1GiB")
+		median := algorithmJob(t, 1, fedavg.Settings{Robust: fedavg.RobustSettings{Rule: "median"},
+			Architecture: model.Architecture{Name: "mlp", Hidden: []int{1000, 1000}}})
+		median.Goal = 1000
+		for want, spec := range map[string]*choirv1.JobSpec{
+			"train a smaller model":                    testJob(t, 1, 8000, 8000),
+			"lower goal, as the rule holds all 1000 u": median,
+		} {
+			_, err := f.operators().SubmitJob(f.ctx(), &choirv1.SubmitJobRequest{Spec: spec})
+			if text := status.Convert(err).Message(); status.Code(err) != codes.FailedPrecondition ||
+				!strings.Contains(text, "MiB on a coordinator, and c1 has 1024MiB") ||
+				!strings.Contains(text, want) {
+				t.Errorf("%v, want %q", err, want)
+			}
+		}
+		median.Goal = 10
+		f.submit(median)
+
+		// The file of a pushed model counts from its first part on.
+		push, err := choirv1.NewRolloutsClient(f.connect("c1", f.operator)).Push(f.ctx())
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = push.Send(&choirv1.PushRequest{Body: &choirv1.PushRequest_Job{
+			Job: &choirv1.SubmitJobRequest{Spec: testJob(t, 1)}}})
+		_ = push.Send(&choirv1.PushRequest{Body: &choirv1.PushRequest_Model{
+			Model: &choirv1.BlobChunk{Total: 500 << 20, Data: []byte{1}}}})
+		if _, err := push.CloseAndRecv(); status.Code(err) != codes.FailedPrecondition {
+			t.Errorf("push: %v", err)
+		}
+	})
+}
+
+// A coordinator that comes back with too little memory ends the job with the figures, also in an
+// open round. With more memory the job continues.
+func TestJobTooLargeAfterARestart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := startInMemory(t, 1)
+		f.wait("c1", "protocol 3", func(s *state.State) bool { return s.Speaks() >= protocol.V3 })
+		nodes := f.enrol("n1")
+		f.submit(testJob(t, 1, 1000, 1000))
+		f.tasks(nodes)
+		f.withMemory("c1", "96MiB")
+		j := f.wait("c1", "the end", func(s *state.State) bool {
+			return s.Jobs["job"] != nil &&
+				s.Jobs["job"].Ended()
+		}).Jobs["job"]
+		if j.State != state.JobFailed || !strings.Contains(j.Reason, "and c1 has 96MiB") {
+			t.Fatalf("%s: %s", j.State, j.Reason)
+		}
+		f.withMemory("c1", "1GiB")
+		if _, err := f.operators().ControlJob(f.ctx(),
+			&choirv1.ControlJobRequest{Name: "job", Action: state.ActionContinue}); err != nil {
+			t.Fatal(err)
+		}
+		f.statistics(nodes)
+	})
+}
+
+// A follower that is too small for a job sends its updates elsewhere.
+func TestSmallFollowerTakesNoUpdates(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := startInMemory(t, 3)
+		small := "c1"
+		if f.leader() == small {
+			small = "c2"
+		}
+		f.withMemory(small, "96MiB")
+		n := f.enrol("n1")[0]
+		if _, err := choirv1.NewOperatorsClient(f.connect(f.leader(), f.operator)).SubmitJob(f.ctx(),
+			&choirv1.SubmitJobRequest{Spec: testJob(t, 1, 1000, 1000)}); err != nil {
+			t.Fatal(err)
+		}
+		task := n.poll(f.leader())
+		envelope, digest := n.sealed(task, n.payload(task, 0))
+		f.eventually("the figures", func() bool {
+			_, err := n.upload(f.ctx(), small, task.Key, envelope, digest)
+			return status.Code(err) == codes.Unavailable && strings.Contains(err.Error(), "has 96MiB")
+		})
+		n.answer(f.leader(), task, 0)
+	})
+}
