@@ -2,6 +2,7 @@ package dp
 
 import (
 	"math"
+	"math/bits"
 	"sort"
 
 	"choir.example/internal/seam/mechanism"
@@ -60,28 +61,32 @@ func Budget(epsilon, delta float64) Price {
 // Add returns the price of both releases. It saturates at Infinite.
 func (p Price) Add(q Price) Price {
 	for i := range p {
-		if p[i] < 0 || q[i] < 0 || p[i] > Infinite-q[i] {
-			p[i] = Infinite
-		} else {
-			p[i] += q[i]
-		}
+		p[i] = add(p[i], q[i])
 	}
 	return p
 }
 
+func add(a, b int64) int64 {
+	if a|b|(a+b) < 0 { // invalid, or the sum overflows
+		return Infinite
+	}
+	return a + b
+}
+
 // Times returns the price of n such releases. It saturates at Infinite, also for a negative n.
 func (p Price) Times(n int64) Price {
-	if n == 0 {
-		return Price{}
-	}
 	for i := range p {
-		if n < 0 || p[i] < 0 || p[i] > Infinite/n {
-			p[i] = Infinite
-		} else {
-			p[i] *= n
-		}
+		p[i] = times(p[i], n)
 	}
 	return p
+}
+
+func times(units, n int64) int64 {
+	high, low := bits.Mul64(uint64(units), uint64(n))
+	if n < 0 || high != 0 || int64(low) < 0 {
+		return Infinite
+	}
+	return int64(low)
 }
 
 // Within reports whether the price keeps the budget at some order.
@@ -114,12 +119,15 @@ func (p Price) Epsilon(delta float64) float64 {
 
 func bounded(units int64) bool { return units >= 0 && units != Infinite }
 
-func order(i int) float64 {
-	const tenths = 99
-	if i < tenths {
-		return float64(11+i) / 10
+func order(i int) float64 { return float64(tenths(i)) / 10 }
+
+// tenths returns ten times the order with an index.
+func tenths(i int) int64 {
+	const fractions = 99
+	if i < fractions {
+		return int64(11 + i)
 	}
-	return float64(12 + i - tenths)
+	return int64(12+i-fractions) * 10
 }
 
 // Prices returns what a node pays in a job with these settings, a fedavg.Privacy: once for its

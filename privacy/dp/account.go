@@ -1,0 +1,154 @@
+package dp
+
+import "slices"
+
+// An Account is what the rows of one node have paid. A row belongs to one period, and has paid the
+// base and the charges of that day: rows of different days are disjoint, so their prices do not
+// add up (McSherry 2009, "Privacy Integrated Queries", Theorem 4).
+//
+// It computes with integers only, and is immutable: changes return a new one. The zero value has
+// paid nothing.
+type Account struct {
+	Base  Price    `json:"base,omitzero"`   // paid by the rows of all days, also of future ones
+	Daily []Charge `json:"daily,omitempty"` // each price once, in the order of first use
+	// First is the most that the first job could cost a row. It fixes the order of Affords.
+	First Price `json:"first,omitzero"`
+}
+
+// A Charge says how often the rows of each day have paid a price.
+type Charge struct {
+	Price Price  `json:"price"`
+	Times Counts `json:"times"`
+}
+
+// Begin notes the most that a job can cost a row over its life, if it is the account's first job.
+// Call it before Affords and Pay.
+func (a Account) Begin(whole Price) Account {
+	if a.First == (Price{}) {
+		a.First = whole
+	}
+	return a
+}
+
+// Pay charges a price n times to each day of a window; with the zero Window, to the base. The
+// account grows with the number of different prices, so pass a round's price and not a sum.
+func (a Account) Pay(w Window, p Price, n int64) Account {
+	switch {
+	case w.All():
+		a.Base = a.Base.Add(p.Times(n))
+	case n != 0 && p != Price{}:
+		a.edit(p, func(c Counts) Counts { return c.Add(w, n) })
+	}
+	return a
+}
+
+// edit changes the counts of a price, in a copy of the charges.
+func (a *Account) edit(p Price, change func(Counts) Counts) {
+	i := slices.IndexFunc(a.Daily, func(c Charge) bool { return c.Price == p })
+	if a.Daily = slices.Clone(a.Daily); i < 0 {
+		i, a.Daily = len(a.Daily), append(a.Daily, Charge{Price: p})
+	}
+	a.Daily[i].Times = change(a.Daily[i].Times)
+}
+
+// Add returns the account of rows that have paid both accounts.
+func (a Account) Add(b Account) Account {
+	a.Base = a.Base.Add(b.Base)
+	return a.merge(b, func(m, n int64) int64 { return m + n })
+}
+
+// Max returns the later of two states of one account. For any two, it is at least each of them.
+func (a Account) Max(b Account) Account {
+	a.Base, b.Base = a.Base.Add(Price{}), b.Base.Add(Price{}) // invalid entries become Infinite
+	for i := range a.Base {
+		a.Base[i] = max(a.Base[i], b.Base[i])
+	}
+	return a.merge(b, func(m, n int64) int64 { return max(m, n) })
+}
+
+func (a Account) merge(b Account, by func(m, n int64) int64) Account {
+	for _, theirs := range b.Daily {
+		a.edit(theirs.Price, func(c Counts) Counts { return c.merge(theirs.Times, by) })
+	}
+	return a.Begin(b.First)
+}
+
+// On returns what a row of one day has paid.
+func (a Account) On(d Day) Price {
+	sum := a.Base
+	for i := range a.Daily {
+		if n := a.Daily[i].times(d); n != 0 {
+			sum = sum.Add(a.Daily[i].Price.Times(n))
+		}
+	}
+	return sum
+}
+
+// times is negative, which makes a price Infinite, if the count has saturated.
+func (c *Charge) times(d Day) int64 {
+	if n := c.Times.On(d); n < MostCount {
+		return n
+	}
+	return -1
+}
+
+// changes returns the first day of a window, and those on which the spending differs from the day
+// before, in ascending order.
+func (a *Account) changes(w Window) []Day {
+	from, _ := w.bounds()
+	days := []Day{from}
+	for i := range a.Daily {
+		days = a.Daily[i].Times.changes(days, w)
+	}
+	slices.Sort(days)
+	return slices.Compact(days)
+}
+
+// Affords reports whether each day of a window can pay a further price and keep a limit, which
+// comes from Budget. It judges at one order, which FilterOrder fixes, so the limit holds even if
+// each job is chosen in view of earlier results.
+func (a Account) Affords(w Window, p, limit Price) bool {
+	i := FilterOrder(limit, a.First)
+	for _, d := range a.changes(w) {
+		sum := add(a.Base[i], p[i])
+		for j := range a.Daily {
+			sum = add(sum, times(a.Daily[j].Price[i], a.Daily[j].times(d)))
+		}
+		if !bounded(sum) || sum > limit[i] {
+			return false
+		}
+	}
+	return true
+}
+
+// A Period is a run of days whose rows have all spent the same epsilon.
+type Period struct {
+	Window
+	Epsilon float64
+}
+
+// Periods returns the epsilon of the days that have paid more than the base, the base included, in
+// ascending order. Each has its best order, as in Price.Epsilon.
+func (a Account) Periods(delta float64) (periods []Period) {
+	days := a.changes(Window{})
+	for i, d := range days {
+		w := Window{d, MostCount}
+		if i+1 < len(days) {
+			w.To = days[i+1]
+		}
+		if p := a.On(d); p != a.Base {
+			periods = append(periods, Period{w, p.Epsilon(delta)})
+		}
+	}
+	return periods
+}
+
+// Epsilon returns the most that any row has spent. It is a figure for people: only a limit that
+// Affords kept holds for jobs that were chosen in view of earlier results.
+func (a Account) Epsilon(delta float64) float64 {
+	most := a.Base.Epsilon(delta)
+	for _, p := range a.Periods(delta) {
+		most = max(most, p.Epsilon)
+	}
+	return most
+}
