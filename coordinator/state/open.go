@@ -84,6 +84,9 @@ func (t *transition) openRound(c *choirv1.OpenRound) error {
 		Opened: t.index, Accepted: map[string]Acceptance{}, Incidents: map[string]string{},
 		Protocol: t.Protocol, Masks: newMasks(spec, c),
 	}
+	if r.Day, err = windowEnd(spec, c); err != nil {
+		return err
+	}
 	if r.Model, r.Candidates, err = t.roundModels(c); err != nil {
 		return err
 	}
@@ -271,6 +274,9 @@ func planDigest(cluster string, j *Job, r *Round) Digest {
 	}
 	if !r.Shadow.IsZero() {
 		w.Fixed(r.Shadow[:])
+	}
+	if r.Day != 0 {
+		w.Int(r.Day)
 	}
 	return sha256.Sum256(w.Buf)
 }

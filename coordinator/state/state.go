@@ -266,6 +266,9 @@ type Round struct {
 	// share of the sum's coordinates that a coarse grid rounded to zero, in millionths
 	ErasedPPM uint32 `json:",omitempty"`
 
+	// of a job with a window: the last day whose rows the round reads, as State.Day counts them
+	Day int64 `json:",omitempty"`
+
 	Shadow Digest `json:",omitzero"` // the job's, when a training round opened
 	// size of the difference that it closed with; 0 if there was none
 	DifferenceBytes uint64 `json:",omitempty"`

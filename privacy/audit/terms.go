@@ -183,7 +183,7 @@ func (r *JobTerms) checkPrices() error {
 	entry, round := dp.Prices(mechanism.Alone(p))
 	switch {
 	case exceeds(entry, dp.Price(r.EntryPrice), 2),
-		exceeds(round, dp.Price(r.RoundPrice), int64(p.Steps)):
+		exceeds(round, dp.Price(r.RoundPrice), int64(p.Steps+min(p.Window, 1))):
 		return errors.New("its prices are below what its mechanism costs")
 	case mechanism.SharesNoise(p) && int(r.Masks.HideAmong) < mechanism.MasksOf(p).HideAmong:
 		return errors.New("its shared noise is planned for other masks than it has")

@@ -134,8 +134,11 @@ func tenths(i int) int64 {
 // noised count and statistics, and for each training round. Audits recompute them, so they must
 // never rise for the same settings. With shared noise they hold only if peers are honest.
 func Prices(p mechanism.Privacy) (entry, round Price) {
-	return Gaussian(mechanism.CountNoise, 1).Add(Gaussian(p.StatisticsNoise, 1)),
-		Gaussian(p.NoiseMultiplier, p.SampleRate).Times(int64(p.Steps))
+	round = Gaussian(p.NoiseMultiplier, p.SampleRate).Times(int64(p.Steps))
+	if p.Window > 0 { // its rows change, so each round counts them
+		round = round.Add(Gaussian(p.CountNoise, 1))
+	}
+	return Gaussian(mechanism.CountNoise, 1).Add(Gaussian(p.StatisticsNoise, 1)), round
 }
 
 // Charges returns a job's prices that hold against everybody, and the most that a node may pay in

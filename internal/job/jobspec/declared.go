@@ -17,7 +17,7 @@ import (
 type Declared struct {
 	Family     parts.Part
 	Protection mechanism.Kind
-	Privacy    fedavg.Privacy // only Protect is set
+	Privacy    fedavg.Privacy // only Protect and Window are set
 	Terms      string         // the privacy settings as the job's terms state them
 	// number of nodes with examples from which the sum of their evaluations is published
 	LeastEvaluated int64
@@ -47,7 +47,8 @@ func Declare(spec *choirv1.JobSpec) Declared {
 		a = model.Architecture{}
 	}
 	_ = json.Unmarshal(sections.Privacy, &privacy)
-	p, unvalidated := fedavg.Privacy{Protect: privacy.Protect}, len(spec.GetValidation()) == 0
+	p := fedavg.Privacy{Protect: privacy.Protect, Window: privacy.Window}
+	unvalidated := len(spec.GetValidation()) == 0
 	d := Declared{Family: family.Part(model.Head{Recommend: sections.Recommend}.Family(a)),
 		Protection: mechanism.Of(p), Privacy: p, Terms: mechanism.None,
 		LeastEvaluated: int64(spec.GetMinimumCohort()), NodesEvaluate: unvalidated}

@@ -40,7 +40,8 @@ func Needs(s *fedavg.Settings) uint32 {
 		return protocol.V3
 	}
 	if len(s.Running) > 0 || s.Inputs != "" || s.Init != "" || s.Compression.Codec != "" ||
-		mechanism.OnlyMasks(s.Privacy) != (fedavg.Privacy{}) || s.Privacy.Noise != "" {
+		mechanism.OnlyMasks(s.Privacy) != (fedavg.Privacy{}) || s.Privacy.Noise != "" ||
+		s.Privacy.Window != 0 {
 		return protocol.V3
 	}
 	if s.Local.LogitAdjustment || s.Local.Negatives != 0 || s.Compression.Sparse ||

@@ -35,6 +35,9 @@ func WorkDigest(t *choirv1.Task) [32]byte {
 	for _, step := range t.GetSteps() {
 		w.Int(int64(step))
 	}
+	if t.GetDay() != 0 {
+		w.Int(t.GetDay())
+	}
 	return sha256.Sum256(w.Buf)
 }
 

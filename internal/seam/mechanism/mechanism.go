@@ -34,6 +34,10 @@ type Privacy struct {
 	StatisticsNoise float64 `json:"statistics_noise,omitempty" yaml:"statistics_noise" usual:"what epsilon needs"` // standard deviation of the noise on statistics, as a multiple of their sensitivity
 	// own: each node adds all the noise; shared: the nodes of a sum add it together; usually own
 	Noise string `json:"noise,omitempty" yaml:"noise"`
+	// Window is a job's key window, in days; 0 if the job reads all rows. CountNoise is then the
+	// deviation of the noise on the number of units that each round counts.
+	Window     int     `json:"window,omitempty" yaml:"-"`
+	CountNoise float64 `json:"count_noise,omitempty" yaml:"-"`
 
 	// masked is secure aggregation: coordinators see only sums (docs/secure-aggregation.md); or
 	// plain; usually plain
@@ -74,7 +78,7 @@ func Check(p Privacy) error {
 		setting.Within("privacy.steps", float64(p.Steps), 1, 1e5),
 		setting.Within("privacy.noise_multiplier", p.NoiseMultiplier, LeastNoise, MostNoise),
 		setting.Within("privacy.statistics_noise", p.StatisticsNoise, LeastNoise, MostNoise),
-		checkShared(p))
+		checkShared(p), checkWindow(p))
 }
 
 // Kind is what a protection declares.
@@ -119,7 +123,10 @@ func promise(p Privacy) string {
 
 // Unit says what a private job hides.
 func Unit(p Privacy) string {
-	if p.User != "" {
+	switch {
+	case p.User != "" && p.Window > 0:
+		return fmt.Sprintf("the rows of one %q that reached one node on one day", p.User)
+	case p.User != "":
 		return fmt.Sprintf("all rows of one %q at one node", p.User)
 	}
 	return "one row"

@@ -2035,7 +2035,9 @@ type Task struct {
 	Shadowed bool      `protobuf:"varint,30,opt,name=shadowed,proto3" json:"shadowed,omitempty"` // model is a shadow, which BlobRequest.base can fetch as differences
 	// of the adaptive codec, one for each vector of an update: the grid's step is 2^(step/4). Absent
 	// until a round has set them.
-	Steps         []int32 `protobuf:"zigzag32,16,rep,packed,name=steps,proto3" json:"steps,omitempty"`
+	Steps []int32 `protobuf:"zigzag32,16,rep,packed,name=steps,proto3" json:"steps,omitempty"`
+	// of a job with a window: the last UTC day of the rows that the round reads, in days since 1970
+	Day           int64 `protobuf:"varint,70,opt,name=day,proto3" json:"day,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2194,6 +2196,13 @@ func (x *Task) GetSteps() []int32 {
 		return x.Steps
 	}
 	return nil
+}
+
+func (x *Task) GetDay() int64 {
+	if x != nil {
+		return x.Day
+	}
+	return 0
 }
 
 type ExchangeRequest struct {
@@ -13202,7 +13211,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
 	"ReleaseRef\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\x04R\aversion\"\xc9\x04\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\"\xdb\x04\n" +
 	"\x04Task\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12'\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x13.choir.v1.RoundKindR\x04kind\x12\x12\n" +
@@ -13228,7 +13237,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\agrouped\x18\x0f \x01(\bR\agrouped\x12&\n" +
 	"\x04next\x18\x14 \x01(\v2\x12.choir.v1.RoundKeyR\x04next\x12\x1a\n" +
 	"\bshadowed\x18\x1e \x01(\bR\bshadowed\x12\x14\n" +
-	"\x05steps\x18\x10 \x03(\x11R\x05steps\"\xa4\x01\n" +
+	"\x05steps\x18\x10 \x03(\x11R\x05steps\x12\x10\n" +
+	"\x03day\x18F \x01(\x03R\x03day\"\xa4\x01\n" +
 	"\x0fExchangeRequest\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\"\n" +
 	"\x04step\x18\x02 \x01(\x0e2\x0e.choir.v1.StepR\x04step\x12\x18\n" +
