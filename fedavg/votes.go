@@ -92,7 +92,8 @@ func (a *Algorithm) vote(ballot []int64, i int, norm float64) {
 func checkBallots(scalars []int64, n int) error {
 	for i := range n {
 		ballot := ballotOf(scalars, i, n)
-		if at := slices.Index(ballot, 1); at < 0 || !within(ballot[:at], 0) || !within(ballot[at+1:], 0) {
+		at := slices.Index(ballot, 1)
+		if at < 0 || !within(ballot[:at], 0) || !within(ballot[at+1:], 0) {
 			return fmt.Errorf("the ballot for the step of vector %d does not hold exactly one vote", i)
 		}
 	}

@@ -95,7 +95,9 @@ func (v *voters) honest(rms float64) float64 {
 func (v *voters) step() float64 { return v.a.At(v.steps).GridOf(0).Step() }
 
 // withinFactor reports whether got differs from want by at most a factor.
-func withinFactor(got, want, factor float64) bool { return got <= want*factor && got >= want/factor }
+func withinFactor(got, want, factor float64) bool {
+	return got <= want*factor && got >= want/factor
+}
 
 func TestStepIsInPlaceByRoundTwo(t *testing.T) {
 	for _, rms := range []float64{3e-9, 1e-6 / 3, 1e-4, .02, 1.5} {
@@ -216,13 +218,17 @@ func TestMedianOfVotes(t *testing.T) {
 }
 
 func TestCodecRefusals(t *testing.T) {
+	with := func(c Compression) Settings {
+		c.Codec = CodecAdaptive
+		return Settings{Compression: c}
+	}
 	for want, s := range map[string]Settings{
-		"codec is \"zip\", want adaptive": {Compression: Compression{Codec: "zip"}},
-		"bits has no effect":              {Compression: Compression{Codec: CodecAdaptive, Bits: 8}},
-		"range is -1":                     {Compression: Compression{Codec: CodecAdaptive, Range: -1}},
-		"rounding has no effect":          {Compression: Compression{Codec: CodecAdaptive, Rounding: "nearest"}},
-		"sparse has no effect":            {Compression: Compression{Codec: CodecAdaptive, Sparse: true}},
-		"codec needs synchronous rounds":  {Compression: byCodec, Strategy: StrategySettings{Name: "fedbuff"}},
+		"want adaptive":          {Compression: Compression{Codec: "zip"}},
+		"bits has no effect":     with(Compression{Bits: 8}),
+		"range is -1":            with(Compression{Range: -1}),
+		"rounding has no effect": with(Compression{Rounding: "nearest"}),
+		"sparse has no effect":   with(Compression{Sparse: true}),
+		"synchronous rounds":     {Compression: byCodec, Strategy: StrategySettings{Name: "fedbuff"}},
 	} {
 		s.Architecture.Name = "linear"
 		if _, err := s.Algorithm([]int{1}, 1); err == nil || !strings.Contains(err.Error(), want) {

@@ -33,7 +33,7 @@ type Place struct {
 	// training examples, one after the other, and their targets; read-only while a node has the slot
 	X, Y    []float32
 	Trainer *outside.Program // of an external model; nil for other models
-	Steps   []int32          // of the adaptive codec in the round that the node works on; the node sets them
+	Steps   []int32          // of the adaptive codec in the present round; set by the node
 
 	client    *fedavg.Client
 	algorithm string // algorithm of client

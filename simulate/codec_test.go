@@ -28,15 +28,16 @@ func coarse(x Experiment) Experiment {
 	return x
 }
 
-// learnsAsWell runs an experiment without and with the codec, and returns how many times fewer bytes
-// the nodes send.
+// learnsAsWell runs an experiment without and with the codec, and returns how many times fewer
+// bytes the nodes send.
 func learnsAsWell(t *testing.T, x Experiment) (fewer float64) {
 	t.Helper()
 	cfg := RunConfig{Seed: 1, Workers: 1}
 	exact, coded := resultOf(t, x, cfg), resultOf(t, withCodec(x), cfg)
 	fewer = float64(exact.BytesUp) / float64(coded.BytesUp)
 	what := fmt.Sprintf("accuracy %.3f and loss %.4f, without the codec %.3f and %.4f; %.1f times "+
-		"fewer bytes", coded.Final.Accuracy, coded.Final.Loss, exact.Final.Accuracy, exact.Final.Loss, fewer)
+		"fewer bytes", coded.Final.Accuracy, coded.Final.Loss, exact.Final.Accuracy,
+		exact.Final.Loss, fewer)
 	if t.Log(what); coded.Final.Loss > exact.Final.Loss+.02 || coded.Saturated > 0 ||
 		coded.ModelDigest == exact.ModelDigest {
 		t.Fail()
@@ -88,7 +89,8 @@ func TestCodecOnShopTables(t *testing.T) {
 	for _, p := range []fedavg.Privacy{{}, {Protect: fedavg.ProtectExample, Epsilon: 3}} {
 		x := Experiment{Name: "shop", Rounds: 10, Privacy: p, Partition: partition.Settings{Nodes: 3},
 			Data: dataset.DataSettings{Name: "shop", Users: 100, Examples: 3000}}
-		exact, coded := resultOf(t, x, RunConfig{Seed: 1}), resultOf(t, withCodec(x), RunConfig{Seed: 1})
+		cfg := RunConfig{Seed: 1}
+		exact, coded := resultOf(t, x, cfg), resultOf(t, withCodec(x), cfg)
 		t.Logf("AUC %.4f in %d bytes, without the codec %.4f in %d", *coded.Final.AUC, coded.BytesUp,
 			*exact.Final.AUC, exact.BytesUp)
 		if math.Abs(*coded.Final.AUC-*exact.Final.AUC) > .002 || coded.BytesUp > exact.BytesUp/2 {
@@ -114,7 +116,8 @@ func TestCodecInBothFidelities(t *testing.T) {
 			x.Fleet.Liars = attack.Settings{Attack: "gaussian", Nodes: 1}
 		},
 		"private": func(x *Experiment) {
-			*x = Experiment{Data: table, Privacy: fedavg.Privacy{Protect: fedavg.ProtectExample, Epsilon: 3}}
+			*x = Experiment{Data: table,
+				Privacy: fedavg.Privacy{Protect: fedavg.ProtectExample, Epsilon: 3}}
 		},
 		"trees": func(x *Experiment) {
 			*x = Experiment{Data: table, Architecture: model.Architecture{Name: "trees"}}

@@ -151,7 +151,8 @@ var brokenRuns = map[string]struct {
 			attack.Settings{Attack: "inner-product", Nodes: 1, Scale: 5}
 	}},
 	"the codec, and a liar who waits": {change: func(x *Experiment) {
-		x.Compression.Codec, x.Fleet.Liars = fedavg.CodecAdaptive, attack.Settings{Attack: "gaussian", Nodes: 1}
+		x.Compression.Codec = fedavg.CodecAdaptive
+		x.Fleet.Liars = attack.Settings{Attack: "gaussian", Nodes: 1}
 	}},
 	"three coordinators": {change: func(*Experiment) {}, coordinators: 3},
 }

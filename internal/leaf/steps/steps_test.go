@@ -11,7 +11,8 @@ func TestSizesAreQuartersOfOctaves(t *testing.T) {
 		if off := size/math.Exp2(float64(e)/Octave) - 1; math.Abs(off) > 2e-5 {
 			t.Errorf("step %d has size %v", e, size)
 		}
-		if AtMost(size) != e || AtMost(size*1.18) != e || Nearest(size*.93) != e || Nearest(size*1.08) != e {
+		if AtMost(size) != e || AtMost(size*1.18) != e || Nearest(size*.93) != e ||
+			Nearest(size*1.08) != e {
 			t.Errorf("step %d is not found again", e)
 		}
 	}
