@@ -1,6 +1,7 @@
 package fedavg
 
 import (
+	"bytes"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -193,8 +194,12 @@ func TestBallotHoldsOneVote(t *testing.T) {
 		u := v.update(v.delta(1))
 		clear(u.Scalars)
 		spoil(u.Scalars)
-		if err := u.Check(v.a.Shape()); err == nil || !strings.Contains(err.Error(), "one vote") {
-			t.Errorf("%s: %v", name, err)
+		payload := (&Payload{Update: *u}).Encode()
+		_, streamed := v.a.Shape().Scan(bytes.NewReader(payload), int64(len(payload)))
+		for _, err := range []error{u.Check(v.a.Shape()), streamed} {
+			if err == nil || !strings.Contains(err.Error(), "one vote") {
+				t.Errorf("%s: %v", name, err)
+			}
 		}
 	}
 }
