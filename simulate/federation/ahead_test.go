@@ -114,7 +114,7 @@ func TestMaskedNodeWhoseRowsChangeDropsOutOnce(t *testing.T) {
 		4: "1f4 2a3 3f4 4f4 5f4 6a4",
 	} {
 		t.Run(fmt.Sprint(nodes), func(t *testing.T) {
-			if nodes == 3 {
+			if nodes == 4 {
 				slow.Proof(t)
 			}
 			withShops(t, 1, 1, nodes, func(s *shops) {

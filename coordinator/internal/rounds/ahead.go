@@ -24,6 +24,10 @@ import (
 // restarted or imported rows.
 const adoptWithin = time.Minute
 
+// keysLag is how long the cut waits for such keys. They leave a node before its update, but a small
+// update may overtake them.
+const keysLag = 20 * time.Millisecond
+
 // nextAttempt is the attempt that a round prepares.
 type nextAttempt struct {
 	key  *choirv1.RoundKey // nil if there is none
@@ -65,9 +69,12 @@ func (rs *Rounds) nextOf(s *state.State, j *state.Job, r *state.Round) (next nex
 // for it, and finds room in them.
 func (m masked) prepare(ctx context.Context, c *choirv1.CutRound) error {
 	r := m.now()
-	nodes := m.announced(r, func(node string) bool { return !accepted(r, node) })
-	if len(nodes) < len(r.Cohort) {
+	if m.setup.next().key == nil || len(r.Accepted) < len(r.Cohort) {
 		return nil
+	}
+	nodes := m.awaitAhead(ctx, r)
+	if nodes == nil {
+		return ctx.Err()
 	}
 	terms := encoding.Terms(jobspec.Declare(m.spec).Masks)
 	roster, leftOut := secagg.Arrange(m.job, m.setup.next().work, terms, nodes, m.fixed())
@@ -77,6 +84,23 @@ func (m masked) prepare(ctx context.Context, c *choirv1.CutRound) error {
 	id, err := m.storeUncached(ctx, encodeKeys(roster, nil))
 	c.Ahead, c.AheadMs = id[:], m.Config.Now().UnixMilli()
 	return err
+}
+
+// awaitAhead returns the whole cohort's keys for the next round, or nil.
+func (m masked) awaitAhead(ctx context.Context, r *state.Round) []*secagg.Announcement {
+	ctx, cancel := context.WithTimeout(ctx, keysLag)
+	defer cancel()
+	for {
+		mail := m.mail.news.Next()
+		if nodes := m.announced(r, func(string) bool { return false }); len(nodes) == len(r.Cohort) {
+			return nodes
+		}
+		select {
+		case <-mail:
+		case <-ctx.Done():
+			return nil
+		}
+	}
 }
 
 func (plain) prepare(context.Context, *choirv1.CutRound) error { return nil }
