@@ -87,6 +87,7 @@ type benchNode struct {
 	*testNode
 	client choirv1.NodesClient
 	vector []int32
+	update *fedavg.Payload
 }
 
 // round answers one round, from the poll to the receipt.
@@ -110,8 +111,12 @@ func (n *benchNode) try(number uint64) error {
 	if err := fetchModel(ctx, n.client, t.Model); err != nil {
 		return err
 	}
-	p := n.payload(t, 0)
-	p.Vectors = [][]int32{n.vector}
+	if n.update == nil { // making it up is no part of a round
+		n.update = n.payload(t, 0)
+		n.update.Vectors = [][]int32{n.vector}
+	}
+	p := n.update
+	p.Round, p.Attempt, p.Plan, p.Model = number, t.Key.Attempt, [32]byte(t.Plan), [32]byte(t.Model)
 	envelope, digest := n.sealed(t, p)
 	out, err := uploadTo(ctx, n.client,
 		&choirv1.UploadHeader{Key: t.Key, Update: digest[:], Size: uint64(len(envelope))}, envelope)

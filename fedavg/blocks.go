@@ -68,6 +68,25 @@ func (v *ints[T]) next(block []T) []T {
 	return block
 }
 
+// skim passes over whole blocks, except the last, as long as their width or their bits prove that
+// they lie within ±bound.
+func (v *ints[T]) skim(bound int64) {
+	for v.decode == nil && v.length-v.read > blockLength && v.r.Err() == nil {
+		switch {
+		case v.width == 4:
+			bits := packed.Bits(v.r.Peek(4 * blockLength))
+			if bits >= uint64(bound) {
+				return
+			}
+			v.all |= bits
+		case v.width > 4 || 1<<(8*v.width-1) > bound || packed.CheckWidth[T](v.width, v.all) != nil:
+			return
+		}
+		v.r.Next(blockLength * v.width)
+		v.read += blockLength
+	}
+}
+
 // blocks yields the rest of the integers in block, each time with the index of the first.
 func (v *ints[T]) blocks(block []T) iter.Seq2[int, []T] {
 	return func(yield func(int, []T) bool) {

@@ -134,8 +134,11 @@ func (c *scan) take(q []int32, at int, narrow bool) {
 // dense reads a vector with all its coordinates, and returns its length.
 func (c *scan) dense(v *ints[int32]) int {
 	c.begin(v.length)
+	limit := int64(c.shape.limit())
 	for at, q := range v.blocks(c.block) {
-		c.take(q, at, v.within(int64(c.shape.limit())))
+		if c.take(q, at, v.within(limit)); !c.adds() && c.shape.ClipSquared == 0 {
+			v.skim(limit)
+		}
 	}
 	return v.length
 }

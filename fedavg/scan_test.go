@@ -127,6 +127,25 @@ func TestScanRefusesAFaultAtTheEnd(t *testing.T) {
 	}
 }
 
+// Scan passes over blocks without unpacking them, but over no coordinate that matters.
+func TestScanSeesEachCoordinate(t *testing.T) {
+	for _, bits := range []int{0, 8, 16} {
+		s := scanShape(4 * blockLength)
+		s.Bits = bits
+		p := scanPayload(s, 3, func(*Payload) {})
+		for _, first := range []int32{0, 127, 1<<15 - 1, MaxQ - 1, MaxQ} {
+			for _, x := range []int32{-128, 128, -1 << 15, MaxQ, -MaxQ, MaxQ + 1, -MaxQ - 1, -1 << 31} {
+				for _, at := range []int{blockLength, 3*blockLength - 1} {
+					v := p.Vectors[0]
+					v[0], v[at] = first, x
+					agree(t, s, p.Encode(), inPlace)
+					v[at] = 0
+				}
+			}
+		}
+	}
+}
+
 func TestStreamsHoldNoVector(t *testing.T) {
 	s := scanShape(1 << 20)
 	for name, format := range scanFormats {

@@ -16,7 +16,7 @@ import (
 // begins.
 func TestPartialsAreBounded(t *testing.T) {
 	const half = partialBytes / 16 // coordinates that take half of the room
-	p := PartialSums{byJob: map[string]*attemptPartials{}}
+	p := PartialSums{byJob: map[string]*attemptPartials{}, limit: partialBytes}
 	first, second := AttemptOf(&choirv1.RoundKey{Job: "a", Round: 1, Attempt: 1}),
 		AttemptOf(&choirv1.RoundKey{Job: "a", Round: 1, Attempt: 2})
 	adder := encoding.Plain(fedavg.Shape{Vectors: []int{half}})

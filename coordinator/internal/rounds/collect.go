@@ -150,7 +150,7 @@ func (k *Collector) run(ctx context.Context) {
 		}
 		k.busy <- struct{}{}
 		var g errgroup.Group
-		g.SetLimit(sumsThatFit(k.adder))
+		g.SetLimit(k.rounds.PartialSums.fit(k.adder))
 		for _, batch := range groups { // masks cancel only within a group
 			g.Go(func() error {
 				k.settle(ctx, batch, k.commit(ctx, batch))

@@ -192,7 +192,7 @@ func (m *merging) addUpdates(r *canon.Reader, b state.Batch, next updateReader) 
 // sumFor returns the sum to which the updates of a batch are added.
 func (m *merging) sumFor() encoding.Sum {
 	switch {
-	case m.sum.Count() == 0 || sumsThatFit(m.adder) == 1:
+	case m.sum.Count() == 0 || m.rounds.PartialSums.fit(m.adder) == 1:
 		return m.sum
 	case m.apart == nil:
 		m.apart = m.adder.NewSum()

@@ -12,11 +12,12 @@ import (
 // not read its own batches back. After a restart, and for batches of other coordinators, the leader
 // reads the blob instead.
 type PartialSums struct {
-	mu    sync.Mutex // guards byJob
+	mu    sync.Mutex // guards the fields below
+	limit int        // bytes of an attempt's sums
 	byJob map[string]*attemptPartials
 }
 
-// attemptPartials are the batches of a job's latest attempt, up to partialBytes.
+// attemptPartials are the batches of a job's latest attempt, within the limit.
 type attemptPartials struct {
 	key     Attempt
 	bytes   int
@@ -38,8 +39,12 @@ var spare state.Digest
 // from their blobs.
 const partialBytes = 64 << 20
 
-// sumsThatFit returns how many sums of a round may be in memory at once.
-func sumsThatFit(adder encoding.Adder) int { return max(1, partialBytes/max(1, adder.SumBytes())) }
+// fit returns how many sums of a round may be in memory at once.
+func (p *PartialSums) fit(adder encoding.Adder) int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return max(1, p.limit/max(1, adder.SumBytes()))
+}
 
 // Add keeps the sum of a committed batch if there is room. p then owns the sum.
 func (p *PartialSums) Add(key Attempt, batch state.Digest, one PartialSum) {
@@ -51,7 +56,7 @@ func (p *PartialSums) Add(key Attempt, batch state.Digest, one PartialSum) {
 		p.byJob[key.Job] = known
 	}
 	if _, twice := known.batches[batch]; twice ||
-		known.bytes > 0 && known.bytes+one.bytes > partialBytes {
+		known.bytes > 0 && known.bytes+one.bytes > p.limit {
 		return
 	}
 	known.bytes += one.bytes
@@ -77,7 +82,7 @@ func (p *PartialSums) evict(key Attempt, bytes int) encoding.Sum {
 	}
 	_, hasSpare := known.batches[spare]
 	for batch, one := range known.batches {
-		if batch == spare || !hasSpare && known.bytes+bytes > partialBytes {
+		if batch == spare || !hasSpare && known.bytes+bytes > p.limit {
 			known.bytes -= one.bytes
 			delete(known.batches, batch)
 			return one.Sum
@@ -104,7 +109,7 @@ func (rs *Rounds) ownSums(ctx context.Context, key Attempt) map[state.Digest]Par
 	rs.mu.Lock()
 	k := rs.collectors[key]
 	rs.mu.Unlock()
-	if k != nil && sumsThatFit(k.adder) == 1 {
+	if k != nil && rs.PartialSums.fit(k.adder) == 1 {
 		select {
 		case k.busy <- struct{}{}:
 			<-k.busy

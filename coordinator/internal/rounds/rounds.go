@@ -100,7 +100,8 @@ func New(
 	rs := &Rounds{
 		Proposer: log, Config: cfg, blobs: store, epochs: epochs, tasks: tasks,
 		Presence: NewPresence(), Declines: newDeclines(),
-		PartialSums: PartialSums{byJob: map[string]*attemptPartials{}},
+		PartialSums: PartialSums{byJob: map[string]*attemptPartials{}, limit: partialBytes},
+		plainBudget: plainBudget{limit: plainBytes},
 		jobs:        jobCache{byJob: map[string]*cachedJob{}},
 		verifying:   make(places, cfg.MaxUploads), collectors: map[Attempt]*Collector{},
 		steps:    semaphore.NewWeighted(cfg.forSteps()),
@@ -115,4 +116,14 @@ func New(
 	}
 	rs.loadPresence()
 	return rs, nil
+}
+
+// SetMemory replaces the bounds on the payloads and on an attempt's sums in memory. Tests thus take
+// the way of large models with small ones.
+func (rs *Rounds) SetMemory(bytes int) {
+	rs.plainBudget.mu.Lock()
+	defer rs.plainBudget.mu.Unlock()
+	rs.PartialSums.mu.Lock()
+	defer rs.PartialSums.mu.Unlock()
+	rs.plainBudget.limit, rs.PartialSums.limit = int64(bytes), bytes
 }

@@ -77,7 +77,7 @@ func (u *upload) receive(ctx context.Context, w *spooling) error {
 			return err
 		}
 	}
-	in := newTimedUpload(u.stream, chunkStall)
+	in := newTimedUpload(u.stream, int64(u.header.Size)-w.offset, chunkStall)
 	for size := int64(u.header.Size); w.offset < size; {
 		m, err := in.next(ctx)
 		if errors.Is(err, io.EOF) {
@@ -173,13 +173,19 @@ type received struct {
 	err error
 }
 
-// newTimedUpload reads one message ahead. Its goroutine ends with the stream, when the handler
-// returns.
-func newTimedUpload(stream choirv1.Nodes_UploadServer, within time.Duration) *timedUpload {
+// newTimedUpload reads chunks of so many bytes in all, one ahead. Its goroutine ends after them, or
+// with the stream, when the handler returns.
+func newTimedUpload(
+	stream choirv1.Nodes_UploadServer, bytes int64, within time.Duration,
+) *timedUpload {
 	p := &timedUpload{messages: make(chan received), within: within}
 	go func() {
-		for {
-			m, err := stream.Recv()
+		var last, spare []byte // the reader is done with a chunk when it takes the next
+		for bytes > 0 {
+			m := &choirv1.UploadRequest{Body: &choirv1.UploadRequest_Chunk{Chunk: spare[:0]}}
+			err := stream.RecvMsg(m)
+			last, spare = m.GetChunk(), last
+			bytes -= int64(len(last))
 			select {
 			case p.messages <- received{m, err}:
 			case <-stream.Context().Done():
@@ -193,7 +199,7 @@ func newTimedUpload(stream choirv1.Nodes_UploadServer, within time.Duration) *ti
 	return p
 }
 
-// next returns the next message.
+// next returns the next message. It is valid until the next call.
 func (p *timedUpload) next(ctx context.Context) (*choirv1.UploadRequest, error) {
 	timer := time.NewTimer(p.within)
 	defer timer.Stop()

@@ -28,22 +28,21 @@ type VerifiedUpdate struct {
 	room     places       // the collector's, in which it has a place
 }
 
-const (
-	plainLargest = 8 << 20  // bytes of a payload that may stay in memory until its batch is committed
-	plainBytes   = 64 << 20 // of all such payloads, in all jobs
-)
+// plainBytes bounds the payloads, of all jobs, that stay in memory until their batch is committed.
+// One may take an eighth of it.
+const plainBytes = 64 << 20
 
-// plainBudget bounds the payloads in memory. The zero value has all of plainBytes left.
+// plainBudget counts the bytes of these payloads.
 type plainBudget struct {
-	mu   sync.Mutex
-	used int64
+	mu          sync.Mutex
+	used, limit int64
 }
 
 // take reports whether a payload may be kept, and then counts it.
 func (b *plainBudget) take(size int64) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if size > plainLargest || b.used+size > plainBytes {
+	if size > b.limit/8 || b.used+size > b.limit {
 		return false
 	}
 	b.used += size

@@ -5,6 +5,8 @@ package packed
 import (
 	"encoding/binary"
 	"fmt"
+	"math"
+	"math/bits"
 )
 
 // Int is the type of integers that can be packed.
@@ -20,6 +22,17 @@ func CheckWidth[T Int](width int, bits uint64) error {
 		return fmt.Errorf("integers of width %d do not fit 32 bits", width)
 	}
 	return nil
+}
+
+// Bits returns what Unpack would, for an even number of four-byte integers, without unpacking them.
+// The result has the same length in bits, but may differ below its highest.
+func Bits(body []byte) uint64 {
+	var edges uint64 // has the bits that differ from the next higher one
+	for ; len(body) >= 8; body = body[8:] {
+		pair := binary.LittleEndian.Uint64(body)
+		edges |= pair ^ pair>>1
+	}
+	return 1<<bits.Len64((edges|edges>>32)&math.MaxInt32) - 1
 }
 
 // Unpack reads len(v) integers of a width and returns the union of their bits, with negative

@@ -46,16 +46,17 @@ func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 }
 
 // Unmarshal copies a chunk out of the buffers in which it arrived, if it is the first field of its
-// message. gRPC's codec reads all other messages, also malformed ones.
+// message. gRPC's codec reads all other messages, also malformed ones. An upload's chunk goes into
+// the memory of the chunk that v has.
 func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
 	switch m := v.(type) {
 	case *choirv1.UploadRequest:
-		if chunk, rest := firstBytes(data, 2); chunk != nil {
+		if chunk, rest := firstBytes(data, 2, m.GetChunk()); chunk != nil {
 			m.Body = &choirv1.UploadRequest_Chunk{Chunk: chunk}
 			return merge(m, rest)
 		}
 	case *choirv1.BlobChunk:
-		if chunk, rest := firstBytes(data, 1); chunk != nil {
+		if chunk, rest := firstBytes(data, 1, nil); chunk != nil {
 			m.Reset()
 			m.Data = chunk
 			return merge(m, rest)
@@ -70,8 +71,9 @@ func merge(m proto.Message, rest []byte) error {
 }
 
 // firstBytes returns the bytes of the given field and the rest of the message after it. It returns
-// nil if the message does not begin with that field, or is malformed.
-func firstBytes(data mem.BufferSlice, field protowire.Number) (chunk, rest []byte) {
+// nil if the message does not begin with that field, or is malformed. The bytes go into room if
+// they fit.
+func firstBytes(data mem.BufferSlice, field protowire.Number, room []byte) (chunk, rest []byte) {
 	r := data.Reader()
 	defer r.Close()
 	tag := protowire.AppendTag(nil, field, protowire.BytesType)
@@ -84,7 +86,10 @@ func firstBytes(data mem.BufferSlice, field protowire.Number) (chunk, rest []byt
 	if err != nil || size > uint64(r.Remaining()) {
 		return nil, nil
 	}
-	chunk, rest = make([]byte, size), make([]byte, r.Remaining()-int(size))
+	if room == nil || uint64(cap(room)) < size {
+		room = make([]byte, size)
+	}
+	chunk, rest = room[:size], make([]byte, r.Remaining()-int(size))
 	for _, part := range [][]byte{chunk, rest} {
 		if _, err := io.ReadFull(r, part); err != nil {
 			return nil, nil
