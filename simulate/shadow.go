@@ -14,7 +14,7 @@ func (e *engine) startFromShadow(m *mathRound) (file []byte, err error) {
 	if !shadow.Follows(e.trial.algorithm, uint64(m.number)) {
 		return nil, nil
 	}
-	return e.trial.encodeModel(m.start)
+	return e.trial.roundFile(m.start)
 }
 
 // moveShadow moves the file that a round trained from toward the new model, as a leader does.
@@ -24,7 +24,7 @@ func (e *engine) moveShadow(round int, file []byte) error {
 	if t.noteDifference(round, 0); file == nil {
 		return nil
 	}
-	exact, err := t.encodeModel(e.global)
+	exact, err := t.roundFile(e.global)
 	if err != nil {
 		return err
 	}
@@ -39,6 +39,17 @@ func (e *engine) moveShadow(round int, file []byte) error {
 	e.shadow = m.Params
 	t.noteDifference(round, int64(len(difference)))
 	return nil
+}
+
+// roundFile returns a model as an experiment's nodes get it. It has no schema, so it needs no
+// statistics, which some data sets lack.
+func (t *trial) roundFile(params []float32) ([]byte, error) {
+	m := model.Model{Network: t.algorithm.Network}
+	if t.trainers != nil {
+		m = *t.trainers.first
+	}
+	m.Params = params
+	return m.Encode()
 }
 
 // differences has the bytes of the difference that each round ended with, under the adaptive codec.
