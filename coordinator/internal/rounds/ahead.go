@@ -49,7 +49,7 @@ func (rs *Rounds) nextOf(s *state.State, j *state.Job, r *state.Round) (next nex
 	spec := j.MustSpec()
 	sampled := r.Fleet > state.MaxMasked || spec.Goal > 0 && spec.Goal < r.Fleet
 	if r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN || r.Number >= spec.Rounds || sampled ||
-		rs.Config.Available != nil || jobspec.Declare(spec).Privacy.Protects() {
+		rs.Config.Available != nil || jobspec.Declare(spec).PaysAttempts {
 		return next
 	}
 	p, err := rs.ParsedJob(j)

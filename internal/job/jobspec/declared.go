@@ -27,6 +27,8 @@ type Declared struct {
 	Masks                    mechanism.Masks
 	// whether each set of nodes whose masked sum was unmasked must stay together for the whole job
 	FixedGroups bool
+	// whether each attempt spends privacy budget, even if it fails
+	PaysAttempts bool
 
 	exact  bool   // a node's gradients follow from the model and its rows alone
 	period uint64 // training rounds of each run of a recurring job
@@ -57,7 +59,7 @@ func Declare(spec *choirv1.JobSpec) Declared {
 		(sections.Strategy.Name == "fedsgd" || sections.Local.Optimiser.Kind == "gd")
 	if p.Protects() {
 		d.Terms, d.LeastEvaluated = string(sections.Privacy), math.MaxInt64
-		d.NodesEvaluate, d.Synthetic = false, unvalidated
+		d.NodesEvaluate, d.Synthetic, d.PaysAttempts = false, unvalidated, true
 	}
 	return d
 }

@@ -13,7 +13,8 @@ import (
 
 // A new field of a task must enter the digest, or be listed here.
 func TestWorkDigestCoversTheTask(t *testing.T) {
-	ignored := []protoreflect.Name{"keys", "signatures", "remaining_ms", "protocol", "grouped"}
+	ignored := []protoreflect.Name{"keys", "signatures", "remaining_ms", "protocol", "grouped",
+		"next", "shadowed"}
 	fields := (&choirv1.Task{}).ProtoReflect().Descriptor().Fields()
 	for i := range fields.Len() {
 		f, task := fields.Get(i), &choirv1.Task{}
@@ -84,5 +85,22 @@ func TestWhichSumsRepeat(t *testing.T) {
 			!d.Repeats(choirv1.RoundKind_ROUND_KIND_EVALUATE, 7) {
 			t.Errorf("%s: training repeats %v, fixed groups %v", name, got, d.FixedGroups)
 		}
+	}
+}
+
+// Keys that are signed ahead serve one attempt of one job, whatever its model, and no other.
+func TestAheadDigestNamesTheAttemptAndNoModel(t *testing.T) {
+	key := &choirv1.RoundKey{Job: "j", Round: 2, Attempt: 1}
+	seen := map[[32]byte]bool{WorkDigest(&choirv1.Task{Key: key}): true}
+	for _, task := range []*choirv1.Task{{}, {Cluster: "c"}, {Kind: 1},
+		{Job: &choirv1.JobSpec{Seed: 1}}} {
+		seen[AheadDigest(task, key)] = true
+	}
+	for _, other := range []*choirv1.RoundKey{{Job: "k", Round: 2, Attempt: 1},
+		{Job: "j", Round: 3, Attempt: 1}, {Job: "j", Round: 2, Attempt: 2}} {
+		seen[AheadDigest(&choirv1.Task{}, other)] = true
+	}
+	if len(seen) != 8 || !seen[AheadDigest(&choirv1.Task{Model: []byte{1}, Seed: 1}, key)] {
+		t.Errorf("%d different digests, want 8 and none for another model", len(seen))
 	}
 }
