@@ -99,6 +99,19 @@ var fieldVersions = map[protoreflect.FullName]uint32{
 
 	"choir.v1.JobSpec.longest_ms": protocol.V3,
 
+	"choir.v1.Command.act":              protocol.V3,
+	"choir.v1.Act.name":                 protocol.V3,
+	"choir.v1.Act.role":                 protocol.V3,
+	"choir.v1.Act.key":                  protocol.V3,
+	"choir.v1.Act.certificate":          protocol.V3,
+	"choir.v1.Act.time_ms":              protocol.V3,
+	"choir.v1.RevokePerson.certificate": protocol.V3,
+	"choir.v1.SubmitJob.reads":          protocol.V3,
+	"choir.v1.Reads.table":              protocol.V3,
+	"choir.v1.Reads.columns":            protocol.V3,
+	"choir.v1.Reads.more_columns":       protocol.V3,
+	"choir.v1.Reads.label":              protocol.V3,
+
 	"choir.v1.CloseRound.shadow":       protocol.V3,
 	"choir.v1.Shadow.blob":             protocol.V3,
 	"choir.v1.Shadow.bytes":            protocol.V3,

@@ -5455,7 +5455,8 @@ func (*RevokeNodeReply) Descriptor() ([]byte, []int) {
 
 type RevokePersonRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Fingerprint   string                 `protobuf:"bytes,1,opt,name=fingerprint,proto3" json:"fingerprint,omitempty"`
+	Fingerprint   string                 `protobuf:"bytes,1,opt,name=fingerprint,proto3" json:"fingerprint,omitempty"`  // SHA-256 of the certificate in hex
+	Certificate   []byte                 `protobuf:"bytes,50,opt,name=certificate,proto3" json:"certificate,omitempty"` // DER, if the caller has it: the log then names its holder
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5495,6 +5496,13 @@ func (x *RevokePersonRequest) GetFingerprint() string {
 		return x.Fingerprint
 	}
 	return ""
+}
+
+func (x *RevokePersonRequest) GetCertificate() []byte {
+	if x != nil {
+		return x.Certificate
+	}
+	return nil
 }
 
 type RevokePersonReply struct {
@@ -7279,11 +7287,13 @@ type JobStatus struct {
 	Slow      []*SlowNode `protobuf:"bytes,20,rep,name=slow,proto3" json:"slow,omitempty"`
 	SlowNodes uint32      `protobuf:"varint,21,opt,name=slow_nodes,json=slowNodes,proto3" json:"slow_nodes,omitempty"` // number of all such nodes
 	// the following fields are not set in a list of several jobs
-	Algorithm     []byte   `protobuf:"bytes,22,opt,name=algorithm,proto3" json:"algorithm,omitempty"`                        // as in JobSpec
-	LastRound     uint64   `protobuf:"varint,23,opt,name=last_round,json=lastRound,proto3" json:"last_round,omitempty"`      // last training round that is planned
-	Patience      uint32   `protobuf:"varint,24,opt,name=patience,proto3" json:"patience,omitempty"`                         // as in JobSpec
-	MinGainPpm    uint32   `protobuf:"varint,25,opt,name=min_gain_ppm,json=minGainPpm,proto3" json:"min_gain_ppm,omitempty"` // as in JobSpec
-	Notes         []string `protobuf:"bytes,26,rep,name=notes,proto3" json:"notes,omitempty"`                                // how the training ended, and what to do about it
+	Algorithm  []byte   `protobuf:"bytes,22,opt,name=algorithm,proto3" json:"algorithm,omitempty"`                        // as in JobSpec
+	LastRound  uint64   `protobuf:"varint,23,opt,name=last_round,json=lastRound,proto3" json:"last_round,omitempty"`      // last training round that is planned
+	Patience   uint32   `protobuf:"varint,24,opt,name=patience,proto3" json:"patience,omitempty"`                         // as in JobSpec
+	MinGainPpm uint32   `protobuf:"varint,25,opt,name=min_gain_ppm,json=minGainPpm,proto3" json:"min_gain_ppm,omitempty"` // as in JobSpec
+	Notes      []string `protobuf:"bytes,26,rep,name=notes,proto3" json:"notes,omitempty"`                                // how the training ended, and what to do about it
+	// records of the audit log that make up its terms and their approval; only GetJob sets them
+	TermRecords   [][]byte `protobuf:"bytes,50,rep,name=term_records,json=termRecords,proto3" json:"term_records,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7489,6 +7499,13 @@ func (x *JobStatus) GetMinGainPpm() uint32 {
 func (x *JobStatus) GetNotes() []string {
 	if x != nil {
 		return x.Notes
+	}
+	return nil
+}
+
+func (x *JobStatus) GetTermRecords() [][]byte {
+	if x != nil {
+		return x.TermRecords
 	}
 	return nil
 }
@@ -8297,6 +8314,7 @@ type Policy struct {
 	NextDecision    uint64                 `protobuf:"varint,4,opt,name=next_decision,json=nextDecision,proto3" json:"next_decision,omitempty"` // number that the next decision must have
 	HideAmong       uint32                 `protobuf:"varint,5,opt,name=hide_among,json=hideAmong,proto3" json:"hide_among,omitempty"`          // rounds need masked updates with at least this; 0: plain ones will do
 	Colluders       uint32                 `protobuf:"varint,6,opt,name=colluders,proto3" json:"colluders,omitempty"`                           // with hide_among: the least number that the masks must withstand
+	Protocol        uint32                 `protobuf:"varint,50,opt,name=protocol,proto3" json:"protocol,omitempty"`                            // version in force; older coordinators tell none
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -8369,6 +8387,13 @@ func (x *Policy) GetHideAmong() uint32 {
 func (x *Policy) GetColluders() uint32 {
 	if x != nil {
 		return x.Colluders
+	}
+	return 0
+}
+
+func (x *Policy) GetProtocol() uint32 {
+	if x != nil {
+		return x.Protocol
 	}
 	return 0
 }
@@ -9386,6 +9411,7 @@ type Command struct {
 	//	*Command_FixGroups
 	//	*Command_FixSharers
 	Body          isCommand_Body `protobuf_oneof:"body"`
+	Act           *Act           `protobuf:"bytes,50,opt,name=act,proto3" json:"act,omitempty"` // who asked for it; absent if no person did, and before protocol 3
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9749,6 +9775,13 @@ func (x *Command) GetFixSharers() *FixSharers {
 	return nil
 }
 
+func (x *Command) GetAct() *Act {
+	if x != nil {
+		return x.Act
+	}
+	return nil
+}
+
 type isCommand_Body interface {
 	isCommand_Body()
 }
@@ -9963,6 +9996,83 @@ func (*Command_FixGroups) isCommand_Body() {}
 
 func (*Command_FixSharers) isCommand_Body() {}
 
+// Act is the person whose call made a command, as its verified certificate names it.
+type Act struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Role          string                 `protobuf:"bytes,2,opt,name=role,proto3" json:"role,omitempty"`
+	Key           []byte                 `protobuf:"bytes,3,opt,name=key,proto3" json:"key,omitempty"`                      // SHA-256 of the public key
+	Certificate   []byte                 `protobuf:"bytes,4,opt,name=certificate,proto3" json:"certificate,omitempty"`      // SHA-256 of the certificate
+	TimeMs        int64                  `protobuf:"varint,5,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // the coordinator's clock
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Act) Reset() {
+	*x = Act{}
+	mi := &file_choir_v1_choir_proto_msgTypes[125]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Act) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Act) ProtoMessage() {}
+
+func (x *Act) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[125]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Act.ProtoReflect.Descriptor instead.
+func (*Act) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{125}
+}
+
+func (x *Act) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Act) GetRole() string {
+	if x != nil {
+		return x.Role
+	}
+	return ""
+}
+
+func (x *Act) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *Act) GetCertificate() []byte {
+	if x != nil {
+		return x.Certificate
+	}
+	return nil
+}
+
+func (x *Act) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
 // RestoreCluster replaces all coordinators, which are lost, by one new coordinator.
 type RestoreCluster struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -9973,7 +10083,7 @@ type RestoreCluster struct {
 
 func (x *RestoreCluster) Reset() {
 	*x = RestoreCluster{}
-	mi := &file_choir_v1_choir_proto_msgTypes[125]
+	mi := &file_choir_v1_choir_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9985,7 +10095,7 @@ func (x *RestoreCluster) String() string {
 func (*RestoreCluster) ProtoMessage() {}
 
 func (x *RestoreCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[125]
+	mi := &file_choir_v1_choir_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9998,7 +10108,7 @@ func (x *RestoreCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreCluster.ProtoReflect.Descriptor instead.
 func (*RestoreCluster) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{125}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *RestoreCluster) GetRecord() []byte {
@@ -10021,7 +10131,7 @@ type Genesis struct {
 
 func (x *Genesis) Reset() {
 	*x = Genesis{}
-	mi := &file_choir_v1_choir_proto_msgTypes[126]
+	mi := &file_choir_v1_choir_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10033,7 +10143,7 @@ func (x *Genesis) String() string {
 func (*Genesis) ProtoMessage() {}
 
 func (x *Genesis) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[126]
+	mi := &file_choir_v1_choir_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10046,7 +10156,7 @@ func (x *Genesis) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Genesis.ProtoReflect.Descriptor instead.
 func (*Genesis) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{126}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *Genesis) GetCluster() string {
@@ -10095,7 +10205,7 @@ type CoordinatorEntry struct {
 
 func (x *CoordinatorEntry) Reset() {
 	*x = CoordinatorEntry{}
-	mi := &file_choir_v1_choir_proto_msgTypes[127]
+	mi := &file_choir_v1_choir_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10107,7 +10217,7 @@ func (x *CoordinatorEntry) String() string {
 func (*CoordinatorEntry) ProtoMessage() {}
 
 func (x *CoordinatorEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[127]
+	mi := &file_choir_v1_choir_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10120,7 +10230,7 @@ func (x *CoordinatorEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CoordinatorEntry.ProtoReflect.Descriptor instead.
 func (*CoordinatorEntry) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{127}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *CoordinatorEntry) GetName() string {
@@ -10153,7 +10263,7 @@ type AnnounceEpoch struct {
 
 func (x *AnnounceEpoch) Reset() {
 	*x = AnnounceEpoch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[128]
+	mi := &file_choir_v1_choir_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10165,7 +10275,7 @@ func (x *AnnounceEpoch) String() string {
 func (*AnnounceEpoch) ProtoMessage() {}
 
 func (x *AnnounceEpoch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[128]
+	mi := &file_choir_v1_choir_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10178,7 +10288,7 @@ func (x *AnnounceEpoch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnnounceEpoch.ProtoReflect.Descriptor instead.
 func (*AnnounceEpoch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{128}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *AnnounceEpoch) GetKey() *EpochKey {
@@ -10202,7 +10312,7 @@ type CreateToken struct {
 
 func (x *CreateToken) Reset() {
 	*x = CreateToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[129]
+	mi := &file_choir_v1_choir_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10214,7 +10324,7 @@ func (x *CreateToken) String() string {
 func (*CreateToken) ProtoMessage() {}
 
 func (x *CreateToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[129]
+	mi := &file_choir_v1_choir_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10227,7 +10337,7 @@ func (x *CreateToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateToken.ProtoReflect.Descriptor instead.
 func (*CreateToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{129}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *CreateToken) GetId() string {
@@ -10285,7 +10395,7 @@ type Enrol struct {
 
 func (x *Enrol) Reset() {
 	*x = Enrol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[130]
+	mi := &file_choir_v1_choir_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10297,7 +10407,7 @@ func (x *Enrol) String() string {
 func (*Enrol) ProtoMessage() {}
 
 func (x *Enrol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[130]
+	mi := &file_choir_v1_choir_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10310,7 +10420,7 @@ func (x *Enrol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Enrol.ProtoReflect.Descriptor instead.
 func (*Enrol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{130}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *Enrol) GetTokenId() string {
@@ -10355,13 +10465,14 @@ type SubmitJob struct {
 	By            string                 `protobuf:"bytes,20,opt,name=by,proto3" json:"by,omitempty"`             // name of the operator; required if the specification names a first model
 	Prices        *Prices                `protobuf:"bytes,21,opt,name=prices,proto3" json:"prices,omitempty"`     // empty without protection; absent in older logs
 	Baseline      *Baseline              `protobuf:"bytes,22,opt,name=baseline,proto3" json:"baseline,omitempty"` // of a job with every_ms, if its model has a release
+	Reads         *Reads                 `protobuf:"bytes,50,opt,name=reads,proto3" json:"reads,omitempty"`       // absent before protocol 3
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SubmitJob) Reset() {
 	*x = SubmitJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[131]
+	mi := &file_choir_v1_choir_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10373,7 +10484,7 @@ func (x *SubmitJob) String() string {
 func (*SubmitJob) ProtoMessage() {}
 
 func (x *SubmitJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[131]
+	mi := &file_choir_v1_choir_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10386,7 +10497,7 @@ func (x *SubmitJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJob.ProtoReflect.Descriptor instead.
 func (*SubmitJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{131}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *SubmitJob) GetSpec() *JobSpec {
@@ -10424,6 +10535,82 @@ func (x *SubmitJob) GetBaseline() *Baseline {
 	return nil
 }
 
+func (x *SubmitJob) GetReads() *Reads {
+	if x != nil {
+		return x.Reads
+	}
+	return nil
+}
+
+// Reads says what a job reads on nodes, for its terms. It is empty for a job without a schema.
+type Reads struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Table         string                 `protobuf:"bytes,1,opt,name=table,proto3" json:"table,omitempty"`
+	Columns       []string               `protobuf:"bytes,2,rep,name=columns,proto3" json:"columns,omitempty"`
+	MoreColumns   uint32                 `protobuf:"varint,3,opt,name=more_columns,json=moreColumns,proto3" json:"more_columns,omitempty"` // number of further columns, whose names do not fit
+	Label         string                 `protobuf:"bytes,4,opt,name=label,proto3" json:"label,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Reads) Reset() {
+	*x = Reads{}
+	mi := &file_choir_v1_choir_proto_msgTypes[133]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Reads) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Reads) ProtoMessage() {}
+
+func (x *Reads) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[133]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Reads.ProtoReflect.Descriptor instead.
+func (*Reads) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{133}
+}
+
+func (x *Reads) GetTable() string {
+	if x != nil {
+		return x.Table
+	}
+	return ""
+}
+
+func (x *Reads) GetColumns() []string {
+	if x != nil {
+		return x.Columns
+	}
+	return nil
+}
+
+func (x *Reads) GetMoreColumns() uint32 {
+	if x != nil {
+		return x.MoreColumns
+	}
+	return 0
+}
+
+func (x *Reads) GetLabel() string {
+	if x != nil {
+		return x.Label
+	}
+	return ""
+}
+
 // Prices are Renyi divergences at the orders of privacy/dp, in units of 2^-32.
 type Prices struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -10436,7 +10623,7 @@ type Prices struct {
 
 func (x *Prices) Reset() {
 	*x = Prices{}
-	mi := &file_choir_v1_choir_proto_msgTypes[132]
+	mi := &file_choir_v1_choir_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10448,7 +10635,7 @@ func (x *Prices) String() string {
 func (*Prices) ProtoMessage() {}
 
 func (x *Prices) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[132]
+	mi := &file_choir_v1_choir_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10461,7 +10648,7 @@ func (x *Prices) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Prices.ProtoReflect.Descriptor instead.
 func (*Prices) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{132}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *Prices) GetEntry() []int64 {
@@ -10507,7 +10694,7 @@ type OpenRound struct {
 
 func (x *OpenRound) Reset() {
 	*x = OpenRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[133]
+	mi := &file_choir_v1_choir_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10519,7 +10706,7 @@ func (x *OpenRound) String() string {
 func (*OpenRound) ProtoMessage() {}
 
 func (x *OpenRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[133]
+	mi := &file_choir_v1_choir_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10532,7 +10719,7 @@ func (x *OpenRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenRound.ProtoReflect.Descriptor instead.
 func (*OpenRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{133}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *OpenRound) GetKey() *RoundKey {
@@ -10635,7 +10822,7 @@ type FixGroups struct {
 
 func (x *FixGroups) Reset() {
 	*x = FixGroups{}
-	mi := &file_choir_v1_choir_proto_msgTypes[134]
+	mi := &file_choir_v1_choir_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10647,7 +10834,7 @@ func (x *FixGroups) String() string {
 func (*FixGroups) ProtoMessage() {}
 
 func (x *FixGroups) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[134]
+	mi := &file_choir_v1_choir_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10660,7 +10847,7 @@ func (x *FixGroups) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FixGroups.ProtoReflect.Descriptor instead.
 func (*FixGroups) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{134}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *FixGroups) GetKey() *RoundKey {
@@ -10716,7 +10903,7 @@ type GroupTerms struct {
 
 func (x *GroupTerms) Reset() {
 	*x = GroupTerms{}
-	mi := &file_choir_v1_choir_proto_msgTypes[135]
+	mi := &file_choir_v1_choir_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10728,7 +10915,7 @@ func (x *GroupTerms) String() string {
 func (*GroupTerms) ProtoMessage() {}
 
 func (x *GroupTerms) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[135]
+	mi := &file_choir_v1_choir_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10741,7 +10928,7 @@ func (x *GroupTerms) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupTerms.ProtoReflect.Descriptor instead.
 func (*GroupTerms) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{135}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *GroupTerms) GetThreshold() uint32 {
@@ -10779,7 +10966,7 @@ type FixSharers struct {
 
 func (x *FixSharers) Reset() {
 	*x = FixSharers{}
-	mi := &file_choir_v1_choir_proto_msgTypes[136]
+	mi := &file_choir_v1_choir_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10791,7 +10978,7 @@ func (x *FixSharers) String() string {
 func (*FixSharers) ProtoMessage() {}
 
 func (x *FixSharers) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[136]
+	mi := &file_choir_v1_choir_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10804,7 +10991,7 @@ func (x *FixSharers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FixSharers.ProtoReflect.Descriptor instead.
 func (*FixSharers) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{136}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *FixSharers) GetKey() *RoundKey {
@@ -10850,7 +11037,7 @@ type AcceptBatch struct {
 
 func (x *AcceptBatch) Reset() {
 	*x = AcceptBatch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[137]
+	mi := &file_choir_v1_choir_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10862,7 +11049,7 @@ func (x *AcceptBatch) String() string {
 func (*AcceptBatch) ProtoMessage() {}
 
 func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[137]
+	mi := &file_choir_v1_choir_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10875,7 +11062,7 @@ func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptBatch.ProtoReflect.Descriptor instead.
 func (*AcceptBatch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{137}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *AcceptBatch) GetKey() *RoundKey {
@@ -10938,7 +11125,7 @@ type Accepted struct {
 
 func (x *Accepted) Reset() {
 	*x = Accepted{}
-	mi := &file_choir_v1_choir_proto_msgTypes[138]
+	mi := &file_choir_v1_choir_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10950,7 +11137,7 @@ func (x *Accepted) String() string {
 func (*Accepted) ProtoMessage() {}
 
 func (x *Accepted) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[138]
+	mi := &file_choir_v1_choir_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10963,7 +11150,7 @@ func (x *Accepted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accepted.ProtoReflect.Descriptor instead.
 func (*Accepted) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{138}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *Accepted) GetNode() string {
@@ -10999,7 +11186,7 @@ type CutRound struct {
 
 func (x *CutRound) Reset() {
 	*x = CutRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[139]
+	mi := &file_choir_v1_choir_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11011,7 +11198,7 @@ func (x *CutRound) String() string {
 func (*CutRound) ProtoMessage() {}
 
 func (x *CutRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[139]
+	mi := &file_choir_v1_choir_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11024,7 +11211,7 @@ func (x *CutRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CutRound.ProtoReflect.Descriptor instead.
 func (*CutRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{139}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *CutRound) GetKey() *RoundKey {
@@ -11068,7 +11255,7 @@ type Charge struct {
 
 func (x *Charge) Reset() {
 	*x = Charge{}
-	mi := &file_choir_v1_choir_proto_msgTypes[140]
+	mi := &file_choir_v1_choir_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11080,7 +11267,7 @@ func (x *Charge) String() string {
 func (*Charge) ProtoMessage() {}
 
 func (x *Charge) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[140]
+	mi := &file_choir_v1_choir_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11093,7 +11280,7 @@ func (x *Charge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Charge.ProtoReflect.Descriptor instead.
 func (*Charge) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{140}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *Charge) GetKey() *RoundKey {
@@ -11156,7 +11343,7 @@ type CloseRound struct {
 
 func (x *CloseRound) Reset() {
 	*x = CloseRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[141]
+	mi := &file_choir_v1_choir_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11168,7 +11355,7 @@ func (x *CloseRound) String() string {
 func (*CloseRound) ProtoMessage() {}
 
 func (x *CloseRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[141]
+	mi := &file_choir_v1_choir_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11181,7 +11368,7 @@ func (x *CloseRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseRound.ProtoReflect.Descriptor instead.
 func (*CloseRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{141}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *CloseRound) GetKey() *RoundKey {
@@ -11281,7 +11468,7 @@ type Shadow struct {
 
 func (x *Shadow) Reset() {
 	*x = Shadow{}
-	mi := &file_choir_v1_choir_proto_msgTypes[142]
+	mi := &file_choir_v1_choir_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11293,7 +11480,7 @@ func (x *Shadow) String() string {
 func (*Shadow) ProtoMessage() {}
 
 func (x *Shadow) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[142]
+	mi := &file_choir_v1_choir_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11306,7 +11493,7 @@ func (x *Shadow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shadow.ProtoReflect.Descriptor instead.
 func (*Shadow) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{142}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *Shadow) GetBlob() []byte {
@@ -11353,7 +11540,7 @@ type AbandonRound struct {
 
 func (x *AbandonRound) Reset() {
 	*x = AbandonRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[143]
+	mi := &file_choir_v1_choir_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11365,7 +11552,7 @@ func (x *AbandonRound) String() string {
 func (*AbandonRound) ProtoMessage() {}
 
 func (x *AbandonRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[143]
+	mi := &file_choir_v1_choir_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11378,7 +11565,7 @@ func (x *AbandonRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbandonRound.ProtoReflect.Descriptor instead.
 func (*AbandonRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{143}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *AbandonRound) GetKey() *RoundKey {
@@ -11442,7 +11629,7 @@ type PublishRelease struct {
 
 func (x *PublishRelease) Reset() {
 	*x = PublishRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[144]
+	mi := &file_choir_v1_choir_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11454,7 +11641,7 @@ func (x *PublishRelease) String() string {
 func (*PublishRelease) ProtoMessage() {}
 
 func (x *PublishRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[144]
+	mi := &file_choir_v1_choir_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11467,7 +11654,7 @@ func (x *PublishRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishRelease.ProtoReflect.Descriptor instead.
 func (*PublishRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{144}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *PublishRelease) GetJob() string {
@@ -11546,7 +11733,7 @@ type RecordIncident struct {
 
 func (x *RecordIncident) Reset() {
 	*x = RecordIncident{}
-	mi := &file_choir_v1_choir_proto_msgTypes[145]
+	mi := &file_choir_v1_choir_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11558,7 +11745,7 @@ func (x *RecordIncident) String() string {
 func (*RecordIncident) ProtoMessage() {}
 
 func (x *RecordIncident) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[145]
+	mi := &file_choir_v1_choir_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11571,7 +11758,7 @@ func (x *RecordIncident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordIncident.ProtoReflect.Descriptor instead.
 func (*RecordIncident) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{145}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *RecordIncident) GetKey() *RoundKey {
@@ -11618,7 +11805,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[146]
+	mi := &file_choir_v1_choir_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11630,7 +11817,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[146]
+	mi := &file_choir_v1_choir_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11643,7 +11830,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{146}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *RevokeToken) GetId() string {
@@ -11662,7 +11849,7 @@ type RevokeNode struct {
 
 func (x *RevokeNode) Reset() {
 	*x = RevokeNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[147]
+	mi := &file_choir_v1_choir_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11674,7 +11861,7 @@ func (x *RevokeNode) String() string {
 func (*RevokeNode) ProtoMessage() {}
 
 func (x *RevokeNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[147]
+	mi := &file_choir_v1_choir_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11687,7 +11874,7 @@ func (x *RevokeNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNode.ProtoReflect.Descriptor instead.
 func (*RevokeNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{147}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *RevokeNode) GetName() string {
@@ -11700,13 +11887,14 @@ func (x *RevokeNode) GetName() string {
 type RevokePerson struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Fingerprint   []byte                 `protobuf:"bytes,1,opt,name=fingerprint,proto3" json:"fingerprint,omitempty"`
+	Certificate   []byte                 `protobuf:"bytes,50,opt,name=certificate,proto3" json:"certificate,omitempty"` // DER; may be empty
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RevokePerson) Reset() {
 	*x = RevokePerson{}
-	mi := &file_choir_v1_choir_proto_msgTypes[148]
+	mi := &file_choir_v1_choir_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11718,7 +11906,7 @@ func (x *RevokePerson) String() string {
 func (*RevokePerson) ProtoMessage() {}
 
 func (x *RevokePerson) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[148]
+	mi := &file_choir_v1_choir_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11731,12 +11919,19 @@ func (x *RevokePerson) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePerson.ProtoReflect.Descriptor instead.
 func (*RevokePerson) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{148}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *RevokePerson) GetFingerprint() []byte {
 	if x != nil {
 		return x.Fingerprint
+	}
+	return nil
+}
+
+func (x *RevokePerson) GetCertificate() []byte {
+	if x != nil {
+		return x.Certificate
 	}
 	return nil
 }
@@ -11756,7 +11951,7 @@ type RequestJoin struct {
 
 func (x *RequestJoin) Reset() {
 	*x = RequestJoin{}
-	mi := &file_choir_v1_choir_proto_msgTypes[149]
+	mi := &file_choir_v1_choir_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11768,7 +11963,7 @@ func (x *RequestJoin) String() string {
 func (*RequestJoin) ProtoMessage() {}
 
 func (x *RequestJoin) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[149]
+	mi := &file_choir_v1_choir_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11781,7 +11976,7 @@ func (x *RequestJoin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestJoin.ProtoReflect.Descriptor instead.
 func (*RequestJoin) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{149}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *RequestJoin) GetTokenId() string {
@@ -11845,7 +12040,7 @@ type ApproveCoordinator struct {
 
 func (x *ApproveCoordinator) Reset() {
 	*x = ApproveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[150]
+	mi := &file_choir_v1_choir_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11857,7 +12052,7 @@ func (x *ApproveCoordinator) String() string {
 func (*ApproveCoordinator) ProtoMessage() {}
 
 func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[150]
+	mi := &file_choir_v1_choir_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11870,7 +12065,7 @@ func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinator.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{150}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *ApproveCoordinator) GetName() string {
@@ -11911,7 +12106,7 @@ type RemoveCoordinator struct {
 
 func (x *RemoveCoordinator) Reset() {
 	*x = RemoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[151]
+	mi := &file_choir_v1_choir_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11923,7 +12118,7 @@ func (x *RemoveCoordinator) String() string {
 func (*RemoveCoordinator) ProtoMessage() {}
 
 func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[151]
+	mi := &file_choir_v1_choir_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11936,7 +12131,7 @@ func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinator.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{151}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *RemoveCoordinator) GetName() string {
@@ -11965,7 +12160,7 @@ type SignRoster struct {
 
 func (x *SignRoster) Reset() {
 	*x = SignRoster{}
-	mi := &file_choir_v1_choir_proto_msgTypes[152]
+	mi := &file_choir_v1_choir_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11977,7 +12172,7 @@ func (x *SignRoster) String() string {
 func (*SignRoster) ProtoMessage() {}
 
 func (x *SignRoster) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[152]
+	mi := &file_choir_v1_choir_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11990,7 +12185,7 @@ func (x *SignRoster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignRoster.ProtoReflect.Descriptor instead.
 func (*SignRoster) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{152}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *SignRoster) GetVersion() uint64 {
@@ -12029,7 +12224,7 @@ type ControlJob struct {
 
 func (x *ControlJob) Reset() {
 	*x = ControlJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[153]
+	mi := &file_choir_v1_choir_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12041,7 +12236,7 @@ func (x *ControlJob) String() string {
 func (*ControlJob) ProtoMessage() {}
 
 func (x *ControlJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[153]
+	mi := &file_choir_v1_choir_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12054,7 +12249,7 @@ func (x *ControlJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJob.ProtoReflect.Descriptor instead.
 func (*ControlJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{153}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *ControlJob) GetJob() string {
@@ -12118,7 +12313,7 @@ type EndJob struct {
 
 func (x *EndJob) Reset() {
 	*x = EndJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[154]
+	mi := &file_choir_v1_choir_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12130,7 +12325,7 @@ func (x *EndJob) String() string {
 func (*EndJob) ProtoMessage() {}
 
 func (x *EndJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[154]
+	mi := &file_choir_v1_choir_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12143,7 +12338,7 @@ func (x *EndJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndJob.ProtoReflect.Descriptor instead.
 func (*EndJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{154}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *EndJob) GetJob() string {
@@ -12193,7 +12388,7 @@ type RotateRoot struct {
 
 func (x *RotateRoot) Reset() {
 	*x = RotateRoot{}
-	mi := &file_choir_v1_choir_proto_msgTypes[155]
+	mi := &file_choir_v1_choir_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12205,7 +12400,7 @@ func (x *RotateRoot) String() string {
 func (*RotateRoot) ProtoMessage() {}
 
 func (x *RotateRoot) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[155]
+	mi := &file_choir_v1_choir_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12218,7 +12413,7 @@ func (x *RotateRoot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRoot.ProtoReflect.Descriptor instead.
 func (*RotateRoot) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{155}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *RotateRoot) GetOld() []byte {
@@ -12275,7 +12470,7 @@ type CertifiedCoordinator struct {
 
 func (x *CertifiedCoordinator) Reset() {
 	*x = CertifiedCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[156]
+	mi := &file_choir_v1_choir_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12287,7 +12482,7 @@ func (x *CertifiedCoordinator) String() string {
 func (*CertifiedCoordinator) ProtoMessage() {}
 
 func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[156]
+	mi := &file_choir_v1_choir_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12300,7 +12495,7 @@ func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertifiedCoordinator.ProtoReflect.Descriptor instead.
 func (*CertifiedCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{156}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *CertifiedCoordinator) GetName() string {
@@ -12335,7 +12530,7 @@ type RenewCoordinator struct {
 
 func (x *RenewCoordinator) Reset() {
 	*x = RenewCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[157]
+	mi := &file_choir_v1_choir_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12347,7 +12542,7 @@ func (x *RenewCoordinator) String() string {
 func (*RenewCoordinator) ProtoMessage() {}
 
 func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[157]
+	mi := &file_choir_v1_choir_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12360,7 +12555,7 @@ func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinator.ProtoReflect.Descriptor instead.
 func (*RenewCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{157}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *RenewCoordinator) GetCoordinator() *CertifiedCoordinator {
@@ -12390,7 +12585,7 @@ type AdmitOfficer struct {
 
 func (x *AdmitOfficer) Reset() {
 	*x = AdmitOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[158]
+	mi := &file_choir_v1_choir_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12402,7 +12597,7 @@ func (x *AdmitOfficer) String() string {
 func (*AdmitOfficer) ProtoMessage() {}
 
 func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[158]
+	mi := &file_choir_v1_choir_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12415,7 +12610,7 @@ func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficer.ProtoReflect.Descriptor instead.
 func (*AdmitOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{158}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *AdmitOfficer) GetKey() []byte {
@@ -12457,7 +12652,7 @@ type DeleteJob struct {
 
 func (x *DeleteJob) Reset() {
 	*x = DeleteJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[159]
+	mi := &file_choir_v1_choir_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12469,7 +12664,7 @@ func (x *DeleteJob) String() string {
 func (*DeleteJob) ProtoMessage() {}
 
 func (x *DeleteJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[159]
+	mi := &file_choir_v1_choir_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12482,7 +12677,7 @@ func (x *DeleteJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJob.ProtoReflect.Descriptor instead.
 func (*DeleteJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{159}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *DeleteJob) GetJob() string {
@@ -12511,7 +12706,7 @@ type DeleteRelease struct {
 
 func (x *DeleteRelease) Reset() {
 	*x = DeleteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[160]
+	mi := &file_choir_v1_choir_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12523,7 +12718,7 @@ func (x *DeleteRelease) String() string {
 func (*DeleteRelease) ProtoMessage() {}
 
 func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[160]
+	mi := &file_choir_v1_choir_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12536,7 +12731,7 @@ func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRelease.ProtoReflect.Descriptor instead.
 func (*DeleteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{160}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *DeleteRelease) GetModel() string {
@@ -12573,7 +12768,7 @@ type RollBack struct {
 
 func (x *RollBack) Reset() {
 	*x = RollBack{}
-	mi := &file_choir_v1_choir_proto_msgTypes[161]
+	mi := &file_choir_v1_choir_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12585,7 +12780,7 @@ func (x *RollBack) String() string {
 func (*RollBack) ProtoMessage() {}
 
 func (x *RollBack) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[161]
+	mi := &file_choir_v1_choir_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12598,7 +12793,7 @@ func (x *RollBack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBack.ProtoReflect.Descriptor instead.
 func (*RollBack) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{161}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *RollBack) GetModel() string {
@@ -12642,7 +12837,7 @@ type PromoteRelease struct {
 
 func (x *PromoteRelease) Reset() {
 	*x = PromoteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[162]
+	mi := &file_choir_v1_choir_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12654,7 +12849,7 @@ func (x *PromoteRelease) String() string {
 func (*PromoteRelease) ProtoMessage() {}
 
 func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[162]
+	mi := &file_choir_v1_choir_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12667,7 +12862,7 @@ func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRelease.ProtoReflect.Descriptor instead.
 func (*PromoteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{162}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *PromoteRelease) GetModel() string {
@@ -12709,7 +12904,7 @@ type Decide struct {
 
 func (x *Decide) Reset() {
 	*x = Decide{}
-	mi := &file_choir_v1_choir_proto_msgTypes[163]
+	mi := &file_choir_v1_choir_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12721,7 +12916,7 @@ func (x *Decide) String() string {
 func (*Decide) ProtoMessage() {}
 
 func (x *Decide) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[163]
+	mi := &file_choir_v1_choir_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12734,7 +12929,7 @@ func (x *Decide) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decide.ProtoReflect.Descriptor instead.
 func (*Decide) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{163}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *Decide) GetRecord() []byte {
@@ -12761,7 +12956,7 @@ type RequireOfficer struct {
 
 func (x *RequireOfficer) Reset() {
 	*x = RequireOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[164]
+	mi := &file_choir_v1_choir_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12773,7 +12968,7 @@ func (x *RequireOfficer) String() string {
 func (*RequireOfficer) ProtoMessage() {}
 
 func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[164]
+	mi := &file_choir_v1_choir_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12786,7 +12981,7 @@ func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequireOfficer.ProtoReflect.Descriptor instead.
 func (*RequireOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{164}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *RequireOfficer) GetCoordinator() string {
@@ -12809,7 +13004,7 @@ type AdoptProtocol struct {
 
 func (x *AdoptProtocol) Reset() {
 	*x = AdoptProtocol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[165]
+	mi := &file_choir_v1_choir_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12821,7 +13016,7 @@ func (x *AdoptProtocol) String() string {
 func (*AdoptProtocol) ProtoMessage() {}
 
 func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[165]
+	mi := &file_choir_v1_choir_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12834,7 +13029,7 @@ func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptProtocol.ProtoReflect.Descriptor instead.
 func (*AdoptProtocol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{165}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *AdoptProtocol) GetVersion() uint32 {
@@ -12860,7 +13055,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[166]
+	mi := &file_choir_v1_choir_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12872,7 +13067,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[166]
+	mi := &file_choir_v1_choir_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12885,7 +13080,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{166}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *BackupRequest) GetUnconfirmed() bool {
@@ -12906,7 +13101,7 @@ type RestorationRequest struct {
 
 func (x *RestorationRequest) Reset() {
 	*x = RestorationRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[167]
+	mi := &file_choir_v1_choir_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12918,7 +13113,7 @@ func (x *RestorationRequest) String() string {
 func (*RestorationRequest) ProtoMessage() {}
 
 func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[167]
+	mi := &file_choir_v1_choir_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12931,7 +13126,7 @@ func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationRequest.ProtoReflect.Descriptor instead.
 func (*RestorationRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{167}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *RestorationRequest) GetLater() uint64 {
@@ -12951,7 +13146,7 @@ type RestorationReply struct {
 
 func (x *RestorationReply) Reset() {
 	*x = RestorationReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[168]
+	mi := &file_choir_v1_choir_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12963,7 +13158,7 @@ func (x *RestorationReply) String() string {
 func (*RestorationReply) ProtoMessage() {}
 
 func (x *RestorationReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[168]
+	mi := &file_choir_v1_choir_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12976,7 +13171,7 @@ func (x *RestorationReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationReply.ProtoReflect.Descriptor instead.
 func (*RestorationReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{168}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *RestorationReply) GetRecord() []byte {
@@ -12999,7 +13194,7 @@ type Baseline struct {
 
 func (x *Baseline) Reset() {
 	*x = Baseline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[169]
+	mi := &file_choir_v1_choir_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13011,7 +13206,7 @@ func (x *Baseline) String() string {
 func (*Baseline) ProtoMessage() {}
 
 func (x *Baseline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[169]
+	mi := &file_choir_v1_choir_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13024,7 +13219,7 @@ func (x *Baseline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Baseline.ProtoReflect.Descriptor instead.
 func (*Baseline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{169}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *Baseline) GetVersion() uint64 {
@@ -13534,9 +13729,10 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\"'\n" +
 	"\x11RevokeNodeRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"\x11\n" +
-	"\x0fRevokeNodeReply\"7\n" +
+	"\x0fRevokeNodeReply\"Y\n" +
 	"\x13RevokePersonRequest\x12 \n" +
-	"\vfingerprint\x18\x01 \x01(\tR\vfingerprint\"\x13\n" +
+	"\vfingerprint\x18\x01 \x01(\tR\vfingerprint\x12 \n" +
+	"\vcertificate\x182 \x01(\fR\vcertificate\"\x13\n" +
 	"\x11RevokePersonReply\"\x12\n" +
 	"\x10ListJoinsRequest\"<\n" +
 	"\x0eListJoinsReply\x12*\n" +
@@ -13642,7 +13838,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\rR\x04last\x12\x16\n" +
 	"\x06before\x18\x03 \x01(\x04R\x06before\x12\x18\n" +
-	"\achanges\x18\x04 \x01(\bR\achanges\"\xa8\x06\n" +
+	"\achanges\x18\x04 \x01(\bR\achanges\"\xcb\x06\n" +
 	"\tJobStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x16\n" +
@@ -13675,7 +13871,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\bpatience\x18\x18 \x01(\rR\bpatience\x12 \n" +
 	"\fmin_gain_ppm\x18\x19 \x01(\rR\n" +
 	"minGainPpm\x12\x14\n" +
-	"\x05notes\x18\x1a \x03(\tR\x05notes\"\x81\x01\n" +
+	"\x05notes\x18\x1a \x03(\tR\x05notes\x12!\n" +
+	"\fterm_records\x182 \x03(\fR\vtermRecords\"\x81\x01\n" +
 	"\bSlowNode\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12.\n" +
 	"\bprogress\x18\x02 \x01(\v2\x12.choir.v1.ProgressR\bprogress\x12\x1d\n" +
@@ -13755,7 +13952,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"disk_bytes\x18\t \x01(\x04R\tdiskBytes\x12\x18\n" +
 	"\atrouble\x18\f \x01(\tR\atrouble\"\x0f\n" +
 	"\rBundleRequest\"\x0f\n" +
-	"\rPolicyRequest\"\xc5\x01\n" +
+	"\rPolicyRequest\"\xe1\x01\n" +
 	"\x06Policy\x12)\n" +
 	"\x10officer_required\x18\x01 \x01(\bR\x0fofficerRequired\x12\x18\n" +
 	"\aepsilon\x18\x02 \x01(\tR\aepsilon\x12\x14\n" +
@@ -13763,7 +13960,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\rnext_decision\x18\x04 \x01(\x04R\fnextDecision\x12\x1d\n" +
 	"\n" +
 	"hide_among\x18\x05 \x01(\rR\thideAmong\x12\x1c\n" +
-	"\tcolluders\x18\x06 \x01(\rR\tcolluders\"'\n" +
+	"\tcolluders\x18\x06 \x01(\rR\tcolluders\x12\x1a\n" +
+	"\bprotocol\x182 \x01(\rR\bprotocol\"'\n" +
 	"\rDecideRequest\x12\x16\n" +
 	"\x06record\x18\x01 \x01(\fR\x06record\"\r\n" +
 	"\vDecideReply\"*\n" +
@@ -13841,7 +14039,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x05chain\x18\x02 \x03(\fR\x05chain\"\x12\n" +
 	"\x10CommittedRequest\"&\n" +
 	"\x0eCommittedReply\x12\x14\n" +
-	"\x05index\x18\x01 \x01(\x04R\x05index\"\xd2\x10\n" +
+	"\x05index\x18\x01 \x01(\x04R\x05index\"\xf3\x10\n" +
 	"\aCommand\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12-\n" +
 	"\agenesis\x18\x02 \x01(\v2\x11.choir.v1.GenesisH\x00R\agenesis\x12@\n" +
@@ -13889,8 +14087,15 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
 	"fix_groups\x18. \x01(\v2\x13.choir.v1.FixGroupsH\x00R\tfixGroups\x127\n" +
 	"\vfix_sharers\x18/ \x01(\v2\x14.choir.v1.FixSharersH\x00R\n" +
-	"fixSharersB\x06\n" +
-	"\x04body\"(\n" +
+	"fixSharers\x12\x1f\n" +
+	"\x03act\x182 \x01(\v2\r.choir.v1.ActR\x03actB\x06\n" +
+	"\x04body\"z\n" +
+	"\x03Act\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
+	"\x04role\x18\x02 \x01(\tR\x04role\x12\x10\n" +
+	"\x03key\x18\x03 \x01(\fR\x03key\x12 \n" +
+	"\vcertificate\x18\x04 \x01(\fR\vcertificate\x12\x17\n" +
+	"\atime_ms\x18\x05 \x01(\x03R\x06timeMs\"(\n" +
 	"\x0eRestoreCluster\x12\x16\n" +
 	"\x06record\x18\x01 \x01(\fR\x06record\"\xac\x01\n" +
 	"\aGenesis\x12\x18\n" +
@@ -13924,13 +14129,19 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x1d\n" +
 	"\n" +
 	"public_key\x18\x04 \x01(\fR\tpublicKey\x12\x17\n" +
-	"\atime_ms\x18\x05 \x01(\x03R\x06timeMs\"\xb5\x01\n" +
+	"\atime_ms\x18\x05 \x01(\x03R\x06timeMs\"\xdc\x01\n" +
 	"\tSubmitJob\x12%\n" +
 	"\x04spec\x18\x01 \x01(\v2\x11.choir.v1.JobSpecR\x04spec\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12\x0e\n" +
 	"\x02by\x18\x14 \x01(\tR\x02by\x12(\n" +
 	"\x06prices\x18\x15 \x01(\v2\x10.choir.v1.PricesR\x06prices\x12.\n" +
-	"\bbaseline\x18\x16 \x01(\v2\x12.choir.v1.BaselineR\bbaseline\"L\n" +
+	"\bbaseline\x18\x16 \x01(\v2\x12.choir.v1.BaselineR\bbaseline\x12%\n" +
+	"\x05reads\x182 \x01(\v2\x0f.choir.v1.ReadsR\x05reads\"p\n" +
+	"\x05Reads\x12\x14\n" +
+	"\x05table\x18\x01 \x01(\tR\x05table\x12\x18\n" +
+	"\acolumns\x18\x02 \x03(\tR\acolumns\x12!\n" +
+	"\fmore_columns\x18\x03 \x01(\rR\vmoreColumns\x12\x14\n" +
+	"\x05label\x18\x04 \x01(\tR\x05label\"L\n" +
 	"\x06Prices\x12\x14\n" +
 	"\x05entry\x18\x01 \x03(\x03R\x05entry\x12\x14\n" +
 	"\x05round\x18\x02 \x03(\x03R\x05round\x12\x16\n" +
@@ -14050,9 +14261,10 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\tR\x02id\" \n" +
 	"\n" +
 	"RevokeNode\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"0\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"R\n" +
 	"\fRevokePerson\x12 \n" +
-	"\vfingerprint\x18\x01 \x01(\fR\vfingerprint\"\xce\x01\n" +
+	"\vfingerprint\x18\x01 \x01(\fR\vfingerprint\x12 \n" +
+	"\vcertificate\x182 \x01(\fR\vcertificate\"\xce\x01\n" +
 	"\vRequestJoin\x12\x19\n" +
 	"\btoken_id\x18\x01 \x01(\tR\atokenId\x12\x1f\n" +
 	"\vsecret_hash\x18\x02 \x01(\fR\n" +
@@ -14256,7 +14468,7 @@ func file_choir_v1_choir_proto_rawDescGZIP() []byte {
 }
 
 var file_choir_v1_choir_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 175)
+var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 177)
 var file_choir_v1_choir_proto_goTypes = []any{
 	(RoundKind)(0),                    // 0: choir.v1.RoundKind
 	(Stage)(0),                        // 1: choir.v1.Stage
@@ -14386,62 +14598,64 @@ var file_choir_v1_choir_proto_goTypes = []any{
 	(*CommittedRequest)(nil),          // 125: choir.v1.CommittedRequest
 	(*CommittedReply)(nil),            // 126: choir.v1.CommittedReply
 	(*Command)(nil),                   // 127: choir.v1.Command
-	(*RestoreCluster)(nil),            // 128: choir.v1.RestoreCluster
-	(*Genesis)(nil),                   // 129: choir.v1.Genesis
-	(*CoordinatorEntry)(nil),          // 130: choir.v1.CoordinatorEntry
-	(*AnnounceEpoch)(nil),             // 131: choir.v1.AnnounceEpoch
-	(*CreateToken)(nil),               // 132: choir.v1.CreateToken
-	(*Enrol)(nil),                     // 133: choir.v1.Enrol
-	(*SubmitJob)(nil),                 // 134: choir.v1.SubmitJob
-	(*Prices)(nil),                    // 135: choir.v1.Prices
-	(*OpenRound)(nil),                 // 136: choir.v1.OpenRound
-	(*FixGroups)(nil),                 // 137: choir.v1.FixGroups
-	(*GroupTerms)(nil),                // 138: choir.v1.GroupTerms
-	(*FixSharers)(nil),                // 139: choir.v1.FixSharers
-	(*AcceptBatch)(nil),               // 140: choir.v1.AcceptBatch
-	(*Accepted)(nil),                  // 141: choir.v1.Accepted
-	(*CutRound)(nil),                  // 142: choir.v1.CutRound
-	(*Charge)(nil),                    // 143: choir.v1.Charge
-	(*CloseRound)(nil),                // 144: choir.v1.CloseRound
-	(*Shadow)(nil),                    // 145: choir.v1.Shadow
-	(*AbandonRound)(nil),              // 146: choir.v1.AbandonRound
-	(*PublishRelease)(nil),            // 147: choir.v1.PublishRelease
-	(*RecordIncident)(nil),            // 148: choir.v1.RecordIncident
-	(*RevokeToken)(nil),               // 149: choir.v1.RevokeToken
-	(*RevokeNode)(nil),                // 150: choir.v1.RevokeNode
-	(*RevokePerson)(nil),              // 151: choir.v1.RevokePerson
-	(*RequestJoin)(nil),               // 152: choir.v1.RequestJoin
-	(*ApproveCoordinator)(nil),        // 153: choir.v1.ApproveCoordinator
-	(*RemoveCoordinator)(nil),         // 154: choir.v1.RemoveCoordinator
-	(*SignRoster)(nil),                // 155: choir.v1.SignRoster
-	(*ControlJob)(nil),                // 156: choir.v1.ControlJob
-	(*EndJob)(nil),                    // 157: choir.v1.EndJob
-	(*RotateRoot)(nil),                // 158: choir.v1.RotateRoot
-	(*CertifiedCoordinator)(nil),      // 159: choir.v1.CertifiedCoordinator
-	(*RenewCoordinator)(nil),          // 160: choir.v1.RenewCoordinator
-	(*AdmitOfficer)(nil),              // 161: choir.v1.AdmitOfficer
-	(*DeleteJob)(nil),                 // 162: choir.v1.DeleteJob
-	(*DeleteRelease)(nil),             // 163: choir.v1.DeleteRelease
-	(*RollBack)(nil),                  // 164: choir.v1.RollBack
-	(*PromoteRelease)(nil),            // 165: choir.v1.PromoteRelease
-	(*Decide)(nil),                    // 166: choir.v1.Decide
-	(*RequireOfficer)(nil),            // 167: choir.v1.RequireOfficer
-	(*AdoptProtocol)(nil),             // 168: choir.v1.AdoptProtocol
-	(*BackupRequest)(nil),             // 169: choir.v1.BackupRequest
-	(*RestorationRequest)(nil),        // 170: choir.v1.RestorationRequest
-	(*RestorationReply)(nil),          // 171: choir.v1.RestorationReply
-	(*Baseline)(nil),                  // 172: choir.v1.Baseline
-	nil,                               // 173: choir.v1.PollRequest.VersionsEntry
-	nil,                               // 174: choir.v1.CreateTokenRequest.LabelsEntry
-	nil,                               // 175: choir.v1.TokenStatus.LabelsEntry
-	nil,                               // 176: choir.v1.NodeStatus.LabelsEntry
-	nil,                               // 177: choir.v1.CreateToken.LabelsEntry
+	(*Act)(nil),                       // 128: choir.v1.Act
+	(*RestoreCluster)(nil),            // 129: choir.v1.RestoreCluster
+	(*Genesis)(nil),                   // 130: choir.v1.Genesis
+	(*CoordinatorEntry)(nil),          // 131: choir.v1.CoordinatorEntry
+	(*AnnounceEpoch)(nil),             // 132: choir.v1.AnnounceEpoch
+	(*CreateToken)(nil),               // 133: choir.v1.CreateToken
+	(*Enrol)(nil),                     // 134: choir.v1.Enrol
+	(*SubmitJob)(nil),                 // 135: choir.v1.SubmitJob
+	(*Reads)(nil),                     // 136: choir.v1.Reads
+	(*Prices)(nil),                    // 137: choir.v1.Prices
+	(*OpenRound)(nil),                 // 138: choir.v1.OpenRound
+	(*FixGroups)(nil),                 // 139: choir.v1.FixGroups
+	(*GroupTerms)(nil),                // 140: choir.v1.GroupTerms
+	(*FixSharers)(nil),                // 141: choir.v1.FixSharers
+	(*AcceptBatch)(nil),               // 142: choir.v1.AcceptBatch
+	(*Accepted)(nil),                  // 143: choir.v1.Accepted
+	(*CutRound)(nil),                  // 144: choir.v1.CutRound
+	(*Charge)(nil),                    // 145: choir.v1.Charge
+	(*CloseRound)(nil),                // 146: choir.v1.CloseRound
+	(*Shadow)(nil),                    // 147: choir.v1.Shadow
+	(*AbandonRound)(nil),              // 148: choir.v1.AbandonRound
+	(*PublishRelease)(nil),            // 149: choir.v1.PublishRelease
+	(*RecordIncident)(nil),            // 150: choir.v1.RecordIncident
+	(*RevokeToken)(nil),               // 151: choir.v1.RevokeToken
+	(*RevokeNode)(nil),                // 152: choir.v1.RevokeNode
+	(*RevokePerson)(nil),              // 153: choir.v1.RevokePerson
+	(*RequestJoin)(nil),               // 154: choir.v1.RequestJoin
+	(*ApproveCoordinator)(nil),        // 155: choir.v1.ApproveCoordinator
+	(*RemoveCoordinator)(nil),         // 156: choir.v1.RemoveCoordinator
+	(*SignRoster)(nil),                // 157: choir.v1.SignRoster
+	(*ControlJob)(nil),                // 158: choir.v1.ControlJob
+	(*EndJob)(nil),                    // 159: choir.v1.EndJob
+	(*RotateRoot)(nil),                // 160: choir.v1.RotateRoot
+	(*CertifiedCoordinator)(nil),      // 161: choir.v1.CertifiedCoordinator
+	(*RenewCoordinator)(nil),          // 162: choir.v1.RenewCoordinator
+	(*AdmitOfficer)(nil),              // 163: choir.v1.AdmitOfficer
+	(*DeleteJob)(nil),                 // 164: choir.v1.DeleteJob
+	(*DeleteRelease)(nil),             // 165: choir.v1.DeleteRelease
+	(*RollBack)(nil),                  // 166: choir.v1.RollBack
+	(*PromoteRelease)(nil),            // 167: choir.v1.PromoteRelease
+	(*Decide)(nil),                    // 168: choir.v1.Decide
+	(*RequireOfficer)(nil),            // 169: choir.v1.RequireOfficer
+	(*AdoptProtocol)(nil),             // 170: choir.v1.AdoptProtocol
+	(*BackupRequest)(nil),             // 171: choir.v1.BackupRequest
+	(*RestorationRequest)(nil),        // 172: choir.v1.RestorationRequest
+	(*RestorationReply)(nil),          // 173: choir.v1.RestorationReply
+	(*Baseline)(nil),                  // 174: choir.v1.Baseline
+	nil,                               // 175: choir.v1.PollRequest.VersionsEntry
+	nil,                               // 176: choir.v1.CreateTokenRequest.LabelsEntry
+	nil,                               // 177: choir.v1.TokenStatus.LabelsEntry
+	nil,                               // 178: choir.v1.NodeStatus.LabelsEntry
+	nil,                               // 179: choir.v1.CreateToken.LabelsEntry
 }
 var file_choir_v1_choir_proto_depIdxs = []int32{
 	10,  // 0: choir.v1.CatchUpReply.chain:type_name -> choir.v1.RosterLink
-	130, // 1: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
+	131, // 1: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
 	15,  // 2: choir.v1.PollRequest.done:type_name -> choir.v1.RoundKey
-	173, // 3: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
+	175, // 3: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
 	15,  // 4: choir.v1.PollRequest.finished:type_name -> choir.v1.RoundKey
 	22,  // 5: choir.v1.PollRequest.declined:type_name -> choir.v1.Decline
 	15,  // 6: choir.v1.PollRequest.uncertain:type_name -> choir.v1.RoundKey
@@ -14488,21 +14702,21 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	48,  // 47: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
 	50,  // 48: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
 	51,  // 49: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
-	174, // 50: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
+	176, // 50: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
 	56,  // 51: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
-	175, // 52: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
+	177, // 52: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
 	61,  // 53: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
-	176, // 54: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
+	178, // 54: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
 	64,  // 55: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
 	18,  // 56: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
 	62,  // 57: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
 	62,  // 58: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
 	71,  // 59: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
 	78,  // 60: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
-	159, // 61: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	161, // 61: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
 	79,  // 62: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
-	159, // 63: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	159, // 64: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	161, // 63: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	161, // 64: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
 	102, // 65: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
 	99,  // 66: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
 	43,  // 67: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
@@ -14532,173 +14746,175 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	17,  // 91: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
 	18,  // 92: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
 	13,  // 93: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
-	129, // 94: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
-	131, // 95: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
-	132, // 96: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
-	133, // 97: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
-	134, // 98: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
-	136, // 99: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
-	140, // 100: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
-	142, // 101: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
-	143, // 102: choir.v1.Command.charge:type_name -> choir.v1.Charge
-	144, // 103: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
-	146, // 104: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
-	147, // 105: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
-	148, // 106: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
-	157, // 107: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
-	149, // 108: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
-	150, // 109: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
-	151, // 110: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
-	152, // 111: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
-	153, // 112: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
-	154, // 113: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
-	156, // 114: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
-	158, // 115: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
-	160, // 116: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
-	161, // 117: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
-	168, // 118: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
-	162, // 119: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
-	163, // 120: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
-	128, // 121: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
-	164, // 122: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
-	165, // 123: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
-	166, // 124: choir.v1.Command.decide:type_name -> choir.v1.Decide
-	167, // 125: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
-	155, // 126: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
-	137, // 127: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
-	139, // 128: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
-	130, // 129: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
-	14,  // 130: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
-	177, // 131: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
-	32,  // 132: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
-	135, // 133: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
-	172, // 134: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
-	15,  // 135: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
-	0,   // 136: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
-	137, // 137: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
-	15,  // 138: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
-	138, // 139: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
-	15,  // 140: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
-	15,  // 141: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
-	141, // 142: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
-	15,  // 143: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
-	15,  // 144: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
-	15,  // 145: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
-	50,  // 146: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
-	145, // 147: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
-	15,  // 148: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
-	15,  // 149: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
-	49,  // 150: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
-	50,  // 151: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
-	15,  // 152: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
-	172, // 153: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
-	159, // 154: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	159, // 155: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	3,   // 156: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
-	5,   // 157: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
-	11,  // 158: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
-	6,   // 159: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
-	16,  // 160: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
-	35,  // 161: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
-	38,  // 162: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
-	42,  // 163: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
-	45,  // 164: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
-	28,  // 165: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
-	52,  // 166: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
-	54,  // 167: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
-	57,  // 168: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
-	59,  // 169: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
-	65,  // 170: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
-	67,  // 171: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
-	69,  // 172: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
-	72,  // 173: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
-	76,  // 174: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
-	80,  // 175: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
-	82,  // 176: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
-	84,  // 177: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
-	74,  // 178: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
-	86,  // 179: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
-	88,  // 180: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
-	97,  // 181: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
-	99,  // 182: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
-	101, // 183: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
-	101, // 184: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
-	45,  // 185: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
-	42,  // 186: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
-	107, // 187: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
-	110, // 188: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
-	90,  // 189: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
-	92,  // 190: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
-	169, // 191: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
-	96,  // 192: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
-	95,  // 193: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
-	94,  // 194: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
-	111, // 195: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
-	113, // 196: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
-	170, // 197: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
-	8,   // 198: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
-	115, // 199: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
-	43,  // 200: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
-	42,  // 201: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
-	117, // 202: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
-	123, // 203: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
-	125, // 204: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
-	30,  // 205: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
-	4,   // 206: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
-	4,   // 207: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
-	12,  // 208: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
-	7,   // 209: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
-	23,  // 210: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
-	37,  // 211: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
-	39,  // 212: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
-	43,  // 213: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
-	46,  // 214: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
-	29,  // 215: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
-	53,  // 216: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
-	55,  // 217: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
-	58,  // 218: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
-	60,  // 219: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
-	66,  // 220: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
-	68,  // 221: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
-	70,  // 222: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
-	73,  // 223: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
-	77,  // 224: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
-	81,  // 225: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
-	83,  // 226: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
-	85,  // 227: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
-	75,  // 228: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
-	87,  // 229: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
-	89,  // 230: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
-	98,  // 231: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
-	100, // 232: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
-	102, // 233: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
-	102, // 234: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
-	46,  // 235: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
-	43,  // 236: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
-	108, // 237: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
-	43,  // 238: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
-	91,  // 239: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
-	93,  // 240: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
-	43,  // 241: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
-	46,  // 242: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
-	46,  // 243: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
-	100, // 244: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
-	112, // 245: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
-	114, // 246: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
-	171, // 247: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
-	9,   // 248: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
-	116, // 249: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
-	44,  // 250: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
-	43,  // 251: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
-	119, // 252: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
-	124, // 253: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
-	126, // 254: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
-	31,  // 255: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
-	206, // [206:256] is the sub-list for method output_type
-	156, // [156:206] is the sub-list for method input_type
-	156, // [156:156] is the sub-list for extension type_name
-	156, // [156:156] is the sub-list for extension extendee
-	0,   // [0:156] is the sub-list for field type_name
+	130, // 94: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
+	132, // 95: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
+	133, // 96: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
+	134, // 97: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
+	135, // 98: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
+	138, // 99: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
+	142, // 100: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
+	144, // 101: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
+	145, // 102: choir.v1.Command.charge:type_name -> choir.v1.Charge
+	146, // 103: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
+	148, // 104: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
+	149, // 105: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
+	150, // 106: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
+	159, // 107: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
+	151, // 108: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
+	152, // 109: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
+	153, // 110: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
+	154, // 111: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
+	155, // 112: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
+	156, // 113: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
+	158, // 114: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
+	160, // 115: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
+	162, // 116: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
+	163, // 117: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
+	170, // 118: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
+	164, // 119: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
+	165, // 120: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
+	129, // 121: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
+	166, // 122: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
+	167, // 123: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
+	168, // 124: choir.v1.Command.decide:type_name -> choir.v1.Decide
+	169, // 125: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
+	157, // 126: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
+	139, // 127: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
+	141, // 128: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
+	128, // 129: choir.v1.Command.act:type_name -> choir.v1.Act
+	131, // 130: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
+	14,  // 131: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
+	179, // 132: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
+	32,  // 133: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
+	137, // 134: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
+	174, // 135: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
+	136, // 136: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
+	15,  // 137: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
+	0,   // 138: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
+	139, // 139: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
+	15,  // 140: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
+	140, // 141: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
+	15,  // 142: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
+	15,  // 143: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
+	143, // 144: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
+	15,  // 145: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
+	15,  // 146: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
+	15,  // 147: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
+	50,  // 148: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
+	147, // 149: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
+	15,  // 150: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
+	15,  // 151: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
+	49,  // 152: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
+	50,  // 153: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
+	15,  // 154: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
+	174, // 155: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
+	161, // 156: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	161, // 157: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	3,   // 158: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
+	5,   // 159: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
+	11,  // 160: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
+	6,   // 161: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
+	16,  // 162: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
+	35,  // 163: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
+	38,  // 164: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
+	42,  // 165: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
+	45,  // 166: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
+	28,  // 167: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
+	52,  // 168: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
+	54,  // 169: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
+	57,  // 170: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
+	59,  // 171: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
+	65,  // 172: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
+	67,  // 173: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
+	69,  // 174: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
+	72,  // 175: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
+	76,  // 176: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
+	80,  // 177: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
+	82,  // 178: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
+	84,  // 179: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
+	74,  // 180: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
+	86,  // 181: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
+	88,  // 182: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
+	97,  // 183: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
+	99,  // 184: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
+	101, // 185: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
+	101, // 186: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
+	45,  // 187: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
+	42,  // 188: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
+	107, // 189: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
+	110, // 190: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
+	90,  // 191: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
+	92,  // 192: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
+	171, // 193: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
+	96,  // 194: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
+	95,  // 195: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
+	94,  // 196: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
+	111, // 197: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
+	113, // 198: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
+	172, // 199: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
+	8,   // 200: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
+	115, // 201: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
+	43,  // 202: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
+	42,  // 203: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
+	117, // 204: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
+	123, // 205: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
+	125, // 206: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
+	30,  // 207: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
+	4,   // 208: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
+	4,   // 209: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
+	12,  // 210: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
+	7,   // 211: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
+	23,  // 212: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
+	37,  // 213: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
+	39,  // 214: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
+	43,  // 215: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
+	46,  // 216: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
+	29,  // 217: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
+	53,  // 218: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
+	55,  // 219: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
+	58,  // 220: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
+	60,  // 221: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
+	66,  // 222: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
+	68,  // 223: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
+	70,  // 224: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
+	73,  // 225: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
+	77,  // 226: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
+	81,  // 227: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
+	83,  // 228: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
+	85,  // 229: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
+	75,  // 230: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
+	87,  // 231: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
+	89,  // 232: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
+	98,  // 233: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
+	100, // 234: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
+	102, // 235: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
+	102, // 236: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
+	46,  // 237: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
+	43,  // 238: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
+	108, // 239: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
+	43,  // 240: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
+	91,  // 241: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
+	93,  // 242: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
+	43,  // 243: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
+	46,  // 244: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
+	46,  // 245: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
+	100, // 246: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
+	112, // 247: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
+	114, // 248: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
+	173, // 249: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
+	9,   // 250: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
+	116, // 251: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
+	44,  // 252: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
+	43,  // 253: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
+	119, // 254: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
+	124, // 255: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
+	126, // 256: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
+	31,  // 257: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
+	208, // [208:258] is the sub-list for method output_type
+	158, // [158:208] is the sub-list for method input_type
+	158, // [158:158] is the sub-list for extension type_name
+	158, // [158:158] is the sub-list for extension extendee
+	0,   // [0:158] is the sub-list for field type_name
 }
 
 func init() { file_choir_v1_choir_proto_init() }
@@ -14768,7 +14984,7 @@ func file_choir_v1_choir_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_choir_v1_choir_proto_rawDesc), len(file_choir_v1_choir_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   175,
+			NumMessages:   177,
 			NumExtensions: 0,
 			NumServices:   11,
 		},
