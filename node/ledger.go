@@ -26,7 +26,7 @@ type Policy struct {
 	Protect string `json:"protect,omitempty" yaml:"protect"`
 	// column whose users jobs must protect; without it they must protect single rows
 	User string `json:"user,omitempty" yaml:"user"`
-	// privacy budget of all jobs together, ever
+	// privacy budget of each row in all jobs together, ever
 	Epsilon float64 `json:"epsilon,omitempty" yaml:"epsilon" usual:"no limit"`
 	// delta at which that epsilon holds
 	Delta float64 `json:"delta,omitempty" yaml:"delta" usual:"1e-5"`
@@ -117,8 +117,11 @@ type ledger struct {
 type books struct {
 	Spent dp.Price `json:"spent"` // against everybody
 	// the same if pinned peers were honest; zero until the owner's consent has saved something
-	Honest dp.Price           `json:"honest,omitzero"`
-	Jobs   map[string]account `json:"jobs"` // by accountKey
+	Honest dp.Price `json:"honest,omitzero"`
+	// what the rows of single days have paid beyond these two; their Base is unused
+	Days       dp.Account         `json:"days,omitzero"`
+	HonestDays dp.Account         `json:"honest_days,omitzero"`
+	Jobs       map[string]account `json:"jobs"` // by accountKey
 	// jobs without protection that the journal may forget
 	Unprotected []string `json:"unprotected,omitempty"`
 }
@@ -129,7 +132,41 @@ type cost struct{ alone, honest dp.Price }
 func (c cost) add(d cost) cost    { return cost{c.alone.Add(d.alone), c.honest.Add(d.honest)} }
 func (c cost) times(n int64) cost { return cost{c.alone.Times(n), c.honest.Times(n)} }
 
-func (b books) total() cost { return cost{b.Spent, cmp.Or(b.Honest, b.Spent)} }
+// totals are a node's accounts against everybody, and if the peers that it trusts are honest.
+type totals struct{ alone, honest dp.Account }
+
+func (b books) totals() totals {
+	t := totals{b.Days, b.HonestDays}
+	t.alone.Base, t.honest.Base = b.Spent, cmp.Or(b.Honest, b.Spent)
+	return t
+}
+
+// with returns the books with other totals.
+func (b books) with(t totals) books {
+	if b.Spent, b.Honest = t.alone.Base, t.honest.Base; b.Honest == b.Spent {
+		b.Honest = dp.Price{}
+	}
+	b.Days, b.HonestDays = t.alone, t.honest
+	b.Days.Base, b.HonestDays.Base = dp.Price{}, dp.Price{}
+	return b
+}
+
+// A charge is a price for the rows of some days.
+type charge struct {
+	days  dp.Window // zero: all rows
+	price cost
+	rest  cost // the most that its job can still cost a row, this price included
+}
+
+func (t totals) begin(c charge) totals {
+	return totals{t.alone.Begin(t.alone.Base.Add(c.rest.alone)),
+		t.honest.Begin(t.honest.Base.Add(c.rest.honest))}
+}
+
+func (t totals) pay(c charge) totals {
+	t = t.begin(c)
+	return totals{t.alone.Pay(c.days, c.price.alone, 1), t.honest.Pay(c.days, c.price.honest, 1)}
+}
 
 // costs returns what a job costs once, and for each training. Without the owner's consent only the
 // node's own share of the noise counts, also after a later consent: peers may not have been pinned.
@@ -146,6 +183,8 @@ type account struct {
 	Model  string `json:"model"`
 	User   string `json:"user,omitempty"`   // the job's unit; empty for rows, and before protocol 3
 	Rounds int64  `json:"rounds,omitempty"` // trainings that were paid
+	// of a job with a window: the trainings that the rows of each day have paid
+	Days dp.Counts `json:"days,omitzero"`
 }
 
 // openLedger refuses a damaged file, because a new one would give the budget back.
@@ -171,27 +210,28 @@ func (l *ledger) read() books {
 	return l.books
 }
 
-// affords refuses a price that would pass the policy's epsilon.
-func (l *ledger) affords(price cost, p Policy) error {
-	total := l.read().total().add(price)
-	all := total.alone
+// affords refuses a charge that would take the rows of some day past the policy's epsilon.
+func (l *ledger) affords(c charge, p Policy) error {
+	t := l.read().totals().begin(c)
+	all, price := t.alone, c.price.alone
 	if p.trustsPeers() {
-		all = total.honest
+		all, price = t.honest, c.price.honest
 	}
-	if p.Epsilon > 0 && !all.Within(dp.Budget(p.Epsilon, p.delta())) {
-		return forbidden("allows epsilon %v, and this would make %.2f", p.Epsilon, all.Epsilon(p.delta()))
+	if p.Epsilon == 0 || all.Affords(c.days, price, dp.Budget(p.Epsilon, p.delta())) {
+		return nil
 	}
-	return nil
+	if would := all.Pay(c.days, price, 1).Epsilon(p.delta()); would > p.Epsilon {
+		return forbidden("allows epsilon %v, and this would make %.2f", p.Epsilon, would)
+	}
+	return forbidden("allows epsilon %v, and this would pass it at the Rényi order that its first "+
+		"job has fixed", p.Epsilon)
 }
 
-// pay saves a price with the job's account.
-func (l *ledger) pay(price cost, key string, a account) error {
+// pay saves a charge with the job's account.
+func (l *ledger) pay(c charge, key string, a account) error {
 	old := l.read()
-	total := old.total().add(price)
-	next := books{Spent: total.alone, Jobs: map[string]account{}, Unprotected: l.unprotected()}
-	if total.honest != total.alone {
-		next.Honest = total.honest
-	}
+	next := old.with(old.totals().pay(c))
+	next.Jobs, next.Unprotected = map[string]account{}, l.unprotected()
 	maps.Copy(next.Jobs, old.Jobs)
 	next.Jobs[key] = a
 	plain, err := json.Marshal(next)
@@ -219,6 +259,17 @@ type Spent struct {
 	OtherUnit   int `json:"other_unit_jobs"`
 	// Epsilon if pinned peers were honest; 0 unless the owner's consent to shared noise lowered it
 	HonestPeers float64 `json:"epsilon_honest_peers,omitempty"`
+	// With Periods, Epsilon is that of the day whose rows have spent most, and NewRows is what rows
+	// start with: the jobs without a window.
+	Periods []SpentPeriod `json:"periods,omitempty"`
+	NewRows float64       `json:"epsilon_of_new_rows,omitempty"`
+}
+
+// SpentPeriod is what each row has spent whose key first reached the node on one of some UTC days.
+type SpentPeriod struct {
+	First   string  `json:"first_day"` // such as 2026-12-31
+	Last    string  `json:"last_day"`
+	Epsilon float64 `json:"epsilon"`
 }
 
 // spent is nil without private jobs, unless the policy is about more than masks.
@@ -229,9 +280,17 @@ func (l *ledger) spent(p Policy) *Spent {
 	if len(b.Jobs) == 0 && noise == (Policy{}) {
 		return nil
 	}
-	s := &Spent{Epsilon: min(b.Spent.Epsilon(p.delta()), math.MaxFloat32), Delta: p.delta(),
+	t := b.totals()
+	s := &Spent{Epsilon: min(t.alone.Epsilon(p.delta()), math.MaxFloat32), Delta: p.delta(),
 		Jobs: len(b.Jobs), Policy: p, Unprotected: len(l.unprotected())}
-	s.HonestPeers = min(b.Honest.Epsilon(p.delta()), math.MaxFloat32)
+	if honest := min(t.honest.Epsilon(p.delta()), math.MaxFloat32); honest < s.Epsilon {
+		s.HonestPeers = honest
+	}
+	for _, period := range t.alone.Periods(p.delta()) {
+		s.NewRows = min(b.Spent.Epsilon(p.delta()), math.MaxFloat32)
+		s.Periods = append(s.Periods, SpentPeriod{period.From.String(), (period.To - 1).String(),
+			min(period.Epsilon, math.MaxFloat32)})
+	}
 	for _, a := range b.Jobs {
 		if p.protects() && a.User != p.User {
 			s.OtherUnit++

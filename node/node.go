@@ -145,7 +145,7 @@ func (n *Node) open(box *seal.Box) (err error) {
 	}
 	n.trainer = &trainer{tables: n.tables, fetch: n.fetchForTask, name: n.id.name, testbed: n.deps.Lab,
 		algorithm: n.deps.Algorithm, policy: n.cfg.Policy, chance: n.deps.Chance,
-		examples: examples.NewPool(budget), key: n.id.public()}
+		examples: examples.NewPool(budget), key: n.id.public(), now: n.deps.Now}
 	if n.trainer.ledger, err = openLedger(n.cfg.Dir, n.box); err != nil {
 		return err
 	}

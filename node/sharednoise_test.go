@@ -38,7 +38,7 @@ func TestGuardCheaperChargeNeedsPinnedPeers(t *testing.T) {
 	if s := b.ledger.spent(b.policy); s.HonestPeers < 2.99 || s.HonestPeers > 3 || s.Epsilon < 4 {
 		t.Errorf("spent %+v, want 3 with honest peers and above 4 without", s)
 	}
-	nodetest.WantError(t, b.ledger.affords(cost{}, Policy{Epsilon: 3.5}), "would make 4.")
+	nodetest.WantError(t, b.ledger.affords(charge{}, Policy{Epsilon: 3.5}), "would make 4.")
 }
 
 func TestGuardRetryDrawsAnewAndPays(t *testing.T) {

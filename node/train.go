@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"reflect"
 	"sync/atomic"
+	"time"
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/encoding"
@@ -44,6 +45,7 @@ type trainer struct {
 	lastJob       *parsedJob      // job of the last task
 	policy        Policy
 	ledger        *ledger
+	now           func() time.Time // the node's time; nil: the machine's
 	chance        protect.Chance
 	programs      programs
 	runner        runner // has the model of the present task; may be nil

@@ -48,7 +48,7 @@ func (n *Node) rememberUnfit(t *choirv1.Task) {
 // with the reasons. It changes nothing.
 func (n *Node) checkUnfitJobs() (unmet []dataNeeds, told []*choirv1.Unfit) {
 	for _, w := range n.unfitJobs {
-		spent := n.trainer.checkBudget(w.job)
+		spent := n.trainer.checkBudget(w.job, n.trainer.today())
 		if why := (*unfitError)(nil); errors.As(cmp.Or(spent, n.trainer.checkExamples(w)), &why) {
 			unmet = append(unmet, w)
 			told = append(told, &choirv1.Unfit{Job: w.job.Name, Reason: why.public, Spent: spent != nil})

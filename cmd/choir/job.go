@@ -92,6 +92,9 @@ func (c *jobSubmit) Run(ctx context.Context, t *cli.Terminal) error {
 			fmt.Fprintln(t.Err, "choir:", caveat)
 		}
 	}
+	if note := req.WindowNote(); note != "" {
+		fmt.Fprintln(t.Err, "choir: note:", note)
+	}
 	if note := req.MasksNote(); note != "" {
 		fmt.Fprintln(t.Err, "choir: note:", note)
 	}

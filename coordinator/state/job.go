@@ -172,6 +172,9 @@ func checkRunnable(s *choirv1.JobSpec, inside bool) error {
 		checkSchemaSize(s)); err != nil {
 		return err
 	}
+	if err := jobspec.CheckWindow(s); err != nil {
+		return fmt.Errorf("job %s: %w", s.Name, err)
+	}
 	if s.Goal > 0 && s.Goal < s.MinimumCohort {
 		return fieldError(s, "goal", " %d is below minimum_cohort %d", s.Goal, s.MinimumCohort)
 	}
@@ -340,6 +343,9 @@ func checkWhere(where []*choirv1.LabelMatch) error {
 func (t *transition) submitJob(c *choirv1.SubmitJob) error {
 	if err := cmp.Or(checkRunnable(c.Spec, t.readsContents()), checkTime(c.TimeMs)); err != nil {
 		return err
+	}
+	if err := jobspec.CheckJudged(c.Spec, len(c.Spec.Validation) > 0); err != nil {
+		return fmt.Errorf("job %s: %w", c.Spec.Name, err)
 	}
 	if _, ok := t.Jobs[c.Spec.Name]; ok {
 		return fmt.Errorf("job %s %w", c.Spec.Name, ErrExists)

@@ -66,7 +66,6 @@ func TestPrivateJobsRefuseWhatNeedsEvaluations(t *testing.T) {
 		"canary":        func(s *choirv1.JobSpec) { s.CanaryPercent = 10 },
 		"stop_early":    func(s *choirv1.JobSpec) { s.Patience = 2 },
 		"release: best": func(s *choirv1.JobSpec) { s.Release = "best" },
-		"every":         func(s *choirv1.JobSpec) { s.EveryMs, s.EveryRounds = 60e3, 1 },
 	} {
 		s := usual()
 		s.Name, s.Model, s.MinimumCohort, s.Algorithm = "j", "m", 1, []byte(privateAlgorithm)

@@ -57,10 +57,12 @@ func (rs *Rounds) invitedSpent(
 }
 
 // endSpent ends a job whose privacy budget is spent. Its last model stands, and is released if
-// it is new.
+// it is new. A recurring job waits instead: its spent days leave the window.
 func (rs *Rounds) endSpent(ctx context.Context, term uint64, job, reason string) error {
 	s := rs.Replica.State()
 	switch j := s.Jobs[job]; {
+	case j.MustSpec().EveryMs > 0:
+		return rs.Replica.Pause(ctx, restingAgain)
 	case !s.HasNewModel(j):
 		return rs.ProposeAsLeader(ctx, endJob(job, state.JobFailed, reason, term))
 	case jobspec.Publishes(j.MustSpec()):

@@ -22,6 +22,10 @@ func Rounds(p fedavg.Privacy) uint64 {
 	return cmp.Or(mechanism.Of(p).Part.UsualRounds, FixedRounds)
 }
 
+// runsOfJob is how many runs of a recurring private job have the rounds of one that runs once. Each
+// starts from the last release, and many read the same row, so short ones need less noise.
+const runsOfJob = 10
+
 // usualMinGain is the default of stop_early.min_gain in millionths.
 const usualMinGain = 1000
 
@@ -119,6 +123,8 @@ func (p Plan) withLength(bound uint64, patience uint32) Plan {
 	switch {
 	case f.Rounds > 0 && f.Rounds < bound:
 		bound, patience = f.Rounds, 0
+	case p.Recurs && p.Privacy.Protects():
+		bound = Rounds(p.Privacy) / runsOfJob
 	case p.Recurs && f.Has(parts.Gradients) && !f.Has(parts.Deltas):
 		// its tallies come at fixed distances, so runs must be equally long
 		bound, patience = FixedRounds, 0

@@ -91,6 +91,5 @@ func Evaluated(spec *choirv1.JobSpec) []parts.Part {
 		parts.Setting("canary", spec.CanaryPercent > 0, parts.Evaluations),
 		parts.Setting("stop_early", spec.Patience > 0, parts.Evaluations),
 		best,
-		parts.Setting("every", spec.EveryMs > 0, parts.Evaluations),
 	}
 }

@@ -51,6 +51,9 @@ func Enter(p fedavg.Privacy, units int, sums *data.Bounded, chance Chance) Entry
 	source, count := chance.source("entry", 0), []int64{int64(units)}
 	source.AddGaussian(count, mechanism.CountNoise)
 	e := Entry{Units: count[0]}
+	if p.Window > 0 {
+		e.Units = max(e.Units, fewestUnits(p))
+	}
 	if sums == nil {
 		return e
 	}
@@ -123,7 +126,7 @@ func SampleUsers(p fedavg.Privacy, round uint64, chance Chance) func() func(user
 // Enough returns an error if a step would have less than one unit on average, or the node fewer
 // than least. It reads only the noised count, so its text may leave the node.
 func (e Entry) Enough(p fedavg.Privacy, least int64) error {
-	if want := max(least, int64(math.Ceil(1/p.SampleRate))); e.Units < want {
+	if want := max(least, fewestUnits(p)); e.Units < want {
 		return fmt.Errorf("by its noised count it has fewer than the %d rows or users that the job "+
 			"needs at sample_rate %v", want, p.SampleRate)
 	}

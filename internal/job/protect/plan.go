@@ -22,7 +22,8 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// Plan fills in usual values, and the least noise with which so many rounds keep epsilon.
+// Plan fills in usual values, and the least noise with which so many rounds keep epsilon. With
+// a window they are the most rounds that read one row.
 func Plan(p fedavg.Privacy, rounds int) (fedavg.Privacy, error) {
 	if p.Updates == mechanism.Plain {
 		p.Updates = "" // older programs do not know the key
@@ -41,20 +42,20 @@ func (s private) plan(rounds int) (fedavg.Privacy, error) {
 		rate, steps = min(1, sharedEpochs/float64(rounds)), 1
 	}
 	p.SampleRate, p.Steps = cmp.Or(p.SampleRate, rate), cmp.Or(p.Steps, steps)
-	if err := mechanism.Check(noisiest(p)); err != nil {
+	if err := mechanism.Check(noisiest(p, rounds)); err != nil {
 		return p, err
 	}
-	if !keeps(noisiest(p), rounds) {
+	if !keeps(noisiest(p, rounds), rounds) {
 		nearest := least(p.Epsilon, 1e6, func(epsilon float64) bool {
 			q := p
 			q.Epsilon = epsilon
-			return keeps(noisiest(q), rounds)
+			return keeps(noisiest(q, rounds), rounds)
 		})
 		return p, setting.Errorf("privacy.epsilon",
 			" is %v, which %d rounds of %d steps cannot keep; the nearest that they can is %v",
 			p.Epsilon, rounds, p.Steps, nearest)
 	}
-	planned := noisiest(p)
+	planned := noisiest(p, rounds)
 	if p.NoiseMultiplier == 0 {
 		planned.NoiseMultiplier = least(mechanism.LeastNoise, mechanism.MostNoise, func(multiplier float64) bool {
 			q := planned
@@ -67,10 +68,13 @@ func (s private) plan(rounds int) (fedavg.Privacy, error) {
 
 // noisiest returns the settings with the most noise that they allow. Statistics get a tenth of the
 // budget at an epsilon of 1, and a thirtieth at 8.
-func noisiest(p fedavg.Privacy) fedavg.Privacy {
+func noisiest(p fedavg.Privacy, rounds int) fedavg.Privacy {
 	p.NoiseMultiplier = cmp.Or(p.NoiseMultiplier, mechanism.MostNoise)
 	p.StatisticsNoise = cmp.Or(p.StatisticsNoise,
 		min(math.Ceil(110/math.Pow(p.Epsilon, .6))/10, mechanism.MostNoise))
+	if p.Window > 0 {
+		p.CountNoise = countNoise(p, rounds)
+	}
 	return p
 }
 
@@ -107,7 +111,11 @@ func CheckSchema(p fedavg.Privacy, schema *data.Schema) error {
 
 // Events lists the same for an accountant, with so many training rounds.
 func Events(p fedavg.Privacy, rounds int) []dp.Event {
-	return []dp.Event{{Multiplier: mechanism.CountNoise, Rate: 1, Steps: 1},
+	events := []dp.Event{{Multiplier: mechanism.CountNoise, Rate: 1, Steps: 1},
 		{Multiplier: p.StatisticsNoise, Rate: 1, Steps: 1},
 		{Multiplier: p.NoiseMultiplier, Rate: p.SampleRate, Steps: rounds * p.Steps}}
+	if p.Window > 0 {
+		events = append(events, dp.Event{Multiplier: p.CountNoise, Rate: 1, Steps: rounds})
+	}
+	return events
 }

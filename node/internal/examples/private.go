@@ -5,6 +5,7 @@ import (
 	"choir.example/internal/job/protect"
 	"choir.example/internal/seam/family"
 	"choir.example/model/data"
+	"choir.example/privacy/dp"
 )
 
 // Private has the rows of a private job. Their number and size decide only how they are read, and
@@ -25,13 +26,18 @@ func (r *Reader) MostOfUser() int {
 	return int(min(max(r.room/8*7/each, 1), 1<<30))
 }
 
-// Private returns the rows of a private job. The error wraps store.ErrDealt if an import does not
-// suit it.
-func (r *Reader) Private(p fedavg.Privacy) (*Private, error) {
+// Private returns the rows of a private job that are of some days. The error wraps store.ErrDealt
+// if an import does not suit it, or is ErrNoKey.
+func (r *Reader) Private(p fedavg.Privacy, days dp.Window) (_ *Private, err error) {
 	if err := r.snapshot.CheckUndealt(); err != nil {
 		return nil, err
 	}
-	s, err := r.rowsOf("", allRows)
+	var s *rows
+	if days.All() {
+		s, err = r.rowsOf("", allRows)
+	} else {
+		s, err = r.rowsIn(days, p.User)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -71,6 +77,16 @@ func (p *Private) Enter(chance protect.Chance) (protect.Entry, error) {
 		return protect.Entry{}, err
 	}
 	return sums.Enter(chance), nil
+}
+
+// Count returns the noised number of units for a round of a job with a window.
+func (p *Private) Count(round uint64, chance protect.Chance) (_ protect.Entry, err error) {
+	units := p.n
+	if user := p.privacy.User; user != "" {
+		units = 0
+		err = eachUsers(p.users(1), func(rows []data.Row) { units += len(p.schema.Users(rows, user)) })
+	}
+	return protect.Count(p.privacy, units, round, chance), err
 }
 
 // Train makes the work that of DP-SGD on these rows.

@@ -17,6 +17,7 @@ type rows struct {
 	n      int        // their sum
 	// the newest rows begin in this block, after so many of the part
 	first, skip int
+	days        *days // nil unless a private job has a window
 }
 
 // rowsOf returns the rows of a part: all, or the newest if there are more than most.
@@ -54,6 +55,9 @@ func (s *rows) read(block int, each func(row data.Row, mine bool)) error {
 	if s.part == "" && !s.snapshot.Undealt(block) {
 		return nil
 	}
+	if s.days != nil && s.days.counted && s.counts[block] == 0 {
+		return nil
+	}
 	if err := s.snapshot.Read(block, &s.batch); err != nil {
 		return &ReadError{err}
 	}
@@ -68,8 +72,14 @@ func (s *rows) read(block int, each func(row data.Row, mine bool)) error {
 			continue
 		}
 		row := s.batch.Row(i)
+		if s.days != nil && !s.days.hold(row, &s.batch.Meta[i]) {
+			continue
+		}
 		if s.terms != nil {
 			mine, row = s.terms.Into(s.converted, row) && mine, s.converted
+		}
+		if s.days != nil {
+			s.days.split(row, &s.batch.Meta[i])
 		}
 		if mine && skip > 0 {
 			mine, skip = false, skip-1

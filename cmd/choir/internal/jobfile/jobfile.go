@@ -17,7 +17,6 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/job/defaults"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/job/protect"
 	"choir.example/internal/leaf/setting"
 	"choir.example/internal/seam/family"
 	"choir.example/internal/seam/parts"
@@ -70,8 +69,11 @@ type File struct {
 	StopEarly    stopEarly `yaml:"stop_early"` // early stopping
 	// train again this long after each release, such as 24h; 0 trains once. See
 	// docs/operations.md#recurring-jobs
-	Every   time.Duration `yaml:"every"`
-	Publish string        `yaml:"publish"` // none ends the job after its last round, without a release
+	Every time.Duration `yaml:"every"`
+	// a private job reads only the rows that first reached their node in the last days, such as 30d,
+	// and each day's rows have a budget of their own. See docs/privacy.md#jobs-that-recur
+	Window  string `yaml:"window"`
+	Publish string `yaml:"publish"` // none ends the job after its last round, without a release
 	// which round's model is released: last or best. Default: best if the job trains until it stops
 	// improving and has no robust rule, otherwise last
 	Release string `yaml:"release"`
@@ -230,6 +232,9 @@ func (j *File) submission(
 	if s.Spec, err = s.resolve(defaults.Plan.Complete); err != nil {
 		return nil, err
 	}
+	if err := s.checkWindow(); err != nil {
+		return nil, yamlfile.Locate(path, err)
+	}
 	if j.Rounds > s.Spec.Rounds {
 		fmt.Fprintf(talk, "%s: with %s the job has %d round and not %d\n", path,
 			jobspec.Declare(s.Spec).Family.Name, s.Spec.Rounds, j.Rounds)
@@ -269,7 +274,7 @@ func (j *File) spec() (*choirv1.JobSpec, error) {
 		}
 	}
 	settings := defaults.WithOptimiser(j.Settings)
-	if settings.Privacy, err = protect.Plan(j.Privacy, int(min(j.Rounds, 1e6))); err != nil {
+	if settings.Privacy, err = j.planPrivacy(); err != nil {
 		return nil, err
 	}
 	algorithm, err := jobspec.Encode(&settings)

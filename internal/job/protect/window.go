@@ -1,0 +1,52 @@
+package protect
+
+import (
+	"fmt"
+	"math"
+
+	"choir.example/fedavg"
+	"choir.example/internal/seam/mechanism"
+	"choir.example/privacy/dp"
+)
+
+// Window returns the days whose rows a round on a day reads; all for a job without a window.
+func Window(p fedavg.Privacy, day dp.Day) dp.Window {
+	if p.Window == 0 {
+		return dp.Window{}
+	}
+	return dp.Window{From: day + 1 - dp.Day(p.Window), To: day + 1}
+}
+
+// Count noises the number of units in the window of a round.
+func Count(p fedavg.Privacy, units int, round uint64, chance Chance) Entry {
+	count := []int64{int64(units)}
+	chance.source("count", round).AddGaussian(count, int64(math.Ceil(p.CountNoise)))
+	return Entry{Units: max(count[0], fewestUnits(p))}
+}
+
+// fewestUnits is the number of units of which a step samples one. In a job with a window it stands
+// for all lower counts, so that a node takes part on days without rows, too.
+func fewestUnits(p fedavg.Privacy) int64 { return int64(math.Ceil(1 / p.SampleRate)) }
+
+// countNoise is the noise with which the counts of so many rounds together cost less than half of
+// what the statistics cost.
+func countNoise(p fedavg.Privacy, rounds int) float64 {
+	noise := math.Ceil(1.5 * p.StatisticsNoise * math.Sqrt(float64(rounds)))
+	return min(max(noise, mechanism.CountNoise), mechanism.MostCountNoise)
+}
+
+// Recurrence explains how a job with a window spreads its epsilon over runs of so many rounds.
+func Recurrence(p fedavg.Privacy, runs, rounds int) string {
+	text := fmt.Sprintf("each round reads the rows that first reached their node in the last %d "+
+		"days (UTC)", p.Window)
+	if runs > 1 {
+		_, round := dp.Prices(p)
+		text += fmt.Sprintf(". A row is in at most %d runs of %d rounds with noise multiplier %v: "+
+			"one run alone costs it epsilon %.2f, and all together at most %v", runs, rounds,
+			p.NoiseMultiplier, round.Times(int64(rounds)).Epsilon(p.Delta), p.Epsilon)
+	}
+	if p.User != "" {
+		text += fmt.Sprintf(". A %s who returns on another day spends that day's epsilon, too", p.User)
+	}
+	return text
+}
