@@ -2,7 +2,6 @@ package state
 
 import (
 	"crypto/sha256"
-	"errors"
 	"fmt"
 	"math"
 
@@ -58,7 +57,7 @@ func (j *Job) Stated() *audit.JobTerms {
 	return terms
 }
 
-// Epsilon is the most that a node has spent in a job, at the job's delta. It holds against
+// Epsilon is the most that a row has spent in a job, at the job's delta. It holds against
 // everybody, and is only for people.
 func (s *State) Epsilon(j *Job) float64 {
 	epsilon, _ := s.Epsilons(j)
@@ -71,16 +70,12 @@ func (s *State) Epsilons(j *Job) (epsilon, honestPeers float64) {
 	if a == nil || len(a.Paid) == 0 {
 		return 0, 0
 	}
-	most := int64(0)
-	for _, p := range a.Paid {
-		most = max(most, p.Rounds)
-	}
 	p, _ := j.Stated().Mechanism() // checked when the job was submitted
 	if a.Shared {
 		entry, round := dp.Prices(p)
-		honestPeers = entry.Add(round.Times(most)).Epsilon(p.Delta)
+		honestPeers = a.Epsilon(entry, round, p.Delta)
 	}
-	return a.Cost(most).Epsilon(p.Delta), honestPeers
+	return a.Epsilon(a.Entry, a.Round, p.Delta), honestPeers
 }
 
 // BudgetSpent says why the ledger lets a job open no further round, empty if it does.
@@ -116,21 +111,20 @@ func (s *State) HasNewModel(j *Job) bool {
 // ended early may have been continued.
 func (t *transition) writeOff(j *Job) {
 	spec := j.MustSpec()
-	if t.Ledger.Accounts[j.Name] != nil && (!j.Ended() || j.Trained < spec.Rounds) {
-		t.record(&audit.WrittenOff{Job: j.Name, After: j.Trained, To: spec.Rounds,
-			Nodes: t.Eligible(spec)})
+	if t.Ledger.Accounts[j.Name] == nil || j.Ended() && j.Trained >= spec.Rounds && spec.EveryMs == 0 {
+		return
 	}
+	r := &audit.WrittenOff{Job: j.Name, After: j.Trained, To: spec.Rounds, Nodes: t.Eligible(spec)}
+	if spec.EveryMs > 0 && spec.EveryRounds > 0 {
+		r.EveryMS, r.EveryRounds = spec.EveryMs, spec.EveryRounds
+	}
+	t.record(r)
 }
 
-// checkLedger refuses a snapshot's ledger that Apply could not use.
-func (s *State) checkLedger() error {
-	if n := len(s.Ledger.Cap); n != 0 && n != dp.Orders {
-		return fmt.Errorf("the ledger's cap has %d orders", n)
-	}
-	for _, a := range s.Ledger.Accounts {
-		if a == nil {
-			return errors.New("an account of the ledger is missing")
-		}
-	}
-	return nil
+// On returns the state as it judges rounds that open on a day, which decides the windows of jobs.
+// Otherwise they open on the last date in the audit log.
+func (s *State) On(day dp.Day) *State {
+	then := *s
+	then.Ledger = s.Ledger.On(day)
+	return &then
 }

@@ -4,12 +4,14 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"slices"
+	"time"
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/leaf/canon"
 	"choir.example/internal/leaf/protocol"
 	"choir.example/privacy/audit"
+	"choir.example/privacy/dp"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/protobuf/proto"
@@ -201,6 +203,7 @@ func (t *transition) cohort(
 			ErrFormat, len(c.Available), len(names))
 	}
 	var free []string
+	ledger := t.Ledger.On(dp.DayOf(time.UnixMilli(c.TimeMs)))
 	eligible, left := 0, 0 // left counts nodes with budget, even if unavailable or reserved
 	for i, name := range names {
 		n := t.Nodes[name]
@@ -209,7 +212,7 @@ func (t *transition) cohort(
 		}
 		eligible++
 		some, unreserved := n.Budget(spec, kind)
-		if !some || t.Ledger.Refuses(spec.Name, name, c.Key.Round) != "" {
+		if !some || ledger.Refuses(spec.Name, name, c.Key.Round) != "" {
 			continue
 		}
 		left++

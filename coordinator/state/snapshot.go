@@ -8,10 +8,12 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"math"
 	"regexp"
 	"slices"
 
 	"choir.example/internal/leaf/protocol"
+	"choir.example/privacy/dp"
 )
 
 // snapshotHeader starts a snapshot. It has the version of the format and the digest of the JSON
@@ -66,7 +68,8 @@ func Decode(b []byte) (*State, error) {
 	return s, nil
 }
 
-// check refuses a state that Apply could not have made, as far as Apply relies on it.
+// check refuses a state that Apply could not have made, as far as Apply relies on it. It
+// computes the ledger's running sums again.
 func (s *State) check() error {
 	if s.Tokens == nil || s.Nodes == nil || s.Jobs == nil || s.Releases == nil {
 		return errors.New("a table is missing")
@@ -92,7 +95,9 @@ func (s *State) check() error {
 			}
 		}
 	}
-	return s.checkLedger()
+	var err error
+	s.Ledger, err = s.Ledger.Open(dp.Day(min(s.Day, math.MaxInt32)))
+	return err
 }
 
 func (s *State) checkJob(name string, j *Job) error {

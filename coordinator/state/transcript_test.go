@@ -442,10 +442,13 @@ func changes(path string, a, b reflect.Value) (lines []string) {
 	case reflect.Pointer:
 		return changes(path, a.Elem(), b.Elem())
 	case reflect.Struct:
+		if a.Type() == reflect.TypeFor[dp.Counts]() {
+			break
+		}
 		for i := range a.NumField() {
 			name := a.Type().Field(i).Name
-			if path == "" && (name == "Index" || name == "Log") {
-				continue // told otherwise
+			if path == "" && (name == "Index" || name == "Log") || !a.Type().Field(i).IsExported() {
+				continue // told otherwise, or follows from the rest
 			}
 			lines = append(lines, changes(strings.TrimPrefix(path+"."+name, "."), a.Field(i), b.Field(i))...)
 		}
@@ -501,6 +504,10 @@ func show(v reflect.Value) string {
 	case reflect.Pointer:
 		return show(v.Elem())
 	case reflect.Struct:
+		if v.Type() == reflect.TypeFor[dp.Counts]() {
+			text, _ := v.Interface().(dp.Counts).MarshalJSON()
+			return string(text)
+		}
 		var fields []string
 		for i := range v.NumField() {
 			if f := v.Field(i); !f.IsZero() &&

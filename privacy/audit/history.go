@@ -93,7 +93,7 @@ func (h *history) apply(r Record) error {
 	if err := kinds[r.Kind()].apply(h, r); err != nil {
 		return err
 	}
-	h.ledger = h.ledger.After(r)
+	h.ledger.Read(r)
 	h.masked.add(r)
 	return nil
 }

@@ -1,70 +1,133 @@
 package audit
 
 import (
+	"errors"
+	"fmt"
 	"maps"
-	"sort"
+	"math"
+	"slices"
+	"time"
 
+	"choir.example/internal/leaf/protocol"
 	"choir.example/internal/seam/mechanism"
 	"choir.example/privacy/dp"
 )
 
-// Ledger counts what each node has paid for each private job. Prices are Rényi divergences, which
-// add up at each order (Mironov 2017, Proposition 1). Nothing is ever given back.
+// Ledger counts what the rows of each node and day have paid for each private job. Prices are Rényi
+// divergences, which add up at each order (Mironov 2017, Proposition 1). Nothing is ever given
+// back.
 //
-// Coordinators and the verifier keep the same ledger. It computes with integers only, and is
-// immutable: changes return a new one.
+// Coordinators and the verifier keep the same ledger. It computes with integers only. Only Read
+// changes it; other changes return a new one.
 type Ledger struct {
 	Accounts map[string]*Account `json:",omitempty"` // by job, deleted or not
-	// most that a node may pay over all jobs, by order; empty: there is no cap
+	// most that a row may pay over all jobs, by order; empty: there is no cap
 	Cap []int64 `json:",omitempty"`
+	// Filter is set from protocol 3 on. The cap then holds at one order: see dp.FilterOrder.
+	Filter bool `json:",omitempty"`
+	// by node: the first job that it paid for, unless it had paid for two before Filter was set
+	First map[string]string `json:",omitempty"`
+
+	// The rest follows from the above and from the log's dates, and is not stored.
+	totals map[string]*total // by node; nil until needed
+	day    dp.Day            // of the last date
+	lost   dp.Window         // from the last date in a backup to the day of its restore
 }
 
-// Account holds a job's prices, and how often each node paid them.
-type Account struct {
-	Entry, Round dp.Price
-	Most         int64           // training rounds that the job's budget allows a node
-	Paid         map[string]Paid `json:",omitempty"` // nodes that paid the entry
-	// Shared is set for a job with shared noise. Each attempt at a round then draws anew and is
-	// charged. Round counts only a node's own share, so totals and the cap hold against everybody.
-	Shared bool `json:",omitempty"`
+// A total is a node's running sum over all jobs. It never changes, so nodes with the same history
+// share one, and a round computes each new total once.
+type total struct {
+	dp.Account
+	jobs int
 }
 
-// Paid counts a node's charges in one job.
-type Paid struct {
-	Rounds int64  // training rounds
-	Last   uint64 // number of the round whose further attempts cost nothing
-}
+var nothingPaid total
 
-// mostRounds is more than any job has.
-const mostRounds = 1 << 21
+// IsZero reports whether there is nothing to store.
+func (l Ledger) IsZero() bool { return len(l.Accounts)+len(l.Cap) == 0 && !l.Filter }
 
-// open adds the account of a private job. The terms must have passed Check.
-func (l Ledger) open(t *JobTerms) Ledger {
-	return l.with(t.Job, newAccount(t))
-}
-
-func newAccount(t *JobTerms) *Account {
-	p, _ := t.Mechanism() // the log refuses settings that cannot be read
-	a := &Account{Entry: dp.Price(t.EntryPrice), Round: dp.Price(t.RoundPrice),
-		Shared: mechanism.SharesNoise(p)}
-	a.Most = int64(sort.Search(mostRounds, func(n int) bool {
-		return !a.Cost(int64(n) + 1).Within(dp.Price(t.Budget))
-	}))
-	return a
-}
-
-// Cost is the price of the entry and a number of training rounds.
-func (a *Account) Cost(rounds int64) dp.Price { return a.Entry.Add(a.Round.Times(rounds)) }
-
-// Spent is what a node has paid over all jobs.
-func (l Ledger) Spent(node string) (sum dp.Price) {
-	for _, a := range l.Accounts { // no price is negative, so the order does not matter
-		if p, ok := a.Paid[node]; ok {
-			sum = sum.Add(a.Cost(p.Rounds))
+// Open checks a ledger that was decoded from JSON, and returns it with its running sums. day is
+// that of the log's last date.
+func (l Ledger) Open(day dp.Day) (Ledger, error) {
+	if n := len(l.Cap); n != 0 && n != dp.Orders {
+		return l, fmt.Errorf("the ledger's cap has %d orders", n)
+	}
+	for job, a := range l.Accounts {
+		if a == nil {
+			return l, errors.New("an account of the ledger is missing")
+		}
+		if !a.whole() {
+			return l, fmt.Errorf("the days in the account of job %s do not fit its window", job)
 		}
 	}
-	return sum
+	for node, job := range l.First {
+		if l.Accounts[job] == nil {
+			return l, fmt.Errorf("the first job of node %s has no account", node)
+		}
+	}
+	l.sum()
+	return l.On(day), nil
 }
+
+// whole reports whether exactly the nodes that paid for a window have days.
+func (a *Account) whole() bool {
+	if a.Window < 0 || a.Window > mechanism.MostWindow || len(a.Days) != len(a.Paid)*min(a.Window, 1) {
+		return false
+	}
+	for node := range a.Paid {
+		if a.Window > 0 && a.Days[node] == nil {
+			return false
+		}
+	}
+	return true
+}
+
+// sum computes the running sums.
+func (l *Ledger) sum() {
+	l.totals = nil
+	for _, a := range l.Accounts {
+		for node := range a.Paid {
+			if l.totals[node] == nil {
+				set(&l.totals, node, l.sumOf(node))
+			}
+		}
+	}
+}
+
+func (l *Ledger) sumOf(node string) *total {
+	t := new(total)
+	for _, a := range l.Accounts { // no price is negative, so the order does not matter
+		if _, paid := a.Paid[node]; paid {
+			t.Account, t.jobs = t.Add(a.Of(node)), t.jobs+1
+		}
+	}
+	if a := l.Accounts[l.First[node]]; a != nil {
+		t.First = a.Cost(a.Most)
+	}
+	return t
+}
+
+func (l *Ledger) total(node string) *total {
+	switch t := l.totals[node]; {
+	case t != nil:
+		return t
+	case l.totals == nil: // nobody has paid, or a program has made the ledger
+		return l.sumOf(node)
+	}
+	return &nothingPaid
+}
+
+// On returns the ledger for rounds that open on a day. Otherwise they open on the log's last date.
+func (l Ledger) On(day dp.Day) Ledger {
+	l.day = day
+	return l
+}
+
+// Of returns what a node has paid over all jobs, by period.
+func (l Ledger) Of(node string) dp.Account { return l.total(node).Account }
+
+// Spent is what a node has paid over all jobs: at each order, the most of any period.
+func (l Ledger) Spent(node string) dp.Price { return l.total(node).Most() }
 
 // Refuses says which cap a node would pass with a round of a job, empty if none. Round 0 gathers
 // statistics.
@@ -73,86 +136,187 @@ func (l Ledger) Refuses(job, node string, round uint64) string {
 	if a == nil {
 		return ""
 	}
-	was, entered := a.Paid[node]
-	now := a.after(was, round)
+	return l.refuses(a, l.payer(a, node), round)
+}
+
+// refusesAny is Refuses for a cohort. It returns the first node that would pass a cap.
+func (l *Ledger) refusesAny(r *RoundOpened) (node, limit string) {
+	a, allowed := l.Accounts[r.Job], map[payer]bool{}
+	if a == nil {
+		return "", ""
+	}
+	for _, node := range r.Cohort {
+		if p := l.payer(a, node); !allowed[p] {
+			if limit := l.refuses(a, p, r.Round); limit != "" {
+				return node, limit
+			}
+			allowed[p] = true
+		}
+	}
+	return "", ""
+}
+
+// A payer is all that decides what a node pays in a job, and whether it may.
+type payer struct {
+	standing
+	total *total
+}
+
+func (l *Ledger) payer(a *Account, node string) payer {
+	return payer{a.standing(node), l.total(node)}
+}
+
+// begins reports whether the job becomes the node's first, which fixes the order of its cap.
+func (l *Ledger) begins(p payer) bool {
+	only := p.total.jobs == 0 || p.total.jobs == 1 && p.entered
+	return l.Filter && only && p.total.First == dp.Price{}
+}
+
+func (l *Ledger) refuses(a *Account, p payer, round uint64) string {
+	b := a.attempt(p.standing, round, l.day)
 	switch {
-	case now.Rounds > a.Most,
-		round == 0 && was.Rounds >= max(a.Most, 1): // written off before it began
+	case a.Window > 0 && (l.day < 1 || l.day == math.MaxInt32):
+		return "the dates of the log, which give its window no days"
+	case a.refuses(p.standing, b, round):
 		return "the job's epsilon"
-	case len(l.Cap) == 0 || entered && now == was:
+	case len(l.Cap) == 0 || !b.entry && b.rounds == 0:
 		return ""
 	}
-	price := a.Round.Times(now.Rounds - was.Rounds)
-	if !entered {
+	price, paid := a.Round.Times(b.rounds), p.total.Account
+	if b.entry {
 		price = price.Add(a.Entry)
 	}
-	if !l.Spent(node).Add(price).Within(dp.Price(l.Cap)) {
+	if l.begins(p) {
+		paid = paid.Begin(a.Cost(a.Most))
+	}
+	if l.Filter && !paid.Affords(b.window, price, dp.Price(l.Cap)) ||
+		!l.Filter && !paid.Most().Add(price).Within(dp.Price(l.Cap)) {
 		return "the federation's cap on epsilon"
 	}
 	return ""
 }
 
-func (a *Account) after(p Paid, round uint64) Paid {
-	if round == 0 || round == p.Last && !a.Shared {
-		return p
-	}
-	return Paid{p.Rounds + 1, round}
-}
-
-// charge charges the nodes that a round invites. Coordinators can read an update as soon as it is
-// sent, whether it counts or not.
-func (l Ledger) charge(job string, round uint64, nodes []string) Ledger {
-	return l.edit(job, nodes, func(a *Account, p Paid) Paid { return a.after(p, round) })
-}
-
-// writeOff charges rounds that may have run after a backup, up to the job's budget.
-// Running one of them again costs again.
-func (l Ledger) writeOff(r *WrittenOff) Ledger {
-	return l.edit(r.Job, r.Nodes, func(a *Account, p Paid) Paid {
-		if a.Shared { // any number of attempts may be lost
-			return Paid{Rounds: a.Most}
-		}
-		lost := r.To - min(r.To, max(r.After, p.Last))
-		return Paid{Rounds: min(p.Rounds+int64(min(lost, mostRounds)), a.Most)}
-	})
-}
-
-func (l Ledger) edit(job string, nodes []string, change func(*Account, Paid) Paid) Ledger {
-	old := l.Accounts[job]
-	if old == nil || len(nodes) == 0 {
-		return l
-	}
-	a := *old
-	a.Paid = make(map[string]Paid, len(old.Paid))
-	maps.Copy(a.Paid, old.Paid)
-	for _, node := range nodes {
-		a.Paid[node] = change(old, old.Paid[node])
-	}
-	return l.with(job, &a)
-}
-
-func (l Ledger) with(job string, a *Account) Ledger {
-	accounts := make(map[string]*Account, len(l.Accounts)+1)
-	maps.Copy(accounts, l.Accounts)
-	accounts[job] = a
-	return Ledger{accounts, l.Cap}
-}
-
 // After returns the ledger after a record that was checked.
 func (l Ledger) After(r Record) Ledger {
+	var job string
 	switch r := r.(type) {
 	case *JobTerms:
 		if r.Protects() {
-			return l.open(r)
+			l.Accounts = maps.Clone(l.Accounts)
 		}
 	case *RoundOpened:
-		return l.charge(r.Job, r.Round, r.Cohort)
+		job = r.Job
 	case *WrittenOff:
-		return l.writeOff(r)
+		job = r.Job
+	}
+	if old := l.Accounts[job]; old != nil {
+		a := *old
+		a.Paid, a.Days = maps.Clone(a.Paid), maps.Clone(a.Days)
+		l.Accounts, l.First, l.totals = maps.Clone(l.Accounts), maps.Clone(l.First), maps.Clone(l.totals)
+		l.Accounts[job] = &a
+	}
+	l.Read(r)
+	return l
+}
+
+// Read is After in place, for reading a whole log: it copies nothing, and so changes all copies of
+// the ledger and of its accounts.
+func (l *Ledger) Read(r Record) {
+	switch r := r.(type) {
+	case *JobTerms:
+		if r.Protects() {
+			set(&l.Accounts, r.Job, newAccount(r))
+		}
+	case *RoundOpened:
+		l.charge(r)
+	case *WrittenOff:
+		l.writeOff(r)
 	case *Decision:
 		if r.Action == DecidePolicy {
 			l.Cap = r.Cap
 		}
+	case *ProtocolAdopted:
+		l.Filter = r.Version >= protocol.V3
+	case *Dated:
+		l.day = dp.DayOf(time.UnixMilli(r.TimeMS))
+	case *Restored:
+		day := min(dp.DayOf(time.UnixMilli(r.TimeMS)), math.MaxInt32-1)
+		l.lost = dp.Window{From: min(l.day, day), To: max(l.day, day) + 1}
 	}
-	return l
+}
+
+// charge charges the nodes that a round invites. Coordinators can read an update as soon as it is
+// sent, whether it counts or not.
+func (l *Ledger) charge(r *RoundOpened) {
+	l.edit(r.Job, r.Cohort, func(a *Account, s standing, paid dp.Account) (standing, dp.Account) {
+		if s, paid = a.pay(s, paid, a.attempt(s, r.Round, l.day)); r.Round > 0 {
+			s.Last = r.Round
+		}
+		if s.days != nil {
+			s.days.Last = l.day
+		}
+		return s, paid
+	})
+}
+
+// writeOff charges rounds that may have run after a backup, up to the job's budget.
+// Running one of them again costs again.
+func (l *Ledger) writeOff(r *WrittenOff) {
+	nodes := slices.Compact(slices.Sorted(slices.Values(r.Nodes)))
+	l.edit(r.Job, nodes, func(a *Account, s standing, paid dp.Account) (standing, dp.Account) {
+		s, paid = a.pay(s, paid, a.lost(s, r, l.lost)...)
+		if s.Last = 0; a.Window > 0 {
+			var days Days
+			if s.days != nil {
+				days = Days{Entry: s.days.Entry, Rounds: s.days.Rounds}
+			}
+			s.days = &days
+		}
+		return s, paid
+	})
+}
+
+// edit changes what some nodes have paid in a job, once for each different history.
+func (l *Ledger) edit(
+	job string, nodes []string, change func(*Account, standing, dp.Account) (standing, dp.Account),
+) {
+	a, after := l.Accounts[job], map[payer]payer{}
+	if a == nil {
+		return
+	}
+	if l.totals == nil {
+		if l.sum(); l.totals == nil && len(nodes) > 0 {
+			l.totals = map[string]*total{}
+		}
+	}
+	for _, node := range nodes {
+		was := l.payer(a, node)
+		now, known := after[was]
+		if !known {
+			now.total = &total{jobs: was.total.jobs}
+			now.standing, now.total.Account = change(a, was.standing, was.total.Account)
+			if !was.entered {
+				now.total.jobs++
+			}
+			if l.begins(was) {
+				now.total.First = a.Cost(a.Most)
+			}
+			after[was] = now
+		}
+		if l.begins(was) {
+			set(&l.First, node, job)
+		}
+		if l.totals[node] = now.total; now.days != nil {
+			set(&a.Days, node, now.days)
+		}
+		set(&a.Paid, node, now.Paid)
+	}
+}
+
+// set sets an entry of a table that may be nil.
+func set[V any](table *map[string]V, key string, v V) {
+	if *table == nil {
+		*table = map[string]V{}
+	}
+	(*table)[key] = v
 }

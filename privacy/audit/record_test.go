@@ -92,7 +92,7 @@ var examples = []example{
 		"o", 64, []byte{6}, []byte{9}},
 		"01 1d 0473686f70 01 0161 016a <aa> 0172 01 0138 0131 0102 016f 8001 0106 0109"},
 	{&OfficerRequired{"a"}, "01 1e 0161"},
-	{&WrittenOff{"j", 1, 3, []string{"n"}}, "01 1f 016a 01 03 01016e"},
+	{&WrittenOff{"j", 1, 3, []string{"n"}, 0, 0}, "01 1f 016a 01 03 01016e"},
 	{&Dated{64}, "01 20 8001"},
 	{&GroupsFixed{"j", 1, 2, dig(0xaa), 4, []uint32{1, 0}, []GroupTerms{{3, 2, 1}}},
 		"01 24 016a 01 02 <aa> 08 020100 01030201"},

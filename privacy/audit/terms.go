@@ -245,10 +245,8 @@ func (h *history) permit(j *jobHistory, r *RoundOpened) error {
 	case len(h.uncharged) > 0:
 		return errors.New("rounds that a restore may have lost are not written off")
 	}
-	for _, node := range r.Cohort {
-		if limit := h.ledger.Refuses(r.Job, node, r.Round); limit != "" {
-			return fmt.Errorf("node %s passes %s", node, limit)
-		}
+	if node, limit := h.ledger.refusesAny(r); limit != "" {
+		return fmt.Errorf("node %s passes %s", node, limit)
 	}
 	return nil
 }
@@ -259,6 +257,9 @@ type WrittenOff struct {
 	Job       string
 	After, To uint64 // last closed and last planned training round
 	Nodes     []string
+	// of a job with a window that recurs: its rest between two runs, and the rounds of a run. Only
+	// the days that lost runs may have read pay for them.
+	EveryMS, EveryRounds uint64
 }
 
 func (r *WrittenOff) visit(v visitor) {
@@ -266,6 +267,12 @@ func (r *WrittenOff) visit(v visitor) {
 	v.uint(&r.After)
 	v.uint(&r.To)
 	list(v, &r.Nodes, v.str)
+	if v.more(r.EveryMS > 0 || r.EveryRounds > 0) {
+		v.uint(&r.EveryMS)
+		if v.uint(&r.EveryRounds); r.EveryMS == 0 || r.EveryRounds == 0 {
+			v.fail("a job that recurs without a rest or without rounds")
+		}
+	}
 }
 
 func (h *history) writeOff(r *WrittenOff) error {

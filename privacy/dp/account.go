@@ -84,6 +84,20 @@ func (a Account) On(d Day) Price {
 	return sum
 }
 
+// Most returns, at each order, the most that the rows of any day have paid.
+func (a Account) Most() Price {
+	most := a.Base
+	if len(a.Daily) == 0 {
+		return most
+	}
+	for _, d := range a.changes(Window{}) {
+		for i, units := range a.On(d) {
+			most[i] = max(most[i], units)
+		}
+	}
+	return most
+}
+
 // times is negative, which makes a price Infinite, if the count has saturated.
 func (c *Charge) times(d Day) int64 {
 	if n := c.Times.On(d); n < MostCount {
@@ -130,14 +144,17 @@ type Period struct {
 // Periods returns the epsilon of the days that have paid more than the base, the base included, in
 // ascending order. Each has its best order, as in Price.Epsilon.
 func (a Account) Periods(delta float64) (periods []Period) {
-	days := a.changes(Window{})
+	if len(a.Daily) == 0 {
+		return nil
+	}
+	days, convert := a.changes(Window{}), converter(delta)
 	for i, d := range days {
 		w := Window{d, MostCount}
 		if i+1 < len(days) {
 			w.To = days[i+1]
 		}
 		if p := a.On(d); p != a.Base {
-			periods = append(periods, Period{w, p.Epsilon(delta)})
+			periods = append(periods, Period{w, convert(&p)})
 		}
 	}
 	return periods

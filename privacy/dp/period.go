@@ -3,6 +3,7 @@ package dp
 import (
 	"encoding/json"
 	"errors"
+	"iter"
 	"math"
 	"slices"
 	"sort"
@@ -58,9 +59,6 @@ const MostCount = math.MaxInt32
 // IsZero reports whether all numbers are 0.
 func (c Counts) IsZero() bool { return len(c.steps) == 0 }
 
-// Equal reports whether both have the same number for each day.
-func (c Counts) Equal(d Counts) bool { return slices.Equal(c.steps, d.steps) }
-
 // after returns the index of the first step after a day.
 func (c Counts) after(d Day) int {
 	return sort.Search(len(c.steps), func(i int) bool { return c.steps[i].day > d })
@@ -84,23 +82,30 @@ func (c Counts) Most(w Window) int64 {
 	return most
 }
 
+// Runs yields the runs of days in a window that have the same number, with that number.
+func (c Counts) Runs(w Window) iter.Seq2[Window, int64] {
+	return func(yield func(Window, int64) bool) {
+		from, end := w.bounds()
+		for _, to := range append(c.changes(nil, w), end) {
+			if !yield(Window{from, to}, c.On(from)) {
+				return
+			}
+			from = to
+		}
+	}
+}
+
 // Add adds n to each day of a window. A negative n is invalid and counts as MostCount.
 func (c Counts) Add(w Window, n int64) Counts {
 	if n < 0 || n > MostCount {
 		n = MostCount
 	}
-	return c.Change(w, func(was int64) int64 { return was + n })
-}
-
-// Change replaces the number of each day of a window, if the new one is larger.
-func (c Counts) Change(w Window, to func(was int64) int64) Counts {
 	first, end := w.bounds()
 	i, j := c.after(first-1), c.after(end)
 	next := Counts{append(make([]step, 0, len(c.steps)+2), c.steps[:i]...)}
-	set := func(d Day, was int64) { next.set(d, max(was, to(was))) }
-	set(first, c.On(first))
+	next.set(first, c.On(first)+n)
 	for _, s := range c.steps[c.after(first):c.after(end-1)] {
-		set(s.day, int64(s.n))
+		next.set(s.day, int64(s.n)+n)
 	}
 	next.set(end, c.On(end))
 	if next.steps = append(next.steps, c.steps[j:]...); next.IsZero() {

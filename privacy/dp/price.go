@@ -105,16 +105,27 @@ func (p Price) Epsilon(delta float64) float64 {
 	if p == (Price{}) {
 		return 0
 	}
-	epsilon := math.Inf(1)
-	if checkDelta(delta) != nil {
-		return epsilon
-	}
-	for i := range p {
-		if bounded(p[i]) {
-			epsilon = min(epsilon, float64(p[i])*unit+conversion(order(i), delta))
+	return converter(delta)(&p)
+}
+
+// converter returns Epsilon for prices other than zero. It computes the logarithms only once.
+func converter(delta float64) func(*Price) float64 {
+	var conversions [Orders]float64
+	valid := checkDelta(delta) == nil
+	for i := range conversions {
+		if conversions[i] = math.Inf(1); valid {
+			conversions[i] = conversion(order(i), delta)
 		}
 	}
-	return max(epsilon, 0)
+	return func(p *Price) float64 {
+		epsilon := math.Inf(1)
+		for i, units := range p {
+			if bounded(units) {
+				epsilon = min(epsilon, float64(units)*unit+conversions[i])
+			}
+		}
+		return max(epsilon, 0)
+	}
 }
 
 func bounded(units int64) bool { return units >= 0 && units != Infinite }
