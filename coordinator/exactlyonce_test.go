@@ -54,7 +54,7 @@ func TestSealedAnewCountsOnce(t *testing.T) {
 
 // A node may send to several coordinators at once: whatever batches its update lands in, it counts
 // once, and the other updates of a batch that must be cut anew are not lost.
-func TestDuplicateIsSubtracted(t *testing.T) {
+func TestDuplicateIsLeftOut(t *testing.T) {
 	f, nodes, tasks := trained(t, 3, Observer{}, "a", "b", "c")
 	leader := f.leader()
 	others := slices.DeleteFunc([]string{"c1", "c2", "c3"}, func(s string) bool { return s == leader })

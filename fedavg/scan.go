@@ -21,7 +21,8 @@ func (s Shape) Scan(r io.Reader, size int64) (*Payload, error) {
 // AddFrom adds the payload that r holds while it reads it as Scan does. After an error the sum may
 // hold a part of the update, and must be discarded. To keep a sum safe, Scan the payload first.
 func (s *Sum) AddFrom(shape Shape, r io.Reader, size int64) (*Payload, error) {
-	if !slices.EqualFunc(s.Vectors, shape.Vectors, func(v []int64, n int) bool { return len(v) == n }) {
+	fits := func(v []int64, n int) bool { return len(v) == n }
+	if !slices.EqualFunc(s.Vectors, shape.Vectors, fits) {
 		return nil, errors.New("fold update: its shape is not the sum's")
 	}
 	p, err := (&scan{shape: shape, into: s}).read(r, size)

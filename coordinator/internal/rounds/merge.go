@@ -93,7 +93,9 @@ func (m *merging) add(r *canon.Reader, b state.Batch) (err error) {
 			return m.addUpdates(canon.NewStream(plain, size, 0), b, readBarePayload)
 		})
 	case form == batchPartial && m.each == nil:
-		err = m.readSealed(r, func(plain io.Reader, size int64) error { return m.addSum(plain, size, b) })
+		err = m.readSealed(r, func(plain io.Reader, size int64) error {
+			return m.addSum(plain, size, b)
+		})
 	default:
 		err = fmt.Errorf("form %d is not known, or not what the algorithm needs", form)
 	}

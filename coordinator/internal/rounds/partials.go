@@ -63,8 +63,8 @@ func (p *PartialSums) Add(key Attempt, batch state.Digest, one PartialSum) {
 	known.batches[batch] = one
 }
 
-// empty returns an empty sum for the next batch. If there is no room for one more, it gives up a sum
-// that it keeps, whose batch is then read back.
+// empty returns an empty sum for the next batch. If there is no room for one more, it gives up a
+// sum that it keeps, whose batch is then read back.
 func (p *PartialSums) empty(key Attempt, adder encoding.Adder) encoding.Sum {
 	if sum := p.evict(key, adder.SumBytes()); sum != nil {
 		sum.Clear()

@@ -124,7 +124,9 @@ func (s *spool) begin(from sender, h *choirv1.UploadHeader, stop func(error)) (*
 
 // partialFor returns a sender's partial of an envelope. A new one replaces those that the sender
 // has abandoned. s.mu must be held.
-func (s *spool) partialFor(from sender, digest string, size int64, resume bool) (*partial, error) {
+func (s *spool) partialFor(
+	from sender, digest string, size int64, resume bool,
+) (*partial, error) {
 	for _, p := range slices.Clone(s.partials[from]) {
 		if digest != "" && p.digest == digest && p.size == size && (resume || p.holders == 0) {
 			return p, nil

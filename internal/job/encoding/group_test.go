@@ -86,7 +86,9 @@ func (g *group) payloads(n int) (all [][]byte) {
 }
 
 // stream gives bytes as a coordinator reads them.
-func stream(b []byte) (io.Reader, int64) { return iotest.HalfReader(bytes.NewReader(b)), int64(len(b)) }
+func stream(b []byte) (io.Reader, int64) {
+	return iotest.HalfReader(bytes.NewReader(b)), int64(len(b))
+}
 
 func encoded(s encoding.Sum) []byte {
 	var b bytes.Buffer
