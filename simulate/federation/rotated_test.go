@@ -1,6 +1,7 @@
 package federation
 
 import (
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -13,12 +14,10 @@ import (
 )
 
 // submitRotated submits a masked job with the codec. Its model has two hidden layers of a width.
-func (s *shops) submitRotated(rounds uint64, width int, change func(*fedavg.Settings)) {
+func (s *shops) submitRotated(rounds uint64, width int, strategy string) {
 	s.submitMasked("job", rounds, func(a *fedavg.Settings, spec *choirv1.JobSpec) {
 		a.Architecture.Hidden, a.Compression.Codec = []int{width, width}, fedavg.CodecAdaptive
-		if spec.MaxAttempts = 1; change != nil {
-			change(a)
-		}
+		a.Strategy.Name, spec.MaxAttempts = strategy, 1
 	})
 }
 
@@ -46,7 +45,7 @@ func TestTenMaskedNodesSendAThirdOfFloat32(t *testing.T) {
 			defer mu.Unlock()
 			sent[m] = s.cfg.Network.Sent(m.node)
 		})
-		s.submitRotated(3, width, nil)
+		s.submitRotated(3, width, "fedavg")
 		s.finishIn("job", "10/10 t6")
 		mu.Lock()
 		defer mu.Unlock()
@@ -79,7 +78,7 @@ func TestGuardAWrapVoidsOneRound(t *testing.T) {
 			}
 			kill.Step(m.job, m.round, 1, m.step)
 		})
-		s.submitRotated(4, 64, func(a *fedavg.Settings) { a.Strategy.Name = "scaffold" })
+		s.submitRotated(4, 64, "scaffold")
 		job := s.ended("job", "finished")
 		for _, r := range job.Rounds {
 			if wraps := r.Round == 2; r.Masking.Void != wraps || (r.State == "closed") == wraps ||
@@ -87,7 +86,7 @@ func TestGuardAWrapVoidsOneRound(t *testing.T) {
 				s.t.Fatalf("want round 2 void by a wrap:\n%s", describe(job))
 			}
 		}
-		if got := s.rotatedRounds(); len(got) != 2 || got[0] != 2 || got[1] != 4 || kill.Victim() == "" {
+		if got := s.rotatedRounds(); !slices.Equal(got, []uint64{2, 4}) || kill.Victim() == "" {
 			s.t.Errorf("rounds %v are rotated, want 2 and 4; %q was killed", got, kill.Victim())
 		}
 		if i := last[*audit.Incident](s.records()); i != nil {
@@ -99,4 +98,21 @@ func TestGuardAWrapVoidsOneRound(t *testing.T) {
 		kill.At("unmask")
 		cfg.Coordinator = kill.Observer()
 	})
+}
+
+// A wrong mask in a narrow ring passes for a wrap. The exact round after it finds the node.
+func TestWrongMasksDoNotHideBehindAWrap(t *testing.T) {
+	slow.Proof(t)
+	var f fault
+	withShops(t, 1, 1, 4, func(s *shops) {
+		s.onStep(func(m moment) { f.repaired.Store(m.round < 2) })
+		s.submitMasked("job", 5, func(a *fedavg.Settings, _ *choirv1.JobSpec) {
+			a.Architecture.Hidden, a.Compression.Codec = []int{64, 64}, fedavg.CodecAdaptive
+		})
+		s.wantLeftOut(s.ended("job", "finished"), "wrong masks")
+		s.wantIncidents("3 group 1 group-sum", "3 "+far+" wrong-masks")
+		if got := s.rotatedRounds(); !slices.Equal(got, []uint64{2, 5}) {
+			s.t.Errorf("rounds %v are rotated, want 2 and 5", got)
+		}
+	}, f.install)
 }

@@ -8,6 +8,7 @@
 //
 // Coordinators add up either kind through an Adder: Plain, or Round.Masked, which also unmasks.
 // Both end in a fedavg.Sum. Round.Unmasked gives the bits of a masked sum without any masks.
+// With the adaptive codec, masked vectors are rotated and rounded; Round.Follow gives the steps.
 package encoding
 
 import (

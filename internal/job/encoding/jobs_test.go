@@ -9,7 +9,9 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/protect"
 	"choir.example/internal/leaf/slow"
+	"choir.example/internal/seam/mechanism"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"
@@ -184,6 +186,42 @@ func TestATallyAnnouncesItsRows(t *testing.T) {
 		g := newGroup(t, r, u, u, u)
 		if got := g.held[0].Weight(); got != want || g.sum(3).Weight != 3 {
 			t.Errorf("weight_cap %d: announced %d, want %d", weightCap, got, want)
+		}
+	}
+}
+
+// A round that may wrap may be void, so its sum must not repeat. Shared noise is never rounded.
+func TestGuardWhichJobsAreRotated(t *testing.T) {
+	private := fedavg.Privacy{Protect: fedavg.ProtectExample, Epsilon: 3, SampleRate: .5, Steps: 1}
+	trees := model.Architecture{Name: "trees"}
+	for name, c := range map[string]struct {
+		change  func(*fedavg.Settings)
+		rotates bool
+	}{
+		"fedavg":    {func(*fedavg.Settings) {}, true},
+		"own noise": {func(s *fedavg.Settings) { s.Privacy = private }, true},
+		"shared noise": {func(s *fedavg.Settings) {
+			s.Privacy = private
+			s.Privacy.Noise = mechanism.SharedNoise
+		}, false},
+		"fedsgd":   {func(s *fedavg.Settings) { s.Strategy.Name = "fedsgd" }, false},
+		"gd":       {func(s *fedavg.Settings) { s.Local.Optimiser.Kind = "gd" }, false},
+		"trees":    {func(s *fedavg.Settings) { s.Architecture = trees }, false},
+		"no codec": {func(s *fedavg.Settings) { s.Compression.Codec = "" }, false},
+	} {
+		s := fedavg.Settings{Architecture: model.Architecture{Name: "mlp", Hidden: []int{64, 64}},
+			Compression: fedavg.Compression{Codec: fedavg.CodecAdaptive}}
+		c.change(&s)
+		s.Privacy.Updates = fedavg.UpdatesMasked
+		s.Privacy = must(protect.Plan(s.Privacy, 3))(t)
+		job := maskedJob(t, yesOrNo, s).At([]int32{-40})
+		declared := jobspec.Declare(&choirv1.JobSpec{Algorithm: must(jobspec.Encode(&s))(t)})
+		for _, kind := range []choirv1.RoundKind{choirv1.RoundKind_ROUND_KIND_STATISTICS,
+			choirv1.RoundKind_ROUND_KIND_TRAIN, choirv1.RoundKind_ROUND_KIND_EVALUATE} {
+			got, trains := job.Round(kind, 2, 1).Rotates(), kind == choirv1.RoundKind_ROUND_KIND_TRAIN
+			if got != (c.rotates && trains) || got && declared.Repeats(kind, 2) {
+				t.Errorf("%s, %v: rotated %v, repeats %v", name, kind, got, declared.Repeats(kind, 2))
+			}
 		}
 	}
 }
