@@ -12,7 +12,7 @@ import (
 // written is what the settings said and the algorithm does not keep. Refusals need it.
 type written struct {
 	strategy, rule                    string // names
-	epochs, batch, local, compression bool   // whether they were set
+	epochs, batch, local, compression bool   // whether they were set, apart from a codec
 }
 
 // checkParts refuses parts of the algorithm that do not go together.

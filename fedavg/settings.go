@@ -156,7 +156,7 @@ func (s *Settings) Algorithm(input []int, outputs int, ids ...int) (*Algorithm, 
 		Adaptive:  s.Compression.Codec == CodecAdaptive,
 		WeightCap: MaxWeight, Sparse: s.Compression.Sparse, running: s.Running,
 		written: written{s.Strategy.Name, s.Robust.Rule, s.Local.Epochs != 0, s.Local.Batch != 0,
-			s.Local != LocalSettings{}, s.Compression != Compression{}},
+			s.Local != LocalSettings{}, s.Compression != Compression{Codec: s.Compression.Codec}},
 		head: s.Head,
 		Local: model.TrainConfig{
 			Epochs: local.Epochs, Rate: local.LearningRate, Optimiser: local.Optimiser,

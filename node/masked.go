@@ -227,6 +227,7 @@ func (n *Node) hold(ctx context.Context, t *choirv1.Task, h fedavg.Header) error
 	return w.work(ctx, t, func(u *fedavg.Update, _ encoding.Encoding) error {
 		if t.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN && w.records.Measured(t.Job.Name, t.Model) {
 			clear(u.Evaluations) // after a void round the same numbers would enter a second sum
+			work.Withheld = true
 		}
 		round := s.At(t.Steps).Round(t.Kind, t.Key.Round, len(t.Candidates))
 		held, err := round.Hold(u, nodeSeed(t, w.name))

@@ -25,6 +25,7 @@ type Work struct {
 	Owner      secagg.Demand // what the node's owner wants of its group
 	Weight     uint64
 	Evaluated  bool
+	Withheld   bool  // whether its evaluations were cleared for this round only
 	Bytes      int64 // of the update and its payload
 	Rows       Rows  // nil if the update may outlive them
 	// Mask masks the update and saves the payload. It is called once at most.

@@ -32,6 +32,22 @@ func TestFidelitiesAgreeOnAWrap(t *testing.T) {
 	sameModels(t, x, RunConfig{Seed: 3})
 }
 
+func TestTheCodecLeavesSharedNoiseExact(t *testing.T) {
+	slow.Proof(t)
+	x := maskedShoppers(3, 3)
+	x.Architecture.Hidden = []int{64, 64}
+	x.Privacy.Protect, x.Privacy.Epsilon, x.Privacy.Noise = fedavg.ProtectExample, 3, "shared"
+	x.Privacy.SampleRate = .02
+	_, exact := digests(t, x, RunConfig{Seed: 5})
+	x.Compression.Codec = fedavg.CodecAdaptive
+	_, coded := digests(t, x, RunConfig{Seed: 5})
+	if coded.BytesUp != exact.BytesUp || coded.BytesDown >= exact.BytesDown {
+		t.Errorf("%d bytes up and %d down; without the codec %d and %d", coded.BytesUp,
+			coded.BytesDown, exact.BytesUp, exact.BytesDown)
+	}
+	sameModels(t, x, RunConfig{Seed: 5})
+}
+
 func TestFidelitiesAgreeOnRotatedKinds(t *testing.T) {
 	slow.Proof(t)
 	t.Parallel()
