@@ -58,16 +58,26 @@ func (c *Coordinator) streamPublic(
 		return c.streamChain(ctx, req, send)
 	}
 	var sending error
+	var total, sent uint64
 	err := c.blobs.Serve(ctx, [32]byte(req.Id), req.Offset, publicChunk,
-		func(m *choirv1.BlobChunk) error { sending = send(m); return sending })
+		func(m *choirv1.BlobChunk) error {
+			total, sent = max(total, m.Total), sent+uint64(len(m.Data))
+			if sending = send(m); sending == nil && total-req.Offset-sent <= req.Omit {
+				return errEnough
+			}
+			return sending
+		})
 	switch {
-	case err == nil || sending != nil:
+	case err == nil || sending != nil || errors.Is(err, errEnough):
 		return sending
 	case errors.Is(err, blobs.ErrOffset):
 		return status.Errorf(codes.OutOfRange, "blob %x: %v", req.Id, err)
 	}
 	return status.Errorf(codes.Unavailable, "blob %x: %v", req.Id, err)
 }
+
+// errEnough ends a stream whose receiver has the rest.
+var errEnough = errors.New("the receiver has the rest")
 
 // publicChunk is the size of a chunk for nodes, in bytes. A cut connection loses the chunk under way;
 // at 64 kbit/s this is two seconds.

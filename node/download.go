@@ -26,6 +26,7 @@ const (
 type download struct {
 	id       []byte
 	base     []byte // if set, the download is the chain of differences from this blob to id
+	tail     []byte // what the blob probably ends with; that is fetched only if it does not
 	disk     partials
 	progress func(done, total uint64) // may be nil
 
@@ -98,13 +99,14 @@ func (d *download) resume(ctx context.Context, w *watchdog) error {
 
 // receive reads one stream to its end.
 func (d *download) receive(ctx context.Context, w *watchdog) error {
+	omit := uint64(len(d.tail))
 	stream, err := w.link.GetBlob(ctx,
-		&choirv1.BlobRequest{Id: d.id, Base: d.base, Offset: uint64(len(d.body))})
+		&choirv1.BlobRequest{Id: d.id, Base: d.base, Offset: uint64(len(d.body)), Omit: omit})
 	if err != nil {
 		return err
 	}
 	var total uint64
-	for first := true; first || uint64(len(d.body)) < total; first = false {
+	for first := true; first || uint64(len(d.body))+omit < total; first = false {
 		m, err := stream.Recv()
 		if errors.Is(err, io.EOF) {
 			return fmt.Errorf("stream ended after %d of %d bytes", len(d.body), total)
@@ -122,7 +124,20 @@ func (d *download) receive(ctx context.Context, w *watchdog) error {
 		}
 		w.expect(stallTimeout, "the coordinator stopped sending")
 	}
+	if missing := int(total) - len(d.body); missing > 0 && !d.addTail(missing) {
+		return d.receive(ctx, w)
+	}
 	return nil
+}
+
+// addTail completes the blob with the end of its tail, and reports whether that is right.
+func (d *download) addTail(bytes int) bool {
+	whole := append(d.body, d.tail[len(d.tail)-bytes:]...)
+	if d.tail = nil; !hasID(whole, d.id) {
+		return false
+	}
+	d.body = whole
+	return true
 }
 
 // add appends a chunk.

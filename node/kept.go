@@ -23,9 +23,9 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// A node keeps what it has fetched for a job until the job ends: the model that it last trained from
-// with what came along, and the candidates of the last evaluation. Files are named by their blob
-// ids. One that is damaged, or had no room, is fetched again.
+// A node keeps what it has fetched for a job until the job ends: the model that it last trained
+// from with what came along, and the candidates of the last evaluation. Files are named by their
+// blob ids. One that is damaged, or had no room, is fetched again.
 
 // Directories of a job's kept blobs, and the file that names the model last trained from.
 const (
@@ -90,14 +90,43 @@ func (n *Node) forgetKept(jobs []string) {
 	}
 }
 
+// noteBase records the model that a task trains from: its id, and how many bytes at its end no
+// round changes.
+func (n *Node) noteBase(t *choirv1.Task, file []byte) {
+	frozen := 0
+	if job := n.trainer.lastJob; job != nil {
+		frozen = shadow.Frozen(file, job.Network)
+	}
+	n.keptFor(t).write(baseFile, 0, binary.AppendUvarint(slices.Clone(t.Model), uint64(frozen)))
+}
+
+// base returns what noteBase last recorded for a job. id is nil if there is nothing.
+func (n *Node) base(job string) (id []byte, frozen uint64) {
+	b, _ := n.kept(job, keptTraining).peek(baseFile)
+	if len(b) <= 32 {
+		return nil, 0
+	}
+	frozen, _ = binary.Uvarint(b[32:])
+	return b[:32], frozen
+}
+
 // baseOf returns the id of the model from which differences may lead to a task's, nil if there is
 // none.
-func (n *Node) baseOf(t *choirv1.Task) []byte {
-	if !t.Shadowed {
+func (n *Node) baseOf(t *choirv1.Task) (id []byte) {
+	if t.Shadowed {
+		id, _ = n.base(t.Key.GetJob())
+	}
+	return id
+}
+
+// frozenTensors returns the bytes that all models of a job end with, as far as the node knows.
+func (n *Node) frozenTensors(job string) []byte {
+	id, frozen := n.base(job)
+	if frozen == 0 {
 		return nil
 	}
-	id, _ := n.keptFor(t).peek(baseFile)
-	return id
+	file, _ := n.findKept(id)
+	return file[uint64(len(file))-min(frozen, uint64(len(file))):]
 }
 
 // chainFile names the download of the differences from a base. A later round's chain begins with
@@ -111,11 +140,15 @@ func (n *Node) fetchKept(ctx context.Context, t *choirv1.Task, id []byte) (body 
 	isModel := bytes.Equal(id, t.Model)
 	if body == nil && isModel {
 		body = n.catchUp(ctx, t)
-	} else if body == nil && len(t.Candidates) > 0 {
-		body = n.servedCandidate(t, id)
+	}
+	if body == nil {
+		body = n.servedFile(t, id)
 	}
 	if body == nil {
 		d := n.downloadForTask(id)
+		if isModel || len(t.Candidates) > 0 {
+			d.tail = n.frozenTensors(t.Key.GetJob())
+		}
 		if body, err = n.fetchWhole(ctx, d); err != nil {
 			return nil, err
 		}
@@ -132,7 +165,7 @@ func (n *Node) fetchKept(ctx context.Context, t *choirv1.Task, id []byte) (body 
 		to.take(hex.EncodeToString(id), body, from)
 	}
 	if isModel {
-		to.write(baseFile, 0, id)
+		n.noteBase(t, body)
 	}
 	return body, nil
 }
@@ -168,9 +201,9 @@ func (n *Node) catchUp(ctx context.Context, t *choirv1.Task) []byte {
 	return file
 }
 
-// servedCandidate returns a candidate if it is the release that the node has saved. A node whose
+// servedFile returns a blob if it is the release that the node has saved. A node whose
 // rows are protected does not tell which release that is.
-func (n *Node) servedCandidate(t *choirv1.Task, id []byte) []byte {
+func (n *Node) servedFile(t *choirv1.Task, id []byte) []byte {
 	if len(id) != 32 || n.trainer.hidesRows() {
 		return nil
 	}

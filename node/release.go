@@ -93,7 +93,7 @@ func (n *Node) adopt(ctx context.Context, ref *choirv1.ReleaseRef) error {
 			n.cfg.Variant, "instead", v.Name)
 	}
 	disk := n.partialsOf(releasePrefix + hex.EncodeToString([]byte(ref.Model)))
-	body, err := n.fetchRelease(ctx, ref.Model, v, disk)
+	body, err := n.fetchRelease(ctx, rel, v, disk)
 	if err != nil {
 		return because(err, "it cannot download the release")
 	}
@@ -107,21 +107,21 @@ func (n *Node) adopt(ctx context.Context, ref *choirv1.ReleaseRef) error {
 
 // fetchRelease returns the file of a variant.
 func (n *Node) fetchRelease(
-	ctx context.Context, model string, v *audit.Variant, disk partials,
+	ctx context.Context, rel *audit.Released, v *audit.Variant, disk partials,
 ) ([]byte, error) {
-	if body := n.fetched[model]; blob.ID(body) == v.Blob {
+	if body := n.fetched[rel.Model]; blob.ID(body) == v.Blob {
 		return body, nil
 	}
 	// A rollback may bring back what the node serves. Not to fetch it would tell that its rows made
 	// it refuse the release in between.
-	if body, ok := n.savedModel(model, v); ok && !n.trainer.hidesRows() {
+	if body, ok := n.savedModel(rel.Model, v); ok && !n.trainer.hidesRows() {
 		return body, nil
 	}
 	if body, _ := n.findKept(v.Blob[:]); body != nil {
 		return body, nil
 	}
 	disk.keepOnly(hex.EncodeToString(v.Blob[:]))
-	return n.client.fetch(ctx, &download{id: v.Blob[:], disk: disk})
+	return n.client.fetch(ctx, &download{id: v.Blob[:], disk: disk, tail: n.frozenTensors(rel.Job)})
 }
 
 // variantOf returns the configured variant of a release, or if that was not published, int8 or
@@ -259,11 +259,24 @@ func (n *Node) swap(m *model.Model, ref *choirv1.ReleaseRef, id [32]byte) {
 
 // savedModel returns the saved file of a model if it is this variant.
 func (n *Node) savedModel(model string, v *audit.Variant) (body []byte, ok bool) {
-	file, err := os.ReadFile(n.savedPath(model, v.Name))
+	path := n.savedPath(model, v.Name)
+	if savedID(path) != v.Blob {
+		return nil, false
+	}
+	file, err := os.ReadFile(path)
 	if err != nil || len(file) < 40 || blob.ID(file[40:]) != v.Blob {
 		return nil, false
 	}
 	return file[40:], true
+}
+
+// savedID returns the id that a saved release claims to have, zero if it cannot be read.
+func savedID(path string) (id [32]byte) {
+	if f, err := os.Open(path); err == nil {
+		defer f.Close()
+		_, _ = f.ReadAt(id[:], 8)
+	}
+	return id
 }
 
 // loadReleases uses the saved releases that are valid and have the configured variant. Others are

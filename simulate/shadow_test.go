@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
+	"choir.example/internal/leaf/slow"
 	"choir.example/model"
 )
 
@@ -49,10 +50,22 @@ func TestDownloadOfANodeThatMissedRounds(t *testing.T) {
 		payload: payload{down: 400}}
 	sizes := differences{1: 150, 2: 140, 4: 130, 5: 0, 6: 20}
 	for _, want := range []struct{ before, round, bytes int }{
-		{0, 2, 400}, {1, 2, 150}, {1, 4, 290}, {3, 4, 0}, {2, 5, 270}, {1, 5, 400}, {5, 7, 400}, {6, 7, 20},
+		{0, 2, 400}, {1, 2, 150}, {1, 4, 290}, {3, 4, 0}, {2, 5, 270}, {1, 5, 400},
+		{5, 7, 400}, {6, 7, 20},
 	} {
 		if got := c.download(want.before, want.round, sizes.of); got != int64(want.bytes) {
 			t.Errorf("%d bytes, want %+v", got, want)
 		}
+	}
+}
+
+// Both fidelities train a model with a personal tensor from the same shadows.
+func TestTrainerWithAShadow(t *testing.T) {
+	slow.Proof(t)
+	_, x := logisticPair(t)
+	x.Compression, x.Architecture.Personal = shadowed().Compression, []string{"bias"}
+	math, system := resultOf(t, x, RunConfig{}), resultOf(t, x, RunConfig{Fidelity: System})
+	if math.ModelDigest != system.ModelDigest || math.BytesDown != system.BytesDown {
+		t.Errorf("math %+v\nsystem %+v", math, system)
 	}
 }

@@ -74,7 +74,8 @@ func (j *Job) moveShadow(r *Round, c *choirv1.Shadow) error {
 	if err := cmp.Or(err, err2); err != nil {
 		return err
 	}
-	if !training || file.IsZero() || c.DifferenceBytes == 0 || max(c.Bytes, c.DifferenceBytes) > 1<<40 {
+	if !training || file.IsZero() || c.DifferenceBytes == 0 ||
+		max(c.Bytes, c.DifferenceBytes) > 1<<40 {
 		return fmt.Errorf("%w: a shadow of %d bytes and a difference of %d after a %v round",
 			ErrFormat, c.Bytes, c.DifferenceBytes, r.Kind)
 	}

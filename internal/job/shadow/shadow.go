@@ -1,13 +1,13 @@
-// Package shadow sends a model down to nodes as differences. The server keeps the exact model, and a
-// shadow of it that nodes train from. After a round it rounds the gap between the two to a grid, and
-// both sides add that difference to the shadow. What the rounding misses stays in the gap, so later
-// rounds make up for it.
+// Package shadow sends a model down to nodes as differences. The server keeps the exact model, and
+// a shadow of it that nodes train from. After a round it rounds the gap between the two to a grid,
+// and both sides add that difference to the shadow. What the rounding misses stays in the gap, so
+// later rounds make up for it.
 //
 //	difference, ok := shadow.Follow(file, exact, network) // the server
 //	err := shadow.Apply(file, difference)                 // a node; its file is now the server's
 //
-// A shadow is an ordinary model file. Both functions change its numbers in place, with the same bits
-// on every processor. docs/wire.md has the format of a difference.
+// A shadow is an ordinary model file. Both functions change its numbers in place, with the same
+// bits on every processor. docs/wire.md has the format of a difference.
 package shadow
 
 import (
@@ -40,8 +40,7 @@ func Follows(a *fedavg.Algorithm, round uint64) bool {
 // Running statistics are copied, since rounding could make a variance negative. ok is false if
 // the files differ in more than their parameters, or hold huge numbers. file is then unchanged.
 func Follow(file, exact []byte, network *model.Network) (difference []byte, ok bool) {
-	from := bodyStart(exact)
-	to := from + 4*min(network.Size(), (len(exact)-from)/4)
+	from, to := bodyStart(exact), len(exact)-Frozen(exact, network)
 	if from == 0 || len(file) != len(exact) || !bytes.Equal(file[:from], exact[:from]) ||
 		!bytes.Equal(file[to:], exact[to:]) {
 		return nil, false
@@ -61,6 +60,13 @@ func Follow(file, exact []byte, network *model.Network) (difference []byte, ok b
 		panic(err) // a bug: this package has just written it
 	}
 	return difference, true
+}
+
+// Frozen returns the number of bytes behind the parameters in a model's file. They are a trainer's
+// frozen and personal tensors, the same in all models of a job.
+func Frozen(file []byte, network *model.Network) int {
+	body := len(file) - bodyStart(file)
+	return body - 4*min(network.Size(), body/4)
 }
 
 // bodyStart returns where the tensors of a safetensors file begin, or 0 if it is not such a file.

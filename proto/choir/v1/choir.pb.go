@@ -3616,7 +3616,9 @@ type BlobRequest struct {
 	Offset uint64                 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"` // Nodes.GetBlob: first byte to send
 	// Nodes.GetBlob: an earlier shadow that the node has. The answer is then the chain of differences
 	// from base to id, or empty if there is none.
-	Base          []byte `protobuf:"bytes,3,opt,name=base,proto3" json:"base,omitempty"`
+	Base []byte `protobuf:"bytes,3,opt,name=base,proto3" json:"base,omitempty"`
+	// Nodes.GetBlob, without base: the stream may end this many bytes early. The node has them.
+	Omit          uint64 `protobuf:"varint,4,opt,name=omit,proto3" json:"omit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3670,6 +3672,13 @@ func (x *BlobRequest) GetBase() []byte {
 		return x.Base
 	}
 	return nil
+}
+
+func (x *BlobRequest) GetOmit() uint64 {
+	if x != nil {
+		return x.Omit
+	}
+	return 0
 }
 
 type BlobChunk struct {
@@ -13358,11 +13367,12 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
 	"signatures\x18\x02 \x03(\v2\x13.choir.v1.SignatureR\n" +
 	"signatures\x12\x14\n" +
-	"\x05chain\x18\x03 \x03(\fR\x05chain\"I\n" +
+	"\x05chain\x18\x03 \x03(\fR\x05chain\"]\n" +
 	"\vBlobRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12\x12\n" +
-	"\x04base\x18\x03 \x01(\fR\x04base\"]\n" +
+	"\x04base\x18\x03 \x01(\fR\x04base\x12\x12\n" +
+	"\x04omit\x18\x04 \x01(\x04R\x04omit\"]\n" +
 	"\tBlobChunk\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\x12\x14\n" +
 	"\x05total\x18\x02 \x01(\x04R\x05total\x12\x0e\n" +

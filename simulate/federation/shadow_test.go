@@ -1,0 +1,326 @@
+package federation
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"choir.example/fedavg"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/protect"
+	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/leaf/slow"
+	"choir.example/internal/wire/slowline"
+	"choir.example/model"
+	"choir.example/privacy/audit"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// stepper runs a job one round at a time, and counts what crosses the line of the far node.
+type stepper struct {
+	*shops
+	name string
+}
+
+// adaptive submits a job with the adaptive codec, and pauses it after its first training round.
+func (s *shops) adaptive(width int, change func(*fedavg.Settings, *choirv1.JobSpec)) stepper {
+	s.t.Helper()
+	for _, line := range s.lines {
+		line.Set(slowline.Shape{RoundTrip: 100 * time.Millisecond})
+	}
+	s.submit("job", 0, func(spec *choirv1.JobSpec) {
+		settings := &fedavg.Settings{Compression: fedavg.Compression{Codec: fedavg.CodecAdaptive},
+			Architecture: model.Architecture{Name: "mlp", Hidden: []int{width, width}}}
+		spec.Protocol, spec.Rounds = protocol.V3, 1000
+		change(settings, spec)
+		var err error
+		spec.Algorithm, err = jobspec.Encode(settings)
+		s.must(err)
+	})
+	j := stepper{s, "job"}
+	j.pauseIn(2)
+	return j
+}
+
+func (j stepper) control(action string, rounds uint64) {
+	j.t.Helper()
+	_, err := j.Operator().ControlJob(j.t.Context(),
+		&choirv1.ControlJobRequest{Name: j.name, Action: action, Rounds: rounds})
+	j.must(err)
+}
+
+// pauseIn pauses the job during its n-th attempt at any round. It waits until that has closed, and
+// returns how long it took.
+func (j stepper) pauseIn(n int) time.Duration {
+	j.t.Helper()
+	await := func(holds func([]*choirv1.RoundStatus) bool) time.Time {
+		for end := time.Now().Add(5 * time.Minute); !holds(j.job(j.name).Rounds); {
+			if time.Sleep(50 * time.Millisecond); time.Now().After(end) {
+				j.t.Fatalf("attempt %d does not close:\n%s", n, describe(j.job(j.name)))
+			}
+		}
+		return time.Now()
+	}
+	opened := await(func(rs []*choirv1.RoundStatus) bool { return len(rs) >= n })
+	j.control("pause", 0)
+	closed := await(func(rs []*choirv1.RoundStatus) bool { return rs[n-1].State == "closed" })
+	time.Sleep(time.Second) // receipts arrive
+	return closed.Sub(opened)
+}
+
+// round runs one round that must count so many updates. It returns the far node's traffic.
+func (j stepper) round(updates int) (up, down int, took time.Duration) {
+	j.t.Helper()
+	before, n := j.lines[far].Traffic(), len(j.job(j.name).Rounds)
+	j.control("resume", 0)
+	took = j.pauseIn(n + 1)
+	if r := j.job(j.name).Rounds[n]; int(r.Accepted) != updates {
+		j.t.Errorf("round %d counts %d updates, want %d", r.Round, r.Accepted, updates)
+	}
+	after := j.lines[far].Traffic()
+	return after.Up - before.Up, after.Down - before.Down, took
+}
+
+// wantDown runs a round of all nodes, in which the far one must receive from least to most bytes.
+func (j stepper) wantDown(what string, least, most int) {
+	j.t.Helper()
+	_, down, _ := j.round(len(j.lines))
+	if j.t.Logf("%s: %d bytes", what, down); down < least || down > most {
+		j.t.Errorf("%s: want %d to %d bytes", what, least, most)
+	}
+}
+
+// miss runs rounds without the far node.
+func (j stepper) miss(rounds int) {
+	j.StopNode(far)
+	for range rounds {
+		j.round(len(j.lines) - 1)
+	}
+	j.restart(far, false, 0)
+	time.Sleep(5 * time.Second)
+}
+
+// files returns the files that match a pattern within the federation's directory.
+func (s *shops) files(pattern string) []string {
+	names, err := filepath.Glob(filepath.Join(s.cfg.Dir, pattern))
+	s.must(err)
+	return names
+}
+
+// fifteenth is the most that a node may receive in a round of a wide model, envelopes included.
+const fifteenth = modelBytes / 15
+
+func TestNodesGetDifferences(t *testing.T) {
+	withShops(t, 1, 3, 3, func(s *shops) {
+		j := s.adaptive(wide, func(_ *fedavg.Settings, spec *choirv1.JobSpec) { noRelease(spec) })
+		j.wantDown("round 2", 1, fifteenth)
+		s.restart(far, true, 5*time.Second)
+		s.Kill(s.Leader(s.t.Context()))
+		time.Sleep(time.Minute)
+		j.wantDown("after a restart, under another leader", 1, fifteenth)
+		j.miss(2)
+		j.wantDown("after two missed rounds", fifteenth, 3*fifteenth)
+		for _, name := range s.files(far + "/kept/*/*/????????*") {
+			s.must(os.Truncate(name, modelBytes/2))
+		}
+		j.wantDown("with a damaged file", modelBytes, modelBytes+fifteenth)
+		j.wantDown("the round after", 1, fifteenth)
+		if kept := s.files(far + "/kept/*/*/????????*"); len(kept) != 1 {
+			t.Errorf("the node keeps %v, want one model", kept)
+		}
+		closed := last[*audit.RoundClosed](s.records())
+		if name := fmt.Sprintf("%s/kept/*/*/%x", far, closed.Model); len(s.files(name)) > 0 ||
+			closed.Shadow == [32]byte{} || closed.Shadow == closed.Model {
+			t.Errorf("the log has shadow %x of model %x", closed.Shadow, closed.Model)
+		}
+		if j.round(3); len(s.files(fmt.Sprintf("%s/kept/*/*/%x", far, closed.Shadow))) != 1 {
+			t.Error("the node did not train from the shadow in the log")
+		}
+	})
+}
+
+// The chain of a small model soon outgrows it. Coordinators drop what lies before.
+func TestLongChainsAreDropped(t *testing.T) {
+	slow.Proof(t)
+	withShops(t, 1, 1, 3, func(s *shops) {
+		const size = 4 * 60 * 65
+		j := s.adaptive(60, func(_ *fedavg.Settings, spec *choirv1.JobSpec) { spec.KeepModels = 1 })
+		j.miss(11)
+		j.wantDown("after many missed rounds", size, size*3/2)
+		j.wantDown("the round after", 1, size/2)
+		time.Sleep(2 * time.Minute)
+		links, sum := 0, uint64(0)
+		for _, r := range slices.Backward(s.job("job").Rounds) {
+			if sum += r.DifferenceBytes; sum < size+1500 { // the header has about a kilobyte
+				links++
+			}
+		}
+		// beside them: statistics, the model and its shadow
+		if blobs := s.files("c1/blobs/*/*"); links > 10 || len(blobs) > links+3 || len(blobs) < links+2 {
+			t.Errorf("%d blobs for a chain of %d", len(blobs), links)
+		}
+	})
+}
+
+// A node fetches the exact model once, as a candidate, and then serves it. It keeps nothing after
+// the job's end, and takes part when the job is continued.
+func TestReleaseIsExactAndFetchedOnce(t *testing.T) {
+	withShops(t, 1, 1, 2, func(s *shops) {
+		j := s.adaptive(wide/2, func(_ *fedavg.Settings, spec *choirv1.JobSpec) { spec.Rounds = 2 })
+		j.round(2)
+		j.round(2) // evaluation
+		before := s.lines[far].Traffic().Down
+		j.control("resume", 0)
+		job := s.finish("job", 2)
+		s.serves(far, 1, time.Minute)
+		exact, err := s.Blob(s.t.Context(), job.Rounds[2].Model)
+		s.must(err)
+		served, err := os.ReadFile(s.files(far + "/release-*")[0])
+		s.must(err)
+		if got := s.lines[far].Traffic().Down - before; !bytes.HasSuffix(served, exact) ||
+			got > len(exact)/10 {
+			t.Errorf("it serves another model than the last round's, or fetched %d bytes for it", got)
+		}
+		stream, err := s.Operator().GetBlob(s.t.Context(),
+			&choirv1.BlobRequest{Id: job.Rounds[2].Model, Offset: 1000, Omit: 100_000})
+		s.must(err)
+		front := 1000
+		for m, err := stream.Recv(); err == nil; m, err = stream.Recv() {
+			front += len(m.Data)
+		}
+		if left := len(exact) - front; left > 100_000 || left < 100_000-16<<10 {
+			t.Errorf("%d bytes are left out, want about 100000", left)
+		}
+		s.until("nodes drop their models", time.Minute, func() bool { return s.files("*/kept/*") == nil })
+		j.control("continue", 5)
+		j.pauseIn(5)
+		j.wantDown("a continued job", 1, len(exact)/10)
+	})
+}
+
+// A node fetches the shadow whole if a difference is lost. A restore loses none.
+func TestShadowAfterALossAndARestore(t *testing.T) {
+	slow.Proof(t)
+	withShops(t, 1, 1, 3, func(s *shops) {
+		const size = modelBytes / 4
+		j := s.adaptive(wide/2, func(_ *fedavg.Settings, spec *choirv1.JobSpec) { noRelease(spec) })
+		s.Kill("c1")
+		lost := int64(0)
+		for _, name := range s.files("c1/blobs/*/*") {
+			if info, err := os.Stat(name); err == nil && info.Size() > size/50 && info.Size() < size/15 {
+				lost++
+				s.must(os.Remove(name))
+			}
+		}
+		s.must(s.Restart("c1"))
+		if time.Sleep(time.Minute); lost != 1 {
+			t.Fatalf("%d differences on disk, want 1", lost)
+		}
+		j.wantDown("without the difference", size, size*3/2)
+		s.restore(s.backup(s.t))
+		time.Sleep(2 * time.Minute)
+		j.wantDown("after the restore", 1, size/10)
+	})
+}
+
+// Each day's rounds go on from the shadow, or from the served model if the last one was not released.
+// Nodes have both.
+func TestRecurringJobFetchesLittle(t *testing.T) {
+	slow.Proof(t)
+	withShops(t, 1, 1, 2, func(s *shops) {
+		const size = modelBytes / 4
+		j := s.adaptive(wide/2, func(_ *fedavg.Settings, spec *choirv1.JobSpec) {
+			spec.Rounds, spec.EveryRounds, spec.EveryMs = 1, 1, 60_000
+		})
+		for range 3 {
+			j.round(2) // evaluation
+			j.control("resume", 0)
+			time.Sleep(30 * time.Second) // it makes its release, and rests
+			j.control("pause", 0)
+			time.Sleep(time.Minute)
+			j.wantDown("the next day", 1, size/5)
+		}
+	})
+}
+
+// With masks, nodes agree on the shadow as their work.
+func TestMaskedNodesGetDifferences(t *testing.T) {
+	slow.Proof(t)
+	withShops(t, 1, 1, 3, func(s *shops) {
+		j := s.adaptive(wide/2, func(a *fedavg.Settings, spec *choirv1.JobSpec) {
+			var err error
+			a.Privacy.Updates, spec.MinimumCohort = fedavg.UpdatesMasked, 3
+			a.Privacy, err = protect.Plan(a.Privacy, 1000)
+			s.must(err)
+		})
+		j.wantDown("round 2", 1, modelBytes/4/8)
+		j.wantDown("round 3", 1, modelBytes/4/8)
+	})
+}
+
+// A restart in the middle of a chain costs few bytes.
+func TestChainResumes(t *testing.T) {
+	slow.Proof(t)
+	withShops(t, 1, 1, 3, func(s *shops) {
+		j := s.adaptive(wide, func(_ *fedavg.Settings, spec *choirv1.JobSpec) { noRelease(spec) })
+		j.miss(4)
+		chain := 0
+		for _, r := range s.job("job").Rounds {
+			chain += int(r.DifferenceBytes)
+		}
+		line := s.lines[far]
+		line.Set(slowline.Shape{Down: 64, RoundTrip: 100 * time.Millisecond})
+		s.StopNode(NodeName(2)) // so that the round needs the far node
+		time.AfterFunc(slowline.Time(chain*2/3, 64), func() { s.restart(far, true, 2*time.Second) })
+		if _, down, _ := j.round(2); down < chain || down > chain*13/10 {
+			t.Errorf("%d bytes for a chain of %d", down, chain)
+		}
+		s.restart(NodeName(2), false, 0)
+	})
+}
+
+// Without the codec, too, a second attempt and a restart fetch nothing again.
+func TestSecondAttemptFetchesNothing(t *testing.T) {
+	withShops(t, 1, 1, 2, func(s *shops) {
+		const size = modelBytes / 4
+		other := s.lines[NodeName(1)]
+		other.Set(slowline.Shape{Up: 32})
+		s.lines[far].Set(slowline.Shape{})
+		s.submit("job", wide/2, func(spec *choirv1.JobSpec) { noRelease(spec); spec.DurationMs = 10_000 })
+		time.Sleep(5 * time.Second)
+		s.restart(far, true, time.Second)
+		s.until("a second attempt", time.Minute, func() bool { return len(s.job("job").Rounds) > 2 })
+		other.Set(slowline.Shape{})
+		s.ended("job", "finished")
+		if got := s.lines[far].Traffic().Down; got < size || got > size*13/10 {
+			t.Errorf("%d bytes for a model of %d", got, size)
+		}
+	})
+}
+
+// After the first, a round of a million parameters takes at most ten seconds at 256 kbit/s up and
+// 1 Mbit/s down. Time is virtual, so it is that of the transfers and round trips.
+func TestMillionParametersOnASlowLine(t *testing.T) {
+	slow.Proof(t)
+	withShops(t, 1, 1, 3, func(s *shops) {
+		const size = 4 * 1000 * 1005
+		j := s.adaptive(1000, func(a *fedavg.Settings, spec *choirv1.JobSpec) {
+			a.Local, spec.Publish = fedavg.LocalSettings{Epochs: 1, Batch: 5}, jobspec.PublishNone
+		})
+		for _, line := range s.lines {
+			line.Set(slowline.Shape{Up: 256, Down: 1000, RoundTrip: 100 * time.Millisecond})
+		}
+		for round := 2; round <= 5; round++ {
+			up, down, took := j.round(3)
+			t.Logf("round %d: %v; 1/%.1f of float32 up, 1/%.1f down", round, took, size/float64(up),
+				size/float64(down))
+			if took > 10*time.Second || down > size/15 {
+				t.Error("want at most 10 s, and 1/15 down")
+			}
+		}
+	})
+}
