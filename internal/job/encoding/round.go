@@ -53,11 +53,11 @@ func Training(a *fedavg.Algorithm, number uint64) Round {
 	return r
 }
 
-// repeats reports whether updates follow from the model and the rows alone. After a void round
-// they would enter a second sum, so they must not risk a wrap.
+// repeats reports whether updates may follow from the model and the rows alone. After a void
+// round they would enter a second sum, so they must not risk a wrap.
 func repeats(a *fedavg.Algorithm) bool {
 	_, once := a.Strategy.(fedavg.FedSGD)
-	return (once || a.Local.Optimiser.Kind == "gd") && !a.Privacy.Protects()
+	return once || a.Local.Optimiser.Kind == "gd"
 }
 
 // Terms returns what a job asks of its groups.

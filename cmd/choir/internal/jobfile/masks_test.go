@@ -141,7 +141,8 @@ func TestNotesAboutMasks(t *testing.T) {
 	if note := s.MasksNote(); !strings.Contains(note, "about 143 kB a round, in place of 91 kB") {
 		t.Errorf("at 8 bits: %q", note)
 	}
-	for strategy, want := range map[string]string{"fedavg": "about 121 kB", "fedsgd": "updates exact"} {
+	notes := map[string]string{"fedavg": "about 121 kB", "fedsgd": "updates exact"}
+	for strategy, want := range notes {
 		s, _, _ = submitted(t, masked+"\ncompression: {codec: adaptive}\nstrategy: {name: "+strategy+
 			"}\narchitecture: {name: mlp, hidden: [300, 300]}\n", federation{protocol: protocol.Current})
 		if note := s.MasksNote(); !strings.Contains(note, want) {
