@@ -45,8 +45,8 @@ type fileSpec struct {
 }
 
 func toFile(s Spec) fileSpec {
-	if hidden, ok := nn.Spec(s).Hidden(); ok && len(hidden) > 0 {
-		// an empty list of widths would be read as a missing one
+	if hidden, ok := nn.Spec(s).Hidden(); ok && CheckMLP(s.Input[0], hidden) == nil {
+		// compile reads the short form only within these limits
 		return fileSpec{Inputs: s.Input[0], Hidden: hidden}
 	}
 	return fileSpec{Input: s.Input, Layers: s.Layers, Loss: s.Loss}

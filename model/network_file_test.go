@@ -154,3 +154,20 @@ func FuzzDecodeNetwork(f *testing.F) {
 		}
 	})
 }
+
+// Perceptrons that are too wide or too deep for the short form of a file are written as layers.
+func TestEveryPerceptronIsReadBack(t *testing.T) {
+	for _, hidden := range [][]int{{1 << 15}, slices.Repeat([]int{2}, 9)} {
+		network, err := MLP(1, hidden...).Compile()
+		if err != nil {
+			t.Fatal(err)
+		}
+		file, err := EncodeNetwork(network, make([]float32, network.Size()))
+		if err == nil {
+			_, _, _, err = DecodeNetwork(file)
+		}
+		if err != nil {
+			t.Errorf("hidden %v: %v", hidden, err)
+		}
+	}
+}
