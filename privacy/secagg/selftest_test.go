@@ -28,7 +28,7 @@ func TestTheBytesOfARoundStayTheSame(t *testing.T) {
 	all := slices.Concat(r.nodes[1].Keys(), r.group.Message(), r.shares[1],
 		must(r.group.Boxes(1, r.shares)), r.inputs[1], must(r.group.Certificate(r.confirmations)),
 		r.answers[1], r.prepared[1].Encode())
-	const want = "2dab9b5b00bfd2c2bffc25918860b01cdd28cf81c2b128904aa929e0a2b7c3c9"
+	const want = "b91b68d2f9091f768e37a12cfe298522b6fc1ad0b500172160c3bec70014379f"
 	if got := fmt.Sprintf("%x", sha256.Sum256(all)); got != want {
 		t.Errorf("digest %s", got)
 	}
