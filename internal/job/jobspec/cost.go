@@ -1,7 +1,9 @@
 package jobspec
 
 import (
-	"choir.example/internal/seam/family"
+	"choir.example/fedavg"
+	"choir.example/internal/job/shadow"
+	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -18,9 +20,8 @@ const envelopeBytes = 2000
 // Cost estimates the bytes of the job's second round, or of its only one.
 func (j Job) Cost() Cost {
 	c := Cost{First: j.ModelBytes(), Down: j.ModelBytes(), Up: j.UpdateBytes(), AtMost: j.Sparse}
-	if j.Adaptive && j.learnsByGradients() {
-		c.Down -= 4 * int64(j.Network.Size())
-		c.Down += int64(j.Size()) / 4 // a difference has about two bits a parameter
+	if shadow.Follows(j.Algorithm, 2) {
+		c.Down += int64(shadow.Budget(j.Size())) - 4*int64(j.Network.Size())
 	}
 	if j.Masks().On {
 		c.Up, c.AtMost = j.Round(choirv1.RoundKind_ROUND_KIND_TRAIN, 2, 0).UsualBytes(), false
@@ -29,15 +30,23 @@ func (j Job) Cost() Cost {
 	return c
 }
 
-func (j Job) learnsByGradients() bool {
-	return family.Of(j.Network.Family()).Tally(2, j.Recount) == nil
-}
-
 // costlyRound is the number of bytes from which a round takes seconds on a shop's line.
 const costlyRound = 256 << 10
 
 // WantsCodec reports whether the job lacks the adaptive codec, and would gain much from it.
 func (j Job) WantsCodec() bool {
-	c := j.Cost()
-	return !j.Adaptive && j.learnsByGradients() && c.Down+c.Up >= costlyRound
+	c, coded := j.Cost(), *j.Algorithm
+	coded.Adaptive = true
+	return !j.Adaptive && shadow.Follows(&coded, 2) && c.Down+c.Up >= costlyRound
+}
+
+// WantsCodec is Job.WantsCodec for a job on rows. It is false for settings that make no job.
+func WantsCodec(s *fedavg.Settings, schema *data.Schema) bool {
+	algorithm, err := Encode(s)
+	if err != nil {
+		return false
+	}
+	j, err := Parse(&choirv1.JobSpec{Algorithm: algorithm, Schema: schema.Encode(),
+		WeightCap: fedavg.MaxWeight}, nil)
+	return err == nil && j.WantsCodec()
 }

@@ -11,7 +11,6 @@ import (
 	"choir.example/internal/job/jobspec"
 	"choir.example/model"
 	"choir.example/model/data"
-	choirv1 "choir.example/proto/choir/v1"
 	"choir.example/simulate/dataset"
 )
 
@@ -39,13 +38,7 @@ func candidates(d *dataset.Dataset) []candidate {
 // compress gives a candidate the adaptive codec if job submit would suggest it.
 func (c *candidate) compress(schema *data.Schema) {
 	settings := defaults.Plan{Settings: c.settings}.Complete(schema).Settings
-	algorithm, err := jobspec.Encode(&settings)
-	if err != nil {
-		return // the trial reports it
-	}
-	j, err := jobspec.Parse(&choirv1.JobSpec{Algorithm: algorithm, Schema: schema.Encode(),
-		WeightCap: fedavg.MaxWeight}, nil)
-	if err == nil && j.WantsCodec() {
+	if jobspec.WantsCodec(&settings, schema) {
 		c.settings.Compression.Codec = fedavg.CodecAdaptive
 		c.keys += "compression: {codec: adaptive}\n"
 	}
