@@ -5022,8 +5022,12 @@ type NodeStatus struct {
 	Report               *NodeReport   `protobuf:"bytes,14,opt,name=report,proto3" json:"report,omitempty"`                                                            // its latest; absent for nodes before protocol 3
 	Uptake               []*Uptake     `protobuf:"bytes,15,rep,name=uptake,proto3" json:"uptake,omitempty"`                                                            // by model; empty for a revoked node
 	Epsilon              float64       `protobuf:"fixed64,16,opt,name=epsilon,proto3" json:"epsilon,omitempty"`                                                        // charged over all private jobs, at the cap's delta or 1e-5
-	unknownFields        protoimpl.UnknownFields
-	sizeCache            protoimpl.SizeCache
+	// Days that jobs with a window have read, ascending. epsilon is then the most of any day, and the
+	// rows of all other days have spent epsilon_of_new_rows.
+	Periods          []*SpentPeriod `protobuf:"bytes,65,rep,name=periods,proto3" json:"periods,omitempty"`
+	EpsilonOfNewRows float64        `protobuf:"fixed64,66,opt,name=epsilon_of_new_rows,json=epsilonOfNewRows,proto3" json:"epsilon_of_new_rows,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *NodeStatus) Reset() {
@@ -5168,6 +5172,81 @@ func (x *NodeStatus) GetEpsilon() float64 {
 	return 0
 }
 
+func (x *NodeStatus) GetPeriods() []*SpentPeriod {
+	if x != nil {
+		return x.Periods
+	}
+	return nil
+}
+
+func (x *NodeStatus) GetEpsilonOfNewRows() float64 {
+	if x != nil {
+		return x.EpsilonOfNewRows
+	}
+	return 0
+}
+
+// SpentPeriod is a run of UTC days, counted from 1970, whose rows have spent the same epsilon.
+type SpentPeriod struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	FromDay       int32                  `protobuf:"varint,1,opt,name=from_day,json=fromDay,proto3" json:"from_day,omitempty"`
+	ToDay         int32                  `protobuf:"varint,2,opt,name=to_day,json=toDay,proto3" json:"to_day,omitempty"` // the day after the last
+	Epsilon       float64                `protobuf:"fixed64,3,opt,name=epsilon,proto3" json:"epsilon,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SpentPeriod) Reset() {
+	*x = SpentPeriod{}
+	mi := &file_choir_v1_choir_proto_msgTypes[59]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SpentPeriod) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SpentPeriod) ProtoMessage() {}
+
+func (x *SpentPeriod) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[59]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SpentPeriod.ProtoReflect.Descriptor instead.
+func (*SpentPeriod) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{59}
+}
+
+func (x *SpentPeriod) GetFromDay() int32 {
+	if x != nil {
+		return x.FromDay
+	}
+	return 0
+}
+
+func (x *SpentPeriod) GetToDay() int32 {
+	if x != nil {
+		return x.ToDay
+	}
+	return 0
+}
+
+func (x *SpentPeriod) GetEpsilon() float64 {
+	if x != nil {
+		return x.Epsilon
+	}
+	return 0
+}
+
 // Uptake says how far a node has followed the releases of a model.
 type Uptake struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -5184,7 +5263,7 @@ type Uptake struct {
 
 func (x *Uptake) Reset() {
 	*x = Uptake{}
-	mi := &file_choir_v1_choir_proto_msgTypes[59]
+	mi := &file_choir_v1_choir_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5196,7 +5275,7 @@ func (x *Uptake) String() string {
 func (*Uptake) ProtoMessage() {}
 
 func (x *Uptake) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[59]
+	mi := &file_choir_v1_choir_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5209,7 +5288,7 @@ func (x *Uptake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Uptake.ProtoReflect.Descriptor instead.
 func (*Uptake) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{59}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Uptake) GetModel() string {
@@ -5274,7 +5353,7 @@ type UptakeGroup struct {
 
 func (x *UptakeGroup) Reset() {
 	*x = UptakeGroup{}
-	mi := &file_choir_v1_choir_proto_msgTypes[60]
+	mi := &file_choir_v1_choir_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5286,7 +5365,7 @@ func (x *UptakeGroup) String() string {
 func (*UptakeGroup) ProtoMessage() {}
 
 func (x *UptakeGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[60]
+	mi := &file_choir_v1_choir_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5299,7 +5378,7 @@ func (x *UptakeGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UptakeGroup.ProtoReflect.Descriptor instead.
 func (*UptakeGroup) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{60}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *UptakeGroup) GetUptake() *Uptake {
@@ -5340,7 +5419,7 @@ type JobDecline struct {
 
 func (x *JobDecline) Reset() {
 	*x = JobDecline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[61]
+	mi := &file_choir_v1_choir_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5352,7 +5431,7 @@ func (x *JobDecline) String() string {
 func (*JobDecline) ProtoMessage() {}
 
 func (x *JobDecline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[61]
+	mi := &file_choir_v1_choir_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5365,7 +5444,7 @@ func (x *JobDecline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobDecline.ProtoReflect.Descriptor instead.
 func (*JobDecline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{61}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *JobDecline) GetJob() string {
@@ -5391,7 +5470,7 @@ type RevokeNodeRequest struct {
 
 func (x *RevokeNodeRequest) Reset() {
 	*x = RevokeNodeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[62]
+	mi := &file_choir_v1_choir_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5403,7 +5482,7 @@ func (x *RevokeNodeRequest) String() string {
 func (*RevokeNodeRequest) ProtoMessage() {}
 
 func (x *RevokeNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[62]
+	mi := &file_choir_v1_choir_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5416,7 +5495,7 @@ func (x *RevokeNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNodeRequest.ProtoReflect.Descriptor instead.
 func (*RevokeNodeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{62}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *RevokeNodeRequest) GetName() string {
@@ -5434,7 +5513,7 @@ type RevokeNodeReply struct {
 
 func (x *RevokeNodeReply) Reset() {
 	*x = RevokeNodeReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[63]
+	mi := &file_choir_v1_choir_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5446,7 +5525,7 @@ func (x *RevokeNodeReply) String() string {
 func (*RevokeNodeReply) ProtoMessage() {}
 
 func (x *RevokeNodeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[63]
+	mi := &file_choir_v1_choir_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5459,7 +5538,7 @@ func (x *RevokeNodeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNodeReply.ProtoReflect.Descriptor instead.
 func (*RevokeNodeReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{63}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{64}
 }
 
 type RevokePersonRequest struct {
@@ -5472,7 +5551,7 @@ type RevokePersonRequest struct {
 
 func (x *RevokePersonRequest) Reset() {
 	*x = RevokePersonRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[64]
+	mi := &file_choir_v1_choir_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5484,7 +5563,7 @@ func (x *RevokePersonRequest) String() string {
 func (*RevokePersonRequest) ProtoMessage() {}
 
 func (x *RevokePersonRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[64]
+	mi := &file_choir_v1_choir_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5497,7 +5576,7 @@ func (x *RevokePersonRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePersonRequest.ProtoReflect.Descriptor instead.
 func (*RevokePersonRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{64}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *RevokePersonRequest) GetFingerprint() string {
@@ -5522,7 +5601,7 @@ type RevokePersonReply struct {
 
 func (x *RevokePersonReply) Reset() {
 	*x = RevokePersonReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[65]
+	mi := &file_choir_v1_choir_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5534,7 +5613,7 @@ func (x *RevokePersonReply) String() string {
 func (*RevokePersonReply) ProtoMessage() {}
 
 func (x *RevokePersonReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[65]
+	mi := &file_choir_v1_choir_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5547,7 +5626,7 @@ func (x *RevokePersonReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePersonReply.ProtoReflect.Descriptor instead.
 func (*RevokePersonReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{65}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{66}
 }
 
 type ListJoinsRequest struct {
@@ -5558,7 +5637,7 @@ type ListJoinsRequest struct {
 
 func (x *ListJoinsRequest) Reset() {
 	*x = ListJoinsRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[66]
+	mi := &file_choir_v1_choir_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5570,7 +5649,7 @@ func (x *ListJoinsRequest) String() string {
 func (*ListJoinsRequest) ProtoMessage() {}
 
 func (x *ListJoinsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[66]
+	mi := &file_choir_v1_choir_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5583,7 +5662,7 @@ func (x *ListJoinsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJoinsRequest.ProtoReflect.Descriptor instead.
 func (*ListJoinsRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{66}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{67}
 }
 
 type ListJoinsReply struct {
@@ -5595,7 +5674,7 @@ type ListJoinsReply struct {
 
 func (x *ListJoinsReply) Reset() {
 	*x = ListJoinsReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[67]
+	mi := &file_choir_v1_choir_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5607,7 +5686,7 @@ func (x *ListJoinsReply) String() string {
 func (*ListJoinsReply) ProtoMessage() {}
 
 func (x *ListJoinsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[67]
+	mi := &file_choir_v1_choir_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5620,7 +5699,7 @@ func (x *ListJoinsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJoinsReply.ProtoReflect.Descriptor instead.
 func (*ListJoinsReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{67}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ListJoinsReply) GetJoins() []*JoinStatus {
@@ -5643,7 +5722,7 @@ type JoinStatus struct {
 
 func (x *JoinStatus) Reset() {
 	*x = JoinStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[68]
+	mi := &file_choir_v1_choir_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5655,7 +5734,7 @@ func (x *JoinStatus) String() string {
 func (*JoinStatus) ProtoMessage() {}
 
 func (x *JoinStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[68]
+	mi := &file_choir_v1_choir_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5668,7 +5747,7 @@ func (x *JoinStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinStatus.ProtoReflect.Descriptor instead.
 func (*JoinStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{68}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *JoinStatus) GetName() string {
@@ -5717,7 +5796,7 @@ type ApproveCoordinatorRequest struct {
 
 func (x *ApproveCoordinatorRequest) Reset() {
 	*x = ApproveCoordinatorRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[69]
+	mi := &file_choir_v1_choir_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5729,7 +5808,7 @@ func (x *ApproveCoordinatorRequest) String() string {
 func (*ApproveCoordinatorRequest) ProtoMessage() {}
 
 func (x *ApproveCoordinatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[69]
+	mi := &file_choir_v1_choir_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5742,7 +5821,7 @@ func (x *ApproveCoordinatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinatorRequest.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinatorRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{69}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ApproveCoordinatorRequest) GetName() string {
@@ -5774,7 +5853,7 @@ type ApproveCoordinatorReply struct {
 
 func (x *ApproveCoordinatorReply) Reset() {
 	*x = ApproveCoordinatorReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[70]
+	mi := &file_choir_v1_choir_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5786,7 +5865,7 @@ func (x *ApproveCoordinatorReply) String() string {
 func (*ApproveCoordinatorReply) ProtoMessage() {}
 
 func (x *ApproveCoordinatorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[70]
+	mi := &file_choir_v1_choir_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5799,7 +5878,7 @@ func (x *ApproveCoordinatorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinatorReply.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinatorReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{70}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{71}
 }
 
 type RemoveCoordinatorRequest struct {
@@ -5811,7 +5890,7 @@ type RemoveCoordinatorRequest struct {
 
 func (x *RemoveCoordinatorRequest) Reset() {
 	*x = RemoveCoordinatorRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[71]
+	mi := &file_choir_v1_choir_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5823,7 +5902,7 @@ func (x *RemoveCoordinatorRequest) String() string {
 func (*RemoveCoordinatorRequest) ProtoMessage() {}
 
 func (x *RemoveCoordinatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[71]
+	mi := &file_choir_v1_choir_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5836,7 +5915,7 @@ func (x *RemoveCoordinatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinatorRequest.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinatorRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{71}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *RemoveCoordinatorRequest) GetName() string {
@@ -5854,7 +5933,7 @@ type RemoveCoordinatorReply struct {
 
 func (x *RemoveCoordinatorReply) Reset() {
 	*x = RemoveCoordinatorReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[72]
+	mi := &file_choir_v1_choir_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5866,7 +5945,7 @@ func (x *RemoveCoordinatorReply) String() string {
 func (*RemoveCoordinatorReply) ProtoMessage() {}
 
 func (x *RemoveCoordinatorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[72]
+	mi := &file_choir_v1_choir_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5879,7 +5958,7 @@ func (x *RemoveCoordinatorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinatorReply.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinatorReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{72}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{73}
 }
 
 type ListCertificatesRequest struct {
@@ -5890,7 +5969,7 @@ type ListCertificatesRequest struct {
 
 func (x *ListCertificatesRequest) Reset() {
 	*x = ListCertificatesRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[73]
+	mi := &file_choir_v1_choir_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5902,7 +5981,7 @@ func (x *ListCertificatesRequest) String() string {
 func (*ListCertificatesRequest) ProtoMessage() {}
 
 func (x *ListCertificatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[73]
+	mi := &file_choir_v1_choir_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5915,7 +5994,7 @@ func (x *ListCertificatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCertificatesRequest.ProtoReflect.Descriptor instead.
 func (*ListCertificatesRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{73}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{74}
 }
 
 type ListCertificatesReply struct {
@@ -5932,7 +6011,7 @@ type ListCertificatesReply struct {
 
 func (x *ListCertificatesReply) Reset() {
 	*x = ListCertificatesReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[74]
+	mi := &file_choir_v1_choir_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5944,7 +6023,7 @@ func (x *ListCertificatesReply) String() string {
 func (*ListCertificatesReply) ProtoMessage() {}
 
 func (x *ListCertificatesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[74]
+	mi := &file_choir_v1_choir_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5957,7 +6036,7 @@ func (x *ListCertificatesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCertificatesReply.ProtoReflect.Descriptor instead.
 func (*ListCertificatesReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{74}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *ListCertificatesReply) GetRoots() []*RootStatus {
@@ -6000,7 +6079,7 @@ type RootStatus struct {
 
 func (x *RootStatus) Reset() {
 	*x = RootStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[75]
+	mi := &file_choir_v1_choir_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6012,7 +6091,7 @@ func (x *RootStatus) String() string {
 func (*RootStatus) ProtoMessage() {}
 
 func (x *RootStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[75]
+	mi := &file_choir_v1_choir_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6025,7 +6104,7 @@ func (x *RootStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RootStatus.ProtoReflect.Descriptor instead.
 func (*RootStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{75}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *RootStatus) GetCertificate() []byte {
@@ -6060,7 +6139,7 @@ type OfficerStatus struct {
 
 func (x *OfficerStatus) Reset() {
 	*x = OfficerStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[76]
+	mi := &file_choir_v1_choir_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6072,7 +6151,7 @@ func (x *OfficerStatus) String() string {
 func (*OfficerStatus) ProtoMessage() {}
 
 func (x *OfficerStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[76]
+	mi := &file_choir_v1_choir_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6085,7 +6164,7 @@ func (x *OfficerStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfficerStatus.ProtoReflect.Descriptor instead.
 func (*OfficerStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{76}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *OfficerStatus) GetKey() []byte {
@@ -6122,7 +6201,7 @@ type RotateRootRequest struct {
 
 func (x *RotateRootRequest) Reset() {
 	*x = RotateRootRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[77]
+	mi := &file_choir_v1_choir_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6134,7 +6213,7 @@ func (x *RotateRootRequest) String() string {
 func (*RotateRootRequest) ProtoMessage() {}
 
 func (x *RotateRootRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[77]
+	mi := &file_choir_v1_choir_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6147,7 +6226,7 @@ func (x *RotateRootRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRootRequest.ProtoReflect.Descriptor instead.
 func (*RotateRootRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{77}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *RotateRootRequest) GetOld() []byte {
@@ -6193,7 +6272,7 @@ type RotateRootReply struct {
 
 func (x *RotateRootReply) Reset() {
 	*x = RotateRootReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[78]
+	mi := &file_choir_v1_choir_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6205,7 +6284,7 @@ func (x *RotateRootReply) String() string {
 func (*RotateRootReply) ProtoMessage() {}
 
 func (x *RotateRootReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[78]
+	mi := &file_choir_v1_choir_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6218,7 +6297,7 @@ func (x *RotateRootReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRootReply.ProtoReflect.Descriptor instead.
 func (*RotateRootReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{78}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{79}
 }
 
 type RenewCoordinatorRequest struct {
@@ -6230,7 +6309,7 @@ type RenewCoordinatorRequest struct {
 
 func (x *RenewCoordinatorRequest) Reset() {
 	*x = RenewCoordinatorRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[79]
+	mi := &file_choir_v1_choir_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6242,7 +6321,7 @@ func (x *RenewCoordinatorRequest) String() string {
 func (*RenewCoordinatorRequest) ProtoMessage() {}
 
 func (x *RenewCoordinatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[79]
+	mi := &file_choir_v1_choir_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6255,7 +6334,7 @@ func (x *RenewCoordinatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinatorRequest.ProtoReflect.Descriptor instead.
 func (*RenewCoordinatorRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{79}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *RenewCoordinatorRequest) GetCoordinator() *CertifiedCoordinator {
@@ -6273,7 +6352,7 @@ type RenewCoordinatorReply struct {
 
 func (x *RenewCoordinatorReply) Reset() {
 	*x = RenewCoordinatorReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[80]
+	mi := &file_choir_v1_choir_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6285,7 +6364,7 @@ func (x *RenewCoordinatorReply) String() string {
 func (*RenewCoordinatorReply) ProtoMessage() {}
 
 func (x *RenewCoordinatorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[80]
+	mi := &file_choir_v1_choir_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6298,7 +6377,7 @@ func (x *RenewCoordinatorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinatorReply.ProtoReflect.Descriptor instead.
 func (*RenewCoordinatorReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{80}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{81}
 }
 
 type AdmitOfficerRequest struct {
@@ -6313,7 +6392,7 @@ type AdmitOfficerRequest struct {
 
 func (x *AdmitOfficerRequest) Reset() {
 	*x = AdmitOfficerRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[81]
+	mi := &file_choir_v1_choir_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6325,7 +6404,7 @@ func (x *AdmitOfficerRequest) String() string {
 func (*AdmitOfficerRequest) ProtoMessage() {}
 
 func (x *AdmitOfficerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[81]
+	mi := &file_choir_v1_choir_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6338,7 +6417,7 @@ func (x *AdmitOfficerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficerRequest.ProtoReflect.Descriptor instead.
 func (*AdmitOfficerRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{81}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *AdmitOfficerRequest) GetKey() []byte {
@@ -6377,7 +6456,7 @@ type AdmitOfficerReply struct {
 
 func (x *AdmitOfficerReply) Reset() {
 	*x = AdmitOfficerReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[82]
+	mi := &file_choir_v1_choir_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6389,7 +6468,7 @@ func (x *AdmitOfficerReply) String() string {
 func (*AdmitOfficerReply) ProtoMessage() {}
 
 func (x *AdmitOfficerReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[82]
+	mi := &file_choir_v1_choir_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6402,7 +6481,7 @@ func (x *AdmitOfficerReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficerReply.ProtoReflect.Descriptor instead.
 func (*AdmitOfficerReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{82}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{83}
 }
 
 type ListJobsRequest struct {
@@ -6415,7 +6494,7 @@ type ListJobsRequest struct {
 
 func (x *ListJobsRequest) Reset() {
 	*x = ListJobsRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[83]
+	mi := &file_choir_v1_choir_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6427,7 +6506,7 @@ func (x *ListJobsRequest) String() string {
 func (*ListJobsRequest) ProtoMessage() {}
 
 func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[83]
+	mi := &file_choir_v1_choir_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6440,7 +6519,7 @@ func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsRequest.ProtoReflect.Descriptor instead.
 func (*ListJobsRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{83}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *ListJobsRequest) GetPageSize() uint32 {
@@ -6467,7 +6546,7 @@ type ListJobsReply struct {
 
 func (x *ListJobsReply) Reset() {
 	*x = ListJobsReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[84]
+	mi := &file_choir_v1_choir_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6479,7 +6558,7 @@ func (x *ListJobsReply) String() string {
 func (*ListJobsReply) ProtoMessage() {}
 
 func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[84]
+	mi := &file_choir_v1_choir_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6492,7 +6571,7 @@ func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsReply.ProtoReflect.Descriptor instead.
 func (*ListJobsReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{84}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *ListJobsReply) GetJobs() []*JobStatus {
@@ -6521,7 +6600,7 @@ type ControlJobRequest struct {
 
 func (x *ControlJobRequest) Reset() {
 	*x = ControlJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[85]
+	mi := &file_choir_v1_choir_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6533,7 +6612,7 @@ func (x *ControlJobRequest) String() string {
 func (*ControlJobRequest) ProtoMessage() {}
 
 func (x *ControlJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[85]
+	mi := &file_choir_v1_choir_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6546,7 +6625,7 @@ func (x *ControlJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJobRequest.ProtoReflect.Descriptor instead.
 func (*ControlJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{85}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ControlJobRequest) GetName() string {
@@ -6586,7 +6665,7 @@ type ControlJobReply struct {
 
 func (x *ControlJobReply) Reset() {
 	*x = ControlJobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[86]
+	mi := &file_choir_v1_choir_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6598,7 +6677,7 @@ func (x *ControlJobReply) String() string {
 func (*ControlJobReply) ProtoMessage() {}
 
 func (x *ControlJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[86]
+	mi := &file_choir_v1_choir_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6611,7 +6690,7 @@ func (x *ControlJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJobReply.ProtoReflect.Descriptor instead.
 func (*ControlJobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{86}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *ControlJobReply) GetRounds() uint64 {
@@ -6630,7 +6709,7 @@ type DeleteJobRequest struct {
 
 func (x *DeleteJobRequest) Reset() {
 	*x = DeleteJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[87]
+	mi := &file_choir_v1_choir_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6642,7 +6721,7 @@ func (x *DeleteJobRequest) String() string {
 func (*DeleteJobRequest) ProtoMessage() {}
 
 func (x *DeleteJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[87]
+	mi := &file_choir_v1_choir_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6655,7 +6734,7 @@ func (x *DeleteJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJobRequest.ProtoReflect.Descriptor instead.
 func (*DeleteJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{87}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *DeleteJobRequest) GetName() string {
@@ -6673,7 +6752,7 @@ type DeleteJobReply struct {
 
 func (x *DeleteJobReply) Reset() {
 	*x = DeleteJobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[88]
+	mi := &file_choir_v1_choir_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6685,7 +6764,7 @@ func (x *DeleteJobReply) String() string {
 func (*DeleteJobReply) ProtoMessage() {}
 
 func (x *DeleteJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[88]
+	mi := &file_choir_v1_choir_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6698,7 +6777,7 @@ func (x *DeleteJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJobReply.ProtoReflect.Descriptor instead.
 func (*DeleteJobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{88}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{89}
 }
 
 type DeleteReleaseRequest struct {
@@ -6711,7 +6790,7 @@ type DeleteReleaseRequest struct {
 
 func (x *DeleteReleaseRequest) Reset() {
 	*x = DeleteReleaseRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[89]
+	mi := &file_choir_v1_choir_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6723,7 +6802,7 @@ func (x *DeleteReleaseRequest) String() string {
 func (*DeleteReleaseRequest) ProtoMessage() {}
 
 func (x *DeleteReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[89]
+	mi := &file_choir_v1_choir_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6736,7 +6815,7 @@ func (x *DeleteReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteReleaseRequest.ProtoReflect.Descriptor instead.
 func (*DeleteReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{89}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *DeleteReleaseRequest) GetModel() string {
@@ -6761,7 +6840,7 @@ type DeleteReleaseReply struct {
 
 func (x *DeleteReleaseReply) Reset() {
 	*x = DeleteReleaseReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[90]
+	mi := &file_choir_v1_choir_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6773,7 +6852,7 @@ func (x *DeleteReleaseReply) String() string {
 func (*DeleteReleaseReply) ProtoMessage() {}
 
 func (x *DeleteReleaseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[90]
+	mi := &file_choir_v1_choir_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6786,7 +6865,7 @@ func (x *DeleteReleaseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteReleaseReply.ProtoReflect.Descriptor instead.
 func (*DeleteReleaseReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{90}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{91}
 }
 
 type PushRequest struct {
@@ -6802,7 +6881,7 @@ type PushRequest struct {
 
 func (x *PushRequest) Reset() {
 	*x = PushRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[91]
+	mi := &file_choir_v1_choir_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6814,7 +6893,7 @@ func (x *PushRequest) String() string {
 func (*PushRequest) ProtoMessage() {}
 
 func (x *PushRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[91]
+	mi := &file_choir_v1_choir_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6827,7 +6906,7 @@ func (x *PushRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushRequest.ProtoReflect.Descriptor instead.
 func (*PushRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{91}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *PushRequest) GetBody() isPushRequest_Body {
@@ -6881,7 +6960,7 @@ type PromoteRequest struct {
 
 func (x *PromoteRequest) Reset() {
 	*x = PromoteRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[92]
+	mi := &file_choir_v1_choir_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6893,7 +6972,7 @@ func (x *PromoteRequest) String() string {
 func (*PromoteRequest) ProtoMessage() {}
 
 func (x *PromoteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[92]
+	mi := &file_choir_v1_choir_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6906,7 +6985,7 @@ func (x *PromoteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRequest.ProtoReflect.Descriptor instead.
 func (*PromoteRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{92}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *PromoteRequest) GetModel() string {
@@ -6934,7 +7013,7 @@ type RollBackRequest struct {
 
 func (x *RollBackRequest) Reset() {
 	*x = RollBackRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[93]
+	mi := &file_choir_v1_choir_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6946,7 +7025,7 @@ func (x *RollBackRequest) String() string {
 func (*RollBackRequest) ProtoMessage() {}
 
 func (x *RollBackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[93]
+	mi := &file_choir_v1_choir_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6959,7 +7038,7 @@ func (x *RollBackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBackRequest.ProtoReflect.Descriptor instead.
 func (*RollBackRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{93}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *RollBackRequest) GetModel() string {
@@ -6993,7 +7072,7 @@ type ListReleasesRequest struct {
 
 func (x *ListReleasesRequest) Reset() {
 	*x = ListReleasesRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[94]
+	mi := &file_choir_v1_choir_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7005,7 +7084,7 @@ func (x *ListReleasesRequest) String() string {
 func (*ListReleasesRequest) ProtoMessage() {}
 
 func (x *ListReleasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[94]
+	mi := &file_choir_v1_choir_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7018,7 +7097,7 @@ func (x *ListReleasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReleasesRequest.ProtoReflect.Descriptor instead.
 func (*ListReleasesRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{94}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *ListReleasesRequest) GetPageSize() uint32 {
@@ -7045,7 +7124,7 @@ type ListReleasesReply struct {
 
 func (x *ListReleasesReply) Reset() {
 	*x = ListReleasesReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[95]
+	mi := &file_choir_v1_choir_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7057,7 +7136,7 @@ func (x *ListReleasesReply) String() string {
 func (*ListReleasesReply) ProtoMessage() {}
 
 func (x *ListReleasesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[95]
+	mi := &file_choir_v1_choir_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7070,7 +7149,7 @@ func (x *ListReleasesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReleasesReply.ProtoReflect.Descriptor instead.
 func (*ListReleasesReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{95}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *ListReleasesReply) GetReleases() []*Release {
@@ -7101,7 +7180,7 @@ type SubmitJobRequest struct {
 
 func (x *SubmitJobRequest) Reset() {
 	*x = SubmitJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[96]
+	mi := &file_choir_v1_choir_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7113,7 +7192,7 @@ func (x *SubmitJobRequest) String() string {
 func (*SubmitJobRequest) ProtoMessage() {}
 
 func (x *SubmitJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[96]
+	mi := &file_choir_v1_choir_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7126,7 +7205,7 @@ func (x *SubmitJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJobRequest.ProtoReflect.Descriptor instead.
 func (*SubmitJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{96}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *SubmitJobRequest) GetSpec() *JobSpec {
@@ -7166,7 +7245,7 @@ type SubmitJobReply struct {
 
 func (x *SubmitJobReply) Reset() {
 	*x = SubmitJobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[97]
+	mi := &file_choir_v1_choir_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7178,7 +7257,7 @@ func (x *SubmitJobReply) String() string {
 func (*SubmitJobReply) ProtoMessage() {}
 
 func (x *SubmitJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[97]
+	mi := &file_choir_v1_choir_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7191,7 +7270,7 @@ func (x *SubmitJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJobReply.ProtoReflect.Descriptor instead.
 func (*SubmitJobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{97}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *SubmitJobReply) GetName() string {
@@ -7214,7 +7293,7 @@ type GetJobRequest struct {
 
 func (x *GetJobRequest) Reset() {
 	*x = GetJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[98]
+	mi := &file_choir_v1_choir_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7226,7 +7305,7 @@ func (x *GetJobRequest) String() string {
 func (*GetJobRequest) ProtoMessage() {}
 
 func (x *GetJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[98]
+	mi := &file_choir_v1_choir_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7239,7 +7318,7 @@ func (x *GetJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetJobRequest.ProtoReflect.Descriptor instead.
 func (*GetJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{98}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *GetJobRequest) GetName() string {
@@ -7309,7 +7388,7 @@ type JobStatus struct {
 
 func (x *JobStatus) Reset() {
 	*x = JobStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[99]
+	mi := &file_choir_v1_choir_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7321,7 +7400,7 @@ func (x *JobStatus) String() string {
 func (*JobStatus) ProtoMessage() {}
 
 func (x *JobStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[99]
+	mi := &file_choir_v1_choir_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7334,7 +7413,7 @@ func (x *JobStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobStatus.ProtoReflect.Descriptor instead.
 func (*JobStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{99}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *JobStatus) GetName() string {
@@ -7531,7 +7610,7 @@ type SlowNode struct {
 
 func (x *SlowNode) Reset() {
 	*x = SlowNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[100]
+	mi := &file_choir_v1_choir_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7543,7 +7622,7 @@ func (x *SlowNode) String() string {
 func (*SlowNode) ProtoMessage() {}
 
 func (x *SlowNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[100]
+	mi := &file_choir_v1_choir_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7556,7 +7635,7 @@ func (x *SlowNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlowNode.ProtoReflect.Descriptor instead.
 func (*SlowNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{100}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *SlowNode) GetNode() string {
@@ -7615,7 +7694,7 @@ type RoundStatus struct {
 
 func (x *RoundStatus) Reset() {
 	*x = RoundStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[101]
+	mi := &file_choir_v1_choir_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7627,7 +7706,7 @@ func (x *RoundStatus) String() string {
 func (*RoundStatus) ProtoMessage() {}
 
 func (x *RoundStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[101]
+	mi := &file_choir_v1_choir_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7640,7 +7719,7 @@ func (x *RoundStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoundStatus.ProtoReflect.Descriptor instead.
 func (*RoundStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{101}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *RoundStatus) GetRound() uint64 {
@@ -7775,7 +7854,7 @@ type MaskingStatus struct {
 
 func (x *MaskingStatus) Reset() {
 	*x = MaskingStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[102]
+	mi := &file_choir_v1_choir_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7787,7 +7866,7 @@ func (x *MaskingStatus) String() string {
 func (*MaskingStatus) ProtoMessage() {}
 
 func (x *MaskingStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[102]
+	mi := &file_choir_v1_choir_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7800,7 +7879,7 @@ func (x *MaskingStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MaskingStatus.ProtoReflect.Descriptor instead.
 func (*MaskingStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{102}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *MaskingStatus) GetStep() Step {
@@ -7846,7 +7925,7 @@ type GroupStatus struct {
 
 func (x *GroupStatus) Reset() {
 	*x = GroupStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[103]
+	mi := &file_choir_v1_choir_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7858,7 +7937,7 @@ func (x *GroupStatus) String() string {
 func (*GroupStatus) ProtoMessage() {}
 
 func (x *GroupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[103]
+	mi := &file_choir_v1_choir_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7871,7 +7950,7 @@ func (x *GroupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupStatus.ProtoReflect.Descriptor instead.
 func (*GroupStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{103}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *GroupStatus) GetThreshold() uint32 {
@@ -7933,7 +8012,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[104]
+	mi := &file_choir_v1_choir_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7945,7 +8024,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[104]
+	mi := &file_choir_v1_choir_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7958,7 +8037,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{104}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *StatusRequest) GetUnconfirmed() bool {
@@ -8000,7 +8079,7 @@ type StatusReply struct {
 
 func (x *StatusReply) Reset() {
 	*x = StatusReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[105]
+	mi := &file_choir_v1_choir_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8012,7 +8091,7 @@ func (x *StatusReply) String() string {
 func (*StatusReply) ProtoMessage() {}
 
 func (x *StatusReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[105]
+	mi := &file_choir_v1_choir_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8025,7 +8104,7 @@ func (x *StatusReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusReply.ProtoReflect.Descriptor instead.
 func (*StatusReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{105}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *StatusReply) GetCluster() string {
@@ -8145,7 +8224,7 @@ type ReplicaStatus struct {
 
 func (x *ReplicaStatus) Reset() {
 	*x = ReplicaStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[106]
+	mi := &file_choir_v1_choir_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8157,7 +8236,7 @@ func (x *ReplicaStatus) String() string {
 func (*ReplicaStatus) ProtoMessage() {}
 
 func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[106]
+	mi := &file_choir_v1_choir_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8170,7 +8249,7 @@ func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaStatus.ProtoReflect.Descriptor instead.
 func (*ReplicaStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{106}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *ReplicaStatus) GetName() string {
@@ -8251,7 +8330,7 @@ type BundleRequest struct {
 
 func (x *BundleRequest) Reset() {
 	*x = BundleRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[107]
+	mi := &file_choir_v1_choir_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8263,7 +8342,7 @@ func (x *BundleRequest) String() string {
 func (*BundleRequest) ProtoMessage() {}
 
 func (x *BundleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[107]
+	mi := &file_choir_v1_choir_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8276,7 +8355,7 @@ func (x *BundleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BundleRequest.ProtoReflect.Descriptor instead.
 func (*BundleRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{107}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{108}
 }
 
 type PolicyRequest struct {
@@ -8287,7 +8366,7 @@ type PolicyRequest struct {
 
 func (x *PolicyRequest) Reset() {
 	*x = PolicyRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[108]
+	mi := &file_choir_v1_choir_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8299,7 +8378,7 @@ func (x *PolicyRequest) String() string {
 func (*PolicyRequest) ProtoMessage() {}
 
 func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[108]
+	mi := &file_choir_v1_choir_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8312,7 +8391,7 @@ func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyRequest.ProtoReflect.Descriptor instead.
 func (*PolicyRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{108}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{109}
 }
 
 type Policy struct {
@@ -8330,7 +8409,7 @@ type Policy struct {
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_choir_v1_choir_proto_msgTypes[109]
+	mi := &file_choir_v1_choir_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8342,7 +8421,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[109]
+	mi := &file_choir_v1_choir_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8355,7 +8434,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{109}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *Policy) GetOfficerRequired() bool {
@@ -8416,7 +8495,7 @@ type DecideRequest struct {
 
 func (x *DecideRequest) Reset() {
 	*x = DecideRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[110]
+	mi := &file_choir_v1_choir_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8428,7 +8507,7 @@ func (x *DecideRequest) String() string {
 func (*DecideRequest) ProtoMessage() {}
 
 func (x *DecideRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[110]
+	mi := &file_choir_v1_choir_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8441,7 +8520,7 @@ func (x *DecideRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideRequest.ProtoReflect.Descriptor instead.
 func (*DecideRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{110}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *DecideRequest) GetRecord() []byte {
@@ -8459,7 +8538,7 @@ type DecideReply struct {
 
 func (x *DecideReply) Reset() {
 	*x = DecideReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[111]
+	mi := &file_choir_v1_choir_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8471,7 +8550,7 @@ func (x *DecideReply) String() string {
 func (*DecideReply) ProtoMessage() {}
 
 func (x *DecideReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[111]
+	mi := &file_choir_v1_choir_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8484,7 +8563,7 @@ func (x *DecideReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideReply.ProtoReflect.Descriptor instead.
 func (*DecideReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{111}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{112}
 }
 
 type ProposeRequest struct {
@@ -8496,7 +8575,7 @@ type ProposeRequest struct {
 
 func (x *ProposeRequest) Reset() {
 	*x = ProposeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[112]
+	mi := &file_choir_v1_choir_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8508,7 +8587,7 @@ func (x *ProposeRequest) String() string {
 func (*ProposeRequest) ProtoMessage() {}
 
 func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[112]
+	mi := &file_choir_v1_choir_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8521,7 +8600,7 @@ func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeRequest.ProtoReflect.Descriptor instead.
 func (*ProposeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{112}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *ProposeRequest) GetCommand() []byte {
@@ -8543,7 +8622,7 @@ type ProposeReply struct {
 
 func (x *ProposeReply) Reset() {
 	*x = ProposeReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[113]
+	mi := &file_choir_v1_choir_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8555,7 +8634,7 @@ func (x *ProposeReply) String() string {
 func (*ProposeReply) ProtoMessage() {}
 
 func (x *ProposeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[113]
+	mi := &file_choir_v1_choir_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8568,7 +8647,7 @@ func (x *ProposeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeReply.ProtoReflect.Descriptor instead.
 func (*ProposeReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{113}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *ProposeReply) GetIndex() uint64 {
@@ -8614,7 +8693,7 @@ type PresenceRequest struct {
 
 func (x *PresenceRequest) Reset() {
 	*x = PresenceRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[114]
+	mi := &file_choir_v1_choir_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8626,7 +8705,7 @@ func (x *PresenceRequest) String() string {
 func (*PresenceRequest) ProtoMessage() {}
 
 func (x *PresenceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[114]
+	mi := &file_choir_v1_choir_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8639,7 +8718,7 @@ func (x *PresenceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceRequest.ProtoReflect.Descriptor instead.
 func (*PresenceRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{114}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *PresenceRequest) GetDeclined() *RoundKey {
@@ -8707,7 +8786,7 @@ type MaskingReport struct {
 
 func (x *MaskingReport) Reset() {
 	*x = MaskingReport{}
-	mi := &file_choir_v1_choir_proto_msgTypes[115]
+	mi := &file_choir_v1_choir_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8719,7 +8798,7 @@ func (x *MaskingReport) String() string {
 func (*MaskingReport) ProtoMessage() {}
 
 func (x *MaskingReport) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[115]
+	mi := &file_choir_v1_choir_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8732,7 +8811,7 @@ func (x *MaskingReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MaskingReport.ProtoReflect.Descriptor instead.
 func (*MaskingReport) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{115}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *MaskingReport) GetTerm() uint64 {
@@ -8810,7 +8889,7 @@ type PresenceReply struct {
 
 func (x *PresenceReply) Reset() {
 	*x = PresenceReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[116]
+	mi := &file_choir_v1_choir_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8822,7 +8901,7 @@ func (x *PresenceReply) String() string {
 func (*PresenceReply) ProtoMessage() {}
 
 func (x *PresenceReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[116]
+	mi := &file_choir_v1_choir_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8835,7 +8914,7 @@ func (x *PresenceReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceReply.ProtoReflect.Descriptor instead.
 func (*PresenceReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{116}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *PresenceReply) GetNodes() []string {
@@ -8961,7 +9040,7 @@ type NodeServing struct {
 
 func (x *NodeServing) Reset() {
 	*x = NodeServing{}
-	mi := &file_choir_v1_choir_proto_msgTypes[117]
+	mi := &file_choir_v1_choir_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8973,7 +9052,7 @@ func (x *NodeServing) String() string {
 func (*NodeServing) ProtoMessage() {}
 
 func (x *NodeServing) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[117]
+	mi := &file_choir_v1_choir_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8986,7 +9065,7 @@ func (x *NodeServing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeServing.ProtoReflect.Descriptor instead.
 func (*NodeServing) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{117}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *NodeServing) GetNode() string {
@@ -9031,7 +9110,7 @@ type Sighting struct {
 
 func (x *Sighting) Reset() {
 	*x = Sighting{}
-	mi := &file_choir_v1_choir_proto_msgTypes[118]
+	mi := &file_choir_v1_choir_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9043,7 +9122,7 @@ func (x *Sighting) String() string {
 func (*Sighting) ProtoMessage() {}
 
 func (x *Sighting) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[118]
+	mi := &file_choir_v1_choir_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9056,7 +9135,7 @@ func (x *Sighting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sighting.ProtoReflect.Descriptor instead.
 func (*Sighting) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{118}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *Sighting) GetNode() string {
@@ -9153,7 +9232,7 @@ type NodeDecline struct {
 
 func (x *NodeDecline) Reset() {
 	*x = NodeDecline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[119]
+	mi := &file_choir_v1_choir_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9165,7 +9244,7 @@ func (x *NodeDecline) String() string {
 func (*NodeDecline) ProtoMessage() {}
 
 func (x *NodeDecline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[119]
+	mi := &file_choir_v1_choir_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9178,7 +9257,7 @@ func (x *NodeDecline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDecline.ProtoReflect.Descriptor instead.
 func (*NodeDecline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{119}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *NodeDecline) GetNode() string {
@@ -9205,7 +9284,7 @@ type SignHeadRequest struct {
 
 func (x *SignHeadRequest) Reset() {
 	*x = SignHeadRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[120]
+	mi := &file_choir_v1_choir_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9217,7 +9296,7 @@ func (x *SignHeadRequest) String() string {
 func (*SignHeadRequest) ProtoMessage() {}
 
 func (x *SignHeadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[120]
+	mi := &file_choir_v1_choir_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9230,7 +9309,7 @@ func (x *SignHeadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignHeadRequest.ProtoReflect.Descriptor instead.
 func (*SignHeadRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{120}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *SignHeadRequest) GetSize() uint64 {
@@ -9257,7 +9336,7 @@ type SignHeadReply struct {
 
 func (x *SignHeadReply) Reset() {
 	*x = SignHeadReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[121]
+	mi := &file_choir_v1_choir_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9269,7 +9348,7 @@ func (x *SignHeadReply) String() string {
 func (*SignHeadReply) ProtoMessage() {}
 
 func (x *SignHeadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[121]
+	mi := &file_choir_v1_choir_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9282,7 +9361,7 @@ func (x *SignHeadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignHeadReply.ProtoReflect.Descriptor instead.
 func (*SignHeadReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{121}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *SignHeadReply) GetSignature() *Signature {
@@ -9307,7 +9386,7 @@ type CommittedRequest struct {
 
 func (x *CommittedRequest) Reset() {
 	*x = CommittedRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[122]
+	mi := &file_choir_v1_choir_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9319,7 +9398,7 @@ func (x *CommittedRequest) String() string {
 func (*CommittedRequest) ProtoMessage() {}
 
 func (x *CommittedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[122]
+	mi := &file_choir_v1_choir_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9332,7 +9411,7 @@ func (x *CommittedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommittedRequest.ProtoReflect.Descriptor instead.
 func (*CommittedRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{122}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{123}
 }
 
 type CommittedReply struct {
@@ -9344,7 +9423,7 @@ type CommittedReply struct {
 
 func (x *CommittedReply) Reset() {
 	*x = CommittedReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[123]
+	mi := &file_choir_v1_choir_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9356,7 +9435,7 @@ func (x *CommittedReply) String() string {
 func (*CommittedReply) ProtoMessage() {}
 
 func (x *CommittedReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[123]
+	mi := &file_choir_v1_choir_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9369,7 +9448,7 @@ func (x *CommittedReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommittedReply.ProtoReflect.Descriptor instead.
 func (*CommittedReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{123}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *CommittedReply) GetIndex() uint64 {
@@ -9427,7 +9506,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_choir_v1_choir_proto_msgTypes[124]
+	mi := &file_choir_v1_choir_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9439,7 +9518,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[124]
+	mi := &file_choir_v1_choir_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9452,7 +9531,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{124}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *Command) GetVersion() uint32 {
@@ -10019,7 +10098,7 @@ type Act struct {
 
 func (x *Act) Reset() {
 	*x = Act{}
-	mi := &file_choir_v1_choir_proto_msgTypes[125]
+	mi := &file_choir_v1_choir_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10031,7 +10110,7 @@ func (x *Act) String() string {
 func (*Act) ProtoMessage() {}
 
 func (x *Act) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[125]
+	mi := &file_choir_v1_choir_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10044,7 +10123,7 @@ func (x *Act) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Act.ProtoReflect.Descriptor instead.
 func (*Act) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{125}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *Act) GetName() string {
@@ -10092,7 +10171,7 @@ type RestoreCluster struct {
 
 func (x *RestoreCluster) Reset() {
 	*x = RestoreCluster{}
-	mi := &file_choir_v1_choir_proto_msgTypes[126]
+	mi := &file_choir_v1_choir_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10104,7 +10183,7 @@ func (x *RestoreCluster) String() string {
 func (*RestoreCluster) ProtoMessage() {}
 
 func (x *RestoreCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[126]
+	mi := &file_choir_v1_choir_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10117,7 +10196,7 @@ func (x *RestoreCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreCluster.ProtoReflect.Descriptor instead.
 func (*RestoreCluster) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{126}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *RestoreCluster) GetRecord() []byte {
@@ -10140,7 +10219,7 @@ type Genesis struct {
 
 func (x *Genesis) Reset() {
 	*x = Genesis{}
-	mi := &file_choir_v1_choir_proto_msgTypes[127]
+	mi := &file_choir_v1_choir_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10152,7 +10231,7 @@ func (x *Genesis) String() string {
 func (*Genesis) ProtoMessage() {}
 
 func (x *Genesis) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[127]
+	mi := &file_choir_v1_choir_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10165,7 +10244,7 @@ func (x *Genesis) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Genesis.ProtoReflect.Descriptor instead.
 func (*Genesis) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{127}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *Genesis) GetCluster() string {
@@ -10214,7 +10293,7 @@ type CoordinatorEntry struct {
 
 func (x *CoordinatorEntry) Reset() {
 	*x = CoordinatorEntry{}
-	mi := &file_choir_v1_choir_proto_msgTypes[128]
+	mi := &file_choir_v1_choir_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10226,7 +10305,7 @@ func (x *CoordinatorEntry) String() string {
 func (*CoordinatorEntry) ProtoMessage() {}
 
 func (x *CoordinatorEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[128]
+	mi := &file_choir_v1_choir_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10239,7 +10318,7 @@ func (x *CoordinatorEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CoordinatorEntry.ProtoReflect.Descriptor instead.
 func (*CoordinatorEntry) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{128}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *CoordinatorEntry) GetName() string {
@@ -10272,7 +10351,7 @@ type AnnounceEpoch struct {
 
 func (x *AnnounceEpoch) Reset() {
 	*x = AnnounceEpoch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[129]
+	mi := &file_choir_v1_choir_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10284,7 +10363,7 @@ func (x *AnnounceEpoch) String() string {
 func (*AnnounceEpoch) ProtoMessage() {}
 
 func (x *AnnounceEpoch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[129]
+	mi := &file_choir_v1_choir_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10297,7 +10376,7 @@ func (x *AnnounceEpoch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnnounceEpoch.ProtoReflect.Descriptor instead.
 func (*AnnounceEpoch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{129}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *AnnounceEpoch) GetKey() *EpochKey {
@@ -10321,7 +10400,7 @@ type CreateToken struct {
 
 func (x *CreateToken) Reset() {
 	*x = CreateToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[130]
+	mi := &file_choir_v1_choir_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10333,7 +10412,7 @@ func (x *CreateToken) String() string {
 func (*CreateToken) ProtoMessage() {}
 
 func (x *CreateToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[130]
+	mi := &file_choir_v1_choir_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10346,7 +10425,7 @@ func (x *CreateToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateToken.ProtoReflect.Descriptor instead.
 func (*CreateToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{130}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *CreateToken) GetId() string {
@@ -10404,7 +10483,7 @@ type Enrol struct {
 
 func (x *Enrol) Reset() {
 	*x = Enrol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[131]
+	mi := &file_choir_v1_choir_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10416,7 +10495,7 @@ func (x *Enrol) String() string {
 func (*Enrol) ProtoMessage() {}
 
 func (x *Enrol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[131]
+	mi := &file_choir_v1_choir_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10429,7 +10508,7 @@ func (x *Enrol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Enrol.ProtoReflect.Descriptor instead.
 func (*Enrol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{131}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *Enrol) GetTokenId() string {
@@ -10481,7 +10560,7 @@ type SubmitJob struct {
 
 func (x *SubmitJob) Reset() {
 	*x = SubmitJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[132]
+	mi := &file_choir_v1_choir_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10493,7 +10572,7 @@ func (x *SubmitJob) String() string {
 func (*SubmitJob) ProtoMessage() {}
 
 func (x *SubmitJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[132]
+	mi := &file_choir_v1_choir_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10506,7 +10585,7 @@ func (x *SubmitJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJob.ProtoReflect.Descriptor instead.
 func (*SubmitJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{132}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *SubmitJob) GetSpec() *JobSpec {
@@ -10564,7 +10643,7 @@ type Reads struct {
 
 func (x *Reads) Reset() {
 	*x = Reads{}
-	mi := &file_choir_v1_choir_proto_msgTypes[133]
+	mi := &file_choir_v1_choir_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10576,7 +10655,7 @@ func (x *Reads) String() string {
 func (*Reads) ProtoMessage() {}
 
 func (x *Reads) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[133]
+	mi := &file_choir_v1_choir_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10589,7 +10668,7 @@ func (x *Reads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reads.ProtoReflect.Descriptor instead.
 func (*Reads) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{133}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *Reads) GetTable() string {
@@ -10632,7 +10711,7 @@ type Prices struct {
 
 func (x *Prices) Reset() {
 	*x = Prices{}
-	mi := &file_choir_v1_choir_proto_msgTypes[134]
+	mi := &file_choir_v1_choir_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10644,7 +10723,7 @@ func (x *Prices) String() string {
 func (*Prices) ProtoMessage() {}
 
 func (x *Prices) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[134]
+	mi := &file_choir_v1_choir_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10657,7 +10736,7 @@ func (x *Prices) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Prices.ProtoReflect.Descriptor instead.
 func (*Prices) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{134}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *Prices) GetEntry() []int64 {
@@ -10703,7 +10782,7 @@ type OpenRound struct {
 
 func (x *OpenRound) Reset() {
 	*x = OpenRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[135]
+	mi := &file_choir_v1_choir_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10715,7 +10794,7 @@ func (x *OpenRound) String() string {
 func (*OpenRound) ProtoMessage() {}
 
 func (x *OpenRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[135]
+	mi := &file_choir_v1_choir_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10728,7 +10807,7 @@ func (x *OpenRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenRound.ProtoReflect.Descriptor instead.
 func (*OpenRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{135}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *OpenRound) GetKey() *RoundKey {
@@ -10831,7 +10910,7 @@ type FixGroups struct {
 
 func (x *FixGroups) Reset() {
 	*x = FixGroups{}
-	mi := &file_choir_v1_choir_proto_msgTypes[136]
+	mi := &file_choir_v1_choir_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10843,7 +10922,7 @@ func (x *FixGroups) String() string {
 func (*FixGroups) ProtoMessage() {}
 
 func (x *FixGroups) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[136]
+	mi := &file_choir_v1_choir_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10856,7 +10935,7 @@ func (x *FixGroups) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FixGroups.ProtoReflect.Descriptor instead.
 func (*FixGroups) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{136}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *FixGroups) GetKey() *RoundKey {
@@ -10912,7 +10991,7 @@ type GroupTerms struct {
 
 func (x *GroupTerms) Reset() {
 	*x = GroupTerms{}
-	mi := &file_choir_v1_choir_proto_msgTypes[137]
+	mi := &file_choir_v1_choir_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10924,7 +11003,7 @@ func (x *GroupTerms) String() string {
 func (*GroupTerms) ProtoMessage() {}
 
 func (x *GroupTerms) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[137]
+	mi := &file_choir_v1_choir_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10937,7 +11016,7 @@ func (x *GroupTerms) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupTerms.ProtoReflect.Descriptor instead.
 func (*GroupTerms) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{137}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *GroupTerms) GetThreshold() uint32 {
@@ -10975,7 +11054,7 @@ type FixSharers struct {
 
 func (x *FixSharers) Reset() {
 	*x = FixSharers{}
-	mi := &file_choir_v1_choir_proto_msgTypes[138]
+	mi := &file_choir_v1_choir_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10987,7 +11066,7 @@ func (x *FixSharers) String() string {
 func (*FixSharers) ProtoMessage() {}
 
 func (x *FixSharers) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[138]
+	mi := &file_choir_v1_choir_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11000,7 +11079,7 @@ func (x *FixSharers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FixSharers.ProtoReflect.Descriptor instead.
 func (*FixSharers) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{138}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *FixSharers) GetKey() *RoundKey {
@@ -11046,7 +11125,7 @@ type AcceptBatch struct {
 
 func (x *AcceptBatch) Reset() {
 	*x = AcceptBatch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[139]
+	mi := &file_choir_v1_choir_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11058,7 +11137,7 @@ func (x *AcceptBatch) String() string {
 func (*AcceptBatch) ProtoMessage() {}
 
 func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[139]
+	mi := &file_choir_v1_choir_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11071,7 +11150,7 @@ func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptBatch.ProtoReflect.Descriptor instead.
 func (*AcceptBatch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{139}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *AcceptBatch) GetKey() *RoundKey {
@@ -11134,7 +11213,7 @@ type Accepted struct {
 
 func (x *Accepted) Reset() {
 	*x = Accepted{}
-	mi := &file_choir_v1_choir_proto_msgTypes[140]
+	mi := &file_choir_v1_choir_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11146,7 +11225,7 @@ func (x *Accepted) String() string {
 func (*Accepted) ProtoMessage() {}
 
 func (x *Accepted) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[140]
+	mi := &file_choir_v1_choir_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11159,7 +11238,7 @@ func (x *Accepted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accepted.ProtoReflect.Descriptor instead.
 func (*Accepted) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{140}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *Accepted) GetNode() string {
@@ -11195,7 +11274,7 @@ type CutRound struct {
 
 func (x *CutRound) Reset() {
 	*x = CutRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[141]
+	mi := &file_choir_v1_choir_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11207,7 +11286,7 @@ func (x *CutRound) String() string {
 func (*CutRound) ProtoMessage() {}
 
 func (x *CutRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[141]
+	mi := &file_choir_v1_choir_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11220,7 +11299,7 @@ func (x *CutRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CutRound.ProtoReflect.Descriptor instead.
 func (*CutRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{141}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *CutRound) GetKey() *RoundKey {
@@ -11264,7 +11343,7 @@ type Charge struct {
 
 func (x *Charge) Reset() {
 	*x = Charge{}
-	mi := &file_choir_v1_choir_proto_msgTypes[142]
+	mi := &file_choir_v1_choir_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11276,7 +11355,7 @@ func (x *Charge) String() string {
 func (*Charge) ProtoMessage() {}
 
 func (x *Charge) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[142]
+	mi := &file_choir_v1_choir_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11289,7 +11368,7 @@ func (x *Charge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Charge.ProtoReflect.Descriptor instead.
 func (*Charge) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{142}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *Charge) GetKey() *RoundKey {
@@ -11352,7 +11431,7 @@ type CloseRound struct {
 
 func (x *CloseRound) Reset() {
 	*x = CloseRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[143]
+	mi := &file_choir_v1_choir_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11364,7 +11443,7 @@ func (x *CloseRound) String() string {
 func (*CloseRound) ProtoMessage() {}
 
 func (x *CloseRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[143]
+	mi := &file_choir_v1_choir_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11377,7 +11456,7 @@ func (x *CloseRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseRound.ProtoReflect.Descriptor instead.
 func (*CloseRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{143}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *CloseRound) GetKey() *RoundKey {
@@ -11477,7 +11556,7 @@ type Shadow struct {
 
 func (x *Shadow) Reset() {
 	*x = Shadow{}
-	mi := &file_choir_v1_choir_proto_msgTypes[144]
+	mi := &file_choir_v1_choir_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11489,7 +11568,7 @@ func (x *Shadow) String() string {
 func (*Shadow) ProtoMessage() {}
 
 func (x *Shadow) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[144]
+	mi := &file_choir_v1_choir_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11502,7 +11581,7 @@ func (x *Shadow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shadow.ProtoReflect.Descriptor instead.
 func (*Shadow) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{144}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *Shadow) GetBlob() []byte {
@@ -11549,7 +11628,7 @@ type AbandonRound struct {
 
 func (x *AbandonRound) Reset() {
 	*x = AbandonRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[145]
+	mi := &file_choir_v1_choir_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11561,7 +11640,7 @@ func (x *AbandonRound) String() string {
 func (*AbandonRound) ProtoMessage() {}
 
 func (x *AbandonRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[145]
+	mi := &file_choir_v1_choir_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11574,7 +11653,7 @@ func (x *AbandonRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbandonRound.ProtoReflect.Descriptor instead.
 func (*AbandonRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{145}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *AbandonRound) GetKey() *RoundKey {
@@ -11638,7 +11717,7 @@ type PublishRelease struct {
 
 func (x *PublishRelease) Reset() {
 	*x = PublishRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[146]
+	mi := &file_choir_v1_choir_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11650,7 +11729,7 @@ func (x *PublishRelease) String() string {
 func (*PublishRelease) ProtoMessage() {}
 
 func (x *PublishRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[146]
+	mi := &file_choir_v1_choir_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11663,7 +11742,7 @@ func (x *PublishRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishRelease.ProtoReflect.Descriptor instead.
 func (*PublishRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{146}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *PublishRelease) GetJob() string {
@@ -11742,7 +11821,7 @@ type RecordIncident struct {
 
 func (x *RecordIncident) Reset() {
 	*x = RecordIncident{}
-	mi := &file_choir_v1_choir_proto_msgTypes[147]
+	mi := &file_choir_v1_choir_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11754,7 +11833,7 @@ func (x *RecordIncident) String() string {
 func (*RecordIncident) ProtoMessage() {}
 
 func (x *RecordIncident) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[147]
+	mi := &file_choir_v1_choir_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11767,7 +11846,7 @@ func (x *RecordIncident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordIncident.ProtoReflect.Descriptor instead.
 func (*RecordIncident) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{147}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *RecordIncident) GetKey() *RoundKey {
@@ -11814,7 +11893,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[148]
+	mi := &file_choir_v1_choir_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11826,7 +11905,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[148]
+	mi := &file_choir_v1_choir_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11839,7 +11918,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{148}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *RevokeToken) GetId() string {
@@ -11858,7 +11937,7 @@ type RevokeNode struct {
 
 func (x *RevokeNode) Reset() {
 	*x = RevokeNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[149]
+	mi := &file_choir_v1_choir_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11870,7 +11949,7 @@ func (x *RevokeNode) String() string {
 func (*RevokeNode) ProtoMessage() {}
 
 func (x *RevokeNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[149]
+	mi := &file_choir_v1_choir_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11883,7 +11962,7 @@ func (x *RevokeNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNode.ProtoReflect.Descriptor instead.
 func (*RevokeNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{149}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *RevokeNode) GetName() string {
@@ -11903,7 +11982,7 @@ type RevokePerson struct {
 
 func (x *RevokePerson) Reset() {
 	*x = RevokePerson{}
-	mi := &file_choir_v1_choir_proto_msgTypes[150]
+	mi := &file_choir_v1_choir_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11915,7 +11994,7 @@ func (x *RevokePerson) String() string {
 func (*RevokePerson) ProtoMessage() {}
 
 func (x *RevokePerson) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[150]
+	mi := &file_choir_v1_choir_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11928,7 +12007,7 @@ func (x *RevokePerson) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePerson.ProtoReflect.Descriptor instead.
 func (*RevokePerson) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{150}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *RevokePerson) GetFingerprint() []byte {
@@ -11960,7 +12039,7 @@ type RequestJoin struct {
 
 func (x *RequestJoin) Reset() {
 	*x = RequestJoin{}
-	mi := &file_choir_v1_choir_proto_msgTypes[151]
+	mi := &file_choir_v1_choir_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11972,7 +12051,7 @@ func (x *RequestJoin) String() string {
 func (*RequestJoin) ProtoMessage() {}
 
 func (x *RequestJoin) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[151]
+	mi := &file_choir_v1_choir_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11985,7 +12064,7 @@ func (x *RequestJoin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestJoin.ProtoReflect.Descriptor instead.
 func (*RequestJoin) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{151}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *RequestJoin) GetTokenId() string {
@@ -12049,7 +12128,7 @@ type ApproveCoordinator struct {
 
 func (x *ApproveCoordinator) Reset() {
 	*x = ApproveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[152]
+	mi := &file_choir_v1_choir_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12061,7 +12140,7 @@ func (x *ApproveCoordinator) String() string {
 func (*ApproveCoordinator) ProtoMessage() {}
 
 func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[152]
+	mi := &file_choir_v1_choir_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12074,7 +12153,7 @@ func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinator.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{152}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *ApproveCoordinator) GetName() string {
@@ -12115,7 +12194,7 @@ type RemoveCoordinator struct {
 
 func (x *RemoveCoordinator) Reset() {
 	*x = RemoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[153]
+	mi := &file_choir_v1_choir_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12127,7 +12206,7 @@ func (x *RemoveCoordinator) String() string {
 func (*RemoveCoordinator) ProtoMessage() {}
 
 func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[153]
+	mi := &file_choir_v1_choir_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12140,7 +12219,7 @@ func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinator.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{153}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *RemoveCoordinator) GetName() string {
@@ -12169,7 +12248,7 @@ type SignRoster struct {
 
 func (x *SignRoster) Reset() {
 	*x = SignRoster{}
-	mi := &file_choir_v1_choir_proto_msgTypes[154]
+	mi := &file_choir_v1_choir_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12181,7 +12260,7 @@ func (x *SignRoster) String() string {
 func (*SignRoster) ProtoMessage() {}
 
 func (x *SignRoster) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[154]
+	mi := &file_choir_v1_choir_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12194,7 +12273,7 @@ func (x *SignRoster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignRoster.ProtoReflect.Descriptor instead.
 func (*SignRoster) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{154}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *SignRoster) GetVersion() uint64 {
@@ -12233,7 +12312,7 @@ type ControlJob struct {
 
 func (x *ControlJob) Reset() {
 	*x = ControlJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[155]
+	mi := &file_choir_v1_choir_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12245,7 +12324,7 @@ func (x *ControlJob) String() string {
 func (*ControlJob) ProtoMessage() {}
 
 func (x *ControlJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[155]
+	mi := &file_choir_v1_choir_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12258,7 +12337,7 @@ func (x *ControlJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJob.ProtoReflect.Descriptor instead.
 func (*ControlJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{155}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *ControlJob) GetJob() string {
@@ -12322,7 +12401,7 @@ type EndJob struct {
 
 func (x *EndJob) Reset() {
 	*x = EndJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[156]
+	mi := &file_choir_v1_choir_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12334,7 +12413,7 @@ func (x *EndJob) String() string {
 func (*EndJob) ProtoMessage() {}
 
 func (x *EndJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[156]
+	mi := &file_choir_v1_choir_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12347,7 +12426,7 @@ func (x *EndJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndJob.ProtoReflect.Descriptor instead.
 func (*EndJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{156}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *EndJob) GetJob() string {
@@ -12397,7 +12476,7 @@ type RotateRoot struct {
 
 func (x *RotateRoot) Reset() {
 	*x = RotateRoot{}
-	mi := &file_choir_v1_choir_proto_msgTypes[157]
+	mi := &file_choir_v1_choir_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12409,7 +12488,7 @@ func (x *RotateRoot) String() string {
 func (*RotateRoot) ProtoMessage() {}
 
 func (x *RotateRoot) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[157]
+	mi := &file_choir_v1_choir_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12422,7 +12501,7 @@ func (x *RotateRoot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRoot.ProtoReflect.Descriptor instead.
 func (*RotateRoot) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{157}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *RotateRoot) GetOld() []byte {
@@ -12479,7 +12558,7 @@ type CertifiedCoordinator struct {
 
 func (x *CertifiedCoordinator) Reset() {
 	*x = CertifiedCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[158]
+	mi := &file_choir_v1_choir_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12491,7 +12570,7 @@ func (x *CertifiedCoordinator) String() string {
 func (*CertifiedCoordinator) ProtoMessage() {}
 
 func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[158]
+	mi := &file_choir_v1_choir_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12504,7 +12583,7 @@ func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertifiedCoordinator.ProtoReflect.Descriptor instead.
 func (*CertifiedCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{158}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *CertifiedCoordinator) GetName() string {
@@ -12539,7 +12618,7 @@ type RenewCoordinator struct {
 
 func (x *RenewCoordinator) Reset() {
 	*x = RenewCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[159]
+	mi := &file_choir_v1_choir_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12551,7 +12630,7 @@ func (x *RenewCoordinator) String() string {
 func (*RenewCoordinator) ProtoMessage() {}
 
 func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[159]
+	mi := &file_choir_v1_choir_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12564,7 +12643,7 @@ func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinator.ProtoReflect.Descriptor instead.
 func (*RenewCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{159}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *RenewCoordinator) GetCoordinator() *CertifiedCoordinator {
@@ -12594,7 +12673,7 @@ type AdmitOfficer struct {
 
 func (x *AdmitOfficer) Reset() {
 	*x = AdmitOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[160]
+	mi := &file_choir_v1_choir_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12606,7 +12685,7 @@ func (x *AdmitOfficer) String() string {
 func (*AdmitOfficer) ProtoMessage() {}
 
 func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[160]
+	mi := &file_choir_v1_choir_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12619,7 +12698,7 @@ func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficer.ProtoReflect.Descriptor instead.
 func (*AdmitOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{160}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *AdmitOfficer) GetKey() []byte {
@@ -12661,7 +12740,7 @@ type DeleteJob struct {
 
 func (x *DeleteJob) Reset() {
 	*x = DeleteJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[161]
+	mi := &file_choir_v1_choir_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12673,7 +12752,7 @@ func (x *DeleteJob) String() string {
 func (*DeleteJob) ProtoMessage() {}
 
 func (x *DeleteJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[161]
+	mi := &file_choir_v1_choir_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12686,7 +12765,7 @@ func (x *DeleteJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJob.ProtoReflect.Descriptor instead.
 func (*DeleteJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{161}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *DeleteJob) GetJob() string {
@@ -12715,7 +12794,7 @@ type DeleteRelease struct {
 
 func (x *DeleteRelease) Reset() {
 	*x = DeleteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[162]
+	mi := &file_choir_v1_choir_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12727,7 +12806,7 @@ func (x *DeleteRelease) String() string {
 func (*DeleteRelease) ProtoMessage() {}
 
 func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[162]
+	mi := &file_choir_v1_choir_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12740,7 +12819,7 @@ func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRelease.ProtoReflect.Descriptor instead.
 func (*DeleteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{162}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *DeleteRelease) GetModel() string {
@@ -12777,7 +12856,7 @@ type RollBack struct {
 
 func (x *RollBack) Reset() {
 	*x = RollBack{}
-	mi := &file_choir_v1_choir_proto_msgTypes[163]
+	mi := &file_choir_v1_choir_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12789,7 +12868,7 @@ func (x *RollBack) String() string {
 func (*RollBack) ProtoMessage() {}
 
 func (x *RollBack) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[163]
+	mi := &file_choir_v1_choir_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12802,7 +12881,7 @@ func (x *RollBack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBack.ProtoReflect.Descriptor instead.
 func (*RollBack) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{163}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *RollBack) GetModel() string {
@@ -12846,7 +12925,7 @@ type PromoteRelease struct {
 
 func (x *PromoteRelease) Reset() {
 	*x = PromoteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[164]
+	mi := &file_choir_v1_choir_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12858,7 +12937,7 @@ func (x *PromoteRelease) String() string {
 func (*PromoteRelease) ProtoMessage() {}
 
 func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[164]
+	mi := &file_choir_v1_choir_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12871,7 +12950,7 @@ func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRelease.ProtoReflect.Descriptor instead.
 func (*PromoteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{164}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *PromoteRelease) GetModel() string {
@@ -12913,7 +12992,7 @@ type Decide struct {
 
 func (x *Decide) Reset() {
 	*x = Decide{}
-	mi := &file_choir_v1_choir_proto_msgTypes[165]
+	mi := &file_choir_v1_choir_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12925,7 +13004,7 @@ func (x *Decide) String() string {
 func (*Decide) ProtoMessage() {}
 
 func (x *Decide) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[165]
+	mi := &file_choir_v1_choir_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12938,7 +13017,7 @@ func (x *Decide) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decide.ProtoReflect.Descriptor instead.
 func (*Decide) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{165}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *Decide) GetRecord() []byte {
@@ -12965,7 +13044,7 @@ type RequireOfficer struct {
 
 func (x *RequireOfficer) Reset() {
 	*x = RequireOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[166]
+	mi := &file_choir_v1_choir_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12977,7 +13056,7 @@ func (x *RequireOfficer) String() string {
 func (*RequireOfficer) ProtoMessage() {}
 
 func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[166]
+	mi := &file_choir_v1_choir_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12990,7 +13069,7 @@ func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequireOfficer.ProtoReflect.Descriptor instead.
 func (*RequireOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{166}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *RequireOfficer) GetCoordinator() string {
@@ -13013,7 +13092,7 @@ type AdoptProtocol struct {
 
 func (x *AdoptProtocol) Reset() {
 	*x = AdoptProtocol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[167]
+	mi := &file_choir_v1_choir_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13025,7 +13104,7 @@ func (x *AdoptProtocol) String() string {
 func (*AdoptProtocol) ProtoMessage() {}
 
 func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[167]
+	mi := &file_choir_v1_choir_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13038,7 +13117,7 @@ func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptProtocol.ProtoReflect.Descriptor instead.
 func (*AdoptProtocol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{167}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *AdoptProtocol) GetVersion() uint32 {
@@ -13064,7 +13143,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[168]
+	mi := &file_choir_v1_choir_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13076,7 +13155,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[168]
+	mi := &file_choir_v1_choir_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13089,7 +13168,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{168}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *BackupRequest) GetUnconfirmed() bool {
@@ -13110,7 +13189,7 @@ type RestorationRequest struct {
 
 func (x *RestorationRequest) Reset() {
 	*x = RestorationRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[169]
+	mi := &file_choir_v1_choir_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13122,7 +13201,7 @@ func (x *RestorationRequest) String() string {
 func (*RestorationRequest) ProtoMessage() {}
 
 func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[169]
+	mi := &file_choir_v1_choir_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13135,7 +13214,7 @@ func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationRequest.ProtoReflect.Descriptor instead.
 func (*RestorationRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{169}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *RestorationRequest) GetLater() uint64 {
@@ -13155,7 +13234,7 @@ type RestorationReply struct {
 
 func (x *RestorationReply) Reset() {
 	*x = RestorationReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[170]
+	mi := &file_choir_v1_choir_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13167,7 +13246,7 @@ func (x *RestorationReply) String() string {
 func (*RestorationReply) ProtoMessage() {}
 
 func (x *RestorationReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[170]
+	mi := &file_choir_v1_choir_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13180,7 +13259,7 @@ func (x *RestorationReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationReply.ProtoReflect.Descriptor instead.
 func (*RestorationReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{170}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *RestorationReply) GetRecord() []byte {
@@ -13203,7 +13282,7 @@ type Baseline struct {
 
 func (x *Baseline) Reset() {
 	*x = Baseline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[171]
+	mi := &file_choir_v1_choir_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13215,7 +13294,7 @@ func (x *Baseline) String() string {
 func (*Baseline) ProtoMessage() {}
 
 func (x *Baseline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[171]
+	mi := &file_choir_v1_choir_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13228,7 +13307,7 @@ func (x *Baseline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Baseline.ProtoReflect.Descriptor instead.
 func (*Baseline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{171}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *Baseline) GetVersion() uint64 {
@@ -13695,7 +13774,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"page_token\x18\x02 \x01(\tR\tpageToken\"d\n" +
 	"\x0eListNodesReply\x12*\n" +
 	"\x05nodes\x18\x01 \x03(\v2\x14.choir.v1.NodeStatusR\x05nodes\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xd9\x04\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xb9\x05\n" +
 	"\n" +
 	"NodeStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x128\n" +
@@ -13714,10 +13793,16 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x16certificate_expires_ms\x18\r \x01(\x03R\x14certificateExpiresMs\x12,\n" +
 	"\x06report\x18\x0e \x01(\v2\x14.choir.v1.NodeReportR\x06report\x12(\n" +
 	"\x06uptake\x18\x0f \x03(\v2\x10.choir.v1.UptakeR\x06uptake\x12\x18\n" +
-	"\aepsilon\x18\x10 \x01(\x01R\aepsilon\x1a9\n" +
+	"\aepsilon\x18\x10 \x01(\x01R\aepsilon\x12/\n" +
+	"\aperiods\x18A \x03(\v2\x15.choir.v1.SpentPeriodR\aperiods\x12-\n" +
+	"\x13epsilon_of_new_rows\x18B \x01(\x01R\x10epsilonOfNewRows\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xbd\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"Y\n" +
+	"\vSpentPeriod\x12\x19\n" +
+	"\bfrom_day\x18\x01 \x01(\x05R\afromDay\x12\x15\n" +
+	"\x06to_day\x18\x02 \x01(\x05R\x05toDay\x12\x18\n" +
+	"\aepsilon\x18\x03 \x01(\x01R\aepsilon\"\xbd\x01\n" +
 	"\x06Uptake\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12#\n" +
@@ -14478,7 +14563,7 @@ func file_choir_v1_choir_proto_rawDescGZIP() []byte {
 }
 
 var file_choir_v1_choir_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 177)
+var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 178)
 var file_choir_v1_choir_proto_goTypes = []any{
 	(RoundKind)(0),                    // 0: choir.v1.RoundKind
 	(Stage)(0),                        // 1: choir.v1.Stage
@@ -14542,130 +14627,131 @@ var file_choir_v1_choir_proto_goTypes = []any{
 	(*ListNodesRequest)(nil),          // 59: choir.v1.ListNodesRequest
 	(*ListNodesReply)(nil),            // 60: choir.v1.ListNodesReply
 	(*NodeStatus)(nil),                // 61: choir.v1.NodeStatus
-	(*Uptake)(nil),                    // 62: choir.v1.Uptake
-	(*UptakeGroup)(nil),               // 63: choir.v1.UptakeGroup
-	(*JobDecline)(nil),                // 64: choir.v1.JobDecline
-	(*RevokeNodeRequest)(nil),         // 65: choir.v1.RevokeNodeRequest
-	(*RevokeNodeReply)(nil),           // 66: choir.v1.RevokeNodeReply
-	(*RevokePersonRequest)(nil),       // 67: choir.v1.RevokePersonRequest
-	(*RevokePersonReply)(nil),         // 68: choir.v1.RevokePersonReply
-	(*ListJoinsRequest)(nil),          // 69: choir.v1.ListJoinsRequest
-	(*ListJoinsReply)(nil),            // 70: choir.v1.ListJoinsReply
-	(*JoinStatus)(nil),                // 71: choir.v1.JoinStatus
-	(*ApproveCoordinatorRequest)(nil), // 72: choir.v1.ApproveCoordinatorRequest
-	(*ApproveCoordinatorReply)(nil),   // 73: choir.v1.ApproveCoordinatorReply
-	(*RemoveCoordinatorRequest)(nil),  // 74: choir.v1.RemoveCoordinatorRequest
-	(*RemoveCoordinatorReply)(nil),    // 75: choir.v1.RemoveCoordinatorReply
-	(*ListCertificatesRequest)(nil),   // 76: choir.v1.ListCertificatesRequest
-	(*ListCertificatesReply)(nil),     // 77: choir.v1.ListCertificatesReply
-	(*RootStatus)(nil),                // 78: choir.v1.RootStatus
-	(*OfficerStatus)(nil),             // 79: choir.v1.OfficerStatus
-	(*RotateRootRequest)(nil),         // 80: choir.v1.RotateRootRequest
-	(*RotateRootReply)(nil),           // 81: choir.v1.RotateRootReply
-	(*RenewCoordinatorRequest)(nil),   // 82: choir.v1.RenewCoordinatorRequest
-	(*RenewCoordinatorReply)(nil),     // 83: choir.v1.RenewCoordinatorReply
-	(*AdmitOfficerRequest)(nil),       // 84: choir.v1.AdmitOfficerRequest
-	(*AdmitOfficerReply)(nil),         // 85: choir.v1.AdmitOfficerReply
-	(*ListJobsRequest)(nil),           // 86: choir.v1.ListJobsRequest
-	(*ListJobsReply)(nil),             // 87: choir.v1.ListJobsReply
-	(*ControlJobRequest)(nil),         // 88: choir.v1.ControlJobRequest
-	(*ControlJobReply)(nil),           // 89: choir.v1.ControlJobReply
-	(*DeleteJobRequest)(nil),          // 90: choir.v1.DeleteJobRequest
-	(*DeleteJobReply)(nil),            // 91: choir.v1.DeleteJobReply
-	(*DeleteReleaseRequest)(nil),      // 92: choir.v1.DeleteReleaseRequest
-	(*DeleteReleaseReply)(nil),        // 93: choir.v1.DeleteReleaseReply
-	(*PushRequest)(nil),               // 94: choir.v1.PushRequest
-	(*PromoteRequest)(nil),            // 95: choir.v1.PromoteRequest
-	(*RollBackRequest)(nil),           // 96: choir.v1.RollBackRequest
-	(*ListReleasesRequest)(nil),       // 97: choir.v1.ListReleasesRequest
-	(*ListReleasesReply)(nil),         // 98: choir.v1.ListReleasesReply
-	(*SubmitJobRequest)(nil),          // 99: choir.v1.SubmitJobRequest
-	(*SubmitJobReply)(nil),            // 100: choir.v1.SubmitJobReply
-	(*GetJobRequest)(nil),             // 101: choir.v1.GetJobRequest
-	(*JobStatus)(nil),                 // 102: choir.v1.JobStatus
-	(*SlowNode)(nil),                  // 103: choir.v1.SlowNode
-	(*RoundStatus)(nil),               // 104: choir.v1.RoundStatus
-	(*MaskingStatus)(nil),             // 105: choir.v1.MaskingStatus
-	(*GroupStatus)(nil),               // 106: choir.v1.GroupStatus
-	(*StatusRequest)(nil),             // 107: choir.v1.StatusRequest
-	(*StatusReply)(nil),               // 108: choir.v1.StatusReply
-	(*ReplicaStatus)(nil),             // 109: choir.v1.ReplicaStatus
-	(*BundleRequest)(nil),             // 110: choir.v1.BundleRequest
-	(*PolicyRequest)(nil),             // 111: choir.v1.PolicyRequest
-	(*Policy)(nil),                    // 112: choir.v1.Policy
-	(*DecideRequest)(nil),             // 113: choir.v1.DecideRequest
-	(*DecideReply)(nil),               // 114: choir.v1.DecideReply
-	(*ProposeRequest)(nil),            // 115: choir.v1.ProposeRequest
-	(*ProposeReply)(nil),              // 116: choir.v1.ProposeReply
-	(*PresenceRequest)(nil),           // 117: choir.v1.PresenceRequest
-	(*MaskingReport)(nil),             // 118: choir.v1.MaskingReport
-	(*PresenceReply)(nil),             // 119: choir.v1.PresenceReply
-	(*NodeServing)(nil),               // 120: choir.v1.NodeServing
-	(*Sighting)(nil),                  // 121: choir.v1.Sighting
-	(*NodeDecline)(nil),               // 122: choir.v1.NodeDecline
-	(*SignHeadRequest)(nil),           // 123: choir.v1.SignHeadRequest
-	(*SignHeadReply)(nil),             // 124: choir.v1.SignHeadReply
-	(*CommittedRequest)(nil),          // 125: choir.v1.CommittedRequest
-	(*CommittedReply)(nil),            // 126: choir.v1.CommittedReply
-	(*Command)(nil),                   // 127: choir.v1.Command
-	(*Act)(nil),                       // 128: choir.v1.Act
-	(*RestoreCluster)(nil),            // 129: choir.v1.RestoreCluster
-	(*Genesis)(nil),                   // 130: choir.v1.Genesis
-	(*CoordinatorEntry)(nil),          // 131: choir.v1.CoordinatorEntry
-	(*AnnounceEpoch)(nil),             // 132: choir.v1.AnnounceEpoch
-	(*CreateToken)(nil),               // 133: choir.v1.CreateToken
-	(*Enrol)(nil),                     // 134: choir.v1.Enrol
-	(*SubmitJob)(nil),                 // 135: choir.v1.SubmitJob
-	(*Reads)(nil),                     // 136: choir.v1.Reads
-	(*Prices)(nil),                    // 137: choir.v1.Prices
-	(*OpenRound)(nil),                 // 138: choir.v1.OpenRound
-	(*FixGroups)(nil),                 // 139: choir.v1.FixGroups
-	(*GroupTerms)(nil),                // 140: choir.v1.GroupTerms
-	(*FixSharers)(nil),                // 141: choir.v1.FixSharers
-	(*AcceptBatch)(nil),               // 142: choir.v1.AcceptBatch
-	(*Accepted)(nil),                  // 143: choir.v1.Accepted
-	(*CutRound)(nil),                  // 144: choir.v1.CutRound
-	(*Charge)(nil),                    // 145: choir.v1.Charge
-	(*CloseRound)(nil),                // 146: choir.v1.CloseRound
-	(*Shadow)(nil),                    // 147: choir.v1.Shadow
-	(*AbandonRound)(nil),              // 148: choir.v1.AbandonRound
-	(*PublishRelease)(nil),            // 149: choir.v1.PublishRelease
-	(*RecordIncident)(nil),            // 150: choir.v1.RecordIncident
-	(*RevokeToken)(nil),               // 151: choir.v1.RevokeToken
-	(*RevokeNode)(nil),                // 152: choir.v1.RevokeNode
-	(*RevokePerson)(nil),              // 153: choir.v1.RevokePerson
-	(*RequestJoin)(nil),               // 154: choir.v1.RequestJoin
-	(*ApproveCoordinator)(nil),        // 155: choir.v1.ApproveCoordinator
-	(*RemoveCoordinator)(nil),         // 156: choir.v1.RemoveCoordinator
-	(*SignRoster)(nil),                // 157: choir.v1.SignRoster
-	(*ControlJob)(nil),                // 158: choir.v1.ControlJob
-	(*EndJob)(nil),                    // 159: choir.v1.EndJob
-	(*RotateRoot)(nil),                // 160: choir.v1.RotateRoot
-	(*CertifiedCoordinator)(nil),      // 161: choir.v1.CertifiedCoordinator
-	(*RenewCoordinator)(nil),          // 162: choir.v1.RenewCoordinator
-	(*AdmitOfficer)(nil),              // 163: choir.v1.AdmitOfficer
-	(*DeleteJob)(nil),                 // 164: choir.v1.DeleteJob
-	(*DeleteRelease)(nil),             // 165: choir.v1.DeleteRelease
-	(*RollBack)(nil),                  // 166: choir.v1.RollBack
-	(*PromoteRelease)(nil),            // 167: choir.v1.PromoteRelease
-	(*Decide)(nil),                    // 168: choir.v1.Decide
-	(*RequireOfficer)(nil),            // 169: choir.v1.RequireOfficer
-	(*AdoptProtocol)(nil),             // 170: choir.v1.AdoptProtocol
-	(*BackupRequest)(nil),             // 171: choir.v1.BackupRequest
-	(*RestorationRequest)(nil),        // 172: choir.v1.RestorationRequest
-	(*RestorationReply)(nil),          // 173: choir.v1.RestorationReply
-	(*Baseline)(nil),                  // 174: choir.v1.Baseline
-	nil,                               // 175: choir.v1.PollRequest.VersionsEntry
-	nil,                               // 176: choir.v1.CreateTokenRequest.LabelsEntry
-	nil,                               // 177: choir.v1.TokenStatus.LabelsEntry
-	nil,                               // 178: choir.v1.NodeStatus.LabelsEntry
-	nil,                               // 179: choir.v1.CreateToken.LabelsEntry
+	(*SpentPeriod)(nil),               // 62: choir.v1.SpentPeriod
+	(*Uptake)(nil),                    // 63: choir.v1.Uptake
+	(*UptakeGroup)(nil),               // 64: choir.v1.UptakeGroup
+	(*JobDecline)(nil),                // 65: choir.v1.JobDecline
+	(*RevokeNodeRequest)(nil),         // 66: choir.v1.RevokeNodeRequest
+	(*RevokeNodeReply)(nil),           // 67: choir.v1.RevokeNodeReply
+	(*RevokePersonRequest)(nil),       // 68: choir.v1.RevokePersonRequest
+	(*RevokePersonReply)(nil),         // 69: choir.v1.RevokePersonReply
+	(*ListJoinsRequest)(nil),          // 70: choir.v1.ListJoinsRequest
+	(*ListJoinsReply)(nil),            // 71: choir.v1.ListJoinsReply
+	(*JoinStatus)(nil),                // 72: choir.v1.JoinStatus
+	(*ApproveCoordinatorRequest)(nil), // 73: choir.v1.ApproveCoordinatorRequest
+	(*ApproveCoordinatorReply)(nil),   // 74: choir.v1.ApproveCoordinatorReply
+	(*RemoveCoordinatorRequest)(nil),  // 75: choir.v1.RemoveCoordinatorRequest
+	(*RemoveCoordinatorReply)(nil),    // 76: choir.v1.RemoveCoordinatorReply
+	(*ListCertificatesRequest)(nil),   // 77: choir.v1.ListCertificatesRequest
+	(*ListCertificatesReply)(nil),     // 78: choir.v1.ListCertificatesReply
+	(*RootStatus)(nil),                // 79: choir.v1.RootStatus
+	(*OfficerStatus)(nil),             // 80: choir.v1.OfficerStatus
+	(*RotateRootRequest)(nil),         // 81: choir.v1.RotateRootRequest
+	(*RotateRootReply)(nil),           // 82: choir.v1.RotateRootReply
+	(*RenewCoordinatorRequest)(nil),   // 83: choir.v1.RenewCoordinatorRequest
+	(*RenewCoordinatorReply)(nil),     // 84: choir.v1.RenewCoordinatorReply
+	(*AdmitOfficerRequest)(nil),       // 85: choir.v1.AdmitOfficerRequest
+	(*AdmitOfficerReply)(nil),         // 86: choir.v1.AdmitOfficerReply
+	(*ListJobsRequest)(nil),           // 87: choir.v1.ListJobsRequest
+	(*ListJobsReply)(nil),             // 88: choir.v1.ListJobsReply
+	(*ControlJobRequest)(nil),         // 89: choir.v1.ControlJobRequest
+	(*ControlJobReply)(nil),           // 90: choir.v1.ControlJobReply
+	(*DeleteJobRequest)(nil),          // 91: choir.v1.DeleteJobRequest
+	(*DeleteJobReply)(nil),            // 92: choir.v1.DeleteJobReply
+	(*DeleteReleaseRequest)(nil),      // 93: choir.v1.DeleteReleaseRequest
+	(*DeleteReleaseReply)(nil),        // 94: choir.v1.DeleteReleaseReply
+	(*PushRequest)(nil),               // 95: choir.v1.PushRequest
+	(*PromoteRequest)(nil),            // 96: choir.v1.PromoteRequest
+	(*RollBackRequest)(nil),           // 97: choir.v1.RollBackRequest
+	(*ListReleasesRequest)(nil),       // 98: choir.v1.ListReleasesRequest
+	(*ListReleasesReply)(nil),         // 99: choir.v1.ListReleasesReply
+	(*SubmitJobRequest)(nil),          // 100: choir.v1.SubmitJobRequest
+	(*SubmitJobReply)(nil),            // 101: choir.v1.SubmitJobReply
+	(*GetJobRequest)(nil),             // 102: choir.v1.GetJobRequest
+	(*JobStatus)(nil),                 // 103: choir.v1.JobStatus
+	(*SlowNode)(nil),                  // 104: choir.v1.SlowNode
+	(*RoundStatus)(nil),               // 105: choir.v1.RoundStatus
+	(*MaskingStatus)(nil),             // 106: choir.v1.MaskingStatus
+	(*GroupStatus)(nil),               // 107: choir.v1.GroupStatus
+	(*StatusRequest)(nil),             // 108: choir.v1.StatusRequest
+	(*StatusReply)(nil),               // 109: choir.v1.StatusReply
+	(*ReplicaStatus)(nil),             // 110: choir.v1.ReplicaStatus
+	(*BundleRequest)(nil),             // 111: choir.v1.BundleRequest
+	(*PolicyRequest)(nil),             // 112: choir.v1.PolicyRequest
+	(*Policy)(nil),                    // 113: choir.v1.Policy
+	(*DecideRequest)(nil),             // 114: choir.v1.DecideRequest
+	(*DecideReply)(nil),               // 115: choir.v1.DecideReply
+	(*ProposeRequest)(nil),            // 116: choir.v1.ProposeRequest
+	(*ProposeReply)(nil),              // 117: choir.v1.ProposeReply
+	(*PresenceRequest)(nil),           // 118: choir.v1.PresenceRequest
+	(*MaskingReport)(nil),             // 119: choir.v1.MaskingReport
+	(*PresenceReply)(nil),             // 120: choir.v1.PresenceReply
+	(*NodeServing)(nil),               // 121: choir.v1.NodeServing
+	(*Sighting)(nil),                  // 122: choir.v1.Sighting
+	(*NodeDecline)(nil),               // 123: choir.v1.NodeDecline
+	(*SignHeadRequest)(nil),           // 124: choir.v1.SignHeadRequest
+	(*SignHeadReply)(nil),             // 125: choir.v1.SignHeadReply
+	(*CommittedRequest)(nil),          // 126: choir.v1.CommittedRequest
+	(*CommittedReply)(nil),            // 127: choir.v1.CommittedReply
+	(*Command)(nil),                   // 128: choir.v1.Command
+	(*Act)(nil),                       // 129: choir.v1.Act
+	(*RestoreCluster)(nil),            // 130: choir.v1.RestoreCluster
+	(*Genesis)(nil),                   // 131: choir.v1.Genesis
+	(*CoordinatorEntry)(nil),          // 132: choir.v1.CoordinatorEntry
+	(*AnnounceEpoch)(nil),             // 133: choir.v1.AnnounceEpoch
+	(*CreateToken)(nil),               // 134: choir.v1.CreateToken
+	(*Enrol)(nil),                     // 135: choir.v1.Enrol
+	(*SubmitJob)(nil),                 // 136: choir.v1.SubmitJob
+	(*Reads)(nil),                     // 137: choir.v1.Reads
+	(*Prices)(nil),                    // 138: choir.v1.Prices
+	(*OpenRound)(nil),                 // 139: choir.v1.OpenRound
+	(*FixGroups)(nil),                 // 140: choir.v1.FixGroups
+	(*GroupTerms)(nil),                // 141: choir.v1.GroupTerms
+	(*FixSharers)(nil),                // 142: choir.v1.FixSharers
+	(*AcceptBatch)(nil),               // 143: choir.v1.AcceptBatch
+	(*Accepted)(nil),                  // 144: choir.v1.Accepted
+	(*CutRound)(nil),                  // 145: choir.v1.CutRound
+	(*Charge)(nil),                    // 146: choir.v1.Charge
+	(*CloseRound)(nil),                // 147: choir.v1.CloseRound
+	(*Shadow)(nil),                    // 148: choir.v1.Shadow
+	(*AbandonRound)(nil),              // 149: choir.v1.AbandonRound
+	(*PublishRelease)(nil),            // 150: choir.v1.PublishRelease
+	(*RecordIncident)(nil),            // 151: choir.v1.RecordIncident
+	(*RevokeToken)(nil),               // 152: choir.v1.RevokeToken
+	(*RevokeNode)(nil),                // 153: choir.v1.RevokeNode
+	(*RevokePerson)(nil),              // 154: choir.v1.RevokePerson
+	(*RequestJoin)(nil),               // 155: choir.v1.RequestJoin
+	(*ApproveCoordinator)(nil),        // 156: choir.v1.ApproveCoordinator
+	(*RemoveCoordinator)(nil),         // 157: choir.v1.RemoveCoordinator
+	(*SignRoster)(nil),                // 158: choir.v1.SignRoster
+	(*ControlJob)(nil),                // 159: choir.v1.ControlJob
+	(*EndJob)(nil),                    // 160: choir.v1.EndJob
+	(*RotateRoot)(nil),                // 161: choir.v1.RotateRoot
+	(*CertifiedCoordinator)(nil),      // 162: choir.v1.CertifiedCoordinator
+	(*RenewCoordinator)(nil),          // 163: choir.v1.RenewCoordinator
+	(*AdmitOfficer)(nil),              // 164: choir.v1.AdmitOfficer
+	(*DeleteJob)(nil),                 // 165: choir.v1.DeleteJob
+	(*DeleteRelease)(nil),             // 166: choir.v1.DeleteRelease
+	(*RollBack)(nil),                  // 167: choir.v1.RollBack
+	(*PromoteRelease)(nil),            // 168: choir.v1.PromoteRelease
+	(*Decide)(nil),                    // 169: choir.v1.Decide
+	(*RequireOfficer)(nil),            // 170: choir.v1.RequireOfficer
+	(*AdoptProtocol)(nil),             // 171: choir.v1.AdoptProtocol
+	(*BackupRequest)(nil),             // 172: choir.v1.BackupRequest
+	(*RestorationRequest)(nil),        // 173: choir.v1.RestorationRequest
+	(*RestorationReply)(nil),          // 174: choir.v1.RestorationReply
+	(*Baseline)(nil),                  // 175: choir.v1.Baseline
+	nil,                               // 176: choir.v1.PollRequest.VersionsEntry
+	nil,                               // 177: choir.v1.CreateTokenRequest.LabelsEntry
+	nil,                               // 178: choir.v1.TokenStatus.LabelsEntry
+	nil,                               // 179: choir.v1.NodeStatus.LabelsEntry
+	nil,                               // 180: choir.v1.CreateToken.LabelsEntry
 }
 var file_choir_v1_choir_proto_depIdxs = []int32{
 	10,  // 0: choir.v1.CatchUpReply.chain:type_name -> choir.v1.RosterLink
-	131, // 1: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
+	132, // 1: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
 	15,  // 2: choir.v1.PollRequest.done:type_name -> choir.v1.RoundKey
-	175, // 3: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
+	176, // 3: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
 	15,  // 4: choir.v1.PollRequest.finished:type_name -> choir.v1.RoundKey
 	22,  // 5: choir.v1.PollRequest.declined:type_name -> choir.v1.Decline
 	15,  // 6: choir.v1.PollRequest.uncertain:type_name -> choir.v1.RoundKey
@@ -14707,224 +14793,225 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	49,  // 42: choir.v1.Release.variants:type_name -> choir.v1.Variant
 	13,  // 43: choir.v1.Release.signatures:type_name -> choir.v1.Signature
 	47,  // 44: choir.v1.Release.canary:type_name -> choir.v1.Canary
-	63,  // 45: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
+	64,  // 45: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
 	48,  // 46: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
 	48,  // 47: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
 	50,  // 48: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
 	51,  // 49: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
-	176, // 50: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
+	177, // 50: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
 	56,  // 51: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
-	177, // 52: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
+	178, // 52: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
 	61,  // 53: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
-	178, // 54: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
-	64,  // 55: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
+	179, // 54: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
+	65,  // 55: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
 	18,  // 56: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
-	62,  // 57: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
-	62,  // 58: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
-	71,  // 59: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
-	78,  // 60: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
-	161, // 61: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	79,  // 62: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
-	161, // 63: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	161, // 64: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	102, // 65: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
-	99,  // 66: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
-	43,  // 67: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
-	46,  // 68: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
-	32,  // 69: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
-	104, // 70: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
-	122, // 71: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
-	49,  // 72: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
-	103, // 73: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
-	17,  // 74: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
-	0,   // 75: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
-	50,  // 76: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
-	105, // 77: choir.v1.RoundStatus.masking:type_name -> choir.v1.MaskingStatus
-	2,   // 78: choir.v1.MaskingStatus.step:type_name -> choir.v1.Step
-	106, // 79: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
-	109, // 80: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
-	15,  // 81: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
-	26,  // 82: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
-	15,  // 83: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
-	2,   // 84: choir.v1.MaskingReport.step:type_name -> choir.v1.Step
-	122, // 85: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
-	122, // 86: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
-	121, // 87: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
-	120, // 88: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
-	118, // 89: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
-	20,  // 90: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
-	17,  // 91: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
-	18,  // 92: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
-	13,  // 93: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
-	130, // 94: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
-	132, // 95: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
-	133, // 96: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
-	134, // 97: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
-	135, // 98: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
-	138, // 99: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
-	142, // 100: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
-	144, // 101: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
-	145, // 102: choir.v1.Command.charge:type_name -> choir.v1.Charge
-	146, // 103: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
-	148, // 104: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
-	149, // 105: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
-	150, // 106: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
-	159, // 107: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
-	151, // 108: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
-	152, // 109: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
-	153, // 110: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
-	154, // 111: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
-	155, // 112: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
-	156, // 113: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
-	158, // 114: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
-	160, // 115: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
-	162, // 116: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
-	163, // 117: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
-	170, // 118: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
-	164, // 119: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
-	165, // 120: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
-	129, // 121: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
-	166, // 122: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
-	167, // 123: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
-	168, // 124: choir.v1.Command.decide:type_name -> choir.v1.Decide
-	169, // 125: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
-	157, // 126: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
-	139, // 127: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
-	141, // 128: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
-	128, // 129: choir.v1.Command.act:type_name -> choir.v1.Act
-	131, // 130: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
-	14,  // 131: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
-	179, // 132: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
-	32,  // 133: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
-	137, // 134: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
-	174, // 135: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
-	136, // 136: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
-	15,  // 137: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
-	0,   // 138: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
-	139, // 139: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
-	15,  // 140: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
-	140, // 141: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
-	15,  // 142: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
-	15,  // 143: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
-	143, // 144: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
-	15,  // 145: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
-	15,  // 146: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
-	15,  // 147: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
-	50,  // 148: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
-	147, // 149: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
-	15,  // 150: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
-	15,  // 151: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
-	49,  // 152: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
-	50,  // 153: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
-	15,  // 154: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
-	174, // 155: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
-	161, // 156: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	161, // 157: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	3,   // 158: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
-	5,   // 159: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
-	11,  // 160: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
-	6,   // 161: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
-	16,  // 162: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
-	35,  // 163: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
-	38,  // 164: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
-	42,  // 165: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
-	45,  // 166: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
-	28,  // 167: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
-	52,  // 168: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
-	54,  // 169: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
-	57,  // 170: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
-	59,  // 171: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
-	65,  // 172: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
-	67,  // 173: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
-	69,  // 174: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
-	72,  // 175: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
-	76,  // 176: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
-	80,  // 177: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
-	82,  // 178: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
-	84,  // 179: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
-	74,  // 180: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
-	86,  // 181: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
-	88,  // 182: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
-	97,  // 183: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
-	99,  // 184: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
-	101, // 185: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
-	101, // 186: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
-	45,  // 187: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
-	42,  // 188: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
-	107, // 189: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
-	110, // 190: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
-	90,  // 191: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
-	92,  // 192: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
-	171, // 193: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
-	96,  // 194: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
-	95,  // 195: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
-	94,  // 196: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
-	111, // 197: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
-	113, // 198: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
-	172, // 199: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
-	8,   // 200: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
-	115, // 201: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
-	43,  // 202: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
-	42,  // 203: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
-	117, // 204: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
-	123, // 205: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
-	125, // 206: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
-	30,  // 207: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
-	4,   // 208: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
-	4,   // 209: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
-	12,  // 210: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
-	7,   // 211: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
-	23,  // 212: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
-	37,  // 213: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
-	39,  // 214: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
-	43,  // 215: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
-	46,  // 216: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
-	29,  // 217: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
-	53,  // 218: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
-	55,  // 219: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
-	58,  // 220: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
-	60,  // 221: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
-	66,  // 222: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
-	68,  // 223: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
-	70,  // 224: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
-	73,  // 225: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
-	77,  // 226: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
-	81,  // 227: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
-	83,  // 228: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
-	85,  // 229: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
-	75,  // 230: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
-	87,  // 231: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
-	89,  // 232: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
-	98,  // 233: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
-	100, // 234: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
-	102, // 235: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
-	102, // 236: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
-	46,  // 237: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
-	43,  // 238: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
-	108, // 239: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
-	43,  // 240: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
-	91,  // 241: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
-	93,  // 242: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
-	43,  // 243: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
-	46,  // 244: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
-	46,  // 245: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
-	100, // 246: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
-	112, // 247: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
-	114, // 248: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
-	173, // 249: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
-	9,   // 250: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
-	116, // 251: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
-	44,  // 252: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
-	43,  // 253: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
-	119, // 254: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
-	124, // 255: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
-	126, // 256: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
-	31,  // 257: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
-	208, // [208:258] is the sub-list for method output_type
-	158, // [158:208] is the sub-list for method input_type
-	158, // [158:158] is the sub-list for extension type_name
-	158, // [158:158] is the sub-list for extension extendee
-	0,   // [0:158] is the sub-list for field type_name
+	63,  // 57: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
+	62,  // 58: choir.v1.NodeStatus.periods:type_name -> choir.v1.SpentPeriod
+	63,  // 59: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
+	72,  // 60: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
+	79,  // 61: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
+	162, // 62: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	80,  // 63: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
+	162, // 64: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	162, // 65: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	103, // 66: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
+	100, // 67: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
+	43,  // 68: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
+	46,  // 69: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
+	32,  // 70: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
+	105, // 71: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
+	123, // 72: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
+	49,  // 73: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
+	104, // 74: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
+	17,  // 75: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
+	0,   // 76: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
+	50,  // 77: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
+	106, // 78: choir.v1.RoundStatus.masking:type_name -> choir.v1.MaskingStatus
+	2,   // 79: choir.v1.MaskingStatus.step:type_name -> choir.v1.Step
+	107, // 80: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
+	110, // 81: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
+	15,  // 82: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
+	26,  // 83: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
+	15,  // 84: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
+	2,   // 85: choir.v1.MaskingReport.step:type_name -> choir.v1.Step
+	123, // 86: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
+	123, // 87: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
+	122, // 88: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
+	121, // 89: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
+	119, // 90: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
+	20,  // 91: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
+	17,  // 92: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
+	18,  // 93: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
+	13,  // 94: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
+	131, // 95: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
+	133, // 96: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
+	134, // 97: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
+	135, // 98: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
+	136, // 99: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
+	139, // 100: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
+	143, // 101: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
+	145, // 102: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
+	146, // 103: choir.v1.Command.charge:type_name -> choir.v1.Charge
+	147, // 104: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
+	149, // 105: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
+	150, // 106: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
+	151, // 107: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
+	160, // 108: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
+	152, // 109: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
+	153, // 110: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
+	154, // 111: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
+	155, // 112: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
+	156, // 113: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
+	157, // 114: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
+	159, // 115: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
+	161, // 116: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
+	163, // 117: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
+	164, // 118: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
+	171, // 119: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
+	165, // 120: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
+	166, // 121: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
+	130, // 122: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
+	167, // 123: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
+	168, // 124: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
+	169, // 125: choir.v1.Command.decide:type_name -> choir.v1.Decide
+	170, // 126: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
+	158, // 127: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
+	140, // 128: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
+	142, // 129: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
+	129, // 130: choir.v1.Command.act:type_name -> choir.v1.Act
+	132, // 131: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
+	14,  // 132: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
+	180, // 133: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
+	32,  // 134: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
+	138, // 135: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
+	175, // 136: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
+	137, // 137: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
+	15,  // 138: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
+	0,   // 139: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
+	140, // 140: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
+	15,  // 141: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
+	141, // 142: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
+	15,  // 143: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
+	15,  // 144: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
+	144, // 145: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
+	15,  // 146: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
+	15,  // 147: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
+	15,  // 148: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
+	50,  // 149: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
+	148, // 150: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
+	15,  // 151: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
+	15,  // 152: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
+	49,  // 153: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
+	50,  // 154: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
+	15,  // 155: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
+	175, // 156: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
+	162, // 157: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	162, // 158: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	3,   // 159: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
+	5,   // 160: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
+	11,  // 161: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
+	6,   // 162: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
+	16,  // 163: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
+	35,  // 164: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
+	38,  // 165: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
+	42,  // 166: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
+	45,  // 167: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
+	28,  // 168: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
+	52,  // 169: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
+	54,  // 170: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
+	57,  // 171: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
+	59,  // 172: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
+	66,  // 173: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
+	68,  // 174: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
+	70,  // 175: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
+	73,  // 176: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
+	77,  // 177: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
+	81,  // 178: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
+	83,  // 179: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
+	85,  // 180: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
+	75,  // 181: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
+	87,  // 182: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
+	89,  // 183: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
+	98,  // 184: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
+	100, // 185: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
+	102, // 186: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
+	102, // 187: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
+	45,  // 188: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
+	42,  // 189: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
+	108, // 190: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
+	111, // 191: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
+	91,  // 192: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
+	93,  // 193: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
+	172, // 194: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
+	97,  // 195: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
+	96,  // 196: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
+	95,  // 197: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
+	112, // 198: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
+	114, // 199: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
+	173, // 200: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
+	8,   // 201: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
+	116, // 202: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
+	43,  // 203: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
+	42,  // 204: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
+	118, // 205: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
+	124, // 206: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
+	126, // 207: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
+	30,  // 208: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
+	4,   // 209: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
+	4,   // 210: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
+	12,  // 211: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
+	7,   // 212: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
+	23,  // 213: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
+	37,  // 214: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
+	39,  // 215: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
+	43,  // 216: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
+	46,  // 217: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
+	29,  // 218: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
+	53,  // 219: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
+	55,  // 220: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
+	58,  // 221: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
+	60,  // 222: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
+	67,  // 223: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
+	69,  // 224: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
+	71,  // 225: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
+	74,  // 226: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
+	78,  // 227: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
+	82,  // 228: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
+	84,  // 229: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
+	86,  // 230: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
+	76,  // 231: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
+	88,  // 232: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
+	90,  // 233: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
+	99,  // 234: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
+	101, // 235: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
+	103, // 236: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
+	103, // 237: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
+	46,  // 238: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
+	43,  // 239: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
+	109, // 240: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
+	43,  // 241: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
+	92,  // 242: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
+	94,  // 243: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
+	43,  // 244: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
+	46,  // 245: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
+	46,  // 246: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
+	101, // 247: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
+	113, // 248: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
+	115, // 249: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
+	174, // 250: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
+	9,   // 251: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
+	117, // 252: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
+	44,  // 253: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
+	43,  // 254: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
+	120, // 255: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
+	125, // 256: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
+	127, // 257: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
+	31,  // 258: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
+	209, // [209:259] is the sub-list for method output_type
+	159, // [159:209] is the sub-list for method input_type
+	159, // [159:159] is the sub-list for extension type_name
+	159, // [159:159] is the sub-list for extension extendee
+	0,   // [0:159] is the sub-list for field type_name
 }
 
 func init() { file_choir_v1_choir_proto_init() }
@@ -14947,11 +15034,11 @@ func file_choir_v1_choir_proto_init() {
 		(*Outcome_Refusal)(nil),
 		(*Outcome_Pending)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[91].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[92].OneofWrappers = []any{
 		(*PushRequest_Job)(nil),
 		(*PushRequest_Model)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[124].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[125].OneofWrappers = []any{
 		(*Command_Genesis)(nil),
 		(*Command_AnnounceEpoch)(nil),
 		(*Command_CreateToken)(nil),
@@ -14994,7 +15081,7 @@ func file_choir_v1_choir_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_choir_v1_choir_proto_rawDesc), len(file_choir_v1_choir_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   177,
+			NumMessages:   178,
 			NumExtensions: 0,
 			NumServices:   11,
 		},
