@@ -110,6 +110,7 @@ var arrows = map[string][]string{
 	"node/internal/compare":        {"internal", "model", "fedavg", "node/internal/examples"},
 	"node/internal/examples":       {"internal", "model", "fedavg", "node/store"},
 	"node/internal/masking":        {"internal", "privacy", "proto"},
+	"node/internal/orders":         {"internal", "privacy", "proto"},
 	"node/internal/retention":      {"internal", "node/store", "node/inference"},
 	"node/internal/nodetest":       {"internal", "model", "privacy"},
 	"node/internal/storetest":      {"node/store", "node/internal/nodetest", "privacy"},

@@ -33,8 +33,8 @@ type attested struct {
 
 func newAttested() *attested { return &attested{next: make(chan struct{})} }
 
-// attest gathers the voters' signatures for a new log head when a release is not covered yet or the
-// voters have changed. A node takes a release only with the proof that it was committed.
+// attest gathers the voters' signatures for a new log head when a release or an order is not covered
+// yet, or the voters have changed. A node takes them only with the proof that they were committed.
 func (c *Coordinator) attest(ctx context.Context) {
 	releases, read, said := map[releaseName]uint64{}, uint64(0), ""
 	for ctx.Err() == nil {
@@ -49,7 +49,9 @@ func (c *Coordinator) attest(ctx context.Context) {
 			}
 		}
 		held := c.attested.Load()
-		if len(releases) == 0 || len(held.leaves) == len(releases) && held.roster == s.RosterVersion() {
+		covered := len(held.leaves) == len(releases) && held.roster == s.RosterVersion() &&
+			(len(s.Orders) == 0 || s.Orders[len(s.Orders)-1].Leaf < held.Size)
+		if len(releases)+len(s.Orders) == 0 || covered {
 			select {
 			case <-ctx.Done():
 			case <-changed:
@@ -93,17 +95,25 @@ func (c *Coordinator) signedHead(
 	return h, nil
 }
 
-// proof returns the proof that a release was committed. It waits until a majority has signed, and
-// returns nil if that takes too long.
+// proof returns the proof that a release was committed.
 func (c nodesService) proof(ctx context.Context, model string, version uint64) []byte {
+	return c.prove(ctx, func(held *attested) (leaf uint64, ok bool) {
+		leaf, ok = held.leaves[releaseName{model, version}]
+		return leaf, ok
+	})
+}
+
+// prove returns the proof of the record that find places under a head. It waits until a majority
+// has signed, and returns nil if that takes too long.
+func (c *Coordinator) prove(ctx context.Context, find func(*attested) (uint64, bool)) []byte {
 	ctx, cancel := context.WithTimeout(ctx, proofTimeout)
 	defer cancel()
 	for {
 		held := c.attested.Load()
-		if leaf, ok := held.leaves[releaseName{model, version}]; ok {
+		if leaf, ok := find(held); ok {
 			p, err := c.replica.State().Log.Prove(leaf, held.Head)
 			if err != nil {
-				c.deps.Log.Error("release not proved", "model", model, "version", version, "error", err)
+				c.deps.Log.Error("record not proved", "record", leaf, "error", err)
 				return nil
 			}
 			return p.Encode()

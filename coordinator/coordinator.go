@@ -71,6 +71,7 @@ type Coordinator struct {
 	proposer      *cluster.Proposer
 	rounds        *rounds.Rounds
 	canaries      canary.Reports
+	confirmations confirmations
 
 	enrolments chan struct{} // one slot an enrolment under way
 	stopping   chan struct{} // closed when Run begins to end
@@ -156,6 +157,7 @@ func open(cfg Config, deps Deps) (*Coordinator, error) {
 		stopping:   make(chan struct{}),
 	}
 	c.attested.Store(newAttested())
+	c.confirmations.added = make(chan struct{}, 1)
 	own, err := newCertificates(deps.Root, deps.Credential, deps.Issuer, since)
 	if err != nil {
 		return nil, fmt.Errorf("open coordinator %s: %w", cfg.Name, err)
@@ -283,7 +285,7 @@ func (c *Coordinator) Run(ctx context.Context) error {
 	server := c.server()
 	for _, task := range []func(context.Context){c.watch, c.keepCurrent, c.takeOver, c.warnOfExpiry,
 		c.announce, c.countersign, c.attest, c.upkeep.repair, c.upkeep.scrub, c.scrubLog,
-		c.rounds.SavePresenceLoop, c.upkeep.retain,
+		c.rounds.SavePresenceLoop, c.upkeep.retain, c.commitConfirmations,
 		c.signChain, c.members.Run, c.serveConsole, c.announceOfficer, c.handOverIfUnreachable,
 		func(ctx context.Context) { c.replica.RunWhileLeader(ctx, c.lead) }} {
 		c.tasks.Spawn(task)
@@ -366,6 +368,7 @@ func (c *Coordinator) server() *grpc.Server {
 	choirv1.RegisterOperatorsServer(s, operatorsService{Coordinator: c})
 	choirv1.RegisterUpkeepServer(s, upkeepService{Coordinator: c})
 	choirv1.RegisterOfficersServer(s, officersService{Coordinator: c})
+	choirv1.RegisterOrdersServer(s, ordersService{Coordinator: c})
 	choirv1.RegisterRolloutsServer(s, rolloutsService{Coordinator: c})
 	choirv1.RegisterRestorationsServer(s, restorationsService{Coordinator: c})
 	choirv1.RegisterRostersServer(s, rostersService{Coordinator: c})

@@ -114,6 +114,7 @@ func liveBlobs(s *state.State) (out []state.Digest) {
 			add(rounds.Blobs(r)...)
 		}
 	}
+	add(s.OrderSecrets()...)
 	for _, rs := range s.Releases {
 		for _, rel := range rs {
 			for _, v := range rel.Variants {

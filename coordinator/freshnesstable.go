@@ -73,6 +73,10 @@ var freshnessOf = map[string]freshness{
 	choirv1.Officers_GetPolicy_FullMethodName: confirmed,
 	choirv1.Officers_Decide_FullMethodName:    command,
 
+	choirv1.Orders_Give_FullMethodName: command,
+	choirv1.Orders_List_FullMethodName: confirmed,
+	choirv1.Orders_Sync_FullMethodName: unlessDoubted,
+
 	choirv1.Rollouts_RollBack_FullMethodName: command,
 	choirv1.Rollouts_Promote_FullMethodName:  command,
 	choirv1.Rollouts_Push_FullMethodName:     command,

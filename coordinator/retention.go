@@ -121,6 +121,13 @@ func (u *upkeep) sweepBlobs(now time.Time) (hoarder string, err error) {
 			}
 		}
 	}
+	for _, o := range s.Orders {
+		for _, id := range append([][32]byte{o.Order.Secret}, o.Order.Blobs...) {
+			if !needed[id] && id != [32]byte{} {
+				u.past.add(now, id)
+			}
+		}
+	}
 	err = u.blobs.Each(func(id state.Digest, written time.Time) error {
 		switch {
 		case needed[id]:

@@ -75,6 +75,10 @@ var roles = map[string][]seal.Role{
 	choirv1.Officers_GetPolicy_FullMethodName: readers,
 	choirv1.Officers_Decide_FullMethodName:    {seal.RoleOfficer},
 
+	choirv1.Orders_Give_FullMethodName: {seal.RoleOperator, seal.RoleOfficer},
+	choirv1.Orders_List_FullMethodName: readers,
+	choirv1.Orders_Sync_FullMethodName: {seal.RoleNone, seal.RoleNode},
+
 	choirv1.Peers_Propose_FullMethodName:   {seal.RoleCoordinator},
 	choirv1.Peers_PutBlob_FullMethodName:   {seal.RoleCoordinator},
 	choirv1.Peers_FetchBlob_FullMethodName: {seal.RoleCoordinator},

@@ -80,12 +80,16 @@ func (c nodesService) answer(
 	reply := &choirv1.PollReply{Releases: newer(s, node, req.Versions, protocol.Of(req.Protocol)),
 		Over: req.Working != nil && isOver(s, rounds.AttemptOf(req.Working.Key), node)}
 	roster := c.offerRoster(node, req, reply)
+	if protocol.Of(req.Protocol) >= protocol.V3 {
+		reply.Orders = orderNews(s.Orders, node)
+	}
+	orders := reply.Orders.GetLast() > req.LastOrder
 	if reply.Task, err = c.taskFor(s, node, req); err != nil {
 		return nil, err
 	}
 	if reply.Task != nil {
 		c.rounds.Presence.NoteTask(node, reply.Task.Key, c.deps.Now())
-	} else if len(reply.Releases) == 0 && !reply.Over && !roster && !due {
+	} else if len(reply.Releases) == 0 && !reply.Over && !roster && !orders && !due {
 		return nil, nil
 	}
 	reply.Addresses, reply.Head = c.addresses(s, reply.Task), c.ownHead(s)

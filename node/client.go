@@ -38,6 +38,7 @@ type client struct {
 	renewIfDue   func(ctx context.Context)
 	reachability reachability
 	stranded     func() bool // reports that the node refuses the coordinators that answer; may be nil
+	revoked      func()      // is told of each failed poll of a revoked node; may be nil
 	// when the last task ended; only for the goroutine that polls, like the next three fields
 	worked   time.Time
 	polled   string // the last polled address

@@ -23,6 +23,7 @@ import (
 	"choir.example/node/inference"
 	"choir.example/node/internal/examples"
 	"choir.example/node/internal/masking"
+	"choir.example/node/internal/orders"
 	"choir.example/node/internal/retention"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
@@ -45,6 +46,7 @@ type Node struct {
 	scraped *scrape.Server    // nil without Metrics
 
 	keeper   *retention.Keeper
+	orders   *orders.Follower
 	sessions *masking.Sessions
 	journal  *journal
 	worths   *worths
@@ -160,6 +162,9 @@ func (n *Node) open(box *seal.Box) (err error) {
 		return err
 	}
 	if err := n.openSessions(box); err != nil {
+		return err
+	}
+	if err := n.openOrders(); err != nil {
 		return err
 	}
 	return n.openServers(budget, machine)
@@ -285,6 +290,7 @@ func (n *Node) Run(ctx context.Context) error {
 	defer stop()
 	defer n.beside(ctx)()
 	defer n.startFollowing(ctx)()
+	defer n.followOrders(ctx)()
 	n.client.renewIfDue, n.client.stranded = n.renewIfDue, n.isStranded
 	n.renewIfDue(ctx)
 	stopSessions := n.sessions.Start(ctx)

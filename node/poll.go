@@ -45,7 +45,7 @@ func (n *Node) requestDuringTask(finished []*choirv1.RoundKey) *choirv1.PollRequ
 	req := &choirv1.PollRequest{
 		Finished: finished, WaitMs: uint64(n.cfg.Poll.Milliseconds()), Versions: n.releaseVersions(),
 		Resting: n.rests() != "", Protocol: protocol.Current, Serving: n.serving(), Report: n.report(),
-		Declined: n.sessions.Declines(),
+		Declined: n.sessions.Declines(), LastOrder: n.orders.LastHeard(),
 	}
 	n.tellRoster(req)
 	if len(finished) > 0 {
@@ -97,6 +97,7 @@ func (n *Node) hear(ctx context.Context, req *choirv1.PollRequest, reply *choirv
 	}
 	n.updateRoster(ctx, reply)
 	n.updateOfficers(reply.Officers)
+	n.orders.Hear(reply.Orders)
 	n.client.setAddresses(reply.Addresses)
 	n.offers.take(req.Versions, reply, n.id.roster.version())
 	n.measure(reply.Canaries)

@@ -124,7 +124,11 @@ func (c *client) handleNoAnswer(ctx context.Context, why error) {
 			c.log.Error("this node can no longer take part", "error", err)
 		}
 	}
-	if errors.Is(c.reachability.check(), errRevoked) || c.stranded != nil && c.stranded() {
+	revoked := errors.Is(c.reachability.check(), errRevoked)
+	if revoked && c.revoked != nil {
+		c.revoked()
+	}
+	if revoked || c.stranded != nil && c.stranded() {
 		_ = pause.For(ctx, excludedAgain) // ctx also ends the caller
 	}
 }

@@ -152,23 +152,32 @@ func (id *identity) committed(
 	if len(proof) == 0 {
 		return nil, errors.New("there is no proof that the release was committed")
 	}
-	p, err := audit.DecodeProof(proof)
+	record, err := id.proven(proof, now)
 	if err != nil {
-		return nil, err
-	}
-	roster, ok := id.roster.latest()
-	if !ok {
-		return nil, errors.New("there is no roster yet to verify the release")
-	}
-	record, err := p.Verify(roster, id.trusted(), now)
-	if err != nil {
-		return nil, fmt.Errorf("the proof of the release is wrong: %w", clockError(err, now))
+		return nil, fmt.Errorf("the proof of the release is wrong: %w", err)
 	}
 	rel, ok := record.(*audit.Released)
 	if !ok || rel.Model != ref.Model || rel.Version != ref.Version {
 		return nil, fmt.Errorf("the proof is for another record: %s", record.Kind())
 	}
 	return rel, nil
+}
+
+// proven returns the record of a proof under a head that a majority of the node's roster signed.
+func (id *identity) proven(proof []byte, now time.Time) (audit.Record, error) {
+	p, err := audit.DecodeProof(proof)
+	if err != nil {
+		return nil, err
+	}
+	roster, ok := id.roster.latest()
+	if !ok {
+		return nil, errors.New("there is no roster yet to verify it")
+	}
+	record, err := p.Verify(roster, id.trusted(), now)
+	if err != nil {
+		return nil, clockError(err, now)
+	}
+	return record, nil
 }
 
 // install saves a verified model file and uses it. It refuses a model that does worse here than the

@@ -232,6 +232,10 @@ func (t *transition) apply(c *choirv1.Command) error {
 		return t.promoteRelease(b.PromoteRelease)
 	case *choirv1.Command_Decide:
 		return t.decide(b.Decide)
+	case *choirv1.Command_GiveOrder:
+		return t.giveOrder(b.GiveOrder)
+	case *choirv1.Command_ConfirmOrders:
+		return t.confirmOrders(b.ConfirmOrders)
 	case *choirv1.Command_RequireOfficer:
 		return t.requireOfficer(b.RequireOfficer)
 	}

@@ -87,6 +87,9 @@ func (s *State) check() error {
 			return fmt.Errorf("job %s: %w", name, err)
 		}
 	}
+	if err := s.checkOrders(); err != nil {
+		return err
+	}
 	for model, rs := range s.Releases {
 		for i, r := range rs {
 			follows := i == 0 || r.Version > rs[i-1].Version

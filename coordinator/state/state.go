@@ -88,6 +88,8 @@ type State struct {
 	Ledger audit.Ledger `json:",omitzero"`
 	Policy Policy       `json:",omitzero"`
 	Day    int64        `json:",omitempty"` // of the last date in the audit log, counted from 1970
+
+	Orders audit.Orders `json:",omitempty"`
 }
 
 // Coordinator is a voter.

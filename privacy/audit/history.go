@@ -52,6 +52,8 @@ type history struct {
 	required  bool            // whether every job needs an approval
 	masks     Masks           // least that officers require of each round
 	decided   uint64          // number of the last decision of an officer
+
+	orders Orders
 }
 
 // replay checks that the records tell a history that the rules allow. Errors name the record. The

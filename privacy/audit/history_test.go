@@ -548,7 +548,10 @@ func TestHistoryBeginsWithTheGenesis(t *testing.T) {
 }
 
 func TestEachKindHasARule(t *testing.T) {
-	for k := Kind(2); k.known(); k++ {
+	for k := Kind(2); k < Kind(len(kinds)); k++ {
+		if !k.known() {
+			continue
+		}
 		h, err := replay(encoded([]Record{found(t, 1, "a").genesis, kinds[k].blank()}))
 		if h.genesis == nil || err == nil && k != KindJobSubmitted && k != KindPersonRevoked {
 			t.Errorf("%v: %v", k, err)

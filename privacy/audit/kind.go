@@ -50,6 +50,12 @@ const (
 	KindRoundSteps
 )
 
+// Kinds of records about orders.
+const (
+	KindOrder Kind = iota + 45
+	KindOrdersConfirmed
+)
+
 // kinds is the table of records. For a new kind, add a constant above, a type with the methods of
 // Record, and a row here.
 var kinds = [...]recordKind{
@@ -94,6 +100,9 @@ var kinds = [...]recordKind{
 	KindGroupsCounted:       kindOf("groups counted", (*history).countGroups),
 	KindRoundVoid:           kindOf("round void", (*history).void),
 	KindRoundSteps:          kindOf("round steps", (*history).setSteps),
+
+	KindOrder:           kindOf("order given", (*history).order),
+	KindOrdersConfirmed: kindOf("orders confirmed", (*history).confirmOrders),
 }
 
 // recordKind tells how to decode and verify records of one kind.
@@ -115,7 +124,7 @@ func kindOf[T any, R interface {
 }
 
 // known reports whether records of the kind exist.
-func (k Kind) known() bool { return k > 0 && k < Kind(len(kinds)) }
+func (k Kind) known() bool { return k < Kind(len(kinds)) && kinds[k].blank != nil }
 
 // String returns the kind's name.
 func (k Kind) String() string {

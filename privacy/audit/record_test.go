@@ -26,6 +26,12 @@ type example struct {
 }
 
 var examples = []example{
+	{&Order{Cluster: "s", Number: 2, Action: "a", Reason: "r", Model: "m", Version: 3,
+		Blobs: [][32]byte{dig(0xaa)}, Nodes: []string{"n"}, Secret: dig(0xbb), By: "o", TimeMS: 1,
+		Chain: [][]byte{{7}}, Signature: []byte{9}},
+		"01 2d 0173 02 0161 0172 016d 03 01 <aa> 01 016e <bb> 016f 02 01 0107 0109"},
+	{&OrdersConfirmed{Confirmations: []Confirmation{{"n", 2, "done", 1, []byte{9}}}},
+		"01 2e 01 016e 02 04646f6e65 02 0109"},
 	{&Genesis{Cluster: "shop", Root: []byte{1, 2}, TimeMS: -1, Coordinators: []Coordinator{
 		{Name: "a", Address: "h:1", Chain: [][]byte{{3}, {4, 5}}}, {Name: "b"}}},
 		"01 01 0473686f70 020102 02 0161 03683a31 02 0103 020405 0162 00 00 01"},
@@ -216,8 +222,8 @@ func TestEachKindHasAnExample(t *testing.T) {
 			t.Errorf("a record of kind %v is read as %T", r.Kind(), made)
 		}
 	}
-	for k := Kind(1); k.known(); k++ {
-		if !seen[k] {
+	for k := range Kind(len(kinds)) {
+		if k.known() && !seen[k] {
 			t.Errorf("no example of %v", k)
 		}
 	}

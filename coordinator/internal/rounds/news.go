@@ -44,7 +44,7 @@ func IsNews(old, now *state.State) bool {
 	sameList := func(a, b []state.Release) bool { // states share what has not changed
 		return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0])
 	}
-	return !maps.EqualFunc(old.Jobs, now.Jobs, sameRound) ||
+	return len(old.Orders) != len(now.Orders) || !maps.EqualFunc(old.Jobs, now.Jobs, sameRound) ||
 		!maps.EqualFunc(old.Releases, now.Releases, sameList)
 }
 

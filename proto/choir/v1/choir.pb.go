@@ -1082,7 +1082,8 @@ type PollRequest struct {
 	RoundTripMs uint32      `protobuf:"varint,14,opt,name=round_trip_ms,json=roundTripMs,proto3" json:"round_trip_ms,omitempty"` // of the node's line, as measured
 	// how the node's releases do, for the models in the last reply's canaries
 	Serving       []*Serving `protobuf:"bytes,20,rep,name=serving,proto3" json:"serving,omitempty"`
-	Keeps         []string   `protobuf:"bytes,21,rep,name=keeps,proto3" json:"keeps,omitempty"` // jobs whose models the node keeps on disk
+	Keeps         []string   `protobuf:"bytes,21,rep,name=keeps,proto3" json:"keeps,omitempty"`                           // jobs whose models the node keeps on disk
+	LastOrder     uint64     `protobuf:"varint,55,opt,name=last_order,json=lastOrder,proto3" json:"last_order,omitempty"` // as in the last reply's orders; the reply comes at once if it changes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1227,6 +1228,13 @@ func (x *PollRequest) GetKeeps() []string {
 		return x.Keeps
 	}
 	return nil
+}
+
+func (x *PollRequest) GetLastOrder() uint64 {
+	if x != nil {
+		return x.LastOrder
+	}
+	return 0
 }
 
 // Progress says how far a node is with a task. It has no count of rows or training steps.
@@ -1718,6 +1726,7 @@ type PollReply struct {
 	// of the model does.
 	Canaries      []*ReleaseRef `protobuf:"bytes,20,rep,name=canaries,proto3" json:"canaries,omitempty"`
 	Forget        []string      `protobuf:"bytes,21,rep,name=forget,proto3" json:"forget,omitempty"` // the jobs in the request's keeps that need no models any more
+	Orders        *OrderNews    `protobuf:"bytes,55,opt,name=orders,proto3" json:"orders,omitempty"` // absent if the node has no orders
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1846,6 +1855,13 @@ func (x *PollReply) GetCanaries() []*ReleaseRef {
 func (x *PollReply) GetForget() []string {
 	if x != nil {
 		return x.Forget
+	}
+	return nil
+}
+
+func (x *PollReply) GetOrders() *OrderNews {
+	if x != nil {
+		return x.Orders
 	}
 	return nil
 }
@@ -3872,11 +3888,12 @@ type Release struct {
 	Signatures []*Signature           `protobuf:"bytes,6,rep,name=signatures,proto3" json:"signatures,omitempty"` // empty; proof holds the signatures
 	// for nodes: proof that a majority of the voters has the release in its log (canonical,
 	// privacy/audit)
-	Proof   []byte  `protobuf:"bytes,7,opt,name=proof,proto3" json:"proof,omitempty"`
-	Deleted bool    `protobuf:"varint,8,opt,name=deleted,proto3" json:"deleted,omitempty"` // its files are deleted
-	From    uint64  `protobuf:"varint,20,opt,name=from,proto3" json:"from,omitempty"`      // earlier release whose model it has; 0: it has a model of its own
-	By      string  `protobuf:"bytes,21,opt,name=by,proto3" json:"by,omitempty"`           // operator who ordered it; empty: the job made it
-	Canary  *Canary `protobuf:"bytes,22,opt,name=canary,proto3" json:"canary,omitempty"`   // which nodes get it; absent if all do
+	Proof    []byte  `protobuf:"bytes,7,opt,name=proof,proto3" json:"proof,omitempty"`
+	Deleted  bool    `protobuf:"varint,8,opt,name=deleted,proto3" json:"deleted,omitempty"`    // its files are deleted
+	Recalled uint64  `protobuf:"varint,55,opt,name=recalled,proto3" json:"recalled,omitempty"` // number of the order that recalled it; 0: none did
+	From     uint64  `protobuf:"varint,20,opt,name=from,proto3" json:"from,omitempty"`         // earlier release whose model it has; 0: it has a model of its own
+	By       string  `protobuf:"bytes,21,opt,name=by,proto3" json:"by,omitempty"`              // operator who ordered it; empty: the job made it
+	Canary   *Canary `protobuf:"bytes,22,opt,name=canary,proto3" json:"canary,omitempty"`      // which nodes get it; absent if all do
 	// share of the weights that pruned-int8 drops; 0 without that variant, or if the job is deleted
 	PrunePercent uint32         `protobuf:"varint,23,opt,name=prune_percent,json=prunePercent,proto3" json:"prune_percent,omitempty"`
 	Fleet        []*UptakeGroup `protobuf:"bytes,24,rep,name=fleet,proto3" json:"fleet,omitempty"` // which releases of this model the nodes have, newest first
@@ -3971,6 +3988,13 @@ func (x *Release) GetDeleted() bool {
 		return x.Deleted
 	}
 	return false
+}
+
+func (x *Release) GetRecalled() uint64 {
+	if x != nil {
+		return x.Recalled
+	}
+	return 0
 }
 
 func (x *Release) GetFrom() uint64 {
@@ -9498,6 +9522,8 @@ type Command struct {
 	//	*Command_SignRoster
 	//	*Command_FixGroups
 	//	*Command_FixSharers
+	//	*Command_GiveOrder
+	//	*Command_ConfirmOrders
 	Body          isCommand_Body `protobuf_oneof:"body"`
 	Act           *Act           `protobuf:"bytes,50,opt,name=act,proto3" json:"act,omitempty"` // who asked for it; absent if no person did, and before protocol 3
 	unknownFields protoimpl.UnknownFields
@@ -9863,6 +9889,24 @@ func (x *Command) GetFixSharers() *FixSharers {
 	return nil
 }
 
+func (x *Command) GetGiveOrder() *GiveOrder {
+	if x != nil {
+		if x, ok := x.Body.(*Command_GiveOrder); ok {
+			return x.GiveOrder
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetConfirmOrders() *ConfirmOrders {
+	if x != nil {
+		if x, ok := x.Body.(*Command_ConfirmOrders); ok {
+			return x.ConfirmOrders
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetAct() *Act {
 	if x != nil {
 		return x.Act
@@ -10014,6 +10058,14 @@ type Command_FixSharers struct {
 	FixSharers *FixSharers `protobuf:"bytes,47,opt,name=fix_sharers,json=fixSharers,proto3,oneof"`
 }
 
+type Command_GiveOrder struct {
+	GiveOrder *GiveOrder `protobuf:"bytes,55,opt,name=give_order,json=giveOrder,proto3,oneof"`
+}
+
+type Command_ConfirmOrders struct {
+	ConfirmOrders *ConfirmOrders `protobuf:"bytes,56,opt,name=confirm_orders,json=confirmOrders,proto3,oneof"`
+}
+
 func (*Command_Genesis) isCommand_Body() {}
 
 func (*Command_AnnounceEpoch) isCommand_Body() {}
@@ -10083,6 +10135,10 @@ func (*Command_SignRoster) isCommand_Body() {}
 func (*Command_FixGroups) isCommand_Body() {}
 
 func (*Command_FixSharers) isCommand_Body() {}
+
+func (*Command_GiveOrder) isCommand_Body() {}
+
+func (*Command_ConfirmOrders) isCommand_Body() {}
 
 // Act is the person whose call made a command, as its verified certificate names it.
 type Act struct {
@@ -13134,6 +13190,649 @@ func (x *AdoptProtocol) GetVoters() uint64 {
 	return 0
 }
 
+// GiveOrder is the command for a person's order.
+type GiveOrder struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Record        []byte                 `protobuf:"bytes,1,opt,name=record,proto3" json:"record,omitempty"`                // record for the audit log, signed by the person
+	TimeMs        int64                  `protobuf:"varint,2,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // the proposer's clock
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GiveOrder) Reset() {
+	*x = GiveOrder{}
+	mi := &file_choir_v1_choir_proto_msgTypes[169]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GiveOrder) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GiveOrder) ProtoMessage() {}
+
+func (x *GiveOrder) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[169]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GiveOrder.ProtoReflect.Descriptor instead.
+func (*GiveOrder) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{169}
+}
+
+func (x *GiveOrder) GetRecord() []byte {
+	if x != nil {
+		return x.Record
+	}
+	return nil
+}
+
+func (x *GiveOrder) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
+// ConfirmOrders is the command for a batch of nodes' confirmations.
+type ConfirmOrders struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Record        []byte                 `protobuf:"bytes,1,opt,name=record,proto3" json:"record,omitempty"`                // record for the audit log; confirmations that say nothing new are left out
+	TimeMs        int64                  `protobuf:"varint,2,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // the proposer's clock
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConfirmOrders) Reset() {
+	*x = ConfirmOrders{}
+	mi := &file_choir_v1_choir_proto_msgTypes[170]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConfirmOrders) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConfirmOrders) ProtoMessage() {}
+
+func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[170]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConfirmOrders.ProtoReflect.Descriptor instead.
+func (*ConfirmOrders) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{170}
+}
+
+func (x *ConfirmOrders) GetRecord() []byte {
+	if x != nil {
+		return x.Record
+	}
+	return nil
+}
+
+func (x *ConfirmOrders) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
+type GiveOrderRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Record        []byte                 `protobuf:"bytes,1,opt,name=record,proto3" json:"record,omitempty"`
+	Secret        []byte                 `protobuf:"bytes,2,opt,name=secret,proto3" json:"secret,omitempty"` // what only the order's nodes may read; the record has its blob id
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GiveOrderRequest) Reset() {
+	*x = GiveOrderRequest{}
+	mi := &file_choir_v1_choir_proto_msgTypes[171]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GiveOrderRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GiveOrderRequest) ProtoMessage() {}
+
+func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[171]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GiveOrderRequest.ProtoReflect.Descriptor instead.
+func (*GiveOrderRequest) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{171}
+}
+
+func (x *GiveOrderRequest) GetRecord() []byte {
+	if x != nil {
+		return x.Record
+	}
+	return nil
+}
+
+func (x *GiveOrderRequest) GetSecret() []byte {
+	if x != nil {
+		return x.Secret
+	}
+	return nil
+}
+
+type GiveOrderReply struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GiveOrderReply) Reset() {
+	*x = GiveOrderReply{}
+	mi := &file_choir_v1_choir_proto_msgTypes[172]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GiveOrderReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GiveOrderReply) ProtoMessage() {}
+
+func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[172]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GiveOrderReply.ProtoReflect.Descriptor instead.
+func (*GiveOrderReply) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{172}
+}
+
+type ListOrdersRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Action        string                 `protobuf:"bytes,1,opt,name=action,proto3" json:"action,omitempty"` // empty: all
+	Model         string                 `protobuf:"bytes,2,opt,name=model,proto3" json:"model,omitempty"`   // only recalls of this model's releases; empty: all
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListOrdersRequest) Reset() {
+	*x = ListOrdersRequest{}
+	mi := &file_choir_v1_choir_proto_msgTypes[173]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListOrdersRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListOrdersRequest) ProtoMessage() {}
+
+func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[173]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListOrdersRequest.ProtoReflect.Descriptor instead.
+func (*ListOrdersRequest) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{173}
+}
+
+func (x *ListOrdersRequest) GetAction() string {
+	if x != nil {
+		return x.Action
+	}
+	return ""
+}
+
+func (x *ListOrdersRequest) GetModel() string {
+	if x != nil {
+		return x.Model
+	}
+	return ""
+}
+
+type ListOrdersReply struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Next          uint64                 `protobuf:"varint,1,opt,name=next,proto3" json:"next,omitempty"`    // number that the next order must have
+	Orders        []*OrderStatus         `protobuf:"bytes,2,rep,name=orders,proto3" json:"orders,omitempty"` // oldest first
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListOrdersReply) Reset() {
+	*x = ListOrdersReply{}
+	mi := &file_choir_v1_choir_proto_msgTypes[174]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListOrdersReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListOrdersReply) ProtoMessage() {}
+
+func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[174]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListOrdersReply.ProtoReflect.Descriptor instead.
+func (*ListOrdersReply) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{174}
+}
+
+func (x *ListOrdersReply) GetNext() uint64 {
+	if x != nil {
+		return x.Next
+	}
+	return 0
+}
+
+func (x *ListOrdersReply) GetOrders() []*OrderStatus {
+	if x != nil {
+		return x.Orders
+	}
+	return nil
+}
+
+type OrderStatus struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Record        []byte                 `protobuf:"bytes,1,opt,name=record,proto3" json:"record,omitempty"`
+	Asked         uint32                 `protobuf:"varint,2,opt,name=asked,proto3" json:"asked,omitempty"`            // number of nodes that are to confirm it
+	Outstanding   []*OutstandingNode     `protobuf:"bytes,3,rep,name=outstanding,proto3" json:"outstanding,omitempty"` // those that have not confirmed it as done, by name
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OrderStatus) Reset() {
+	*x = OrderStatus{}
+	mi := &file_choir_v1_choir_proto_msgTypes[175]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OrderStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OrderStatus) ProtoMessage() {}
+
+func (x *OrderStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[175]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OrderStatus.ProtoReflect.Descriptor instead.
+func (*OrderStatus) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{175}
+}
+
+func (x *OrderStatus) GetRecord() []byte {
+	if x != nil {
+		return x.Record
+	}
+	return nil
+}
+
+func (x *OrderStatus) GetAsked() uint32 {
+	if x != nil {
+		return x.Asked
+	}
+	return 0
+}
+
+func (x *OrderStatus) GetOutstanding() []*OutstandingNode {
+	if x != nil {
+		return x.Outstanding
+	}
+	return nil
+}
+
+type OutstandingNode struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Outcome       string                 `protobuf:"bytes,2,opt,name=outcome,proto3" json:"outcome,omitempty"` // its last answer; empty: none
+	Revoked       bool                   `protobuf:"varint,3,opt,name=revoked,proto3" json:"revoked,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OutstandingNode) Reset() {
+	*x = OutstandingNode{}
+	mi := &file_choir_v1_choir_proto_msgTypes[176]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OutstandingNode) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OutstandingNode) ProtoMessage() {}
+
+func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[176]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OutstandingNode.ProtoReflect.Descriptor instead.
+func (*OutstandingNode) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{176}
+}
+
+func (x *OutstandingNode) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *OutstandingNode) GetOutcome() string {
+	if x != nil {
+		return x.Outcome
+	}
+	return ""
+}
+
+func (x *OutstandingNode) GetRevoked() bool {
+	if x != nil {
+		return x.Revoked
+	}
+	return false
+}
+
+// OrderNews sums up the orders for one node.
+type OrderNews struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Count         uint64                 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
+	Last          uint64                 `protobuf:"varint,2,opt,name=last,proto3" json:"last,omitempty"`                    // number of the last one
+	Unanswered    []uint64               `protobuf:"varint,3,rep,packed,name=unanswered,proto3" json:"unanswered,omitempty"` // those whose answer the log lacks, at most 256
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OrderNews) Reset() {
+	*x = OrderNews{}
+	mi := &file_choir_v1_choir_proto_msgTypes[177]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OrderNews) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OrderNews) ProtoMessage() {}
+
+func (x *OrderNews) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[177]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OrderNews.ProtoReflect.Descriptor instead.
+func (*OrderNews) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{177}
+}
+
+func (x *OrderNews) GetCount() uint64 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *OrderNews) GetLast() uint64 {
+	if x != nil {
+		return x.Last
+	}
+	return 0
+}
+
+func (x *OrderNews) GetUnanswered() []uint64 {
+	if x != nil {
+		return x.Unanswered
+	}
+	return nil
+}
+
+type SyncOrdersRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Known         []uint64               `protobuf:"varint,1,rep,packed,name=known,proto3" json:"known,omitempty"`         // numbers of the orders that the node has, ascending
+	Confirmations [][]byte               `protobuf:"bytes,2,rep,name=confirmations,proto3" json:"confirmations,omitempty"` // canonical (privacy/audit)
+	Member        *MembershipRequest     `protobuf:"bytes,3,opt,name=member,proto3" json:"member,omitempty"`               // instead of a client certificate; the reply has only recalls
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SyncOrdersRequest) Reset() {
+	*x = SyncOrdersRequest{}
+	mi := &file_choir_v1_choir_proto_msgTypes[178]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SyncOrdersRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SyncOrdersRequest) ProtoMessage() {}
+
+func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[178]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SyncOrdersRequest.ProtoReflect.Descriptor instead.
+func (*SyncOrdersRequest) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{178}
+}
+
+func (x *SyncOrdersRequest) GetKnown() []uint64 {
+	if x != nil {
+		return x.Known
+	}
+	return nil
+}
+
+func (x *SyncOrdersRequest) GetConfirmations() [][]byte {
+	if x != nil {
+		return x.Confirmations
+	}
+	return nil
+}
+
+func (x *SyncOrdersRequest) GetMember() *MembershipRequest {
+	if x != nil {
+		return x.Member
+	}
+	return nil
+}
+
+type SyncOrdersReply struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Orders        []*ProvenOrder         `protobuf:"bytes,1,rep,name=orders,proto3" json:"orders,omitempty"` // the first that the node lacks, oldest first
+	News          *OrderNews             `protobuf:"bytes,2,opt,name=news,proto3" json:"news,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SyncOrdersReply) Reset() {
+	*x = SyncOrdersReply{}
+	mi := &file_choir_v1_choir_proto_msgTypes[179]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SyncOrdersReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SyncOrdersReply) ProtoMessage() {}
+
+func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[179]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SyncOrdersReply.ProtoReflect.Descriptor instead.
+func (*SyncOrdersReply) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{179}
+}
+
+func (x *SyncOrdersReply) GetOrders() []*ProvenOrder {
+	if x != nil {
+		return x.Orders
+	}
+	return nil
+}
+
+func (x *SyncOrdersReply) GetNews() *OrderNews {
+	if x != nil {
+		return x.News
+	}
+	return nil
+}
+
+type ProvenOrder struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Proof         []byte                 `protobuf:"bytes,1,opt,name=proof,proto3" json:"proof,omitempty"`   // as in Release
+	Secret        []byte                 `protobuf:"bytes,2,opt,name=secret,proto3" json:"secret,omitempty"` // empty if the order has none, or coordinators have dropped it
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ProvenOrder) Reset() {
+	*x = ProvenOrder{}
+	mi := &file_choir_v1_choir_proto_msgTypes[180]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ProvenOrder) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ProvenOrder) ProtoMessage() {}
+
+func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[180]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ProvenOrder.ProtoReflect.Descriptor instead.
+func (*ProvenOrder) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{180}
+}
+
+func (x *ProvenOrder) GetProof() []byte {
+	if x != nil {
+		return x.Proof
+	}
+	return nil
+}
+
+func (x *ProvenOrder) GetSecret() []byte {
+	if x != nil {
+		return x.Secret
+	}
+	return nil
+}
+
 type BackupRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Unconfirmed   bool                   `protobuf:"varint,1,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"` // as in StatusRequest
@@ -13143,7 +13842,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[169]
+	mi := &file_choir_v1_choir_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13155,7 +13854,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[169]
+	mi := &file_choir_v1_choir_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13168,7 +13867,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{169}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *BackupRequest) GetUnconfirmed() bool {
@@ -13189,7 +13888,7 @@ type RestorationRequest struct {
 
 func (x *RestorationRequest) Reset() {
 	*x = RestorationRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[170]
+	mi := &file_choir_v1_choir_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13201,7 +13900,7 @@ func (x *RestorationRequest) String() string {
 func (*RestorationRequest) ProtoMessage() {}
 
 func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[170]
+	mi := &file_choir_v1_choir_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13214,7 +13913,7 @@ func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationRequest.ProtoReflect.Descriptor instead.
 func (*RestorationRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{170}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *RestorationRequest) GetLater() uint64 {
@@ -13234,7 +13933,7 @@ type RestorationReply struct {
 
 func (x *RestorationReply) Reset() {
 	*x = RestorationReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[171]
+	mi := &file_choir_v1_choir_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13246,7 +13945,7 @@ func (x *RestorationReply) String() string {
 func (*RestorationReply) ProtoMessage() {}
 
 func (x *RestorationReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[171]
+	mi := &file_choir_v1_choir_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13259,7 +13958,7 @@ func (x *RestorationReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationReply.ProtoReflect.Descriptor instead.
 func (*RestorationReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{171}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *RestorationReply) GetRecord() []byte {
@@ -13282,7 +13981,7 @@ type Baseline struct {
 
 func (x *Baseline) Reset() {
 	*x = Baseline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[172]
+	mi := &file_choir_v1_choir_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13294,7 +13993,7 @@ func (x *Baseline) String() string {
 func (*Baseline) ProtoMessage() {}
 
 func (x *Baseline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[172]
+	mi := &file_choir_v1_choir_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13307,7 +14006,7 @@ func (x *Baseline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Baseline.ProtoReflect.Descriptor instead.
 func (*Baseline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{172}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *Baseline) GetVersion() uint64 {
@@ -13408,7 +14107,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\bRoundKey\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x14\n" +
 	"\x05round\x18\x02 \x01(\x04R\x05round\x12\x18\n" +
-	"\aattempt\x18\x03 \x01(\rR\aattempt\"\xaf\x05\n" +
+	"\aattempt\x18\x03 \x01(\rR\aattempt\"\xce\x05\n" +
 	"\vPollRequest\x12&\n" +
 	"\x04done\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x04done\x12\x17\n" +
 	"\await_ms\x18\x02 \x01(\x04R\x06waitMs\x12?\n" +
@@ -13426,7 +14125,9 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x06report\x18\r \x01(\v2\x14.choir.v1.NodeReportR\x06report\x12\"\n" +
 	"\rround_trip_ms\x18\x0e \x01(\rR\vroundTripMs\x12+\n" +
 	"\aserving\x18\x14 \x03(\v2\x11.choir.v1.ServingR\aserving\x12\x14\n" +
-	"\x05keeps\x18\x15 \x03(\tR\x05keeps\x1a;\n" +
+	"\x05keeps\x18\x15 \x03(\tR\x05keeps\x12\x1d\n" +
+	"\n" +
+	"last_order\x187 \x01(\x04R\tlastOrder\x1a;\n" +
 	"\rVersionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x81\x01\n" +
@@ -13467,7 +14168,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x12\n" +
 	"\x04used\x18\x03 \x01(\bR\x04used\x12\x17\n" +
-	"\abad_box\x18\x04 \x01(\rR\x06badBox\"\xd8\x03\n" +
+	"\abad_box\x18\x04 \x01(\rR\x06badBox\"\x85\x04\n" +
 	"\tPollReply\x12\"\n" +
 	"\x04task\x18\x01 \x01(\v2\x0e.choir.v1.TaskR\x04task\x125\n" +
 	"\taddresses\x18\x02 \x03(\v2\x17.choir.v1.UploadAddressR\taddresses\x12 \n" +
@@ -13484,7 +14185,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\brollback\x18\v \x01(\bR\brollback\x12\x17\n" +
 	"\atime_ms\x18\x0f \x01(\x03R\x06timeMs\x120\n" +
 	"\bcanaries\x18\x14 \x03(\v2\x14.choir.v1.ReleaseRefR\bcanaries\x12\x16\n" +
-	"\x06forget\x18\x15 \x03(\tR\x06forget\"H\n" +
+	"\x06forget\x18\x15 \x03(\tR\x06forget\x12+\n" +
+	"\x06orders\x187 \x01(\v2\x13.choir.v1.OrderNewsR\x06orders\"H\n" +
 	"\bRoundEnd\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x16\n" +
 	"\x06closed\x18\x02 \x01(\bR\x06closed\"=\n" +
@@ -13667,7 +14369,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x14\n" +
 	"\x05fleet\x18\x03 \x01(\bR\x05fleet\x12\x1c\n" +
-	"\talgorithm\x18\x04 \x01(\bR\talgorithm\"\xb3\x03\n" +
+	"\talgorithm\x18\x04 \x01(\bR\talgorithm\"\xcf\x03\n" +
 	"\aRelease\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x10\n" +
@@ -13678,7 +14380,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"signatures\x18\x06 \x03(\v2\x13.choir.v1.SignatureR\n" +
 	"signatures\x12\x14\n" +
 	"\x05proof\x18\a \x01(\fR\x05proof\x12\x18\n" +
-	"\adeleted\x18\b \x01(\bR\adeleted\x12\x12\n" +
+	"\adeleted\x18\b \x01(\bR\adeleted\x12\x1a\n" +
+	"\brecalled\x187 \x01(\x04R\brecalled\x12\x12\n" +
 	"\x04from\x18\x14 \x01(\x04R\x04from\x12\x0e\n" +
 	"\x02by\x18\x15 \x01(\tR\x02by\x12(\n" +
 	"\x06canary\x18\x16 \x01(\v2\x10.choir.v1.CanaryR\x06canary\x12#\n" +
@@ -14134,7 +14837,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x05chain\x18\x02 \x03(\fR\x05chain\"\x12\n" +
 	"\x10CommittedRequest\"&\n" +
 	"\x0eCommittedReply\x12\x14\n" +
-	"\x05index\x18\x01 \x01(\x04R\x05index\"\xf3\x10\n" +
+	"\x05index\x18\x01 \x01(\x04R\x05index\"\xeb\x11\n" +
 	"\aCommand\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12-\n" +
 	"\agenesis\x18\x02 \x01(\v2\x11.choir.v1.GenesisH\x00R\agenesis\x12@\n" +
@@ -14182,7 +14885,10 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
 	"fix_groups\x18. \x01(\v2\x13.choir.v1.FixGroupsH\x00R\tfixGroups\x127\n" +
 	"\vfix_sharers\x18/ \x01(\v2\x14.choir.v1.FixSharersH\x00R\n" +
-	"fixSharers\x12\x1f\n" +
+	"fixSharers\x124\n" +
+	"\n" +
+	"give_order\x187 \x01(\v2\x13.choir.v1.GiveOrderH\x00R\tgiveOrder\x12@\n" +
+	"\x0econfirm_orders\x188 \x01(\v2\x17.choir.v1.ConfirmOrdersH\x00R\rconfirmOrders\x12\x1f\n" +
 	"\x03act\x182 \x01(\v2\r.choir.v1.ActR\x03actB\x06\n" +
 	"\x04body\"z\n" +
 	"\x03Act\x12\x12\n" +
@@ -14443,7 +15149,47 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\vcoordinator\x18\x01 \x01(\tR\vcoordinator\"A\n" +
 	"\rAdoptProtocol\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x16\n" +
-	"\x06voters\x18\x02 \x01(\x04R\x06voters\"1\n" +
+	"\x06voters\x18\x02 \x01(\x04R\x06voters\"<\n" +
+	"\tGiveOrder\x12\x16\n" +
+	"\x06record\x18\x01 \x01(\fR\x06record\x12\x17\n" +
+	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\"@\n" +
+	"\rConfirmOrders\x12\x16\n" +
+	"\x06record\x18\x01 \x01(\fR\x06record\x12\x17\n" +
+	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\"B\n" +
+	"\x10GiveOrderRequest\x12\x16\n" +
+	"\x06record\x18\x01 \x01(\fR\x06record\x12\x16\n" +
+	"\x06secret\x18\x02 \x01(\fR\x06secret\"\x10\n" +
+	"\x0eGiveOrderReply\"A\n" +
+	"\x11ListOrdersRequest\x12\x16\n" +
+	"\x06action\x18\x01 \x01(\tR\x06action\x12\x14\n" +
+	"\x05model\x18\x02 \x01(\tR\x05model\"T\n" +
+	"\x0fListOrdersReply\x12\x12\n" +
+	"\x04next\x18\x01 \x01(\x04R\x04next\x12-\n" +
+	"\x06orders\x18\x02 \x03(\v2\x15.choir.v1.OrderStatusR\x06orders\"x\n" +
+	"\vOrderStatus\x12\x16\n" +
+	"\x06record\x18\x01 \x01(\fR\x06record\x12\x14\n" +
+	"\x05asked\x18\x02 \x01(\rR\x05asked\x12;\n" +
+	"\voutstanding\x18\x03 \x03(\v2\x19.choir.v1.OutstandingNodeR\voutstanding\"Y\n" +
+	"\x0fOutstandingNode\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\aoutcome\x18\x02 \x01(\tR\aoutcome\x12\x18\n" +
+	"\arevoked\x18\x03 \x01(\bR\arevoked\"U\n" +
+	"\tOrderNews\x12\x14\n" +
+	"\x05count\x18\x01 \x01(\x04R\x05count\x12\x12\n" +
+	"\x04last\x18\x02 \x01(\x04R\x04last\x12\x1e\n" +
+	"\n" +
+	"unanswered\x18\x03 \x03(\x04R\n" +
+	"unanswered\"\x84\x01\n" +
+	"\x11SyncOrdersRequest\x12\x14\n" +
+	"\x05known\x18\x01 \x03(\x04R\x05known\x12$\n" +
+	"\rconfirmations\x18\x02 \x03(\fR\rconfirmations\x123\n" +
+	"\x06member\x18\x03 \x01(\v2\x1b.choir.v1.MembershipRequestR\x06member\"i\n" +
+	"\x0fSyncOrdersReply\x12-\n" +
+	"\x06orders\x18\x01 \x03(\v2\x15.choir.v1.ProvenOrderR\x06orders\x12'\n" +
+	"\x04news\x18\x02 \x01(\v2\x13.choir.v1.OrderNewsR\x04news\";\n" +
+	"\vProvenOrder\x12\x14\n" +
+	"\x05proof\x18\x01 \x01(\fR\x05proof\x12\x16\n" +
+	"\x06secret\x18\x02 \x01(\fR\x06secret\"1\n" +
 	"\rBackupRequest\x12 \n" +
 	"\vunconfirmed\x18\x01 \x01(\bR\vunconfirmed\"*\n" +
 	"\x12RestorationRequest\x12\x14\n" +
@@ -14535,7 +15281,11 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04Push\x12\x15.choir.v1.PushRequest\x1a\x18.choir.v1.SubmitJobReply(\x012|\n" +
 	"\bOfficers\x126\n" +
 	"\tGetPolicy\x12\x17.choir.v1.PolicyRequest\x1a\x10.choir.v1.Policy\x128\n" +
-	"\x06Decide\x12\x17.choir.v1.DecideRequest\x1a\x15.choir.v1.DecideReply2W\n" +
+	"\x06Decide\x12\x17.choir.v1.DecideRequest\x1a\x15.choir.v1.DecideReply2\xc6\x01\n" +
+	"\x06Orders\x12<\n" +
+	"\x04Give\x12\x1a.choir.v1.GiveOrderRequest\x1a\x18.choir.v1.GiveOrderReply\x12>\n" +
+	"\x04List\x12\x1b.choir.v1.ListOrdersRequest\x1a\x19.choir.v1.ListOrdersReply\x12>\n" +
+	"\x04Sync\x12\x1b.choir.v1.SyncOrdersRequest\x1a\x19.choir.v1.SyncOrdersReply2W\n" +
 	"\fRestorations\x12G\n" +
 	"\vRestoration\x12\x1c.choir.v1.RestorationRequest\x1a\x1a.choir.v1.RestorationReply2F\n" +
 	"\aRosters\x12;\n" +
@@ -14563,7 +15313,7 @@ func file_choir_v1_choir_proto_rawDescGZIP() []byte {
 }
 
 var file_choir_v1_choir_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 178)
+var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 190)
 var file_choir_v1_choir_proto_goTypes = []any{
 	(RoundKind)(0),                    // 0: choir.v1.RoundKind
 	(Stage)(0),                        // 1: choir.v1.Stage
@@ -14737,21 +15487,33 @@ var file_choir_v1_choir_proto_goTypes = []any{
 	(*Decide)(nil),                    // 169: choir.v1.Decide
 	(*RequireOfficer)(nil),            // 170: choir.v1.RequireOfficer
 	(*AdoptProtocol)(nil),             // 171: choir.v1.AdoptProtocol
-	(*BackupRequest)(nil),             // 172: choir.v1.BackupRequest
-	(*RestorationRequest)(nil),        // 173: choir.v1.RestorationRequest
-	(*RestorationReply)(nil),          // 174: choir.v1.RestorationReply
-	(*Baseline)(nil),                  // 175: choir.v1.Baseline
-	nil,                               // 176: choir.v1.PollRequest.VersionsEntry
-	nil,                               // 177: choir.v1.CreateTokenRequest.LabelsEntry
-	nil,                               // 178: choir.v1.TokenStatus.LabelsEntry
-	nil,                               // 179: choir.v1.NodeStatus.LabelsEntry
-	nil,                               // 180: choir.v1.CreateToken.LabelsEntry
+	(*GiveOrder)(nil),                 // 172: choir.v1.GiveOrder
+	(*ConfirmOrders)(nil),             // 173: choir.v1.ConfirmOrders
+	(*GiveOrderRequest)(nil),          // 174: choir.v1.GiveOrderRequest
+	(*GiveOrderReply)(nil),            // 175: choir.v1.GiveOrderReply
+	(*ListOrdersRequest)(nil),         // 176: choir.v1.ListOrdersRequest
+	(*ListOrdersReply)(nil),           // 177: choir.v1.ListOrdersReply
+	(*OrderStatus)(nil),               // 178: choir.v1.OrderStatus
+	(*OutstandingNode)(nil),           // 179: choir.v1.OutstandingNode
+	(*OrderNews)(nil),                 // 180: choir.v1.OrderNews
+	(*SyncOrdersRequest)(nil),         // 181: choir.v1.SyncOrdersRequest
+	(*SyncOrdersReply)(nil),           // 182: choir.v1.SyncOrdersReply
+	(*ProvenOrder)(nil),               // 183: choir.v1.ProvenOrder
+	(*BackupRequest)(nil),             // 184: choir.v1.BackupRequest
+	(*RestorationRequest)(nil),        // 185: choir.v1.RestorationRequest
+	(*RestorationReply)(nil),          // 186: choir.v1.RestorationReply
+	(*Baseline)(nil),                  // 187: choir.v1.Baseline
+	nil,                               // 188: choir.v1.PollRequest.VersionsEntry
+	nil,                               // 189: choir.v1.CreateTokenRequest.LabelsEntry
+	nil,                               // 190: choir.v1.TokenStatus.LabelsEntry
+	nil,                               // 191: choir.v1.NodeStatus.LabelsEntry
+	nil,                               // 192: choir.v1.CreateToken.LabelsEntry
 }
 var file_choir_v1_choir_proto_depIdxs = []int32{
 	10,  // 0: choir.v1.CatchUpReply.chain:type_name -> choir.v1.RosterLink
 	132, // 1: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
 	15,  // 2: choir.v1.PollRequest.done:type_name -> choir.v1.RoundKey
-	176, // 3: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
+	188, // 3: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
 	15,  // 4: choir.v1.PollRequest.finished:type_name -> choir.v1.RoundKey
 	22,  // 5: choir.v1.PollRequest.declined:type_name -> choir.v1.Decline
 	15,  // 6: choir.v1.PollRequest.uncertain:type_name -> choir.v1.RoundKey
@@ -14768,250 +15530,264 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	26,  // 17: choir.v1.PollReply.releases:type_name -> choir.v1.ReleaseRef
 	24,  // 18: choir.v1.PollReply.ended:type_name -> choir.v1.RoundEnd
 	26,  // 19: choir.v1.PollReply.canaries:type_name -> choir.v1.ReleaseRef
-	15,  // 20: choir.v1.RoundEnd.key:type_name -> choir.v1.RoundKey
-	15,  // 21: choir.v1.Task.key:type_name -> choir.v1.RoundKey
-	0,   // 22: choir.v1.Task.kind:type_name -> choir.v1.RoundKind
-	32,  // 23: choir.v1.Task.job:type_name -> choir.v1.JobSpec
-	14,  // 24: choir.v1.Task.keys:type_name -> choir.v1.EpochKey
-	13,  // 25: choir.v1.Task.signatures:type_name -> choir.v1.Signature
-	15,  // 26: choir.v1.Task.next:type_name -> choir.v1.RoundKey
-	15,  // 27: choir.v1.ExchangeRequest.key:type_name -> choir.v1.RoundKey
-	2,   // 28: choir.v1.ExchangeRequest.step:type_name -> choir.v1.Step
-	2,   // 29: choir.v1.ExchangeReply.step:type_name -> choir.v1.Step
-	28,  // 30: choir.v1.RelayRequest.request:type_name -> choir.v1.ExchangeRequest
-	34,  // 31: choir.v1.JobSpec.where:type_name -> choir.v1.LabelMatch
-	33,  // 32: choir.v1.JobSpec.examples:type_name -> choir.v1.Examples
-	26,  // 33: choir.v1.JobSpec.start:type_name -> choir.v1.ReleaseRef
-	36,  // 34: choir.v1.UploadRequest.header:type_name -> choir.v1.UploadHeader
-	15,  // 35: choir.v1.UploadHeader.key:type_name -> choir.v1.RoundKey
-	39,  // 36: choir.v1.UploadReply.outcome:type_name -> choir.v1.Outcome
-	15,  // 37: choir.v1.OutcomeRequest.key:type_name -> choir.v1.RoundKey
-	40,  // 38: choir.v1.Outcome.receipt:type_name -> choir.v1.Receipt
-	41,  // 39: choir.v1.Outcome.refusal:type_name -> choir.v1.Refusal
-	13,  // 40: choir.v1.Receipt.signatures:type_name -> choir.v1.Signature
-	13,  // 41: choir.v1.Refusal.signatures:type_name -> choir.v1.Signature
-	49,  // 42: choir.v1.Release.variants:type_name -> choir.v1.Variant
-	13,  // 43: choir.v1.Release.signatures:type_name -> choir.v1.Signature
-	47,  // 44: choir.v1.Release.canary:type_name -> choir.v1.Canary
-	64,  // 45: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
-	48,  // 46: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
-	48,  // 47: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
-	50,  // 48: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
-	51,  // 49: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
-	177, // 50: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
-	56,  // 51: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
-	178, // 52: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
-	61,  // 53: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
-	179, // 54: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
-	65,  // 55: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
-	18,  // 56: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
-	63,  // 57: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
-	62,  // 58: choir.v1.NodeStatus.periods:type_name -> choir.v1.SpentPeriod
-	63,  // 59: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
-	72,  // 60: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
-	79,  // 61: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
-	162, // 62: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	80,  // 63: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
-	162, // 64: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	162, // 65: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	103, // 66: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
-	100, // 67: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
-	43,  // 68: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
-	46,  // 69: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
-	32,  // 70: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
-	105, // 71: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
-	123, // 72: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
-	49,  // 73: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
-	104, // 74: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
-	17,  // 75: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
-	0,   // 76: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
-	50,  // 77: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
-	106, // 78: choir.v1.RoundStatus.masking:type_name -> choir.v1.MaskingStatus
-	2,   // 79: choir.v1.MaskingStatus.step:type_name -> choir.v1.Step
-	107, // 80: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
-	110, // 81: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
-	15,  // 82: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
-	26,  // 83: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
-	15,  // 84: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
-	2,   // 85: choir.v1.MaskingReport.step:type_name -> choir.v1.Step
-	123, // 86: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
-	123, // 87: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
-	122, // 88: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
-	121, // 89: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
-	119, // 90: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
-	20,  // 91: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
-	17,  // 92: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
-	18,  // 93: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
-	13,  // 94: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
-	131, // 95: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
-	133, // 96: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
-	134, // 97: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
-	135, // 98: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
-	136, // 99: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
-	139, // 100: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
-	143, // 101: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
-	145, // 102: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
-	146, // 103: choir.v1.Command.charge:type_name -> choir.v1.Charge
-	147, // 104: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
-	149, // 105: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
-	150, // 106: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
-	151, // 107: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
-	160, // 108: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
-	152, // 109: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
-	153, // 110: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
-	154, // 111: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
-	155, // 112: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
-	156, // 113: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
-	157, // 114: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
-	159, // 115: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
-	161, // 116: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
-	163, // 117: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
-	164, // 118: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
-	171, // 119: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
-	165, // 120: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
-	166, // 121: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
-	130, // 122: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
-	167, // 123: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
-	168, // 124: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
-	169, // 125: choir.v1.Command.decide:type_name -> choir.v1.Decide
-	170, // 126: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
-	158, // 127: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
-	140, // 128: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
-	142, // 129: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
-	129, // 130: choir.v1.Command.act:type_name -> choir.v1.Act
-	132, // 131: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
-	14,  // 132: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
-	180, // 133: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
-	32,  // 134: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
-	138, // 135: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
-	175, // 136: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
-	137, // 137: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
-	15,  // 138: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
-	0,   // 139: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
-	140, // 140: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
-	15,  // 141: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
-	141, // 142: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
-	15,  // 143: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
-	15,  // 144: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
-	144, // 145: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
-	15,  // 146: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
-	15,  // 147: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
-	15,  // 148: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
-	50,  // 149: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
-	148, // 150: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
-	15,  // 151: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
-	15,  // 152: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
-	49,  // 153: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
-	50,  // 154: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
-	15,  // 155: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
-	175, // 156: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
-	162, // 157: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	162, // 158: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	3,   // 159: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
-	5,   // 160: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
-	11,  // 161: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
-	6,   // 162: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
-	16,  // 163: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
-	35,  // 164: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
-	38,  // 165: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
-	42,  // 166: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
-	45,  // 167: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
-	28,  // 168: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
-	52,  // 169: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
-	54,  // 170: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
-	57,  // 171: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
-	59,  // 172: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
-	66,  // 173: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
-	68,  // 174: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
-	70,  // 175: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
-	73,  // 176: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
-	77,  // 177: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
-	81,  // 178: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
-	83,  // 179: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
-	85,  // 180: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
-	75,  // 181: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
-	87,  // 182: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
-	89,  // 183: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
-	98,  // 184: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
-	100, // 185: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
-	102, // 186: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
-	102, // 187: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
-	45,  // 188: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
-	42,  // 189: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
-	108, // 190: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
-	111, // 191: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
-	91,  // 192: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
-	93,  // 193: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
-	172, // 194: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
-	97,  // 195: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
-	96,  // 196: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
-	95,  // 197: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
-	112, // 198: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
-	114, // 199: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
-	173, // 200: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
-	8,   // 201: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
-	116, // 202: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
-	43,  // 203: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
-	42,  // 204: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
-	118, // 205: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
-	124, // 206: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
-	126, // 207: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
-	30,  // 208: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
-	4,   // 209: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
-	4,   // 210: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
-	12,  // 211: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
-	7,   // 212: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
-	23,  // 213: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
-	37,  // 214: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
-	39,  // 215: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
-	43,  // 216: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
-	46,  // 217: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
-	29,  // 218: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
-	53,  // 219: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
-	55,  // 220: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
-	58,  // 221: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
-	60,  // 222: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
-	67,  // 223: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
-	69,  // 224: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
-	71,  // 225: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
-	74,  // 226: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
-	78,  // 227: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
-	82,  // 228: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
-	84,  // 229: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
-	86,  // 230: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
-	76,  // 231: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
-	88,  // 232: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
-	90,  // 233: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
-	99,  // 234: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
-	101, // 235: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
-	103, // 236: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
-	103, // 237: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
-	46,  // 238: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
-	43,  // 239: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
-	109, // 240: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
-	43,  // 241: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
-	92,  // 242: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
-	94,  // 243: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
-	43,  // 244: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
-	46,  // 245: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
-	46,  // 246: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
-	101, // 247: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
-	113, // 248: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
-	115, // 249: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
-	174, // 250: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
-	9,   // 251: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
-	117, // 252: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
-	44,  // 253: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
-	43,  // 254: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
-	120, // 255: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
-	125, // 256: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
-	127, // 257: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
-	31,  // 258: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
-	209, // [209:259] is the sub-list for method output_type
-	159, // [159:209] is the sub-list for method input_type
-	159, // [159:159] is the sub-list for extension type_name
-	159, // [159:159] is the sub-list for extension extendee
-	0,   // [0:159] is the sub-list for field type_name
+	180, // 20: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
+	15,  // 21: choir.v1.RoundEnd.key:type_name -> choir.v1.RoundKey
+	15,  // 22: choir.v1.Task.key:type_name -> choir.v1.RoundKey
+	0,   // 23: choir.v1.Task.kind:type_name -> choir.v1.RoundKind
+	32,  // 24: choir.v1.Task.job:type_name -> choir.v1.JobSpec
+	14,  // 25: choir.v1.Task.keys:type_name -> choir.v1.EpochKey
+	13,  // 26: choir.v1.Task.signatures:type_name -> choir.v1.Signature
+	15,  // 27: choir.v1.Task.next:type_name -> choir.v1.RoundKey
+	15,  // 28: choir.v1.ExchangeRequest.key:type_name -> choir.v1.RoundKey
+	2,   // 29: choir.v1.ExchangeRequest.step:type_name -> choir.v1.Step
+	2,   // 30: choir.v1.ExchangeReply.step:type_name -> choir.v1.Step
+	28,  // 31: choir.v1.RelayRequest.request:type_name -> choir.v1.ExchangeRequest
+	34,  // 32: choir.v1.JobSpec.where:type_name -> choir.v1.LabelMatch
+	33,  // 33: choir.v1.JobSpec.examples:type_name -> choir.v1.Examples
+	26,  // 34: choir.v1.JobSpec.start:type_name -> choir.v1.ReleaseRef
+	36,  // 35: choir.v1.UploadRequest.header:type_name -> choir.v1.UploadHeader
+	15,  // 36: choir.v1.UploadHeader.key:type_name -> choir.v1.RoundKey
+	39,  // 37: choir.v1.UploadReply.outcome:type_name -> choir.v1.Outcome
+	15,  // 38: choir.v1.OutcomeRequest.key:type_name -> choir.v1.RoundKey
+	40,  // 39: choir.v1.Outcome.receipt:type_name -> choir.v1.Receipt
+	41,  // 40: choir.v1.Outcome.refusal:type_name -> choir.v1.Refusal
+	13,  // 41: choir.v1.Receipt.signatures:type_name -> choir.v1.Signature
+	13,  // 42: choir.v1.Refusal.signatures:type_name -> choir.v1.Signature
+	49,  // 43: choir.v1.Release.variants:type_name -> choir.v1.Variant
+	13,  // 44: choir.v1.Release.signatures:type_name -> choir.v1.Signature
+	47,  // 45: choir.v1.Release.canary:type_name -> choir.v1.Canary
+	64,  // 46: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
+	48,  // 47: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
+	48,  // 48: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
+	50,  // 49: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
+	51,  // 50: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
+	189, // 51: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
+	56,  // 52: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
+	190, // 53: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
+	61,  // 54: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
+	191, // 55: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
+	65,  // 56: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
+	18,  // 57: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
+	63,  // 58: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
+	62,  // 59: choir.v1.NodeStatus.periods:type_name -> choir.v1.SpentPeriod
+	63,  // 60: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
+	72,  // 61: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
+	79,  // 62: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
+	162, // 63: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	80,  // 64: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
+	162, // 65: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	162, // 66: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	103, // 67: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
+	100, // 68: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
+	43,  // 69: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
+	46,  // 70: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
+	32,  // 71: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
+	105, // 72: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
+	123, // 73: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
+	49,  // 74: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
+	104, // 75: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
+	17,  // 76: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
+	0,   // 77: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
+	50,  // 78: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
+	106, // 79: choir.v1.RoundStatus.masking:type_name -> choir.v1.MaskingStatus
+	2,   // 80: choir.v1.MaskingStatus.step:type_name -> choir.v1.Step
+	107, // 81: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
+	110, // 82: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
+	15,  // 83: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
+	26,  // 84: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
+	15,  // 85: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
+	2,   // 86: choir.v1.MaskingReport.step:type_name -> choir.v1.Step
+	123, // 87: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
+	123, // 88: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
+	122, // 89: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
+	121, // 90: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
+	119, // 91: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
+	20,  // 92: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
+	17,  // 93: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
+	18,  // 94: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
+	13,  // 95: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
+	131, // 96: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
+	133, // 97: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
+	134, // 98: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
+	135, // 99: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
+	136, // 100: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
+	139, // 101: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
+	143, // 102: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
+	145, // 103: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
+	146, // 104: choir.v1.Command.charge:type_name -> choir.v1.Charge
+	147, // 105: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
+	149, // 106: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
+	150, // 107: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
+	151, // 108: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
+	160, // 109: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
+	152, // 110: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
+	153, // 111: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
+	154, // 112: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
+	155, // 113: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
+	156, // 114: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
+	157, // 115: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
+	159, // 116: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
+	161, // 117: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
+	163, // 118: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
+	164, // 119: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
+	171, // 120: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
+	165, // 121: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
+	166, // 122: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
+	130, // 123: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
+	167, // 124: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
+	168, // 125: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
+	169, // 126: choir.v1.Command.decide:type_name -> choir.v1.Decide
+	170, // 127: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
+	158, // 128: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
+	140, // 129: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
+	142, // 130: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
+	172, // 131: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
+	173, // 132: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
+	129, // 133: choir.v1.Command.act:type_name -> choir.v1.Act
+	132, // 134: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
+	14,  // 135: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
+	192, // 136: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
+	32,  // 137: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
+	138, // 138: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
+	187, // 139: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
+	137, // 140: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
+	15,  // 141: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
+	0,   // 142: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
+	140, // 143: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
+	15,  // 144: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
+	141, // 145: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
+	15,  // 146: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
+	15,  // 147: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
+	144, // 148: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
+	15,  // 149: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
+	15,  // 150: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
+	15,  // 151: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
+	50,  // 152: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
+	148, // 153: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
+	15,  // 154: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
+	15,  // 155: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
+	49,  // 156: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
+	50,  // 157: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
+	15,  // 158: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
+	187, // 159: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
+	162, // 160: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	162, // 161: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	178, // 162: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
+	179, // 163: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
+	6,   // 164: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
+	183, // 165: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
+	180, // 166: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
+	3,   // 167: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
+	5,   // 168: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
+	11,  // 169: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
+	6,   // 170: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
+	16,  // 171: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
+	35,  // 172: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
+	38,  // 173: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
+	42,  // 174: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
+	45,  // 175: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
+	28,  // 176: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
+	52,  // 177: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
+	54,  // 178: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
+	57,  // 179: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
+	59,  // 180: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
+	66,  // 181: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
+	68,  // 182: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
+	70,  // 183: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
+	73,  // 184: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
+	77,  // 185: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
+	81,  // 186: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
+	83,  // 187: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
+	85,  // 188: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
+	75,  // 189: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
+	87,  // 190: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
+	89,  // 191: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
+	98,  // 192: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
+	100, // 193: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
+	102, // 194: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
+	102, // 195: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
+	45,  // 196: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
+	42,  // 197: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
+	108, // 198: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
+	111, // 199: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
+	91,  // 200: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
+	93,  // 201: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
+	184, // 202: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
+	97,  // 203: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
+	96,  // 204: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
+	95,  // 205: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
+	112, // 206: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
+	114, // 207: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
+	174, // 208: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
+	176, // 209: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
+	181, // 210: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
+	185, // 211: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
+	8,   // 212: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
+	116, // 213: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
+	43,  // 214: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
+	42,  // 215: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
+	118, // 216: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
+	124, // 217: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
+	126, // 218: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
+	30,  // 219: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
+	4,   // 220: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
+	4,   // 221: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
+	12,  // 222: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
+	7,   // 223: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
+	23,  // 224: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
+	37,  // 225: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
+	39,  // 226: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
+	43,  // 227: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
+	46,  // 228: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
+	29,  // 229: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
+	53,  // 230: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
+	55,  // 231: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
+	58,  // 232: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
+	60,  // 233: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
+	67,  // 234: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
+	69,  // 235: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
+	71,  // 236: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
+	74,  // 237: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
+	78,  // 238: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
+	82,  // 239: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
+	84,  // 240: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
+	86,  // 241: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
+	76,  // 242: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
+	88,  // 243: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
+	90,  // 244: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
+	99,  // 245: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
+	101, // 246: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
+	103, // 247: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
+	103, // 248: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
+	46,  // 249: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
+	43,  // 250: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
+	109, // 251: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
+	43,  // 252: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
+	92,  // 253: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
+	94,  // 254: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
+	43,  // 255: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
+	46,  // 256: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
+	46,  // 257: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
+	101, // 258: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
+	113, // 259: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
+	115, // 260: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
+	175, // 261: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
+	177, // 262: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
+	182, // 263: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
+	186, // 264: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
+	9,   // 265: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
+	117, // 266: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
+	44,  // 267: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
+	43,  // 268: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
+	120, // 269: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
+	125, // 270: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
+	127, // 271: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
+	31,  // 272: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
+	220, // [220:273] is the sub-list for method output_type
+	167, // [167:220] is the sub-list for method input_type
+	167, // [167:167] is the sub-list for extension type_name
+	167, // [167:167] is the sub-list for extension extendee
+	0,   // [0:167] is the sub-list for field type_name
 }
 
 func init() { file_choir_v1_choir_proto_init() }
@@ -15074,6 +15850,8 @@ func file_choir_v1_choir_proto_init() {
 		(*Command_SignRoster)(nil),
 		(*Command_FixGroups)(nil),
 		(*Command_FixSharers)(nil),
+		(*Command_GiveOrder)(nil),
+		(*Command_ConfirmOrders)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -15081,9 +15859,9 @@ func file_choir_v1_choir_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_choir_v1_choir_proto_rawDesc), len(file_choir_v1_choir_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   178,
+			NumMessages:   190,
 			NumExtensions: 0,
-			NumServices:   11,
+			NumServices:   12,
 		},
 		GoTypes:           file_choir_v1_choir_proto_goTypes,
 		DependencyIndexes: file_choir_v1_choir_proto_depIdxs,

@@ -2152,6 +2152,194 @@ var Officers_ServiceDesc = grpc.ServiceDesc{
 }
 
 const (
+	Orders_Give_FullMethodName = "/choir.v1.Orders/Give"
+	Orders_List_FullMethodName = "/choir.v1.Orders/List"
+	Orders_Sync_FullMethodName = "/choir.v1.Orders/Sync"
+)
+
+// OrdersClient is the client API for Orders service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// Orders carries recalls and erasures from people to nodes. Any coordinator answers.
+type OrdersClient interface {
+	// Give commits the caller's signed order.
+	Give(ctx context.Context, in *GiveOrderRequest, opts ...grpc.CallOption) (*GiveOrderReply, error)
+	// List returns the orders and what nodes have answered.
+	List(ctx context.Context, in *ListOrdersRequest, opts ...grpc.CallOption) (*ListOrdersReply, error)
+	// Sync takes a node's confirmations, and returns orders that it lacks.
+	Sync(ctx context.Context, in *SyncOrdersRequest, opts ...grpc.CallOption) (*SyncOrdersReply, error)
+}
+
+type ordersClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewOrdersClient(cc grpc.ClientConnInterface) OrdersClient {
+	return &ordersClient{cc}
+}
+
+func (c *ordersClient) Give(ctx context.Context, in *GiveOrderRequest, opts ...grpc.CallOption) (*GiveOrderReply, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(GiveOrderReply)
+	err := c.cc.Invoke(ctx, Orders_Give_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *ordersClient) List(ctx context.Context, in *ListOrdersRequest, opts ...grpc.CallOption) (*ListOrdersReply, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListOrdersReply)
+	err := c.cc.Invoke(ctx, Orders_List_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *ordersClient) Sync(ctx context.Context, in *SyncOrdersRequest, opts ...grpc.CallOption) (*SyncOrdersReply, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SyncOrdersReply)
+	err := c.cc.Invoke(ctx, Orders_Sync_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// OrdersServer is the server API for Orders service.
+// All implementations must embed UnimplementedOrdersServer
+// for forward compatibility.
+//
+// Orders carries recalls and erasures from people to nodes. Any coordinator answers.
+type OrdersServer interface {
+	// Give commits the caller's signed order.
+	Give(context.Context, *GiveOrderRequest) (*GiveOrderReply, error)
+	// List returns the orders and what nodes have answered.
+	List(context.Context, *ListOrdersRequest) (*ListOrdersReply, error)
+	// Sync takes a node's confirmations, and returns orders that it lacks.
+	Sync(context.Context, *SyncOrdersRequest) (*SyncOrdersReply, error)
+	mustEmbedUnimplementedOrdersServer()
+}
+
+// UnimplementedOrdersServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedOrdersServer struct{}
+
+func (UnimplementedOrdersServer) Give(context.Context, *GiveOrderRequest) (*GiveOrderReply, error) {
+	return nil, status.Error(codes.Unimplemented, "method Give not implemented")
+}
+func (UnimplementedOrdersServer) List(context.Context, *ListOrdersRequest) (*ListOrdersReply, error) {
+	return nil, status.Error(codes.Unimplemented, "method List not implemented")
+}
+func (UnimplementedOrdersServer) Sync(context.Context, *SyncOrdersRequest) (*SyncOrdersReply, error) {
+	return nil, status.Error(codes.Unimplemented, "method Sync not implemented")
+}
+func (UnimplementedOrdersServer) mustEmbedUnimplementedOrdersServer() {}
+func (UnimplementedOrdersServer) testEmbeddedByValue()                {}
+
+// UnsafeOrdersServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to OrdersServer will
+// result in compilation errors.
+type UnsafeOrdersServer interface {
+	mustEmbedUnimplementedOrdersServer()
+}
+
+func RegisterOrdersServer(s grpc.ServiceRegistrar, srv OrdersServer) {
+	// If the following call panics, it indicates UnimplementedOrdersServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&Orders_ServiceDesc, srv)
+}
+
+func _Orders_Give_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GiveOrderRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OrdersServer).Give(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Orders_Give_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OrdersServer).Give(ctx, req.(*GiveOrderRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Orders_List_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListOrdersRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OrdersServer).List(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Orders_List_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OrdersServer).List(ctx, req.(*ListOrdersRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Orders_Sync_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SyncOrdersRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OrdersServer).Sync(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Orders_Sync_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OrdersServer).Sync(ctx, req.(*SyncOrdersRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// Orders_ServiceDesc is the grpc.ServiceDesc for Orders service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var Orders_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "choir.v1.Orders",
+	HandlerType: (*OrdersServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "Give",
+			Handler:    _Orders_Give_Handler,
+		},
+		{
+			MethodName: "List",
+			Handler:    _Orders_List_Handler,
+		},
+		{
+			MethodName: "Sync",
+			Handler:    _Orders_Sync_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
+	Metadata: "choir/v1/choir.proto",
+}
+
+const (
 	Restorations_Restoration_FullMethodName = "/choir.v1.Restorations/Restoration"
 )
 

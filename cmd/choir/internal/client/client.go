@@ -46,6 +46,11 @@ func (f *Federation) Rollouts() choirv1.RolloutsClient {
 	return choirv1.NewRolloutsClient(&anyCoordinator{f})
 }
 
+// Orders returns the calls for recalls and erasures.
+func (f *Federation) Orders() choirv1.OrdersClient {
+	return choirv1.NewOrdersClient(&anyCoordinator{f})
+}
+
 // Officers is a client for the privacy policy and officers' decisions.
 func (f *Federation) Officers() choirv1.OfficersClient {
 	return choirv1.NewOfficersClient(&anyCoordinator{f})

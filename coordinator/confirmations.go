@@ -1,0 +1,98 @@
+package coordinator
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"choir.example/coordinator/internal/cluster"
+	"choir.example/coordinator/state"
+	"choir.example/internal/leaf/pause"
+	"choir.example/privacy/audit"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+const (
+	gatherConfirmations = time.Second // how long the first one waits for others
+	confirmationsAtOnce = 400         // of at most 160 bytes each, so that they fit into a command
+)
+
+// confirmations are nodes' answers to orders, on their way to the log. They are only in memory: a
+// node repeats an answer while polls say that the log lacks it.
+type confirmations struct {
+	added chan struct{} // buffers one signal
+
+	mu      sync.Mutex                               // guards waiting
+	waiting map[string]map[uint64]audit.Confirmation // by node and order
+}
+
+// add takes those of a node's confirmations that are genuine and new.
+func (q *confirmations) add(s *state.State, node string, encoded [][]byte) error {
+	var batch []audit.Confirmation
+	for _, b := range encoded[:min(len(encoded), maxUnanswered)] {
+		c, err := audit.DecodeConfirmation(b)
+		if err != nil || c.Node != node {
+			return fmt.Errorf("want confirmations of node %s", node)
+		}
+		batch = append(batch, c)
+	}
+	fresh, _ := s.Orders.Sift(batch, s.NodeKey) // a node that restarts repeats itself
+	q.put(fresh)
+	return nil
+}
+
+func (q *confirmations) put(batch []audit.Confirmation) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, c := range batch {
+		if q.waiting == nil {
+			q.waiting = map[string]map[uint64]audit.Confirmation{}
+		}
+		if q.waiting[c.Node] == nil {
+			q.waiting[c.Node] = map[uint64]audit.Confirmation{}
+		}
+		if c.TimeMS > q.waiting[c.Node][c.Order].TimeMS {
+			q.waiting[c.Node][c.Order] = c
+		}
+		select {
+		case q.added <- struct{}{}:
+		default:
+		}
+	}
+}
+
+func (q *confirmations) take() (all []audit.Confirmation) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, byOrder := range q.waiting {
+		for _, c := range byOrder {
+			all = append(all, c)
+		}
+	}
+	q.waiting = nil
+	return all
+}
+
+// commitConfirmations puts confirmations into the log, in batches.
+func (c *Coordinator) commitConfirmations(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+		case <-c.confirmations.added:
+		}
+		if pause.For(ctx, gatherConfirmations) != nil {
+			return
+		}
+		for batch := range slices.Chunk(c.confirmations.take(), confirmationsAtOnce) {
+			cmd := &choirv1.Command{Body: &choirv1.Command_ConfirmOrders{
+				ConfirmOrders: &choirv1.ConfirmOrders{TimeMs: c.deps.Now().UnixMilli(),
+					Record: audit.Encode(&audit.OrdersConfirmed{Confirmations: batch})}}}
+			// A refusal says that the log has them all.
+			if err := c.proposer.Commit(ctx, cmd, nil); err != nil && !cluster.IsRefusal(err) {
+				c.confirmations.put(batch)
+			}
+		}
+	}
+}

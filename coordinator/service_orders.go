@@ -1,0 +1,159 @@
+package coordinator
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"slices"
+
+	"choir.example/coordinator/state"
+	"choir.example/internal/leaf/blob"
+	"choir.example/privacy/audit"
+	"choir.example/privacy/seal"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+const (
+	maxSecret     = 4 << 10 // bytes
+	ordersAtOnce  = 16      // in one reply to a node
+	maxUnanswered = 256     // orders in a node's news, and confirmations in its request
+)
+
+// ordersService carries orders from people to nodes, and confirmations back.
+type ordersService struct {
+	choirv1.UnimplementedOrdersServer
+	*Coordinator
+}
+
+// Give commits the caller's signed order. Its secret goes to a majority first, as a blob.
+func (c ordersService) Give(
+	ctx context.Context, req *choirv1.GiveOrderRequest,
+) (*choirv1.GiveOrderReply, error) {
+	record, err := audit.Decode(req.Record)
+	o, ok := record.(*audit.Order)
+	if err != nil || !ok || len(o.Chain) == 0 ||
+		!bytes.Equal(o.Chain[0], caller(ctx).Certificate.Raw) {
+		return nil, status.Error(codes.InvalidArgument,
+			"give order: want an order with the caller's certificate")
+	}
+	if err := c.keepSecret(ctx, o, req.Secret); err != nil {
+		return nil, err
+	}
+	recorded := func(s *state.State) bool {
+		return slices.ContainsFunc(s.Orders,
+			func(x audit.OrderState) bool { return bytes.Equal(x.Order.Signature, o.Signature) })
+	}
+	cmd := &choirv1.Command{Body: &choirv1.Command_GiveOrder{
+		GiveOrder: &choirv1.GiveOrder{Record: req.Record, TimeMs: c.deps.Now().UnixMilli()}}}
+	if err := c.proposer.Commit(ctx, cmd, recorded); err != nil {
+		return nil, rpcError("order", err)
+	}
+	return &choirv1.GiveOrderReply{}, nil
+}
+
+func (c ordersService) keepSecret(ctx context.Context, o *audit.Order, secret []byte) error {
+	if o.Secret == [32]byte{} && len(secret) == 0 {
+		return nil
+	}
+	if len(secret) == 0 || len(secret) > maxSecret || blob.ID(secret) != o.Secret {
+		return status.Errorf(codes.InvalidArgument,
+			"give order: want the secret that the order names, of at most %d bytes", maxSecret)
+	}
+	if _, err := c.rounds.StoreBlob(ctx, secret); err != nil {
+		return status.Errorf(codes.Unavailable, "give order: %v", err)
+	}
+	return nil
+}
+
+// List returns the orders and the nodes that have not done them.
+func (c ordersService) List(
+	_ context.Context, req *choirv1.ListOrdersRequest,
+) (*choirv1.ListOrdersReply, error) {
+	s := c.replica.State()
+	reply := &choirv1.ListOrdersReply{Next: s.NextOrder()}
+	for _, o := range s.Orders {
+		if cmp.Or(req.Action, o.Order.Action) != o.Order.Action ||
+			cmp.Or(req.Model, o.Order.Model) != o.Order.Model {
+			continue
+		}
+		one := &choirv1.OrderStatus{Record: audit.Encode(o.Order), Asked: uint32(len(o.Asked))}
+		for _, node := range o.Outstanding() {
+			one.Outstanding = append(one.Outstanding, &choirv1.OutstandingNode{Name: node,
+				Outcome: o.Answers[node].Outcome, Revoked: s.Nodes[node].Revoked})
+		}
+		reply.Orders = append(reply.Orders, one)
+	}
+	return reply, nil
+}
+
+// Sync takes a node's confirmations and returns the orders that it lacks, with their proofs. A
+// caller without a client certificate may be revoked: it learns only of recalls.
+func (c ordersService) Sync(
+	ctx context.Context, req *choirv1.SyncOrdersRequest,
+) (*choirv1.SyncOrdersReply, error) {
+	s, who, member := c.replica.State(), caller(ctx), caller(ctx).Role == seal.RoleNode
+	if !member {
+		var err error
+		who, err = asker(cmp.Or(req.Member, &choirv1.MembershipRequest{}), c.roots(), c.deps.Now())
+		if err != nil || who.Role != seal.RoleNode || !bytes.Equal(s.NodeKey(who.Name), who.Key) {
+			return nil, status.Error(codes.Unauthenticated, "sync orders: want a node that has enrolled")
+		}
+	}
+	if err := c.confirmations.add(s, who.Name, req.Confirmations); err != nil {
+		return nil, status.Errorf(codes.InvalidArgument, "sync orders: %v", err)
+	}
+	own := s.Orders
+	if !member {
+		own = slices.DeleteFunc(slices.Clone(own),
+			func(o audit.OrderState) bool { return o.Order.Action != audit.OrderRecall })
+	}
+	reply := &choirv1.SyncOrdersReply{News: orderNews(own, who.Name)}
+	for _, o := range own {
+		_, known := slices.BinarySearch(req.Known, o.Order.Number)
+		if known || !o.Order.IsFor(who.Name) || len(reply.Orders) == ordersAtOnce {
+			continue
+		}
+		proven, err := c.proveOrder(ctx, s, o)
+		if err != nil {
+			return nil, err
+		}
+		reply.Orders = append(reply.Orders, proven)
+	}
+	return reply, nil
+}
+
+func (c ordersService) proveOrder(
+	ctx context.Context, s *state.State, o audit.OrderState,
+) (_ *choirv1.ProvenOrder, err error) {
+	out := &choirv1.ProvenOrder{Proof: c.prove(ctx,
+		func(held *attested) (uint64, bool) { return o.Leaf, o.Leaf < held.Size })}
+	if out.Proof == nil {
+		return nil, status.Errorf(codes.Unavailable, "no majority has signed order %d", o.Order.Number)
+	}
+	if id := o.Order.Secret; id != [32]byte{} && slices.Contains(s.OrderSecrets(), id) {
+		if out.Secret, err = c.blobs.Get(ctx, id); err != nil {
+			return nil, status.Errorf(codes.Unavailable, "secret of order %d: %v", o.Order.Number, err)
+		}
+	}
+	return out, nil
+}
+
+// orderNews sums up the orders for a node. It is nil if there are none.
+func orderNews(all audit.Orders, node string) (news *choirv1.OrderNews) {
+	for _, o := range all {
+		if !o.Order.IsFor(node) {
+			continue
+		}
+		if news == nil {
+			news = &choirv1.OrderNews{}
+		}
+		news.Count, news.Last = news.Count+1, o.Order.Number
+		if o.Answers[node].Outcome == "" && o.Asks(node) && len(news.Unanswered) < maxUnanswered {
+			news.Unanswered = append(news.Unanswered, o.Order.Number)
+		}
+	}
+	return news
+}

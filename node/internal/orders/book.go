@@ -1,0 +1,103 @@
+// Package orders takes recalls and erasures from the coordinators to a node, and its signed
+// confirmations back.
+//
+// A node obeys an order only if the root certified its signer in the right role, and a majority of
+// the coordinators signed a log that has it. That log's rules refuse revoked persons. So one
+// coordinator can hold an order back, and the node then shows as outstanding, but it can make
+// neither an order nor a confirmation.
+//
+// What an order means is up to the handlers in Follower.Obey.
+package orders
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"choir.example/privacy/audit"
+	"choir.example/privacy/seal"
+)
+
+// File is the name of the book in the node's directory. A new token keeps it.
+const File = "orders"
+
+// entry is a verified order.
+type entry struct {
+	Number uint64
+	Digest [32]byte
+	Recall *audit.Order `json:",omitempty"` // a recall holds for ever
+	Taken  bool         // its handler has succeeded
+	// the node's last answer; nil until it has one
+	Answer *audit.Confirmation `json:",omitempty"`
+	Sent   bool                // a coordinator has taken that answer
+
+	sentAt time.Time
+}
+
+// book is the orders that a node has verified, ascending.
+type book struct {
+	path    string
+	box     *seal.Box
+	entries []*entry
+}
+
+func openBook(dir string, box *seal.Box) (book, error) {
+	b := book{path: filepath.Join(dir, File), box: box}
+	file, err := os.ReadFile(b.path)
+	if errors.Is(err, os.ErrNotExist) {
+		return b, nil
+	}
+	if err != nil {
+		return b, fmt.Errorf("read orders: %w", err)
+	}
+	if file, err = box.Open([]byte(File), file); err == nil {
+		err = json.Unmarshal(file, &b.entries)
+	}
+	if err != nil {
+		return b, fmt.Errorf("orders %s: %w: it is damaged; remove it, and the coordinators send "+
+			"the orders again", b.path, err)
+	}
+	return b, nil
+}
+
+func (b *book) save() error {
+	plain, err := json.Marshal(b.entries)
+	if err == nil {
+		err = seal.WriteFile(b.path, b.box.Seal([]byte(File), plain))
+	}
+	if err != nil {
+		return fmt.Errorf("save orders: %w", err)
+	}
+	return nil
+}
+
+func (b *book) search(number uint64) (int, bool) {
+	return slices.BinarySearchFunc(b.entries, number,
+		func(e *entry, n uint64) int { return cmp.Compare(e.Number, n) })
+}
+
+// find returns nil for an order that the node does not know.
+func (b *book) find(number uint64) *entry {
+	if i, ok := b.search(number); ok {
+		return b.entries[i]
+	}
+	return nil
+}
+
+// add returns the entry of an order, which may be there already.
+func (b *book) add(o *audit.Order) *entry {
+	i, ok := b.search(o.Number)
+	if !ok {
+		e := &entry{Number: o.Number, Digest: o.Digest()}
+		if o.Action == audit.OrderRecall {
+			e.Recall = o
+		}
+		b.entries = slices.Insert(b.entries, i, e)
+	}
+	return b.entries[i]
+}

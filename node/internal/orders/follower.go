@@ -1,0 +1,322 @@
+package orders
+
+import (
+	"context"
+	"crypto/ed25519"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"choir.example/internal/leaf/blob"
+	"choir.example/internal/leaf/pause"
+	"choir.example/privacy/audit"
+	"choir.example/privacy/seal"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+const (
+	firstPause   = time.Second // after a failure; it doubles
+	longestPause = 30 * time.Minute
+	resendAfter  = 20 * time.Second // an answer that the log still lacks
+	inquireEvery = time.Hour        // by a node that gets no polls
+	sendAtOnce   = 256              // confirmations
+)
+
+// Handler carries out a verified order. It returns the outcome, or "" if it will call Confirm
+// later. After an error or a crash it gets the same order again. secret is nil if the order has
+// none, or if coordinators say that they have dropped it.
+type Handler func(ctx context.Context, o *audit.Order, secret []byte) (outcome string, err error)
+
+// Follower fetches a node's orders. Fill in the exported fields, then call Open and Run. It is safe
+// for concurrent use.
+type Follower struct {
+	Node  string
+	Key   ed25519.PrivateKey
+	Log   *slog.Logger
+	Now   func() time.Time
+	Roots func() seal.Lineage
+	// Committed returns the record of a proof, if a majority of the present coordinators signed it.
+	Committed func(proof []byte) (audit.Record, error)
+	// Sync calls one coordinator after the other, until take accepts a reply.
+	Sync func(ctx context.Context, req *choirv1.SyncOrdersRequest,
+		take func(*choirv1.SyncOrdersReply) error) error
+	Obey map[string]Handler // by action; Run calls them one at a time
+
+	wake chan struct{} // buffers one signal
+
+	mu       sync.Mutex // guards the fields below
+	book     book
+	news     *choirv1.OrderNews
+	refused  []uint64  // orders in the log whose signers this node cannot verify
+	inquired time.Time // of the last call of Inquire that counted
+	inquire  bool      // the next step calls a coordinator, whatever the news
+}
+
+// Open reads the orders that the node has verified before.
+func (f *Follower) Open(dir string, box *seal.Box) (err error) {
+	f.wake = make(chan struct{}, 1)
+	f.book, err = openBook(dir, box)
+	return err
+}
+
+// Hear takes the news in the reply to a poll. They only prompt the node to ask.
+func (f *Follower) Hear(news *choirv1.OrderNews) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.news = news; news != nil {
+		f.signal()
+	}
+}
+
+// LastHeard returns the number of the last order in the news, for the next poll.
+func (f *Follower) LastHeard() uint64 {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.news.GetLast()
+}
+
+// Inquire makes a node that gets no news ask for orders, at most once in inquireEvery.
+func (f *Follower) Inquire() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.inquired.IsZero() || time.Since(f.inquired) >= inquireEvery {
+		f.inquired, f.inquire = time.Now(), true
+		f.signal()
+	}
+}
+
+func (f *Follower) signal() {
+	select {
+	case f.wake <- struct{}{}:
+	default:
+	}
+}
+
+// Recalls returns the recalls that the node has verified, also those that a restore of the
+// federation has lost.
+func (f *Follower) Recalls() (all []*audit.Order) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, e := range f.book.entries {
+		if e.Recall != nil {
+			all = append(all, e.Recall)
+		}
+	}
+	return all
+}
+
+// Confirm signs an answer to an order, saves it and has Run send it. It replaces an earlier answer
+// with another outcome.
+func (f *Follower) Confirm(number uint64, outcome string) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	e := f.book.find(number)
+	if e == nil {
+		return fmt.Errorf("confirm order %d: this node does not know it", number)
+	}
+	f.answer(e, outcome)
+	f.signal()
+	return f.book.save()
+}
+
+// answer signs an outcome. f.mu must be held.
+func (f *Follower) answer(e *entry, outcome string) {
+	c := &audit.Confirmation{Node: f.Node, Order: e.Number, Outcome: outcome,
+		TimeMS: f.Now().UnixMilli()}
+	if last := e.Answer; last != nil && last.Outcome == outcome {
+		return
+	} else if last != nil {
+		c.TimeMS = max(c.TimeMS, last.TimeMS+1)
+	}
+	c.Sign(e.Digest, f.Key)
+	e.Answer, e.Sent = c, false
+}
+
+// Run follows orders until ctx ends.
+func (f *Follower) Run(ctx context.Context) {
+	for wait := firstPause; ctx.Err() == nil; {
+		req, repeats := f.request()
+		if req == nil {
+			select {
+			case <-ctx.Done():
+			case <-f.wake:
+			}
+			continue
+		}
+		err := f.step(ctx, req, repeats)
+		if err == nil || ctx.Err() != nil {
+			wait = firstPause
+			continue
+		}
+		if wait == firstPause {
+			f.Log.Warn("orders are not done yet; trying again", "error", err)
+		}
+		_ = pause.For(ctx, wait) // the loop checks ctx
+		wait = min(2*wait, longestPause)
+	}
+}
+
+// request returns what to ask now, or nil. repeats says that a coordinator took one of the
+// confirmations before, and the log still lacks it.
+func (f *Follower) request() (req *choirv1.SyncOrdersRequest, repeats bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	req = &choirv1.SyncOrdersRequest{Known: f.known()}
+	for _, e := range f.book.entries {
+		again := e.Sent && time.Since(e.sentAt) >= resendAfter &&
+			slices.Contains(f.news.GetUnanswered(), e.Number)
+		if e.Answer != nil && (!e.Sent || again) && len(req.Confirmations) < sendAtOnce {
+			req.Confirmations, repeats = append(req.Confirmations, e.Answer.Encode()), repeats || again
+		}
+	}
+	if len(req.Confirmations) == 0 && !f.inquire && !lacks(req.Known, f.news) {
+		return nil, false
+	}
+	f.inquire = false
+	return req, repeats
+}
+
+// known returns the orders that the node need not get again, ascending. f.mu must be held.
+func (f *Follower) known() []uint64 {
+	numbers := slices.Clone(f.refused)
+	for _, e := range f.book.entries {
+		if e.Taken {
+			numbers = append(numbers, e.Number)
+		}
+	}
+	slices.Sort(numbers)
+	return numbers
+}
+
+// lacks reports whether the news tell of an order that is not known.
+func lacks(known []uint64, news *choirv1.OrderNews) bool {
+	unknown := func(number uint64) bool {
+		_, ok := slices.BinarySearch(known, number)
+		return !ok
+	}
+	return news != nil && (news.Count > uint64(len(known)) || unknown(news.Last) ||
+		slices.ContainsFunc(news.Unanswered, unknown))
+}
+
+// delivery is an order of the log.
+type delivery struct {
+	*audit.Order
+	secret []byte
+}
+
+func (d delivery) lacksSecret() bool { return d.secret == nil && d.Secret != [32]byte{} }
+
+// step sends confirmations, and obeys the orders in the first reply that holds.
+func (f *Follower) step(ctx context.Context, req *choirv1.SyncOrdersRequest, repeats bool) error {
+	var got []delivery
+	held := false
+	err := f.Sync(ctx, req, func(reply *choirv1.SyncOrdersReply) error {
+		read, err := f.read(req, reply)
+		if err != nil {
+			return err
+		}
+		first := !held
+		if held = true; len(read) > 0 {
+			got = read
+		}
+		f.Hear(reply.News)
+		switch {
+		case repeats && first:
+			return errors.New("the log lacks a confirmation, so another coordinator gets it too")
+		case slices.ContainsFunc(read, delivery.lacksSecret):
+			return errors.New("an order came without its secret, which another coordinator may have")
+		}
+		return nil
+	})
+	if !held {
+		return err
+	}
+	errs := []error{f.noteSent(req)}
+	for _, d := range got {
+		if err := f.obey(ctx, d); err != nil {
+			errs = append(errs, fmt.Errorf("order %d: %w", d.Number, err))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// read returns the orders of a reply, if a majority has signed them.
+func (f *Follower) read(
+	req *choirv1.SyncOrdersRequest, reply *choirv1.SyncOrdersReply,
+) (got []delivery, _ error) {
+	if len(reply.Orders) == 0 && lacks(req.Known, reply.News) {
+		return nil, errors.New("a coordinator tells of an order and does not send it")
+	}
+	for _, p := range reply.Orders {
+		record, err := f.Committed(p.Proof)
+		if err != nil {
+			return nil, fmt.Errorf("a coordinator did not prove an order: %w", err)
+		}
+		o, ok := record.(*audit.Order)
+		switch {
+		case !ok || !o.IsFor(f.Node) || slices.Contains(req.Known, o.Number):
+			return nil, errors.New("a coordinator sent a record that is no new order for this node")
+		case len(p.Secret) == 0:
+			got = append(got, delivery{o, nil})
+		case blob.ID(p.Secret) == o.Secret:
+			got = append(got, delivery{o, p.Secret})
+		default:
+			return nil, fmt.Errorf("a coordinator sent another secret than order %d names", o.Number)
+		}
+		if got[len(got)-1].lacksSecret() && slices.Contains(reply.News.GetUnanswered(), o.Number) {
+			return nil, fmt.Errorf("a coordinator holds back the secret of order %d", o.Number)
+		}
+	}
+	return got, nil
+}
+
+// noteSent records that a coordinator has taken the confirmations of a request.
+func (f *Follower) noteSent(req *choirv1.SyncOrdersRequest) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, b := range req.Confirmations {
+		c, _ := audit.DecodeConfirmation(b) // request has encoded it
+		if e := f.book.find(c.Order); e.Answer.TimeMS == c.TimeMS {
+			e.Sent, e.sentAt = true, time.Now()
+		}
+	}
+	if len(req.Confirmations) == 0 {
+		return nil
+	}
+	return f.book.save()
+}
+
+// obey verifies an order's signer and calls its handler. The order is in the book before, so that a
+// recall holds from then on, whatever fails.
+func (f *Follower) obey(ctx context.Context, d delivery) error {
+	_, err := d.Verify(f.Roots())
+	handle := f.Obey[d.Action]
+	f.mu.Lock()
+	if err != nil || handle == nil {
+		f.refused = append(f.refused, d.Number)
+		f.mu.Unlock()
+		f.Log.Warn("order refused: this node cannot verify it or carry it out", "order", d.Number,
+			"error", err)
+		return nil
+	}
+	e := f.book.add(d.Order)
+	_ = f.book.save() // on a full disk the handler makes room; the save below reports the rest
+	f.mu.Unlock()
+	outcome, err := handle(ctx, d.Order, d.secret)
+	if err != nil {
+		return err
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	before := *e
+	if e.Taken = true; outcome != "" {
+		f.answer(e, outcome)
+	}
+	if err = f.book.save(); err != nil {
+		*e = before // the node confirms only what it will remember
+	}
+	return err
+}

@@ -1,0 +1,148 @@
+package audit
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"choir.example/privacy/seal"
+)
+
+// Orders are a log's orders with the answers of nodes, oldest first. The agreed state and the
+// verifier share them. They are immutable: With and Confirmed return changed copies.
+type Orders []OrderState
+
+// OrderState is an order and what became of it.
+type OrderState struct {
+	Order *Order
+	Leaf  uint64 // index of its record
+	// the nodes that are to confirm it, sorted. For a recall these are all that had enrolled.
+	Asked   []string
+	Answers map[string]Answer `json:",omitempty"` // the last one of each node
+}
+
+// Answer is what a node has confirmed.
+type Answer struct {
+	Outcome string
+	TimeMS  int64 // by the node's clock
+	Count   int   // of the node's answers to this order
+}
+
+// maxAnswers bounds how often a node may change its answer, and so what it can add to the log.
+const maxAnswers = 16
+
+// OrdersOf returns the orders in the records of a verified log.
+func OrdersOf(records []Record) (all Orders) {
+	nodes := map[string]bool{}
+	for i, record := range records {
+		switch r := record.(type) {
+		case *Enrolled:
+			nodes[r.Node] = true
+		case *Order:
+			all = all.With(r, uint64(i), slices.Sorted(maps.Keys(nodes)))
+		case *OrdersConfirmed:
+			all = all.Confirmed(r)
+		}
+	}
+	return all
+}
+
+// Outstanding returns the nodes that have not confirmed the order as done, sorted. Some of them may
+// be revoked.
+func (o OrderState) Outstanding() []string {
+	return slices.DeleteFunc(slices.Clone(o.Asked),
+		func(node string) bool { return o.Answers[node].Outcome == OutcomeDone })
+}
+
+// Asks reports whether a node is to confirm the order.
+func (o OrderState) Asks(node string) bool {
+	_, ok := slices.BinarySearch(o.Asked, node)
+	return ok
+}
+
+// Next is the number that the next order must have, given the last restore.
+func (all Orders) Next(restore uint64) uint64 {
+	if len(all) == 0 {
+		return NextDecision(0, restore)
+	}
+	return NextDecision(all[len(all)-1].Order.Number, restore)
+}
+
+func (all Orders) find(number uint64) (int, bool) {
+	return slices.BinarySearchFunc(all, number,
+		func(o OrderState, n uint64) int { return cmp.Compare(o.Order.Number, n) })
+}
+
+// With adds a checked order. enrolled are the names of all nodes, sorted.
+func (all Orders) With(r *Order, leaf uint64, enrolled []string) Orders {
+	o := OrderState{Order: r, Leaf: leaf, Asked: r.Nodes}
+	if r.Action == OrderRecall {
+		o.Asked = enrolled
+	}
+	return append(slices.Clip(all), o)
+}
+
+// Sift returns the confirmations that may enter the log together, and why the first of the others
+// may not.
+func (all Orders) Sift(
+	batch []Confirmation, keyOf func(node string) []byte,
+) (fresh []Confirmation, refused error) {
+	type answer struct {
+		node  string
+		order uint64
+	}
+	seen, digests := map[answer]bool{}, map[uint64][32]byte{}
+	for _, c := range batch {
+		err := all.check(c, keyOf(c.Node), digests)
+		if err == nil && seen[answer{c.Node, c.Order}] {
+			err = errors.New("the batch has one already")
+		}
+		if err == nil {
+			seen[answer{c.Node, c.Order}], fresh = true, append(fresh, c)
+		} else if refused == nil {
+			refused = fmt.Errorf("confirmation of order %d by node %.64q: %w", c.Order, c.Node, err)
+		}
+	}
+	return fresh, refused
+}
+
+// check refuses a confirmation that is forged or says nothing new. digests is a cache.
+func (all Orders) check(c Confirmation, key []byte, digests map[uint64][32]byte) error {
+	i, ok := all.find(c.Order)
+	if !ok || !all[i].Asks(c.Node) {
+		return errors.New("the node has no such order")
+	}
+	if _, ok := digests[c.Order]; !ok {
+		digests[c.Order] = all[i].Order.Digest()
+	}
+	switch last := all[i].Answers[c.Node]; {
+	case !slices.Contains(outcomes, c.Outcome):
+		return fmt.Errorf("outcome %.32q is not known", c.Outcome)
+	case c.Outcome == last.Outcome || c.TimeMS <= last.TimeMS || last.Count == maxAnswers:
+		return errors.New("it does not follow the node's last answer")
+	case !seal.Verify(key, domainConfirmation, c.message(digests[c.Order]), c.Signature):
+		return seal.ErrSignature
+	}
+	return nil
+}
+
+// Confirmed adds a batch that has passed Sift.
+func (all Orders) Confirmed(r *OrdersConfirmed) Orders {
+	all = slices.Clone(all)
+	copied := map[int]bool{}
+	for _, c := range r.Confirmations {
+		i, ok := all.find(c.Order)
+		if !ok {
+			continue
+		}
+		if !copied[i] {
+			answers := map[string]Answer{}
+			maps.Copy(answers, all[i].Answers)
+			all[i].Answers, copied[i] = answers, true
+		}
+		all[i].Answers[c.Node] = Answer{c.Outcome, c.TimeMS, all[i].Answers[c.Node].Count + 1}
+	}
+	return all
+}
