@@ -10,6 +10,7 @@ import (
 	"choir.example/internal/job/protect"
 	"choir.example/internal/leaf/protocol"
 	"choir.example/internal/wire/uptake"
+	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/protobuf/proto"
@@ -27,12 +28,13 @@ func (c *Coordinator) nodeStatuses(
 ) (out []*choirv1.NodeStatus) {
 	fleet, now := c.rounds.Fleet(ctx, s), c.deps.Now()
 	models = slices.DeleteFunc(slices.Clone(models), func(m string) bool { return !servable(s, m) })
-	for _, name := range names {
+	spending := s.Ledger.Spending(names, protect.TotalsDelta(s.Policy.Delta))
+	for i, name := range names {
 		n := s.Nodes[name]
 		seen, heard := fleet[name]
 		one := &choirv1.NodeStatus{Name: name, Labels: n.Labels, Key: n.Key, Revoked: n.Revoked,
 			Spent: n.Spent, Token: n.Token, Report: seen.Report, CertificateExpiresMs: seen.Expires}
-		one.Epsilon = s.Ledger.Spent(name).Epsilon(protect.TotalsDelta(s.Policy.Delta))
+		addSpending(one, spending[i])
 		if heard {
 			one.LastContactMs = now.Add(-seen.Ago).UnixMilli()
 		}
@@ -47,6 +49,14 @@ func (c *Coordinator) nodeStatuses(
 		out = append(out, one)
 	}
 	return out
+}
+
+func addSpending(n *choirv1.NodeStatus, s audit.Spending) {
+	n.Epsilon, n.EpsilonOfNewRows = s.Epsilon, s.Base
+	for _, p := range s.Periods {
+		n.Periods = append(n.Periods,
+			&choirv1.SpentPeriod{FromDay: int32(p.From), ToDay: int32(p.To), Epsilon: p.Epsilon})
+	}
 }
 
 func modelNames(s *state.State) []string { return slices.Sorted(maps.Keys(s.Releases)) }
@@ -121,7 +131,7 @@ func fitNodes(reply *choirv1.ListNodesReply, paged bool) {
 		reply.Nodes, reply.NextPageToken = reply.Nodes[:over], reply.Nodes[over-1].Name
 	default:
 		for _, n := range reply.Nodes {
-			n.Report, n.Uptake = nil, nil
+			n.Report, n.Uptake, n.Periods = nil, nil, nil
 		}
 	}
 }

@@ -95,6 +95,9 @@ func (c *verifyCommand) table(t *cli.Terminal, r audit.Report) error {
 	for _, key := range r.Officers {
 		fmt.Fprintf(t.Out, "officer's key %s\n", key)
 	}
+	if most := describeMost(spendingOfReport(r), r.Delta); most != "" {
+		fmt.Fprintln(t.Out, most)
+	}
 	_, err := fmt.Fprintf(t.Out, "%d records, %d closed rounds\n", r.Records, r.Rounds)
 	return err
 }
@@ -114,5 +117,6 @@ func (c *verifyCommand) json(t *cli.Terminal, r audit.Report) error {
 		"ok": r.OK, "self_consistent_only": r.Self, "cluster": r.Cluster, "records": r.Records,
 		"rounds": r.Rounds, "checks": checks,
 		"roots": roots, "officers": officers,
+		"spending": spendingOfReport(r), "delta": r.Delta,
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/internal/wire/uptake"
+	"choir.example/node"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -33,6 +34,9 @@ type nodeRow struct {
 	Key     string            `json:"key"`
 	Spent   uint32            `json:"spent"`
 	Epsilon float64           `json:"epsilon"` // charged over all private jobs
+	// as in spendingView
+	NewRows float64            `json:"epsilon_of_new_rows"`
+	Periods []node.SpentPeriod `json:"periods,omitempty"`
 
 	Protocol uint32      `json:"protocol"`  // the newest that it speaks; 0 if it is away
 	TookPart uint64      `json:"took_part"` // training rounds that counted its update
@@ -55,6 +59,8 @@ func newNodeRow(n *choirv1.NodeStatus) nodeRow {
 		LastContact: cli.Timestamp(n.LastContactMs), Expires: cli.Timestamp(n.CertificateExpiresMs),
 		Reported: n.Report != nil, Version: n.Report.GetVersion(), Trouble: n.Report.GetTrouble(),
 		Epsilon: n.Epsilon, status: n}
+	spent := spendingOfStatus(n)
+	r.NewRows, r.Periods = spent.NewRows, spent.Periods
 	for _, u := range n.Uptake {
 		r.Releases = append(r.Releases, newUptakeView(u))
 	}
@@ -90,7 +96,9 @@ func (c *clusterNodes) Run(ctx context.Context, t *cli.Terminal) error {
 // printNodeNotes says what does not fit into the table.
 func printNodeNotes(w io.Writer, nodes []nodeRow) {
 	verified := false
+	var spending []spendingView
 	for _, n := range nodes {
+		spending = append(spending, spendingView{n.Name, n.Epsilon, n.NewRows, n.Periods})
 		for _, job := range n.LeftOut {
 			fmt.Fprintf(w, "%s is left out of %s: %s\n", n.Name, job.Job, job.Reason)
 		}
@@ -101,6 +109,9 @@ func printNodeNotes(w io.Writer, nodes []nodeRow) {
 	}
 	if verified {
 		fmt.Fprintln(w, uptake.VerifiedNote)
+	}
+	for _, line := range describePeriods(spending...) {
+		fmt.Fprintln(w, line)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"strconv"
+	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
@@ -155,9 +156,9 @@ type clusterPolicy struct {
 // Help is the text of --help.
 func (clusterPolicy) Help() string {
 	return `Without flags it shows the policy. Only an officer changes it; the rest stays. The cap
-counts everything that a node has ever spent. Under a cap, a job without protection always needs an
-approval. Where masks are required, a job with plain updates or lower thresholds is refused, and one
-that is running opens no further round.
+counts all that a row has ever spent; -o json lists that by node and day. Under a cap, a job without
+protection always needs an approval. Where masks are required, a job with plain updates or lower
+thresholds is refused, and one that is running opens no further round.
 
 Example: choir cluster policy --officer required --epsilon 8 --masks required --context olga`
 }
@@ -194,16 +195,12 @@ func (c *clusterPolicy) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil && !changes {
 		return client.Explain(err)
 	}
-	text, most := d.Policy(), &choirv1.NodeStatus{}
+	spending, most := []spendingView{}, 0.0
 	for _, n := range nodes {
-		if n.Epsilon > most.Epsilon {
-			most = n
-		}
+		spending, most = append(spending, spendingOfStatus(n)), max(most, n.Epsilon)
 	}
-	if all["most_spent"] = most.Epsilon; most.Epsilon > 0 {
-		text += fmt.Sprintf("\n%s has spent most: epsilon %.2f at delta %v", most.Name, most.Epsilon,
-			protect.TotalsDelta(d.Delta))
-	}
+	all["spending"], all["most_spent"] = spending, most
+	text := strings.TrimSpace(d.Policy() + "\n" + describeMost(spending, protect.TotalsDelta(d.Delta)))
 	return c.Tell(t, t.Out, all, "%s", text)
 }
 

@@ -205,7 +205,7 @@ func (h *history) decide(r *Decision) error {
 		h.masks = r.Masks
 	}
 	if r.Action == DecidePolicy {
-		h.required = r.Required
+		h.required, h.capDelta = r.Required, r.Delta
 	} else {
 		j.approved, j.halted = r.Action == DecideApprove, r.Action == DecideHalt
 	}

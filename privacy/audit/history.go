@@ -48,6 +48,7 @@ type history struct {
 	newest   map[string]*Released // by model: last release with a published variant
 
 	ledger    Ledger
+	capDelta  string          // as the policy states it
 	uncharged map[string]bool // private jobs that are still to be written off after a restore
 	required  bool            // whether every job needs an approval
 	masks     Masks           // least that officers require of each round

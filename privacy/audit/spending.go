@@ -1,8 +1,11 @@
 package audit
 
 import (
+	"maps"
 	"math"
+	"slices"
 
+	"choir.example/internal/seam/mechanism"
 	"choir.example/privacy/dp"
 )
 
@@ -36,4 +39,13 @@ func (l Ledger) Spending(nodes []string, delta float64) []Spending {
 		all[i] = s
 	}
 	return all
+}
+
+// spending adds what the nodes have spent.
+func (r *Report) spending(h *history) {
+	r.Delta = mechanism.TotalsDelta(h.capDelta)
+	r.Spending = h.ledger.Spending(slices.Sorted(maps.Keys(h.ledger.totals)), r.Delta)
+	for i := range r.Spending {
+		r.Spending[i].Node = printable(r.Spending[i].Node)
+	}
 }

@@ -26,6 +26,9 @@ type Report struct {
 	Checks   []Check
 	Roots    []RootReport // the federation's roots, oldest first, according to the records
 	Officers []string     // SHA-256 of the public keys of present officers
+	// of the nodes that have paid for private jobs, by name; empty if the history is not valid
+	Spending []Spending
+	Delta    float64 // of Spending: that of the cap, or 1e-5
 }
 
 // Check is the result of one check.
@@ -82,6 +85,7 @@ func Verify(file []byte, fingerprint string, now time.Time) Report {
 	if n := len(h.ledger.Accounts); n > 0 && err == nil {
 		r.add("ledger", nil,
 			fmt.Sprintf("prices cover the mechanisms, and no round passed a cap; private jobs: %d", n))
+		r.spending(h)
 	}
 	if h.masked.groups > 0 && err == nil {
 		r.add("masks", nil, h.masked.String())

@@ -2,19 +2,12 @@ package protect
 
 import (
 	"fmt"
-	"strconv"
 
 	"choir.example/internal/seam/mechanism"
 )
 
-// TotalsDelta returns the delta at which to state totals, given that of a cap. Older logs may have a cap
-// above mechanism.MaxDelta.
-func TotalsDelta(ofCap string) float64 {
-	if delta, err := strconv.ParseFloat(ofCap, 64); err == nil && delta > 0 && delta <= mechanism.MaxDelta {
-		return delta
-	}
-	return 1e-5
-}
+// TotalsDelta returns the delta at which to state totals, given that of a cap.
+func TotalsDelta(ofCap string) float64 { return mechanism.TotalsDelta(ofCap) }
 
 // Weakness warns of a guarantee that promises little. It is empty for a usual one.
 func Weakness(epsilon, delta float64) string {

@@ -1,0 +1,166 @@
+// Package longlog makes up valid audit logs of years, for tests and benchmarks of the verifier and
+// the report. One coordinator runs private jobs under an officer's cap.
+package longlog
+
+import (
+	"crypto/ed25519"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"choir.example/fedavg"
+	"choir.example/internal/job/protect"
+	"choir.example/internal/leaf/protocol"
+	"choir.example/privacy/audit"
+	"choir.example/privacy/dp"
+	"choir.example/privacy/seal"
+)
+
+// Config says what a log holds. Each job begins on a new day.
+type Config struct {
+	Nodes, Jobs int
+	Rounds      int // training rounds of each job
+	Daily       int // rounds of a job on each day; 0 means all
+	Window      int // days that a round reads; 0 means all rows
+	Away        int // nodes that miss each round, drawn at random
+}
+
+// Founded is when the federation was founded. Its certificates are valid an hour later.
+var Founded = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
+
+type story struct {
+	testing.TB
+	Config
+	chance  *rand.ChaCha8
+	records [][]byte
+	nodes   []string
+	now     time.Time
+}
+
+// Make returns a signed bundle, and the fingerprint of its root.
+func Make(t testing.TB, c Config) (*audit.Bundle, string) {
+	s := &story{TB: t, Config: c, chance: rand.NewChaCha8([32]byte{}), now: Founded}
+	root, err := seal.NewRoot("shop", Founded, s.chance)
+	s.must(err)
+	key, officer := s.key(), s.key()
+	chain, err := root.Certify(seal.RoleCoordinator, "a", public(key), Founded, 24*time.Hour*1825)
+	s.must(err)
+	policy := &audit.Decision{Cluster: "shop", Number: 1, Officer: "olga", Action: audit.DecidePolicy}
+	policy.SetCap(1000, 1e-5)
+	policy.Sign(officer)
+	s.add(&audit.Genesis{Cluster: "shop", Root: root.Certificate().Raw, TimeMS: Founded.UnixMilli(),
+		Coordinators: []audit.Coordinator{{Name: "a", Address: "a:1", Chain: chain}},
+		Officers:     [][32]byte{seal.KeyFingerprint(public(officer))}},
+		&audit.ProtocolAdopted{Version: protocol.V3}, policy)
+	for i := range c.Nodes {
+		name := fmt.Sprintf("shop-%04d", i)
+		s.nodes = append(s.nodes, name)
+		s.add(&audit.TokenCreated{ID: name, Role: "node"},
+			&audit.Enrolled{Node: name, Key: public(s.key()), Token: name})
+	}
+	terms := s.terms()
+	for i := range c.Jobs {
+		terms.Job = fmt.Sprint("job-", i)
+		s.job(terms)
+	}
+	head := audit.Head{Cluster: "shop", Size: uint64(len(s.records)),
+		Root: audit.NewLog(s.records).Root()}
+	head.Signatures = []audit.Signature{
+		{Signer: "a", Signature: seal.Sign(key, audit.DomainHead, head.Message())}}
+	return &audit.Bundle{Root: root.Certificate().Raw, Records: s.records, Head: head,
+		Chains: []audit.Chain{{Name: "a", Certificates: chain}}}, root.Fingerprint()
+}
+
+func (s *story) must(err error) {
+	if err != nil {
+		s.Fatal(err)
+	}
+}
+
+func (s *story) key() ed25519.PrivateKey {
+	key, err := seal.NewKey(s.chance)
+	s.must(err)
+	return key
+}
+
+func public(key ed25519.PrivateKey) ed25519.PublicKey { return key.Public().(ed25519.PublicKey) }
+
+func (s *story) digest() (d [sha256.Size]byte) {
+	_, _ = s.chance.Read(d[:]) // it cannot fail
+	return d
+}
+
+func (s *story) add(records ...audit.Record) {
+	for _, r := range records {
+		s.records = append(s.records, audit.Encode(r))
+	}
+}
+
+func (s *story) nextDay() {
+	s.now = s.now.Add(24 * time.Hour)
+	s.add(&audit.Dated{TimeMS: s.now.UnixMilli()})
+}
+
+// terms returns those of a job of epsilon 1.
+func (s *story) terms() *audit.JobTerms {
+	ofRow := s.Rounds
+	if s.Window > 0 && s.Daily > 0 {
+		ofRow = min(ofRow, s.Window*s.Daily)
+	}
+	p, err := protect.Plan(fedavg.Privacy{Protect: "example", Epsilon: 1, Steps: 1, Window: s.Window},
+		ofRow)
+	s.must(err)
+	text, err := json.Marshal(p)
+	s.must(err)
+	entry, round, budget := dp.Charges(p)
+	return &audit.JobTerms{Spec: s.digest(), Purpose: "forecast returns", By: "otto",
+		Rounds: uint64(s.Rounds), MinimumCohort: 1, Privacy: string(text), EntryPrice: entry[:],
+		RoundPrice: round[:], Budget: budget[:]}
+}
+
+func (s *story) job(terms *audit.JobTerms) {
+	s.nextDay()
+	s.add(&audit.JobSubmitted{Job: terms.Job, Spec: terms.Spec}, terms)
+	var model [32]byte
+	for r := range s.Rounds + 1 {
+		if s.Daily > 0 && r > 1 && (r-1)%s.Daily == 0 {
+			s.nextDay()
+		}
+		model = s.round(terms.Job, uint64(r), model)
+	}
+	s.add(&audit.JobEnded{Job: terms.Job, State: "finished"})
+}
+
+// round adds a round whose updates come in batches of 8, and returns the model that it makes.
+func (s *story) round(job string, r uint64, from [32]byte) [32]byte {
+	const statistics, training, weight = 1, 2, 1000
+	cohort := slices.Clone(s.nodes)
+	for range s.Away {
+		i := int(s.chance.Uint64() % uint64(len(cohort)))
+		cohort = slices.Delete(cohort, i, i+1)
+	}
+	n := uint64(len(cohort))
+	open := &audit.RoundOpened{Job: job, Round: r, Attempt: 1, RoundKind: training, Plan: s.digest(),
+		Model: from, Cohort: cohort, MinimumCohort: 1, Goal: uint32(n)}
+	end := &audit.RoundClosed{Job: job, Round: r, Attempt: 1, Sum: s.digest(), Count: n,
+		Weight: int64(n) * weight, Model: s.digest()}
+	if r == 0 {
+		open.RoundKind, end.Statistics = statistics, s.digest()
+	}
+	s.add(open)
+	for nodes := range slices.Chunk(cohort, 8) {
+		b := &audit.BatchAccepted{Job: job, Round: r, Attempt: 1, Batch: s.digest(), Sum: end.Sum,
+			Coordinator: "a"}
+		for _, node := range nodes {
+			b.Accepted = append(b.Accepted, audit.Accepted{Node: node, Update: s.digest(), Weight: weight})
+		}
+		s.add(b)
+	}
+	s.add(&audit.RoundCut{Job: job, Round: r, Attempt: 1, Count: n, Weight: end.Weight},
+		&audit.Charged{Job: job, Round: r, Attempt: 1, Mechanism: "gaussian", Nodes: n}, end)
+	return end.Model
+}
