@@ -364,6 +364,7 @@ func (c *Coordinator) server() *grpc.Server {
 	choirv1.RegisterEnrolmentServer(s, enrolmentService{Coordinator: c})
 	choirv1.RegisterNodesServer(s, nodesService{Coordinator: c})
 	choirv1.RegisterMaskingServer(s, maskingService{Coordinator: c})
+	choirv1.RegisterSuccessionsServer(s, successionsService{Coordinator: c})
 	choirv1.RegisterRelaysServer(s, relaysService{Coordinator: c})
 	choirv1.RegisterOperatorsServer(s, operatorsService{Coordinator: c})
 	choirv1.RegisterUpkeepServer(s, upkeepService{Coordinator: c})

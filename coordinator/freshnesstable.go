@@ -40,6 +40,8 @@ var freshnessOf = map[string]freshness{
 	choirv1.Nodes_GetBlob_FullMethodName:    asIs, // the id is the content's hash
 	choirv1.Nodes_GetRelease_FullMethodName: asIs, // a release never changes
 
+	choirv1.Successions_Succeed_FullMethodName: command,
+
 	choirv1.Masking_Exchange_FullMethodName: unlessDoubted,
 
 	choirv1.Operators_CreateToken_FullMethodName: command,

@@ -39,6 +39,8 @@ var roles = map[string][]seal.Role{
 	choirv1.Nodes_GetBlob_FullMethodName:    {seal.RoleNode},
 	choirv1.Nodes_GetRelease_FullMethodName: {seal.RoleNode},
 
+	choirv1.Successions_Succeed_FullMethodName: {seal.RoleNode},
+
 	choirv1.Masking_Exchange_FullMethodName: {seal.RoleNode},
 
 	choirv1.Operators_CreateToken_FullMethodName:        {seal.RoleOperator},

@@ -143,6 +143,10 @@ var fieldVersions = map[protoreflect.FullName]uint32{
 	"choir.v1.ConfirmOrders.record":   protocol.V3,
 	"choir.v1.ConfirmOrders.time_ms":  protocol.V3,
 
+	"choir.v1.Command.succeed_node": protocol.V3,
+	"choir.v1.SucceedNode.record":   protocol.V3,
+	"choir.v1.SucceedNode.time_ms":  protocol.V3,
+
 	"choir.v1.CutRound.ahead":    protocol.V3,
 	"choir.v1.CutRound.ahead_ms": protocol.V3,
 	"choir.v1.OpenRound.adopt":   protocol.V3,

@@ -74,6 +74,7 @@ var kinds = [...]recordKind{
 	KindIncident:            kindOf("incident", (*history).incident),
 	KindJobEnded:            kindOf("job ended", (*history).endJob),
 	KindTokenRevoked:        kindOf("token revoked", (*history).revokeToken),
+	KindSucceeded:           kindOf("succeeded", (*history).succeed),
 	KindNodeRevoked:         kindOf("node revoked", (*history).revokeNode),
 	KindPersonRevoked:       kindOf("person revoked", (*history).revokePerson),
 	KindJoinRequested:       kindOf("join requested", (*history).requestJoin),

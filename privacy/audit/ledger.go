@@ -27,6 +27,8 @@ type Ledger struct {
 	Filter bool `json:",omitempty"`
 	// by node: the first job that it paid for, unless it had paid for two before Filter was set
 	First map[string]string `json:",omitempty"`
+	// nodes that took over the rows of others, in the order of the log
+	Successions []Succession `json:",omitempty"`
 
 	// The rest follows from the above and from the log's dates, and is not stored.
 	totals map[string]*total // by node; nil until needed
@@ -44,7 +46,9 @@ type total struct {
 var nothingPaid total
 
 // IsZero reports whether there is nothing to store.
-func (l Ledger) IsZero() bool { return len(l.Accounts)+len(l.Cap) == 0 && !l.Filter }
+func (l Ledger) IsZero() bool {
+	return len(l.Accounts)+len(l.Cap)+len(l.Successions) == 0 && !l.Filter
+}
 
 // Open checks a ledger that was decoded from JSON, and returns it with its running sums. day is
 // that of the log's last date.
@@ -231,6 +235,8 @@ func (l *Ledger) Read(r Record) {
 		l.charge(r)
 	case *WrittenOff:
 		l.writeOff(r)
+	case *Succeeded:
+		l.inherit(r.Succession)
 	case *Decision:
 		if r.Action == DecidePolicy {
 			l.Cap = r.Cap

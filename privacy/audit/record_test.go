@@ -107,6 +107,8 @@ var examples = []example{
 	{&GroupsCounted{"j", 1, 2, []uint32{2}, []string{"n"}}, "01 27 016a 01 02 0102 01016e"},
 	{&RoundVoid{"j", 1, 2, true}, "01 28 016a 01 02 01"},
 	{&RoundSteps{"j", 1, 2, []int64{-3, 1}}, "01 29 016a 01 02 02 05 02"},
+	{&Succeeded{Succession{"n", "o", "b"}, 64, dig(0xaa), []byte{9}},
+		"01 38 016e 016f 0162 8001 <aa> 0109"},
 	{&ReleaseDeleted{"m", 3}, "01 21 016d 03"},
 	{&ProtocolAdopted{3}, "01 22 03"},
 	{&Baseline{"j", "m", 3, [32]byte{}}, "01 23 016a 016d 03" + strings.Repeat("00", 32)},

@@ -134,6 +134,11 @@ func (c Counts) changes(days []Day, w Window) []Day {
 	return days
 }
 
+// Max returns the larger number of each day.
+func (c Counts) Max(d Counts) Counts {
+	return c.merge(d, func(m, n int64) int64 { return max(m, n) })
+}
+
 // merge combines two counts day by day.
 func (c Counts) merge(d Counts, by func(a, b int64) int64) (both Counts) {
 	var days []Day

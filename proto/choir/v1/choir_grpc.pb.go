@@ -2560,6 +2560,114 @@ var Rosters_ServiceDesc = grpc.ServiceDesc{
 }
 
 const (
+	Successions_Succeed_FullMethodName = "/choir.v1.Successions/Succeed"
+)
+
+// SuccessionsClient is the client API for Successions service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// Successions is for a node that has restored the rows of another.
+type SuccessionsClient interface {
+	// Succeed passes the old node's privacy account to the caller. A repeated call changes nothing.
+	Succeed(ctx context.Context, in *SucceedRequest, opts ...grpc.CallOption) (*SucceedReply, error)
+}
+
+type successionsClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewSuccessionsClient(cc grpc.ClientConnInterface) SuccessionsClient {
+	return &successionsClient{cc}
+}
+
+func (c *successionsClient) Succeed(ctx context.Context, in *SucceedRequest, opts ...grpc.CallOption) (*SucceedReply, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SucceedReply)
+	err := c.cc.Invoke(ctx, Successions_Succeed_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// SuccessionsServer is the server API for Successions service.
+// All implementations must embed UnimplementedSuccessionsServer
+// for forward compatibility.
+//
+// Successions is for a node that has restored the rows of another.
+type SuccessionsServer interface {
+	// Succeed passes the old node's privacy account to the caller. A repeated call changes nothing.
+	Succeed(context.Context, *SucceedRequest) (*SucceedReply, error)
+	mustEmbedUnimplementedSuccessionsServer()
+}
+
+// UnimplementedSuccessionsServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedSuccessionsServer struct{}
+
+func (UnimplementedSuccessionsServer) Succeed(context.Context, *SucceedRequest) (*SucceedReply, error) {
+	return nil, status.Error(codes.Unimplemented, "method Succeed not implemented")
+}
+func (UnimplementedSuccessionsServer) mustEmbedUnimplementedSuccessionsServer() {}
+func (UnimplementedSuccessionsServer) testEmbeddedByValue()                     {}
+
+// UnsafeSuccessionsServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to SuccessionsServer will
+// result in compilation errors.
+type UnsafeSuccessionsServer interface {
+	mustEmbedUnimplementedSuccessionsServer()
+}
+
+func RegisterSuccessionsServer(s grpc.ServiceRegistrar, srv SuccessionsServer) {
+	// If the following call panics, it indicates UnimplementedSuccessionsServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&Successions_ServiceDesc, srv)
+}
+
+func _Successions_Succeed_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SucceedRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(SuccessionsServer).Succeed(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Successions_Succeed_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(SuccessionsServer).Succeed(ctx, req.(*SucceedRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// Successions_ServiceDesc is the grpc.ServiceDesc for Successions service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var Successions_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "choir.v1.Successions",
+	HandlerType: (*SuccessionsServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "Succeed",
+			Handler:    _Successions_Succeed_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
+	Metadata: "choir/v1/choir.proto",
+}
+
+const (
 	Peers_Propose_FullMethodName   = "/choir.v1.Peers/Propose"
 	Peers_PutBlob_FullMethodName   = "/choir.v1.Peers/PutBlob"
 	Peers_FetchBlob_FullMethodName = "/choir.v1.Peers/FetchBlob"

@@ -1,0 +1,74 @@
+package coordinator
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+
+	"choir.example/coordinator/state"
+	"choir.example/internal/leaf/protocol"
+	"choir.example/privacy/audit"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// successionsService is what a node calls after it has restored rows.
+type successionsService struct {
+	choirv1.UnimplementedSuccessionsServer
+	*Coordinator
+}
+
+// Succeed records that the caller takes over another node's account, and says what the log shows
+// for those rows.
+func (c successionsService) Succeed(
+	ctx context.Context, req *choirv1.SucceedRequest,
+) (*choirv1.SucceedReply, error) {
+	record, _ := audit.Decode(req.Record)
+	r, ok := record.(*audit.Succeeded)
+	if !ok || r.Node != caller(ctx).Name {
+		return nil, status.Error(codes.InvalidArgument, "succeed: not a succession of the caller")
+	}
+	s := c.replica.State()
+	switch {
+	case r.From == "" && r.Basis == audit.BasisUnspent:
+		return &choirv1.SucceedReply{}, nobodyElsePaid(s, r.Node)
+	case s.Nodes[r.From].Key == nil || len(req.Key) > 0 && !bytes.Equal(req.Key, s.Nodes[r.From].Key):
+		return nil, status.Errorf(codes.NotFound, "node %.64q was never in this federation", r.From)
+	case r.From != r.Node: // a node that has lost its own ledger only asks
+		if err := c.commitSuccession(ctx, r); err != nil {
+			return nil, err
+		}
+	}
+	l := c.replica.State().Ledger
+	most, entered := l.MostOf(append(l.Holders(r.Succession), r.From))
+	spent, err := json.Marshal(most)
+	return &choirv1.SucceedReply{Spent: spent, Entered: entered}, err
+}
+
+func (c successionsService) commitSuccession(ctx context.Context, r *audit.Succeeded) error {
+	s := c.replica.State()
+	known, err := s.CheckSuccession(r) // a refusal costs no entry in the raft log
+	// rows that have spent nothing need not wait for an upgrade
+	if err == nil && !known && (r.Basis != audit.BasisUnspent || s.Speaks() >= protocol.V3) {
+		err = c.proposer.Commit(ctx, &choirv1.Command{Body: &choirv1.Command_SucceedNode{
+			SucceedNode: &choirv1.SucceedNode{Record: audit.Encode(r), TimeMs: c.deps.Now().UnixMilli()},
+		}}, nil)
+	}
+	if err != nil {
+		return rpcError("succeed", err)
+	}
+	return nil
+}
+
+// nobodyElsePaid answers for a backup that does not name its node.
+func nobodyElsePaid(s *state.State, caller string) error {
+	for node := range s.Nodes {
+		if node != caller && s.Ledger.HasPaid(node) {
+			return status.Error(codes.FailedPrecondition,
+				"the log shows that other nodes have paid for private jobs")
+		}
+	}
+	return nil
+}
