@@ -192,7 +192,8 @@ func (c *Coordinator) openDir() (err error) {
 	c.peers = cluster.NewPeers(c.cfg.Name,
 		func(name, address string) (*grpc.ClientConn, error) { return c.wire.DialPeer(name, address) },
 		c.tasks.Spawn)
-	c.proposer = &cluster.Proposer{Name: c.cfg.Name, Replica: c.replica, Peers: c.peers}
+	c.proposer = &cluster.Proposer{Name: c.cfg.Name, Replica: c.replica, Peers: c.peers,
+		Now: c.deps.Now}
 	c.rounds, err = rounds.New(c.roundsConfig(), c.proposer, c.blobs, c.epochs, &c.tasks)
 	return err
 }

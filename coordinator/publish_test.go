@@ -18,7 +18,7 @@ func TestDistillationThatFailsEndsTheJob(t *testing.T) {
 	spec.StudentRows = 0
 	cmd := &choirv1.Command{Body: &choirv1.Command_SubmitJob{SubmitJob: &choirv1.SubmitJob{Spec: spec,
 		TimeMs: 1}}}
-	if err := f.member("c1").proposer.Commit(f.ctx(), cmd, nil); err != nil {
+	if err := f.member("c1").proposer.Commit(f.asOperator(), cmd, nil); err != nil {
 		t.Fatal(err)
 	}
 	f.statistics(nodes)

@@ -122,6 +122,9 @@ func (c *Coordinator) authorise(ctx context.Context, method string) (context.Con
 		return nil, status.Errorf(codes.PermissionDenied, "%s may not call %s", cluster.CallerName(id),
 			method)
 	}
+	if slices.Contains(readers, id.Role) {
+		ctx = cluster.For(ctx, id)
+	}
 	return context.WithValue(ctx, identityKey{}, id), nil
 }
 

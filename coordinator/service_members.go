@@ -294,7 +294,11 @@ func (c operatorsService) RevokePerson(
 		return nil, status.Errorf(codes.InvalidArgument,
 			"revoke person: fingerprint %q, want the SHA-256 of a certificate in hex", req.Fingerprint)
 	}
-	cmd := &choirv1.Command{Body: &choirv1.Command_RevokePerson{RevokePerson: &choirv1.RevokePerson{Fingerprint: fingerprint}}}
+	revoke := &choirv1.RevokePerson{Fingerprint: fingerprint}
+	if c.replica.State().Speaks() >= protocol.V3 {
+		revoke.Certificate = req.Certificate
+	}
+	cmd := &choirv1.Command{Body: &choirv1.Command_RevokePerson{RevokePerson: revoke}}
 	if err := c.proposer.Commit(ctx, cmd, nil); err != nil {
 		return nil, rpcError("revoke person", err)
 	}

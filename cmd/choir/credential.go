@@ -480,7 +480,8 @@ func (c *credentialRevoke) Run(ctx context.Context, t *cli.Terminal) error {
 		return cli.Usage("this is the credential you are using",
 			"add --yes to confirm; you will need the root key for a new one")
 	}
-	if !client.KnownHere(f.Dir, print) {
+	certificate := client.KnownHere(f.Dir, print)
+	if certificate == nil {
 		fmt.Fprintln(t.Err,
 			"no certificate with this fingerprint was issued from this context; check it, because the cluster also accepts unknown fingerprints")
 	}
@@ -488,7 +489,7 @@ func (c *credentialRevoke) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	if _, err := f.Operators().RevokePerson(ctx,
-		&choirv1.RevokePersonRequest{Fingerprint: print}); err != nil {
+		&choirv1.RevokePersonRequest{Fingerprint: print, Certificate: certificate}); err != nil {
 		return client.Explain(err)
 	}
 	if err := client.MarkRevoked(f.Dir, print); err != nil {

@@ -141,7 +141,7 @@ func Apply(s *State, index, term uint64, command []byte) (*State, error) {
 	t := &transition{State: &next, index: index, term: term}
 	refused := t.checkProtocol(c)
 	if refused == nil {
-		refused = t.apply(c)
+		refused = t.applyAs(c)
 	}
 	if refused == nil {
 		t.extendChain(c.GetRemoveCoordinator().GetResignation())
@@ -160,6 +160,7 @@ type transition struct {
 	*State
 	index, term uint64
 	incident    bool // the refusal was recorded, so the state is kept
+	by          attribution
 }
 
 func (t *transition) apply(c *choirv1.Command) error {
@@ -247,12 +248,14 @@ func (t *transition) apply(c *choirv1.Command) error {
 // record appends a record to the audit log, together with the decision that it records.
 // The ledger changes only here, so it follows from the records.
 func (t *transition) record(r audit.Record) {
+	t.attribute(r)
 	t.Log, t.Ledger = t.Log.Append(audit.Encode(r)), t.Ledger.After(r)
 }
 
 // date records a command's time in Unix milliseconds, if it has one and the day has changed.
+// The time of a person's act has been recorded already, and comes first.
 func (t *transition) date(ms int64) {
-	if day := ms / (24 * 3600e3); ms > 0 && day != t.Day {
+	if day := ms / (24 * 3600e3); ms > 0 && day != t.Day && t.by.person == nil {
 		t.Day = day
 		t.record(&audit.Dated{TimeMS: ms})
 	}

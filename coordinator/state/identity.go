@@ -335,5 +335,6 @@ func (t *transition) revokePerson(c *choirv1.RevokePerson) error {
 	}
 	t.Revoked = put(t.Revoked, fingerprint.String(), true)
 	t.record(&audit.PersonRevoked{Fingerprint: fingerprint})
+	t.nameHolder(fingerprint, c.Certificate)
 	return nil
 }

@@ -31,6 +31,9 @@ func (t *transition) setKeep(j *Job, c *choirv1.ControlJob) error {
 		return fmt.Errorf("%w: job %s is to keep %d models, want 1 to 1000000",
 			ErrFormat, j.Name, c.KeepModels)
 	}
+	if t.by.person != nil && j.Keep != c.KeepModels { // older logs have no such record
+		t.record(&audit.JobControlled{Job: j.Name, Action: ActionKeep, Spec: sha256.Sum256(j.Spec)})
+	}
 	j.Keep = c.KeepModels
 	return nil
 }

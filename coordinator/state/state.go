@@ -90,6 +90,7 @@ type State struct {
 	Day    int64        `json:",omitempty"` // of the last date in the audit log, counted from 1970
 
 	Orders audit.Orders `json:",omitempty"`
+	Named  bool         `json:",omitempty"` // an act has named its person, so all later ones must
 }
 
 // Coordinator is a voter.

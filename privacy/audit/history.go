@@ -47,6 +47,11 @@ type history struct {
 	protocol uint32               // last recorded protocol version, 0 without one
 	newest   map[string]*Released // by model: last release with a published variant
 
+	day       int64                 // of the last date, counted from 1970
+	previous  Record                // the record before the present one
+	named     bool                  // whether acts have their persons
+	certified map[[32]byte][]string // by a person's key: fingerprints of its known certificates
+
 	ledger    Ledger
 	capDelta  string          // as the policy states it
 	uncharged map[string]bool // private jobs that are still to be written off after a restore
@@ -66,7 +71,7 @@ func replay(records [][]byte) (*history, error) {
 		revoked: map[string]bool{},
 		issuers: map[string][]byte{}, revokedCerts: map[string]bool{}, joins: map[string]*JoinRequested{},
 		officers: map[[32]byte]bool{}, uncharged: map[string]bool{}, newest: map[string]*Released{},
-		jobs: map[string]*jobHistory{}, models: map[string]uint64{},
+		jobs: map[string]*jobHistory{}, models: map[string]uint64{}, certified: map[[32]byte][]string{},
 		releases: map[releaseKey]*Released{}, canaries: map[string]uint64{}, updates: map[[32]byte]bool{},
 	}
 	for i, b := range records {
@@ -93,10 +98,14 @@ func (h *history) apply(r Record) error {
 		return fmt.Errorf("release %d of model %s was rolled out, and %v follows instead of its record",
 			a.Version, a.Model, r.Kind())
 	}
+	if err := h.checkPerson(r); err != nil {
+		return err
+	}
 	if err := kinds[r.Kind()].apply(h, r); err != nil {
 		return err
 	}
 	h.ledger.Read(r)
+	h.previous = r
 	h.masked.add(r)
 	return nil
 }

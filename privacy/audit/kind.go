@@ -48,6 +48,8 @@ const (
 	KindGroupsCounted
 	KindRoundVoid
 	KindRoundSteps
+	KindActed
+	KindHolder
 )
 
 // Kinds of records about orders.
@@ -87,6 +89,8 @@ var kinds = [...]recordKind{
 	KindRestored:            kindOf("restored", (*history).restore),
 	KindRolledOut:           kindOf("rolled out", (*history).rollOut),
 	KindStartModel:          kindOf("start model", (*history).startFrom),
+	KindActed:               kindOf("acted", (*history).act),
+	KindHolder:              kindOf("holder", (*history).nameHolder),
 	KindJobTerms:            kindOf("job terms", (*history).setTerms),
 	KindDecision:            kindOf("officer decided", (*history).decide),
 	KindOfficerRequired:     kindOf("officer required", (*history).requireOfficer),

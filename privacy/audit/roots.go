@@ -253,11 +253,12 @@ func (h *history) admitOfficer(r *OfficerAdmitted) error {
 	return nil
 }
 
-// countedOfficers returns the sorted fingerprints of the officers' keys that count.
+// countedOfficers returns the sorted fingerprints of the officers' keys that count, without
+// those of revoked officers.
 func (h *history) countedOfficers() []string {
 	out := []string{}
 	for key, counts := range h.officers {
-		if counts {
+		if counts && !h.keyRevoked(key) {
 			out = append(out, hex.EncodeToString(key[:]))
 		}
 	}

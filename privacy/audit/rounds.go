@@ -506,6 +506,7 @@ func (h *history) control(r *JobControlled) error {
 		j.continueJob(r.Rounds)
 		j.startFromServed()
 		j.woke = len(h.before)
+	case "keep": // only the number of models that coordinators keep changes
 	case "delete":
 		lawful = lawful && j.ended != ""
 	default:

@@ -23,12 +23,14 @@ type Proposer struct {
 	Name    string // this coordinator's name
 	Replica *Replica
 	Peers   *Peers
+	Now     func() time.Time // dates the acts of people
 }
 
 // Propose puts a command into the log, through the leader if that is another coordinator, and waits
 // until this replica has applied it. A *RefusedError means that Apply refused the command. After
 // any other error the command may be committed; the state tells.
 func (p *Proposer) Propose(ctx context.Context, cmd *choirv1.Command) error {
+	p.attribute(ctx, cmd)
 	b, err := state.Encode(cmd)
 	if err != nil {
 		return &RefusedError{err}

@@ -33,16 +33,16 @@ func RevokedHere(dir, fingerprint string) bool {
 	return err == nil
 }
 
-// KnownHere reports whether a certificate belongs to this context or was issued from it.
-func KnownHere(dir, fingerprint string) bool {
+// KnownHere returns a certificate that belongs to this context or was issued from it, else nil.
+func KnownHere(dir, fingerprint string) []byte {
 	paths, _ := filepath.Glob(filepath.Join(dir, "*.crt")) // the pattern is well-formed
 	for _, path := range append(paths, filepath.Join(dir, "issued", fingerprint+".crt")) {
 		if der, err := ReadPEM(path, "CERTIFICATE"); err == nil &&
 			seal.Fingerprint(der[0]) == fingerprint {
-			return true
+			return der[0]
 		}
 	}
-	return false
+	return nil
 }
 
 // Issued reads the certificates that KeepIssued stored.
