@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"cmp"
 	"sort"
 	"time"
 
@@ -156,40 +157,43 @@ func (a *Account) refuses(s standing, b bill, round uint64) bool {
 	return s.days.Rounds.Most(b.window)+b.rounds > a.Most
 }
 
-// pay returns a node's standing and its total over all jobs after some bills. No day pays for more
-// than Most rounds, because no more can have run.
-func (a *Account) pay(s standing, total dp.Account, bills ...bill) (standing, dp.Account) {
-	var days Days
-	if s.days != nil {
-		days = *s.days
+// pay adds some bills to a node's total over all jobs, and returns its standing after them. No day
+// pays for more than Most rounds, because no more can have run.
+func (a *Account) pay(s standing, total *dp.Account, bills ...bill) standing {
+	if a.Window > 0 { // others may share the old days
+		days := *cmp.Or(s.days, &Days{})
+		s.days = &days
 	}
 	for _, b := range bills {
-		if a.Window == 0 {
-			n := max(min(b.rounds, a.Most-s.Rounds), 0)
-			if total = total.Pay(b.window, a.Round, n); b.entry {
-				total = total.Pay(b.window, a.Entry, 1)
-			}
-			s.Rounds += n
+		if a.Window > 0 {
+			a.payDays(s.days, total, b)
+			s.Rounds = max(s.Rounds, s.days.Rounds.Most(b.window))
 			continue
 		}
-		for w, paid := range days.Entry.Runs(b.window) {
-			if b.entry && paid == 0 {
-				days.Entry, total = days.Entry.Add(w, 1), total.Pay(w, a.Entry, 1)
-			}
+		n := max(min(b.rounds, a.Most-s.Rounds), 0)
+		if *total = total.Pay(b.window, a.Round, n); b.entry {
+			*total = total.Pay(b.window, a.Entry, 1)
 		}
-		if days.Rounds.Most(b.window)+b.rounds <= a.Most { // the usual case, in one step
-			days.Rounds = days.Rounds.Add(b.window, b.rounds)
-			total = total.Pay(b.window, a.Round, b.rounds)
-		} else {
-			for w, paid := range days.Rounds.Runs(b.window) {
-				n := max(min(b.rounds, a.Most-paid), 0)
-				days.Rounds, total = days.Rounds.Add(w, n), total.Pay(w, a.Round, n)
-			}
-		}
-		s.Rounds, s.days = max(s.Rounds, days.Rounds.Most(b.window)), &days
+		s.Rounds += n
 	}
 	s.entered = true
-	return s, total
+	return s
+}
+
+func (a *Account) payDays(days *Days, total *dp.Account, b bill) {
+	if b.entry {
+		for w, paid := range days.Entry.Runs(b.window) {
+			days.Entry, *total = days.Entry.Add(w, 1-paid), total.Pay(w, a.Entry, 1-paid)
+		}
+	}
+	if days.Rounds.Most(b.window)+b.rounds <= a.Most { // the usual case, in one step
+		days.Rounds, *total = days.Rounds.Add(b.window, b.rounds), total.Pay(b.window, a.Round, b.rounds)
+		return
+	}
+	for w, paid := range days.Rounds.Runs(b.window) {
+		n := max(min(b.rounds, a.Most-paid), 0)
+		days.Rounds, *total = days.Rounds.Add(w, n), total.Pay(w, a.Round, n)
+	}
 }
 
 // lost returns the bills for all rounds that may have run on some days after a backup. A row can

@@ -23,7 +23,7 @@ type Ledger struct {
 	Accounts map[string]*Account `json:",omitempty"` // by job, deleted or not
 	// most that a row may pay over all jobs, by order; empty: there is no cap
 	Cap []int64 `json:",omitempty"`
-	// Filter is set from protocol 3 on. The cap then holds at one order: see dp.FilterOrder.
+	// Filter is set from protocol 3 on. The cap then holds at one order: see dp.Account.Affords.
 	Filter bool `json:",omitempty"`
 	// by node: the first job that it paid for, unless it had paid for two before Filter was set
 	First map[string]string `json:",omitempty"`
@@ -145,7 +145,7 @@ func (l Ledger) Refuses(job, node string, round uint64) string {
 
 // refusesAny is Refuses for a cohort. It returns the first node that would pass a cap.
 func (l *Ledger) refusesAny(r *RoundOpened) (node, limit string) {
-	a, allowed := l.Accounts[r.Job], map[payer]bool{}
+	a, allowed := l.Accounts[r.Job], make(map[payer]bool, len(r.Cohort))
 	if a == nil {
 		return "", ""
 	}
@@ -186,12 +186,13 @@ func (l *Ledger) refuses(a *Account, p payer, round uint64) string {
 	case len(l.Cap) == 0 || !b.entry && b.rounds == 0:
 		return ""
 	}
-	price, paid := a.Round.Times(b.rounds), p.total.Account
+	price, paid := a.Round, &p.total.Account
 	if b.entry {
-		price = price.Add(a.Entry)
+		price = a.Cost(b.rounds) // otherwise the bill is for one round
 	}
 	if l.begins(p) {
-		paid = paid.Begin(a.Cost(a.Most))
+		begun := paid.Begin(a.Cost(a.Most))
+		paid = &begun
 	}
 	if l.Filter && !paid.Affords(b.window, price, dp.Price(l.Cap)) ||
 		!l.Filter && !paid.Most().Add(price).Within(dp.Price(l.Cap)) {
@@ -254,14 +255,14 @@ func (l *Ledger) Read(r Record) {
 // charge charges the nodes that a round invites. Coordinators can read an update as soon as it is
 // sent, whether it counts or not.
 func (l *Ledger) charge(r *RoundOpened) {
-	l.edit(r.Job, r.Cohort, func(a *Account, s standing, paid dp.Account) (standing, dp.Account) {
-		if s, paid = a.pay(s, paid, a.attempt(s, r.Round, l.day)); r.Round > 0 {
+	l.edit(r.Job, r.Cohort, func(a *Account, s standing, paid *dp.Account) standing {
+		if s = a.pay(s, paid, a.attempt(s, r.Round, l.day)); r.Round > 0 {
 			s.Last = r.Round
 		}
 		if s.days != nil {
 			s.days.Last = l.day
 		}
-		return s, paid
+		return s
 	})
 }
 
@@ -269,24 +270,20 @@ func (l *Ledger) charge(r *RoundOpened) {
 // Running one of them again costs again.
 func (l *Ledger) writeOff(r *WrittenOff) {
 	nodes := slices.Compact(slices.Sorted(slices.Values(r.Nodes)))
-	l.edit(r.Job, nodes, func(a *Account, s standing, paid dp.Account) (standing, dp.Account) {
-		s, paid = a.pay(s, paid, a.lost(s, r, l.lost)...)
-		if s.Last = 0; a.Window > 0 {
-			var days Days
-			if s.days != nil {
-				days = Days{Entry: s.days.Entry, Rounds: s.days.Rounds}
-			}
-			s.days = &days
+	l.edit(r.Job, nodes, func(a *Account, s standing, paid *dp.Account) standing {
+		s = a.pay(s, paid, a.lost(s, r, l.lost)...)
+		if s.Last = 0; s.days != nil {
+			s.days.Last = 0
 		}
-		return s, paid
+		return s
 	})
 }
 
 // edit changes what some nodes have paid in a job, once for each different history.
 func (l *Ledger) edit(
-	job string, nodes []string, change func(*Account, standing, dp.Account) (standing, dp.Account),
+	job string, nodes []string, change func(*Account, standing, *dp.Account) standing,
 ) {
-	a, after := l.Accounts[job], map[payer]payer{}
+	a, after := l.Accounts[job], make(map[payer]payer, len(nodes))
 	if a == nil {
 		return
 	}
@@ -299,8 +296,8 @@ func (l *Ledger) edit(
 		was := l.payer(a, node)
 		now, known := after[was]
 		if !known {
-			now.total = &total{jobs: was.total.jobs}
-			now.standing, now.total.Account = change(a, was.standing, was.total.Account)
+			own := *was.total
+			now.standing, now.total = change(a, was.standing, &own.Account), &own
 			if !was.entered {
 				now.total.jobs++
 			}

@@ -3,6 +3,7 @@ package audit
 import (
 	"encoding/json"
 	"fmt"
+	"math/bits"
 
 	"golang.org/x/mod/sumdb/tlog"
 )
@@ -81,6 +82,19 @@ func NewLog(records [][]byte) Log {
 		b.Add(r)
 	}
 	return b.Log()
+}
+
+// rootOf is NewLog(records).Root(), without the work of keeping the records.
+func rootOf(records [][]byte) [32]byte {
+	switch n := uint(len(records)); n {
+	case 0:
+		return Log{}.Root()
+	case 1:
+		return tlog.RecordHash(records[0])
+	default:
+		left := 1 << (bits.Len(n-1) - 1) // the largest power of two below n
+		return tlog.NodeHash(rootOf(records[:left]), rootOf(records[left:]))
+	}
 }
 
 // Append returns the log with one more leaf. It keeps record, which must not change.

@@ -117,8 +117,8 @@ func CheckRestoration(
 
 // restore replaces all coordinators by the new one. Open rounds are abandoned by separate records.
 func (h *history) restore(r *Restored) error {
-	before := NewLog(h.before)
-	if err := CheckRestoration(h.root, r, h.restored, before.Size(), before.Root()); err != nil {
+	err := CheckRestoration(h.root, r, h.restored, uint64(len(h.before)), rootOf(h.before))
+	if err != nil {
 		return fmt.Errorf("the federation was restored: %w", err)
 	}
 	for name, chain := range h.voters {

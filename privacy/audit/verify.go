@@ -162,7 +162,7 @@ func checkTree(b *Bundle) error {
 	if b.Head.Size != uint64(len(b.Records)) {
 		return fmt.Errorf("the head covers %d records, the bundle holds %d", b.Head.Size, len(b.Records))
 	}
-	if b.Head.Root != NewLog(b.Records).Root() {
+	if b.Head.Root != rootOf(b.Records) {
 		return errors.New("the root over the records is not the head's")
 	}
 	return nil

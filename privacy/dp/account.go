@@ -35,7 +35,9 @@ func (a Account) Begin(whole Price) Account {
 func (a Account) Pay(w Window, p Price, n int64) Account {
 	switch {
 	case w.All():
-		a.Base = a.Base.Add(p.Times(n))
+		for i := range p {
+			a.Base[i] = add(a.Base[i], times(p[i], n))
+		}
 	case n != 0 && p != Price{}:
 		a.edit(p, func(c Counts) Counts { return c.Add(w, n) })
 	}
@@ -44,9 +46,12 @@ func (a Account) Pay(w Window, p Price, n int64) Account {
 
 // edit changes the counts of a price, in a copy of the charges.
 func (a *Account) edit(p Price, change func(Counts) Counts) {
-	i := slices.IndexFunc(a.Daily, func(c Charge) bool { return c.Price == p })
-	if a.Daily = slices.Clone(a.Daily); i < 0 {
-		i, a.Daily = len(a.Daily), append(a.Daily, Charge{Price: p})
+	i := 0
+	for i < len(a.Daily) && a.Daily[i].Price != p {
+		i++
+	}
+	if a.Daily = slices.Clone(a.Daily); i == len(a.Daily) {
+		a.Daily = append(a.Daily, Charge{Price: p})
 	}
 	a.Daily[i].Times = change(a.Daily[i].Times)
 }
@@ -77,8 +82,9 @@ func (a Account) merge(b Account, by func(m, n int64) int64) Account {
 func (a Account) On(d Day) Price {
 	sum := a.Base
 	for i := range a.Daily {
-		if n := a.Daily[i].times(d); n != 0 {
-			sum = sum.Add(a.Daily[i].Price.Times(n))
+		n := a.Daily[i].Times.On(d)
+		for k := 0; n > 0 && k < Orders; k++ {
+			sum[k] = add(sum[k], a.Daily[i].cost(k, n))
 		}
 	}
 	return sum
@@ -98,12 +104,12 @@ func (a Account) Most() Price {
 	return most
 }
 
-// times is negative, which makes a price Infinite, if the count has saturated.
-func (c *Charge) times(d Day) int64 {
-	if n := c.Times.On(d); n < MostCount {
-		return n
+// cost is n times the price at one order, and Infinite if the count has saturated.
+func (c *Charge) cost(order int, n int64) int64 {
+	if n == MostCount {
+		return Infinite
 	}
-	return -1
+	return times(c.Price[order], n)
 }
 
 // changes returns the first day of a window, and those on which the spending differs from the day
@@ -119,20 +125,25 @@ func (a *Account) changes(w Window) []Day {
 }
 
 // Affords reports whether each day of a window can pay a further price and keep a limit, which
-// comes from Budget. It judges at one order, which FilterOrder fixes, so the limit holds even if
-// each job is chosen in view of earlier results.
+// comes from Budget. It judges at one order, which follows from the limit and First, so the limit
+// holds even if each job is chosen in view of earlier results.
 func (a Account) Affords(w Window, p, limit Price) bool {
-	i := FilterOrder(limit, a.First)
-	for _, d := range a.changes(w) {
-		sum := add(a.Base[i], p[i])
-		for j := range a.Daily {
-			sum = add(sum, times(a.Daily[j].Price[i], a.Daily[j].times(d)))
-		}
-		if !bounded(sum) || sum > limit[i] {
-			return false
-		}
+	i := filterOrder(&limit, &a.First)
+	fits := func(daily int64) bool {
+		sum := add(add(a.Base[i], p[i]), daily)
+		return bounded(sum) && sum <= limit[i]
 	}
-	return true
+	var peaks int64 // at least what any day has paid; it mostly settles the question
+	for j := range a.Daily {
+		peaks = add(peaks, a.Daily[j].cost(i, a.Daily[j].Times.Most(w)))
+	}
+	return fits(peaks) || !slices.ContainsFunc(a.changes(w), func(d Day) bool {
+		var daily int64
+		for j := range a.Daily {
+			daily = add(daily, a.Daily[j].cost(i, a.Daily[j].Times.On(d)))
+		}
+		return !fits(daily)
+	})
 }
 
 // A Period is a run of days whose rows have all spent the same epsilon.

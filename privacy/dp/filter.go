@@ -1,6 +1,6 @@
 package dp
 
-// FilterOrder returns the index of the one order at which a limit over several jobs is kept.
+// filterOrder returns the index of the one order at which a limit over several jobs is kept.
 //
 // Price.Within takes whichever order fits, which is sound only for prices that were fixed in
 // advance. If later jobs depend on earlier results, stopping before the sum passes a limit is sound
@@ -11,11 +11,12 @@ package dp
 // proportional to the order. If the whole price of the first job fits only at other orders, it is
 // the nearest of those: that price is also known before anything is spent, and a job whose epsilon
 // equals the limit can then run to its end. It uses only integers.
-func FilterOrder(limit, first Price) int {
-	best, most := 0, int64(0)
-	for i, room := range limit {
-		if room > most*tenths(i) { // spares most divisions
-			best, most = i, min(room/tenths(i), Infinite/tenths(Orders))
+func filterOrder(limit, first *Price) int {
+	best, most, of := 0, int64(0), int64(1)
+	for i := range limit {
+		// room/order > most/of, without a division; 2^53 units are an epsilon of two million
+		if room := min(max(limit[i], 0), 1<<53); room*of > most*tenths(i) {
+			best, most, of = i, room, tenths(i)
 		}
 	}
 	for distance := range Orders {
