@@ -39,6 +39,8 @@ type keyIndex struct {
 	c     *change
 	keys  *data.Keys
 	fresh *sorter.Sorter // entries for flush: key, place, first seen
+
+	unknownUntil int64 // see firstOfNew; 0 until it is needed
 }
 
 // changeValues are the values of a change, for package keyindex.
@@ -174,7 +176,9 @@ func (x *keyIndex) add(a *appender, row data.Row, m Meta) (place uint64, err err
 		m.Part = a.record.Shares.at(key.High)
 	}
 	if m.FirstSeen == 0 {
-		m.FirstSeen = max(m.Arrived, a.now)
+		if m.FirstSeen, err = x.firstOfNew(max(m.Arrived, a.now)); err != nil {
+			return 0, err
+		}
 	}
 	if place, err = a.add(row, m); err != nil {
 		return 0, err

@@ -50,7 +50,7 @@ func (s *Store) restore(r io.Reader, unlock seal.Unlock) error {
 	if err := c.readBackup(plain); err != nil {
 		return err
 	}
-	return c.commit()
+	return c.commitRestore(s)
 }
 
 // backupError explains why a backup cannot be opened.

@@ -107,7 +107,7 @@ func TestBackupLeavesOutLocalValues(t *testing.T) {
 	var plain bytes.Buffer
 	must(t, s.writeBackup(t.Context(), &plain, nil))
 	must(t, restoreStream(to, "", plain.Bytes()))
-	if len(to.names("a")) != 1 || len(to.names(localPrefix)) != 0 {
+	if len(to.names("a")) != 1 || len(to.names(localPrefix+"a")) != 0 {
 		t.Errorf("restored %q", to.names(""))
 	}
 }

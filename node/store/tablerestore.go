@@ -209,7 +209,7 @@ func restoreOne(b *tableBackup, s *Store) error {
 	if err := b.each(c.readNamed); err != nil {
 		return err
 	}
-	return c.commit()
+	return c.commitRestore(s)
 }
 
 // readNamed is readBackup for a table whose name is known.
@@ -240,7 +240,11 @@ func (t *Tables) restoreAnew(b *tableBackup, empty []*slot) (err error) {
 		if err := c.readNamed(name, plain); err != nil {
 			return err
 		}
-		return c.commit()
+		var emptied *Store
+		if old := t.named(name); old != nil {
+			emptied = old.store
+		}
+		return c.commitRestore(emptied)
 	})
 	if err != nil {
 		return err

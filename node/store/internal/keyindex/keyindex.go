@@ -16,6 +16,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"sort"
 )
 
@@ -134,6 +135,24 @@ func (x *Index) Find(key Key) (_ Entry, found bool, err error) {
 		}
 	}
 	return Entry{}, false, nil
+}
+
+// Each calls do for all entries, newest run first. A key that changed its place may come twice.
+func (x *Index) Each(do func(Entry) error) (err error) {
+	var page []byte
+	for _, r := range slices.Backward(x.runs) {
+		for n := range r.pages() {
+			if page, err = x.page(page, r, n); err != nil {
+				return err
+			}
+			for at := 0; at < len(page); at += entryBytes {
+				if err := do(entryOf(page[at:])); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
 }
 
 // search returns the number of the first element of b whose key is not below key.

@@ -1,0 +1,69 @@
+package store
+
+import (
+	"bytes"
+	"testing"
+)
+
+func plainBackup(t *testing.T, s *Store) []byte {
+	var plain bytes.Buffer
+	must(t, s.writeBackup(t.Context(), &plain, nil))
+	return plain.Bytes()
+}
+
+// wantFirst checks when the orders from one number up to another were first seen.
+func wantFirst(t *testing.T, s *Store, from, to int, want int64) {
+	t.Helper()
+	all := ordersIn(t, s)
+	for n := from; n < to; n++ {
+		if all[n].first != want {
+			t.Fatalf("order %d was first seen at %d, want %d", n, all[n].first, want)
+		}
+	}
+}
+
+func deleteAll(t *testing.T, s *Store) {
+	for _, im := range s.List() {
+		_, err := s.Delete(im.ID)
+		must(t, err)
+	}
+}
+
+func TestRestoreKeepsTheDaysOfAnEmptiedTable(t *testing.T) {
+	s := ordersStore(t, orderKey)
+	first := onDay(s, 0)
+	importOrders(t, s, ordersFrom(0, 800), Source{})
+	backup := plainBackup(t, s)
+	second := onDay(s, 5)
+	importOrders(t, s, ordersFrom(800, 4000), Source{})
+	deleteAll(t, s)
+	onDay(s, 9)
+	must(t, restoreStream(s, "", backup))
+	wantImported(t, importOrders(t, s, ordersFrom(700, 4000), Source{}), 3200, 0, 100, 0)
+	wantFirst(t, s, 0, 800, first)
+	wantFirst(t, s, 800, 4000, second)
+}
+
+// A new machine knows nothing of the keys that came after the backup.
+func TestRowsAfterARestoreGetNoSecondDay(t *testing.T) {
+	lost, s := ordersStore(t, orderKey), ordersStore(t, orderKey)
+	first := onDay(lost, 0)
+	importOrders(t, lost, ordersFrom(0, 100), Source{})
+	onDay(s, 3)
+	importOrders(t, s, ordersFrom(90, 100), Source{}) // before the owner has found the backup
+	deleteAll(t, s)
+	must(t, restoreStream(s, "", plainBackup(t, lost)))
+	onDay(s, 9)
+	importOrders(t, s, ordersFrom(50, 150), Source{})
+	importOrders(t, s, ordersFrom(150, 200), Source{})
+	next := onDay(s, 10)
+	importOrders(t, s, ordersFrom(0, 300), Source{})
+	for range 2 {
+		wantFirst(t, s, 0, 90, first)
+		wantFirst(t, s, 90, 200, unknownFirst)
+		wantFirst(t, s, 200, 300, next)
+		deleteAll(t, s) // the index says the same
+		onDay(s, 20)
+		importOrders(t, s, ordersFrom(0, 300), Source{})
+	}
+}
