@@ -198,10 +198,10 @@ func (c *Coordinator) statuses(
 		}
 		if rounds.HasWork(j) || len(jobs) == 1 {
 			all := c.rounds.Sightings(ctx, s, j.Name, rounds.SeenWindow(spec))
-			status.LeftOut = rounds.LeftOut(s, spec, all)
+			status.LeftOut = rounds.LeftOut(c.rounds.Today(s), spec, all)
 			c.rounds.Describe(ctx, s, j, status)
 			if rounds.WaitsForNodes(j) {
-				status.Reason = rounds.WaitReason(s, j, all)
+				status.Reason = rounds.WaitReason(c.rounds.Today(s), j, all)
 			}
 		}
 		out = append(out, status)

@@ -190,8 +190,8 @@ func (l *life) daemon(f func(context.Context) error) (stop func()) {
 
 const lifeRoot = "--root-key ./root.key --passphrase-file ./pass"
 
-// found makes a federation of a coordinator, an officer, and four shops with rows.
-func (l *life) found() {
+// foundCluster makes a federation of a coordinator and an officer.
+func (l *life) foundCluster() {
 	l.write("pass", "many voices, one song\n")
 	l.configureCoordinator("127.0.0.1:1")
 	l.startCoordinator(func(_ context.Context, cfg coordinator.Config, deps coordinator.Deps) error {
@@ -205,6 +205,11 @@ func (l *life) found() {
 	l.choir("credential request officer --name olga --out ./olga.csr --context ./olga")
 	l.choir("credential create officer --request ./olga.csr --out ./olga.crt %s", lifeRoot)
 	l.choir("credential install ./olga.crt --context ./olga --from ./ops")
+}
+
+// found adds four shops with rows.
+func (l *life) found() {
+	l.foundCluster()
 	l.writeSchema()
 	for i, variant := range []string{"float32", "float32", "float32", "int8"} {
 		s := &lifeShop{name: fmt.Sprint("n", i+1)}

@@ -30,6 +30,7 @@ var lifeOperations = []lifeOperation{
 	{"train with few bits", 1, func(l *life) bool {
 		return l.submit("compression: {bits: 11, rounding: stochastic}")
 	}},
+	{"train privately on a window", 2, (*life).submitWindowed},
 	{"pin the peers", 1, (*life).pinPeers},
 	{"require masks", 1, (*life).requireMasks},
 	{"wait", 4, (*life).wait},

@@ -41,7 +41,7 @@ func restoreStream(s *Store, magic string, stream []byte) error {
 	if err := c.readBackup(bytes.NewReader(append([]byte(magic), stream...))); err != nil {
 		return err
 	}
-	return c.commit()
+	return c.commitRestore(s)
 }
 
 func TestMalformedBlocksAreRefused(t *testing.T) {

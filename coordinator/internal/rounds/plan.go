@@ -22,7 +22,7 @@ func (rs *Rounds) plan(
 ) (*choirv1.OpenRound, error) {
 	began := rs.Config.Now()
 	for look := 5 * time.Millisecond; ; look = min(2*look, 100*time.Millisecond) {
-		s := rs.Replica.State()
+		s := rs.Today(rs.Replica.State())
 		j := s.Jobs[name]
 		if !HasWork(j) {
 			return nil, fmt.Errorf("plan job %s, which does not run: %w", name, state.ErrStale)

@@ -312,7 +312,7 @@ func endJob(job, end, reason string, term uint64) *choirv1.Command {
 // pauses before the next attempt.
 func (rs *Rounds) handleFailure(ctx context.Context, term uint64, job string, cause error) {
 	var err error
-	s := rs.Replica.State()
+	s := rs.Today(rs.Replica.State())
 	r := s.Jobs[job].Active()
 	var reason *abandonError
 	switch {

@@ -8,6 +8,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/jobspec"
+	"choir.example/privacy/dp"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -18,6 +19,9 @@ import (
 type spentError struct{ reason string }
 
 func (e *spentError) Error() string { return e.reason }
+
+// Today returns a state as it judges rounds that open now: the day decides the windows of jobs.
+func (rs *Rounds) Today(s *state.State) *state.State { return s.On(dp.DayOf(rs.Config.Now())) }
 
 // checkBudgets returns a spentError if budgets ran out in the middle of a job, and the other nodes
 // are too few. A node that is away counts if it was heard lately. So does any other at first,

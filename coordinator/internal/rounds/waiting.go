@@ -161,8 +161,12 @@ func rivals(
 // WaitReason says what a job's next round lacks. It is empty if the round lacks nothing.
 func WaitReason(s *state.State, j *state.Job, all Sightings) string {
 	spec, kind, more := next(j)
-	if !more || s.BudgetSpent(j) != "" || s.AwaitsApproval(j) || s.LacksMasks(j) != "" {
+	spent := s.BudgetSpent(j)
+	if !more || spent != "" && spec.EveryMs == 0 || s.AwaitsApproval(j) || s.LacksMasks(j) != "" {
 		return ApprovalReason(s, j)
+	}
+	if spent != "" {
+		return "waits for spent days to leave its window: " + spent
 	}
 	a := attend(s, j.Name, spec, kind, all)
 	want, least := int(spec.Goal), int(spec.MinimumCohort)

@@ -1,0 +1,339 @@
+package main
+
+import (
+	"flag"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"choir.example/cmd/choir/internal/jobfile"
+	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/fedavg"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/slow"
+	"choir.example/model"
+	"choir.example/model/data"
+	"choir.example/model/task"
+	"choir.example/node/store"
+)
+
+var (
+	dailyDays   = flag.Int("daily-days", 24, "days of TestDailyPrivateJob; 730 is the full test")
+	dailyWindow = flag.Int("daily-window", 3, "its window in days; 30 is the full test")
+	dailyRows   = flag.Int("daily-rows", 100, "rows that each of its shops gets a day")
+	dailySeed   = flag.Uint64("daily-seed", 1, "seed of its data")
+	dailyKeys   = flag.String("daily-keys", "", "further keys of its privacy, each after a comma")
+)
+
+const (
+	dailyCap   = 8
+	dailyShops = 3
+	dailyHeld  = 12_000 // rows for public validation, and for the last model's AUC
+	aDay       = 24 * time.Hour
+)
+
+// A private job runs every day under a cap, while the coordinator and a shop are lost and restored.
+// A count that reads no ledger finds no row above the cap. With the full window the last model is
+// nearly as good as that of the same job without privacy.
+//
+// Machines run once a day until the job rests, because idle seconds cost more than rounds.
+func TestDailyPrivateJob(t *testing.T) {
+	slow.Proof(t)
+	private := runDaily(t, true)
+	most := private.mostEpsilon()
+	t.Logf("%d days: %d runs, %d rows counted, most epsilon of a row %.4f, AUC %.4f", *dailyDays,
+		private.runs, len(private.read), most, private.auc)
+	if most > dailyCap || most < dailyCap-.5 {
+		t.Errorf("the most that a row has spent is %.4f, want just below %d", most, dailyCap)
+	}
+	if want := *dailyDays - 4*private.restores - 1; private.runs < want {
+		t.Errorf("%d runs, want at least %d", private.runs, want)
+	}
+	if *dailyWindow < 30 {
+		return
+	}
+	plain := runDaily(t, false)
+	if t.Logf("without privacy: AUC %.4f", plain.auc); private.auc < plain.auc-.03 {
+		t.Errorf("the private model is %.4f worse, want at most .03", plain.auc-private.auc)
+	}
+}
+
+// daily is a federation with a daily job.
+type daily struct {
+	*life
+	private  bool
+	privacy  fedavg.Privacy
+	header   string
+	sessions []string
+
+	read map[dailyRow]dailyReads
+	runs int
+	auc  float64
+}
+
+// dailyRow is a row of a shop, on whichever machine and under whichever name the shop runs.
+type dailyRow struct {
+	shop int
+	key  string
+}
+
+// dailyReads counts the updates that left a shop while a row was in their window.
+type dailyReads struct{ statistics, trainings int }
+
+func runDaily(t *testing.T, private bool) (d *daily) {
+	synctest.Test(t, func(t *testing.T) {
+		d = &daily{life: newLife(t, *dailySeed), private: private, read: map[dailyRow]dailyReads{}}
+		defer d.end()
+		if fault := faultOf(d.run); fault != nil {
+			t.Fatalf("%s\n%s", fault.text, strings.Join(d.story[max(len(d.story)-20, 0):], "\n"))
+		}
+	})
+	return d
+}
+
+func (d *daily) run() {
+	d.generate()
+	d.found()
+	for day := range *dailyDays {
+		morning := time.Now()
+		for i, s := range d.shops {
+			d.switchOn(s)
+			d.export(i, day)
+		}
+		if day == 0 {
+			d.submit()
+		}
+		d.awaitRest(day)
+		for i, s := range d.shops {
+			d.count(i, morning)
+			s.stop()
+			s.node = nil
+		}
+		if day == *dailyDays-1 {
+			break
+		}
+		d.night(day)
+	}
+	d.measure()
+	d.choir("audit export ./bundle")
+	d.choir("audit verify ./bundle --root %s", d.root)
+}
+
+// generate makes the sessions of all days, and gives their schema a key.
+func (d *daily) generate() {
+	n := dailyHeld + *dailyDays**dailyRows*dailyShops
+	d.choir("data generate shop --to ./shop --seed %d --sessions %d --users %d", d.seed, n, n/8)
+	file, err := os.ReadFile(d.path("shop/sessions.csv"))
+	d.must(err)
+	lines := slices.Collect(strings.Lines(string(file)))
+	d.header, lines = lines[0], lines[1:]
+	var held []string
+	for i, line := range lines {
+		if (i+1)*dailyHeld/n > len(held) {
+			held = append(held, line)
+		} else {
+			d.sessions = append(d.sessions, line)
+		}
+	}
+	d.rng.Shuffle(len(held), func(i, j int) { held[i], held[j] = held[j], held[i] })
+	d.write("public.csv", "%s%s", d.header, strings.Join(held[:2000], ""))
+	d.write("test.csv", "%s%s", d.header, strings.Join(held[2000:], ""))
+	schema, err := os.ReadFile(d.path("shop/shop.yaml"))
+	d.must(err)
+	d.write("schema.yaml", "%s", strings.NewReplacer("[session, ", "[",
+		"columns:\n", "columns:\n  - {name: session, key: true}\n").Replace(string(schema)))
+}
+
+func (d *daily) found() {
+	d.foundCluster()
+	if d.private {
+		d.choir("cluster policy --epsilon %d --context ./olga", dailyCap)
+	}
+	for i := range dailyShops {
+		d.shops = append(d.shops, &lifeShop{})
+		d.install(d.shops[i], fmt.Sprint("n", i+1))
+		d.choir("data schema --config ./%s.yaml ./schema.yaml", d.shops[i].name)
+	}
+}
+
+// install gives a shop a new machine.
+func (d *daily) install(s *lifeShop, name string) {
+	*s = lifeShop{name: name}
+	policy := ""
+	if d.private {
+		policy = fmt.Sprintf("policy: {epsilon: %d}\n", dailyCap)
+	}
+	d.write(name+".yaml", "name: %[1]s\ndir: %[1]s\n%s", name, policy)
+	d.switchOn(s)
+	s.stop()
+	s.node = nil
+}
+
+// submit submits the job with its default rounds. Without privacy it has as many, and its shops
+// keep only the rows of the window.
+func (d *daily) submit() {
+	const job = "name: daily\nschema: schema.yaml\nevery: 24h\nvalidation: public.csv\n" +
+		"student_rows: 64\nstudent_epochs: 1\n"
+	path := d.write("job.yaml", job+"window: %dd\nprivacy: {protect: example, epsilon: %d%s}\n",
+		*dailyWindow, dailyCap, *dailyKeys)
+	file, err := jobfile.Read(path, jobfile.Overrides{}, io.Discard)
+	d.must(err)
+	settings, err := jobspec.Settings(file.Spec)
+	d.must(err)
+	if d.privacy = settings.Privacy; !d.private {
+		d.write("job.yaml", job+"rounds: %d\n", file.Spec.Rounds)
+	}
+	d.choir("job submit ./job.yaml")
+}
+
+// export imports a shop's rows of the last three days, and deletes old ones.
+func (d *daily) export(shop, day int) {
+	var file strings.Builder
+	file.WriteString(d.header)
+	each := *dailyRows * dailyShops
+	for i := max(day-2, 0)*each + shop; i < (day+1)*each; i += dailyShops {
+		file.WriteString(d.sessions[i])
+	}
+	table, keep := d.shops[shop].node.Store(), time.Duration(*dailyWindow)*aDay-aDay/2
+	if d.private {
+		keep += 3 * aDay // the job must leave them out by itself
+	}
+	for _, old := range table.List() {
+		if time.Since(old.Time) > keep {
+			_, err := table.Delete(old.ID)
+			d.must(err)
+		}
+	}
+	_, err := table.Import(d.t.Context(), strings.NewReader(file.String()),
+		store.Source{Name: fmt.Sprint(day, ".csv")})
+	d.must(err)
+}
+
+// awaitRest waits until the job has run, or waits for its budget.
+func (d *daily) awaitRest(day int) {
+	for range 60 {
+		time.Sleep(2 * time.Second)
+		d.listJobs()
+		switch j := d.states["daily"]; {
+		case strings.Contains(j.Reason, "waits for an officer"):
+			d.choir("job approve daily --context ./olga")
+		case strings.Contains(j.Reason, "goes on at"):
+			d.runs++
+			return
+		case strings.Contains(j.Reason, "waits for spent days"):
+			d.t.Logf("day %d: %s", day, j.Reason)
+			return
+		}
+	}
+	d.t.Logf("day %d: %+v", day, d.states["daily"])
+}
+
+// count adds the updates in a shop's journal to the rows that were in their windows.
+func (d *daily) count(shop int, since time.Time) {
+	n := d.shops[shop].node
+	status, err := n.Status()
+	d.must(err)
+	var sent dailyReads
+	for _, update := range status.Sent {
+		if !update.Time.Before(since) && update.Kind == "statistics" {
+			sent.statistics++
+		} else if !update.Time.Before(since) {
+			sent.trainings++
+		}
+	}
+	if since.YearDay() != time.Now().YearDay() {
+		d.failf(ruleWorks, "a run lasted over midnight, which this count does not allow for")
+	}
+	rows, from := n.Store().Snapshot(), since.Truncate(aDay).AddDate(0, 0, 1-*dailyWindow).Unix()
+	defer rows.Close()
+	first, end := rows.Schema().Place("session")
+	d.must(rows.Scan(func(values data.Row, m *store.Meta) error {
+		if m.FirstSeen >= from {
+			row := dailyRow{shop, fmt.Sprint(values[first:end])}
+			was := d.read[row]
+			d.read[row] = dailyReads{was.statistics + sent.statistics, was.trainings + sent.trainings}
+		}
+		return nil
+	}))
+}
+
+// night lets a day pass. The coordinator is lost twice and a shop once, each two days after a
+// backup.
+func (d *daily) night(day int) {
+	at := func(eighths, later int) bool { return d.private && day == *dailyDays*eighths/8+later }
+	shop := d.shops[0]
+	switch {
+	case at(1, 0), at(6, 0):
+		d.backUp()
+	case at(1, 2), at(6, 2):
+		d.restore()
+	case at(4, 0):
+		d.choir("data backup ./rows.backup --config ./%s.yaml --passphrase-file ./pass", shop.name)
+	case at(4, 2):
+		d.choir("cluster revoke %s --yes", shop.name)
+		d.install(shop, "n1-again")
+		d.choir("data restore ./rows.backup --config ./%s.yaml --passphrase-file ./pass", shop.name)
+	}
+	d.stopCoordinator()
+	time.Sleep(aDay - 5*time.Second)
+	d.startCoordinator(nil)
+}
+
+// measure takes the AUC of the newest release on rows that no shop had.
+func (d *daily) measure() {
+	d.choir("model pull daily --variant float32 --to ./last.safetensors")
+	file, err := os.ReadFile(d.path("last.safetensors"))
+	d.must(err)
+	m, err := model.Decode(file)
+	d.must(err)
+	test, _, err := rowsfile.Open(d.path("test.csv"))
+	d.must(err)
+	defer test.Close()
+	var rows []data.Row
+	d.must(data.ReadCSV(test, "test.csv", m.Schema, func(_ int, row data.Row) error {
+		rows = append(rows, slices.Clone(row))
+		return nil
+	}))
+	e, err := task.EvaluateRows(m, rows, nil)
+	d.must(err)
+	d.auc = float64(task.Values(task.ByKind(data.Boolean), &e)[0]) / 1e6
+}
+
+// mostEpsilon returns the most that any row has spent, by an accountant of its own.
+func (d *daily) mostEpsilon() (most float64) {
+	p, seen := d.privacy, map[dailyReads]bool{}
+	for _, reads := range d.read {
+		if seen[reads] {
+			continue
+		}
+		seen[reads] = true
+		least := math.Inf(1)
+		for order := 1.5; order < 8; order += .1 {
+			gaussian := func(deviation float64) float64 { return order / 2 / deviation / deviation }
+			divergence := float64(reads.statistics)*(gaussian(20)+gaussian(p.StatisticsNoise)) +
+				float64(reads.trainings)*(gaussian(p.CountNoise)+
+					float64(p.Steps)*sampledDivergence(order, p.SampleRate, p.NoiseMultiplier))
+			// Balle et al. 2020, "Hypothesis Testing Interpretations and Renyi Differential Privacy"
+			least = min(least, divergence+math.Log(1-1/order)-math.Log(p.Delta*order)/(order-1))
+		}
+		most = max(most, least)
+	}
+	return most
+}
+
+// sampledDivergence integrates the Rényi divergence of one step of DP-SGD.
+func sampledDivergence(order, rate, deviation float64) float64 {
+	const step = .01
+	moment := 0.
+	for z := -30.; z < 30; z += step {
+		ratio := 1 - rate + rate*math.Exp(z/deviation-.5/deviation/deviation)
+		moment += math.Exp(order*math.Log(ratio)-z*z/2) * step / math.Sqrt(2*math.Pi)
+	}
+	return math.Log(moment) / (order - 1)
+}

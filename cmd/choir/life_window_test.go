@@ -1,0 +1,37 @@
+package main
+
+import (
+	"fmt"
+	"time"
+)
+
+// submitWindowed trains with differential privacy on the last days, which only a key allows. A shop
+// that takes part must show what those days have spent, and nothing for rows to come.
+func (l *life) submitWindowed() bool {
+	name, user := fmt.Sprint("j", l.taken[len(l.taken)-1].number), ""
+	if l.kind.label == nil {
+		user = ", user: customer"
+	}
+	masks := pick(l, "", ", updates: masked", ", updates: masked, noise: shared")
+	l.write("job.yaml", "name: %s\nschema: schema-%d.yaml\nrounds: 2\npublish: none\nwindow: 2d\n"+
+		"privacy: {protect: example, epsilon: 2%s%s}\n", name, l.growth(), user, masks)
+	if _, ok := l.try("job submit ./job.yaml"); !ok {
+		return false
+	} else if !l.keyed() {
+		l.failf(rulePrinted, "job %s has a window and no key", name)
+	}
+	l.jobs[name] = lifeJob{growth: l.growth(), masked: masks != ""}
+	l.mostlyApprove(name)
+	l.settle()
+	for _, s := range l.running() {
+		status, err := s.node.Status()
+		l.must(err)
+		for _, sent := range status.Sent {
+			if p := status.Spent; sent.Job == name && (p == nil || len(p.Periods) == 0 ||
+				p.Periods[len(p.Periods)-1].Last != sent.Time.UTC().Format(time.DateOnly) || p.NewRows > 0) {
+				l.failf(rulePrinted, "%s sent %+v, and has spent %+v", s.name, sent, p)
+			}
+		}
+	}
+	return true
+}
