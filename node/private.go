@@ -46,7 +46,7 @@ func (private) admit(w *trainer, job *choirv1.JobSpec, p fedavg.Privacy) error {
 	a, entered := w.ledger.read().Jobs[accountKey(job)]
 	if !entered {
 		_, round := w.charges(job, p, w.today())
-		if round.price = round.rest; job.EveryMs > 0 { // only the rows of later days pay it all
+		if round.price = round.rest; p.Window > 0 && job.EveryMs > 0 { // only the rows of later days pay it all
 			round.days = dp.Window{From: round.days.To, To: round.days.To + 1}
 		}
 		return w.ledger.affords(round, w.policy)

@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/fedavg"
@@ -45,21 +46,25 @@ const (
 // Machines run once a day until the job rests, because idle seconds cost more than rounds.
 func TestDailyPrivateJob(t *testing.T) {
 	slow.Proof(t)
-	private := runDaily(t, true)
+	var private, plain *daily
+	t.Run("job", func(t *testing.T) {
+		t.Run("private", func(t *testing.T) { private = runDaily(t, true) })
+		if *dailyWindow >= 30 {
+			t.Run("plain", func(t *testing.T) { plain = runDaily(t, false) })
+		}
+	})
+	if t.Failed() || private == nil {
+		return
+	}
 	most := private.mostEpsilon()
-	t.Logf("%d days: %d runs, %d rows counted, most epsilon of a row %.4f, AUC %.4f", *dailyDays,
-		private.runs, len(private.read), most, private.auc)
+	t.Logf("%d days: %d rows counted, most epsilon of a row %.4f", *dailyDays, len(private.read), most)
 	if most > dailyCap || most < dailyCap-.5 {
 		t.Errorf("the most that a row has spent is %.4f, want just below %d", most, dailyCap)
 	}
 	if want := *dailyDays - 4*private.restores - 1; private.runs < want {
 		t.Errorf("%d runs, want at least %d", private.runs, want)
 	}
-	if *dailyWindow < 30 {
-		return
-	}
-	plain := runDaily(t, false)
-	if t.Logf("without privacy: AUC %.4f", plain.auc); private.auc < plain.auc-.03 {
+	if plain != nil && private.auc < plain.auc-.03 {
 		t.Errorf("the private model is %.4f worse, want at most .03", plain.auc-private.auc)
 	}
 }
@@ -87,12 +92,14 @@ type dailyRow struct {
 type dailyReads struct{ statistics, trainings int }
 
 func runDaily(t *testing.T, private bool) (d *daily) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		d = &daily{life: newLife(t, *dailySeed), private: private, read: map[dailyRow]dailyReads{}}
 		defer d.end()
 		if fault := faultOf(d.run); fault != nil {
 			t.Fatalf("%s\n%s", fault.text, strings.Join(d.story[max(len(d.story)-20, 0):], "\n"))
 		}
+		t.Logf("%d runs, AUC %.4f", d.runs, d.auc)
 	})
 	return d
 }
@@ -122,13 +129,22 @@ func (d *daily) run() {
 	}
 	d.measure()
 	d.choir("audit export ./bundle")
-	d.choir("audit verify ./bundle --root %s", d.root)
+	d.offline("audit verify ./bundle --root %s", d.root)
+}
+
+// offline runs a command that takes no context.
+func (d *daily) offline(format string, args ...any) {
+	line := strings.ReplaceAll(fmt.Sprintf(format, args...), "./", d.dir+"/")
+	var talk strings.Builder
+	if run(d.t.Context(), strings.Fields(line), &cli.Terminal{Out: &talk, Err: &talk}) != exitOK {
+		d.failf(ruleWorks, "choir %s: %s", line, &talk)
+	}
 }
 
 // generate makes the sessions of all days, and gives their schema a key.
 func (d *daily) generate() {
 	n := dailyHeld + *dailyDays**dailyRows*dailyShops
-	d.choir("data generate shop --to ./shop --seed %d --sessions %d --users %d", d.seed, n, n/8)
+	d.offline("data generate shop --to ./shop --seed %d --sessions %d --users %d", d.seed, n, n/8)
 	file, err := os.ReadFile(d.path("shop/sessions.csv"))
 	d.must(err)
 	lines := slices.Collect(strings.Lines(string(file)))

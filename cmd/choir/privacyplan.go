@@ -58,7 +58,7 @@ func (c *privacyPlan) Run(ctx context.Context, t *cli.Terminal) error {
 	cfg := simulate.RunConfig{Seed: c.Seed, Loader: experimentfile.NewLoader(t)}
 	x, err := experimentfile.Flags{Experiment: c.Job}.Read()
 	if err != nil && isThere(c.Job) {
-		x, err = c.experimentOfJob(cfg)
+		x, err = c.experimentOfJob(cfg, t.Err)
 	}
 	if err != nil {
 		return err
@@ -83,7 +83,9 @@ func (c *privacyPlan) Run(ctx context.Context, t *cli.Terminal) error {
 }
 
 // experimentOfJob returns the job as an experiment: on --data, or on built-in rows of its schema.
-func (c *privacyPlan) experimentOfJob(cfg simulate.RunConfig) (x simulate.Experiment, err error) {
+func (c *privacyPlan) experimentOfJob(
+	cfg simulate.RunConfig, talk io.Writer,
+) (x simulate.Experiment, err error) {
 	job, err := jobfile.Read(c.Job, jobfile.Overrides{}, io.Discard)
 	if err != nil {
 		return x, err
@@ -92,7 +94,7 @@ func (c *privacyPlan) experimentOfJob(cfg simulate.RunConfig) (x simulate.Experi
 	if err != nil {
 		return x, err
 	}
-	rounds := job.Spec.Rounds
+	rounds, window := job.Spec.Rounds, s.Privacy.Window
 	named, n := job.Named()
 	if defaults.Apply(&named) && named.Recommend == "" {
 		s, rounds = &named, n // defaults differ with and without privacy
@@ -100,6 +102,11 @@ func (c *privacyPlan) experimentOfJob(cfg simulate.RunConfig) (x simulate.Experi
 	x = simulate.Experiment{Name: job.Spec.Name, Rounds: int(rounds), Head: s.Head, Inputs: s.Inputs,
 		Architecture: s.Architecture, Local: s.Local, Strategy: named.Strategy, Robust: s.Robust,
 		Compression: s.Compression, Privacy: s.Privacy}
+	if x.Privacy.Window = window; window > 0 {
+		x.Rounds = int(jobspec.RoundsOfRow(job.Spec))
+		fmt.Fprintf(talk, "choir: note: %s\nchoir: note: simulating the %d rounds that read one row, "+
+			"with the data as one window; the noise is that of each run\n", job.WindowNote(), x.Rounds)
+	}
 	if x.Cohort.Nodes = int(job.Spec.Goal); c.Data != "" {
 		x.Data.Schema = job.SchemaFile
 		return x, nil

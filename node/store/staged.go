@@ -81,11 +81,14 @@ func (u *upsert) mergeFile(ctx context.Context, file *stagedRows, done *Imported
 			"and still count twice; delete the earlier imports, and import their files again",
 			copies, strings.Join(u.index.Columns, ", "))
 	}
-	switch {
-	case u.left() == 0:
+	if u.left() == 0 {
 		c.dropImport(staged.record.ID)
 		return nil, u.index.flush()
-	case u.left() == file.rows && u.returning.Len() == 0:
+	}
+	switch first, err := u.index.firstOfNew(staged.now); {
+	case err != nil:
+		return nil, err
+	case u.left() == file.rows && u.returning.Len() == 0 && first == staged.now:
 		return staged.record, u.indexAll(file)
 	}
 	// A copy fills its blocks. Deleting the other rows could leave very many small ones.

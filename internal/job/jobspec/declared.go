@@ -91,5 +91,7 @@ func Evaluated(spec *choirv1.JobSpec) []parts.Part {
 		parts.Setting("canary", spec.CanaryPercent > 0, parts.Evaluations),
 		parts.Setting("stop_early", spec.Patience > 0, parts.Evaluations),
 		best,
+		parts.Setting("every", spec.EveryMs > 0 && Declare(spec).Privacy.Window == 0, parts.Rereading).
+			Or("add a window, such as window: 30d"),
 	}
 }

@@ -24,14 +24,11 @@ func RoundsOfRow(spec *choirv1.JobSpec) int64 {
 	return int64(runs) * int64(rounds)
 }
 
-// CheckWindow refuses a window that a job cannot have, and a private job that recurs without one.
-// Apply refuses by it, so its rules must never change.
+// CheckWindow refuses a window that a job cannot have. Apply refuses by it, so its rules must never
+// change.
 func CheckWindow(spec *choirv1.JobSpec) error {
 	p := Declare(spec).Privacy
 	switch {
-	case p.Window == 0 && p.Protects() && spec.EveryMs > 0:
-		return setting.Errorf("every", " would spend the privacy budget of the same rows again and "+
-			"again; add a window, such as window: 30d, or leave every out")
 	case p.Window == 0:
 	case !p.Protects():
 		return setting.Errorf("window", " divides a privacy budget, and the job has none; set "+

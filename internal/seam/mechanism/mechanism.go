@@ -98,7 +98,7 @@ var (
 	plain = Kind{Noise: "none", Promise: func(Privacy) string { return "no differential privacy" },
 		Part: parts.Part{Role: parts.Protection, Key: "privacy", Name: "a job without protection",
 			Offers: parts.Evaluations | parts.ExactMetrics | parts.Histograms | parts.Epochs |
-				parts.OwnSteps}}
+				parts.OwnSteps | parts.Rereading}}
 	// Nodes send no evaluations: noise that hides one row would be far larger than the gates.
 	private = Kind{Noise: "gaussian", Start: UncoveredStart, Promise: promise,
 		Part: parts.Part{Role: parts.Protection, Key: "privacy", Name: "differential privacy",

@@ -52,6 +52,7 @@ const (
 	OwnLengths
 	OwnSteps
 	OneGradient
+	Rereading
 	end
 )
 
@@ -79,6 +80,7 @@ var traits = []struct {
 	{OwnLengths, Encoding, "updates whose length depends on a node's rows"},
 	{OwnSteps, Protection, "steps that a node takes and rounds by itself"},
 	{OneGradient, Strategy, "updates that are plain gradients, weighted by examples"},
+	{Rereading, Protection, "rows that can be read again without end"},
 }
 
 // Part is a family, protection, strategy or encoding, or a setting of a job.
