@@ -109,6 +109,7 @@ var arrows = map[string][]string{
 	"node/store/internal/overlap":  {"node/store/internal/sorter"},
 	"node/internal/compare":        {"internal", "model", "fedavg", "node/internal/examples"},
 	"node/internal/examples":       {"internal", "model", "fedavg", "node/store"},
+	"node/internal/heads":          {"internal", "privacy", "proto"},
 	"node/internal/masking":        {"internal", "privacy", "proto"},
 	"node/internal/orders":         {"internal", "privacy", "proto"},
 	"node/internal/retention":      {"internal", "node/store", "node/inference"},

@@ -41,6 +41,7 @@ var freshnessOf = map[string]freshness{
 	choirv1.Nodes_GetRelease_FullMethodName: asIs, // a release never changes
 
 	choirv1.Successions_Succeed_FullMethodName: command,
+	choirv1.Heads_Prove_FullMethodName:         asIs, // a majority signed it, and nodes notice an old one
 
 	choirv1.Masking_Exchange_FullMethodName: unlessDoubted,
 

@@ -40,6 +40,7 @@ var roles = map[string][]seal.Role{
 	choirv1.Nodes_GetRelease_FullMethodName: {seal.RoleNode},
 
 	choirv1.Successions_Succeed_FullMethodName: {seal.RoleNode},
+	choirv1.Heads_Prove_FullMethodName:         {seal.RoleNode},
 
 	choirv1.Masking_Exchange_FullMethodName: {seal.RoleNode},
 

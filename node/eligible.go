@@ -67,6 +67,9 @@ func onBattery(dir string) bool {
 
 // rests explains why the node takes no tasks now. It returns an empty string if it does.
 func (n *Node) rests() string {
+	if fork := n.witness.Fork(); fork != "" { // a task does not show which history approved it
+		return fork
+	}
 	if h, _ := parseHours(n.cfg.Hours); !h.contains(n.deps.Now().Local()) {
 		return fmt.Sprintf("it is outside this node's hours, %s", n.cfg.Hours)
 	}

@@ -136,6 +136,10 @@ func (m *metrics) observe(n *Node) {
 	gauge("choir_node_root_expiry_timestamp_seconds",
 		"When the federation's root ends, in seconds since 1970.", nil,
 		func() float64 { return float64(n.id.trusted().NotAfter.Unix()) })
+	gauge("choir_node_audit_head_records", "Records under the newest verified head of the audit log.",
+		nil, func() float64 { return float64(n.witness.Records()) })
+	gauge("choir_node_audit_fork", "1 if this node has seen a fork of the audit log.", nil,
+		func() float64 { return float64(min(len(n.witness.Fork()), 1)) })
 	gauge("choir_node_updates_waiting", "Updates that are kept until there is an answer about them.",
 		nil, func() float64 {
 			names, _ := n.spool.names()

@@ -22,6 +22,7 @@ import (
 	"choir.example/internal/leaf/scrape"
 	"choir.example/node/inference"
 	"choir.example/node/internal/examples"
+	"choir.example/node/internal/heads"
 	"choir.example/node/internal/masking"
 	"choir.example/node/internal/orders"
 	"choir.example/node/internal/retention"
@@ -47,6 +48,7 @@ type Node struct {
 
 	keeper   *retention.Keeper
 	orders   *orders.Follower
+	witness  *heads.Witness
 	sessions *masking.Sessions
 	journal  *journal
 	worths   *worths
@@ -162,6 +164,9 @@ func (n *Node) open(box *seal.Box) (err error) {
 		return err
 	}
 	if err := n.openSessions(box); err != nil {
+		return err
+	}
+	if err := n.openWitness(); err != nil {
 		return err
 	}
 	if err := n.openOrders(); err != nil {

@@ -7,7 +7,6 @@ import (
 
 	"choir.example/internal/wire/rpc"
 	"choir.example/node/internal/orders"
-	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -16,17 +15,19 @@ import (
 func (n *Node) openOrders() error {
 	n.orders = &orders.Follower{Node: n.id.name, Key: n.id.key, Log: n.deps.Log, Now: n.deps.Now,
 		Roots: n.id.roots.lineage, Sync: n.client.syncOrders,
-		Committed: func(proof []byte) (audit.Record, error) { return n.id.proven(proof, n.deps.Now()) },
+		Committed: n.witnessed,
 		Obey:      map[string]orders.Handler{}}
 	n.client.revoked = n.orders.Inquire
 	return n.orders.Open(n.cfg.Dir, n.box)
 }
 
-// followOrders obeys orders until ctx ends or the returned function is called.
+// followOrders obeys orders, and follows the heads that prove them, until ctx ends or the returned
+// function is called.
 func (n *Node) followOrders(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	wg.Go(func() { n.orders.Run(ctx) })
+	wg.Go(func() { n.witness.Run(ctx) })
 	return func() {
 		cancel()
 		wg.Wait()

@@ -98,6 +98,7 @@ func (n *Node) hear(ctx context.Context, req *choirv1.PollRequest, reply *choirv
 	n.updateRoster(ctx, reply)
 	n.updateOfficers(reply.Officers)
 	n.orders.Hear(reply.Orders)
+	n.witness.Hear(reply.Head)
 	n.client.setAddresses(reply.Addresses)
 	n.offers.take(req.Versions, reply, n.id.roster.version())
 	n.measure(reply.Canaries)

@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"choir.example/internal/leaf/blob"
 	"choir.example/model"
@@ -75,7 +74,7 @@ func (n *Node) adopt(ctx context.Context, ref *choirv1.ReleaseRef) error {
 	rollback := false
 	err := n.client.release(ctx, ref, func(answer *choirv1.Release, address string) (err error) {
 		rollback = answer.From > 0
-		if rel, err = n.id.committed(answer.Proof, ref, n.deps.Now()); err != nil {
+		if rel, err = n.committed(ctx, answer.Proof, ref); err != nil {
 			n.complain(ref, "a coordinator did not prove that the release was committed", "address", address,
 				"error", err)
 		}
@@ -146,13 +145,13 @@ func (n *Node) variantOf(rel *audit.Released) (*audit.Variant, error) {
 // committed returns the record of a release. The proof must show that the record is in the log
 // signed by a majority of the coordinators in the node's roster, which a single coordinator cannot
 // forge.
-func (id *identity) committed(
-	proof []byte, ref *choirv1.ReleaseRef, now time.Time,
+func (n *Node) committed(
+	ctx context.Context, proof []byte, ref *choirv1.ReleaseRef,
 ) (*audit.Released, error) {
 	if len(proof) == 0 {
 		return nil, errors.New("there is no proof that the release was committed")
 	}
-	record, err := id.proven(proof, now)
+	record, err := n.witnessed(ctx, proof)
 	if err != nil {
 		return nil, fmt.Errorf("the proof of the release is wrong: %w", err)
 	}
@@ -161,23 +160,6 @@ func (id *identity) committed(
 		return nil, fmt.Errorf("the proof is for another record: %s", record.Kind())
 	}
 	return rel, nil
-}
-
-// proven returns the record of a proof under a head that a majority of the node's roster signed.
-func (id *identity) proven(proof []byte, now time.Time) (audit.Record, error) {
-	p, err := audit.DecodeProof(proof)
-	if err != nil {
-		return nil, err
-	}
-	roster, ok := id.roster.latest()
-	if !ok {
-		return nil, errors.New("there is no roster yet to verify it")
-	}
-	record, err := p.Verify(roster, id.trusted(), now)
-	if err != nil {
-		return nil, clockError(err, now)
-	}
-	return record, nil
 }
 
 // install saves a verified model file and uses it. It refuses a model that does worse here than the

@@ -51,6 +51,9 @@ func (n *Node) report() *choirv1.NodeReport {
 	if why := n.releaseTrouble(); why != nil {
 		r.Trouble = why.public
 	}
+	if n.witness.Fork() != "" {
+		r.Trouble = "it has seen a fork of the audit log"
+	}
 	if n.server == nil {
 		return r
 	}

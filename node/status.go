@@ -34,6 +34,9 @@ type Status struct {
 	Memory  int64 `json:"memory"` // bytes that it stays within
 	// which rows it leaves out, and what sets the limit
 	Cuts []string `json:"cuts,omitempty"`
+	// records under the newest head of the audit log that the node has verified
+	HeadRecords uint64 `json:"head_records,omitempty"`
+	Fork        string `json:"fork,omitempty"` // the fork of that log that it has seen, and what to do
 	// damage in the store, and what to do
 	Damaged string                 `json:"damaged,omitempty"`
 	Resting string                 `json:"resting,omitempty"` // why the node takes no tasks now
@@ -97,7 +100,7 @@ func (n *Node) Status() (*Status, error) {
 	}
 	s.Expiry, s.Erasing = n.keeper.Expiries(), n.tables.Erasing()
 	s.Tables, s.OnlyModels = n.tables.List(), n.cfg.models()
-	s.Rows = rowsOf(s.Tables)
+	s.Rows, s.HeadRecords, s.Fork = rowsOf(s.Tables), n.witness.Records(), n.witness.Fork()
 	budget := n.trainer.examples.Budget()
 	s.Memory = budget.Memory
 	tables, _ := n.tables.All() // Damaged names the others

@@ -6,9 +6,13 @@ import (
 	"sync/atomic"
 	"time"
 
+	"choir.example/node/internal/heads"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 )
 
 // trust is what a running node remembers about following the coordinators. All but refusal belongs
@@ -161,4 +165,58 @@ func (n *Node) warnOnce(message string, err error) {
 		n.trustWarning = err.Error()
 		n.deps.Log.Warn(message, "error", err)
 	}
+}
+
+// openWitness reads the heads of the audit log that the node has seen.
+func (n *Node) openWitness() error {
+	n.witness = &heads.Witness{Log: n.deps.Log, Now: n.deps.Now, Roots: n.id.roots.lineage,
+		Roster: n.id.roster.latest, Ask: n.client.proveHead}
+	return n.witness.Open(n.cfg.Dir)
+}
+
+// ReadHeads returns the heads of the audit log that the node in a directory has seen. The node may
+// run. The error wraps os.ErrNotExist if it has seen none.
+func ReadHeads(dir string) (audit.KeptHeads, error) { return heads.Read(dir) }
+
+// witnessed returns the record of a proof, if a majority of the node's roster signed its head and
+// that head belongs to the history that the node knows.
+func (n *Node) witnessed(ctx context.Context, proof []byte) (audit.Record, error) {
+	p, err := audit.DecodeProof(proof)
+	if err != nil {
+		return nil, err
+	}
+	roster, ok := n.id.roster.latest()
+	if !ok {
+		return nil, errors.New("there is no roster yet to verify it")
+	}
+	now := n.deps.Now()
+	record, err := p.Verify(roster, n.id.trusted(), now)
+	if err != nil {
+		return nil, clockError(err, now)
+	}
+	order, isOrder := record.(*audit.Order)
+	if isOrder && order.Action == audit.OrderRecall &&
+		errors.Is(n.client.reachability.check(), errRevoked) {
+		return record, nil // a revoked node gets no consistency proofs, and must still drop a model
+	}
+	if err := n.witness.Admit(ctx, p.Head, isOrder); err != nil {
+		return nil, err
+	}
+	return record, nil
+}
+
+// proveHead asks one coordinator after the other, once each, until take accepts the reply. That is
+// nil if a coordinator does not know the call.
+func (c *client) proveHead(
+	ctx context.Context, req *choirv1.ProveHeadRequest, take func(*choirv1.ProveHeadReply) error,
+) error {
+	return c.once(ctx, &route{}, func(ctx context.Context, l *link) error {
+		return l.call(ctx, callTimeout, always, func(ctx context.Context, _ *watchdog) error {
+			reply, err := choirv1.NewHeadsClient(l.conn).Prove(ctx, req)
+			if err != nil && status.Code(err) != codes.Unimplemented {
+				return err
+			}
+			return take(reply)
+		})
+	})
 }

@@ -135,6 +135,7 @@ type service struct {
 	blob    func(*choirv1.BlobRequest, choirv1.Nodes_GetBlobServer) error
 	release func(*choirv1.ReleaseRequest) (*choirv1.Release, error)
 	masking choirv1.MaskingServer
+	more    func(*grpc.Server) // registers further services
 }
 
 func (s *service) Enrol(ctx context.Context, r *choirv1.EnrolRequest) (*choirv1.EnrolReply, error) {
@@ -213,6 +214,9 @@ func (p *testFederation) serve(address string, cred *seal.Credential, root *seal
 	server := grpc.NewServer(append(rpc.Server(), grpc.Creds(credentials.NewTLS(config)))...)
 	choirv1.RegisterNodesServer(server, s)
 	choirv1.RegisterEnrolmentServer(server, s)
+	if s.more != nil {
+		s.more(server)
+	}
 	if s.masking != nil {
 		choirv1.RegisterMaskingServer(server, s.masking)
 	}

@@ -5,8 +5,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
+	"time"
 
+	"choir.example/cmd/choir/internal/auditreport"
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/clock"
 	"choir.example/privacy/audit"
@@ -25,6 +28,7 @@ type auditCommand struct {
 type verifyCommand struct {
 	Bundle string `arg:"" help:"The bundle file." type:"path"`
 	Root   string `help:"Fingerprint of the federation's root: 64 hex digits. Without it the command only checks that the bundle agrees with itself." placeholder:"FINGERPRINT"`
+	Since  string `help:"An older bundle, or a file from choir node head: check that this bundle extends it." placeholder:"OLD" type:"path"`
 	Output string `short:"o" help:"Output format: ${enum}." enum:"table,json" default:"table"`
 }
 
@@ -32,10 +36,14 @@ type verifyCommand struct {
 func (verifyCommand) Help() string {
 	return `Checks the certificates up to the root, the Merkle tree, the signatures of a majority of the
 coordinators, and that the counts of each closed round follow from its accepted batches.
-Certificates must be valid now. It exits 0 only if all checks pass under the given root. It does
-not recompute sums or models, because a bundle does not contain them.
+It exits 0 only if all checks pass under the given root. It does not recompute sums or models,
+because a bundle does not contain them.
 
-Example: choir audit verify run.bundle --root $(cat root.fingerprint)`
+Certificates are judged at the log's last date, so a bundle outlasts them. That date is the
+signers' claim. --since compares the log with a head that was kept elsewhere: the log extends it,
+or a restore that the root signed explains the difference, or the command fails, as for a fork.
+
+Example: choir audit verify run.bundle --root $(cat root.fingerprint) --since last-year.bundle`
 }
 
 // Run verifies the bundle.
@@ -49,8 +57,12 @@ func (c *verifyCommand) Run(t *cli.Terminal) error {
 	if err != nil {
 		return cli.WithHint(fmt.Errorf("read bundle: %w", err), "choir audit export FILE writes one")
 	}
+	since, err := c.compare(&r)
+	if err != nil {
+		return err
+	}
 	if c.Output == "json" {
-		err = c.json(t, r)
+		err = c.json(t, r, since)
 	} else {
 		err = c.table(t, r)
 	}
@@ -59,6 +71,12 @@ func (c *verifyCommand) Run(t *cli.Terminal) error {
 		return err
 	case r.Self:
 		return cli.WithHint(fmt.Errorf("self-consistent only: the bundle agrees with itself, but nothing shows which federation it is from"), "give the root's fingerprint with --root")
+	case hasVerdict(since, audit.VerdictFork):
+		return cli.WithHint(fmt.Errorf("%s and %s show a fork of the audit log", c.Bundle, c.Since),
+			"keep both files: they prove that coordinators signed two histories")
+	case hasVerdict(since, audit.VerdictBehind):
+		return cli.WithHint(fmt.Errorf("%s does not extend %s", c.Bundle, c.Since),
+			"give the older file to --since; if a fresh export fails too, records were dropped")
 	}
 	return cli.WithHint(fmt.Errorf("%s does not verify: %s", c.Bundle, failures(r)),
 		"do not rely on this bundle: export it again, and compare the root's fingerprint with one from another source")
@@ -71,6 +89,35 @@ func (c *verifyCommand) verify(root string) (audit.Report, error) {
 	}
 	defer file.Close()
 	return audit.VerifyFile(file, root, clock.Now())
+}
+
+// compare adds a check for each head in the file of --since, if the bundle itself has passed.
+func (c *verifyCommand) compare(r *audit.Report) ([]audit.Comparison, error) {
+	if c.Since == "" || !r.OK && !r.Self {
+		return nil, nil
+	}
+	bundle, err := os.ReadFile(c.Bundle)
+	if err != nil {
+		return nil, fmt.Errorf("read bundle: %w", err)
+	}
+	older, err := os.ReadFile(c.Since)
+	var all []audit.Comparison
+	if err == nil {
+		all, err = audit.Since(bundle, older)
+	}
+	if err != nil {
+		return nil, cli.WithHint(fmt.Errorf("compare with %s: %w", c.Since, err),
+			"--since takes a file of this federation, from choir audit export or choir node head")
+	}
+	for _, x := range all {
+		r.Checks = append(r.Checks, audit.Check{Name: "since", OK: x.OK(), Detail: x.Detail})
+		r.OK, r.Self = r.OK && x.OK(), r.Self && x.OK()
+	}
+	return all, nil
+}
+
+func hasVerdict(all []audit.Comparison, verdict string) bool {
+	return slices.ContainsFunc(all, func(c audit.Comparison) bool { return c.Verdict == verdict })
 }
 
 // failures names the checks that failed.
@@ -102,7 +149,7 @@ func (c *verifyCommand) table(t *cli.Terminal, r audit.Report) error {
 	return err
 }
 
-func (c *verifyCommand) json(t *cli.Terminal, r audit.Report) error {
+func (c *verifyCommand) json(t *cli.Terminal, r audit.Report, since []audit.Comparison) error {
 	type check struct {
 		Name   string `json:"name"`
 		OK     bool   `json:"ok"`
@@ -113,10 +160,17 @@ func (c *verifyCommand) json(t *cli.Terminal, r audit.Report) error {
 		checks = append(checks, check(x))
 	}
 	roots, officers := append([]audit.RootReport{}, r.Roots...), append([]string{}, r.Officers...)
-	return json.NewEncoder(t.Out).Encode(map[string]any{
+	out := map[string]any{
 		"ok": r.OK, "self_consistent_only": r.Self, "cluster": r.Cluster, "records": r.Records,
 		"rounds": r.Rounds, "checks": checks,
 		"roots": roots, "officers": officers,
 		"spending": spendingOfReport(r), "delta": r.Delta,
-	})
+	}
+	if !r.AsOf.IsZero() {
+		out["as_of"], out["as_of_basis"] = r.AsOf.Format(time.DateOnly), auditreport.SignersClaim
+	}
+	if since != nil {
+		out["since"] = since
+	}
+	return json.NewEncoder(t.Out).Encode(out)
 }

@@ -157,6 +157,10 @@ func TestAuditVerifyJSON(t *testing.T) {
 		} `json:"checks"`
 		Roots    []audit.RootReport `json:"roots"`
 		Officers []string           `json:"officers"`
+		AsOf     string             `json:"as_of"`
+		Basis    string             `json:"as_of_basis"`
+		Spending []any              `json:"spending"`
+		Delta    float64            `json:"delta"`
 	}
 	for name, test := range map[string]struct {
 		args   []string
@@ -165,10 +169,10 @@ func TestAuditVerifyJSON(t *testing.T) {
 		checks int
 	}{
 		"verified": {[]string{file, "--root", root}, exitOK,
-			object{OK: true, Cluster: "shop", Records: 1}, 5},
-		"self-consistent": {[]string{file}, exitFail, object{Self: true, Cluster: "shop", Records: 1}, 5},
+			object{OK: true, Cluster: "shop", Records: 1}, 6},
+		"self-consistent": {[]string{file}, exitFail, object{Self: true, Cluster: "shop", Records: 1}, 6},
 		"another root": {[]string{file, "--root", strings.Repeat("0", 64)}, exitFail,
-			object{Cluster: "shop", Records: 1}, 5},
+			object{Cluster: "shop", Records: 1}, 6},
 		"no bundle": {[]string{text}, exitFail, object{}, 1},
 	} {
 		out, errs, code := choir(t, append([]string{"audit", "verify", "-o", "json"}, test.args...)...)
@@ -182,11 +186,12 @@ func TestAuditVerifyJSON(t *testing.T) {
 			t.Errorf("%s: more than one object: %v", name, err)
 		}
 		if len(got.Checks) != test.checks || got.Checks[0].Name != "format" ||
-			got.Checks[0].OK != (test.checks == 5) || got.Checks[0].Detail == "" {
+			got.Checks[0].OK != (test.checks == 6) || got.Checks[0].Detail == "" {
 			t.Errorf("%s: checks %+v", name, got.Checks)
 		}
 		if got.OK != test.want.OK || got.Self != test.want.Self || got.Cluster != test.want.Cluster ||
-			got.Records != test.want.Records || got.Rounds != 0 {
+			got.Records != test.want.Records || got.Rounds != 0 ||
+			(got.AsOf != "" && got.Basis == "signers' claim") != (got.Records > 0) {
 			t.Errorf("%s: %+v, want %+v", name, got, test.want)
 		}
 	}

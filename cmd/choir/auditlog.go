@@ -9,6 +9,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 
 	"choir.example/cmd/choir/internal/auditreport"
 	"choir.example/cmd/choir/internal/cli"
@@ -25,6 +26,7 @@ type auditLog struct {
 	bundle  []byte
 	records []audit.Record
 	root    string // fingerprint
+	asOf    string // its last day
 }
 
 // fetchAuditLog fetches the log. It is an error if the log does not verify.
@@ -57,7 +59,8 @@ func fetchAuditLogFrom(
 
 // verifiedLog verifies and decodes a bundle. name is for errors.
 func verifiedLog(name string, b []byte, root string) (*auditLog, error) {
-	if r := audit.Verify(b, root, clock.Now()); !r.OK {
+	r := audit.Verify(b, root, clock.Now())
+	if !r.OK {
 		return nil, fmt.Errorf("%s does not verify: %s", name, failures(r))
 	}
 	bundle, err := audit.DecodeBundle(b)
@@ -65,7 +68,7 @@ func verifiedLog(name string, b []byte, root string) (*auditLog, error) {
 		return nil, err
 	}
 	records, err := bundle.Decoded()
-	return &auditLog{b, records, root}, err
+	return &auditLog{b, records, root, r.AsOf.Format(time.DateOnly)}, err
 }
 
 // auditRounds is `choir audit rounds`.

@@ -43,7 +43,7 @@ func (c *auditReport) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	r := auditreport.New(log.records, c.From, c.To)
-	r.Root = log.root
+	r.Root, r.AsOf, r.AsOfBasis = log.root, log.asOf, auditreport.SignersClaim
 	path := cmp.Or(c.Out, "privacy-report.html")
 	if c.Out != "" || !c.JSON() {
 		page, err := r.HTML()
@@ -56,6 +56,9 @@ func (c *auditReport) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, r)
+	}
+	if c.Bundle != "" {
+		fmt.Fprintf(t.Out, "%s verifies as of %s, by the %s\n", c.Bundle, r.AsOf, r.AsOfBasis)
 	}
 	_, err = fmt.Fprintf(t.Out, "%s: %s, %s, %s\n",
 		path, cli.Count(len(r.Jobs), "job"), cli.Count(len(r.Nodes), "node"),

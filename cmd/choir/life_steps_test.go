@@ -58,6 +58,7 @@ var lifeOperations = []lifeOperation{
 	{"switch a node", 3, (*life).switchNode},
 	{"slow and cut a line", 1, (*life).slowLine},
 	{"replace the coordinator", 1, (*life).replaceCoordinator},
+	{"compare heads", 2, (*life).compareHeads},
 	{"back up", 2, (*life).backUp},
 	{"restore", 1, (*life).restore},
 }

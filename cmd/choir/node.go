@@ -33,6 +33,7 @@ type nodeCommand struct {
 	Status nodeStatus `cmd:"" help:"Show the node's status, and what left this machine."`
 	Ready  nodeReady  `cmd:"" help:"Check whether the node is ready, for probes."`
 	Reseal nodeReseal `cmd:"" help:"Seal the node's keys in another way."`
+	Head   nodeHead   `cmd:"" help:"Write the signed head of the audit log that the node has seen."`
 
 	Fingerprint nodeFingerprint `cmd:"" help:"Print the line by which peers pin this node."`
 }

@@ -129,6 +129,8 @@ func printNode(t *cli.Terminal, s *node.Status) error {
 		state = "runs, but is not ready: " + s.NotReady
 	case s.Running && s.Doing != "":
 		state = "runs: " + s.Doing
+	case s.Running && s.Fork != "":
+		state = "runs, and does not train"
 	case s.Running && s.Resting != "":
 		state = "runs, rests: " + s.Resting
 	case s.Running:
@@ -148,6 +150,9 @@ func printNode(t *cli.Terminal, s *node.Status) error {
 	}
 	if s.Damaged != "" {
 		fmt.Fprintln(t.Out, "damaged:", s.Damaged)
+	}
+	if s.Fork != "" {
+		fmt.Fprintln(t.Out, s.Fork)
 	}
 	printHidden(t.Out, s.Expiry)
 	if s.Erasing {

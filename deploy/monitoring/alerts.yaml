@@ -121,6 +121,13 @@ groups:
           summary: The store of node {{ $labels.instance }} is damaged
           description: choir node status on that machine names the rows and the cure.
 
+      - alert: ChoirAuditFork
+        expr: choir_node_audit_fork > 0
+        labels: {severity: critical}
+        annotations:
+          summary: Node {{ $labels.instance }} has seen a fork of the audit log
+          description: It has stopped training. Save the evidence with choir node head, and tell the privacy officer.
+
       # The usual rate is that of the hours in which the node ran. The model must be a day old.
       - alert: ChoirManyAlerts
         expr: >-

@@ -41,7 +41,8 @@ type history struct {
 	updates  map[[32]byte]bool
 	closed   int // number of closed rounds
 	masked   maskedTotals
-	restored uint64   // number of the last restore, 0 without one
+	restored uint64 // number of the last restore, 0 without one
+	dates    dates
 	before   [][]byte // records before the present one
 
 	protocol uint32               // last recorded protocol version, 0 without one
@@ -104,6 +105,7 @@ func (h *history) apply(r Record) error {
 	if err := kinds[r.Kind()].apply(h, r); err != nil {
 		return err
 	}
+	h.dates.read(len(h.before), r)
 	h.ledger.Read(r)
 	h.previous = r
 	h.masked.add(r)

@@ -19,10 +19,12 @@ type Report struct {
 	OK bool // whether every check passed and the root matches the fingerprint
 	// whether every check passed, but without a fingerprint to compare the root with: the bundle is
 	// only self-consistent
-	Self     bool
-	Cluster  string
-	Records  int
-	Rounds   int // closed rounds
+	Self    bool
+	Cluster string
+	Records int
+	Rounds  int // closed rounds
+	// the log's last date, at which the signers were judged. It is their own claim.
+	AsOf     time.Time
 	Checks   []Check
 	Roots    []RootReport // the federation's roots, oldest first, according to the records
 	Officers []string     // SHA-256 of the public keys of present officers
@@ -67,8 +69,10 @@ func printable(s string) string {
 // lead from each root to the next, which it certified, and the head is signed under the last one.
 //
 // Coordinators' certificates must have been valid at the time in the record that names them. Those
-// of the signers must also be valid now, because a head contains no time by which an old signature
-// could be judged.
+// of the signers must also be valid at the log's last date, so a bundle outlasts them. The signers
+// chose that date: whoever gets a majority's keys, even expired ones, can sign another past. Only
+// a head that was kept elsewhere rules that out; see Since. The time now decides nothing: the
+// report only remarks on a date that lies after it.
 func Verify(file []byte, fingerprint string, now time.Time) Report {
 	var r Report
 	b, err := DecodeBundle(file)
@@ -90,7 +94,10 @@ func Verify(file []byte, fingerprint string, now time.Time) Report {
 	if h.masked.groups > 0 && err == nil {
 		r.add("masks", nil, h.masked.String())
 	}
-	r.signatures(b, h, now)
+	r.signatures(b, h)
+	if r.AsOf = h.dates.latest; err == nil {
+		r.add("date", h.dates.err, h.dates.describe(now))
+	}
 	holds := !slices.ContainsFunc(r.Checks, func(c Check) bool { return !c.OK })
 	r.OK, r.Self = holds && fingerprint != "", holds && fingerprint == ""
 	return r
@@ -168,19 +175,19 @@ func checkTree(b *Bundle) error {
 	return nil
 }
 
-func (r *Report) signatures(b *Bundle, h *history, now time.Time) {
+func (r *Report) signatures(b *Bundle, h *history) {
 	if h.genesis == nil {
 		r.add("signatures", errors.New("there is no valid genesis record to check them against"), "")
 		return
 	}
 	r.Cluster = printable(h.genesis.Cluster)
-	r.add("signatures", checkSignatures(b, h, now),
+	r.add("signatures", checkSignatures(b, h),
 		fmt.Sprintf("%d of %d coordinators signed the head", len(b.Head.Signatures), len(h.voters)))
 }
 
 // checkSignatures checks that a majority of the present coordinators signed the head. The bundle
 // must contain exactly the signers' chains, as recorded.
-func checkSignatures(b *Bundle, h *history, now time.Time) error {
+func checkSignatures(b *Bundle, h *history) error {
 	g, sigs := h.genesis, b.Head.Signatures
 	if !bytes.Equal(g.Root, b.Root) || g.Cluster != b.Head.Cluster {
 		return errors.New("genesis, head and root certificate do not name one federation")
@@ -192,7 +199,7 @@ func checkSignatures(b *Bundle, h *history, now time.Time) error {
 		return errors.New("signers are not in order, or one signed twice")
 	}
 	for i, sig := range sigs {
-		if err := checkSigner(b, h, sig, b.Chains[i], now); err != nil {
+		if err := checkSigner(b, h, sig, b.Chains[i]); err != nil {
 			return fmt.Errorf("signature of %s: %w", sig.Signer, err)
 		}
 	}
@@ -203,7 +210,7 @@ func checkSignatures(b *Bundle, h *history, now time.Time) error {
 	return nil
 }
 
-func checkSigner(b *Bundle, h *history, sig Signature, chain Chain, now time.Time) error {
+func checkSigner(b *Bundle, h *history, sig Signature, chain Chain) error {
 	own, ok := h.voters[sig.Signer]
 	if !ok {
 		return errors.New("the signer is not a coordinator")
@@ -211,8 +218,8 @@ func checkSigner(b *Bundle, h *history, sig Signature, chain Chain, now time.Tim
 	if chain.Name != sig.Signer || !slices.EqualFunc(chain.Certificates, own, bytes.Equal) {
 		return errors.New("its certificate is not the recorded one")
 	}
-	if _, err := seal.VerifyChain(chain.Certificates, h.root, now); err != nil {
-		return err
+	if _, err := seal.VerifyChain(chain.Certificates, h.root, h.dates.latest); err != nil {
+		return fmt.Errorf("at the log's last date, %s: %w", h.dates.latest.Format(time.DateTime), err)
 	}
 	if !seal.Verify(h.keys[sig.Signer], DomainHead, b.Head.Message(), sig.Signature) {
 		return seal.ErrSignature

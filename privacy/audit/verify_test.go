@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"choir.example/internal/leaf/race"
 	"choir.example/internal/leaf/slow"
@@ -32,7 +31,7 @@ func TestFingerprintDecides(t *testing.T) {
 		"the beginning of ours": {f.root.Fingerprint()[:63], false, false, "the bundle's root is "},
 	} {
 		r := Verify(file, c.fingerprint, noon)
-		if r.OK != c.ok || r.Self != c.self || len(r.Checks) != 5 || r.Checks[1].Name != "root" ||
+		if r.OK != c.ok || r.Self != c.self || len(r.Checks) != 6 || r.Checks[1].Name != "root" ||
 			!strings.HasPrefix(r.Checks[1].Detail, c.want) {
 			t.Errorf("%s: %+v", name, r)
 		}
@@ -148,36 +147,6 @@ func TestSignatures(t *testing.T) {
 		if c.want == "" && len(names) > 0 || c.want != "" &&
 			(!slices.Equal(names, []string{"signatures"}) || details != c.want) {
 			t.Errorf("%s: failed are %v: %s; want %q", c.name, names, details, c.want)
-		}
-	}
-}
-
-// The signers' certificates must be valid when the bundle is verified, because a head has no time
-// of its own.
-func TestSignersMustBeValidNow(t *testing.T) {
-	f := found(t, 1, "a", "b", "c")
-	f.genesis.Coordinators[1].Chain = f.certify(seal.RoleCoordinator, "b", f.keys["b"], time.Hour)
-	story := f.story()
-	for _, c := range []struct {
-		at      time.Time
-		signers []string
-		want    string
-	}{
-		{noon, []string{"a", "b"}, ""},
-		{noon.Add(time.Hour), []string{"a", "b"}, ""},
-		{noon.Add(time.Hour + time.Second), []string{"a", "b"},
-			"signature of b: b, valid from 2026-03-01 11:55:00 to 2026-03-01 13:00:00: expired or not valid yet"},
-		// the certificate of a coordinator that did not sign may have expired
-		{noon.Add(time.Hour + time.Second), []string{"a", "c"}, ""},
-		{noon.Add(month + time.Second), []string{"a", "c"}, "signature of a: a, valid from"},
-		{noon.Add(-time.Hour), []string{"a", "c"}, "signature of a: root: shop, valid from"},
-	} {
-		names, details := failed(Verify(f.bundle(story, c.signers...).Encode(), f.root.Fingerprint(),
-			c.at))
-		if c.want == "" && len(names) > 0 || c.want != "" &&
-			(!slices.Equal(names, []string{"signatures"}) || !strings.HasPrefix(details, c.want)) {
-			t.Errorf("signed by %v, verified at %v: failed are %v: %s; want %q",
-				c.signers, c.at, names, details, c.want)
 		}
 	}
 }

@@ -39,7 +39,7 @@ type Follower struct {
 	Now   func() time.Time
 	Roots func() seal.Lineage
 	// Committed returns the record of a proof, if a majority of the present coordinators signed it.
-	Committed func(proof []byte) (audit.Record, error)
+	Committed func(ctx context.Context, proof []byte) (audit.Record, error)
 	// Sync calls one coordinator after the other, until take accepts a reply.
 	Sync func(ctx context.Context, req *choirv1.SyncOrdersRequest,
 		take func(*choirv1.SyncOrdersReply) error) error
@@ -214,7 +214,7 @@ func (f *Follower) step(ctx context.Context, req *choirv1.SyncOrdersRequest, rep
 	var got []delivery
 	held := false
 	err := f.Sync(ctx, req, func(reply *choirv1.SyncOrdersReply) error {
-		read, err := f.read(req, reply)
+		read, err := f.read(ctx, req, reply)
 		if err != nil {
 			return err
 		}
@@ -245,13 +245,13 @@ func (f *Follower) step(ctx context.Context, req *choirv1.SyncOrdersRequest, rep
 
 // read returns the orders of a reply, if a majority has signed them.
 func (f *Follower) read(
-	req *choirv1.SyncOrdersRequest, reply *choirv1.SyncOrdersReply,
+	ctx context.Context, req *choirv1.SyncOrdersRequest, reply *choirv1.SyncOrdersReply,
 ) (got []delivery, _ error) {
 	if len(reply.Orders) == 0 && lacks(req.Known, reply.News) {
 		return nil, errors.New("a coordinator tells of an order and does not send it")
 	}
 	for _, p := range reply.Orders {
-		record, err := f.Committed(p.Proof)
+		record, err := f.Committed(ctx, p.Proof)
 		if err != nil {
 			return nil, fmt.Errorf("a coordinator did not prove an order: %w", err)
 		}

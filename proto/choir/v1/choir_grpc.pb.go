@@ -2668,6 +2668,114 @@ var Successions_ServiceDesc = grpc.ServiceDesc{
 }
 
 const (
+	Heads_Prove_FullMethodName = "/choir.v1.Heads/Prove"
+)
+
+// HeadsClient is the client API for Heads service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// Heads shows nodes that the audit log only grows.
+type HeadsClient interface {
+	// Prove returns a head that a majority has signed, and how it extends older ones.
+	Prove(ctx context.Context, in *ProveHeadRequest, opts ...grpc.CallOption) (*ProveHeadReply, error)
+}
+
+type headsClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewHeadsClient(cc grpc.ClientConnInterface) HeadsClient {
+	return &headsClient{cc}
+}
+
+func (c *headsClient) Prove(ctx context.Context, in *ProveHeadRequest, opts ...grpc.CallOption) (*ProveHeadReply, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ProveHeadReply)
+	err := c.cc.Invoke(ctx, Heads_Prove_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// HeadsServer is the server API for Heads service.
+// All implementations must embed UnimplementedHeadsServer
+// for forward compatibility.
+//
+// Heads shows nodes that the audit log only grows.
+type HeadsServer interface {
+	// Prove returns a head that a majority has signed, and how it extends older ones.
+	Prove(context.Context, *ProveHeadRequest) (*ProveHeadReply, error)
+	mustEmbedUnimplementedHeadsServer()
+}
+
+// UnimplementedHeadsServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedHeadsServer struct{}
+
+func (UnimplementedHeadsServer) Prove(context.Context, *ProveHeadRequest) (*ProveHeadReply, error) {
+	return nil, status.Error(codes.Unimplemented, "method Prove not implemented")
+}
+func (UnimplementedHeadsServer) mustEmbedUnimplementedHeadsServer() {}
+func (UnimplementedHeadsServer) testEmbeddedByValue()               {}
+
+// UnsafeHeadsServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to HeadsServer will
+// result in compilation errors.
+type UnsafeHeadsServer interface {
+	mustEmbedUnimplementedHeadsServer()
+}
+
+func RegisterHeadsServer(s grpc.ServiceRegistrar, srv HeadsServer) {
+	// If the following call panics, it indicates UnimplementedHeadsServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&Heads_ServiceDesc, srv)
+}
+
+func _Heads_Prove_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ProveHeadRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(HeadsServer).Prove(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Heads_Prove_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(HeadsServer).Prove(ctx, req.(*ProveHeadRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// Heads_ServiceDesc is the grpc.ServiceDesc for Heads service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var Heads_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "choir.v1.Heads",
+	HandlerType: (*HeadsServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "Prove",
+			Handler:    _Heads_Prove_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
+	Metadata: "choir/v1/choir.proto",
+}
+
+const (
 	Peers_Propose_FullMethodName   = "/choir.v1.Peers/Propose"
 	Peers_PutBlob_FullMethodName   = "/choir.v1.Peers/PutBlob"
 	Peers_FetchBlob_FullMethodName = "/choir.v1.Peers/FetchBlob"

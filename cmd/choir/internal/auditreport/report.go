@@ -29,6 +29,9 @@ type Report struct {
 	From    string `json:"from,omitempty"`
 	To      string `json:"to,omitempty"`
 
+	AsOf      string `json:"as_of,omitempty"`       // the log's last day; the caller sets it
+	AsOfBasis string `json:"as_of_basis,omitempty"` // what that day rests on
+
 	Policy    []Event `json:"policy"` // all changes up to the period's end
 	Jobs      []*Job  `json:"jobs"`
 	Nodes     []Node  `json:"nodes"`
@@ -36,6 +39,9 @@ type Report struct {
 	Incidents []Event `json:"incidents"`
 	Deleted   []Event `json:"deleted"`
 }
+
+// SignersClaim is the basis of a log's last date: nobody but its signers vouches for it.
+const SignersClaim = "signers' claim"
 
 // Event is one record in words.
 type Event struct {

@@ -1,0 +1,103 @@
+package node
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"choir.example/internal/leaf/protocol"
+	"choir.example/node/internal/nodetest"
+	"choir.example/privacy/audit"
+	"choir.example/privacy/seal"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/grpc"
+)
+
+// forker is a coordinator that signs and proves whichever log it has at the moment.
+type forker struct {
+	choirv1.UnimplementedHeadsServer
+	*publisher
+	log audit.Log
+}
+
+func (f *forker) head() audit.Head {
+	h := audit.Head{Cluster: "test", Size: f.log.Size(), Root: f.log.Root()}
+	h.Signatures = []audit.Signature{{Signer: "c1",
+		Signature: seal.Sign(f.coordinators["c1"].Key, audit.DomainHead, h.Message())}}
+	return h
+}
+
+// proof proves the last record.
+func (f *forker) proof() []byte {
+	p, _ := f.log.Prove(f.log.Size()-1, f.head())
+	return p.Encode()
+}
+
+func (f *forker) Prove(
+	_ context.Context, req *choirv1.ProveHeadRequest,
+) (*choirv1.ProveHeadReply, error) {
+	reply := &choirv1.ProveHeadReply{Head: f.head().Encode(), Protocol: protocol.V3}
+	for _, size := range req.Sizes {
+		p, _ := f.log.ProvePrefix(size, f.head())
+		prefix := &choirv1.LogPrefix{Size: size, Root: p.Root[:]}
+		for _, hash := range p.Path {
+			prefix.Path = append(prefix.Path, hash[:])
+		}
+		reply.Prefixes = append(reply.Prefixes, prefix)
+	}
+	return reply, nil
+}
+
+func TestNodeRefusesTheOtherHistoryAndGoesOnServing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, f := newTestFederation(t, "test"), &forker{publisher: newPublisher()}
+		s := f.service()
+		s.more = func(server *grpc.Server) { choirv1.RegisterHeadsServer(server, f) }
+		s.release = func(*choirv1.ReleaseRequest) (*choirv1.Release, error) {
+			return &choirv1.Release{Proof: f.proof()}, nil
+		}
+		f.coordinators["c1"] = p.coordinator("c1", s)
+		n := p.follower(f.publisher, t.TempDir(), "c1")
+		n.metrics.observe(n)
+		release := func(version uint64) bool {
+			f.log = f.log.Append(audit.Encode(f.add(t, nodetest.Model(t, "toy", 1), version)))
+			return n.follow(t.Context(), ref("toy", version))
+		}
+		first := release(1)
+		early := f.log
+		if !first || !release(2) || n.rests() != "" {
+			t.Fatalf("one history: %s", p.log)
+		}
+
+		f.log = early
+		if release(3) {
+			t.Error("a release of the other history is taken")
+		}
+		f.log = f.log.Append(audit.Encode(&audit.Order{Action: audit.OrderRecall}))
+		if _, err := n.orders.Committed(t.Context(), f.proof()); err == nil ||
+			!strings.Contains(err.Error(), "does not extend") {
+			t.Errorf("an order of the other history: %v", err)
+		}
+		serves(t, n, nodetest.Model(t, "toy", 1), 2)
+		status, err := n.Status()
+		if err != nil || !strings.Contains(status.Fork, "choir node head") || status.HeadRecords != 2 {
+			t.Errorf("status: %+v, %v", status, err)
+		}
+		if !n.request(nil).Resting || n.beforeWork(t.Context(), &choirv1.Task{}) == nil {
+			t.Error("the node trains")
+		}
+		if strings.Count(p.log.String(), "the audit log forked") != 1 {
+			t.Errorf("the log does not tell of the fork once: %s", p.log)
+		}
+		families, err := n.metrics.registry.Gather()
+		forked := false
+		for _, m := range families {
+			forked = forked || m.GetName() == "choir_node_audit_fork" && m.Metric[0].Gauge.GetValue() == 1
+		}
+		if !forked {
+			t.Errorf("no metric tells of the fork: %v", err)
+		}
+	})
+}
