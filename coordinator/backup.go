@@ -11,6 +11,7 @@ import (
 	"maps"
 	"slices"
 
+	"choir.example/coordinator/internal/blobs"
 	"choir.example/coordinator/state"
 	"choir.example/internal/wire/rpc"
 	"choir.example/privacy/seal"
@@ -40,7 +41,7 @@ func (c upkeepService) Backup(req *choirv1.BackupRequest, stream choirv1.Upkeep_
 	defer c.upkeep.past.hold(append(lastingBlobs(s), keptModels(s)...))() // rounds go on meanwhile
 	w := bufio.NewWriterSize(chunkWriter{stream.Send}, rpc.ChunkBytes)
 	err = writeBackup(w, s,
-		func(id state.Digest) ([]byte, error) { return c.blobs.Get(stream.Context(), id) })
+		func(id state.Digest) (*blobs.Reader, error) { return c.blobs.Open(stream.Context(), id) })
 	if err == nil {
 		err = w.Flush()
 	}
@@ -88,7 +89,7 @@ func (w chunkWriter) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-func writeBackup(w io.Writer, s *state.State, get func(state.Digest) ([]byte, error)) error {
+func writeBackup(w io.Writer, s *state.State, open func(state.Digest) (*blobs.Reader, error)) error {
 	if _, err := io.WriteString(w, backupMagic); err != nil {
 		return err
 	}
@@ -96,29 +97,30 @@ func writeBackup(w io.Writer, s *state.State, get func(state.Digest) ([]byte, er
 	if err := s.Write(&packed); err != nil {
 		return err
 	}
-	if err := writePart(w, packed.Bytes()); err != nil {
+	if err := writePart(w, &packed, int64(packed.Len())); err != nil {
 		return err
 	}
 	needed := lastingBlobs(s)
 	for i, id := range append(needed, keptModels(s)...) {
-		body, err := get(id)
+		blob, err := open(id)
 		if err != nil && i < len(needed) {
 			return fmt.Errorf("blob %v: %w", id, err)
 		}
 		if err != nil {
 			continue // only live blobs are sure to be on some coordinator
 		}
-		if err := writePart(w, body); err != nil {
-			return err
+		err = writePart(w, blob, blob.Size())
+		if blob.Close(); err != nil {
+			return fmt.Errorf("blob %v: %w", id, err)
 		}
 	}
 	return nil
 }
 
-func writePart(w io.Writer, body []byte) error {
-	_, err := w.Write(binary.BigEndian.AppendUint64(nil, uint64(len(body))))
+func writePart(w io.Writer, body io.Reader, size int64) error {
+	_, err := w.Write(binary.BigEndian.AppendUint64(nil, uint64(size)))
 	if err == nil {
-		_, err = w.Write(body)
+		_, err = io.CopyN(w, body, size)
 	}
 	return err
 }

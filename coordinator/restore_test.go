@@ -231,7 +231,8 @@ func TestBackupOfManyChunks(t *testing.T) {
 	}}, rpc.ChunkBytes)
 	var want bytes.Buffer
 	for i := range byte(10) {
-		if err := writePart(io.MultiWriter(w, &want), bytes.Repeat([]byte{i}, 100_000)); err != nil {
+		part := bytes.NewReader(bytes.Repeat([]byte{i}, 100_000))
+		if err := writePart(io.MultiWriter(w, &want), part, part.Size()); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -21,9 +21,10 @@ var (
 )
 
 // Three rounds of FedAvg take at most 5 times the model on the coordinator, and 4 times on a node.
-// Much smaller models miss that, as the programs need some memory of their own.
+// Much smaller models miss that, as the programs need some memory of their own. The other jobs must
+// only stay within their estimates.
 //
-//	go test ./live -run 'TestLargeModel' -parameters 50000000 -v -timeout 1h
+//	go test ./live -run 'TestLargeModel/(plain|adaptive)' -parameters 50000000 -v -timeout 1h
 func TestLargeModel(t *testing.T) {
 	if *largeParameters == 0 {
 		t.Skip("needs -parameters N; 50 million take some minutes")
@@ -35,13 +36,19 @@ func TestLargeModel(t *testing.T) {
 		{"plain", "publish: none", true},
 		{"adaptive", "publish: none\ncompression: {codec: adaptive}", true},
 		{"release", "", false},
-		{"other", "publish: none\n" + *memoryJob, false},
+		{"scaffold", "publish: none\nstrategy: {name: scaffold}", false},
+		{"adam", "publish: none\nstrategy: {name: fedadam}\n" +
+			"local: {optimiser: {kind: adam}, learning_rate: 0.0001}", false},
+		{"median", "publish: none\nrobust: {rule: median}", false},
+		{"masked", "publish: none\nprivacy: {updates: masked}", false},
+		{"private", "publish: none\nprivacy: {protect: example, epsilon: 8}", false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			if c.name == "other" && *memoryJob == "" {
-				t.Skip("needs -job LINES")
+			rounds := 2
+			if c.bounded {
+				rounds = 3
 			}
-			coordinator, node := peaksOf(t, c.keys)
+			coordinator, node := peaksOf(t, rounds, c.keys)
 			if c.bounded && (coordinator > 5 || node > 4) {
 				t.Error("want at most 5 times the model on the coordinator, and 4 times on a node")
 			}
@@ -51,7 +58,7 @@ func TestLargeModel(t *testing.T) {
 
 // peaksOf runs a job of a large mlp, and returns the peaks of resident memory over the model's size.
 // They must lie within the estimates. A further node is too small, and so tells the nodes' estimate.
-func peaksOf(t *testing.T, keys string) (coordinator, node float64) {
+func peaksOf(t *testing.T, rounds int, keys string) (coordinator, node float64) {
 	s := newSite(t)
 	s.bootstrap()
 	var nodes []string
@@ -62,9 +69,9 @@ func peaksOf(t *testing.T, keys string) (coordinator, node float64) {
 	// The coordinator has opened its keys with 256 MiB of scrypt. Linux forgets that peak here.
 	write(t, fmt.Sprintf("/proc/%d/clear_refs", c1.cmd.Process.Pid), "5")
 	width := int(math.Sqrt(float64(*largeParameters))) - 12 // the rest is in the other layers
-	s.submitText("large", fmt.Sprintf("schema: shop.yaml\nrounds: 3\nduration: 20m\n"+
-		"minimum_cohort: %d\narchitecture: {name: mlp, hidden: [%d, %[2]d]}\n%s\n",
-		len(nodes), width, keys))
+	s.submitText("large", fmt.Sprintf("schema: shop.yaml\nrounds: %d\nduration: 20m\n"+
+		"minimum_cohort: %d\narchitecture: {name: mlp, hidden: [%d, %[3]d]}\n%s\n",
+		rounds, len(nodes), width, keys))
 	s.until(10*time.Minute, "memory: it needs about", "job", "show", "large")
 	if j := s.ended("large", time.Hour); j.State != "finished" {
 		t.Fatalf("%+v", j)

@@ -128,3 +128,19 @@ func TestLargeModelIsDeclined(t *testing.T) {
 		}
 	})
 }
+
+// A file may be much larger than the job says, if it has frozen tensors. Its first chunk tells.
+func TestLargeFileIsDeclined(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newTestFederation(t, "test")
+		p.serve("c1", p.certify("coordinator", "c1"), p.root, &service{
+			blob: func(_ *choirv1.BlobRequest, stream choirv1.Nodes_GetBlobServer) error {
+				return stream.Send(&choirv1.BlobChunk{Total: 100 << 20, Data: []byte{1}})
+			}})
+		n := p.node(t.TempDir(), func(cfg *Config, _ *Deps) { cfg.Memory = "48MiB" }, "c1")
+		_, err := n.fetchForTask(t.Context(), make([]byte, 32))
+		if got := declineFor(nil, err).Reason; !strings.HasSuffix(got, "323MiB and has 48MiB") {
+			t.Errorf("%q: %v", got, err)
+		}
+	})
+}

@@ -13,6 +13,8 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"choir.example/internal/leaf/memory"
 )
 
 const (
@@ -20,6 +22,7 @@ const (
 	stallTimeout = 5 * time.Second
 	fetchTimeout = 5 * time.Minute // without progress at any coordinator
 	maxBlob      = min(2<<30, math.MaxInt)
+	freeEvery    = 64 << 20 // bytes of a download, for programs that do not pace their collector
 )
 
 // download is a blob on its way. It resumes at any coordinator.
@@ -29,6 +32,7 @@ type download struct {
 	tail     []byte // what the blob probably ends with; that is fetched only if it does not
 	disk     partials
 	progress func(done, total uint64) // may be nil
+	fits     func(total int64) error  // refuses a large blob before its first byte; may be nil
 
 	route   route
 	giveUp  *time.Timer
@@ -59,7 +63,7 @@ func (c *client) fetch(ctx context.Context, d *download) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("fetch blob %x: %w", d.id, err)
 	}
-	freeIfLarge(len(d.body))
+	memory.Release(len(d.body))
 	return d.body, nil
 }
 
@@ -118,6 +122,9 @@ func (d *download) receive(ctx context.Context, w *watchdog) error {
 			if total = m.Total; m.Offset == 0 { // older coordinators ignore the offset
 				d.restart()
 			}
+			if err := d.admit(total); err != nil {
+				return &finalError{err}
+			}
 		}
 		if err := d.add(m.Data, total); err != nil {
 			return err
@@ -140,6 +147,13 @@ func (d *download) addTail(bytes int) bool {
 	return true
 }
 
+func (d *download) admit(total uint64) error {
+	if d.fits == nil || total < memory.Large || total > maxBlob {
+		return nil
+	}
+	return d.fits(int64(total))
+}
+
 // add appends a chunk.
 func (d *download) add(chunk []byte, total uint64) error {
 	size := uint64(len(d.body)) + uint64(len(chunk))
@@ -149,12 +163,14 @@ func (d *download) add(chunk []byte, total uint64) error {
 	case size > total || len(chunk) == 0 && size < total:
 		return fmt.Errorf("chunk of %d bytes after %d of %d", len(chunk), len(d.body), total)
 	case size <= uint64(cap(d.body)):
-	case size <= large:
-		d.body = append(make([]byte, 0, min(total, large)), d.body...)
+	case size <= memory.Large:
+		d.body = append(make([]byte, 0, min(total, memory.Large)), d.body...)
 	default: // so much has come that the size is believed
 		d.body = append(make([]byte, 0, total), d.body...)
 	}
-	freeIfLarge(len(d.body)%large + len(chunk)) // the chunks so far
+	if len(d.body)%freeEvery+len(chunk) >= freeEvery {
+		memory.Release(freeEvery) // the chunks so far
+	}
 	if d.body = append(d.body, chunk...); time.Since(d.wrote) > keepAfter && size < total {
 		d.save()
 	}

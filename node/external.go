@@ -13,7 +13,6 @@ import (
 	"time"
 
 	outside "choir.example/internal/job/trainer"
-	"choir.example/internal/leaf/memory"
 	"choir.example/model"
 )
 
@@ -178,8 +177,3 @@ func probeSaved(s *outside.Session) error {
 	}
 	return nil
 }
-
-const large = memory.Large
-
-// freeIfLarge returns unused memory to the system, after work on a model of that many bytes.
-func freeIfLarge(bytes int) { memory.Release(bytes) }

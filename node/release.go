@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"choir.example/internal/leaf/blob"
+	"choir.example/internal/leaf/memory"
 	"choir.example/model"
 	"choir.example/node/inference"
 	"choir.example/privacy/audit"
@@ -176,7 +177,7 @@ func (id *identity) committed(
 func (n *Node) install(
 	ctx context.Context, ref *choirv1.ReleaseRef, body []byte, variant string, rollback bool,
 ) error {
-	defer freeIfLarge(len(body))
+	defer memory.Release(len(body))
 	m, err := model.DecodeAny(body)
 	switch {
 	case err != nil:

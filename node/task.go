@@ -9,6 +9,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/encoding"
+	"choir.example/internal/leaf/memory"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -80,6 +81,10 @@ func (n *Node) fetchForTask(ctx context.Context, id []byte) ([]byte, error) {
 func (n *Node) downloadForTask(id []byte) *download {
 	d := &download{id: id, disk: n.partialsOf(ofTask),
 		progress: n.progress.in(choirv1.Stage_STAGE_DOWNLOADING)}
+	// The job does not tell how large a file's frozen tensors are. They are copied out of it.
+	d.fits = func(file int64) error {
+		return refusalOf(n.trainer.examples.Budget().CheckModel(2*file, 0))
+	}
 	d.progress(0, 0)
 	return d
 }
@@ -106,7 +111,7 @@ func (n *Node) perform(ctx context.Context, t *choirv1.Task) error {
 	if payload == nil || err != nil {
 		return err
 	}
-	defer freeIfLarge(len(payload))
+	defer memory.Release(len(payload))
 	got, err := n.deliver(ctx, t, h, payload, to)
 	if err != nil {
 		n.unanswered = true
@@ -154,8 +159,8 @@ func (n *Node) payload(ctx context.Context, t *choirv1.Task, h fedavg.Header) ([
 	if err != nil {
 		return nil, err
 	}
-	freeIfLarge(len(payload))
-	defer freeIfLarge(len(payload))
+	memory.Release(len(payload))
+	defer memory.Release(len(payload))
 	return payload, n.spool.put(h, payload)
 }
 
