@@ -89,7 +89,9 @@ func (w chunkWriter) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-func writeBackup(w io.Writer, s *state.State, open func(state.Digest) (*blobs.Reader, error)) error {
+func writeBackup(
+	w io.Writer, s *state.State, open func(state.Digest) (*blobs.Reader, error),
+) error {
 	if _, err := io.WriteString(w, backupMagic); err != nil {
 		return err
 	}

@@ -56,8 +56,8 @@ func TestLargeModel(t *testing.T) {
 	}
 }
 
-// peaksOf runs a job of a large mlp, and returns the peaks of resident memory over the model's size.
-// They must lie within the estimates. A further node is too small, and so tells the nodes' estimate.
+// peaksOf trains a large mlp, and returns the peaks of resident memory over the model's size.
+// They must lie within the estimates. A further node is too small, and so tells its estimate.
 func peaksOf(t *testing.T, rounds int, keys string) (coordinator, node float64) {
 	s := newSite(t)
 	s.bootstrap()

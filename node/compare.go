@@ -195,7 +195,7 @@ func (n *Node) trainAlone(ctx context.Context, name string) error {
 		return err
 	}
 	var alone *float64
-	need := footprint.Node(job.Algorithm, 1) + footprint.Evaluation(job.Algorithm)/2 // and the release
+	need := footprint.Node(job.Algorithm, 1) + footprint.Evaluation(job.Algorithm)/2 // and a release
 	if err = n.trainer.examples.Budget().CheckModel(need, 0); err == nil {
 		alone, err = compare.Alone(ctx, &job, spec.Seed, rows, n.aside(ctx))
 	}

@@ -78,11 +78,7 @@ func (rs *Rounds) jobNeed(j *state.Job) need {
 	if err != nil {
 		return need{} // its round says why
 	}
-	var file int64
-	if p.Network.IsExternal() {
-		file = rs.blobs.Size(j.Model)
-	}
-	return rs.needOf(p, file)
+	return rs.needOf(p, rs.blobs.Size(j.Model))
 }
 
 // isLarge reports whether a job's model is so large that each copy counts.

@@ -43,8 +43,8 @@ func offers(a *fedavg.Algorithm, t parts.Traits) bool {
 // Node is what a node needs for a training round, counted from 1.
 func Node(a *fedavg.Algorithm, round uint64) int64 {
 	s := sizesOf(a, round)
-	sending := 2 * s.update // integers and payload; then payload and envelope
-	if a.Counts(round) {
+	sending := 2 * s.update  // integers and payload; then payload and envelope
+	if s.trained < s.model { // only a delta takes the place of its model
 		sending += s.model
 	}
 	if mechanism.MasksOf(a.Privacy).On { // the held update, and a payload in a wider ring

@@ -33,7 +33,8 @@ func TestEstimatesCoverAllocations(t *testing.T) {
 		"feddyn"} {
 		all = append(all, fedavg.Settings{Strategy: fedavg.StrategySettings{Name: name}})
 	}
-	for _, kind := range []string{"gd", "momentum", "nesterov", "rmsprop", "adam", "adamw", "adagrad"} {
+	for _, kind := range []string{"gd", "momentum", "nesterov", "rmsprop", "adam", "adamw",
+		"adagrad"} {
 		all = append(all,
 			fedavg.Settings{Local: fedavg.LocalSettings{Optimiser: model.Optimiser{Kind: kind}}})
 	}
