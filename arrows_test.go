@@ -50,6 +50,8 @@ var arrows = map[string][]string{
 	"internal/job/protect":   {"fedavg", "model", "privacy/dp"},
 	"internal/job/trainer":   {"fedavg", "model"},
 	"internal/job/shadow":    {"fedavg", "model"},
+	"internal/job/traffic": {"internal/job/jobspec", "internal/job/shadow", "proto/choir/v1",
+		"fedavg", "model"},
 	"internal/job/jobspec": {"internal/job/encoding", "internal/job/protect", "proto/choir/v1",
 		"internal/job/stopping", "fedavg", "model"},
 

@@ -6,6 +6,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/job/defaults"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/traffic"
 	"choir.example/internal/leaf/protocol"
 )
 
@@ -16,7 +17,7 @@ func (s *Submission) BytesNote() string {
 	if err != nil || s.Spec.Rounds == 0 {
 		return ""
 	}
-	c := j.Cost()
+	c := traffic.Of(j)
 	note := fmt.Sprintf("a round costs each node about %s down and %s up", size(c.Down), size(c.Up))
 	if c.AtMost {
 		note = fmt.Sprintf("a round costs each node about %s down, and up to %s up", size(c.Down),
@@ -25,8 +26,8 @@ func (s *Submission) BytesNote() string {
 	if c.First > c.Down {
 		note += fmt.Sprintf(", after a first download of %s", size(c.First))
 	}
-	if coded, ok := s.withCodec(); ok && j.WantsCodec() {
-		c = coded.Cost()
+	if coded, ok := s.withCodec(); ok && traffic.WantsCodec(j) {
+		c = traffic.Of(coded)
 		note += fmt.Sprintf("; with compression: {codec: adaptive} it would be %s and at most %s",
 			size(c.Down), size(c.Up))
 	}

@@ -8,7 +8,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/defaults"
-	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/traffic"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/simulate/dataset"
@@ -38,7 +38,7 @@ func candidates(d *dataset.Dataset) []candidate {
 // compress gives a candidate the adaptive codec if job submit would suggest it.
 func (c *candidate) compress(schema *data.Schema) {
 	settings := defaults.Plan{Settings: c.settings}.Complete(schema).Settings
-	if jobspec.WantsCodec(&settings, schema) {
+	if traffic.RowsWantCodec(&settings, schema) {
 		c.settings.Compression.Codec = fedavg.CodecAdaptive
 		c.keys += "compression: {codec: adaptive}\n"
 	}

@@ -1,7 +1,9 @@
-package jobspec
+// Package traffic estimates the bytes of a job's rounds before it runs.
+package traffic
 
 import (
 	"choir.example/fedavg"
+	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/shadow"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
@@ -17,8 +19,8 @@ type Cost struct {
 // envelopeBytes is about what tasks, signatures, keys and receipts add in each direction.
 const envelopeBytes = 2000
 
-// Cost estimates the bytes of the job's second round, or of its only one.
-func (j Job) Cost() Cost {
+// Of estimates the bytes of a job's second round, or of its only one.
+func Of(j jobspec.Job) Cost {
 	c := Cost{First: j.ModelBytes(), Down: j.ModelBytes(), Up: j.UpdateBytes(), AtMost: j.Sparse}
 	if shadow.Follows(j.Algorithm, 2) {
 		c.Down += int64(shadow.Budget(j.Size())) - 4*int64(j.Network.Size())
@@ -34,19 +36,19 @@ func (j Job) Cost() Cost {
 const costlyRound = 256 << 10
 
 // WantsCodec reports whether the job lacks the adaptive codec, and would gain much from it.
-func (j Job) WantsCodec() bool {
-	c, coded := j.Cost(), *j.Algorithm
+func WantsCodec(j jobspec.Job) bool {
+	c, coded := Of(j), *j.Algorithm
 	coded.Adaptive = true
 	return !j.Adaptive && shadow.Follows(&coded, 2) && c.Down+c.Up >= costlyRound
 }
 
-// WantsCodec is Job.WantsCodec for a job on rows. It is false for settings that make no job.
-func WantsCodec(s *fedavg.Settings, schema *data.Schema) bool {
-	algorithm, err := Encode(s)
+// RowsWantCodec is WantsCodec for a job on rows. It is false for settings that make no job.
+func RowsWantCodec(s *fedavg.Settings, schema *data.Schema) bool {
+	algorithm, err := jobspec.Encode(s)
 	if err != nil {
 		return false
 	}
-	j, err := Parse(&choirv1.JobSpec{Algorithm: algorithm, Schema: schema.Encode(),
+	j, err := jobspec.Parse(&choirv1.JobSpec{Algorithm: algorithm, Schema: schema.Encode(),
 		WeightCap: fedavg.MaxWeight}, nil)
-	return err == nil && j.WantsCodec()
+	return err == nil && WantsCodec(j)
 }
