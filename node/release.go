@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"choir.example/internal/leaf/blob"
+	"choir.example/internal/leaf/memory"
 	"choir.example/model"
 	"choir.example/node/inference"
 	"choir.example/privacy/audit"
@@ -167,7 +168,7 @@ func (n *Node) committed(
 func (n *Node) install(
 	ctx context.Context, ref *choirv1.ReleaseRef, body []byte, variant string, rollback bool,
 ) error {
-	defer freeIfLarge(len(body))
+	defer memory.Release(len(body))
 	m, err := model.DecodeAny(body)
 	switch {
 	case err != nil:
