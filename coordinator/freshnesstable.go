@@ -76,6 +76,8 @@ var freshnessOf = map[string]freshness{
 	choirv1.Officers_GetPolicy_FullMethodName: confirmed,
 	choirv1.Officers_Decide_FullMethodName:    command,
 
+	choirv1.Lineage_Learnt_FullMethodName: confirmed,
+
 	choirv1.Orders_Give_FullMethodName: command,
 	choirv1.Orders_List_FullMethodName: confirmed,
 	choirv1.Orders_Sync_FullMethodName: unlessDoubted,

@@ -78,6 +78,8 @@ var roles = map[string][]seal.Role{
 	choirv1.Officers_GetPolicy_FullMethodName: readers,
 	choirv1.Officers_Decide_FullMethodName:    {seal.RoleOfficer},
 
+	choirv1.Lineage_Learnt_FullMethodName: {seal.RoleNode},
+
 	choirv1.Orders_Give_FullMethodName: {seal.RoleOperator, seal.RoleOfficer},
 	choirv1.Orders_List_FullMethodName: readers,
 	choirv1.Orders_Sync_FullMethodName: {seal.RoleNone, seal.RoleNode},

@@ -286,6 +286,18 @@ func (j *journal) last(key *choirv1.RoundKey) (Sent, bool) {
 	return Sent{}, false
 }
 
+// lastSent returns when the node last sent an update in a round, if the journal still knows.
+func (j *journal) lastSent(job string, round uint64) (time.Time, bool) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	for _, s := range slices.Backward(j.sent) {
+		if s.Job == job && s.Round == round {
+			return s.Time, true
+		}
+	}
+	return time.Time{}, false
+}
+
 // has reports whether the node has begun to send an update in an attempt.
 func (j *journal) has(key *choirv1.RoundKey) bool {
 	_, ok := j.last(key)

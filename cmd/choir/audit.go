@@ -19,6 +19,7 @@ import (
 type auditCommand struct {
 	Rounds auditRounds   `cmd:"" help:"List the rounds in the audit log."`
 	Show   auditShow     `cmd:"" help:"Show the records of a round."`
+	Trace  auditTrace    `cmd:"" help:"Lead from a prediction, a release or a node to rounds, terms, approvals and epsilon."`
 	Export auditExport   `cmd:"" help:"Write the audit log to a bundle."`
 	Report auditReport   `cmd:"" help:"Write a page about jobs, approvals and privacy spent in a period."`
 	Verify verifyCommand `cmd:"" help:"Check a bundle offline, trusting nothing but the root's fingerprint."`

@@ -15,14 +15,12 @@ import (
 
 // auditReport is `choir audit report`.
 type auditReport struct {
-	client.ContextFlag
+	logSource
 	cli.OutputFlag
-	From   string `help:"First day in UTC, such as 2026-01-01. Default: the founding." placeholder:"DAY"`
-	To     string `help:"Last day in UTC. Default: the end of the log." placeholder:"DAY"`
-	Out    string `help:"The page to write. Default: privacy-report.html, and none with -o json." placeholder:"FILE" type:"path"`
-	Force  bool   `help:"Overwrite an existing file."`
-	Bundle string `help:"Read this bundle instead of asking a coordinator." placeholder:"FILE" type:"path"`
-	Root   string `help:"With --bundle: the fingerprint of the federation's root." placeholder:"FINGERPRINT"`
+	From  string `help:"First day in UTC, such as 2026-01-01. Default: the founding." placeholder:"DAY"`
+	To    string `help:"Last day in UTC. Default: the end of the log." placeholder:"DAY"`
+	Out   string `help:"The page to write. Default: privacy-report.html, and none with -o json." placeholder:"FILE" type:"path"`
+	Force bool   `help:"Overwrite an existing file."`
 }
 
 // Help is the text of --help.
@@ -72,16 +70,24 @@ func (c *auditReport) check() error {
 			return cli.Usage(fmt.Sprintf("%s is %q, want a day such as 2026-03-31", f[0], f[1]), "")
 		}
 	}
-	switch {
-	case c.To != "" && c.To < c.From:
+	if c.To != "" && c.To < c.From {
 		return cli.Usage(fmt.Sprintf("--to %s is before --from %s", c.To, c.From), "")
-	case (c.Bundle == "") != (c.Root == ""):
-		return cli.Usage("--bundle and --root go together", "choir audit export prints the root")
 	}
 	return nil
 }
 
-func (c *auditReport) log(ctx context.Context, t *cli.Terminal) (*auditLog, error) {
+// logSource are the flags of commands that read the audit log from a coordinator or a bundle.
+type logSource struct {
+	client.ContextFlag
+	Bundle string `help:"Read this bundle instead of asking a coordinator." placeholder:"FILE" type:"path"`
+	Root   string `help:"With --bundle: the fingerprint of the federation's root." placeholder:"FINGERPRINT"`
+}
+
+// log returns the verified log.
+func (c *logSource) log(ctx context.Context, t *cli.Terminal) (*auditLog, error) {
+	if (c.Bundle == "") != (c.Root == "") {
+		return nil, cli.Usage("--bundle and --root go together", "choir audit export prints the root")
+	}
 	if c.Bundle == "" {
 		return fetchAuditLog(ctx, t, c.ContextFlag)
 	}

@@ -90,7 +90,8 @@ type dataShow struct{ ownerFlags }
 func (dataShow) Help() string {
 	return `Searches every table with an owner column, and the predictions that the node remembers. It shows
 hidden rows too, and names the tables that have no owner column. Texts, keys and hashed ids are
-stored only as hashes. The command works whether the node runs or not.
+stored only as hashes. It names the releases that have learnt from the rows, for which it asks a
+coordinator about the whole node. The command works whether the node runs or not.
 
 Example: choir data show --owner u247`
 }
@@ -112,7 +113,27 @@ func (c *dataShow) Run(ctx context.Context, t *cli.Terminal) error {
 		err = errors.Join(err, printOwned(t.Out, "remembered predictions of model", model))
 	}
 	printLimits(t.Out, o)
+	printLearnt(t.Out, name, o)
 	return errors.Join(err, o.Err())
+}
+
+// printLearnt names the releases that have learnt from a customer's rows.
+func printLearnt(w io.Writer, node string, o *store.Owned) {
+	var names []string
+	for _, r := range o.Releases {
+		names = append(names, fmt.Sprintf("%s@%d", r.Model, r.Version))
+	}
+	switch {
+	case o.Count() == 0:
+	case o.ReleasesUnknown != "":
+		fmt.Fprintf(w, "no coordinator said which releases have learnt from these rows (%s); "+
+			"choir audit trace --node %s lists all that have learnt from this node\n", o.ReleasesUnknown, node)
+	case len(names) == 0:
+		fmt.Fprintln(w, "no release has learnt from these rows")
+	default:
+		fmt.Fprintf(w, "releases that have learnt from these rows: %s\nerasure does not change them; "+
+			"recall and retraining do\n", strings.Join(names, ", "))
+	}
 }
 
 // printOwned prints rows with their values.

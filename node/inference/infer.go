@@ -168,7 +168,7 @@ func (s *Server) answer(m *release, req *inferRequest) (*inferReply, error) {
 	if err := s.readWider(&p, m, all, in, &odd); err != nil { // the store must not fail a prediction
 		odd.Note(err.Error() + "; feedback will have no key and no owner")
 	}
-	if _, err := io.ReadFull(s.deps.Rand, p.id[:]); err != nil {
+	if _, err := io.ReadFull(s.deps.Rand, p.id[copy(p.id[:], m.mark[:]):]); err != nil {
 		return nil, err
 	}
 	answer.prediction, answer.rows = p.id, n

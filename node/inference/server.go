@@ -26,6 +26,7 @@ import (
 	"choir.example/internal/answering"
 	"choir.example/model"
 	"choir.example/model/task"
+	"choir.example/privacy/audit"
 
 	"github.com/prometheus/client_golang/prometheus"
 )
@@ -57,6 +58,7 @@ type release struct {
 	model     *model.Model
 	version   uint64
 	digest    string
+	mark      [audit.MarkSize]byte // begins the ids of its predictions
 	answers   *answering.Release
 	replies   Replies
 	histories *histories
@@ -246,7 +248,7 @@ func (s *Server) SelfTest(m *model.Model) error {
 // Swap makes a release the one in use for its model. The release must have passed SelfTest.
 func (s *Server) Swap(m *model.Model, version uint64, id [32]byte) {
 	release := &release{model: m, version: version, digest: hex.EncodeToString(id[:]),
-		replies: s.deps.Replies}
+		replies: s.deps.Replies, mark: audit.Mark(m.Name, version)}
 	release.answers, _ = answering.New(m) // SelfTest returns its error
 	release.known = s.deps.Replies.add(release.answers.Outputs())
 	// last, because rows that arrive before the release is in use make it read all again

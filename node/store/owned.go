@@ -20,9 +20,19 @@ type Owned struct {
 	// inputs of predictions that are remembered for feedback, by model
 	Predictions []OwnedRows `json:"predictions"`
 	Tombstone   *Tombstone  `json:"tombstone,omitempty"` // nil if the owner was never erased
+	// the releases that have learnt from the node since it has the rows, oldest first. The node fills
+	// them in, or says why it cannot
+	Releases        []OwnedRelease `json:"releases,omitempty"`
+	ReleasesUnknown string         `json:"releases_unknown,omitempty"`
 
 	who    forget.Person
 	latest int64 // the last time of the rows
+}
+
+// OwnedRelease names a release that has learnt from an owner's rows.
+type OwnedRelease struct {
+	Model   string `json:"model"`
+	Version uint64 `json:"version"`
 }
 
 // OwnedRows are an owner's rows in one table, or in the predictions of one model.
@@ -32,6 +42,8 @@ type OwnedRows struct {
 	Columns []string `json:"columns"` // all columns, in order
 	Hashed  []string `json:"hashed"`  // columns that are stored only as hashes
 	Count   int      `json:"count"`   // of rows
+	// when the table first had one of the rows that rounds read; zero if all are held out
+	Since time.Time `json:"since,omitzero"`
 	// rows of the table that name no owner, such as those from before it had an owner column
 	Ownerless int        `json:"ownerless"`
 	Rows      []OwnedRow `json:"rows,omitempty"`  // empty after an erasure
@@ -122,6 +134,10 @@ func (o *Owned) search(v *sieve, found *OwnedRows, values bool, now int64) error
 			return
 		}
 		found.Count++
+		first := time.Unix(min(m.FirstSeen, m.Arrived), 0).UTC()
+		if m.Part != Held && (found.Since.IsZero() || first.Before(found.Since)) {
+			found.Since = first
+		}
 		if o.latest = max(o.latest, times.Latest(row, m.Arrived, now)); values {
 			found.Rows = append(found.Rows, OwnedRow{From: v.base.state.byID(b.owner).File, Part: m.Part,
 				Arrived: time.Unix(m.Arrived, 0).UTC(), Hidden: m.Hidden != 0,

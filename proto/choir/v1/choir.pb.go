@@ -199,6 +199,215 @@ func (Step) EnumDescriptor() ([]byte, []int) {
 	return file_choir_v1_choir_proto_rawDescGZIP(), []int{2}
 }
 
+type LearntRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LearntRequest) Reset() {
+	*x = LearntRequest{}
+	mi := &file_choir_v1_choir_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LearntRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LearntRequest) ProtoMessage() {}
+
+func (x *LearntRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LearntRequest.ProtoReflect.Descriptor instead.
+func (*LearntRequest) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{0}
+}
+
+type LearntReply struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Releases      []*LearntRelease       `protobuf:"bytes,1,rep,name=releases,proto3" json:"releases,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LearntReply) Reset() {
+	*x = LearntReply{}
+	mi := &file_choir_v1_choir_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LearntReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LearntReply) ProtoMessage() {}
+
+func (x *LearntReply) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LearntReply.ProtoReflect.Descriptor instead.
+func (*LearntReply) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *LearntReply) GetReleases() []*LearntRelease {
+	if x != nil {
+		return x.Releases
+	}
+	return nil
+}
+
+type LearntRelease struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Model         string                 `protobuf:"bytes,1,opt,name=model,proto3" json:"model,omitempty"`
+	Version       uint64                 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
+	Lessons       []*Lesson              `protobuf:"bytes,3,rep,name=lessons,proto3" json:"lessons,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LearntRelease) Reset() {
+	*x = LearntRelease{}
+	mi := &file_choir_v1_choir_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LearntRelease) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LearntRelease) ProtoMessage() {}
+
+func (x *LearntRelease) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LearntRelease.ProtoReflect.Descriptor instead.
+func (*LearntRelease) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *LearntRelease) GetModel() string {
+	if x != nil {
+		return x.Model
+	}
+	return ""
+}
+
+func (x *LearntRelease) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *LearntRelease) GetLessons() []*Lesson {
+	if x != nil {
+		return x.Lessons
+	}
+	return nil
+}
+
+// Lesson is the last round of a job in which the node counts, among those behind a release.
+type Lesson struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	Table         string                 `protobuf:"bytes,2,opt,name=table,proto3" json:"table,omitempty"` // name of the job's schema; empty if it is not known
+	Round         uint64                 `protobuf:"varint,3,opt,name=round,proto3" json:"round,omitempty"`
+	EndMs         int64                  `protobuf:"varint,4,opt,name=end_ms,json=endMs,proto3" json:"end_ms,omitempty"` // Unix time of the end of the day on which the round closed
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Lesson) Reset() {
+	*x = Lesson{}
+	mi := &file_choir_v1_choir_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Lesson) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Lesson) ProtoMessage() {}
+
+func (x *Lesson) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Lesson.ProtoReflect.Descriptor instead.
+func (*Lesson) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Lesson) GetJob() string {
+	if x != nil {
+		return x.Job
+	}
+	return ""
+}
+
+func (x *Lesson) GetTable() string {
+	if x != nil {
+		return x.Table
+	}
+	return ""
+}
+
+func (x *Lesson) GetRound() uint64 {
+	if x != nil {
+		return x.Round
+	}
+	return 0
+}
+
+func (x *Lesson) GetEndMs() int64 {
+	if x != nil {
+		return x.EndMs
+	}
+	return 0
+}
+
 type SucceedRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Record        []byte                 `protobuf:"bytes,1,opt,name=record,proto3" json:"record,omitempty"` // audit.Succeeded
@@ -209,7 +418,7 @@ type SucceedRequest struct {
 
 func (x *SucceedRequest) Reset() {
 	*x = SucceedRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[0]
+	mi := &file_choir_v1_choir_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -221,7 +430,7 @@ func (x *SucceedRequest) String() string {
 func (*SucceedRequest) ProtoMessage() {}
 
 func (x *SucceedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[0]
+	mi := &file_choir_v1_choir_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -234,7 +443,7 @@ func (x *SucceedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SucceedRequest.ProtoReflect.Descriptor instead.
 func (*SucceedRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{0}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *SucceedRequest) GetRecord() []byte {
@@ -261,7 +470,7 @@ type SucceedReply struct {
 
 func (x *SucceedReply) Reset() {
 	*x = SucceedReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[1]
+	mi := &file_choir_v1_choir_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -273,7 +482,7 @@ func (x *SucceedReply) String() string {
 func (*SucceedReply) ProtoMessage() {}
 
 func (x *SucceedReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[1]
+	mi := &file_choir_v1_choir_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -286,7 +495,7 @@ func (x *SucceedReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SucceedReply.ProtoReflect.Descriptor instead.
 func (*SucceedReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{1}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *SucceedReply) GetSpent() []byte {
@@ -313,7 +522,7 @@ type SucceedNode struct {
 
 func (x *SucceedNode) Reset() {
 	*x = SucceedNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[2]
+	mi := &file_choir_v1_choir_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -325,7 +534,7 @@ func (x *SucceedNode) String() string {
 func (*SucceedNode) ProtoMessage() {}
 
 func (x *SucceedNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[2]
+	mi := &file_choir_v1_choir_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -338,7 +547,7 @@ func (x *SucceedNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SucceedNode.ProtoReflect.Descriptor instead.
 func (*SucceedNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{2}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *SucceedNode) GetRecord() []byte {
@@ -368,7 +577,7 @@ type EnrolRequest struct {
 
 func (x *EnrolRequest) Reset() {
 	*x = EnrolRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[3]
+	mi := &file_choir_v1_choir_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -380,7 +589,7 @@ func (x *EnrolRequest) String() string {
 func (*EnrolRequest) ProtoMessage() {}
 
 func (x *EnrolRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[3]
+	mi := &file_choir_v1_choir_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -393,7 +602,7 @@ func (x *EnrolRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnrolRequest.ProtoReflect.Descriptor instead.
 func (*EnrolRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{3}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *EnrolRequest) GetTokenId() string {
@@ -441,7 +650,7 @@ type EnrolReply struct {
 
 func (x *EnrolReply) Reset() {
 	*x = EnrolReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[4]
+	mi := &file_choir_v1_choir_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -453,7 +662,7 @@ func (x *EnrolReply) String() string {
 func (*EnrolReply) ProtoMessage() {}
 
 func (x *EnrolReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[4]
+	mi := &file_choir_v1_choir_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -466,7 +675,7 @@ func (x *EnrolReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnrolReply.ProtoReflect.Descriptor instead.
 func (*EnrolReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{4}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *EnrolReply) GetChain() [][]byte {
@@ -496,7 +705,7 @@ type RenewRequest struct {
 
 func (x *RenewRequest) Reset() {
 	*x = RenewRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[5]
+	mi := &file_choir_v1_choir_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -508,7 +717,7 @@ func (x *RenewRequest) String() string {
 func (*RenewRequest) ProtoMessage() {}
 
 func (x *RenewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[5]
+	mi := &file_choir_v1_choir_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -521,7 +730,7 @@ func (x *RenewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRequest.ProtoReflect.Descriptor instead.
 func (*RenewRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{5}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *RenewRequest) GetName() string {
@@ -562,7 +771,7 @@ type MembershipRequest struct {
 
 func (x *MembershipRequest) Reset() {
 	*x = MembershipRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[6]
+	mi := &file_choir_v1_choir_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -574,7 +783,7 @@ func (x *MembershipRequest) String() string {
 func (*MembershipRequest) ProtoMessage() {}
 
 func (x *MembershipRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[6]
+	mi := &file_choir_v1_choir_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -587,7 +796,7 @@ func (x *MembershipRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembershipRequest.ProtoReflect.Descriptor instead.
 func (*MembershipRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{6}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *MembershipRequest) GetChain() [][]byte {
@@ -618,7 +827,7 @@ type MembershipReply struct {
 
 func (x *MembershipReply) Reset() {
 	*x = MembershipReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[7]
+	mi := &file_choir_v1_choir_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -630,7 +839,7 @@ func (x *MembershipReply) String() string {
 func (*MembershipReply) ProtoMessage() {}
 
 func (x *MembershipReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[7]
+	mi := &file_choir_v1_choir_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -643,7 +852,7 @@ func (x *MembershipReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembershipReply.ProtoReflect.Descriptor instead.
 func (*MembershipReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{7}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *MembershipReply) GetEnded() bool {
@@ -677,7 +886,7 @@ type CatchUpRequest struct {
 
 func (x *CatchUpRequest) Reset() {
 	*x = CatchUpRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[8]
+	mi := &file_choir_v1_choir_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -689,7 +898,7 @@ func (x *CatchUpRequest) String() string {
 func (*CatchUpRequest) ProtoMessage() {}
 
 func (x *CatchUpRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[8]
+	mi := &file_choir_v1_choir_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -702,7 +911,7 @@ func (x *CatchUpRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatchUpRequest.ProtoReflect.Descriptor instead.
 func (*CatchUpRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{8}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *CatchUpRequest) GetRoster() uint64 {
@@ -731,7 +940,7 @@ type CatchUpReply struct {
 
 func (x *CatchUpReply) Reset() {
 	*x = CatchUpReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[9]
+	mi := &file_choir_v1_choir_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -743,7 +952,7 @@ func (x *CatchUpReply) String() string {
 func (*CatchUpReply) ProtoMessage() {}
 
 func (x *CatchUpReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[9]
+	mi := &file_choir_v1_choir_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -756,7 +965,7 @@ func (x *CatchUpReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatchUpReply.ProtoReflect.Descriptor instead.
 func (*CatchUpReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{9}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *CatchUpReply) GetChain() []*RosterLink {
@@ -797,7 +1006,7 @@ type RosterLink struct {
 
 func (x *RosterLink) Reset() {
 	*x = RosterLink{}
-	mi := &file_choir_v1_choir_proto_msgTypes[10]
+	mi := &file_choir_v1_choir_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -809,7 +1018,7 @@ func (x *RosterLink) String() string {
 func (*RosterLink) ProtoMessage() {}
 
 func (x *RosterLink) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[10]
+	mi := &file_choir_v1_choir_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -822,7 +1031,7 @@ func (x *RosterLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RosterLink.ProtoReflect.Descriptor instead.
 func (*RosterLink) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{10}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RosterLink) GetRoster() []byte {
@@ -856,7 +1065,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[11]
+	mi := &file_choir_v1_choir_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -868,7 +1077,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[11]
+	mi := &file_choir_v1_choir_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -881,7 +1090,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{11}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *JoinRequest) GetTokenId() string {
@@ -954,7 +1163,7 @@ type JoinReply struct {
 
 func (x *JoinReply) Reset() {
 	*x = JoinReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[12]
+	mi := &file_choir_v1_choir_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -966,7 +1175,7 @@ func (x *JoinReply) String() string {
 func (*JoinReply) ProtoMessage() {}
 
 func (x *JoinReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[12]
+	mi := &file_choir_v1_choir_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -979,7 +1188,7 @@ func (x *JoinReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinReply.ProtoReflect.Descriptor instead.
 func (*JoinReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{12}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *JoinReply) GetApproved() bool {
@@ -1035,7 +1244,7 @@ type Signature struct {
 
 func (x *Signature) Reset() {
 	*x = Signature{}
-	mi := &file_choir_v1_choir_proto_msgTypes[13]
+	mi := &file_choir_v1_choir_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1047,7 +1256,7 @@ func (x *Signature) String() string {
 func (*Signature) ProtoMessage() {}
 
 func (x *Signature) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[13]
+	mi := &file_choir_v1_choir_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1060,7 +1269,7 @@ func (x *Signature) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Signature.ProtoReflect.Descriptor instead.
 func (*Signature) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{13}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Signature) GetSigner() string {
@@ -1091,7 +1300,7 @@ type EpochKey struct {
 
 func (x *EpochKey) Reset() {
 	*x = EpochKey{}
-	mi := &file_choir_v1_choir_proto_msgTypes[14]
+	mi := &file_choir_v1_choir_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1103,7 +1312,7 @@ func (x *EpochKey) String() string {
 func (*EpochKey) ProtoMessage() {}
 
 func (x *EpochKey) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[14]
+	mi := &file_choir_v1_choir_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1116,7 +1325,7 @@ func (x *EpochKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EpochKey.ProtoReflect.Descriptor instead.
 func (*EpochKey) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{14}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *EpochKey) GetCoordinator() string {
@@ -1166,7 +1375,7 @@ type RoundKey struct {
 
 func (x *RoundKey) Reset() {
 	*x = RoundKey{}
-	mi := &file_choir_v1_choir_proto_msgTypes[15]
+	mi := &file_choir_v1_choir_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1178,7 +1387,7 @@ func (x *RoundKey) String() string {
 func (*RoundKey) ProtoMessage() {}
 
 func (x *RoundKey) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[15]
+	mi := &file_choir_v1_choir_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1191,7 +1400,7 @@ func (x *RoundKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoundKey.ProtoReflect.Descriptor instead.
 func (*RoundKey) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{15}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *RoundKey) GetJob() string {
@@ -1246,7 +1455,7 @@ type PollRequest struct {
 
 func (x *PollRequest) Reset() {
 	*x = PollRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[16]
+	mi := &file_choir_v1_choir_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1258,7 +1467,7 @@ func (x *PollRequest) String() string {
 func (*PollRequest) ProtoMessage() {}
 
 func (x *PollRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[16]
+	mi := &file_choir_v1_choir_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1271,7 +1480,7 @@ func (x *PollRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PollRequest.ProtoReflect.Descriptor instead.
 func (*PollRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{16}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *PollRequest) GetDone() *RoundKey {
@@ -1406,7 +1615,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_choir_v1_choir_proto_msgTypes[17]
+	mi := &file_choir_v1_choir_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1418,7 +1627,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[17]
+	mi := &file_choir_v1_choir_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1431,7 +1640,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{17}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Progress) GetKey() *RoundKey {
@@ -1476,7 +1685,7 @@ type NodeReport struct {
 
 func (x *NodeReport) Reset() {
 	*x = NodeReport{}
-	mi := &file_choir_v1_choir_proto_msgTypes[18]
+	mi := &file_choir_v1_choir_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1488,7 +1697,7 @@ func (x *NodeReport) String() string {
 func (*NodeReport) ProtoMessage() {}
 
 func (x *NodeReport) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[18]
+	mi := &file_choir_v1_choir_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1501,7 +1710,7 @@ func (x *NodeReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeReport.ProtoReflect.Descriptor instead.
 func (*NodeReport) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{18}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *NodeReport) GetVersion() string {
@@ -1555,7 +1764,7 @@ type ModelReport struct {
 
 func (x *ModelReport) Reset() {
 	*x = ModelReport{}
-	mi := &file_choir_v1_choir_proto_msgTypes[19]
+	mi := &file_choir_v1_choir_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1567,7 +1776,7 @@ func (x *ModelReport) String() string {
 func (*ModelReport) ProtoMessage() {}
 
 func (x *ModelReport) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[19]
+	mi := &file_choir_v1_choir_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1580,7 +1789,7 @@ func (x *ModelReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelReport.ProtoReflect.Descriptor instead.
 func (*ModelReport) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{19}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ModelReport) GetModel() string {
@@ -1640,7 +1849,7 @@ type Serving struct {
 
 func (x *Serving) Reset() {
 	*x = Serving{}
-	mi := &file_choir_v1_choir_proto_msgTypes[20]
+	mi := &file_choir_v1_choir_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1652,7 +1861,7 @@ func (x *Serving) String() string {
 func (*Serving) ProtoMessage() {}
 
 func (x *Serving) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[20]
+	mi := &file_choir_v1_choir_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1665,7 +1874,7 @@ func (x *Serving) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Serving.ProtoReflect.Descriptor instead.
 func (*Serving) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{20}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Serving) GetModel() string {
@@ -1742,7 +1951,7 @@ type Unfit struct {
 
 func (x *Unfit) Reset() {
 	*x = Unfit{}
-	mi := &file_choir_v1_choir_proto_msgTypes[21]
+	mi := &file_choir_v1_choir_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1754,7 +1963,7 @@ func (x *Unfit) String() string {
 func (*Unfit) ProtoMessage() {}
 
 func (x *Unfit) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[21]
+	mi := &file_choir_v1_choir_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1767,7 +1976,7 @@ func (x *Unfit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unfit.ProtoReflect.Descriptor instead.
 func (*Unfit) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{21}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Unfit) GetJob() string {
@@ -1804,7 +2013,7 @@ type Decline struct {
 
 func (x *Decline) Reset() {
 	*x = Decline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[22]
+	mi := &file_choir_v1_choir_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1816,7 +2025,7 @@ func (x *Decline) String() string {
 func (*Decline) ProtoMessage() {}
 
 func (x *Decline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[22]
+	mi := &file_choir_v1_choir_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1829,7 +2038,7 @@ func (x *Decline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decline.ProtoReflect.Descriptor instead.
 func (*Decline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{22}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Decline) GetKey() *RoundKey {
@@ -1889,7 +2098,7 @@ type PollReply struct {
 
 func (x *PollReply) Reset() {
 	*x = PollReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[23]
+	mi := &file_choir_v1_choir_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1901,7 +2110,7 @@ func (x *PollReply) String() string {
 func (*PollReply) ProtoMessage() {}
 
 func (x *PollReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[23]
+	mi := &file_choir_v1_choir_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1914,7 +2123,7 @@ func (x *PollReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PollReply.ProtoReflect.Descriptor instead.
 func (*PollReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{23}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *PollReply) GetTask() *Task {
@@ -2033,7 +2242,7 @@ type ProveHeadRequest struct {
 
 func (x *ProveHeadRequest) Reset() {
 	*x = ProveHeadRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[24]
+	mi := &file_choir_v1_choir_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2045,7 +2254,7 @@ func (x *ProveHeadRequest) String() string {
 func (*ProveHeadRequest) ProtoMessage() {}
 
 func (x *ProveHeadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[24]
+	mi := &file_choir_v1_choir_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2058,7 +2267,7 @@ func (x *ProveHeadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProveHeadRequest.ProtoReflect.Descriptor instead.
 func (*ProveHeadRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{24}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ProveHeadRequest) GetSizes() []uint64 {
@@ -2095,7 +2304,7 @@ type ProveHeadReply struct {
 
 func (x *ProveHeadReply) Reset() {
 	*x = ProveHeadReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[25]
+	mi := &file_choir_v1_choir_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2107,7 +2316,7 @@ func (x *ProveHeadReply) String() string {
 func (*ProveHeadReply) ProtoMessage() {}
 
 func (x *ProveHeadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[25]
+	mi := &file_choir_v1_choir_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2120,7 +2329,7 @@ func (x *ProveHeadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProveHeadReply.ProtoReflect.Descriptor instead.
 func (*ProveHeadReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{25}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ProveHeadReply) GetHead() []byte {
@@ -2163,7 +2372,7 @@ type LogPrefix struct {
 
 func (x *LogPrefix) Reset() {
 	*x = LogPrefix{}
-	mi := &file_choir_v1_choir_proto_msgTypes[26]
+	mi := &file_choir_v1_choir_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2175,7 +2384,7 @@ func (x *LogPrefix) String() string {
 func (*LogPrefix) ProtoMessage() {}
 
 func (x *LogPrefix) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[26]
+	mi := &file_choir_v1_choir_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2188,7 +2397,7 @@ func (x *LogPrefix) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogPrefix.ProtoReflect.Descriptor instead.
 func (*LogPrefix) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{26}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *LogPrefix) GetSize() uint64 {
@@ -2224,7 +2433,7 @@ type RoundEnd struct {
 
 func (x *RoundEnd) Reset() {
 	*x = RoundEnd{}
-	mi := &file_choir_v1_choir_proto_msgTypes[27]
+	mi := &file_choir_v1_choir_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2236,7 +2445,7 @@ func (x *RoundEnd) String() string {
 func (*RoundEnd) ProtoMessage() {}
 
 func (x *RoundEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[27]
+	mi := &file_choir_v1_choir_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2249,7 +2458,7 @@ func (x *RoundEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoundEnd.ProtoReflect.Descriptor instead.
 func (*RoundEnd) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{27}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *RoundEnd) GetKey() *RoundKey {
@@ -2276,7 +2485,7 @@ type UploadAddress struct {
 
 func (x *UploadAddress) Reset() {
 	*x = UploadAddress{}
-	mi := &file_choir_v1_choir_proto_msgTypes[28]
+	mi := &file_choir_v1_choir_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2288,7 +2497,7 @@ func (x *UploadAddress) String() string {
 func (*UploadAddress) ProtoMessage() {}
 
 func (x *UploadAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[28]
+	mi := &file_choir_v1_choir_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2301,7 +2510,7 @@ func (x *UploadAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadAddress.ProtoReflect.Descriptor instead.
 func (*UploadAddress) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{28}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *UploadAddress) GetName() string {
@@ -2328,7 +2537,7 @@ type ReleaseRef struct {
 
 func (x *ReleaseRef) Reset() {
 	*x = ReleaseRef{}
-	mi := &file_choir_v1_choir_proto_msgTypes[29]
+	mi := &file_choir_v1_choir_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2340,7 +2549,7 @@ func (x *ReleaseRef) String() string {
 func (*ReleaseRef) ProtoMessage() {}
 
 func (x *ReleaseRef) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[29]
+	mi := &file_choir_v1_choir_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2353,7 +2562,7 @@ func (x *ReleaseRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRef.ProtoReflect.Descriptor instead.
 func (*ReleaseRef) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{29}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ReleaseRef) GetModel() string {
@@ -2406,7 +2615,7 @@ type Task struct {
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_choir_v1_choir_proto_msgTypes[30]
+	mi := &file_choir_v1_choir_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2418,7 +2627,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[30]
+	mi := &file_choir_v1_choir_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2431,7 +2640,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{30}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Task) GetKey() *RoundKey {
@@ -2581,7 +2790,7 @@ type ExchangeRequest struct {
 
 func (x *ExchangeRequest) Reset() {
 	*x = ExchangeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[31]
+	mi := &file_choir_v1_choir_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2593,7 +2802,7 @@ func (x *ExchangeRequest) String() string {
 func (*ExchangeRequest) ProtoMessage() {}
 
 func (x *ExchangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[31]
+	mi := &file_choir_v1_choir_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2606,7 +2815,7 @@ func (x *ExchangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeRequest.ProtoReflect.Descriptor instead.
 func (*ExchangeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{31}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ExchangeRequest) GetKey() *RoundKey {
@@ -2658,7 +2867,7 @@ type ExchangeReply struct {
 
 func (x *ExchangeReply) Reset() {
 	*x = ExchangeReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[32]
+	mi := &file_choir_v1_choir_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2670,7 +2879,7 @@ func (x *ExchangeReply) String() string {
 func (*ExchangeReply) ProtoMessage() {}
 
 func (x *ExchangeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[32]
+	mi := &file_choir_v1_choir_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2683,7 +2892,7 @@ func (x *ExchangeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeReply.ProtoReflect.Descriptor instead.
 func (*ExchangeReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{32}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ExchangeReply) GetStep() Step {
@@ -2731,7 +2940,7 @@ type RelayRequest struct {
 
 func (x *RelayRequest) Reset() {
 	*x = RelayRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[33]
+	mi := &file_choir_v1_choir_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2743,7 +2952,7 @@ func (x *RelayRequest) String() string {
 func (*RelayRequest) ProtoMessage() {}
 
 func (x *RelayRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[33]
+	mi := &file_choir_v1_choir_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2756,7 +2965,7 @@ func (x *RelayRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayRequest.ProtoReflect.Descriptor instead.
 func (*RelayRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{33}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *RelayRequest) GetNode() string {
@@ -2781,7 +2990,7 @@ type RelayReply struct {
 
 func (x *RelayReply) Reset() {
 	*x = RelayReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[34]
+	mi := &file_choir_v1_choir_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2793,7 +3002,7 @@ func (x *RelayReply) String() string {
 func (*RelayReply) ProtoMessage() {}
 
 func (x *RelayReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[34]
+	mi := &file_choir_v1_choir_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2806,7 +3015,7 @@ func (x *RelayReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayReply.ProtoReflect.Descriptor instead.
 func (*RelayReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{34}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{38}
 }
 
 // JobSpec says what to train and how. A field must not be zero unless its comment says what zero
@@ -2902,7 +3111,7 @@ type JobSpec struct {
 
 func (x *JobSpec) Reset() {
 	*x = JobSpec{}
-	mi := &file_choir_v1_choir_proto_msgTypes[35]
+	mi := &file_choir_v1_choir_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2914,7 +3123,7 @@ func (x *JobSpec) String() string {
 func (*JobSpec) ProtoMessage() {}
 
 func (x *JobSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[35]
+	mi := &file_choir_v1_choir_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2927,7 +3136,7 @@ func (x *JobSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobSpec.ProtoReflect.Descriptor instead.
 func (*JobSpec) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{35}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *JobSpec) GetName() string {
@@ -3334,7 +3543,7 @@ type Examples struct {
 
 func (x *Examples) Reset() {
 	*x = Examples{}
-	mi := &file_choir_v1_choir_proto_msgTypes[36]
+	mi := &file_choir_v1_choir_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3346,7 +3555,7 @@ func (x *Examples) String() string {
 func (*Examples) ProtoMessage() {}
 
 func (x *Examples) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[36]
+	mi := &file_choir_v1_choir_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3359,7 +3568,7 @@ func (x *Examples) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Examples.ProtoReflect.Descriptor instead.
 func (*Examples) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{36}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Examples) GetInput() []uint32 {
@@ -3394,7 +3603,7 @@ type LabelMatch struct {
 
 func (x *LabelMatch) Reset() {
 	*x = LabelMatch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[37]
+	mi := &file_choir_v1_choir_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3406,7 +3615,7 @@ func (x *LabelMatch) String() string {
 func (*LabelMatch) ProtoMessage() {}
 
 func (x *LabelMatch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[37]
+	mi := &file_choir_v1_choir_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3419,7 +3628,7 @@ func (x *LabelMatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LabelMatch.ProtoReflect.Descriptor instead.
 func (*LabelMatch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{37}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *LabelMatch) GetLabel() string {
@@ -3449,7 +3658,7 @@ type UploadRequest struct {
 
 func (x *UploadRequest) Reset() {
 	*x = UploadRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[38]
+	mi := &file_choir_v1_choir_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3461,7 +3670,7 @@ func (x *UploadRequest) String() string {
 func (*UploadRequest) ProtoMessage() {}
 
 func (x *UploadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[38]
+	mi := &file_choir_v1_choir_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3474,7 +3683,7 @@ func (x *UploadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadRequest.ProtoReflect.Descriptor instead.
 func (*UploadRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{38}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *UploadRequest) GetBody() isUploadRequest_Body {
@@ -3531,7 +3740,7 @@ type UploadHeader struct {
 
 func (x *UploadHeader) Reset() {
 	*x = UploadHeader{}
-	mi := &file_choir_v1_choir_proto_msgTypes[39]
+	mi := &file_choir_v1_choir_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3543,7 +3752,7 @@ func (x *UploadHeader) String() string {
 func (*UploadHeader) ProtoMessage() {}
 
 func (x *UploadHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[39]
+	mi := &file_choir_v1_choir_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3556,7 +3765,7 @@ func (x *UploadHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadHeader.ProtoReflect.Descriptor instead.
 func (*UploadHeader) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{39}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *UploadHeader) GetKey() *RoundKey {
@@ -3609,7 +3818,7 @@ type UploadReply struct {
 
 func (x *UploadReply) Reset() {
 	*x = UploadReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[40]
+	mi := &file_choir_v1_choir_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3621,7 +3830,7 @@ func (x *UploadReply) String() string {
 func (*UploadReply) ProtoMessage() {}
 
 func (x *UploadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[40]
+	mi := &file_choir_v1_choir_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3634,7 +3843,7 @@ func (x *UploadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadReply.ProtoReflect.Descriptor instead.
 func (*UploadReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{40}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *UploadReply) GetBody() isUploadReply_Body {
@@ -3718,7 +3927,7 @@ type OutcomeRequest struct {
 
 func (x *OutcomeRequest) Reset() {
 	*x = OutcomeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[41]
+	mi := &file_choir_v1_choir_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3730,7 +3939,7 @@ func (x *OutcomeRequest) String() string {
 func (*OutcomeRequest) ProtoMessage() {}
 
 func (x *OutcomeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[41]
+	mi := &file_choir_v1_choir_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3743,7 +3952,7 @@ func (x *OutcomeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutcomeRequest.ProtoReflect.Descriptor instead.
 func (*OutcomeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{41}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *OutcomeRequest) GetKey() *RoundKey {
@@ -3775,7 +3984,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_choir_v1_choir_proto_msgTypes[42]
+	mi := &file_choir_v1_choir_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3787,7 +3996,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[42]
+	mi := &file_choir_v1_choir_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3800,7 +4009,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{42}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Outcome) GetBody() isOutcome_Body {
@@ -3871,7 +4080,7 @@ type Receipt struct {
 
 func (x *Receipt) Reset() {
 	*x = Receipt{}
-	mi := &file_choir_v1_choir_proto_msgTypes[43]
+	mi := &file_choir_v1_choir_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3883,7 +4092,7 @@ func (x *Receipt) String() string {
 func (*Receipt) ProtoMessage() {}
 
 func (x *Receipt) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[43]
+	mi := &file_choir_v1_choir_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3896,7 +4105,7 @@ func (x *Receipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Receipt.ProtoReflect.Descriptor instead.
 func (*Receipt) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{43}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Receipt) GetBody() []byte {
@@ -3932,7 +4141,7 @@ type Refusal struct {
 
 func (x *Refusal) Reset() {
 	*x = Refusal{}
-	mi := &file_choir_v1_choir_proto_msgTypes[44]
+	mi := &file_choir_v1_choir_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3944,7 +4153,7 @@ func (x *Refusal) String() string {
 func (*Refusal) ProtoMessage() {}
 
 func (x *Refusal) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[44]
+	mi := &file_choir_v1_choir_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3957,7 +4166,7 @@ func (x *Refusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refusal.ProtoReflect.Descriptor instead.
 func (*Refusal) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{44}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Refusal) GetBody() []byte {
@@ -3996,7 +4205,7 @@ type BlobRequest struct {
 
 func (x *BlobRequest) Reset() {
 	*x = BlobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[45]
+	mi := &file_choir_v1_choir_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4008,7 +4217,7 @@ func (x *BlobRequest) String() string {
 func (*BlobRequest) ProtoMessage() {}
 
 func (x *BlobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[45]
+	mi := &file_choir_v1_choir_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4021,7 +4230,7 @@ func (x *BlobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlobRequest.ProtoReflect.Descriptor instead.
 func (*BlobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{45}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *BlobRequest) GetId() []byte {
@@ -4064,7 +4273,7 @@ type BlobChunk struct {
 
 func (x *BlobChunk) Reset() {
 	*x = BlobChunk{}
-	mi := &file_choir_v1_choir_proto_msgTypes[46]
+	mi := &file_choir_v1_choir_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4076,7 +4285,7 @@ func (x *BlobChunk) String() string {
 func (*BlobChunk) ProtoMessage() {}
 
 func (x *BlobChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[46]
+	mi := &file_choir_v1_choir_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4089,7 +4298,7 @@ func (x *BlobChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlobChunk.ProtoReflect.Descriptor instead.
 func (*BlobChunk) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{46}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *BlobChunk) GetData() []byte {
@@ -4128,7 +4337,7 @@ type PutBlobReply struct {
 
 func (x *PutBlobReply) Reset() {
 	*x = PutBlobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[47]
+	mi := &file_choir_v1_choir_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4140,7 +4349,7 @@ func (x *PutBlobReply) String() string {
 func (*PutBlobReply) ProtoMessage() {}
 
 func (x *PutBlobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[47]
+	mi := &file_choir_v1_choir_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4153,7 +4362,7 @@ func (x *PutBlobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutBlobReply.ProtoReflect.Descriptor instead.
 func (*PutBlobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{47}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{51}
 }
 
 type ReleaseRequest struct {
@@ -4168,7 +4377,7 @@ type ReleaseRequest struct {
 
 func (x *ReleaseRequest) Reset() {
 	*x = ReleaseRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[48]
+	mi := &file_choir_v1_choir_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4180,7 +4389,7 @@ func (x *ReleaseRequest) String() string {
 func (*ReleaseRequest) ProtoMessage() {}
 
 func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[48]
+	mi := &file_choir_v1_choir_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4193,7 +4402,7 @@ func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{48}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ReleaseRequest) GetModel() string {
@@ -4252,7 +4461,7 @@ type Release struct {
 
 func (x *Release) Reset() {
 	*x = Release{}
-	mi := &file_choir_v1_choir_proto_msgTypes[49]
+	mi := &file_choir_v1_choir_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4264,7 +4473,7 @@ func (x *Release) String() string {
 func (*Release) ProtoMessage() {}
 
 func (x *Release) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[49]
+	mi := &file_choir_v1_choir_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4277,7 +4486,7 @@ func (x *Release) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Release.ProtoReflect.Descriptor instead.
 func (*Release) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{49}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Release) GetModel() string {
@@ -4400,7 +4609,7 @@ type Canary struct {
 
 func (x *Canary) Reset() {
 	*x = Canary{}
-	mi := &file_choir_v1_choir_proto_msgTypes[50]
+	mi := &file_choir_v1_choir_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4412,7 +4621,7 @@ func (x *Canary) String() string {
 func (*Canary) ProtoMessage() {}
 
 func (x *Canary) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[50]
+	mi := &file_choir_v1_choir_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4425,7 +4634,7 @@ func (x *Canary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Canary.ProtoReflect.Descriptor instead.
 func (*Canary) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{50}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Canary) GetPercent() uint32 {
@@ -4481,7 +4690,7 @@ type ServingSum struct {
 
 func (x *ServingSum) Reset() {
 	*x = ServingSum{}
-	mi := &file_choir_v1_choir_proto_msgTypes[51]
+	mi := &file_choir_v1_choir_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4493,7 +4702,7 @@ func (x *ServingSum) String() string {
 func (*ServingSum) ProtoMessage() {}
 
 func (x *ServingSum) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[51]
+	mi := &file_choir_v1_choir_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4506,7 +4715,7 @@ func (x *ServingSum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServingSum.ProtoReflect.Descriptor instead.
 func (*ServingSum) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{51}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ServingSum) GetNodes() uint32 {
@@ -4574,7 +4783,7 @@ type Variant struct {
 
 func (x *Variant) Reset() {
 	*x = Variant{}
-	mi := &file_choir_v1_choir_proto_msgTypes[52]
+	mi := &file_choir_v1_choir_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4586,7 +4795,7 @@ func (x *Variant) String() string {
 func (*Variant) ProtoMessage() {}
 
 func (x *Variant) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[52]
+	mi := &file_choir_v1_choir_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4599,7 +4808,7 @@ func (x *Variant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Variant.ProtoReflect.Descriptor instead.
 func (*Variant) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{52}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Variant) GetName() string {
@@ -4672,7 +4881,7 @@ type EvaluationSum struct {
 
 func (x *EvaluationSum) Reset() {
 	*x = EvaluationSum{}
-	mi := &file_choir_v1_choir_proto_msgTypes[53]
+	mi := &file_choir_v1_choir_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4684,7 +4893,7 @@ func (x *EvaluationSum) String() string {
 func (*EvaluationSum) ProtoMessage() {}
 
 func (x *EvaluationSum) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[53]
+	mi := &file_choir_v1_choir_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4697,7 +4906,7 @@ func (x *EvaluationSum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EvaluationSum.ProtoReflect.Descriptor instead.
 func (*EvaluationSum) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{53}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *EvaluationSum) GetNodes() uint64 {
@@ -4783,7 +4992,7 @@ type Figure struct {
 
 func (x *Figure) Reset() {
 	*x = Figure{}
-	mi := &file_choir_v1_choir_proto_msgTypes[54]
+	mi := &file_choir_v1_choir_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4795,7 +5004,7 @@ func (x *Figure) String() string {
 func (*Figure) ProtoMessage() {}
 
 func (x *Figure) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[54]
+	mi := &file_choir_v1_choir_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4808,7 +5017,7 @@ func (x *Figure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Figure.ProtoReflect.Descriptor instead.
 func (*Figure) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{54}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Figure) GetKey() string {
@@ -4852,7 +5061,7 @@ type CreateTokenRequest struct {
 
 func (x *CreateTokenRequest) Reset() {
 	*x = CreateTokenRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[55]
+	mi := &file_choir_v1_choir_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4864,7 +5073,7 @@ func (x *CreateTokenRequest) String() string {
 func (*CreateTokenRequest) ProtoMessage() {}
 
 func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[55]
+	mi := &file_choir_v1_choir_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4877,7 +5086,7 @@ func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateTokenRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{55}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *CreateTokenRequest) GetLifetimeMs() uint64 {
@@ -4926,7 +5135,7 @@ type CreateTokenReply struct {
 
 func (x *CreateTokenReply) Reset() {
 	*x = CreateTokenReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[56]
+	mi := &file_choir_v1_choir_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4938,7 +5147,7 @@ func (x *CreateTokenReply) String() string {
 func (*CreateTokenReply) ProtoMessage() {}
 
 func (x *CreateTokenReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[56]
+	mi := &file_choir_v1_choir_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4951,7 +5160,7 @@ func (x *CreateTokenReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenReply.ProtoReflect.Descriptor instead.
 func (*CreateTokenReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{56}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *CreateTokenReply) GetToken() string {
@@ -4987,7 +5196,7 @@ type ListTokensRequest struct {
 
 func (x *ListTokensRequest) Reset() {
 	*x = ListTokensRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[57]
+	mi := &file_choir_v1_choir_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4999,7 +5208,7 @@ func (x *ListTokensRequest) String() string {
 func (*ListTokensRequest) ProtoMessage() {}
 
 func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[57]
+	mi := &file_choir_v1_choir_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5012,7 +5221,7 @@ func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensRequest.ProtoReflect.Descriptor instead.
 func (*ListTokensRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{57}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ListTokensRequest) GetPageSize() uint32 {
@@ -5039,7 +5248,7 @@ type ListTokensReply struct {
 
 func (x *ListTokensReply) Reset() {
 	*x = ListTokensReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[58]
+	mi := &file_choir_v1_choir_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5051,7 +5260,7 @@ func (x *ListTokensReply) String() string {
 func (*ListTokensReply) ProtoMessage() {}
 
 func (x *ListTokensReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[58]
+	mi := &file_choir_v1_choir_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5064,7 +5273,7 @@ func (x *ListTokensReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensReply.ProtoReflect.Descriptor instead.
 func (*ListTokensReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{58}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ListTokensReply) GetTokens() []*TokenStatus {
@@ -5098,7 +5307,7 @@ type TokenStatus struct {
 
 func (x *TokenStatus) Reset() {
 	*x = TokenStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[59]
+	mi := &file_choir_v1_choir_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5110,7 +5319,7 @@ func (x *TokenStatus) String() string {
 func (*TokenStatus) ProtoMessage() {}
 
 func (x *TokenStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[59]
+	mi := &file_choir_v1_choir_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5123,7 +5332,7 @@ func (x *TokenStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenStatus.ProtoReflect.Descriptor instead.
 func (*TokenStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{59}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *TokenStatus) GetId() string {
@@ -5198,7 +5407,7 @@ type RevokeTokenRequest struct {
 
 func (x *RevokeTokenRequest) Reset() {
 	*x = RevokeTokenRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[60]
+	mi := &file_choir_v1_choir_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5210,7 +5419,7 @@ func (x *RevokeTokenRequest) String() string {
 func (*RevokeTokenRequest) ProtoMessage() {}
 
 func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[60]
+	mi := &file_choir_v1_choir_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5223,7 +5432,7 @@ func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenRequest.ProtoReflect.Descriptor instead.
 func (*RevokeTokenRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{60}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *RevokeTokenRequest) GetId() string {
@@ -5241,7 +5450,7 @@ type RevokeTokenReply struct {
 
 func (x *RevokeTokenReply) Reset() {
 	*x = RevokeTokenReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[61]
+	mi := &file_choir_v1_choir_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5253,7 +5462,7 @@ func (x *RevokeTokenReply) String() string {
 func (*RevokeTokenReply) ProtoMessage() {}
 
 func (x *RevokeTokenReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[61]
+	mi := &file_choir_v1_choir_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5266,7 +5475,7 @@ func (x *RevokeTokenReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenReply.ProtoReflect.Descriptor instead.
 func (*RevokeTokenReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{61}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{65}
 }
 
 type ListNodesRequest struct {
@@ -5279,7 +5488,7 @@ type ListNodesRequest struct {
 
 func (x *ListNodesRequest) Reset() {
 	*x = ListNodesRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[62]
+	mi := &file_choir_v1_choir_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5291,7 +5500,7 @@ func (x *ListNodesRequest) String() string {
 func (*ListNodesRequest) ProtoMessage() {}
 
 func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[62]
+	mi := &file_choir_v1_choir_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5304,7 +5513,7 @@ func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesRequest.ProtoReflect.Descriptor instead.
 func (*ListNodesRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{62}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ListNodesRequest) GetPageSize() uint32 {
@@ -5331,7 +5540,7 @@ type ListNodesReply struct {
 
 func (x *ListNodesReply) Reset() {
 	*x = ListNodesReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[63]
+	mi := &file_choir_v1_choir_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5343,7 +5552,7 @@ func (x *ListNodesReply) String() string {
 func (*ListNodesReply) ProtoMessage() {}
 
 func (x *ListNodesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[63]
+	mi := &file_choir_v1_choir_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5356,7 +5565,7 @@ func (x *ListNodesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesReply.ProtoReflect.Descriptor instead.
 func (*ListNodesReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{63}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ListNodesReply) GetNodes() []*NodeStatus {
@@ -5402,7 +5611,7 @@ type NodeStatus struct {
 
 func (x *NodeStatus) Reset() {
 	*x = NodeStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[64]
+	mi := &file_choir_v1_choir_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5414,7 +5623,7 @@ func (x *NodeStatus) String() string {
 func (*NodeStatus) ProtoMessage() {}
 
 func (x *NodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[64]
+	mi := &file_choir_v1_choir_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5427,7 +5636,7 @@ func (x *NodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatus.ProtoReflect.Descriptor instead.
 func (*NodeStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{64}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *NodeStatus) GetName() string {
@@ -5568,7 +5777,7 @@ type SpentPeriod struct {
 
 func (x *SpentPeriod) Reset() {
 	*x = SpentPeriod{}
-	mi := &file_choir_v1_choir_proto_msgTypes[65]
+	mi := &file_choir_v1_choir_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5580,7 +5789,7 @@ func (x *SpentPeriod) String() string {
 func (*SpentPeriod) ProtoMessage() {}
 
 func (x *SpentPeriod) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[65]
+	mi := &file_choir_v1_choir_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5593,7 +5802,7 @@ func (x *SpentPeriod) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpentPeriod.ProtoReflect.Descriptor instead.
 func (*SpentPeriod) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{65}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *SpentPeriod) GetFromDay() int32 {
@@ -5633,7 +5842,7 @@ type Uptake struct {
 
 func (x *Uptake) Reset() {
 	*x = Uptake{}
-	mi := &file_choir_v1_choir_proto_msgTypes[66]
+	mi := &file_choir_v1_choir_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5645,7 +5854,7 @@ func (x *Uptake) String() string {
 func (*Uptake) ProtoMessage() {}
 
 func (x *Uptake) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[66]
+	mi := &file_choir_v1_choir_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5658,7 +5867,7 @@ func (x *Uptake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Uptake.ProtoReflect.Descriptor instead.
 func (*Uptake) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{66}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *Uptake) GetModel() string {
@@ -5723,7 +5932,7 @@ type UptakeGroup struct {
 
 func (x *UptakeGroup) Reset() {
 	*x = UptakeGroup{}
-	mi := &file_choir_v1_choir_proto_msgTypes[67]
+	mi := &file_choir_v1_choir_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5735,7 +5944,7 @@ func (x *UptakeGroup) String() string {
 func (*UptakeGroup) ProtoMessage() {}
 
 func (x *UptakeGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[67]
+	mi := &file_choir_v1_choir_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5748,7 +5957,7 @@ func (x *UptakeGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UptakeGroup.ProtoReflect.Descriptor instead.
 func (*UptakeGroup) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{67}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *UptakeGroup) GetUptake() *Uptake {
@@ -5789,7 +5998,7 @@ type JobDecline struct {
 
 func (x *JobDecline) Reset() {
 	*x = JobDecline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[68]
+	mi := &file_choir_v1_choir_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5801,7 +6010,7 @@ func (x *JobDecline) String() string {
 func (*JobDecline) ProtoMessage() {}
 
 func (x *JobDecline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[68]
+	mi := &file_choir_v1_choir_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5814,7 +6023,7 @@ func (x *JobDecline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobDecline.ProtoReflect.Descriptor instead.
 func (*JobDecline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{68}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *JobDecline) GetJob() string {
@@ -5840,7 +6049,7 @@ type RevokeNodeRequest struct {
 
 func (x *RevokeNodeRequest) Reset() {
 	*x = RevokeNodeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[69]
+	mi := &file_choir_v1_choir_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5852,7 +6061,7 @@ func (x *RevokeNodeRequest) String() string {
 func (*RevokeNodeRequest) ProtoMessage() {}
 
 func (x *RevokeNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[69]
+	mi := &file_choir_v1_choir_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5865,7 +6074,7 @@ func (x *RevokeNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNodeRequest.ProtoReflect.Descriptor instead.
 func (*RevokeNodeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{69}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *RevokeNodeRequest) GetName() string {
@@ -5883,7 +6092,7 @@ type RevokeNodeReply struct {
 
 func (x *RevokeNodeReply) Reset() {
 	*x = RevokeNodeReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[70]
+	mi := &file_choir_v1_choir_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5895,7 +6104,7 @@ func (x *RevokeNodeReply) String() string {
 func (*RevokeNodeReply) ProtoMessage() {}
 
 func (x *RevokeNodeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[70]
+	mi := &file_choir_v1_choir_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5908,7 +6117,7 @@ func (x *RevokeNodeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNodeReply.ProtoReflect.Descriptor instead.
 func (*RevokeNodeReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{70}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{74}
 }
 
 type RevokePersonRequest struct {
@@ -5921,7 +6130,7 @@ type RevokePersonRequest struct {
 
 func (x *RevokePersonRequest) Reset() {
 	*x = RevokePersonRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[71]
+	mi := &file_choir_v1_choir_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5933,7 +6142,7 @@ func (x *RevokePersonRequest) String() string {
 func (*RevokePersonRequest) ProtoMessage() {}
 
 func (x *RevokePersonRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[71]
+	mi := &file_choir_v1_choir_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5946,7 +6155,7 @@ func (x *RevokePersonRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePersonRequest.ProtoReflect.Descriptor instead.
 func (*RevokePersonRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{71}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *RevokePersonRequest) GetFingerprint() string {
@@ -5971,7 +6180,7 @@ type RevokePersonReply struct {
 
 func (x *RevokePersonReply) Reset() {
 	*x = RevokePersonReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[72]
+	mi := &file_choir_v1_choir_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5983,7 +6192,7 @@ func (x *RevokePersonReply) String() string {
 func (*RevokePersonReply) ProtoMessage() {}
 
 func (x *RevokePersonReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[72]
+	mi := &file_choir_v1_choir_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5996,7 +6205,7 @@ func (x *RevokePersonReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePersonReply.ProtoReflect.Descriptor instead.
 func (*RevokePersonReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{72}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{76}
 }
 
 type ListJoinsRequest struct {
@@ -6007,7 +6216,7 @@ type ListJoinsRequest struct {
 
 func (x *ListJoinsRequest) Reset() {
 	*x = ListJoinsRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[73]
+	mi := &file_choir_v1_choir_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6019,7 +6228,7 @@ func (x *ListJoinsRequest) String() string {
 func (*ListJoinsRequest) ProtoMessage() {}
 
 func (x *ListJoinsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[73]
+	mi := &file_choir_v1_choir_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6032,7 +6241,7 @@ func (x *ListJoinsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJoinsRequest.ProtoReflect.Descriptor instead.
 func (*ListJoinsRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{73}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{77}
 }
 
 type ListJoinsReply struct {
@@ -6044,7 +6253,7 @@ type ListJoinsReply struct {
 
 func (x *ListJoinsReply) Reset() {
 	*x = ListJoinsReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[74]
+	mi := &file_choir_v1_choir_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6056,7 +6265,7 @@ func (x *ListJoinsReply) String() string {
 func (*ListJoinsReply) ProtoMessage() {}
 
 func (x *ListJoinsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[74]
+	mi := &file_choir_v1_choir_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6069,7 +6278,7 @@ func (x *ListJoinsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJoinsReply.ProtoReflect.Descriptor instead.
 func (*ListJoinsReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{74}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ListJoinsReply) GetJoins() []*JoinStatus {
@@ -6092,7 +6301,7 @@ type JoinStatus struct {
 
 func (x *JoinStatus) Reset() {
 	*x = JoinStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[75]
+	mi := &file_choir_v1_choir_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6104,7 +6313,7 @@ func (x *JoinStatus) String() string {
 func (*JoinStatus) ProtoMessage() {}
 
 func (x *JoinStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[75]
+	mi := &file_choir_v1_choir_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6117,7 +6326,7 @@ func (x *JoinStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinStatus.ProtoReflect.Descriptor instead.
 func (*JoinStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{75}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *JoinStatus) GetName() string {
@@ -6166,7 +6375,7 @@ type ApproveCoordinatorRequest struct {
 
 func (x *ApproveCoordinatorRequest) Reset() {
 	*x = ApproveCoordinatorRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[76]
+	mi := &file_choir_v1_choir_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6178,7 +6387,7 @@ func (x *ApproveCoordinatorRequest) String() string {
 func (*ApproveCoordinatorRequest) ProtoMessage() {}
 
 func (x *ApproveCoordinatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[76]
+	mi := &file_choir_v1_choir_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6191,7 +6400,7 @@ func (x *ApproveCoordinatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinatorRequest.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinatorRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{76}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ApproveCoordinatorRequest) GetName() string {
@@ -6223,7 +6432,7 @@ type ApproveCoordinatorReply struct {
 
 func (x *ApproveCoordinatorReply) Reset() {
 	*x = ApproveCoordinatorReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[77]
+	mi := &file_choir_v1_choir_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6235,7 +6444,7 @@ func (x *ApproveCoordinatorReply) String() string {
 func (*ApproveCoordinatorReply) ProtoMessage() {}
 
 func (x *ApproveCoordinatorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[77]
+	mi := &file_choir_v1_choir_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6248,7 +6457,7 @@ func (x *ApproveCoordinatorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinatorReply.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinatorReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{77}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{81}
 }
 
 type RemoveCoordinatorRequest struct {
@@ -6260,7 +6469,7 @@ type RemoveCoordinatorRequest struct {
 
 func (x *RemoveCoordinatorRequest) Reset() {
 	*x = RemoveCoordinatorRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[78]
+	mi := &file_choir_v1_choir_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6272,7 +6481,7 @@ func (x *RemoveCoordinatorRequest) String() string {
 func (*RemoveCoordinatorRequest) ProtoMessage() {}
 
 func (x *RemoveCoordinatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[78]
+	mi := &file_choir_v1_choir_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6285,7 +6494,7 @@ func (x *RemoveCoordinatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinatorRequest.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinatorRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{78}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *RemoveCoordinatorRequest) GetName() string {
@@ -6303,7 +6512,7 @@ type RemoveCoordinatorReply struct {
 
 func (x *RemoveCoordinatorReply) Reset() {
 	*x = RemoveCoordinatorReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[79]
+	mi := &file_choir_v1_choir_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6315,7 +6524,7 @@ func (x *RemoveCoordinatorReply) String() string {
 func (*RemoveCoordinatorReply) ProtoMessage() {}
 
 func (x *RemoveCoordinatorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[79]
+	mi := &file_choir_v1_choir_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6328,7 +6537,7 @@ func (x *RemoveCoordinatorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinatorReply.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinatorReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{79}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{83}
 }
 
 type ListCertificatesRequest struct {
@@ -6339,7 +6548,7 @@ type ListCertificatesRequest struct {
 
 func (x *ListCertificatesRequest) Reset() {
 	*x = ListCertificatesRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[80]
+	mi := &file_choir_v1_choir_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6351,7 +6560,7 @@ func (x *ListCertificatesRequest) String() string {
 func (*ListCertificatesRequest) ProtoMessage() {}
 
 func (x *ListCertificatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[80]
+	mi := &file_choir_v1_choir_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6364,7 +6573,7 @@ func (x *ListCertificatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCertificatesRequest.ProtoReflect.Descriptor instead.
 func (*ListCertificatesRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{80}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{84}
 }
 
 type ListCertificatesReply struct {
@@ -6381,7 +6590,7 @@ type ListCertificatesReply struct {
 
 func (x *ListCertificatesReply) Reset() {
 	*x = ListCertificatesReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[81]
+	mi := &file_choir_v1_choir_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6393,7 +6602,7 @@ func (x *ListCertificatesReply) String() string {
 func (*ListCertificatesReply) ProtoMessage() {}
 
 func (x *ListCertificatesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[81]
+	mi := &file_choir_v1_choir_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6406,7 +6615,7 @@ func (x *ListCertificatesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCertificatesReply.ProtoReflect.Descriptor instead.
 func (*ListCertificatesReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{81}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *ListCertificatesReply) GetRoots() []*RootStatus {
@@ -6449,7 +6658,7 @@ type RootStatus struct {
 
 func (x *RootStatus) Reset() {
 	*x = RootStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[82]
+	mi := &file_choir_v1_choir_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6461,7 +6670,7 @@ func (x *RootStatus) String() string {
 func (*RootStatus) ProtoMessage() {}
 
 func (x *RootStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[82]
+	mi := &file_choir_v1_choir_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6474,7 +6683,7 @@ func (x *RootStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RootStatus.ProtoReflect.Descriptor instead.
 func (*RootStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{82}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *RootStatus) GetCertificate() []byte {
@@ -6509,7 +6718,7 @@ type OfficerStatus struct {
 
 func (x *OfficerStatus) Reset() {
 	*x = OfficerStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[83]
+	mi := &file_choir_v1_choir_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6521,7 +6730,7 @@ func (x *OfficerStatus) String() string {
 func (*OfficerStatus) ProtoMessage() {}
 
 func (x *OfficerStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[83]
+	mi := &file_choir_v1_choir_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6534,7 +6743,7 @@ func (x *OfficerStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfficerStatus.ProtoReflect.Descriptor instead.
 func (*OfficerStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{83}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *OfficerStatus) GetKey() []byte {
@@ -6571,7 +6780,7 @@ type RotateRootRequest struct {
 
 func (x *RotateRootRequest) Reset() {
 	*x = RotateRootRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[84]
+	mi := &file_choir_v1_choir_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6583,7 +6792,7 @@ func (x *RotateRootRequest) String() string {
 func (*RotateRootRequest) ProtoMessage() {}
 
 func (x *RotateRootRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[84]
+	mi := &file_choir_v1_choir_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6596,7 +6805,7 @@ func (x *RotateRootRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRootRequest.ProtoReflect.Descriptor instead.
 func (*RotateRootRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{84}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *RotateRootRequest) GetOld() []byte {
@@ -6642,7 +6851,7 @@ type RotateRootReply struct {
 
 func (x *RotateRootReply) Reset() {
 	*x = RotateRootReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[85]
+	mi := &file_choir_v1_choir_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6654,7 +6863,7 @@ func (x *RotateRootReply) String() string {
 func (*RotateRootReply) ProtoMessage() {}
 
 func (x *RotateRootReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[85]
+	mi := &file_choir_v1_choir_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6667,7 +6876,7 @@ func (x *RotateRootReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRootReply.ProtoReflect.Descriptor instead.
 func (*RotateRootReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{85}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{89}
 }
 
 type RenewCoordinatorRequest struct {
@@ -6679,7 +6888,7 @@ type RenewCoordinatorRequest struct {
 
 func (x *RenewCoordinatorRequest) Reset() {
 	*x = RenewCoordinatorRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[86]
+	mi := &file_choir_v1_choir_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6691,7 +6900,7 @@ func (x *RenewCoordinatorRequest) String() string {
 func (*RenewCoordinatorRequest) ProtoMessage() {}
 
 func (x *RenewCoordinatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[86]
+	mi := &file_choir_v1_choir_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6704,7 +6913,7 @@ func (x *RenewCoordinatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinatorRequest.ProtoReflect.Descriptor instead.
 func (*RenewCoordinatorRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{86}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *RenewCoordinatorRequest) GetCoordinator() *CertifiedCoordinator {
@@ -6722,7 +6931,7 @@ type RenewCoordinatorReply struct {
 
 func (x *RenewCoordinatorReply) Reset() {
 	*x = RenewCoordinatorReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[87]
+	mi := &file_choir_v1_choir_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6734,7 +6943,7 @@ func (x *RenewCoordinatorReply) String() string {
 func (*RenewCoordinatorReply) ProtoMessage() {}
 
 func (x *RenewCoordinatorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[87]
+	mi := &file_choir_v1_choir_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6747,7 +6956,7 @@ func (x *RenewCoordinatorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinatorReply.ProtoReflect.Descriptor instead.
 func (*RenewCoordinatorReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{87}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{91}
 }
 
 type AdmitOfficerRequest struct {
@@ -6762,7 +6971,7 @@ type AdmitOfficerRequest struct {
 
 func (x *AdmitOfficerRequest) Reset() {
 	*x = AdmitOfficerRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[88]
+	mi := &file_choir_v1_choir_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6774,7 +6983,7 @@ func (x *AdmitOfficerRequest) String() string {
 func (*AdmitOfficerRequest) ProtoMessage() {}
 
 func (x *AdmitOfficerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[88]
+	mi := &file_choir_v1_choir_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6787,7 +6996,7 @@ func (x *AdmitOfficerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficerRequest.ProtoReflect.Descriptor instead.
 func (*AdmitOfficerRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{88}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *AdmitOfficerRequest) GetKey() []byte {
@@ -6826,7 +7035,7 @@ type AdmitOfficerReply struct {
 
 func (x *AdmitOfficerReply) Reset() {
 	*x = AdmitOfficerReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[89]
+	mi := &file_choir_v1_choir_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6838,7 +7047,7 @@ func (x *AdmitOfficerReply) String() string {
 func (*AdmitOfficerReply) ProtoMessage() {}
 
 func (x *AdmitOfficerReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[89]
+	mi := &file_choir_v1_choir_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6851,7 +7060,7 @@ func (x *AdmitOfficerReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficerReply.ProtoReflect.Descriptor instead.
 func (*AdmitOfficerReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{89}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{93}
 }
 
 type ListJobsRequest struct {
@@ -6864,7 +7073,7 @@ type ListJobsRequest struct {
 
 func (x *ListJobsRequest) Reset() {
 	*x = ListJobsRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[90]
+	mi := &file_choir_v1_choir_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6876,7 +7085,7 @@ func (x *ListJobsRequest) String() string {
 func (*ListJobsRequest) ProtoMessage() {}
 
 func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[90]
+	mi := &file_choir_v1_choir_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6889,7 +7098,7 @@ func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsRequest.ProtoReflect.Descriptor instead.
 func (*ListJobsRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{90}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *ListJobsRequest) GetPageSize() uint32 {
@@ -6916,7 +7125,7 @@ type ListJobsReply struct {
 
 func (x *ListJobsReply) Reset() {
 	*x = ListJobsReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[91]
+	mi := &file_choir_v1_choir_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6928,7 +7137,7 @@ func (x *ListJobsReply) String() string {
 func (*ListJobsReply) ProtoMessage() {}
 
 func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[91]
+	mi := &file_choir_v1_choir_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6941,7 +7150,7 @@ func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsReply.ProtoReflect.Descriptor instead.
 func (*ListJobsReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{91}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *ListJobsReply) GetJobs() []*JobStatus {
@@ -6970,7 +7179,7 @@ type ControlJobRequest struct {
 
 func (x *ControlJobRequest) Reset() {
 	*x = ControlJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[92]
+	mi := &file_choir_v1_choir_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6982,7 +7191,7 @@ func (x *ControlJobRequest) String() string {
 func (*ControlJobRequest) ProtoMessage() {}
 
 func (x *ControlJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[92]
+	mi := &file_choir_v1_choir_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6995,7 +7204,7 @@ func (x *ControlJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJobRequest.ProtoReflect.Descriptor instead.
 func (*ControlJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{92}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *ControlJobRequest) GetName() string {
@@ -7035,7 +7244,7 @@ type ControlJobReply struct {
 
 func (x *ControlJobReply) Reset() {
 	*x = ControlJobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[93]
+	mi := &file_choir_v1_choir_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7047,7 +7256,7 @@ func (x *ControlJobReply) String() string {
 func (*ControlJobReply) ProtoMessage() {}
 
 func (x *ControlJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[93]
+	mi := &file_choir_v1_choir_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7060,7 +7269,7 @@ func (x *ControlJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJobReply.ProtoReflect.Descriptor instead.
 func (*ControlJobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{93}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *ControlJobReply) GetRounds() uint64 {
@@ -7079,7 +7288,7 @@ type DeleteJobRequest struct {
 
 func (x *DeleteJobRequest) Reset() {
 	*x = DeleteJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[94]
+	mi := &file_choir_v1_choir_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7091,7 +7300,7 @@ func (x *DeleteJobRequest) String() string {
 func (*DeleteJobRequest) ProtoMessage() {}
 
 func (x *DeleteJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[94]
+	mi := &file_choir_v1_choir_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7104,7 +7313,7 @@ func (x *DeleteJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJobRequest.ProtoReflect.Descriptor instead.
 func (*DeleteJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{94}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *DeleteJobRequest) GetName() string {
@@ -7122,7 +7331,7 @@ type DeleteJobReply struct {
 
 func (x *DeleteJobReply) Reset() {
 	*x = DeleteJobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[95]
+	mi := &file_choir_v1_choir_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7134,7 +7343,7 @@ func (x *DeleteJobReply) String() string {
 func (*DeleteJobReply) ProtoMessage() {}
 
 func (x *DeleteJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[95]
+	mi := &file_choir_v1_choir_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7147,7 +7356,7 @@ func (x *DeleteJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJobReply.ProtoReflect.Descriptor instead.
 func (*DeleteJobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{95}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{99}
 }
 
 type DeleteReleaseRequest struct {
@@ -7160,7 +7369,7 @@ type DeleteReleaseRequest struct {
 
 func (x *DeleteReleaseRequest) Reset() {
 	*x = DeleteReleaseRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[96]
+	mi := &file_choir_v1_choir_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7172,7 +7381,7 @@ func (x *DeleteReleaseRequest) String() string {
 func (*DeleteReleaseRequest) ProtoMessage() {}
 
 func (x *DeleteReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[96]
+	mi := &file_choir_v1_choir_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7185,7 +7394,7 @@ func (x *DeleteReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteReleaseRequest.ProtoReflect.Descriptor instead.
 func (*DeleteReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{96}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *DeleteReleaseRequest) GetModel() string {
@@ -7210,7 +7419,7 @@ type DeleteReleaseReply struct {
 
 func (x *DeleteReleaseReply) Reset() {
 	*x = DeleteReleaseReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[97]
+	mi := &file_choir_v1_choir_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7222,7 +7431,7 @@ func (x *DeleteReleaseReply) String() string {
 func (*DeleteReleaseReply) ProtoMessage() {}
 
 func (x *DeleteReleaseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[97]
+	mi := &file_choir_v1_choir_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7235,7 +7444,7 @@ func (x *DeleteReleaseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteReleaseReply.ProtoReflect.Descriptor instead.
 func (*DeleteReleaseReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{97}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{101}
 }
 
 type PushRequest struct {
@@ -7251,7 +7460,7 @@ type PushRequest struct {
 
 func (x *PushRequest) Reset() {
 	*x = PushRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[98]
+	mi := &file_choir_v1_choir_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7263,7 +7472,7 @@ func (x *PushRequest) String() string {
 func (*PushRequest) ProtoMessage() {}
 
 func (x *PushRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[98]
+	mi := &file_choir_v1_choir_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7276,7 +7485,7 @@ func (x *PushRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushRequest.ProtoReflect.Descriptor instead.
 func (*PushRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{98}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *PushRequest) GetBody() isPushRequest_Body {
@@ -7330,7 +7539,7 @@ type PromoteRequest struct {
 
 func (x *PromoteRequest) Reset() {
 	*x = PromoteRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[99]
+	mi := &file_choir_v1_choir_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7342,7 +7551,7 @@ func (x *PromoteRequest) String() string {
 func (*PromoteRequest) ProtoMessage() {}
 
 func (x *PromoteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[99]
+	mi := &file_choir_v1_choir_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7355,7 +7564,7 @@ func (x *PromoteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRequest.ProtoReflect.Descriptor instead.
 func (*PromoteRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{99}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *PromoteRequest) GetModel() string {
@@ -7383,7 +7592,7 @@ type RollBackRequest struct {
 
 func (x *RollBackRequest) Reset() {
 	*x = RollBackRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[100]
+	mi := &file_choir_v1_choir_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7395,7 +7604,7 @@ func (x *RollBackRequest) String() string {
 func (*RollBackRequest) ProtoMessage() {}
 
 func (x *RollBackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[100]
+	mi := &file_choir_v1_choir_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7408,7 +7617,7 @@ func (x *RollBackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBackRequest.ProtoReflect.Descriptor instead.
 func (*RollBackRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{100}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *RollBackRequest) GetModel() string {
@@ -7442,7 +7651,7 @@ type ListReleasesRequest struct {
 
 func (x *ListReleasesRequest) Reset() {
 	*x = ListReleasesRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[101]
+	mi := &file_choir_v1_choir_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7454,7 +7663,7 @@ func (x *ListReleasesRequest) String() string {
 func (*ListReleasesRequest) ProtoMessage() {}
 
 func (x *ListReleasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[101]
+	mi := &file_choir_v1_choir_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7467,7 +7676,7 @@ func (x *ListReleasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReleasesRequest.ProtoReflect.Descriptor instead.
 func (*ListReleasesRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{101}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *ListReleasesRequest) GetPageSize() uint32 {
@@ -7494,7 +7703,7 @@ type ListReleasesReply struct {
 
 func (x *ListReleasesReply) Reset() {
 	*x = ListReleasesReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[102]
+	mi := &file_choir_v1_choir_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7506,7 +7715,7 @@ func (x *ListReleasesReply) String() string {
 func (*ListReleasesReply) ProtoMessage() {}
 
 func (x *ListReleasesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[102]
+	mi := &file_choir_v1_choir_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7519,7 +7728,7 @@ func (x *ListReleasesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReleasesReply.ProtoReflect.Descriptor instead.
 func (*ListReleasesReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{102}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *ListReleasesReply) GetReleases() []*Release {
@@ -7550,7 +7759,7 @@ type SubmitJobRequest struct {
 
 func (x *SubmitJobRequest) Reset() {
 	*x = SubmitJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[103]
+	mi := &file_choir_v1_choir_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7562,7 +7771,7 @@ func (x *SubmitJobRequest) String() string {
 func (*SubmitJobRequest) ProtoMessage() {}
 
 func (x *SubmitJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[103]
+	mi := &file_choir_v1_choir_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7575,7 +7784,7 @@ func (x *SubmitJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJobRequest.ProtoReflect.Descriptor instead.
 func (*SubmitJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{103}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *SubmitJobRequest) GetSpec() *JobSpec {
@@ -7615,7 +7824,7 @@ type SubmitJobReply struct {
 
 func (x *SubmitJobReply) Reset() {
 	*x = SubmitJobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[104]
+	mi := &file_choir_v1_choir_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7627,7 +7836,7 @@ func (x *SubmitJobReply) String() string {
 func (*SubmitJobReply) ProtoMessage() {}
 
 func (x *SubmitJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[104]
+	mi := &file_choir_v1_choir_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7640,7 +7849,7 @@ func (x *SubmitJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJobReply.ProtoReflect.Descriptor instead.
 func (*SubmitJobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{104}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *SubmitJobReply) GetName() string {
@@ -7663,7 +7872,7 @@ type GetJobRequest struct {
 
 func (x *GetJobRequest) Reset() {
 	*x = GetJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[105]
+	mi := &file_choir_v1_choir_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7675,7 +7884,7 @@ func (x *GetJobRequest) String() string {
 func (*GetJobRequest) ProtoMessage() {}
 
 func (x *GetJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[105]
+	mi := &file_choir_v1_choir_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7688,7 +7897,7 @@ func (x *GetJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetJobRequest.ProtoReflect.Descriptor instead.
 func (*GetJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{105}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *GetJobRequest) GetName() string {
@@ -7758,7 +7967,7 @@ type JobStatus struct {
 
 func (x *JobStatus) Reset() {
 	*x = JobStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[106]
+	mi := &file_choir_v1_choir_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7770,7 +7979,7 @@ func (x *JobStatus) String() string {
 func (*JobStatus) ProtoMessage() {}
 
 func (x *JobStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[106]
+	mi := &file_choir_v1_choir_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7783,7 +7992,7 @@ func (x *JobStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobStatus.ProtoReflect.Descriptor instead.
 func (*JobStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{106}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *JobStatus) GetName() string {
@@ -7980,7 +8189,7 @@ type SlowNode struct {
 
 func (x *SlowNode) Reset() {
 	*x = SlowNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[107]
+	mi := &file_choir_v1_choir_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7992,7 +8201,7 @@ func (x *SlowNode) String() string {
 func (*SlowNode) ProtoMessage() {}
 
 func (x *SlowNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[107]
+	mi := &file_choir_v1_choir_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8005,7 +8214,7 @@ func (x *SlowNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlowNode.ProtoReflect.Descriptor instead.
 func (*SlowNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{107}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *SlowNode) GetNode() string {
@@ -8064,7 +8273,7 @@ type RoundStatus struct {
 
 func (x *RoundStatus) Reset() {
 	*x = RoundStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[108]
+	mi := &file_choir_v1_choir_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8076,7 +8285,7 @@ func (x *RoundStatus) String() string {
 func (*RoundStatus) ProtoMessage() {}
 
 func (x *RoundStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[108]
+	mi := &file_choir_v1_choir_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8089,7 +8298,7 @@ func (x *RoundStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoundStatus.ProtoReflect.Descriptor instead.
 func (*RoundStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{108}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *RoundStatus) GetRound() uint64 {
@@ -8224,7 +8433,7 @@ type MaskingStatus struct {
 
 func (x *MaskingStatus) Reset() {
 	*x = MaskingStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[109]
+	mi := &file_choir_v1_choir_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8236,7 +8445,7 @@ func (x *MaskingStatus) String() string {
 func (*MaskingStatus) ProtoMessage() {}
 
 func (x *MaskingStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[109]
+	mi := &file_choir_v1_choir_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8249,7 +8458,7 @@ func (x *MaskingStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MaskingStatus.ProtoReflect.Descriptor instead.
 func (*MaskingStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{109}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *MaskingStatus) GetStep() Step {
@@ -8295,7 +8504,7 @@ type GroupStatus struct {
 
 func (x *GroupStatus) Reset() {
 	*x = GroupStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[110]
+	mi := &file_choir_v1_choir_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8307,7 +8516,7 @@ func (x *GroupStatus) String() string {
 func (*GroupStatus) ProtoMessage() {}
 
 func (x *GroupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[110]
+	mi := &file_choir_v1_choir_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8320,7 +8529,7 @@ func (x *GroupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupStatus.ProtoReflect.Descriptor instead.
 func (*GroupStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{110}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *GroupStatus) GetThreshold() uint32 {
@@ -8382,7 +8591,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[111]
+	mi := &file_choir_v1_choir_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8394,7 +8603,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[111]
+	mi := &file_choir_v1_choir_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8407,7 +8616,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{111}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *StatusRequest) GetUnconfirmed() bool {
@@ -8449,7 +8658,7 @@ type StatusReply struct {
 
 func (x *StatusReply) Reset() {
 	*x = StatusReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[112]
+	mi := &file_choir_v1_choir_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8461,7 +8670,7 @@ func (x *StatusReply) String() string {
 func (*StatusReply) ProtoMessage() {}
 
 func (x *StatusReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[112]
+	mi := &file_choir_v1_choir_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8474,7 +8683,7 @@ func (x *StatusReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusReply.ProtoReflect.Descriptor instead.
 func (*StatusReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{112}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *StatusReply) GetCluster() string {
@@ -8594,7 +8803,7 @@ type ReplicaStatus struct {
 
 func (x *ReplicaStatus) Reset() {
 	*x = ReplicaStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[113]
+	mi := &file_choir_v1_choir_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8606,7 +8815,7 @@ func (x *ReplicaStatus) String() string {
 func (*ReplicaStatus) ProtoMessage() {}
 
 func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[113]
+	mi := &file_choir_v1_choir_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8619,7 +8828,7 @@ func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaStatus.ProtoReflect.Descriptor instead.
 func (*ReplicaStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{113}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *ReplicaStatus) GetName() string {
@@ -8700,7 +8909,7 @@ type BundleRequest struct {
 
 func (x *BundleRequest) Reset() {
 	*x = BundleRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[114]
+	mi := &file_choir_v1_choir_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8712,7 +8921,7 @@ func (x *BundleRequest) String() string {
 func (*BundleRequest) ProtoMessage() {}
 
 func (x *BundleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[114]
+	mi := &file_choir_v1_choir_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8725,7 +8934,7 @@ func (x *BundleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BundleRequest.ProtoReflect.Descriptor instead.
 func (*BundleRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{114}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{118}
 }
 
 type PolicyRequest struct {
@@ -8736,7 +8945,7 @@ type PolicyRequest struct {
 
 func (x *PolicyRequest) Reset() {
 	*x = PolicyRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[115]
+	mi := &file_choir_v1_choir_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8748,7 +8957,7 @@ func (x *PolicyRequest) String() string {
 func (*PolicyRequest) ProtoMessage() {}
 
 func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[115]
+	mi := &file_choir_v1_choir_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8761,7 +8970,7 @@ func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyRequest.ProtoReflect.Descriptor instead.
 func (*PolicyRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{115}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{119}
 }
 
 type Policy struct {
@@ -8779,7 +8988,7 @@ type Policy struct {
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_choir_v1_choir_proto_msgTypes[116]
+	mi := &file_choir_v1_choir_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8791,7 +9000,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[116]
+	mi := &file_choir_v1_choir_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8804,7 +9013,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{116}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *Policy) GetOfficerRequired() bool {
@@ -8865,7 +9074,7 @@ type DecideRequest struct {
 
 func (x *DecideRequest) Reset() {
 	*x = DecideRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[117]
+	mi := &file_choir_v1_choir_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8877,7 +9086,7 @@ func (x *DecideRequest) String() string {
 func (*DecideRequest) ProtoMessage() {}
 
 func (x *DecideRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[117]
+	mi := &file_choir_v1_choir_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8890,7 +9099,7 @@ func (x *DecideRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideRequest.ProtoReflect.Descriptor instead.
 func (*DecideRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{117}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *DecideRequest) GetRecord() []byte {
@@ -8908,7 +9117,7 @@ type DecideReply struct {
 
 func (x *DecideReply) Reset() {
 	*x = DecideReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[118]
+	mi := &file_choir_v1_choir_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8920,7 +9129,7 @@ func (x *DecideReply) String() string {
 func (*DecideReply) ProtoMessage() {}
 
 func (x *DecideReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[118]
+	mi := &file_choir_v1_choir_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8933,7 +9142,7 @@ func (x *DecideReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideReply.ProtoReflect.Descriptor instead.
 func (*DecideReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{118}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{122}
 }
 
 type ProposeRequest struct {
@@ -8945,7 +9154,7 @@ type ProposeRequest struct {
 
 func (x *ProposeRequest) Reset() {
 	*x = ProposeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[119]
+	mi := &file_choir_v1_choir_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8957,7 +9166,7 @@ func (x *ProposeRequest) String() string {
 func (*ProposeRequest) ProtoMessage() {}
 
 func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[119]
+	mi := &file_choir_v1_choir_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8970,7 +9179,7 @@ func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeRequest.ProtoReflect.Descriptor instead.
 func (*ProposeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{119}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *ProposeRequest) GetCommand() []byte {
@@ -8992,7 +9201,7 @@ type ProposeReply struct {
 
 func (x *ProposeReply) Reset() {
 	*x = ProposeReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[120]
+	mi := &file_choir_v1_choir_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9004,7 +9213,7 @@ func (x *ProposeReply) String() string {
 func (*ProposeReply) ProtoMessage() {}
 
 func (x *ProposeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[120]
+	mi := &file_choir_v1_choir_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9017,7 +9226,7 @@ func (x *ProposeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeReply.ProtoReflect.Descriptor instead.
 func (*ProposeReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{120}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *ProposeReply) GetIndex() uint64 {
@@ -9063,7 +9272,7 @@ type PresenceRequest struct {
 
 func (x *PresenceRequest) Reset() {
 	*x = PresenceRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[121]
+	mi := &file_choir_v1_choir_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9075,7 +9284,7 @@ func (x *PresenceRequest) String() string {
 func (*PresenceRequest) ProtoMessage() {}
 
 func (x *PresenceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[121]
+	mi := &file_choir_v1_choir_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9088,7 +9297,7 @@ func (x *PresenceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceRequest.ProtoReflect.Descriptor instead.
 func (*PresenceRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{121}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *PresenceRequest) GetDeclined() *RoundKey {
@@ -9156,7 +9365,7 @@ type MaskingReport struct {
 
 func (x *MaskingReport) Reset() {
 	*x = MaskingReport{}
-	mi := &file_choir_v1_choir_proto_msgTypes[122]
+	mi := &file_choir_v1_choir_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9168,7 +9377,7 @@ func (x *MaskingReport) String() string {
 func (*MaskingReport) ProtoMessage() {}
 
 func (x *MaskingReport) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[122]
+	mi := &file_choir_v1_choir_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9181,7 +9390,7 @@ func (x *MaskingReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MaskingReport.ProtoReflect.Descriptor instead.
 func (*MaskingReport) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{122}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *MaskingReport) GetTerm() uint64 {
@@ -9259,7 +9468,7 @@ type PresenceReply struct {
 
 func (x *PresenceReply) Reset() {
 	*x = PresenceReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[123]
+	mi := &file_choir_v1_choir_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9271,7 +9480,7 @@ func (x *PresenceReply) String() string {
 func (*PresenceReply) ProtoMessage() {}
 
 func (x *PresenceReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[123]
+	mi := &file_choir_v1_choir_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9284,7 +9493,7 @@ func (x *PresenceReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceReply.ProtoReflect.Descriptor instead.
 func (*PresenceReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{123}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *PresenceReply) GetNodes() []string {
@@ -9410,7 +9619,7 @@ type NodeServing struct {
 
 func (x *NodeServing) Reset() {
 	*x = NodeServing{}
-	mi := &file_choir_v1_choir_proto_msgTypes[124]
+	mi := &file_choir_v1_choir_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9422,7 +9631,7 @@ func (x *NodeServing) String() string {
 func (*NodeServing) ProtoMessage() {}
 
 func (x *NodeServing) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[124]
+	mi := &file_choir_v1_choir_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9435,7 +9644,7 @@ func (x *NodeServing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeServing.ProtoReflect.Descriptor instead.
 func (*NodeServing) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{124}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *NodeServing) GetNode() string {
@@ -9480,7 +9689,7 @@ type Sighting struct {
 
 func (x *Sighting) Reset() {
 	*x = Sighting{}
-	mi := &file_choir_v1_choir_proto_msgTypes[125]
+	mi := &file_choir_v1_choir_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9492,7 +9701,7 @@ func (x *Sighting) String() string {
 func (*Sighting) ProtoMessage() {}
 
 func (x *Sighting) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[125]
+	mi := &file_choir_v1_choir_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9505,7 +9714,7 @@ func (x *Sighting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sighting.ProtoReflect.Descriptor instead.
 func (*Sighting) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{125}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *Sighting) GetNode() string {
@@ -9602,7 +9811,7 @@ type NodeDecline struct {
 
 func (x *NodeDecline) Reset() {
 	*x = NodeDecline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[126]
+	mi := &file_choir_v1_choir_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9614,7 +9823,7 @@ func (x *NodeDecline) String() string {
 func (*NodeDecline) ProtoMessage() {}
 
 func (x *NodeDecline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[126]
+	mi := &file_choir_v1_choir_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9627,7 +9836,7 @@ func (x *NodeDecline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDecline.ProtoReflect.Descriptor instead.
 func (*NodeDecline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{126}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *NodeDecline) GetNode() string {
@@ -9654,7 +9863,7 @@ type SignHeadRequest struct {
 
 func (x *SignHeadRequest) Reset() {
 	*x = SignHeadRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[127]
+	mi := &file_choir_v1_choir_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9666,7 +9875,7 @@ func (x *SignHeadRequest) String() string {
 func (*SignHeadRequest) ProtoMessage() {}
 
 func (x *SignHeadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[127]
+	mi := &file_choir_v1_choir_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9679,7 +9888,7 @@ func (x *SignHeadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignHeadRequest.ProtoReflect.Descriptor instead.
 func (*SignHeadRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{127}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *SignHeadRequest) GetSize() uint64 {
@@ -9706,7 +9915,7 @@ type SignHeadReply struct {
 
 func (x *SignHeadReply) Reset() {
 	*x = SignHeadReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[128]
+	mi := &file_choir_v1_choir_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9718,7 +9927,7 @@ func (x *SignHeadReply) String() string {
 func (*SignHeadReply) ProtoMessage() {}
 
 func (x *SignHeadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[128]
+	mi := &file_choir_v1_choir_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9731,7 +9940,7 @@ func (x *SignHeadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignHeadReply.ProtoReflect.Descriptor instead.
 func (*SignHeadReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{128}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *SignHeadReply) GetSignature() *Signature {
@@ -9756,7 +9965,7 @@ type CommittedRequest struct {
 
 func (x *CommittedRequest) Reset() {
 	*x = CommittedRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[129]
+	mi := &file_choir_v1_choir_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9768,7 +9977,7 @@ func (x *CommittedRequest) String() string {
 func (*CommittedRequest) ProtoMessage() {}
 
 func (x *CommittedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[129]
+	mi := &file_choir_v1_choir_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9781,7 +9990,7 @@ func (x *CommittedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommittedRequest.ProtoReflect.Descriptor instead.
 func (*CommittedRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{129}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{133}
 }
 
 type CommittedReply struct {
@@ -9793,7 +10002,7 @@ type CommittedReply struct {
 
 func (x *CommittedReply) Reset() {
 	*x = CommittedReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[130]
+	mi := &file_choir_v1_choir_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9805,7 +10014,7 @@ func (x *CommittedReply) String() string {
 func (*CommittedReply) ProtoMessage() {}
 
 func (x *CommittedReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[130]
+	mi := &file_choir_v1_choir_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9818,7 +10027,7 @@ func (x *CommittedReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommittedReply.ProtoReflect.Descriptor instead.
 func (*CommittedReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{130}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *CommittedReply) GetIndex() uint64 {
@@ -9879,7 +10088,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_choir_v1_choir_proto_msgTypes[131]
+	mi := &file_choir_v1_choir_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9891,7 +10100,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[131]
+	mi := &file_choir_v1_choir_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9904,7 +10113,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{131}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *Command) GetVersion() uint32 {
@@ -10516,7 +10725,7 @@ type Act struct {
 
 func (x *Act) Reset() {
 	*x = Act{}
-	mi := &file_choir_v1_choir_proto_msgTypes[132]
+	mi := &file_choir_v1_choir_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10528,7 +10737,7 @@ func (x *Act) String() string {
 func (*Act) ProtoMessage() {}
 
 func (x *Act) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[132]
+	mi := &file_choir_v1_choir_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10541,7 +10750,7 @@ func (x *Act) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Act.ProtoReflect.Descriptor instead.
 func (*Act) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{132}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *Act) GetName() string {
@@ -10589,7 +10798,7 @@ type RestoreCluster struct {
 
 func (x *RestoreCluster) Reset() {
 	*x = RestoreCluster{}
-	mi := &file_choir_v1_choir_proto_msgTypes[133]
+	mi := &file_choir_v1_choir_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10601,7 +10810,7 @@ func (x *RestoreCluster) String() string {
 func (*RestoreCluster) ProtoMessage() {}
 
 func (x *RestoreCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[133]
+	mi := &file_choir_v1_choir_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10614,7 +10823,7 @@ func (x *RestoreCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreCluster.ProtoReflect.Descriptor instead.
 func (*RestoreCluster) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{133}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *RestoreCluster) GetRecord() []byte {
@@ -10637,7 +10846,7 @@ type Genesis struct {
 
 func (x *Genesis) Reset() {
 	*x = Genesis{}
-	mi := &file_choir_v1_choir_proto_msgTypes[134]
+	mi := &file_choir_v1_choir_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10649,7 +10858,7 @@ func (x *Genesis) String() string {
 func (*Genesis) ProtoMessage() {}
 
 func (x *Genesis) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[134]
+	mi := &file_choir_v1_choir_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10662,7 +10871,7 @@ func (x *Genesis) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Genesis.ProtoReflect.Descriptor instead.
 func (*Genesis) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{134}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *Genesis) GetCluster() string {
@@ -10711,7 +10920,7 @@ type CoordinatorEntry struct {
 
 func (x *CoordinatorEntry) Reset() {
 	*x = CoordinatorEntry{}
-	mi := &file_choir_v1_choir_proto_msgTypes[135]
+	mi := &file_choir_v1_choir_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10723,7 +10932,7 @@ func (x *CoordinatorEntry) String() string {
 func (*CoordinatorEntry) ProtoMessage() {}
 
 func (x *CoordinatorEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[135]
+	mi := &file_choir_v1_choir_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10736,7 +10945,7 @@ func (x *CoordinatorEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CoordinatorEntry.ProtoReflect.Descriptor instead.
 func (*CoordinatorEntry) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{135}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *CoordinatorEntry) GetName() string {
@@ -10769,7 +10978,7 @@ type AnnounceEpoch struct {
 
 func (x *AnnounceEpoch) Reset() {
 	*x = AnnounceEpoch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[136]
+	mi := &file_choir_v1_choir_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10781,7 +10990,7 @@ func (x *AnnounceEpoch) String() string {
 func (*AnnounceEpoch) ProtoMessage() {}
 
 func (x *AnnounceEpoch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[136]
+	mi := &file_choir_v1_choir_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10794,7 +11003,7 @@ func (x *AnnounceEpoch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnnounceEpoch.ProtoReflect.Descriptor instead.
 func (*AnnounceEpoch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{136}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *AnnounceEpoch) GetKey() *EpochKey {
@@ -10818,7 +11027,7 @@ type CreateToken struct {
 
 func (x *CreateToken) Reset() {
 	*x = CreateToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[137]
+	mi := &file_choir_v1_choir_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10830,7 +11039,7 @@ func (x *CreateToken) String() string {
 func (*CreateToken) ProtoMessage() {}
 
 func (x *CreateToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[137]
+	mi := &file_choir_v1_choir_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10843,7 +11052,7 @@ func (x *CreateToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateToken.ProtoReflect.Descriptor instead.
 func (*CreateToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{137}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *CreateToken) GetId() string {
@@ -10901,7 +11110,7 @@ type Enrol struct {
 
 func (x *Enrol) Reset() {
 	*x = Enrol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[138]
+	mi := &file_choir_v1_choir_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10913,7 +11122,7 @@ func (x *Enrol) String() string {
 func (*Enrol) ProtoMessage() {}
 
 func (x *Enrol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[138]
+	mi := &file_choir_v1_choir_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10926,7 +11135,7 @@ func (x *Enrol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Enrol.ProtoReflect.Descriptor instead.
 func (*Enrol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{138}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *Enrol) GetTokenId() string {
@@ -10978,7 +11187,7 @@ type SubmitJob struct {
 
 func (x *SubmitJob) Reset() {
 	*x = SubmitJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[139]
+	mi := &file_choir_v1_choir_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10990,7 +11199,7 @@ func (x *SubmitJob) String() string {
 func (*SubmitJob) ProtoMessage() {}
 
 func (x *SubmitJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[139]
+	mi := &file_choir_v1_choir_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11003,7 +11212,7 @@ func (x *SubmitJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJob.ProtoReflect.Descriptor instead.
 func (*SubmitJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{139}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *SubmitJob) GetSpec() *JobSpec {
@@ -11061,7 +11270,7 @@ type Reads struct {
 
 func (x *Reads) Reset() {
 	*x = Reads{}
-	mi := &file_choir_v1_choir_proto_msgTypes[140]
+	mi := &file_choir_v1_choir_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11073,7 +11282,7 @@ func (x *Reads) String() string {
 func (*Reads) ProtoMessage() {}
 
 func (x *Reads) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[140]
+	mi := &file_choir_v1_choir_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11086,7 +11295,7 @@ func (x *Reads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reads.ProtoReflect.Descriptor instead.
 func (*Reads) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{140}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *Reads) GetTable() string {
@@ -11129,7 +11338,7 @@ type Prices struct {
 
 func (x *Prices) Reset() {
 	*x = Prices{}
-	mi := &file_choir_v1_choir_proto_msgTypes[141]
+	mi := &file_choir_v1_choir_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11141,7 +11350,7 @@ func (x *Prices) String() string {
 func (*Prices) ProtoMessage() {}
 
 func (x *Prices) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[141]
+	mi := &file_choir_v1_choir_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11154,7 +11363,7 @@ func (x *Prices) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Prices.ProtoReflect.Descriptor instead.
 func (*Prices) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{141}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *Prices) GetEntry() []int64 {
@@ -11200,7 +11409,7 @@ type OpenRound struct {
 
 func (x *OpenRound) Reset() {
 	*x = OpenRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[142]
+	mi := &file_choir_v1_choir_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11212,7 +11421,7 @@ func (x *OpenRound) String() string {
 func (*OpenRound) ProtoMessage() {}
 
 func (x *OpenRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[142]
+	mi := &file_choir_v1_choir_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11225,7 +11434,7 @@ func (x *OpenRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenRound.ProtoReflect.Descriptor instead.
 func (*OpenRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{142}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *OpenRound) GetKey() *RoundKey {
@@ -11328,7 +11537,7 @@ type FixGroups struct {
 
 func (x *FixGroups) Reset() {
 	*x = FixGroups{}
-	mi := &file_choir_v1_choir_proto_msgTypes[143]
+	mi := &file_choir_v1_choir_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11340,7 +11549,7 @@ func (x *FixGroups) String() string {
 func (*FixGroups) ProtoMessage() {}
 
 func (x *FixGroups) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[143]
+	mi := &file_choir_v1_choir_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11353,7 +11562,7 @@ func (x *FixGroups) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FixGroups.ProtoReflect.Descriptor instead.
 func (*FixGroups) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{143}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *FixGroups) GetKey() *RoundKey {
@@ -11409,7 +11618,7 @@ type GroupTerms struct {
 
 func (x *GroupTerms) Reset() {
 	*x = GroupTerms{}
-	mi := &file_choir_v1_choir_proto_msgTypes[144]
+	mi := &file_choir_v1_choir_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11421,7 +11630,7 @@ func (x *GroupTerms) String() string {
 func (*GroupTerms) ProtoMessage() {}
 
 func (x *GroupTerms) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[144]
+	mi := &file_choir_v1_choir_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11434,7 +11643,7 @@ func (x *GroupTerms) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupTerms.ProtoReflect.Descriptor instead.
 func (*GroupTerms) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{144}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *GroupTerms) GetThreshold() uint32 {
@@ -11472,7 +11681,7 @@ type FixSharers struct {
 
 func (x *FixSharers) Reset() {
 	*x = FixSharers{}
-	mi := &file_choir_v1_choir_proto_msgTypes[145]
+	mi := &file_choir_v1_choir_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11484,7 +11693,7 @@ func (x *FixSharers) String() string {
 func (*FixSharers) ProtoMessage() {}
 
 func (x *FixSharers) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[145]
+	mi := &file_choir_v1_choir_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11497,7 +11706,7 @@ func (x *FixSharers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FixSharers.ProtoReflect.Descriptor instead.
 func (*FixSharers) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{145}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *FixSharers) GetKey() *RoundKey {
@@ -11543,7 +11752,7 @@ type AcceptBatch struct {
 
 func (x *AcceptBatch) Reset() {
 	*x = AcceptBatch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[146]
+	mi := &file_choir_v1_choir_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11555,7 +11764,7 @@ func (x *AcceptBatch) String() string {
 func (*AcceptBatch) ProtoMessage() {}
 
 func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[146]
+	mi := &file_choir_v1_choir_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11568,7 +11777,7 @@ func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptBatch.ProtoReflect.Descriptor instead.
 func (*AcceptBatch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{146}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *AcceptBatch) GetKey() *RoundKey {
@@ -11631,7 +11840,7 @@ type Accepted struct {
 
 func (x *Accepted) Reset() {
 	*x = Accepted{}
-	mi := &file_choir_v1_choir_proto_msgTypes[147]
+	mi := &file_choir_v1_choir_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11643,7 +11852,7 @@ func (x *Accepted) String() string {
 func (*Accepted) ProtoMessage() {}
 
 func (x *Accepted) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[147]
+	mi := &file_choir_v1_choir_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11656,7 +11865,7 @@ func (x *Accepted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accepted.ProtoReflect.Descriptor instead.
 func (*Accepted) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{147}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *Accepted) GetNode() string {
@@ -11692,7 +11901,7 @@ type CutRound struct {
 
 func (x *CutRound) Reset() {
 	*x = CutRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[148]
+	mi := &file_choir_v1_choir_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11704,7 +11913,7 @@ func (x *CutRound) String() string {
 func (*CutRound) ProtoMessage() {}
 
 func (x *CutRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[148]
+	mi := &file_choir_v1_choir_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11717,7 +11926,7 @@ func (x *CutRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CutRound.ProtoReflect.Descriptor instead.
 func (*CutRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{148}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *CutRound) GetKey() *RoundKey {
@@ -11761,7 +11970,7 @@ type Charge struct {
 
 func (x *Charge) Reset() {
 	*x = Charge{}
-	mi := &file_choir_v1_choir_proto_msgTypes[149]
+	mi := &file_choir_v1_choir_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11773,7 +11982,7 @@ func (x *Charge) String() string {
 func (*Charge) ProtoMessage() {}
 
 func (x *Charge) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[149]
+	mi := &file_choir_v1_choir_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11786,7 +11995,7 @@ func (x *Charge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Charge.ProtoReflect.Descriptor instead.
 func (*Charge) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{149}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *Charge) GetKey() *RoundKey {
@@ -11849,7 +12058,7 @@ type CloseRound struct {
 
 func (x *CloseRound) Reset() {
 	*x = CloseRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[150]
+	mi := &file_choir_v1_choir_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11861,7 +12070,7 @@ func (x *CloseRound) String() string {
 func (*CloseRound) ProtoMessage() {}
 
 func (x *CloseRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[150]
+	mi := &file_choir_v1_choir_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11874,7 +12083,7 @@ func (x *CloseRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseRound.ProtoReflect.Descriptor instead.
 func (*CloseRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{150}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *CloseRound) GetKey() *RoundKey {
@@ -11974,7 +12183,7 @@ type Shadow struct {
 
 func (x *Shadow) Reset() {
 	*x = Shadow{}
-	mi := &file_choir_v1_choir_proto_msgTypes[151]
+	mi := &file_choir_v1_choir_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11986,7 +12195,7 @@ func (x *Shadow) String() string {
 func (*Shadow) ProtoMessage() {}
 
 func (x *Shadow) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[151]
+	mi := &file_choir_v1_choir_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11999,7 +12208,7 @@ func (x *Shadow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shadow.ProtoReflect.Descriptor instead.
 func (*Shadow) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{151}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *Shadow) GetBlob() []byte {
@@ -12046,7 +12255,7 @@ type AbandonRound struct {
 
 func (x *AbandonRound) Reset() {
 	*x = AbandonRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[152]
+	mi := &file_choir_v1_choir_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12058,7 +12267,7 @@ func (x *AbandonRound) String() string {
 func (*AbandonRound) ProtoMessage() {}
 
 func (x *AbandonRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[152]
+	mi := &file_choir_v1_choir_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12071,7 +12280,7 @@ func (x *AbandonRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbandonRound.ProtoReflect.Descriptor instead.
 func (*AbandonRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{152}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *AbandonRound) GetKey() *RoundKey {
@@ -12135,7 +12344,7 @@ type PublishRelease struct {
 
 func (x *PublishRelease) Reset() {
 	*x = PublishRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[153]
+	mi := &file_choir_v1_choir_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12147,7 +12356,7 @@ func (x *PublishRelease) String() string {
 func (*PublishRelease) ProtoMessage() {}
 
 func (x *PublishRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[153]
+	mi := &file_choir_v1_choir_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12160,7 +12369,7 @@ func (x *PublishRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishRelease.ProtoReflect.Descriptor instead.
 func (*PublishRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{153}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *PublishRelease) GetJob() string {
@@ -12239,7 +12448,7 @@ type RecordIncident struct {
 
 func (x *RecordIncident) Reset() {
 	*x = RecordIncident{}
-	mi := &file_choir_v1_choir_proto_msgTypes[154]
+	mi := &file_choir_v1_choir_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12251,7 +12460,7 @@ func (x *RecordIncident) String() string {
 func (*RecordIncident) ProtoMessage() {}
 
 func (x *RecordIncident) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[154]
+	mi := &file_choir_v1_choir_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12264,7 +12473,7 @@ func (x *RecordIncident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordIncident.ProtoReflect.Descriptor instead.
 func (*RecordIncident) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{154}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *RecordIncident) GetKey() *RoundKey {
@@ -12311,7 +12520,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[155]
+	mi := &file_choir_v1_choir_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12323,7 +12532,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[155]
+	mi := &file_choir_v1_choir_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12336,7 +12545,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{155}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *RevokeToken) GetId() string {
@@ -12355,7 +12564,7 @@ type RevokeNode struct {
 
 func (x *RevokeNode) Reset() {
 	*x = RevokeNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[156]
+	mi := &file_choir_v1_choir_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12367,7 +12576,7 @@ func (x *RevokeNode) String() string {
 func (*RevokeNode) ProtoMessage() {}
 
 func (x *RevokeNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[156]
+	mi := &file_choir_v1_choir_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12380,7 +12589,7 @@ func (x *RevokeNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNode.ProtoReflect.Descriptor instead.
 func (*RevokeNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{156}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *RevokeNode) GetName() string {
@@ -12400,7 +12609,7 @@ type RevokePerson struct {
 
 func (x *RevokePerson) Reset() {
 	*x = RevokePerson{}
-	mi := &file_choir_v1_choir_proto_msgTypes[157]
+	mi := &file_choir_v1_choir_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12412,7 +12621,7 @@ func (x *RevokePerson) String() string {
 func (*RevokePerson) ProtoMessage() {}
 
 func (x *RevokePerson) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[157]
+	mi := &file_choir_v1_choir_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12425,7 +12634,7 @@ func (x *RevokePerson) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePerson.ProtoReflect.Descriptor instead.
 func (*RevokePerson) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{157}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *RevokePerson) GetFingerprint() []byte {
@@ -12457,7 +12666,7 @@ type RequestJoin struct {
 
 func (x *RequestJoin) Reset() {
 	*x = RequestJoin{}
-	mi := &file_choir_v1_choir_proto_msgTypes[158]
+	mi := &file_choir_v1_choir_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12469,7 +12678,7 @@ func (x *RequestJoin) String() string {
 func (*RequestJoin) ProtoMessage() {}
 
 func (x *RequestJoin) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[158]
+	mi := &file_choir_v1_choir_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12482,7 +12691,7 @@ func (x *RequestJoin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestJoin.ProtoReflect.Descriptor instead.
 func (*RequestJoin) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{158}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *RequestJoin) GetTokenId() string {
@@ -12546,7 +12755,7 @@ type ApproveCoordinator struct {
 
 func (x *ApproveCoordinator) Reset() {
 	*x = ApproveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[159]
+	mi := &file_choir_v1_choir_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12558,7 +12767,7 @@ func (x *ApproveCoordinator) String() string {
 func (*ApproveCoordinator) ProtoMessage() {}
 
 func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[159]
+	mi := &file_choir_v1_choir_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12571,7 +12780,7 @@ func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinator.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{159}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *ApproveCoordinator) GetName() string {
@@ -12612,7 +12821,7 @@ type RemoveCoordinator struct {
 
 func (x *RemoveCoordinator) Reset() {
 	*x = RemoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[160]
+	mi := &file_choir_v1_choir_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12624,7 +12833,7 @@ func (x *RemoveCoordinator) String() string {
 func (*RemoveCoordinator) ProtoMessage() {}
 
 func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[160]
+	mi := &file_choir_v1_choir_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12637,7 +12846,7 @@ func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinator.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{160}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *RemoveCoordinator) GetName() string {
@@ -12666,7 +12875,7 @@ type SignRoster struct {
 
 func (x *SignRoster) Reset() {
 	*x = SignRoster{}
-	mi := &file_choir_v1_choir_proto_msgTypes[161]
+	mi := &file_choir_v1_choir_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12678,7 +12887,7 @@ func (x *SignRoster) String() string {
 func (*SignRoster) ProtoMessage() {}
 
 func (x *SignRoster) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[161]
+	mi := &file_choir_v1_choir_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12691,7 +12900,7 @@ func (x *SignRoster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignRoster.ProtoReflect.Descriptor instead.
 func (*SignRoster) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{161}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *SignRoster) GetVersion() uint64 {
@@ -12730,7 +12939,7 @@ type ControlJob struct {
 
 func (x *ControlJob) Reset() {
 	*x = ControlJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[162]
+	mi := &file_choir_v1_choir_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12742,7 +12951,7 @@ func (x *ControlJob) String() string {
 func (*ControlJob) ProtoMessage() {}
 
 func (x *ControlJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[162]
+	mi := &file_choir_v1_choir_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12755,7 +12964,7 @@ func (x *ControlJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJob.ProtoReflect.Descriptor instead.
 func (*ControlJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{162}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *ControlJob) GetJob() string {
@@ -12819,7 +13028,7 @@ type EndJob struct {
 
 func (x *EndJob) Reset() {
 	*x = EndJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[163]
+	mi := &file_choir_v1_choir_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12831,7 +13040,7 @@ func (x *EndJob) String() string {
 func (*EndJob) ProtoMessage() {}
 
 func (x *EndJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[163]
+	mi := &file_choir_v1_choir_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12844,7 +13053,7 @@ func (x *EndJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndJob.ProtoReflect.Descriptor instead.
 func (*EndJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{163}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *EndJob) GetJob() string {
@@ -12894,7 +13103,7 @@ type RotateRoot struct {
 
 func (x *RotateRoot) Reset() {
 	*x = RotateRoot{}
-	mi := &file_choir_v1_choir_proto_msgTypes[164]
+	mi := &file_choir_v1_choir_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12906,7 +13115,7 @@ func (x *RotateRoot) String() string {
 func (*RotateRoot) ProtoMessage() {}
 
 func (x *RotateRoot) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[164]
+	mi := &file_choir_v1_choir_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12919,7 +13128,7 @@ func (x *RotateRoot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRoot.ProtoReflect.Descriptor instead.
 func (*RotateRoot) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{164}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *RotateRoot) GetOld() []byte {
@@ -12976,7 +13185,7 @@ type CertifiedCoordinator struct {
 
 func (x *CertifiedCoordinator) Reset() {
 	*x = CertifiedCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[165]
+	mi := &file_choir_v1_choir_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12988,7 +13197,7 @@ func (x *CertifiedCoordinator) String() string {
 func (*CertifiedCoordinator) ProtoMessage() {}
 
 func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[165]
+	mi := &file_choir_v1_choir_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13001,7 +13210,7 @@ func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertifiedCoordinator.ProtoReflect.Descriptor instead.
 func (*CertifiedCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{165}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *CertifiedCoordinator) GetName() string {
@@ -13036,7 +13245,7 @@ type RenewCoordinator struct {
 
 func (x *RenewCoordinator) Reset() {
 	*x = RenewCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[166]
+	mi := &file_choir_v1_choir_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13048,7 +13257,7 @@ func (x *RenewCoordinator) String() string {
 func (*RenewCoordinator) ProtoMessage() {}
 
 func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[166]
+	mi := &file_choir_v1_choir_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13061,7 +13270,7 @@ func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinator.ProtoReflect.Descriptor instead.
 func (*RenewCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{166}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *RenewCoordinator) GetCoordinator() *CertifiedCoordinator {
@@ -13091,7 +13300,7 @@ type AdmitOfficer struct {
 
 func (x *AdmitOfficer) Reset() {
 	*x = AdmitOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[167]
+	mi := &file_choir_v1_choir_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13103,7 +13312,7 @@ func (x *AdmitOfficer) String() string {
 func (*AdmitOfficer) ProtoMessage() {}
 
 func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[167]
+	mi := &file_choir_v1_choir_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13116,7 +13325,7 @@ func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficer.ProtoReflect.Descriptor instead.
 func (*AdmitOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{167}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *AdmitOfficer) GetKey() []byte {
@@ -13158,7 +13367,7 @@ type DeleteJob struct {
 
 func (x *DeleteJob) Reset() {
 	*x = DeleteJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[168]
+	mi := &file_choir_v1_choir_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13170,7 +13379,7 @@ func (x *DeleteJob) String() string {
 func (*DeleteJob) ProtoMessage() {}
 
 func (x *DeleteJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[168]
+	mi := &file_choir_v1_choir_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13183,7 +13392,7 @@ func (x *DeleteJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJob.ProtoReflect.Descriptor instead.
 func (*DeleteJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{168}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *DeleteJob) GetJob() string {
@@ -13212,7 +13421,7 @@ type DeleteRelease struct {
 
 func (x *DeleteRelease) Reset() {
 	*x = DeleteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[169]
+	mi := &file_choir_v1_choir_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13224,7 +13433,7 @@ func (x *DeleteRelease) String() string {
 func (*DeleteRelease) ProtoMessage() {}
 
 func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[169]
+	mi := &file_choir_v1_choir_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13237,7 +13446,7 @@ func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRelease.ProtoReflect.Descriptor instead.
 func (*DeleteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{169}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *DeleteRelease) GetModel() string {
@@ -13274,7 +13483,7 @@ type RollBack struct {
 
 func (x *RollBack) Reset() {
 	*x = RollBack{}
-	mi := &file_choir_v1_choir_proto_msgTypes[170]
+	mi := &file_choir_v1_choir_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13286,7 +13495,7 @@ func (x *RollBack) String() string {
 func (*RollBack) ProtoMessage() {}
 
 func (x *RollBack) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[170]
+	mi := &file_choir_v1_choir_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13299,7 +13508,7 @@ func (x *RollBack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBack.ProtoReflect.Descriptor instead.
 func (*RollBack) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{170}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *RollBack) GetModel() string {
@@ -13343,7 +13552,7 @@ type PromoteRelease struct {
 
 func (x *PromoteRelease) Reset() {
 	*x = PromoteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[171]
+	mi := &file_choir_v1_choir_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13355,7 +13564,7 @@ func (x *PromoteRelease) String() string {
 func (*PromoteRelease) ProtoMessage() {}
 
 func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[171]
+	mi := &file_choir_v1_choir_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13368,7 +13577,7 @@ func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRelease.ProtoReflect.Descriptor instead.
 func (*PromoteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{171}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *PromoteRelease) GetModel() string {
@@ -13410,7 +13619,7 @@ type Decide struct {
 
 func (x *Decide) Reset() {
 	*x = Decide{}
-	mi := &file_choir_v1_choir_proto_msgTypes[172]
+	mi := &file_choir_v1_choir_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13422,7 +13631,7 @@ func (x *Decide) String() string {
 func (*Decide) ProtoMessage() {}
 
 func (x *Decide) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[172]
+	mi := &file_choir_v1_choir_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13435,7 +13644,7 @@ func (x *Decide) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decide.ProtoReflect.Descriptor instead.
 func (*Decide) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{172}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *Decide) GetRecord() []byte {
@@ -13462,7 +13671,7 @@ type RequireOfficer struct {
 
 func (x *RequireOfficer) Reset() {
 	*x = RequireOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[173]
+	mi := &file_choir_v1_choir_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13474,7 +13683,7 @@ func (x *RequireOfficer) String() string {
 func (*RequireOfficer) ProtoMessage() {}
 
 func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[173]
+	mi := &file_choir_v1_choir_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13487,7 +13696,7 @@ func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequireOfficer.ProtoReflect.Descriptor instead.
 func (*RequireOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{173}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *RequireOfficer) GetCoordinator() string {
@@ -13510,7 +13719,7 @@ type AdoptProtocol struct {
 
 func (x *AdoptProtocol) Reset() {
 	*x = AdoptProtocol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[174]
+	mi := &file_choir_v1_choir_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13522,7 +13731,7 @@ func (x *AdoptProtocol) String() string {
 func (*AdoptProtocol) ProtoMessage() {}
 
 func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[174]
+	mi := &file_choir_v1_choir_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13535,7 +13744,7 @@ func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptProtocol.ProtoReflect.Descriptor instead.
 func (*AdoptProtocol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{174}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *AdoptProtocol) GetVersion() uint32 {
@@ -13563,7 +13772,7 @@ type GiveOrder struct {
 
 func (x *GiveOrder) Reset() {
 	*x = GiveOrder{}
-	mi := &file_choir_v1_choir_proto_msgTypes[175]
+	mi := &file_choir_v1_choir_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13575,7 +13784,7 @@ func (x *GiveOrder) String() string {
 func (*GiveOrder) ProtoMessage() {}
 
 func (x *GiveOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[175]
+	mi := &file_choir_v1_choir_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13588,7 +13797,7 @@ func (x *GiveOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrder.ProtoReflect.Descriptor instead.
 func (*GiveOrder) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{175}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *GiveOrder) GetRecord() []byte {
@@ -13616,7 +13825,7 @@ type ConfirmOrders struct {
 
 func (x *ConfirmOrders) Reset() {
 	*x = ConfirmOrders{}
-	mi := &file_choir_v1_choir_proto_msgTypes[176]
+	mi := &file_choir_v1_choir_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13628,7 +13837,7 @@ func (x *ConfirmOrders) String() string {
 func (*ConfirmOrders) ProtoMessage() {}
 
 func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[176]
+	mi := &file_choir_v1_choir_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13641,7 +13850,7 @@ func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmOrders.ProtoReflect.Descriptor instead.
 func (*ConfirmOrders) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{176}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *ConfirmOrders) GetRecord() []byte {
@@ -13668,7 +13877,7 @@ type GiveOrderRequest struct {
 
 func (x *GiveOrderRequest) Reset() {
 	*x = GiveOrderRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[177]
+	mi := &file_choir_v1_choir_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13680,7 +13889,7 @@ func (x *GiveOrderRequest) String() string {
 func (*GiveOrderRequest) ProtoMessage() {}
 
 func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[177]
+	mi := &file_choir_v1_choir_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13693,7 +13902,7 @@ func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrderRequest.ProtoReflect.Descriptor instead.
 func (*GiveOrderRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{177}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *GiveOrderRequest) GetRecord() []byte {
@@ -13718,7 +13927,7 @@ type GiveOrderReply struct {
 
 func (x *GiveOrderReply) Reset() {
 	*x = GiveOrderReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[178]
+	mi := &file_choir_v1_choir_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13730,7 +13939,7 @@ func (x *GiveOrderReply) String() string {
 func (*GiveOrderReply) ProtoMessage() {}
 
 func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[178]
+	mi := &file_choir_v1_choir_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13743,7 +13952,7 @@ func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrderReply.ProtoReflect.Descriptor instead.
 func (*GiveOrderReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{178}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{182}
 }
 
 type ListOrdersRequest struct {
@@ -13756,7 +13965,7 @@ type ListOrdersRequest struct {
 
 func (x *ListOrdersRequest) Reset() {
 	*x = ListOrdersRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[179]
+	mi := &file_choir_v1_choir_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13768,7 +13977,7 @@ func (x *ListOrdersRequest) String() string {
 func (*ListOrdersRequest) ProtoMessage() {}
 
 func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[179]
+	mi := &file_choir_v1_choir_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13781,7 +13990,7 @@ func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOrdersRequest.ProtoReflect.Descriptor instead.
 func (*ListOrdersRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{179}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *ListOrdersRequest) GetAction() string {
@@ -13808,7 +14017,7 @@ type ListOrdersReply struct {
 
 func (x *ListOrdersReply) Reset() {
 	*x = ListOrdersReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[180]
+	mi := &file_choir_v1_choir_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13820,7 +14029,7 @@ func (x *ListOrdersReply) String() string {
 func (*ListOrdersReply) ProtoMessage() {}
 
 func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[180]
+	mi := &file_choir_v1_choir_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13833,7 +14042,7 @@ func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOrdersReply.ProtoReflect.Descriptor instead.
 func (*ListOrdersReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{180}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *ListOrdersReply) GetNext() uint64 {
@@ -13861,7 +14070,7 @@ type OrderStatus struct {
 
 func (x *OrderStatus) Reset() {
 	*x = OrderStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[181]
+	mi := &file_choir_v1_choir_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13873,7 +14082,7 @@ func (x *OrderStatus) String() string {
 func (*OrderStatus) ProtoMessage() {}
 
 func (x *OrderStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[181]
+	mi := &file_choir_v1_choir_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13886,7 +14095,7 @@ func (x *OrderStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderStatus.ProtoReflect.Descriptor instead.
 func (*OrderStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{181}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *OrderStatus) GetRecord() []byte {
@@ -13921,7 +14130,7 @@ type OutstandingNode struct {
 
 func (x *OutstandingNode) Reset() {
 	*x = OutstandingNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[182]
+	mi := &file_choir_v1_choir_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13933,7 +14142,7 @@ func (x *OutstandingNode) String() string {
 func (*OutstandingNode) ProtoMessage() {}
 
 func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[182]
+	mi := &file_choir_v1_choir_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13946,7 +14155,7 @@ func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutstandingNode.ProtoReflect.Descriptor instead.
 func (*OutstandingNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{182}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *OutstandingNode) GetName() string {
@@ -13982,7 +14191,7 @@ type OrderNews struct {
 
 func (x *OrderNews) Reset() {
 	*x = OrderNews{}
-	mi := &file_choir_v1_choir_proto_msgTypes[183]
+	mi := &file_choir_v1_choir_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13994,7 +14203,7 @@ func (x *OrderNews) String() string {
 func (*OrderNews) ProtoMessage() {}
 
 func (x *OrderNews) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[183]
+	mi := &file_choir_v1_choir_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14007,7 +14216,7 @@ func (x *OrderNews) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderNews.ProtoReflect.Descriptor instead.
 func (*OrderNews) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{183}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *OrderNews) GetCount() uint64 {
@@ -14042,7 +14251,7 @@ type SyncOrdersRequest struct {
 
 func (x *SyncOrdersRequest) Reset() {
 	*x = SyncOrdersRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[184]
+	mi := &file_choir_v1_choir_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14054,7 +14263,7 @@ func (x *SyncOrdersRequest) String() string {
 func (*SyncOrdersRequest) ProtoMessage() {}
 
 func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[184]
+	mi := &file_choir_v1_choir_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14067,7 +14276,7 @@ func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncOrdersRequest.ProtoReflect.Descriptor instead.
 func (*SyncOrdersRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{184}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *SyncOrdersRequest) GetKnown() []uint64 {
@@ -14101,7 +14310,7 @@ type SyncOrdersReply struct {
 
 func (x *SyncOrdersReply) Reset() {
 	*x = SyncOrdersReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[185]
+	mi := &file_choir_v1_choir_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14113,7 +14322,7 @@ func (x *SyncOrdersReply) String() string {
 func (*SyncOrdersReply) ProtoMessage() {}
 
 func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[185]
+	mi := &file_choir_v1_choir_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14126,7 +14335,7 @@ func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncOrdersReply.ProtoReflect.Descriptor instead.
 func (*SyncOrdersReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{185}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *SyncOrdersReply) GetOrders() []*ProvenOrder {
@@ -14153,7 +14362,7 @@ type ProvenOrder struct {
 
 func (x *ProvenOrder) Reset() {
 	*x = ProvenOrder{}
-	mi := &file_choir_v1_choir_proto_msgTypes[186]
+	mi := &file_choir_v1_choir_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14165,7 +14374,7 @@ func (x *ProvenOrder) String() string {
 func (*ProvenOrder) ProtoMessage() {}
 
 func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[186]
+	mi := &file_choir_v1_choir_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14178,7 +14387,7 @@ func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProvenOrder.ProtoReflect.Descriptor instead.
 func (*ProvenOrder) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{186}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *ProvenOrder) GetProof() []byte {
@@ -14204,7 +14413,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[187]
+	mi := &file_choir_v1_choir_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14216,7 +14425,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[187]
+	mi := &file_choir_v1_choir_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14229,7 +14438,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{187}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *BackupRequest) GetUnconfirmed() bool {
@@ -14250,7 +14459,7 @@ type RestorationRequest struct {
 
 func (x *RestorationRequest) Reset() {
 	*x = RestorationRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[188]
+	mi := &file_choir_v1_choir_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14262,7 +14471,7 @@ func (x *RestorationRequest) String() string {
 func (*RestorationRequest) ProtoMessage() {}
 
 func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[188]
+	mi := &file_choir_v1_choir_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14275,7 +14484,7 @@ func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationRequest.ProtoReflect.Descriptor instead.
 func (*RestorationRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{188}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *RestorationRequest) GetLater() uint64 {
@@ -14295,7 +14504,7 @@ type RestorationReply struct {
 
 func (x *RestorationReply) Reset() {
 	*x = RestorationReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[189]
+	mi := &file_choir_v1_choir_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14307,7 +14516,7 @@ func (x *RestorationReply) String() string {
 func (*RestorationReply) ProtoMessage() {}
 
 func (x *RestorationReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[189]
+	mi := &file_choir_v1_choir_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14320,7 +14529,7 @@ func (x *RestorationReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationReply.ProtoReflect.Descriptor instead.
 func (*RestorationReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{189}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *RestorationReply) GetRecord() []byte {
@@ -14343,7 +14552,7 @@ type Baseline struct {
 
 func (x *Baseline) Reset() {
 	*x = Baseline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[190]
+	mi := &file_choir_v1_choir_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14355,7 +14564,7 @@ func (x *Baseline) String() string {
 func (*Baseline) ProtoMessage() {}
 
 func (x *Baseline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[190]
+	mi := &file_choir_v1_choir_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14368,7 +14577,7 @@ func (x *Baseline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Baseline.ProtoReflect.Descriptor instead.
 func (*Baseline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{190}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *Baseline) GetVersion() uint64 {
@@ -14403,7 +14612,19 @@ var File_choir_v1_choir_proto protoreflect.FileDescriptor
 
 const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
-	"\x14choir/v1/choir.proto\x12\bchoir.v1\":\n" +
+	"\x14choir/v1/choir.proto\x12\bchoir.v1\"\x0f\n" +
+	"\rLearntRequest\"B\n" +
+	"\vLearntReply\x123\n" +
+	"\breleases\x18\x01 \x03(\v2\x17.choir.v1.LearntReleaseR\breleases\"k\n" +
+	"\rLearntRelease\x12\x14\n" +
+	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\x12*\n" +
+	"\alessons\x18\x03 \x03(\v2\x10.choir.v1.LessonR\alessons\"]\n" +
+	"\x06Lesson\x12\x10\n" +
+	"\x03job\x18\x01 \x01(\tR\x03job\x12\x14\n" +
+	"\x05table\x18\x02 \x01(\tR\x05table\x12\x14\n" +
+	"\x05round\x18\x03 \x01(\x04R\x05round\x12\x15\n" +
+	"\x06end_ms\x18\x04 \x01(\x03R\x05endMs\":\n" +
 	"\x0eSucceedRequest\x12\x16\n" +
 	"\x06record\x18\x01 \x01(\fR\x06record\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\">\n" +
@@ -15670,7 +15891,9 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x06Orders\x12<\n" +
 	"\x04Give\x12\x1a.choir.v1.GiveOrderRequest\x1a\x18.choir.v1.GiveOrderReply\x12>\n" +
 	"\x04List\x12\x1b.choir.v1.ListOrdersRequest\x1a\x19.choir.v1.ListOrdersReply\x12>\n" +
-	"\x04Sync\x12\x1b.choir.v1.SyncOrdersRequest\x1a\x19.choir.v1.SyncOrdersReply2W\n" +
+	"\x04Sync\x12\x1b.choir.v1.SyncOrdersRequest\x1a\x19.choir.v1.SyncOrdersReply2C\n" +
+	"\aLineage\x128\n" +
+	"\x06Learnt\x12\x17.choir.v1.LearntRequest\x1a\x15.choir.v1.LearntReply2W\n" +
 	"\fRestorations\x12G\n" +
 	"\vRestoration\x12\x1c.choir.v1.RestorationRequest\x1a\x1a.choir.v1.RestorationReply2F\n" +
 	"\aRosters\x12;\n" +
@@ -15702,493 +15925,501 @@ func file_choir_v1_choir_proto_rawDescGZIP() []byte {
 }
 
 var file_choir_v1_choir_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 196)
+var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 200)
 var file_choir_v1_choir_proto_goTypes = []any{
 	(RoundKind)(0),                    // 0: choir.v1.RoundKind
 	(Stage)(0),                        // 1: choir.v1.Stage
 	(Step)(0),                         // 2: choir.v1.Step
-	(*SucceedRequest)(nil),            // 3: choir.v1.SucceedRequest
-	(*SucceedReply)(nil),              // 4: choir.v1.SucceedReply
-	(*SucceedNode)(nil),               // 5: choir.v1.SucceedNode
-	(*EnrolRequest)(nil),              // 6: choir.v1.EnrolRequest
-	(*EnrolReply)(nil),                // 7: choir.v1.EnrolReply
-	(*RenewRequest)(nil),              // 8: choir.v1.RenewRequest
-	(*MembershipRequest)(nil),         // 9: choir.v1.MembershipRequest
-	(*MembershipReply)(nil),           // 10: choir.v1.MembershipReply
-	(*CatchUpRequest)(nil),            // 11: choir.v1.CatchUpRequest
-	(*CatchUpReply)(nil),              // 12: choir.v1.CatchUpReply
-	(*RosterLink)(nil),                // 13: choir.v1.RosterLink
-	(*JoinRequest)(nil),               // 14: choir.v1.JoinRequest
-	(*JoinReply)(nil),                 // 15: choir.v1.JoinReply
-	(*Signature)(nil),                 // 16: choir.v1.Signature
-	(*EpochKey)(nil),                  // 17: choir.v1.EpochKey
-	(*RoundKey)(nil),                  // 18: choir.v1.RoundKey
-	(*PollRequest)(nil),               // 19: choir.v1.PollRequest
-	(*Progress)(nil),                  // 20: choir.v1.Progress
-	(*NodeReport)(nil),                // 21: choir.v1.NodeReport
-	(*ModelReport)(nil),               // 22: choir.v1.ModelReport
-	(*Serving)(nil),                   // 23: choir.v1.Serving
-	(*Unfit)(nil),                     // 24: choir.v1.Unfit
-	(*Decline)(nil),                   // 25: choir.v1.Decline
-	(*PollReply)(nil),                 // 26: choir.v1.PollReply
-	(*ProveHeadRequest)(nil),          // 27: choir.v1.ProveHeadRequest
-	(*ProveHeadReply)(nil),            // 28: choir.v1.ProveHeadReply
-	(*LogPrefix)(nil),                 // 29: choir.v1.LogPrefix
-	(*RoundEnd)(nil),                  // 30: choir.v1.RoundEnd
-	(*UploadAddress)(nil),             // 31: choir.v1.UploadAddress
-	(*ReleaseRef)(nil),                // 32: choir.v1.ReleaseRef
-	(*Task)(nil),                      // 33: choir.v1.Task
-	(*ExchangeRequest)(nil),           // 34: choir.v1.ExchangeRequest
-	(*ExchangeReply)(nil),             // 35: choir.v1.ExchangeReply
-	(*RelayRequest)(nil),              // 36: choir.v1.RelayRequest
-	(*RelayReply)(nil),                // 37: choir.v1.RelayReply
-	(*JobSpec)(nil),                   // 38: choir.v1.JobSpec
-	(*Examples)(nil),                  // 39: choir.v1.Examples
-	(*LabelMatch)(nil),                // 40: choir.v1.LabelMatch
-	(*UploadRequest)(nil),             // 41: choir.v1.UploadRequest
-	(*UploadHeader)(nil),              // 42: choir.v1.UploadHeader
-	(*UploadReply)(nil),               // 43: choir.v1.UploadReply
-	(*OutcomeRequest)(nil),            // 44: choir.v1.OutcomeRequest
-	(*Outcome)(nil),                   // 45: choir.v1.Outcome
-	(*Receipt)(nil),                   // 46: choir.v1.Receipt
-	(*Refusal)(nil),                   // 47: choir.v1.Refusal
-	(*BlobRequest)(nil),               // 48: choir.v1.BlobRequest
-	(*BlobChunk)(nil),                 // 49: choir.v1.BlobChunk
-	(*PutBlobReply)(nil),              // 50: choir.v1.PutBlobReply
-	(*ReleaseRequest)(nil),            // 51: choir.v1.ReleaseRequest
-	(*Release)(nil),                   // 52: choir.v1.Release
-	(*Canary)(nil),                    // 53: choir.v1.Canary
-	(*ServingSum)(nil),                // 54: choir.v1.ServingSum
-	(*Variant)(nil),                   // 55: choir.v1.Variant
-	(*EvaluationSum)(nil),             // 56: choir.v1.EvaluationSum
-	(*Figure)(nil),                    // 57: choir.v1.Figure
-	(*CreateTokenRequest)(nil),        // 58: choir.v1.CreateTokenRequest
-	(*CreateTokenReply)(nil),          // 59: choir.v1.CreateTokenReply
-	(*ListTokensRequest)(nil),         // 60: choir.v1.ListTokensRequest
-	(*ListTokensReply)(nil),           // 61: choir.v1.ListTokensReply
-	(*TokenStatus)(nil),               // 62: choir.v1.TokenStatus
-	(*RevokeTokenRequest)(nil),        // 63: choir.v1.RevokeTokenRequest
-	(*RevokeTokenReply)(nil),          // 64: choir.v1.RevokeTokenReply
-	(*ListNodesRequest)(nil),          // 65: choir.v1.ListNodesRequest
-	(*ListNodesReply)(nil),            // 66: choir.v1.ListNodesReply
-	(*NodeStatus)(nil),                // 67: choir.v1.NodeStatus
-	(*SpentPeriod)(nil),               // 68: choir.v1.SpentPeriod
-	(*Uptake)(nil),                    // 69: choir.v1.Uptake
-	(*UptakeGroup)(nil),               // 70: choir.v1.UptakeGroup
-	(*JobDecline)(nil),                // 71: choir.v1.JobDecline
-	(*RevokeNodeRequest)(nil),         // 72: choir.v1.RevokeNodeRequest
-	(*RevokeNodeReply)(nil),           // 73: choir.v1.RevokeNodeReply
-	(*RevokePersonRequest)(nil),       // 74: choir.v1.RevokePersonRequest
-	(*RevokePersonReply)(nil),         // 75: choir.v1.RevokePersonReply
-	(*ListJoinsRequest)(nil),          // 76: choir.v1.ListJoinsRequest
-	(*ListJoinsReply)(nil),            // 77: choir.v1.ListJoinsReply
-	(*JoinStatus)(nil),                // 78: choir.v1.JoinStatus
-	(*ApproveCoordinatorRequest)(nil), // 79: choir.v1.ApproveCoordinatorRequest
-	(*ApproveCoordinatorReply)(nil),   // 80: choir.v1.ApproveCoordinatorReply
-	(*RemoveCoordinatorRequest)(nil),  // 81: choir.v1.RemoveCoordinatorRequest
-	(*RemoveCoordinatorReply)(nil),    // 82: choir.v1.RemoveCoordinatorReply
-	(*ListCertificatesRequest)(nil),   // 83: choir.v1.ListCertificatesRequest
-	(*ListCertificatesReply)(nil),     // 84: choir.v1.ListCertificatesReply
-	(*RootStatus)(nil),                // 85: choir.v1.RootStatus
-	(*OfficerStatus)(nil),             // 86: choir.v1.OfficerStatus
-	(*RotateRootRequest)(nil),         // 87: choir.v1.RotateRootRequest
-	(*RotateRootReply)(nil),           // 88: choir.v1.RotateRootReply
-	(*RenewCoordinatorRequest)(nil),   // 89: choir.v1.RenewCoordinatorRequest
-	(*RenewCoordinatorReply)(nil),     // 90: choir.v1.RenewCoordinatorReply
-	(*AdmitOfficerRequest)(nil),       // 91: choir.v1.AdmitOfficerRequest
-	(*AdmitOfficerReply)(nil),         // 92: choir.v1.AdmitOfficerReply
-	(*ListJobsRequest)(nil),           // 93: choir.v1.ListJobsRequest
-	(*ListJobsReply)(nil),             // 94: choir.v1.ListJobsReply
-	(*ControlJobRequest)(nil),         // 95: choir.v1.ControlJobRequest
-	(*ControlJobReply)(nil),           // 96: choir.v1.ControlJobReply
-	(*DeleteJobRequest)(nil),          // 97: choir.v1.DeleteJobRequest
-	(*DeleteJobReply)(nil),            // 98: choir.v1.DeleteJobReply
-	(*DeleteReleaseRequest)(nil),      // 99: choir.v1.DeleteReleaseRequest
-	(*DeleteReleaseReply)(nil),        // 100: choir.v1.DeleteReleaseReply
-	(*PushRequest)(nil),               // 101: choir.v1.PushRequest
-	(*PromoteRequest)(nil),            // 102: choir.v1.PromoteRequest
-	(*RollBackRequest)(nil),           // 103: choir.v1.RollBackRequest
-	(*ListReleasesRequest)(nil),       // 104: choir.v1.ListReleasesRequest
-	(*ListReleasesReply)(nil),         // 105: choir.v1.ListReleasesReply
-	(*SubmitJobRequest)(nil),          // 106: choir.v1.SubmitJobRequest
-	(*SubmitJobReply)(nil),            // 107: choir.v1.SubmitJobReply
-	(*GetJobRequest)(nil),             // 108: choir.v1.GetJobRequest
-	(*JobStatus)(nil),                 // 109: choir.v1.JobStatus
-	(*SlowNode)(nil),                  // 110: choir.v1.SlowNode
-	(*RoundStatus)(nil),               // 111: choir.v1.RoundStatus
-	(*MaskingStatus)(nil),             // 112: choir.v1.MaskingStatus
-	(*GroupStatus)(nil),               // 113: choir.v1.GroupStatus
-	(*StatusRequest)(nil),             // 114: choir.v1.StatusRequest
-	(*StatusReply)(nil),               // 115: choir.v1.StatusReply
-	(*ReplicaStatus)(nil),             // 116: choir.v1.ReplicaStatus
-	(*BundleRequest)(nil),             // 117: choir.v1.BundleRequest
-	(*PolicyRequest)(nil),             // 118: choir.v1.PolicyRequest
-	(*Policy)(nil),                    // 119: choir.v1.Policy
-	(*DecideRequest)(nil),             // 120: choir.v1.DecideRequest
-	(*DecideReply)(nil),               // 121: choir.v1.DecideReply
-	(*ProposeRequest)(nil),            // 122: choir.v1.ProposeRequest
-	(*ProposeReply)(nil),              // 123: choir.v1.ProposeReply
-	(*PresenceRequest)(nil),           // 124: choir.v1.PresenceRequest
-	(*MaskingReport)(nil),             // 125: choir.v1.MaskingReport
-	(*PresenceReply)(nil),             // 126: choir.v1.PresenceReply
-	(*NodeServing)(nil),               // 127: choir.v1.NodeServing
-	(*Sighting)(nil),                  // 128: choir.v1.Sighting
-	(*NodeDecline)(nil),               // 129: choir.v1.NodeDecline
-	(*SignHeadRequest)(nil),           // 130: choir.v1.SignHeadRequest
-	(*SignHeadReply)(nil),             // 131: choir.v1.SignHeadReply
-	(*CommittedRequest)(nil),          // 132: choir.v1.CommittedRequest
-	(*CommittedReply)(nil),            // 133: choir.v1.CommittedReply
-	(*Command)(nil),                   // 134: choir.v1.Command
-	(*Act)(nil),                       // 135: choir.v1.Act
-	(*RestoreCluster)(nil),            // 136: choir.v1.RestoreCluster
-	(*Genesis)(nil),                   // 137: choir.v1.Genesis
-	(*CoordinatorEntry)(nil),          // 138: choir.v1.CoordinatorEntry
-	(*AnnounceEpoch)(nil),             // 139: choir.v1.AnnounceEpoch
-	(*CreateToken)(nil),               // 140: choir.v1.CreateToken
-	(*Enrol)(nil),                     // 141: choir.v1.Enrol
-	(*SubmitJob)(nil),                 // 142: choir.v1.SubmitJob
-	(*Reads)(nil),                     // 143: choir.v1.Reads
-	(*Prices)(nil),                    // 144: choir.v1.Prices
-	(*OpenRound)(nil),                 // 145: choir.v1.OpenRound
-	(*FixGroups)(nil),                 // 146: choir.v1.FixGroups
-	(*GroupTerms)(nil),                // 147: choir.v1.GroupTerms
-	(*FixSharers)(nil),                // 148: choir.v1.FixSharers
-	(*AcceptBatch)(nil),               // 149: choir.v1.AcceptBatch
-	(*Accepted)(nil),                  // 150: choir.v1.Accepted
-	(*CutRound)(nil),                  // 151: choir.v1.CutRound
-	(*Charge)(nil),                    // 152: choir.v1.Charge
-	(*CloseRound)(nil),                // 153: choir.v1.CloseRound
-	(*Shadow)(nil),                    // 154: choir.v1.Shadow
-	(*AbandonRound)(nil),              // 155: choir.v1.AbandonRound
-	(*PublishRelease)(nil),            // 156: choir.v1.PublishRelease
-	(*RecordIncident)(nil),            // 157: choir.v1.RecordIncident
-	(*RevokeToken)(nil),               // 158: choir.v1.RevokeToken
-	(*RevokeNode)(nil),                // 159: choir.v1.RevokeNode
-	(*RevokePerson)(nil),              // 160: choir.v1.RevokePerson
-	(*RequestJoin)(nil),               // 161: choir.v1.RequestJoin
-	(*ApproveCoordinator)(nil),        // 162: choir.v1.ApproveCoordinator
-	(*RemoveCoordinator)(nil),         // 163: choir.v1.RemoveCoordinator
-	(*SignRoster)(nil),                // 164: choir.v1.SignRoster
-	(*ControlJob)(nil),                // 165: choir.v1.ControlJob
-	(*EndJob)(nil),                    // 166: choir.v1.EndJob
-	(*RotateRoot)(nil),                // 167: choir.v1.RotateRoot
-	(*CertifiedCoordinator)(nil),      // 168: choir.v1.CertifiedCoordinator
-	(*RenewCoordinator)(nil),          // 169: choir.v1.RenewCoordinator
-	(*AdmitOfficer)(nil),              // 170: choir.v1.AdmitOfficer
-	(*DeleteJob)(nil),                 // 171: choir.v1.DeleteJob
-	(*DeleteRelease)(nil),             // 172: choir.v1.DeleteRelease
-	(*RollBack)(nil),                  // 173: choir.v1.RollBack
-	(*PromoteRelease)(nil),            // 174: choir.v1.PromoteRelease
-	(*Decide)(nil),                    // 175: choir.v1.Decide
-	(*RequireOfficer)(nil),            // 176: choir.v1.RequireOfficer
-	(*AdoptProtocol)(nil),             // 177: choir.v1.AdoptProtocol
-	(*GiveOrder)(nil),                 // 178: choir.v1.GiveOrder
-	(*ConfirmOrders)(nil),             // 179: choir.v1.ConfirmOrders
-	(*GiveOrderRequest)(nil),          // 180: choir.v1.GiveOrderRequest
-	(*GiveOrderReply)(nil),            // 181: choir.v1.GiveOrderReply
-	(*ListOrdersRequest)(nil),         // 182: choir.v1.ListOrdersRequest
-	(*ListOrdersReply)(nil),           // 183: choir.v1.ListOrdersReply
-	(*OrderStatus)(nil),               // 184: choir.v1.OrderStatus
-	(*OutstandingNode)(nil),           // 185: choir.v1.OutstandingNode
-	(*OrderNews)(nil),                 // 186: choir.v1.OrderNews
-	(*SyncOrdersRequest)(nil),         // 187: choir.v1.SyncOrdersRequest
-	(*SyncOrdersReply)(nil),           // 188: choir.v1.SyncOrdersReply
-	(*ProvenOrder)(nil),               // 189: choir.v1.ProvenOrder
-	(*BackupRequest)(nil),             // 190: choir.v1.BackupRequest
-	(*RestorationRequest)(nil),        // 191: choir.v1.RestorationRequest
-	(*RestorationReply)(nil),          // 192: choir.v1.RestorationReply
-	(*Baseline)(nil),                  // 193: choir.v1.Baseline
-	nil,                               // 194: choir.v1.PollRequest.VersionsEntry
-	nil,                               // 195: choir.v1.CreateTokenRequest.LabelsEntry
-	nil,                               // 196: choir.v1.TokenStatus.LabelsEntry
-	nil,                               // 197: choir.v1.NodeStatus.LabelsEntry
-	nil,                               // 198: choir.v1.CreateToken.LabelsEntry
+	(*LearntRequest)(nil),             // 3: choir.v1.LearntRequest
+	(*LearntReply)(nil),               // 4: choir.v1.LearntReply
+	(*LearntRelease)(nil),             // 5: choir.v1.LearntRelease
+	(*Lesson)(nil),                    // 6: choir.v1.Lesson
+	(*SucceedRequest)(nil),            // 7: choir.v1.SucceedRequest
+	(*SucceedReply)(nil),              // 8: choir.v1.SucceedReply
+	(*SucceedNode)(nil),               // 9: choir.v1.SucceedNode
+	(*EnrolRequest)(nil),              // 10: choir.v1.EnrolRequest
+	(*EnrolReply)(nil),                // 11: choir.v1.EnrolReply
+	(*RenewRequest)(nil),              // 12: choir.v1.RenewRequest
+	(*MembershipRequest)(nil),         // 13: choir.v1.MembershipRequest
+	(*MembershipReply)(nil),           // 14: choir.v1.MembershipReply
+	(*CatchUpRequest)(nil),            // 15: choir.v1.CatchUpRequest
+	(*CatchUpReply)(nil),              // 16: choir.v1.CatchUpReply
+	(*RosterLink)(nil),                // 17: choir.v1.RosterLink
+	(*JoinRequest)(nil),               // 18: choir.v1.JoinRequest
+	(*JoinReply)(nil),                 // 19: choir.v1.JoinReply
+	(*Signature)(nil),                 // 20: choir.v1.Signature
+	(*EpochKey)(nil),                  // 21: choir.v1.EpochKey
+	(*RoundKey)(nil),                  // 22: choir.v1.RoundKey
+	(*PollRequest)(nil),               // 23: choir.v1.PollRequest
+	(*Progress)(nil),                  // 24: choir.v1.Progress
+	(*NodeReport)(nil),                // 25: choir.v1.NodeReport
+	(*ModelReport)(nil),               // 26: choir.v1.ModelReport
+	(*Serving)(nil),                   // 27: choir.v1.Serving
+	(*Unfit)(nil),                     // 28: choir.v1.Unfit
+	(*Decline)(nil),                   // 29: choir.v1.Decline
+	(*PollReply)(nil),                 // 30: choir.v1.PollReply
+	(*ProveHeadRequest)(nil),          // 31: choir.v1.ProveHeadRequest
+	(*ProveHeadReply)(nil),            // 32: choir.v1.ProveHeadReply
+	(*LogPrefix)(nil),                 // 33: choir.v1.LogPrefix
+	(*RoundEnd)(nil),                  // 34: choir.v1.RoundEnd
+	(*UploadAddress)(nil),             // 35: choir.v1.UploadAddress
+	(*ReleaseRef)(nil),                // 36: choir.v1.ReleaseRef
+	(*Task)(nil),                      // 37: choir.v1.Task
+	(*ExchangeRequest)(nil),           // 38: choir.v1.ExchangeRequest
+	(*ExchangeReply)(nil),             // 39: choir.v1.ExchangeReply
+	(*RelayRequest)(nil),              // 40: choir.v1.RelayRequest
+	(*RelayReply)(nil),                // 41: choir.v1.RelayReply
+	(*JobSpec)(nil),                   // 42: choir.v1.JobSpec
+	(*Examples)(nil),                  // 43: choir.v1.Examples
+	(*LabelMatch)(nil),                // 44: choir.v1.LabelMatch
+	(*UploadRequest)(nil),             // 45: choir.v1.UploadRequest
+	(*UploadHeader)(nil),              // 46: choir.v1.UploadHeader
+	(*UploadReply)(nil),               // 47: choir.v1.UploadReply
+	(*OutcomeRequest)(nil),            // 48: choir.v1.OutcomeRequest
+	(*Outcome)(nil),                   // 49: choir.v1.Outcome
+	(*Receipt)(nil),                   // 50: choir.v1.Receipt
+	(*Refusal)(nil),                   // 51: choir.v1.Refusal
+	(*BlobRequest)(nil),               // 52: choir.v1.BlobRequest
+	(*BlobChunk)(nil),                 // 53: choir.v1.BlobChunk
+	(*PutBlobReply)(nil),              // 54: choir.v1.PutBlobReply
+	(*ReleaseRequest)(nil),            // 55: choir.v1.ReleaseRequest
+	(*Release)(nil),                   // 56: choir.v1.Release
+	(*Canary)(nil),                    // 57: choir.v1.Canary
+	(*ServingSum)(nil),                // 58: choir.v1.ServingSum
+	(*Variant)(nil),                   // 59: choir.v1.Variant
+	(*EvaluationSum)(nil),             // 60: choir.v1.EvaluationSum
+	(*Figure)(nil),                    // 61: choir.v1.Figure
+	(*CreateTokenRequest)(nil),        // 62: choir.v1.CreateTokenRequest
+	(*CreateTokenReply)(nil),          // 63: choir.v1.CreateTokenReply
+	(*ListTokensRequest)(nil),         // 64: choir.v1.ListTokensRequest
+	(*ListTokensReply)(nil),           // 65: choir.v1.ListTokensReply
+	(*TokenStatus)(nil),               // 66: choir.v1.TokenStatus
+	(*RevokeTokenRequest)(nil),        // 67: choir.v1.RevokeTokenRequest
+	(*RevokeTokenReply)(nil),          // 68: choir.v1.RevokeTokenReply
+	(*ListNodesRequest)(nil),          // 69: choir.v1.ListNodesRequest
+	(*ListNodesReply)(nil),            // 70: choir.v1.ListNodesReply
+	(*NodeStatus)(nil),                // 71: choir.v1.NodeStatus
+	(*SpentPeriod)(nil),               // 72: choir.v1.SpentPeriod
+	(*Uptake)(nil),                    // 73: choir.v1.Uptake
+	(*UptakeGroup)(nil),               // 74: choir.v1.UptakeGroup
+	(*JobDecline)(nil),                // 75: choir.v1.JobDecline
+	(*RevokeNodeRequest)(nil),         // 76: choir.v1.RevokeNodeRequest
+	(*RevokeNodeReply)(nil),           // 77: choir.v1.RevokeNodeReply
+	(*RevokePersonRequest)(nil),       // 78: choir.v1.RevokePersonRequest
+	(*RevokePersonReply)(nil),         // 79: choir.v1.RevokePersonReply
+	(*ListJoinsRequest)(nil),          // 80: choir.v1.ListJoinsRequest
+	(*ListJoinsReply)(nil),            // 81: choir.v1.ListJoinsReply
+	(*JoinStatus)(nil),                // 82: choir.v1.JoinStatus
+	(*ApproveCoordinatorRequest)(nil), // 83: choir.v1.ApproveCoordinatorRequest
+	(*ApproveCoordinatorReply)(nil),   // 84: choir.v1.ApproveCoordinatorReply
+	(*RemoveCoordinatorRequest)(nil),  // 85: choir.v1.RemoveCoordinatorRequest
+	(*RemoveCoordinatorReply)(nil),    // 86: choir.v1.RemoveCoordinatorReply
+	(*ListCertificatesRequest)(nil),   // 87: choir.v1.ListCertificatesRequest
+	(*ListCertificatesReply)(nil),     // 88: choir.v1.ListCertificatesReply
+	(*RootStatus)(nil),                // 89: choir.v1.RootStatus
+	(*OfficerStatus)(nil),             // 90: choir.v1.OfficerStatus
+	(*RotateRootRequest)(nil),         // 91: choir.v1.RotateRootRequest
+	(*RotateRootReply)(nil),           // 92: choir.v1.RotateRootReply
+	(*RenewCoordinatorRequest)(nil),   // 93: choir.v1.RenewCoordinatorRequest
+	(*RenewCoordinatorReply)(nil),     // 94: choir.v1.RenewCoordinatorReply
+	(*AdmitOfficerRequest)(nil),       // 95: choir.v1.AdmitOfficerRequest
+	(*AdmitOfficerReply)(nil),         // 96: choir.v1.AdmitOfficerReply
+	(*ListJobsRequest)(nil),           // 97: choir.v1.ListJobsRequest
+	(*ListJobsReply)(nil),             // 98: choir.v1.ListJobsReply
+	(*ControlJobRequest)(nil),         // 99: choir.v1.ControlJobRequest
+	(*ControlJobReply)(nil),           // 100: choir.v1.ControlJobReply
+	(*DeleteJobRequest)(nil),          // 101: choir.v1.DeleteJobRequest
+	(*DeleteJobReply)(nil),            // 102: choir.v1.DeleteJobReply
+	(*DeleteReleaseRequest)(nil),      // 103: choir.v1.DeleteReleaseRequest
+	(*DeleteReleaseReply)(nil),        // 104: choir.v1.DeleteReleaseReply
+	(*PushRequest)(nil),               // 105: choir.v1.PushRequest
+	(*PromoteRequest)(nil),            // 106: choir.v1.PromoteRequest
+	(*RollBackRequest)(nil),           // 107: choir.v1.RollBackRequest
+	(*ListReleasesRequest)(nil),       // 108: choir.v1.ListReleasesRequest
+	(*ListReleasesReply)(nil),         // 109: choir.v1.ListReleasesReply
+	(*SubmitJobRequest)(nil),          // 110: choir.v1.SubmitJobRequest
+	(*SubmitJobReply)(nil),            // 111: choir.v1.SubmitJobReply
+	(*GetJobRequest)(nil),             // 112: choir.v1.GetJobRequest
+	(*JobStatus)(nil),                 // 113: choir.v1.JobStatus
+	(*SlowNode)(nil),                  // 114: choir.v1.SlowNode
+	(*RoundStatus)(nil),               // 115: choir.v1.RoundStatus
+	(*MaskingStatus)(nil),             // 116: choir.v1.MaskingStatus
+	(*GroupStatus)(nil),               // 117: choir.v1.GroupStatus
+	(*StatusRequest)(nil),             // 118: choir.v1.StatusRequest
+	(*StatusReply)(nil),               // 119: choir.v1.StatusReply
+	(*ReplicaStatus)(nil),             // 120: choir.v1.ReplicaStatus
+	(*BundleRequest)(nil),             // 121: choir.v1.BundleRequest
+	(*PolicyRequest)(nil),             // 122: choir.v1.PolicyRequest
+	(*Policy)(nil),                    // 123: choir.v1.Policy
+	(*DecideRequest)(nil),             // 124: choir.v1.DecideRequest
+	(*DecideReply)(nil),               // 125: choir.v1.DecideReply
+	(*ProposeRequest)(nil),            // 126: choir.v1.ProposeRequest
+	(*ProposeReply)(nil),              // 127: choir.v1.ProposeReply
+	(*PresenceRequest)(nil),           // 128: choir.v1.PresenceRequest
+	(*MaskingReport)(nil),             // 129: choir.v1.MaskingReport
+	(*PresenceReply)(nil),             // 130: choir.v1.PresenceReply
+	(*NodeServing)(nil),               // 131: choir.v1.NodeServing
+	(*Sighting)(nil),                  // 132: choir.v1.Sighting
+	(*NodeDecline)(nil),               // 133: choir.v1.NodeDecline
+	(*SignHeadRequest)(nil),           // 134: choir.v1.SignHeadRequest
+	(*SignHeadReply)(nil),             // 135: choir.v1.SignHeadReply
+	(*CommittedRequest)(nil),          // 136: choir.v1.CommittedRequest
+	(*CommittedReply)(nil),            // 137: choir.v1.CommittedReply
+	(*Command)(nil),                   // 138: choir.v1.Command
+	(*Act)(nil),                       // 139: choir.v1.Act
+	(*RestoreCluster)(nil),            // 140: choir.v1.RestoreCluster
+	(*Genesis)(nil),                   // 141: choir.v1.Genesis
+	(*CoordinatorEntry)(nil),          // 142: choir.v1.CoordinatorEntry
+	(*AnnounceEpoch)(nil),             // 143: choir.v1.AnnounceEpoch
+	(*CreateToken)(nil),               // 144: choir.v1.CreateToken
+	(*Enrol)(nil),                     // 145: choir.v1.Enrol
+	(*SubmitJob)(nil),                 // 146: choir.v1.SubmitJob
+	(*Reads)(nil),                     // 147: choir.v1.Reads
+	(*Prices)(nil),                    // 148: choir.v1.Prices
+	(*OpenRound)(nil),                 // 149: choir.v1.OpenRound
+	(*FixGroups)(nil),                 // 150: choir.v1.FixGroups
+	(*GroupTerms)(nil),                // 151: choir.v1.GroupTerms
+	(*FixSharers)(nil),                // 152: choir.v1.FixSharers
+	(*AcceptBatch)(nil),               // 153: choir.v1.AcceptBatch
+	(*Accepted)(nil),                  // 154: choir.v1.Accepted
+	(*CutRound)(nil),                  // 155: choir.v1.CutRound
+	(*Charge)(nil),                    // 156: choir.v1.Charge
+	(*CloseRound)(nil),                // 157: choir.v1.CloseRound
+	(*Shadow)(nil),                    // 158: choir.v1.Shadow
+	(*AbandonRound)(nil),              // 159: choir.v1.AbandonRound
+	(*PublishRelease)(nil),            // 160: choir.v1.PublishRelease
+	(*RecordIncident)(nil),            // 161: choir.v1.RecordIncident
+	(*RevokeToken)(nil),               // 162: choir.v1.RevokeToken
+	(*RevokeNode)(nil),                // 163: choir.v1.RevokeNode
+	(*RevokePerson)(nil),              // 164: choir.v1.RevokePerson
+	(*RequestJoin)(nil),               // 165: choir.v1.RequestJoin
+	(*ApproveCoordinator)(nil),        // 166: choir.v1.ApproveCoordinator
+	(*RemoveCoordinator)(nil),         // 167: choir.v1.RemoveCoordinator
+	(*SignRoster)(nil),                // 168: choir.v1.SignRoster
+	(*ControlJob)(nil),                // 169: choir.v1.ControlJob
+	(*EndJob)(nil),                    // 170: choir.v1.EndJob
+	(*RotateRoot)(nil),                // 171: choir.v1.RotateRoot
+	(*CertifiedCoordinator)(nil),      // 172: choir.v1.CertifiedCoordinator
+	(*RenewCoordinator)(nil),          // 173: choir.v1.RenewCoordinator
+	(*AdmitOfficer)(nil),              // 174: choir.v1.AdmitOfficer
+	(*DeleteJob)(nil),                 // 175: choir.v1.DeleteJob
+	(*DeleteRelease)(nil),             // 176: choir.v1.DeleteRelease
+	(*RollBack)(nil),                  // 177: choir.v1.RollBack
+	(*PromoteRelease)(nil),            // 178: choir.v1.PromoteRelease
+	(*Decide)(nil),                    // 179: choir.v1.Decide
+	(*RequireOfficer)(nil),            // 180: choir.v1.RequireOfficer
+	(*AdoptProtocol)(nil),             // 181: choir.v1.AdoptProtocol
+	(*GiveOrder)(nil),                 // 182: choir.v1.GiveOrder
+	(*ConfirmOrders)(nil),             // 183: choir.v1.ConfirmOrders
+	(*GiveOrderRequest)(nil),          // 184: choir.v1.GiveOrderRequest
+	(*GiveOrderReply)(nil),            // 185: choir.v1.GiveOrderReply
+	(*ListOrdersRequest)(nil),         // 186: choir.v1.ListOrdersRequest
+	(*ListOrdersReply)(nil),           // 187: choir.v1.ListOrdersReply
+	(*OrderStatus)(nil),               // 188: choir.v1.OrderStatus
+	(*OutstandingNode)(nil),           // 189: choir.v1.OutstandingNode
+	(*OrderNews)(nil),                 // 190: choir.v1.OrderNews
+	(*SyncOrdersRequest)(nil),         // 191: choir.v1.SyncOrdersRequest
+	(*SyncOrdersReply)(nil),           // 192: choir.v1.SyncOrdersReply
+	(*ProvenOrder)(nil),               // 193: choir.v1.ProvenOrder
+	(*BackupRequest)(nil),             // 194: choir.v1.BackupRequest
+	(*RestorationRequest)(nil),        // 195: choir.v1.RestorationRequest
+	(*RestorationReply)(nil),          // 196: choir.v1.RestorationReply
+	(*Baseline)(nil),                  // 197: choir.v1.Baseline
+	nil,                               // 198: choir.v1.PollRequest.VersionsEntry
+	nil,                               // 199: choir.v1.CreateTokenRequest.LabelsEntry
+	nil,                               // 200: choir.v1.TokenStatus.LabelsEntry
+	nil,                               // 201: choir.v1.NodeStatus.LabelsEntry
+	nil,                               // 202: choir.v1.CreateToken.LabelsEntry
 }
 var file_choir_v1_choir_proto_depIdxs = []int32{
-	13,  // 0: choir.v1.CatchUpReply.chain:type_name -> choir.v1.RosterLink
-	138, // 1: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
-	18,  // 2: choir.v1.PollRequest.done:type_name -> choir.v1.RoundKey
-	194, // 3: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
-	18,  // 4: choir.v1.PollRequest.finished:type_name -> choir.v1.RoundKey
-	25,  // 5: choir.v1.PollRequest.declined:type_name -> choir.v1.Decline
-	18,  // 6: choir.v1.PollRequest.uncertain:type_name -> choir.v1.RoundKey
-	24,  // 7: choir.v1.PollRequest.unfit:type_name -> choir.v1.Unfit
-	20,  // 8: choir.v1.PollRequest.working:type_name -> choir.v1.Progress
-	21,  // 9: choir.v1.PollRequest.report:type_name -> choir.v1.NodeReport
-	23,  // 10: choir.v1.PollRequest.serving:type_name -> choir.v1.Serving
-	18,  // 11: choir.v1.Progress.key:type_name -> choir.v1.RoundKey
-	1,   // 12: choir.v1.Progress.stage:type_name -> choir.v1.Stage
-	22,  // 13: choir.v1.NodeReport.models:type_name -> choir.v1.ModelReport
-	18,  // 14: choir.v1.Decline.key:type_name -> choir.v1.RoundKey
-	33,  // 15: choir.v1.PollReply.task:type_name -> choir.v1.Task
-	31,  // 16: choir.v1.PollReply.addresses:type_name -> choir.v1.UploadAddress
-	32,  // 17: choir.v1.PollReply.releases:type_name -> choir.v1.ReleaseRef
-	30,  // 18: choir.v1.PollReply.ended:type_name -> choir.v1.RoundEnd
-	32,  // 19: choir.v1.PollReply.canaries:type_name -> choir.v1.ReleaseRef
-	186, // 20: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
-	29,  // 21: choir.v1.ProveHeadReply.prefixes:type_name -> choir.v1.LogPrefix
-	18,  // 22: choir.v1.RoundEnd.key:type_name -> choir.v1.RoundKey
-	18,  // 23: choir.v1.Task.key:type_name -> choir.v1.RoundKey
-	0,   // 24: choir.v1.Task.kind:type_name -> choir.v1.RoundKind
-	38,  // 25: choir.v1.Task.job:type_name -> choir.v1.JobSpec
-	17,  // 26: choir.v1.Task.keys:type_name -> choir.v1.EpochKey
-	16,  // 27: choir.v1.Task.signatures:type_name -> choir.v1.Signature
-	18,  // 28: choir.v1.Task.next:type_name -> choir.v1.RoundKey
-	18,  // 29: choir.v1.ExchangeRequest.key:type_name -> choir.v1.RoundKey
-	2,   // 30: choir.v1.ExchangeRequest.step:type_name -> choir.v1.Step
-	2,   // 31: choir.v1.ExchangeReply.step:type_name -> choir.v1.Step
-	34,  // 32: choir.v1.RelayRequest.request:type_name -> choir.v1.ExchangeRequest
-	40,  // 33: choir.v1.JobSpec.where:type_name -> choir.v1.LabelMatch
-	39,  // 34: choir.v1.JobSpec.examples:type_name -> choir.v1.Examples
-	32,  // 35: choir.v1.JobSpec.start:type_name -> choir.v1.ReleaseRef
-	42,  // 36: choir.v1.UploadRequest.header:type_name -> choir.v1.UploadHeader
-	18,  // 37: choir.v1.UploadHeader.key:type_name -> choir.v1.RoundKey
-	45,  // 38: choir.v1.UploadReply.outcome:type_name -> choir.v1.Outcome
-	18,  // 39: choir.v1.OutcomeRequest.key:type_name -> choir.v1.RoundKey
-	46,  // 40: choir.v1.Outcome.receipt:type_name -> choir.v1.Receipt
-	47,  // 41: choir.v1.Outcome.refusal:type_name -> choir.v1.Refusal
-	16,  // 42: choir.v1.Receipt.signatures:type_name -> choir.v1.Signature
-	16,  // 43: choir.v1.Refusal.signatures:type_name -> choir.v1.Signature
-	55,  // 44: choir.v1.Release.variants:type_name -> choir.v1.Variant
-	16,  // 45: choir.v1.Release.signatures:type_name -> choir.v1.Signature
-	53,  // 46: choir.v1.Release.canary:type_name -> choir.v1.Canary
-	70,  // 47: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
-	54,  // 48: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
-	54,  // 49: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
-	56,  // 50: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
-	57,  // 51: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
-	195, // 52: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
-	62,  // 53: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
-	196, // 54: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
-	67,  // 55: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
-	197, // 56: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
-	71,  // 57: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
-	21,  // 58: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
-	69,  // 59: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
-	68,  // 60: choir.v1.NodeStatus.periods:type_name -> choir.v1.SpentPeriod
-	69,  // 61: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
-	78,  // 62: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
-	85,  // 63: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
-	168, // 64: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	86,  // 65: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
-	168, // 66: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	168, // 67: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	109, // 68: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
-	106, // 69: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
-	49,  // 70: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
-	52,  // 71: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
-	38,  // 72: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
-	111, // 73: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
-	129, // 74: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
-	55,  // 75: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
-	110, // 76: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
-	20,  // 77: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
-	0,   // 78: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
-	56,  // 79: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
-	112, // 80: choir.v1.RoundStatus.masking:type_name -> choir.v1.MaskingStatus
-	2,   // 81: choir.v1.MaskingStatus.step:type_name -> choir.v1.Step
-	113, // 82: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
-	116, // 83: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
-	18,  // 84: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
-	32,  // 85: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
-	18,  // 86: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
-	2,   // 87: choir.v1.MaskingReport.step:type_name -> choir.v1.Step
-	129, // 88: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
-	129, // 89: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
-	128, // 90: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
-	127, // 91: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
-	125, // 92: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
-	23,  // 93: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
-	20,  // 94: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
-	21,  // 95: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
-	16,  // 96: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
-	137, // 97: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
-	139, // 98: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
-	140, // 99: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
-	141, // 100: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
-	142, // 101: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
-	145, // 102: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
-	149, // 103: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
-	151, // 104: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
-	152, // 105: choir.v1.Command.charge:type_name -> choir.v1.Charge
-	153, // 106: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
-	155, // 107: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
-	156, // 108: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
-	157, // 109: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
-	166, // 110: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
-	158, // 111: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
-	159, // 112: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
-	160, // 113: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
-	161, // 114: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
-	162, // 115: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
-	163, // 116: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
-	165, // 117: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
-	167, // 118: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
-	169, // 119: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
-	170, // 120: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
-	177, // 121: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
-	171, // 122: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
-	172, // 123: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
-	136, // 124: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
-	173, // 125: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
-	174, // 126: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
-	175, // 127: choir.v1.Command.decide:type_name -> choir.v1.Decide
-	176, // 128: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
-	5,   // 129: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
-	164, // 130: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
-	146, // 131: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
-	148, // 132: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
-	178, // 133: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
-	179, // 134: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
-	135, // 135: choir.v1.Command.act:type_name -> choir.v1.Act
-	138, // 136: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
-	17,  // 137: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
-	198, // 138: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
-	38,  // 139: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
-	144, // 140: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
-	193, // 141: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
-	143, // 142: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
-	18,  // 143: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
-	0,   // 144: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
-	146, // 145: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
-	18,  // 146: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
-	147, // 147: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
-	18,  // 148: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
-	18,  // 149: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
-	150, // 150: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
-	18,  // 151: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
-	18,  // 152: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
-	18,  // 153: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
-	56,  // 154: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
-	154, // 155: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
-	18,  // 156: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
-	18,  // 157: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
-	55,  // 158: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
-	56,  // 159: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
-	18,  // 160: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
-	193, // 161: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
-	168, // 162: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	168, // 163: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	184, // 164: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
-	185, // 165: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
-	9,   // 166: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
-	189, // 167: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
-	186, // 168: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
-	6,   // 169: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
-	8,   // 170: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
-	14,  // 171: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
-	9,   // 172: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
-	19,  // 173: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
-	41,  // 174: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
-	44,  // 175: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
-	48,  // 176: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
-	51,  // 177: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
-	34,  // 178: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
-	58,  // 179: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
-	60,  // 180: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
-	63,  // 181: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
-	65,  // 182: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
-	72,  // 183: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
-	74,  // 184: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
-	76,  // 185: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
-	79,  // 186: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
-	83,  // 187: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
-	87,  // 188: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
-	89,  // 189: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
-	91,  // 190: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
-	81,  // 191: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
-	93,  // 192: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
-	95,  // 193: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
-	104, // 194: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
-	106, // 195: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
-	108, // 196: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
-	108, // 197: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
-	51,  // 198: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
-	48,  // 199: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
-	114, // 200: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
-	117, // 201: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
-	97,  // 202: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
-	99,  // 203: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
-	190, // 204: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
-	103, // 205: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
-	102, // 206: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
-	101, // 207: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
-	118, // 208: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
-	120, // 209: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
-	180, // 210: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
-	182, // 211: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
-	187, // 212: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
-	191, // 213: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
-	11,  // 214: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
-	3,   // 215: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
-	27,  // 216: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
-	122, // 217: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
-	49,  // 218: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
-	48,  // 219: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
-	124, // 220: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
-	130, // 221: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
-	132, // 222: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
-	36,  // 223: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
-	7,   // 224: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
-	7,   // 225: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
-	15,  // 226: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
-	10,  // 227: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
-	26,  // 228: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
-	43,  // 229: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
-	45,  // 230: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
-	49,  // 231: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
-	52,  // 232: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
-	35,  // 233: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
-	59,  // 234: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
-	61,  // 235: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
-	64,  // 236: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
-	66,  // 237: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
-	73,  // 238: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
-	75,  // 239: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
-	77,  // 240: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
-	80,  // 241: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
-	84,  // 242: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
-	88,  // 243: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
-	90,  // 244: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
-	92,  // 245: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
-	82,  // 246: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
-	94,  // 247: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
-	96,  // 248: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
-	105, // 249: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
-	107, // 250: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
-	109, // 251: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
-	109, // 252: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
-	52,  // 253: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
-	49,  // 254: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
-	115, // 255: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
-	49,  // 256: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
-	98,  // 257: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
-	100, // 258: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
-	49,  // 259: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
-	52,  // 260: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
-	52,  // 261: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
-	107, // 262: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
-	119, // 263: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
-	121, // 264: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
-	181, // 265: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
-	183, // 266: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
-	188, // 267: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
-	192, // 268: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
-	12,  // 269: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
-	4,   // 270: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
-	28,  // 271: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
-	123, // 272: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
-	50,  // 273: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
-	49,  // 274: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
-	126, // 275: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
-	131, // 276: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
-	133, // 277: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
-	37,  // 278: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
-	224, // [224:279] is the sub-list for method output_type
-	169, // [169:224] is the sub-list for method input_type
-	169, // [169:169] is the sub-list for extension type_name
-	169, // [169:169] is the sub-list for extension extendee
-	0,   // [0:169] is the sub-list for field type_name
+	5,   // 0: choir.v1.LearntReply.releases:type_name -> choir.v1.LearntRelease
+	6,   // 1: choir.v1.LearntRelease.lessons:type_name -> choir.v1.Lesson
+	17,  // 2: choir.v1.CatchUpReply.chain:type_name -> choir.v1.RosterLink
+	142, // 3: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
+	22,  // 4: choir.v1.PollRequest.done:type_name -> choir.v1.RoundKey
+	198, // 5: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
+	22,  // 6: choir.v1.PollRequest.finished:type_name -> choir.v1.RoundKey
+	29,  // 7: choir.v1.PollRequest.declined:type_name -> choir.v1.Decline
+	22,  // 8: choir.v1.PollRequest.uncertain:type_name -> choir.v1.RoundKey
+	28,  // 9: choir.v1.PollRequest.unfit:type_name -> choir.v1.Unfit
+	24,  // 10: choir.v1.PollRequest.working:type_name -> choir.v1.Progress
+	25,  // 11: choir.v1.PollRequest.report:type_name -> choir.v1.NodeReport
+	27,  // 12: choir.v1.PollRequest.serving:type_name -> choir.v1.Serving
+	22,  // 13: choir.v1.Progress.key:type_name -> choir.v1.RoundKey
+	1,   // 14: choir.v1.Progress.stage:type_name -> choir.v1.Stage
+	26,  // 15: choir.v1.NodeReport.models:type_name -> choir.v1.ModelReport
+	22,  // 16: choir.v1.Decline.key:type_name -> choir.v1.RoundKey
+	37,  // 17: choir.v1.PollReply.task:type_name -> choir.v1.Task
+	35,  // 18: choir.v1.PollReply.addresses:type_name -> choir.v1.UploadAddress
+	36,  // 19: choir.v1.PollReply.releases:type_name -> choir.v1.ReleaseRef
+	34,  // 20: choir.v1.PollReply.ended:type_name -> choir.v1.RoundEnd
+	36,  // 21: choir.v1.PollReply.canaries:type_name -> choir.v1.ReleaseRef
+	190, // 22: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
+	33,  // 23: choir.v1.ProveHeadReply.prefixes:type_name -> choir.v1.LogPrefix
+	22,  // 24: choir.v1.RoundEnd.key:type_name -> choir.v1.RoundKey
+	22,  // 25: choir.v1.Task.key:type_name -> choir.v1.RoundKey
+	0,   // 26: choir.v1.Task.kind:type_name -> choir.v1.RoundKind
+	42,  // 27: choir.v1.Task.job:type_name -> choir.v1.JobSpec
+	21,  // 28: choir.v1.Task.keys:type_name -> choir.v1.EpochKey
+	20,  // 29: choir.v1.Task.signatures:type_name -> choir.v1.Signature
+	22,  // 30: choir.v1.Task.next:type_name -> choir.v1.RoundKey
+	22,  // 31: choir.v1.ExchangeRequest.key:type_name -> choir.v1.RoundKey
+	2,   // 32: choir.v1.ExchangeRequest.step:type_name -> choir.v1.Step
+	2,   // 33: choir.v1.ExchangeReply.step:type_name -> choir.v1.Step
+	38,  // 34: choir.v1.RelayRequest.request:type_name -> choir.v1.ExchangeRequest
+	44,  // 35: choir.v1.JobSpec.where:type_name -> choir.v1.LabelMatch
+	43,  // 36: choir.v1.JobSpec.examples:type_name -> choir.v1.Examples
+	36,  // 37: choir.v1.JobSpec.start:type_name -> choir.v1.ReleaseRef
+	46,  // 38: choir.v1.UploadRequest.header:type_name -> choir.v1.UploadHeader
+	22,  // 39: choir.v1.UploadHeader.key:type_name -> choir.v1.RoundKey
+	49,  // 40: choir.v1.UploadReply.outcome:type_name -> choir.v1.Outcome
+	22,  // 41: choir.v1.OutcomeRequest.key:type_name -> choir.v1.RoundKey
+	50,  // 42: choir.v1.Outcome.receipt:type_name -> choir.v1.Receipt
+	51,  // 43: choir.v1.Outcome.refusal:type_name -> choir.v1.Refusal
+	20,  // 44: choir.v1.Receipt.signatures:type_name -> choir.v1.Signature
+	20,  // 45: choir.v1.Refusal.signatures:type_name -> choir.v1.Signature
+	59,  // 46: choir.v1.Release.variants:type_name -> choir.v1.Variant
+	20,  // 47: choir.v1.Release.signatures:type_name -> choir.v1.Signature
+	57,  // 48: choir.v1.Release.canary:type_name -> choir.v1.Canary
+	74,  // 49: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
+	58,  // 50: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
+	58,  // 51: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
+	60,  // 52: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
+	61,  // 53: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
+	199, // 54: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
+	66,  // 55: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
+	200, // 56: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
+	71,  // 57: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
+	201, // 58: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
+	75,  // 59: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
+	25,  // 60: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
+	73,  // 61: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
+	72,  // 62: choir.v1.NodeStatus.periods:type_name -> choir.v1.SpentPeriod
+	73,  // 63: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
+	82,  // 64: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
+	89,  // 65: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
+	172, // 66: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	90,  // 67: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
+	172, // 68: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	172, // 69: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	113, // 70: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
+	110, // 71: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
+	53,  // 72: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
+	56,  // 73: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
+	42,  // 74: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
+	115, // 75: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
+	133, // 76: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
+	59,  // 77: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
+	114, // 78: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
+	24,  // 79: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
+	0,   // 80: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
+	60,  // 81: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
+	116, // 82: choir.v1.RoundStatus.masking:type_name -> choir.v1.MaskingStatus
+	2,   // 83: choir.v1.MaskingStatus.step:type_name -> choir.v1.Step
+	117, // 84: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
+	120, // 85: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
+	22,  // 86: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
+	36,  // 87: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
+	22,  // 88: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
+	2,   // 89: choir.v1.MaskingReport.step:type_name -> choir.v1.Step
+	133, // 90: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
+	133, // 91: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
+	132, // 92: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
+	131, // 93: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
+	129, // 94: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
+	27,  // 95: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
+	24,  // 96: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
+	25,  // 97: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
+	20,  // 98: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
+	141, // 99: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
+	143, // 100: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
+	144, // 101: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
+	145, // 102: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
+	146, // 103: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
+	149, // 104: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
+	153, // 105: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
+	155, // 106: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
+	156, // 107: choir.v1.Command.charge:type_name -> choir.v1.Charge
+	157, // 108: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
+	159, // 109: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
+	160, // 110: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
+	161, // 111: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
+	170, // 112: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
+	162, // 113: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
+	163, // 114: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
+	164, // 115: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
+	165, // 116: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
+	166, // 117: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
+	167, // 118: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
+	169, // 119: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
+	171, // 120: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
+	173, // 121: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
+	174, // 122: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
+	181, // 123: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
+	175, // 124: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
+	176, // 125: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
+	140, // 126: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
+	177, // 127: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
+	178, // 128: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
+	179, // 129: choir.v1.Command.decide:type_name -> choir.v1.Decide
+	180, // 130: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
+	9,   // 131: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
+	168, // 132: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
+	150, // 133: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
+	152, // 134: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
+	182, // 135: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
+	183, // 136: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
+	139, // 137: choir.v1.Command.act:type_name -> choir.v1.Act
+	142, // 138: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
+	21,  // 139: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
+	202, // 140: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
+	42,  // 141: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
+	148, // 142: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
+	197, // 143: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
+	147, // 144: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
+	22,  // 145: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
+	0,   // 146: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
+	150, // 147: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
+	22,  // 148: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
+	151, // 149: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
+	22,  // 150: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
+	22,  // 151: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
+	154, // 152: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
+	22,  // 153: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
+	22,  // 154: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
+	22,  // 155: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
+	60,  // 156: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
+	158, // 157: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
+	22,  // 158: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
+	22,  // 159: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
+	59,  // 160: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
+	60,  // 161: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
+	22,  // 162: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
+	197, // 163: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
+	172, // 164: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	172, // 165: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	188, // 166: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
+	189, // 167: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
+	13,  // 168: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
+	193, // 169: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
+	190, // 170: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
+	10,  // 171: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
+	12,  // 172: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
+	18,  // 173: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
+	13,  // 174: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
+	23,  // 175: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
+	45,  // 176: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
+	48,  // 177: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
+	52,  // 178: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
+	55,  // 179: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
+	38,  // 180: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
+	62,  // 181: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
+	64,  // 182: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
+	67,  // 183: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
+	69,  // 184: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
+	76,  // 185: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
+	78,  // 186: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
+	80,  // 187: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
+	83,  // 188: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
+	87,  // 189: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
+	91,  // 190: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
+	93,  // 191: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
+	95,  // 192: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
+	85,  // 193: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
+	97,  // 194: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
+	99,  // 195: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
+	108, // 196: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
+	110, // 197: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
+	112, // 198: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
+	112, // 199: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
+	55,  // 200: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
+	52,  // 201: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
+	118, // 202: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
+	121, // 203: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
+	101, // 204: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
+	103, // 205: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
+	194, // 206: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
+	107, // 207: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
+	106, // 208: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
+	105, // 209: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
+	122, // 210: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
+	124, // 211: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
+	184, // 212: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
+	186, // 213: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
+	191, // 214: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
+	3,   // 215: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
+	195, // 216: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
+	15,  // 217: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
+	7,   // 218: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
+	31,  // 219: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
+	126, // 220: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
+	53,  // 221: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
+	52,  // 222: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
+	128, // 223: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
+	134, // 224: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
+	136, // 225: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
+	40,  // 226: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
+	11,  // 227: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
+	11,  // 228: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
+	19,  // 229: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
+	14,  // 230: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
+	30,  // 231: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
+	47,  // 232: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
+	49,  // 233: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
+	53,  // 234: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
+	56,  // 235: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
+	39,  // 236: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
+	63,  // 237: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
+	65,  // 238: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
+	68,  // 239: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
+	70,  // 240: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
+	77,  // 241: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
+	79,  // 242: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
+	81,  // 243: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
+	84,  // 244: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
+	88,  // 245: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
+	92,  // 246: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
+	94,  // 247: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
+	96,  // 248: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
+	86,  // 249: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
+	98,  // 250: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
+	100, // 251: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
+	109, // 252: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
+	111, // 253: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
+	113, // 254: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
+	113, // 255: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
+	56,  // 256: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
+	53,  // 257: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
+	119, // 258: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
+	53,  // 259: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
+	102, // 260: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
+	104, // 261: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
+	53,  // 262: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
+	56,  // 263: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
+	56,  // 264: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
+	111, // 265: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
+	123, // 266: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
+	125, // 267: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
+	185, // 268: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
+	187, // 269: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
+	192, // 270: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
+	4,   // 271: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
+	196, // 272: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
+	16,  // 273: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
+	8,   // 274: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
+	32,  // 275: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
+	127, // 276: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
+	54,  // 277: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
+	53,  // 278: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
+	130, // 279: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
+	135, // 280: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
+	137, // 281: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
+	41,  // 282: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
+	227, // [227:283] is the sub-list for method output_type
+	171, // [171:227] is the sub-list for method input_type
+	171, // [171:171] is the sub-list for extension type_name
+	171, // [171:171] is the sub-list for extension extendee
+	0,   // [0:171] is the sub-list for field type_name
 }
 
 func init() { file_choir_v1_choir_proto_init() }
@@ -16196,26 +16427,26 @@ func file_choir_v1_choir_proto_init() {
 	if File_choir_v1_choir_proto != nil {
 		return
 	}
-	file_choir_v1_choir_proto_msgTypes[38].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[42].OneofWrappers = []any{
 		(*UploadRequest_Header)(nil),
 		(*UploadRequest_Chunk)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[40].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[44].OneofWrappers = []any{
 		(*UploadReply_Acknowledged)(nil),
 		(*UploadReply_Outcome)(nil),
 		(*UploadReply_Offset)(nil),
 		(*UploadReply_Wait)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[42].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[46].OneofWrappers = []any{
 		(*Outcome_Receipt)(nil),
 		(*Outcome_Refusal)(nil),
 		(*Outcome_Pending)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[98].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[102].OneofWrappers = []any{
 		(*PushRequest_Job)(nil),
 		(*PushRequest_Model)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[131].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[135].OneofWrappers = []any{
 		(*Command_Genesis)(nil),
 		(*Command_AnnounceEpoch)(nil),
 		(*Command_CreateToken)(nil),
@@ -16261,9 +16492,9 @@ func file_choir_v1_choir_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_choir_v1_choir_proto_rawDesc), len(file_choir_v1_choir_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   196,
+			NumMessages:   200,
 			NumExtensions: 0,
-			NumServices:   14,
+			NumServices:   15,
 		},
 		GoTypes:           file_choir_v1_choir_proto_goTypes,
 		DependencyIndexes: file_choir_v1_choir_proto_depIdxs,

@@ -2340,6 +2340,116 @@ var Orders_ServiceDesc = grpc.ServiceDesc{
 }
 
 const (
+	Lineage_Learnt_FullMethodName = "/choir.v1.Lineage/Learnt"
+)
+
+// LineageClient is the client API for Lineage service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// Lineage answers from the audit log.
+type LineageClient interface {
+	// Learnt returns the releases that have learnt from the calling node. The request is the same
+	// whichever customer the node's owner asks about.
+	Learnt(ctx context.Context, in *LearntRequest, opts ...grpc.CallOption) (*LearntReply, error)
+}
+
+type lineageClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewLineageClient(cc grpc.ClientConnInterface) LineageClient {
+	return &lineageClient{cc}
+}
+
+func (c *lineageClient) Learnt(ctx context.Context, in *LearntRequest, opts ...grpc.CallOption) (*LearntReply, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(LearntReply)
+	err := c.cc.Invoke(ctx, Lineage_Learnt_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// LineageServer is the server API for Lineage service.
+// All implementations must embed UnimplementedLineageServer
+// for forward compatibility.
+//
+// Lineage answers from the audit log.
+type LineageServer interface {
+	// Learnt returns the releases that have learnt from the calling node. The request is the same
+	// whichever customer the node's owner asks about.
+	Learnt(context.Context, *LearntRequest) (*LearntReply, error)
+	mustEmbedUnimplementedLineageServer()
+}
+
+// UnimplementedLineageServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedLineageServer struct{}
+
+func (UnimplementedLineageServer) Learnt(context.Context, *LearntRequest) (*LearntReply, error) {
+	return nil, status.Error(codes.Unimplemented, "method Learnt not implemented")
+}
+func (UnimplementedLineageServer) mustEmbedUnimplementedLineageServer() {}
+func (UnimplementedLineageServer) testEmbeddedByValue()                 {}
+
+// UnsafeLineageServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to LineageServer will
+// result in compilation errors.
+type UnsafeLineageServer interface {
+	mustEmbedUnimplementedLineageServer()
+}
+
+func RegisterLineageServer(s grpc.ServiceRegistrar, srv LineageServer) {
+	// If the following call panics, it indicates UnimplementedLineageServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&Lineage_ServiceDesc, srv)
+}
+
+func _Lineage_Learnt_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(LearntRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(LineageServer).Learnt(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Lineage_Learnt_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(LineageServer).Learnt(ctx, req.(*LearntRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// Lineage_ServiceDesc is the grpc.ServiceDesc for Lineage service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var Lineage_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "choir.v1.Lineage",
+	HandlerType: (*LineageServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "Learnt",
+			Handler:    _Lineage_Learnt_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
+	Metadata: "choir/v1/choir.proto",
+}
+
+const (
 	Restorations_Restoration_FullMethodName = "/choir.v1.Restorations/Restoration"
 )
 

@@ -1,0 +1,110 @@
+package trace
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+)
+
+// String returns the trace as lines for people.
+func (r Release) String() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "release %s, digest %s\n", r.Name, r.Digest)
+	if r.RollbackTo > 0 {
+		fmt.Fprintf(&b, "it is a rollback to version %d\n", r.RollbackTo)
+	}
+	if r.Recalled {
+		b.WriteString("it was recalled\n")
+	}
+	for _, t := range r.Trainings {
+		t.write(&b)
+		if len(t.Rounds) > 0 {
+			fmt.Fprintf(&b, "  rounds %s, from %s to %s\n", ranges(t.Rounds), t.FirstDay, t.LastDay)
+			fmt.Fprintf(&b, "  nodes, with their rounds: %s\n", counts(t.Nodes))
+		}
+		switch {
+		case t.StartRelease != "":
+			fmt.Fprintf(&b, "  started from release %s\n", t.StartRelease)
+		case t.StartFile != "":
+			fmt.Fprintf(&b, "  started from an operator's file, %s; the log does not know its data\n",
+				t.StartFile)
+		default:
+			b.WriteString("  started from an untrained model\n")
+		}
+	}
+	return b.String()
+}
+
+// String returns the trace as lines for people.
+func (n *Node) String() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "node %s has spent epsilon %.2f at delta %g in private jobs\n", n.Name, n.Epsilon,
+		n.Delta)
+	for _, j := range n.Jobs {
+		j.write(&b)
+		fmt.Fprintf(&b, "  updates in rounds %s\n", ranges(j.Rounds))
+	}
+	if len(n.Releases) == 0 {
+		return b.String() + "\nno release has learnt from it\n"
+	}
+	fmt.Fprintf(&b, "\nreleases that have learnt from it: %s\n", strings.Join(n.Releases, ", "))
+	if len(n.Recalled) > 0 {
+		fmt.Fprintf(&b, "recalled: %s\n", strings.Join(n.Recalled, ", "))
+	}
+	return b.String()
+}
+
+func (j Job) write(b *strings.Builder) {
+	fmt.Fprintf(b, "\njob %s", j.Name)
+	if j.SubmittedBy != "" {
+		fmt.Fprintf(b, ", submitted by %q", j.SubmittedBy)
+	}
+	b.WriteString("\n")
+	for _, line := range j.Terms {
+		fmt.Fprintf(b, "  %s\n", line)
+	}
+	for _, d := range j.Decisions {
+		fmt.Fprintf(b, "  %s by %q at %s", d.Action, d.Officer, d.Time.Format(time.RFC3339))
+		if d.Reason != "" {
+			fmt.Fprintf(b, ": %q", d.Reason)
+		}
+		b.WriteString("\n")
+	}
+	if len(j.Decisions) == 0 {
+		b.WriteString("  no officer decided on it\n")
+	}
+	if j.Private {
+		fmt.Fprintf(b, "  epsilon spent in this job: %.2f at delta %g\n", j.Epsilon, j.Delta)
+	}
+}
+
+// ranges writes ascending numbers as "0-4, 7".
+func ranges(numbers []uint64) string {
+	var parts []string
+	for i := 0; i < len(numbers); i++ {
+		part, first := fmt.Sprint(numbers[i]), i
+		for i+1 < len(numbers) && numbers[i+1] == numbers[i]+1 {
+			i++
+		}
+		if i > first {
+			part += fmt.Sprint("-", numbers[i])
+		}
+		parts = append(parts, part)
+	}
+	return strings.Join(parts, ", ")
+}
+
+// counts names the first nodes. JSON has all.
+func counts(nodes map[string]int) string {
+	const most = 20
+	var parts []string
+	for _, node := range slices.Sorted(maps.Keys(nodes))[:min(len(nodes), most)] {
+		parts = append(parts, fmt.Sprintf("%s %d", node, nodes[node]))
+	}
+	if len(nodes) > most {
+		parts = append(parts, fmt.Sprintf("and %d more (-o json has all)", len(nodes)-most))
+	}
+	return strings.Join(parts, ", ")
+}

@@ -1,0 +1,231 @@
+// Package trace answers choir audit trace from the records of a verified log: it leads from a
+// prediction, a release or a node to rounds, starting models, terms, approvals and epsilon.
+package trace
+
+import (
+	"cmp"
+	"encoding/hex"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"choir.example/internal/seam/mechanism"
+	"choir.example/privacy/audit"
+)
+
+// Log is an audit log, indexed for traces.
+type Log struct {
+	lineage   *audit.Lineage
+	ledger    audit.Ledger
+	capDelta  string // of the last policy; empty without a cap
+	terms     map[string]*audit.JobTerms
+	decisions map[string][]Decision // by job
+	nodes     map[string]bool
+	recalls   []*audit.Order
+	records   []audit.Record
+}
+
+// New indexes the records of a verified log.
+func New(records []audit.Record) *Log {
+	l := &Log{lineage: audit.LineageOf(records), terms: map[string]*audit.JobTerms{},
+		decisions: map[string][]Decision{}, nodes: map[string]bool{}, records: records}
+	for _, record := range records {
+		l.ledger.Read(record)
+		switch r := record.(type) {
+		case *audit.JobTerms:
+			l.terms[r.Job] = r
+		case *audit.Enrolled:
+			l.nodes[r.Node] = true
+		case *audit.Order:
+			if r.Action == audit.OrderRecall {
+				l.recalls = append(l.recalls, r)
+			}
+		case *audit.Decision:
+			if r.Action == audit.DecidePolicy {
+				l.capDelta = r.Delta
+			}
+			l.decisions[r.Job] = append(l.decisions[r.Job], Decision{r.Action, r.Officer,
+				time.UnixMilli(r.TimeMS).UTC().Truncate(time.Second), r.Reason})
+		}
+	}
+	return l
+}
+
+// Job is what the log says about a job as a whole.
+type Job struct {
+	Name        string     `json:"job"`
+	Terms       []string   `json:"terms"` // empty in logs of protocol 1
+	SubmittedBy string     `json:"submitted_by,omitempty"`
+	Decisions   []Decision `json:"decisions"`
+	Private     bool       `json:"private"`
+	// of a private job: the most that a row of the traced nodes has spent in it, up to the log's end
+	Epsilon float64 `json:"epsilon,omitempty"`
+	Delta   float64 `json:"delta,omitempty"`
+}
+
+// Decision is an officer's approval or halt.
+type Decision struct {
+	Action  string    `json:"action"`
+	Officer string    `json:"officer"`
+	Time    time.Time `json:"time"`
+	Reason  string    `json:"reason,omitempty"`
+}
+
+func (l *Log) job(name string, nodes []string) Job {
+	j := Job{Name: name, Terms: []string{}, Decisions: append([]Decision{}, l.decisions[name]...)}
+	terms := l.terms[name]
+	if terms == nil {
+		return j
+	}
+	j.Terms, j.SubmittedBy = []string{terms.String()}, terms.By
+	if p, err := terms.Mechanism(); err == nil && l.ledger.Accounts[name] != nil {
+		j.Private, j.Delta = true, p.Delta
+		for _, node := range nodes {
+			j.Epsilon = max(j.Epsilon, l.ledger.Accounts[name].Of(node).Epsilon(p.Delta))
+		}
+	}
+	return j
+}
+
+// Release is the trace of a release.
+type Release struct {
+	Name       string     `json:"release"` // MODEL@VERSION
+	Digest     string     `json:"digest"`  // of its first variant
+	RollbackTo uint64     `json:"rollback_to,omitempty"`
+	Recalled   bool       `json:"recalled"`
+	Trainings  []Training `json:"trainings"` // its own first
+}
+
+// Training is what one job has contributed to a release.
+type Training struct {
+	Job
+	Rounds   []uint64       `json:"rounds"`
+	FirstDay string         `json:"first_day"`
+	LastDay  string         `json:"last_day"`
+	Nodes    map[string]int `json:"nodes"` // in how many of the rounds each counts
+	// what it began with: a release, the digest of an operator's file, or neither for a random model
+	StartRelease string `json:"start_release,omitempty"`
+	StartFile    string `json:"start_file,omitempty"`
+}
+
+func name(model string, version uint64) string { return fmt.Sprintf("%s@%d", model, version) }
+
+// Releases traces what a text names: MODEL@VERSION, a model for its newest release, the id of a
+// prediction, or the digest of a variant. Only a digest can name several releases.
+func (l *Log) Releases(text string) (found []Release, _ error) {
+	var named []*audit.Released
+	names := namedBy(text)
+	for _, r := range l.lineage.Releases {
+		if r.Model == text {
+			named = []*audit.Released{r}
+		} else if names(r) {
+			named = append(named, r)
+		}
+	}
+	if len(named) == 0 {
+		return nil, fmt.Errorf("no release in the audit log matches %.80q", text)
+	}
+	for _, r := range named {
+		found = append(found, l.release(r))
+	}
+	return found, nil
+}
+
+// predictionBytes is the length of a prediction's id.
+const predictionBytes = 16
+
+// namedBy returns a function that reports whether a text names a release.
+func namedBy(text string) func(*audit.Released) bool {
+	model, number, _ := strings.Cut(text, "@")
+	version, _ := strconv.ParseUint(number, 10, 64)
+	b, err := hex.DecodeString(text)
+	return func(r *audit.Released) bool {
+		switch {
+		case err == nil && len(b) == predictionBytes:
+			return audit.Mark(r.Model, r.Version) == [audit.MarkSize]byte(b)
+		case err == nil && len(b) == 32:
+			return slices.ContainsFunc(r.Variants,
+				func(v audit.Variant) bool { return v.Blob == [32]byte(b) })
+		}
+		return r.Model == model && r.Version == version
+	}
+}
+
+func (l *Log) release(r *audit.Released) Release {
+	out := Release{Name: name(r.Model, r.Version), RollbackTo: l.lineage.RolledBackTo(r),
+		Recalled: l.recalled(r), Trainings: []Training{}}
+	if len(r.Variants) > 0 {
+		out.Digest = hex.EncodeToString(r.Variants[0].Blob[:])
+	}
+	for _, t := range l.lineage.Trainings(r) {
+		x := Training{Job: l.job(t.Job, slices.Collect(maps.Keys(t.Nodes))), Nodes: t.Nodes,
+			Rounds: append([]uint64{}, t.Rounds...), FirstDay: t.From.String(), LastDay: t.To.String()}
+		if s := t.Start; s != nil && s.Model != "" {
+			x.StartRelease = name(s.Model, s.Version)
+		} else if s != nil {
+			x.StartFile, x.SubmittedBy = hex.EncodeToString(s.Blob[:]), cmp.Or(x.SubmittedBy, s.By)
+		}
+		out.Trainings = append(out.Trainings, x)
+	}
+	return out
+}
+
+// recalled reports whether an order has recalled a release's files.
+func (l *Log) recalled(r *audit.Released) bool {
+	return len(r.Variants) > 0 && slices.ContainsFunc(l.recalls, func(o *audit.Order) bool {
+		return slices.Contains(o.Blobs, r.Variants[0].Blob)
+	})
+}
+
+// Node is the trace of a node.
+type Node struct {
+	Name string `json:"node"`
+	// over all private jobs, for the period that has spent most
+	Epsilon  float64   `json:"epsilon"`
+	Delta    float64   `json:"delta"`
+	Jobs     []NodeJob `json:"jobs"`
+	Releases []string  `json:"releases"` // that have learnt from it, oldest first
+	Recalled []string  `json:"recalled"` // those of them that were recalled
+}
+
+// NodeJob is a job that has accepted a node's updates.
+type NodeJob struct {
+	Job
+	Rounds []uint64 `json:"rounds"`
+}
+
+// Node traces a node.
+func (l *Log) Node(node string) (*Node, error) {
+	if !l.nodes[node] {
+		return nil, fmt.Errorf("the audit log has no node %.80q", node)
+	}
+	delta := mechanism.TotalsDelta(l.capDelta)
+	n := &Node{Name: node, Epsilon: l.ledger.Of(node).Epsilon(delta), Delta: delta,
+		Jobs: l.jobsOf(node), Releases: []string{}, Recalled: []string{}}
+	for _, r := range l.lineage.LearntFrom(node) {
+		if n.Releases = append(n.Releases, name(r.Model, r.Version)); l.recalled(r.Released) {
+			n.Recalled = append(n.Recalled, name(r.Model, r.Version))
+		}
+	}
+	return n, nil
+}
+
+func (l *Log) jobsOf(node string) []NodeJob {
+	jobs, index := []NodeJob{}, map[string]int{}
+	for _, record := range l.records {
+		b, ok := record.(*audit.BatchAccepted)
+		if !ok || !slices.ContainsFunc(b.Accepted, func(a audit.Accepted) bool { return a.Node == node }) {
+			continue
+		}
+		if _, known := index[b.Job]; !known {
+			index[b.Job], jobs = len(jobs), append(jobs, NodeJob{Job: l.job(b.Job, []string{node})})
+		}
+		if j := &jobs[index[b.Job]]; len(j.Rounds) == 0 || j.Rounds[len(j.Rounds)-1] != b.Round {
+			j.Rounds = append(j.Rounds, b.Round)
+		}
+	}
+	return jobs
+}
