@@ -402,4 +402,5 @@ func (l *life) checkLog() {
 	if err := verify.Run(&cli.Terminal{Out: &said, Err: &said}); err != nil {
 		l.failf(ruleVerifies, "%s%v", &said, err)
 	}
+	l.checkSpending(verify.Bundle)
 }

@@ -373,6 +373,8 @@ func command(text string) ([]byte, error) {
 		switch {
 		case string(s.Spec.Algorithm) == "private":
 			s.Spec.Algorithm = []byte(privateAlgorithm)
+		case string(s.Spec.Algorithm) == "windowed":
+			s.Spec.Algorithm = []byte(`{"privacy":{"protect":"example","window":2}}`)
 		case maskedAlgorithms[string(s.Spec.Algorithm)] != "":
 			s.Spec.Algorithm = []byte(maskedAlgorithms[string(s.Spec.Algorithm)])
 		case len(s.Spec.Hidden) > 0:
