@@ -6,8 +6,11 @@
 //	spent = spent.Add(dp.Gaussian(1.5, .04).Times(20))
 //	allowed := spent.Within(dp.Budget(3, 1e-5))
 //
+// That suits releases that were planned in advance. An [Account] keeps a limit over releases that
+// are chosen in view of earlier results, and does so for the rows of each day.
+//
 // [RDP] and [PLD] compute epsilon for people to read, and [AuditBound] turns the success of an
-// attack into a lower bound on it. The package neither clips nor keeps a ledger.
+// attack into a lower bound on it. The package neither clips nor stores anything.
 //
 // Two data sets are neighbours if one has a unit (a row or a user) that the other lacks. A noise
 // multiplier is the deviation of the noise divided by the L2 sensitivity.
