@@ -180,7 +180,7 @@ func (l *Ledger) refuses(a *Account, p payer, round uint64) string {
 	b := a.attempt(p.standing, round, l.day)
 	switch {
 	case a.Window > 0 && (l.day < 1 || l.day == math.MaxInt32):
-		return "the dates of the log, which give its window no days"
+		return "any budget, because the log gives its window no date"
 	case a.refuses(p.standing, b, round):
 		return "the job's epsilon"
 	case len(l.Cap) == 0 || !b.entry && b.rounds == 0:
