@@ -20,7 +20,8 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Config says what a log holds. Each job begins on a new day.
+// Config says what a log holds. Jobs begin on days of their own, as far as they fit into the
+// five years of the coordinator's certificate.
 type Config struct {
 	Nodes, Jobs int
 	Rounds      int // training rounds of each job
@@ -65,6 +66,9 @@ func Make(t testing.TB, c Config) (*audit.Bundle, string) {
 	terms := s.terms()
 	for i := range c.Jobs {
 		terms.Job = fmt.Sprint("job-", i)
+		if i%(1+c.Jobs/1800) == 0 {
+			s.nextDay()
+		}
 		s.job(terms)
 	}
 	head := audit.Head{Cluster: "shop", Size: uint64(len(s.records)),
@@ -123,7 +127,6 @@ func (s *story) terms() *audit.JobTerms {
 }
 
 func (s *story) job(terms *audit.JobTerms) {
-	s.nextDay()
 	s.add(&audit.JobSubmitted{Job: terms.Job, Spec: terms.Spec}, terms)
 	var model [32]byte
 	for r := range s.Rounds + 1 {
