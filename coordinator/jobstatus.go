@@ -11,6 +11,7 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/jobspec"
 	"choir.example/model/task"
+	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/grpc/codes"
@@ -28,6 +29,11 @@ func (c operatorsService) GetJob(
 	}
 	out := c.statuses(ctx, s, j)[0]
 	addRounds(out, j, window(req, j))
+	if req.Before == 0 { // later pages need none
+		for _, r := range s.TermRecords(j.Name) {
+			out.TermRecords = append(out.TermRecords, audit.Encode(r))
+		}
+	}
 	return out, nil
 }
 
@@ -120,7 +126,7 @@ func jobStatus(s *state.State, j *state.Job) *choirv1.JobStatus {
 	out := &choirv1.JobStatus{Name: j.Name, State: j.Shown(), Round: j.Trained, EarlyRound: j.Early,
 		BestRound: j.Best.Round}
 	out.Release, out.Reason = s.Result(j)
-	out.Reason = cmp.Or(rounds.ApprovalReason(s, j), withCanaryNote(s, j, out.Reason))
+	out.Reason = withCanaryNote(s, j, out.Reason)
 	if made, ok := s.Made(j); ok && (j.State == state.JobFinished || j.Wakes > 0) {
 		out.Variants, out.ReleasedRound = variantStatuses(made), made.Round
 	}
@@ -204,6 +210,7 @@ func (c *Coordinator) statuses(
 				status.Reason = rounds.WaitReason(c.rounds.Today(s), j, all)
 			}
 		}
+		status.Reason = cmp.Or(rounds.ApprovalReason(s, j, c.deps.Now()), status.Reason)
 		out = append(out, status)
 	}
 	return out

@@ -28,7 +28,8 @@ func (c officersService) GetPolicy(
 	s := c.replica.State()
 	return &choirv1.Policy{OfficerRequired: s.Policy.Required,
 		Epsilon: s.Policy.Epsilon, Delta: s.Policy.Delta, NextDecision: s.NextDecision(),
-		HideAmong: s.Policy.Masks.HideAmong, Colluders: s.Policy.Masks.Colluders}, nil
+		HideAmong: s.Policy.Masks.HideAmong, Colluders: s.Policy.Masks.Colluders,
+		Protocol: s.Speaks()}, nil
 }
 
 // Decide commits the caller's signed decision.

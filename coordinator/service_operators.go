@@ -170,6 +170,11 @@ func (c *Coordinator) submit(
 			return nil, status.Errorf(codes.InvalidArgument, "submit job: %v", err)
 		}
 	}
+	if c.replica.State().Speaks() >= protocol.V3 {
+		if cmd.Reads, err = state.Reads(req.Spec); err != nil {
+			return nil, status.Errorf(codes.InvalidArgument, "submit job: %v", err)
+		}
+	}
 	if err := c.fitIntoLog(ctx, cmd); err != nil {
 		return nil, err
 	}

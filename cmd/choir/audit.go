@@ -17,6 +17,7 @@ import (
 
 // auditCommand is `choir audit`.
 type auditCommand struct {
+	Log    auditActs     `cmd:"" help:"List who did what, and when."`
 	Rounds auditRounds   `cmd:"" help:"List the rounds in the audit log."`
 	Show   auditShow     `cmd:"" help:"Show the records of a round."`
 	Trace  auditTrace    `cmd:"" help:"Lead from a prediction, a release or a node to rounds, terms, approvals and epsilon."`

@@ -33,7 +33,7 @@ Example: choir audit report --from 2026-01-01 --to 2026-03-31 --out q1.html`
 
 // Run writes the report.
 func (c *auditReport) Run(ctx context.Context, t *cli.Terminal) error {
-	if err := c.check(); err != nil {
+	if err := checkDays(c.From, c.To); err != nil {
 		return err
 	}
 	log, err := c.log(ctx, t)
@@ -64,14 +64,14 @@ func (c *auditReport) Run(ctx context.Context, t *cli.Terminal) error {
 	return err
 }
 
-func (c *auditReport) check() error {
-	for _, f := range [][2]string{{"--from", c.From}, {"--to", c.To}} {
+func checkDays(from, to string) error {
+	for _, f := range [][2]string{{"--from", from}, {"--to", to}} {
 		if _, err := time.Parse(time.DateOnly, f[1]); err != nil && f[1] != "" {
 			return cli.Usage(fmt.Sprintf("%s is %q, want a day such as 2026-03-31", f[0], f[1]), "")
 		}
 	}
-	if c.To != "" && c.To < c.From {
-		return cli.Usage(fmt.Sprintf("--to %s is before --from %s", c.To, c.From), "")
+	if to != "" && to < from {
+		return cli.Usage(fmt.Sprintf("--to %s is before --from %s", to, from), "")
 	}
 	return nil
 }

@@ -13,9 +13,12 @@ import (
 	"choir.example/cmd/choir/internal/quality"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/protect"
+	"choir.example/internal/leaf/plaintext"
+	"choir.example/internal/oversight"
 	"choir.example/internal/wire/groups"
 	"choir.example/internal/wire/jobwatch"
 	"choir.example/internal/wire/rpc"
+	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/grpc/codes"
@@ -155,6 +158,8 @@ type jobView struct {
 	ReleasedRound uint64 `json:"released_round,omitempty"` // round of the published model
 	releasesBest  bool
 
+	Terms *oversight.Terms `json:"terms,omitempty"` // older coordinators tell none
+
 	Purpose    string  `json:"purpose,omitempty"`
 	ApprovedBy string  `json:"approved_by,omitempty"`
 	Epsilon    float64 `json:"epsilon,omitempty"` // most that a node has spent in this job
@@ -292,12 +297,17 @@ func (c *jobShow) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	f.LearnAddresses(ctx)
 	v := newJobView(s)
+	if v.Terms, err = termsOf(s); err != nil {
+		return err
+	}
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, v)
 	}
 	fmt.Fprintf(t.Out, "%s: %s, last trained in round %d%s%s\n", v.Name, v.State, v.Round,
 		inBrackets(v.Reason), v.releaseText())
-	if s.Terms != "" { // older coordinators tell none
+	if v.Terms != nil {
+		fmt.Fprint(t.Out, v.Terms)
+	} else if s.Terms != "" { // older coordinators tell less, or nothing
 		fmt.Fprintln(t.Out, s.Terms)
 	}
 	if v.ApprovedBy != "" {
@@ -327,6 +337,15 @@ func (c *jobShow) Run(ctx context.Context, t *cli.Terminal) error {
 		fmt.Fprintf(t.Out, "%d earlier attempts at rounds are not shown; --last 0 shows all\n", s.Earlier)
 	}
 	return v.printRounds(t.Out)
+}
+
+// termsOf returns a job's terms, nil if the coordinator is too old to send their records.
+func termsOf(s *choirv1.JobStatus) (*oversight.Terms, error) {
+	records, err := (&audit.Bundle{Records: s.TermRecords}).Decoded()
+	if err != nil {
+		return nil, cli.WithHint(fmt.Errorf("terms of job %s: %w", s.Name, err), "upgrade this program")
+	}
+	return oversight.TermsOf(records, s.Name), nil
 }
 
 // printRounds prints a line for each attempt. Only a masked job has a column of groups.
@@ -369,7 +388,7 @@ func inBrackets(reason string) string {
 	if reason == "" {
 		return ""
 	}
-	return " (" + reason + ")"
+	return " (" + string(plaintext.ShowBidi([]byte(reason))) + ")"
 }
 
 func (v *jobView) releaseText() string {

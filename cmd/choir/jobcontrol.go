@@ -78,7 +78,7 @@ func (jobMore) Help() string {
 	return `A job that was stopped after round 5 of 10 trains five more rounds without --rounds, and six more
 with --rounds 1. A failed job tries the failed round again, up to max_attempts times. A finished
 job needs --rounds; its new rounds are numbered after its evaluation, and it publishes another
-release.
+release. Where the policy asks for approvals, a job with added rounds waits for a new one.
 
 Example: choir job continue purchase --rounds 10`
 }

@@ -47,6 +47,7 @@ var lifeOperations = []lifeOperation{
 	{"roll back", 4, (*life).rollBack},
 	{"delete a release", 1, (*life).deleteRelease},
 	{"control a job", 2, (*life).controlJob},
+	{"add rounds", 2, (*life).addRounds},
 	{"require an officer", 1, (*life).requireOfficer},
 	{"approve", 2, func(l *life) bool { return l.decide("approve", l.someJob()) }},
 	{"halt", 2, func(l *life) bool {
@@ -244,6 +245,9 @@ func (l *life) deleteRelease() bool {
 func (l *life) controlJob() bool {
 	name, action := l.someJob(), pick(l, "stop", "delete --yes", "continue --rounds 1")
 	_, ok := l.try("job %s %s", action, name)
+	if ok && strings.HasPrefix(action, "continue") {
+		l.outgrown(name)
+	}
 	l.settle()
 	if state := l.states[name].State; ok &&
 		((state == "stopped") != (action == "stop") || (state == "") != (action == "delete --yes")) {

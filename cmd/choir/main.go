@@ -16,6 +16,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/internal/leaf/memory"
+	"choir.example/internal/leaf/plaintext"
 	"choir.example/model/kernel"
 	"choir.example/privacy/seal"
 	"github.com/alecthomas/kong"
@@ -168,7 +169,7 @@ func printError(errs io.Writer, err error) int {
 	case errors.As(err, &cure):
 		hint = cure.Hint
 	}
-	fmt.Fprintf(errs, "choir: error: %v\n", err)
+	fmt.Fprintf(errs, "choir: error: %s\n", plaintext.ShowBidi([]byte(err.Error())))
 	if hint != "" {
 		fmt.Fprintf(errs, "hint: %s\n", hint)
 	}

@@ -58,62 +58,6 @@ type jobDecision struct {
 	Reason string `help:"A note for the audit log." placeholder:"TEXT"`
 }
 
-// jobApprove is `choir job approve`.
-type jobApprove struct{ jobDecision }
-
-// Help is the text of --help.
-func (jobApprove) Help() string {
-	return `Verifies the audit log and signs the job's terms with your key: purpose, protection
-and minimum cohort. choir job show tells them beforehand. Terms never change: other settings are
-another job, which needs its own approval. Operators may add rounds, but never past a private
-job's epsilon. Approving a halted job lets operators continue it.
-
-Example: choir job approve purchase --context olga`
-}
-
-// Run approves the job.
-func (c *jobApprove) Run(ctx context.Context, t *cli.Terminal) error {
-	o, err := openPolicy(ctx, t, c.ContextFlag, true)
-	if err != nil {
-		return err
-	}
-	log, err := fetchAuditLogFrom(ctx, t, o.Federation)
-	if err != nil {
-		return err
-	}
-	var terms *audit.JobTerms
-	start := ""
-	for _, r := range log.records {
-		if r, ok := r.(*audit.JobTerms); ok && r.Job == c.Name {
-			terms = r
-		}
-		if r, ok := r.(*audit.StartModel); ok && r.Job == c.Name {
-			start = "; " + startText(r, terms)
-		}
-	}
-	if p, err := terms.Mechanism(); err == nil {
-		warnIfWeak(t.Err, p.Epsilon, p.Delta)
-	}
-	if err := o.decide(ctx, &audit.Decision{Action: audit.DecideApprove, Job: c.Name,
-		Terms: terms.Digest(), Reason: c.Reason}); err != nil {
-		return err
-	}
-	return c.Tell(t, t.Err, map[string]any{"name": c.Name, "approved_by": o.Name},
-		"job %s is approved: %s%s", c.Name, terms, start)
-}
-
-// startText says where a job's first model comes from.
-func startText(r *audit.StartModel, terms *audit.JobTerms) string {
-	p, _ := terms.Mechanism() // the log has only terms that can be read
-	switch note := mechanism.Of(p).Start; {
-	case note != "":
-		return note
-	case r.Model == "":
-		return "its model comes from a file of operator " + r.By
-	}
-	return fmt.Sprintf("starts from release %d of %s", r.Version, r.Model)
-}
-
 // jobHalt is `choir job halt`.
 type jobHalt struct{ jobDecision }
 

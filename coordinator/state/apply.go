@@ -255,7 +255,7 @@ func (t *transition) record(r audit.Record) {
 // date records a command's time in Unix milliseconds, if it has one and the day has changed.
 // The time of a person's act has been recorded already, and comes first.
 func (t *transition) date(ms int64) {
-	if day := ms / (24 * 3600e3); ms > 0 && day != t.Day && t.by.person == nil {
+	if day := ms / dayMS; ms > 0 && day != t.Day && t.by.person == nil {
 		t.Day = day
 		t.record(&audit.Dated{TimeMS: ms})
 	}

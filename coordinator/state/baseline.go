@@ -61,7 +61,7 @@ func (s *State) whyUndecided(j *Job, r Release) string {
 	if r.IsCanary() && (r.Job != j.Name || r.From > 0) {
 		return held(r, "is a canary; promote it or roll it back")
 	}
-	if _, halted := s.standing(r.Job); halted {
+	if s.standing(r.Job).Halted != "" {
 		return held(r, "is of job "+r.Job+", which an officer halted; replace it or have it approved")
 	}
 	return ""

@@ -129,6 +129,7 @@ func (t *transition) continueJob(j *Job, rounds uint64) error {
 		return err
 	}
 	j.State, j.Reason = JobRunning, ""
+	j.outgrow(rounds)
 	if t.Speaks() >= protocol.V2 {
 		j.resetAttempts(spec)
 	}

@@ -27,6 +27,7 @@ func Prices(spec *choirv1.JobSpec) (*choirv1.Prices, error) {
 func (t *transition) recordTerms(j *Job, c *choirv1.SubmitJob) error {
 	terms := j.Stated()
 	terms.By, terms.Budget = c.By, c.Prices.GetBudget()
+	terms.Scope = scopeOf(c)
 	terms.EntryPrice, terms.RoundPrice = c.Prices.GetEntry(), c.Prices.GetRound()
 	if err := terms.Check(); err != nil {
 		return fmt.Errorf("job %s: %w", j.Name, err)

@@ -1,10 +1,8 @@
 package state
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"fmt"
-	"strings"
 
 	"choir.example/internal/leaf/protocol"
 	"choir.example/privacy/audit"
@@ -23,11 +21,6 @@ type Policy struct {
 // NextDecision is the number that an officer's next decision must have.
 func (s *State) NextDecision() uint64 {
 	return audit.NextDecision(s.Policy.Decided, s.Restored.number())
-}
-
-// AwaitsApproval reports whether a job needs an approval for its next round or release.
-func (s *State) AwaitsApproval(j *Job) bool {
-	return j.Approved == "" && audit.NeedsApproval(s.Policy.Required, s.Ledger, j.Name)
 }
 
 // LacksMasks says why the policy lets a job open no round, and names the cure. It is empty if the
@@ -61,7 +54,7 @@ func decisionNeeds(c *choirv1.Decide) uint32 {
 		return protocol.V1
 	}
 	record, _ := audit.Decode(c.Record) // decide refuses what is malformed
-	if d, ok := record.(*audit.Decision); ok && d.DecidesMasks() {
+	if d, ok := record.(*audit.Decision); ok && (d.DecidesMasks() || d.Limits != audit.Limits{}) {
 		return protocol.V3
 	}
 	return protocol.V2
@@ -84,6 +77,12 @@ func (t *transition) decide(c *choirv1.Decide) error {
 	if err := d.Check(t.Cluster, t.NextDecision(), j.Terms, known && !officer.Replaced); err != nil {
 		return fmt.Errorf("decision refused: %w", err)
 	}
+	if d.Limits != (audit.Limits{}) {
+		added, _ := t.replayTerms(d.Job)
+		if err := d.CheckLimits(added); err != nil {
+			return fmt.Errorf("decision refused: %w", err)
+		}
+	}
 	t.beginOversight()
 	t.date(c.TimeMs)
 	t.record(d)
@@ -95,11 +94,9 @@ func (t *transition) decide(c *choirv1.Decide) error {
 			t.Policy.Masks = d.Masks
 		}
 	case audit.DecideApprove:
-		j.Approved, j.Halted = d.Officer, ""
+		j.obey(d)
 	case audit.DecideHalt:
-		j.Approved = ""
-		j.Halted = strings.TrimSuffix("halted by officer "+d.Officer+": "+d.Reason, ": ")
-		if !j.Ended() {
+		if j.obey(d); !j.Ended() {
 			return t.controlJob(&choirv1.ControlJob{Job: j.Name, Action: ActionStop})
 		}
 	}
@@ -141,11 +138,11 @@ func (s *State) permitRelease(r Release) error {
 	if s.Speaks() < protocol.V3 {
 		return nil
 	}
-	approved, halted := s.standing(r.Job)
-	why := "has no officer's approval"
-	if halted {
+	j := s.standing(r.Job)
+	why := s.whyUnapproved(j, s.Day)
+	if j.Halted != "" {
 		why = "was halted by an officer"
-	} else if approved || !audit.NeedsApproval(s.Policy.Required, s.Ledger, r.Job) {
+	} else if why == "" {
 		return nil
 	}
 	cure := "an officer allows it with choir job approve " + r.Job
@@ -155,21 +152,11 @@ func (s *State) permitRelease(r Release) error {
 	return fmt.Errorf("release %s: %w: its job %s %s; %s", r.Model, ErrState, r.Job, why, cure)
 }
 
-// standing returns what officers last decided about a job. For a deleted job only the log knows.
-func (s *State) standing(job string) (approved, halted bool) {
-	if j := s.Jobs[job]; j != nil {
-		return j.Approved != "", j.Halted != ""
+// standing returns a job with what officers decided about it. Of a deleted job only the log knows.
+func (s *State) standing(job string) *Job {
+	j := s.Jobs[job]
+	if j == nil {
+		_, j = s.replayTerms(job)
 	}
-	for i := s.Log.Size(); i > 0 && s.Policy.Decided > 0; i-- {
-		raw := s.Log.Record(i - 1)
-		if !bytes.Contains(raw, []byte(job)) { // saves decoding
-			continue
-		}
-		record, _ := audit.Decode(raw) // Apply has encoded it
-		if d, ok := record.(*audit.Decision); ok && d.Job == job {
-			holds := d.Number > audit.NumbersAfter(s.Restored.number()) // a restore drops approvals
-			return d.Action == audit.DecideApprove && holds, d.Action == audit.DecideHalt
-		}
-	}
-	return false, false
+	return j
 }

@@ -68,6 +68,7 @@ func (t *transition) openRound(c *choirv1.OpenRound) error {
 	}
 	spec := j.MustSpec()
 	key, kind, ok := j.Next(spec)
+	t.date(c.TimeMs) // approvals end by the log's date
 	switch {
 	case !ok || !proto.Equal(key, c.Key) || kind != c.Kind || c.Roster != t.Roster:
 		return fmt.Errorf("open round %d attempt %d of job %s: %w",
@@ -128,7 +129,6 @@ func (t *transition) openRound(c *choirv1.OpenRound) error {
 		t.editNodes(r.Cohort, func(n *Node) { n.Reserved++ })
 	}
 	j.Rounds = append(compact(j.Rounds, r.Number), r)
-	t.date(c.TimeMs)
 	t.record(&audit.RoundOpened{
 		Job: j.Name, Round: r.Number, Attempt: r.Attempt, RoundKind: uint8(kind), Plan: r.Plan,
 		Model: r.Model, Candidates: digestBytes(r.Candidates), Strategy: r.Strategy,

@@ -73,6 +73,9 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 	if err != nil {
 		return err
 	}
+	if j.Limits.Until != 0 { // older logs date no releases
+		t.date(c.TimeMs)
+	}
 	j.Unjudged = false
 	if spec.EveryMs > 0 {
 		if err := checkTime(c.TimeMs); err != nil {

@@ -86,7 +86,7 @@ func (t *transition) restoreJob(name string, restore uint64) error {
 	if err != nil {
 		return err
 	}
-	j.Approved = "" // a later halt may be lost
+	j.dropApproval() // a later halt may be lost
 	t.writeOff(j)
 	if r := j.Active(); r != nil {
 		j.Forgiven = r.Attempt

@@ -199,9 +199,10 @@ type Job struct {
 	// new attempts have numbers above this one. Nodes may have seen lower numbers before a restore.
 	Past uint32 `json:",omitempty"`
 
-	Terms    Digest `json:",omitzero"`  // of its audit.JobTerms
-	Approved string `json:",omitempty"` // officer whose approval holds
-	Halted   string `json:",omitempty"` // who halted it and why, until an officer approves it
+	Terms    Digest       `json:",omitzero"`  // of its audit.JobTerms
+	Approved string       `json:",omitempty"` // officer whose approval holds
+	Halted   string       `json:",omitempty"` // who halted it and why, until an officer approves it
+	Limits   audit.Limits `json:",omitzero"`  // of the last approval
 
 	Shadow Shadow `json:",omitzero"` // of Model
 

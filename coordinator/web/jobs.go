@@ -11,6 +11,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/oversight"
 	"choir.example/internal/wire/groups"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -81,6 +82,8 @@ type jobBody struct {
 	jobRow
 	Charts    []template.HTML
 	Facts     []fact
+	Terms     []oversight.Line
+	Approved  string // officer whose approval the job has
 	Pager     pager
 	Columns   []figure // what was measured before each attempt, without values
 	Attempts  []attemptRow
@@ -136,6 +139,9 @@ func jobOf(s *state.State, j *state.Job, p pager) (jobBody, error) {
 	b := jobBody{jobRow: row, Charts: curves(judge, j.Rounds), Facts: factsOf(spec), Pager: p,
 		Columns: figures(judge, state.Evaluation{}), Notes: j.Notes(), Groups: latestGroups(j)}
 	b.Facts = append(b.Facts, fact{"Coordinators get", j.Stated().Masks.String()})
+	if terms := oversight.TermsOf(s.TermRecords(j.Name), j.Name); terms != nil {
+		b.Terms, b.Approved = terms.Lines(), j.Approved
+	}
 	newest := slices.Clone(j.Rounds)
 	slices.Reverse(newest)
 	for _, r := range cut(p, newest) {

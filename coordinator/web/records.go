@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"encoding/hex"
 	"fmt"
 	"net/http"
@@ -11,6 +12,7 @@ import (
 	"unicode"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/oversight"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -42,9 +44,29 @@ func records(r *http.Request, s *state.State) (view, error) {
 		if err != nil {
 			return view{}, fmt.Errorf("record %d: %w", index, err)
 		}
-		b.Records = append(b.Records, recordRow{index, rec.Kind().String(), about(rec)})
+		b.Records = append(b.Records, recordRow{index, rec.Kind().String(),
+			cmp.Or(actAt(s, index), about(rec))})
 	}
 	return view{"records", "records", "Records", b}, nil
+}
+
+// actAt says who did what and when, if a record is an act with its person and time.
+func actAt(s *state.State, index uint64) string {
+	var around []audit.Record
+	first := max(index, 1) - 1
+	for i := first; i < min(index+2, s.Log.Size()); i++ {
+		r, err := audit.Decode(s.Log.Record(i))
+		if err != nil {
+			return "" // its own row reports that
+		}
+		around = append(around, r)
+	}
+	for _, a := range oversight.Acts(around) {
+		if first+uint64(a.Record) == index && a.Time != "" {
+			return fmt.Sprintf("%s %s, at %s", a.By, a.Text, a.Time)
+		}
+	}
+	return ""
 }
 
 // recordBody is the page of one record.
@@ -162,6 +184,9 @@ func textOf(name string, v reflect.Value) (text string, code bool) {
 	case []uint64: // sets of the groups' members
 		return plural(sizeOf(x), "node", "nodes"), false
 	case int64:
+		if name == "Until" {
+			return orNone(audit.Limits{Until: x}.LastDay(), "none"), false
+		}
 		if strings.HasSuffix(name, "MS") {
 			return time.UnixMilli(x).UTC().Format("2006-01-02 15:04:05 MST"), false
 		}
@@ -235,6 +260,10 @@ func about(rec audit.Record) string {
 			said += "; the one before is retired"
 		}
 		return said
+	case *audit.OrdersConfirmed:
+		return "answers of nodes to orders"
+	case *audit.Acted:
+		return oversight.Person(rec) + ", " + text("TimeMS")
 	case *audit.Dated:
 		return time.UnixMilli(rec.TimeMS).UTC().Format(time.DateOnly)
 	case *audit.ProtocolAdopted:

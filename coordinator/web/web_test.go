@@ -452,28 +452,11 @@ func fill(v reflect.Value) {
 // Each kind of record, the ones to come among them, has a page with all its fields, and a line in
 // the list.
 func TestEveryKindOfRecordIsReadable(t *testing.T) {
-	records := []audit.Record{
-		&audit.Genesis{}, &audit.EpochAnnounced{}, &audit.TokenCreated{}, &audit.Enrolled{},
-		&audit.JobSubmitted{}, &audit.RoundOpened{},
-		&audit.BatchAccepted{}, &audit.RoundCut{}, &audit.Charged{}, &audit.RoundClosed{},
-		&audit.RoundAbandoned{}, &audit.Released{},
-		&audit.Incident{}, &audit.JobEnded{}, &audit.TokenRevoked{}, &audit.NodeRevoked{},
-		&audit.PersonRevoked{}, &audit.JoinRequested{},
-		&audit.CoordinatorApproved{}, &audit.CoordinatorRemoved{}, &audit.JobControlled{},
-		&audit.RootRotated{}, &audit.CoordinatorRenewed{},
-		&audit.OfficerAdmitted{}, &audit.Restored{}, &audit.RolledOut{}, &audit.StartModel{},
-		&audit.JobTerms{}, &audit.Decision{}, &audit.OfficerRequired{}, &audit.WrittenOff{},
-		&audit.Dated{}, &audit.ReleaseDeleted{}, &audit.ProtocolAdopted{}, &audit.Baseline{},
-		&audit.GroupsFixed{}, &audit.SharersFixed{}, &audit.GroupsConfirmed{}, &audit.GroupsCounted{},
-		&audit.RoundVoid{}, &audit.RoundSteps{},
-	}
-	for i, r := range records {
-		if r.Kind() != audit.Kind(i+1) {
-			t.Fatalf("record %d is %s", i, r.Kind())
+	var records []audit.Record
+	for kind := range audit.Kind(128) {
+		if kind.String() != fmt.Sprintf("kind %d", kind) {
+			records = append(records, blank(t, kind))
 		}
-	}
-	if next := audit.Kind(len(records) + 1); next.String() != fmt.Sprintf("kind %d", next) {
-		t.Fatalf("%s is not tested", next)
 	}
 	var leaves [][]byte
 	for _, r := range records {
@@ -517,4 +500,15 @@ func TestWords(t *testing.T) {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}
+}
+
+// blank returns an empty record of a kind, whose encoding is some number of zeros.
+func blank(t *testing.T, kind audit.Kind) audit.Record {
+	for b := []byte{1, byte(kind)}; len(b) < 1000; b = append(b, 0) {
+		if r, err := audit.Decode(b); err == nil {
+			return r
+		}
+	}
+	t.Fatalf("no empty record of %v", kind)
+	return nil
 }

@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"cmp"
 	"crypto/ed25519"
 	"errors"
 	"fmt"
@@ -44,6 +45,7 @@ type Decision struct {
 	// the last decision on masks holds, so a program that knows no masks cannot lift them
 	Masks      Masks
 	LiftsMasks bool
+	Limits     Limits // of an approval
 
 	Officer   string // name
 	TimeMS    int64  // by the officer's clock
@@ -59,11 +61,13 @@ func (r *Decision) visit(v visitor) {
 
 // addition visits what older records do not have. It is signed after the statement.
 func (r *Decision) addition(v visitor) {
-	if !v.more(r.DecidesMasks()) {
+	if !v.more(r.DecidesMasks() || r.Limits != Limits{}) {
 		return
 	}
 	r.Masks.visit(v)
-	if v.bool(&r.LiftsMasks); !r.DecidesMasks() {
+	if v.bool(&r.LiftsMasks); v.more(r.Limits != Limits{}) {
+		r.Limits.visit(v)
+	} else if !r.DecidesMasks() {
 		v.fail("an empty decision on masks")
 	}
 }
@@ -186,13 +190,14 @@ func (h *history) decide(r *Decision) error {
 		return fmt.Errorf("%v: there is no job %q", r.Kind(), r.Job)
 	}
 	var terms [32]byte
+	added := uint64(0)
 	if j != nil {
-		terms = j.terms.Digest()
+		terms, added = j.terms.Digest(), j.added
 	}
 	err := r.Check(h.genesis.Cluster, NextDecision(h.decided, h.restored), terms,
 		h.officers[seal.KeyFingerprint(r.Key)])
 	if err == nil {
-		err = r.checkCap()
+		err = cmp.Or(r.checkCap(), r.CheckLimits(added))
 	}
 	if err == nil && r.DecidesMasks() && h.protocol < protocol.V3 {
 		err = fmt.Errorf("it decides on masks before protocol %d", protocol.V3)
@@ -208,6 +213,7 @@ func (h *history) decide(r *Decision) error {
 		h.required, h.capDelta = r.Required, r.Delta
 	} else {
 		j.approved, j.halted = r.Action == DecideApprove, r.Action == DecideHalt
+		j.limits = r.Limits
 	}
 	return nil
 }

@@ -42,8 +42,11 @@ func (h *history) allowed(job string) error {
 	switch j := h.jobs[job]; {
 	case j.halted:
 		return errors.New("an officer has halted the job")
-	case !j.approved && NeedsApproval(h.required, h.ledger, job):
-		return errors.New("no officer has approved the job")
+	case !NeedsApproval(h.required, h.ledger, job):
+	case !j.approved:
+		return errors.New("no officer has approved the job as it is")
+	case j.limits.Ended(h.day):
+		return fmt.Errorf("the job's approval ended on %s", j.limits.LastDay())
 	}
 	return nil
 }

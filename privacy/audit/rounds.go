@@ -45,6 +45,9 @@ type jobHistory struct {
 
 	terms            *JobTerms // nil in older logs
 	approved, halted bool      // by an officer
+	limits           Limits    // of that approval
+	// training rounds: added by operators, added by recurrence, and closed
+	added, recurred, trainings uint64
 
 	used  bool                // whether nodes may have unmasked round next
 	fixed map[string][]string // by node: its fixed group
@@ -352,6 +355,7 @@ func (h *history) close(r *RoundClosed) error {
 	}
 	if a.RoundKind == roundTraining {
 		j.trained, j.strategy, j.made[r.Round] = r.Round, r.Strategy, r.Model
+		j.trainings++
 	}
 	a.phase = phaseOver
 	j.next, j.tries, j.used = j.next+1, 0, false
@@ -492,6 +496,7 @@ func (h *history) control(r *JobControlled) error {
 	case "continue":
 		lawful = j.ended == "stopped" || j.ended == "failed" || j.ended == "finished" && r.Rounds > 0
 		lawful = lawful && !j.halted && !j.used
+		j.addRounds(r.Rounds)
 		j.continueJob(r.Rounds)
 	case "early": // the job ends after its present training round
 		lawful = lawful && j.ended == "" && j.trained > 0 && j.last.phase == phaseOver &&
@@ -502,7 +507,8 @@ func (h *history) control(r *JobControlled) error {
 			(j.last == nil || j.last.phase == phaseOver) && (judged || j.last != nil && j.last.void)
 		j.resting = true
 	case "again":
-		lawful = j.ended == "" && !j.paused && !j.stopping && j.resting && r.Rounds > 0
+		lawful = j.ended == "" && !j.paused && !j.stopping && j.resting && r.Rounds > 0 &&
+			j.recur(r.Rounds)
 		j.continueJob(r.Rounds)
 		j.startFromServed()
 		j.woke = len(h.before)

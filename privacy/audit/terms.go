@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
@@ -36,6 +37,8 @@ type JobTerms struct {
 	// with masks: whether the job's groups are fixed, and whether the sum of a training round would
 	// repeat in the next one, so that no round may be void
 	FixedGroups, Repeats bool
+
+	Scope Scope
 }
 
 func (r *JobTerms) visit(v visitor) {
@@ -49,12 +52,17 @@ func (r *JobTerms) visit(v visitor) {
 	list(v, &r.EntryPrice, v.int)
 	list(v, &r.RoundPrice, v.int)
 	list(v, &r.Budget, v.int)
-	if !v.more(r.Masks != Masks{} || r.FixedGroups || r.Repeats) {
+	if !v.more(r.Masks != Masks{} || r.FixedGroups || r.Repeats || !r.Scope.IsZero()) {
 		return
 	}
 	r.Masks.visit(v)
 	v.bool(&r.FixedGroups)
-	if v.bool(&r.Repeats); r.Masks.HideAmong == 0 {
+	v.bool(&r.Repeats)
+	if v.more(!r.Scope.IsZero()) {
+		r.Scope.visit(v)
+	}
+	plain := r.Masks == Masks{} && !r.FixedGroups && !r.Repeats && !r.Scope.IsZero()
+	if r.Masks.HideAmong == 0 && !plain {
 		v.fail("masks that hide among nobody")
 	}
 }
@@ -229,7 +237,7 @@ func (h *history) setTerms(r *JobTerms) error {
 
 // permit checks a round against the job's terms, the officers' decisions and the ledger.
 func (h *history) permit(j *jobHistory, r *RoundOpened) error {
-	if err := h.allowed(r.Job); err != nil {
+	if err := cmp.Or(h.allowed(r.Job), j.checkScope(r)); err != nil {
 		return err
 	}
 	p, _ := j.terms.Mechanism() // setTerms has read it

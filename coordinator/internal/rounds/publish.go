@@ -67,7 +67,7 @@ func (rs *Rounds) withBest(
 func (rs *Rounds) publish(ctx context.Context, term uint64, job, spent string) error {
 	s := rs.Replica.State()
 	j := s.Jobs[job]
-	if s.AwaitsApproval(j) {
+	if s.WhyUnapproved(j, rs.Config.Now()) != "" {
 		return rs.Replica.Pause(ctx, restingAgain)
 	}
 	p, err := rs.ParsedJob(j)
@@ -76,7 +76,7 @@ func (rs *Rounds) publish(ctx context.Context, term uint64, job, spent string) e
 	}
 	spec := p.spec
 	cmd := &choirv1.PublishRelease{Job: job, Term: term, Spent: spent}
-	if spec.EveryMs > 0 {
+	if spec.EveryMs > 0 || j.Limits.Until != 0 {
 		cmd.TimeMs = rs.Config.Now().UnixMilli()
 	}
 	if len(spec.Validation) > 0 || state.MeasuresMadeUp(spec) {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
+	"choir.example/privacy/dp"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -163,7 +164,7 @@ func WaitReason(s *state.State, j *state.Job, all Sightings) string {
 	spec, kind, more := next(j)
 	spent := s.BudgetSpent(j)
 	if !more || spent != "" && spec.EveryMs == 0 || s.AwaitsApproval(j) || s.LacksMasks(j) != "" {
-		return ApprovalReason(s, j)
+		return ApprovalReason(s, j, dp.Day(s.Day).Start())
 	}
 	if spent != "" {
 		return "waits for spent days to leave its window: " + spent
@@ -216,12 +217,16 @@ func where(spec *choirv1.JobSpec) string {
 }
 
 // ApprovalReason says that a job's next round or release waits for an officer, if it does.
-func ApprovalReason(s *state.State, j *state.Job) string {
+func ApprovalReason(s *state.State, j *state.Job, now time.Time) string {
 	if why := s.LacksMasks(j); why != "" && WaitsForNodes(j) {
 		return "opens no further round: " + why
 	}
-	if j.Active() != nil || !HasWork(j) || j.Wakes > 0 || !s.AwaitsApproval(j) {
+	why, because := s.WhyUnapproved(j, now), ""
+	if j.Active() != nil || !HasWork(j) || j.Wakes > 0 || why == "" {
 		return ""
 	}
-	return "waits for an officer's approval: choir job approve " + j.Name
+	if why != state.NotApproved {
+		because = ", because it " + why
+	}
+	return "waits for an officer's approval" + because + ": choir job approve " + j.Name
 }

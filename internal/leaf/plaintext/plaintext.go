@@ -16,3 +16,19 @@ func ShowBidi(page []byte) []byte {
 		return fmt.Appendf(nil, "[%U]", bytes.Runes(b)[0])
 	})
 }
+
+// Line spells out those characters too, and all that could end a line or control a terminal.
+func Line(text string) string {
+	return lineBreaking.ReplaceAllStringFunc(string(ShowBidi([]byte(text))), func(s string) string {
+		return fmt.Sprintf("[%U]", []rune(s)[0])
+	})
+}
+
+var lineBreaking = regexp.MustCompile(`[\p{Cc}\p{Zl}\p{Zp}]`)
+
+// EscapeBidi writes those characters as escapes in JSON, whose value stays the same.
+func EscapeBidi(json []byte) []byte {
+	return bidi.ReplaceAllFunc(json, func(b []byte) []byte {
+		return fmt.Appendf(nil, `\u%04x`, bytes.Runes(b)[0])
+	})
+}

@@ -15,6 +15,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/protect"
+	"choir.example/internal/oversight"
 	"choir.example/internal/seam/mechanism"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/dp"
@@ -38,6 +39,9 @@ type Report struct {
 	Delta     float64 `json:"delta"` // of the nodes' totals
 	Incidents []Event `json:"incidents"`
 	Deleted   []Event `json:"deleted"`
+
+	Acts    []oversight.Act `json:"acts"`            // of the period
+	Revoked []Event         `json:"revoked_persons"` // all up to the period's end
 }
 
 // SignersClaim is the basis of a log's last date: nobody but its signers vouches for it.
@@ -48,19 +52,23 @@ type Event struct {
 	Day    string `json:"day,omitempty"`
 	Record int    `json:"record"`
 	Text   string `json:"text"`
+	// of an act from protocol 3 on: the time in RFC 3339, and the person
+	Time string `json:"time,omitempty"`
+	By   string `json:"by,omitempty"`
 }
 
 // Job is a job that did something in the period.
 type Job struct {
-	Name       string          `json:"name"`
-	Purpose    string          `json:"purpose"`
-	Privacy    *fedavg.Privacy `json:"privacy"` // nil without protection
-	Unit       string          `json:"unit,omitempty"`
-	Masks      *Masks          `json:"masks,omitempty"` // nil with plain updates
-	ApprovedBy []string        `json:"approved_by"`
-	Events     []Event         `json:"events"` // all up to the period's end
-	Rounds     []*Round        `json:"rounds"` // attempts that opened in the period
-	Shared     *Shared         `json:"shared_noise,omitempty"`
+	Name       string           `json:"name"`
+	Purpose    string           `json:"purpose"`
+	Terms      *oversight.Terms `json:"terms"`   // at the period's end
+	Privacy    *fedavg.Privacy  `json:"privacy"` // nil without protection
+	Unit       string           `json:"unit,omitempty"`
+	Masks      *Masks           `json:"masks,omitempty"` // nil with plain updates
+	ApprovedBy []string         `json:"approved_by"`
+	Events     []Event          `json:"events"` // all up to the period's end
+	Rounds     []*Round         `json:"rounds"` // attempts that opened in the period
+	Shared     *Shared          `json:"shared_noise,omitempty"`
 
 	active bool   // in the period
 	last   *Round // in the period or not
@@ -125,6 +133,7 @@ type reader struct {
 	unprotected map[string][]string // jobs, for each enrolled node
 	maskings    Maskings
 	required    audit.Masks // by the policy
+	people
 }
 
 // New reports on the days from and to, both included. Either may be empty. Records that are older
@@ -135,6 +144,7 @@ func New(records []audit.Record, from, to string) *Report {
 		Policy: []Event{}, Jobs: []*Job{}, Nodes: []Node{}, Incidents: []Event{}, Deleted: []Event{},
 	}}
 	r.maskings = Maskings{}
+	r.beginPeople(records)
 	genesis := records[0].(*audit.Genesis)
 	r.Cluster, r.inside = genesis.Cluster, true
 	end, day, dated := 0, dayOf(genesis.TimeMS), false
@@ -144,6 +154,9 @@ func New(records []audit.Record, from, to string) *Report {
 				r.inside, dated = from <= day, true
 			}
 		}
+		if restored, ok := record.(*audit.Restored); ok {
+			day = dayOf(restored.TimeMS)
+		}
 		if to == "" || day <= to {
 			end = i + 1
 		}
@@ -151,6 +164,7 @@ func New(records []audit.Record, from, to string) *Report {
 	for i, record := range records[:end] {
 		r.at, r.ledger = i, r.ledger.After(record)
 		r.maskings.Read(record)
+		r.readPeople(record)
 		r.readFederation(record)
 		r.readJob(record)
 	}
@@ -190,6 +204,8 @@ func (r *reader) readFederation(record audit.Record) {
 	case *audit.NodeRevoked:
 		r.addInside(&r.Incidents, "node %s was revoked", x.Node)
 	case *audit.Restored:
+		r.day = dayOf(x.TimeMS)
+		r.inside = r.From <= r.day
 		r.addInside(&r.Incidents, "restored from a backup on %s: later records are lost, "+
 			"and jobs submitted after the backup are not counted here", dayOf(x.TimeMS))
 	case *audit.ReleaseDeleted:
@@ -212,7 +228,7 @@ func (r *reader) decision(d *audit.Decision) {
 	case audit.DecideApprove:
 		j := r.job(d.Job)
 		j.ApprovedBy = including(j.ApprovedBy, d.Officer)
-		r.add(&j.Events, "approved %s", by)
+		r.add(&j.Events, "approved%s %s", until(d.Limits), by)
 	case audit.DecideHalt:
 		r.add(&r.job(d.Job).Events, "halted %s", by)
 	}
@@ -221,7 +237,8 @@ func (r *reader) decision(d *audit.Decision) {
 func (r *reader) readJob(record audit.Record) {
 	switch x := record.(type) {
 	case *audit.JobSubmitted:
-		r.jobs[x.Job] = &Job{Name: x.Job, ApprovedBy: []string{}, Events: []Event{}, Rounds: []*Round{}}
+		r.jobs[x.Job] = &Job{Name: x.Job, Terms: r.terms[x.Job],
+			ApprovedBy: []string{}, Events: []Event{}, Rounds: []*Round{}}
 		r.Jobs = append(r.Jobs, r.job(x.Job))
 	case *audit.JobTerms:
 		j := r.job(x.Job)
@@ -255,6 +272,10 @@ func (r *reader) readJob(record audit.Record) {
 		r.add(&r.job(x.Job).Events, "after a restore, %d nodes were charged up to round %d",
 			len(x.Nodes), x.To)
 	case *audit.Released:
+		if r.act.Text != "" { // a rollback
+			r.add(&r.job(x.Job).Events, "%s", r.act.Text)
+			break
+		}
 		r.add(&r.job(x.Job).Events, "made release %d of model %s from round %d",
 			x.Version, x.Model, x.Round)
 	case *audit.JobEnded:
@@ -301,7 +322,7 @@ func (r *reader) job(name string) *Job {
 }
 
 func (r *reader) add(to *[]Event, format string, args ...any) {
-	*to = append(*to, Event{r.day, r.at, fmt.Sprintf(format, args...)})
+	*to = append(*to, Event{r.day, r.at, fmt.Sprintf(format, args...), r.act.Time, r.act.By})
 }
 
 func (r *reader) addInside(to *[]Event, format string, args ...any) {

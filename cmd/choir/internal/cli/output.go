@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -11,6 +12,8 @@ import (
 	"text/tabwriter"
 	"time"
 	"unicode"
+
+	"choir.example/internal/leaf/plaintext"
 
 	"golang.org/x/term"
 )
@@ -36,9 +39,14 @@ func (o OutputFlag) Tell(
 
 // PrintJSON writes one JSON object and a line end.
 func PrintJSON(w io.Writer, v any) error {
-	e := json.NewEncoder(w)
+	var b bytes.Buffer
+	e := json.NewEncoder(&b)
 	e.SetEscapeHTML(false)
-	return e.Encode(v)
+	if err := e.Encode(v); err != nil {
+		return err
+	}
+	_, err := w.Write(plaintext.EscapeBidi(b.Bytes()))
+	return err
 }
 
 // Table is text in columns. An empty cell is shown as a dash.
@@ -54,7 +62,7 @@ func NewTable(head ...string) *Table { return &Table{head: head} }
 func (t *Table) Add(cells ...any) {
 	row := make([]string, len(cells))
 	for i, c := range cells {
-		if row[i] = fmt.Sprint(c); row[i] == "" {
+		if row[i] = string(plaintext.ShowBidi(fmt.Append(nil, c))); row[i] == "" {
 			row[i] = "-"
 		}
 	}

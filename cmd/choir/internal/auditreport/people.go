@@ -1,0 +1,45 @@
+package auditreport
+
+import (
+	"choir.example/internal/oversight"
+	"choir.example/privacy/audit"
+)
+
+// people is what a reader knows of terms, and of who did what.
+type people struct {
+	terms    oversight.Jobs
+	ahead    []oversight.Act // those after the present record
+	act      oversight.Act   // that the present record belongs to; zero if there is none
+	rollback bool            // the record was a rollback, whose release follows
+}
+
+func (r *reader) beginPeople(records []audit.Record) {
+	r.people = people{terms: oversight.Jobs{}, ahead: oversight.Acts(records)}
+	r.Acts, r.Revoked = []oversight.Act{}, []Event{}
+}
+
+func (r *reader) readPeople(record audit.Record) {
+	r.terms.Read(record)
+	if _, submitted := record.(*audit.JobTerms); !submitted && !r.rollback {
+		r.act = oversight.Act{}
+	}
+	rolled, ok := record.(*audit.RolledOut)
+	r.rollback = ok && rolled.From > 0
+	if len(r.ahead) == 0 || r.ahead[0].Record != r.at {
+		return
+	}
+	r.act, r.ahead = r.ahead[0], r.ahead[1:]
+	if r.act.Within(r.From, r.To) {
+		r.Acts = append(r.Acts, r.act)
+	}
+	if _, ok := record.(*audit.PersonRevoked); ok {
+		r.add(&r.Revoked, "%s", r.act.Text)
+	}
+}
+
+func until(l audit.Limits) string {
+	if l.Until == 0 {
+		return ""
+	}
+	return " until " + l.LastDay()
+}
