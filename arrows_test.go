@@ -118,6 +118,7 @@ var arrows = map[string][]string{
 	"node/internal/orders":         {"internal", "privacy", "proto"},
 	"node/internal/retention":      {"internal", "node/store", "node/inference"},
 	"node/internal/learnt":         {"node/store", "proto"},
+	"node/internal/succession":     {"internal", "privacy", "proto"},
 	"node/internal/nodetest":       {"internal", "model", "privacy"},
 	"node/internal/storetest":      {"node/store", "node/internal/nodetest", "privacy"},
 	"simulate/recount":             {"internal", "model", "fedavg", "privacy", "proto"},

@@ -80,6 +80,7 @@ func (n *Node) controlHandler() http.Handler {
 	mux.HandleFunc("POST /v1/feedback", answering(n.takeFeedback))
 	n.serveData(mux)
 	n.serveRetention(mux)
+	n.serveBudget(mux)
 	return mux
 }
 

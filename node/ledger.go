@@ -11,9 +11,9 @@ import (
 	"sync"
 
 	"choir.example/fedavg"
-	"choir.example/internal/job/protect"
 	"choir.example/internal/leaf/setting"
 	"choir.example/internal/seam/mechanism"
+	"choir.example/node/internal/succession"
 	"choir.example/node/store"
 	"choir.example/privacy/dp"
 	"choir.example/privacy/seal"
@@ -110,8 +110,9 @@ type ledger struct {
 	box     *seal.Box
 	journal *journal // knows the latest jobs without protection; may be nil
 
-	mu    sync.Mutex // guards books, which only the goroutine of tasks changes
-	books books
+	changing sync.Mutex // held from reading the books until their next state is saved
+	mu       sync.Mutex // guards books
+	books    books
 }
 
 type books struct {
@@ -123,7 +124,8 @@ type books struct {
 	HonestDays dp.Account         `json:"honest_days,omitzero"`
 	Jobs       map[string]account `json:"jobs"` // by accountKey
 	// jobs without protection that the journal may forget
-	Unprotected []string `json:"unprotected,omitempty"`
+	Unprotected []string          `json:"unprotected,omitempty"`
+	Estate      succession.Estate `json:"estate,omitzero"`
 }
 
 // A cost is a price against everybody, and if the peers that the owner trusts are honest.
@@ -178,14 +180,7 @@ func (p Policy) costs(job fedavg.Privacy) (entry, round cost) {
 	return entry, round
 }
 
-type account struct {
-	protect.Entry
-	Model  string `json:"model"`
-	User   string `json:"user,omitempty"`   // the job's unit; empty for rows, and before protocol 3
-	Rounds int64  `json:"rounds,omitempty"` // trainings that were paid
-	// of a job with a window: the trainings that the rows of each day have paid
-	Days dp.Counts `json:"days,omitzero"`
-}
+type account = succession.Job
 
 // openLedger refuses a damaged file, because a new one would give the budget back.
 func openLedger(dir string, box *seal.Box) (*ledger, error) {
@@ -212,6 +207,9 @@ func (l *ledger) read() books {
 
 // affords refuses a charge that would take the rows of some day past the policy's epsilon.
 func (l *ledger) affords(c charge, p Policy) error {
+	if err := l.read().mayPay(c.days); err != nil {
+		return err
+	}
 	t := l.read().totals().begin(c)
 	all, price := t.alone, c.price.alone
 	if p.trustsPeers() {
@@ -229,11 +227,24 @@ func (l *ledger) affords(c charge, p Policy) error {
 
 // pay saves a charge with the job's account.
 func (l *ledger) pay(c charge, key string, a account) error {
-	old := l.read()
-	next := old.with(old.totals().pay(c))
-	next.Jobs, next.Unprotected = map[string]account{}, l.unprotected()
-	maps.Copy(next.Jobs, old.Jobs)
-	next.Jobs[key] = a
+	return l.change(func(old books) (books, error) {
+		next := old.with(old.totals().pay(c))
+		next.Jobs, next.Unprotected = map[string]account{}, l.unprotected()
+		maps.Copy(next.Jobs, old.Jobs)
+		next.Jobs[key] = a
+		return next, old.mayPay(c.days) // a restore or a retirement may have come during the training
+	})
+}
+
+// change saves what edit makes of the books, unless it fails.
+func (l *ledger) change(edit func(books) (books, error)) error {
+	l.changing.Lock()
+	defer l.changing.Unlock()
+	next, err := edit(l.read())
+	if err != nil {
+		return err
+	}
+	next.Estate.Serial++
 	plain, err := json.Marshal(next)
 	if err == nil {
 		err = seal.WriteFile(l.path, l.box.Seal([]byte(ledgerFile), plain))
@@ -263,6 +274,8 @@ type Spent struct {
 	// start with: the jobs without a window.
 	Periods []SpentPeriod `json:"periods,omitempty"`
 	NewRows float64       `json:"epsilon_of_new_rows,omitempty"`
+	// nil unless the node has restored another's rows, or has retired
+	Standing *Standing `json:"standing,omitempty"`
 }
 
 // SpentPeriod is what each row has spent whose key first reached the node on one of some UTC days.
@@ -315,6 +328,7 @@ func (l *ledger) unprotected() []string {
 // hidesRows reports whether the node's rows are protected, by its policy or since its first private
 // or masked job. Then no refusal or report may tell of them, whatever job or model it is about.
 func (w *trainer) hidesRows() bool {
-	return w.policy.protects() || len(w.ledger.read().Jobs) > 0 || w.policy.masks().On ||
-		w.records.Any()
+	b := w.ledger.read()
+	return w.policy.protects() || len(b.Jobs)+len(b.Days.Daily) > 0 || b.Spent != dp.Price{} ||
+		b.Estate.Guards() || w.policy.masks().On || w.records.Any()
 }

@@ -46,6 +46,7 @@ type Node struct {
 	health  *health           // nil without Health
 	scraped *scrape.Server    // nil without Metrics
 
+	budget   *Budget
 	keeper   *retention.Keeper
 	orders   *orders.Follower
 	witness  *heads.Witness
@@ -153,6 +154,8 @@ func (n *Node) open(box *seal.Box) (err error) {
 	if n.trainer.ledger, err = openLedger(n.cfg.Dir, n.box); err != nil {
 		return err
 	}
+	n.budget = newBudget(n.id, n.trainer.ledger, n.cfg.Policy, n.tables, n.deps.Now)
+	n.budget.ask = n.client.succeed
 	if n.trainer.ledger.journal = n.journal; n.deps.Lab == nil {
 		n.trainer.epochTimes.now = n.deps.Now
 	}
@@ -298,6 +301,7 @@ func (n *Node) Run(ctx context.Context) error {
 	defer n.followOrders(ctx)()
 	n.client.renewIfDue, n.client.stranded = n.renewIfDue, n.isStranded
 	n.renewIfDue(ctx)
+	defer n.settleClaims(ctx)()
 	stopSessions := n.sessions.Start(ctx)
 	finished, err := n.takeTasks(ctx)
 	if stopSessions(); err != nil {

@@ -44,6 +44,9 @@ func (private) admit(w *trainer, job *choirv1.JobSpec, p fedavg.Privacy) error {
 		return err
 	}
 	a, entered := w.ledger.read().Jobs[accountKey(job)]
+	if err := w.ledger.read().mayJoin(job.Name, entered, p); err != nil {
+		return err
+	}
 	if !entered {
 		_, round := w.charges(job, p, w.today())
 		if round.price = round.rest; p.Window > 0 && job.EveryMs > 0 { // only the rows of later days pay it all

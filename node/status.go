@@ -92,7 +92,7 @@ func (n *Node) Status() (*Status, error) {
 		Coordinators:       n.client.addressesInOrder(),
 		CertificateExpires: n.client.leaf().NotAfter,
 		Damaged:            n.tables.Damage(), Trainer: n.trainer.programs.describe(),
-		Spent:   n.trainer.ledger.spent(n.cfg.Policy),
+		Spent:   n.budget.spent(),
 		Resting: n.rests(), Sent: n.journal.all(), Worth: n.worths.all(),
 	}
 	if only, err := n.tables.Find(""); err == nil {

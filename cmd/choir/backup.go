@@ -171,12 +171,18 @@ type dataBackup struct {
 	cli.OutputFlag
 	backupFlags
 	Table string `help:"Back up only this table. Default: all." placeholder:"NAME"`
+
+	Successor string `help:"Make it the final backup: retire this node from private jobs for ever, and pass its ledger to the node of this name." placeholder:"NAME"`
+	Yes       bool   `help:"With --successor: do not ask for confirmation."`
 }
 
 // Help is the text of --help.
 func (dataBackup) Help() string {
-	return `The backup holds all tables, with schema, rows and feedback, encrypted with age. It does not hold
-the node's key and certificate. The command works while the node runs.
+	return `The backup holds all tables, with schema, rows and feedback, and the privacy ledger, encrypted with
+age. It does not hold the node's key and certificate. The command works while the node runs.
+
+To move a node that takes part in private jobs, name the new node with --successor. See choir node
+retire --help.
 
 Example: choir data backup --recipient age1qz… n1.backup`
 }
@@ -192,6 +198,17 @@ func (c *dataBackup) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, done()) }()
+	b, err := h.budget()
+	switch {
+	case c.Successor != "" && err == nil:
+		_, err = retire(ctx, t, b, c.Successor, c.Yes)
+	case c.Successor == "" && err != nil: // the rows are worth saving all the same
+		fmt.Fprintf(t.Err, "choir: warning: the backup lacks the privacy ledger: %v\n", err)
+		err = nil
+	}
+	if err != nil {
+		return err
+	}
 	return c.write(t, c.OutputFlag,
 		func(w io.Writer) error { return h.table(c.Table).Backup(ctx, w, lock) })
 }
@@ -201,6 +218,7 @@ type dataRestore struct {
 	nodeFlag
 	cli.OutputFlag
 	unlockFlags
+	claimFlags
 	Table string `help:"Restore only this table. Default: all that the backup has." placeholder:"NAME"`
 }
 
@@ -216,11 +234,18 @@ func (dataRestore) Help() string {
 	return `Restores the tables of a backup. They must have no rows here; other tables stay as they are. If the
 backup is damaged or made for somebody else, it restores nothing.
 
+A restore gives no privacy budget back. On another node the rows count as spent in private jobs,
+unless the backup is final, or a flag says what the old node has spent. See choir node succeed --help.
+
 Example: choir data restore --identity key.txt n1.backup`
 }
 
 // Run reads a backup.
 func (c *dataRestore) Run(ctx context.Context, t *cli.Terminal) (err error) {
+	claim, err := c.claim()
+	if err != nil {
+		return err
+	}
 	file, size, unlock, err := openBackup(t, c.File, "choir data backup writes one", c.Identity,
 		c.Passphrase)
 	if err != nil {
@@ -232,6 +257,10 @@ func (c *dataRestore) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, done()) }()
+	b, err := h.budget()
+	if err != nil {
+		return err
+	}
 	shown := cli.NewMeter(t.Err, "restoring "+filepath.Base(c.File))
 	_, err = h.table(c.Table).Restore(ctx, &watchedFile{file: file, shown: shown, size: uint64(size)},
 		unlock, size)
@@ -239,7 +268,27 @@ func (c *dataRestore) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	if err != nil {
 		return backupHint(err)
 	}
-	return printData(ctx, t, c.OutputFlag, h, c.Table)
+	spent, err := b.Succeed(ctx, claim)
+	if err != nil && c.given() {
+		return cli.WithHint(err, "the rows are restored, and count as spent; go on with choir node succeed")
+	} else if err != nil { // a running node of an earlier version
+		fmt.Fprintf(t.Err, "choir: warning: the privacy ledger may not be restored: %v\n", err)
+	}
+	return c.print(ctx, t, h, spent)
+}
+
+func (c *dataRestore) print(
+	ctx context.Context, t *cli.Terminal, h nodeData, spent *node.Spent,
+) error {
+	if !c.JSON() || spent == nil {
+		defer printBudget(t.Err, spent)
+		return printData(ctx, t, c.OutputFlag, h, c.Table)
+	}
+	tables, imports, err := listData(ctx, h, c.Table)
+	if err != nil {
+		return err
+	}
+	return cli.PrintJSON(t.Out, map[string]any{"imports": imports, "tables": tables, "spent": spent})
 }
 
 // clusterRestore is `choir cluster restore`.

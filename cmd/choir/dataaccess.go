@@ -32,6 +32,8 @@ type nodeData interface {
 	Import(ctx context.Context, file io.Reader, src node.Source) (node.Imported, error)
 	ImportIDX(ctx context.Context, images io.Reader, length int64, labels io.Reader,
 		src node.Source) (node.Imported, error)
+	// budget opens the privacy ledger. Backups and restores carry it only after this call.
+	budget() (nodeBudget, error)
 	Backup(ctx context.Context, w io.Writer, lock seal.Lock) error
 	Restore(ctx context.Context, file io.Reader, unlock seal.Unlock,
 		size int64) ([]node.Import, error)
@@ -77,7 +79,10 @@ func (n nodeFlag) open(
 	if err != nil {
 		return nil, nil, errors.Join(err, done())
 	}
-	return stoppedStore{tables: tables, policy: file.Policy}, done, nil
+	openBudget := func() (nodeBudget, error) {
+		return node.OpenBudget(file.config(), box, tables, clock.Now)
+	}
+	return stoppedStore{tables: tables, policy: file.Policy, openBudget: openBudget}, done, nil
 }
 
 // runningNode is the data of a node that runs.
@@ -85,14 +90,23 @@ type runningNode struct{ *node.Controller }
 
 func (r runningNode) table(name string) nodeData { return runningNode{r.Table(name)} }
 
+func (r runningNode) budget() (nodeBudget, error) { return r.Controller, nil }
+
 // stoppedStore is the data of a node that does not run.
 type stoppedStore struct {
 	tables *store.Tables
 	name   string // of the table; empty: the only one
 	policy node.Policy
+
+	openBudget func() (nodeBudget, error)
 }
 
-func (s stoppedStore) table(name string) nodeData { return stoppedStore{s.tables, name, s.policy} }
+func (s stoppedStore) table(name string) nodeData {
+	s.name = name
+	return s
+}
+
+func (s stoppedStore) budget() (nodeBudget, error) { return s.openBudget() }
 
 func (s stoppedStore) Tables(context.Context) ([]store.Table, error) { return s.tables.List(), nil }
 func (s stoppedStore) Drop(context.Context) (store.Table, error) {

@@ -57,6 +57,7 @@ var lifeOperations = []lifeOperation{
 	{"give feedback in parts", 2, (*life).feedbackInParts},
 	{"narrow an offer", 2, (*life).narrow},
 	{"switch a node", 3, (*life).switchNode},
+	{"succeed an old till", 1, (*life).succeedOldTill},
 	{"slow and cut a line", 1, (*life).slowLine},
 	{"replace the coordinator", 1, (*life).replaceCoordinator},
 	{"compare heads", 2, (*life).compareHeads},

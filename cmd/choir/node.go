@@ -35,6 +35,9 @@ type nodeCommand struct {
 	Reseal nodeReseal `cmd:"" help:"Seal the node's keys in another way."`
 	Head   nodeHead   `cmd:"" help:"Write the signed head of the audit log that the node has seen."`
 
+	Retire  nodeRetire  `cmd:"" help:"Pass the privacy ledger to a new node, and end this one's private jobs."`
+	Succeed nodeSucceed `cmd:"" help:"Take over the privacy spending of the node whose rows were restored."`
+
 	Fingerprint nodeFingerprint `cmd:"" help:"Print the line by which peers pin this node."`
 }
 

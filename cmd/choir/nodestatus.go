@@ -160,6 +160,7 @@ func printNode(t *cli.Terminal, s *node.Status) error {
 	}
 	if s.Spent != nil {
 		printSpent(t, s.Spent)
+		printStanding(t.Out, s.Spent.Standing)
 	}
 	printMasks(t.Out, s)
 	if s.Trainer != "" {

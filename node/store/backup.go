@@ -110,9 +110,10 @@ func inBackups(name string) bool {
 func (sn *Snapshot) writeValues(out *frameWriter) error {
 	// An erasure that finished after the snapshot was taken has ended it.
 	if stones := sn.s.forgetting.tombstones(); len(stones) > 0 {
-		var head canon.Writer
-		head.String(tombstonesValue)
-		out.write(frameValue, head.Buf, stones.Encode())
+		out.writeValue(tombstonesValue, stones.Encode())
+	}
+	if err := sn.s.forgetting.writeLedger(out); err != nil {
+		return err
 	}
 	for _, v := range sn.state.values {
 		if !inBackups(v.name) {
@@ -122,9 +123,7 @@ func (sn *Snapshot) writeValues(out *frameWriter) error {
 		if err != nil {
 			return err
 		}
-		var head canon.Writer
-		head.String(v.name)
-		out.write(frameValue, head.Buf, b)
+		out.writeValue(v.name, b)
 	}
 	return out.err
 }
@@ -171,6 +170,12 @@ func (f *frameWriter) text(s string) {
 	if f.err == nil {
 		_, f.err = f.w.WriteString(s)
 	}
+}
+
+func (f *frameWriter) writeValue(name string, b []byte) {
+	var head canon.Writer
+	head.String(name)
+	f.write(frameValue, head.Buf, b)
 }
 
 // write writes a frame whose body is the parts.

@@ -30,6 +30,8 @@ type change struct {
 	imports map[string]*record // by id
 	values  map[string]*value  // by name
 
+	ledger []byte // of the backup that it restores
+
 	added     []*record // new imports, in order
 	appenders []*appender
 	hints     map[digest]uint64 // changes of the list of answers; see answers.go

@@ -27,6 +27,7 @@ const (
 type forgetting struct {
 	dir    string
 	box    *seal.Box
+	ledger Ledger // may be nil
 	stones atomic.Pointer[forget.Tombstones]
 	keep   atomic.Pointer[Keep]
 	expiry atomic.Pointer[expiryState]

@@ -50,6 +50,9 @@ func (s *Store) restore(r io.Reader, unlock seal.Unlock) error {
 	if err := c.readBackup(plain); err != nil {
 		return err
 	}
+	if err := s.forgetting.inherit(c.ledger); err != nil {
+		return err
+	}
 	return c.commitRestore(s)
 }
 
@@ -168,7 +171,12 @@ func (re *restorer) take(kind byte, body []byte) error {
 	case kind == frameValue && re.lenient != nil && !re.old:
 		r := canon.NewReader(body)
 		if name := r.String(); r.Err() == nil && inBackups(name) {
-			return re.c.put(name, body[len(binary.AppendUvarint(nil, uint64(len(name))))+len(name):])
+			value := body[len(binary.AppendUvarint(nil, uint64(len(name))))+len(name):]
+			if name == ledgerValue {
+				re.c.ledger = slices.Clone(value)
+				return nil
+			}
+			return re.c.put(name, value)
 		}
 	case kind == frameBlock && re.to != nil && !re.old:
 		return re.takeBlock(body)

@@ -209,6 +209,9 @@ func restoreOne(b *tableBackup, s *Store) error {
 	if err := b.each(c.readNamed); err != nil {
 		return err
 	}
+	if err := s.forgetting.inherit(c.ledger); err != nil {
+		return err
+	}
 	return c.commitRestore(s)
 }
 
@@ -227,6 +230,7 @@ func (t *Tables) restoreAnew(b *tableBackup, empty []*slot) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, fresh.abort()) }()
+	var ledger []byte // the last table has the latest
 	err = b.each(func(name string, plain io.Reader) error {
 		s, err := fresh.add(name)
 		if err != nil {
@@ -240,6 +244,7 @@ func (t *Tables) restoreAnew(b *tableBackup, empty []*slot) (err error) {
 		if err := c.readNamed(name, plain); err != nil {
 			return err
 		}
+		ledger = c.ledger
 		var emptied *Store
 		if old := t.named(name); old != nil {
 			emptied = old.store
@@ -258,6 +263,9 @@ func (t *Tables) restoreAnew(b *tableBackup, empty []*slot) (err error) {
 		if err != nil {
 			return fmt.Errorf("table %s: %w", short(s.name()), err)
 		}
+	}
+	if err := t.forgetting.inherit(ledger); err != nil {
+		return err
 	}
 	return fresh.commit(empty...)
 }

@@ -201,6 +201,8 @@ func (r *reader) readFederation(record audit.Record) {
 		} else {
 			r.addInside(&r.Incidents, "node %s was refused%s: %s", x.Node, where, x.Reason)
 		}
+	case *audit.Succeeded:
+		r.addInside(&r.Incidents, "%v", x.Succession)
 	case *audit.NodeRevoked:
 		r.addInside(&r.Incidents, "node %s was revoked", x.Node)
 	case *audit.Restored:

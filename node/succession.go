@@ -1,0 +1,214 @@
+package node
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"choir.example/fedavg"
+	"choir.example/node/internal/succession"
+	"choir.example/node/store"
+	"choir.example/privacy/dp"
+	"choir.example/privacy/seal"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// Budget moves a node's privacy ledger to another machine, and takes over that of an old one. See
+// docs/operations.md, "Moving a node".
+type Budget struct {
+	keeper *succession.Keeper
+	ledger *ledger
+	policy Policy
+	ask    succession.Ask // nil without a Node
+}
+
+// Standing says what restores and retirement have done to a node's budget.
+type Standing = succession.Standing
+
+// Hold says that restored rows count as spent.
+type Hold = succession.Held
+
+// Claim says how a node learns what its restored rows have spent. The zero value adds nothing.
+type Claim struct {
+	Final []byte `json:"final,omitempty"` // what Retire returned on the old node
+	// charge what the audit log shows; the old node must be revoked
+	TrustLog bool   `json:"trust_log,omitempty"`
+	From     string `json:"from,omitempty"` // with TrustLog: the node of a backup without a ledger
+}
+
+// OpenBudget opens the ledger of a node that does not run, and makes the backups and restores of
+// its open tables carry it. New does that by itself.
+func OpenBudget(
+	cfg Config, dataKey *seal.Box, tables *store.Tables, now func() time.Time,
+) (*Budget, error) {
+	box := dataKey.Sub("identity")
+	id, err := loadIdentity(cfg.Dir, box)
+	if err != nil {
+		return nil, err
+	} else if id == nil || id.root == nil {
+		return nil, notEnrolled(cfg)
+	}
+	l, err := openLedger(cfg.Dir, box)
+	if err != nil {
+		return nil, err
+	}
+	return newBudget(id, l, cfg.Policy, tables, now), nil
+}
+
+func newBudget(
+	id *identity, l *ledger, p Policy, tables *store.Tables, now func() time.Time,
+) *Budget {
+	portable := func(b books) succession.Books {
+		t := b.totals()
+		return succession.Books{Alone: t.alone, Honest: t.honest, Jobs: b.Jobs,
+			Unprotected: l.unprotected(), Estate: b.Estate}
+	}
+	k := &succession.Keeper{Node: id.name, Cluster: id.root.Subject.CommonName, Key: id.key,
+		Policy: p.protects(), Now: now, Wake: make(chan struct{}, 1),
+		Read: func() succession.Books { return portable(l.read()) }}
+	k.Change = func(edit func(*succession.Books) error) error {
+		return l.change(func(old books) (books, error) {
+			b := portable(old)
+			err := edit(&b)
+			next := old.with(totals{b.Alone, b.Honest})
+			next.Jobs, next.Unprotected, next.Estate = b.Jobs, b.Unprotected, b.Estate
+			return next, err
+		})
+	}
+	tables.SetLedger(k)
+	return &Budget{keeper: k, ledger: l, policy: p}
+}
+
+// Budget returns the node's privacy budget.
+func (n *Node) Budget() *Budget { return n.budget }
+
+// Retire ends the node's part in private jobs for ever, and returns its signed final ledger, which
+// only the node of that name can use. Later backups carry it, too.
+func (b *Budget) Retire(_ context.Context, successor string) ([]byte, error) {
+	if err := seal.CheckName(seal.RoleNode, successor); err != nil {
+		return nil, err
+	}
+	return b.keeper.Retire(successor)
+}
+
+// Succeed makes a claim about restored rows, and returns the budget as it then stands; nil if there
+// is nothing to tell. If the coordinators do not agree at once, the running node goes on asking.
+func (b *Budget) Succeed(ctx context.Context, c Claim) (_ *Spent, err error) {
+	switch {
+	case c.Final != nil && c.TrustLog, c.From != "" && !c.TrustLog:
+		err = errors.New("a claim has a final ledger, or trusts the log and may then name a node")
+	case c.Final != nil:
+		err = b.keeper.TakeFinal(c.Final)
+	case c.TrustLog:
+		err = b.keeper.TrustLog(c.From)
+	}
+	if err == nil && b.ask != nil {
+		ctx, cancel := context.WithTimeout(ctx, callTimeout)
+		defer cancel()
+		_ = b.keeper.Settle(ctx, b.ask) // the result shows what still waits
+	}
+	return b.spent(), err
+}
+
+func (b *Budget) spent() *Spent {
+	s, standing := b.ledger.spent(b.policy), b.keeper.Standing()
+	if s == nil && standing != nil {
+		s = &Spent{Delta: b.policy.delta(), Policy: b.policy}
+	}
+	if s != nil {
+		s.Standing = standing
+	}
+	return s
+}
+
+// mayPay refuses days that count as spent, and all days once the node has retired.
+func (b books) mayPay(days dp.Window) error {
+	if text, public := b.Estate.Refuses(days); text != "" {
+		return &unfitError{text, public}
+	}
+	return nil
+}
+
+// mayJoin refuses a job whatever its days. A job with a window may still find days without a hold.
+func (b books) mayJoin(job string, entered bool, p fedavg.Privacy) error {
+	switch {
+	case p.Window > 0 && b.Estate.Successor == "":
+		return nil
+	case !entered && slices.Contains(b.Estate.Entered, job):
+		const text = "its rows entered this job on a lost machine; a new job needs a new name"
+		return &unfitError{text, text}
+	}
+	return b.mayPay(dp.Window{})
+}
+
+// settleClaims puts claims to the coordinators until the returned function is called.
+func (n *Node) settleClaims(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var wg sync.WaitGroup
+	wg.Go(func() { n.budget.keeper.Run(ctx, n.client.succeed, n.deps.Log) })
+	return func() {
+		cancel()
+		wg.Wait()
+	}
+}
+
+// succeed asks one coordinator after the other, once each, until one accepts or refuses a claim.
+func (c *client) succeed(
+	ctx context.Context, req *choirv1.SucceedRequest,
+) (reply *choirv1.SucceedReply, err error) {
+	var said error
+	err = c.once(ctx, &route{}, func(ctx context.Context, l *link) error {
+		return l.call(ctx, callTimeout, always, func(ctx context.Context, _ *watchdog) error {
+			reply, said = choirv1.NewSuccessionsClient(l.conn).Succeed(ctx, req)
+			if succession.Answers(said) {
+				return nil
+			}
+			return said
+		})
+	})
+	if err != nil {
+		return nil, err
+	}
+	return reply, said
+}
+
+// serveBudget adds the handlers for Retire and Succeed.
+func (n *Node) serveBudget(mux *http.ServeMux) {
+	mux.HandleFunc("POST /v1/budget/retire", answering(func(r *http.Request) (any, error) {
+		var successor string
+		if err := json.NewDecoder(r.Body).Decode(&successor); err != nil {
+			return nil, err
+		}
+		return n.budget.Retire(r.Context(), successor)
+	}))
+	mux.HandleFunc("POST /v1/budget/succeed", answering(func(r *http.Request) (any, error) {
+		var c Claim
+		if err := json.NewDecoder(r.Body).Decode(&c); err != nil {
+			return nil, err
+		}
+		return n.budget.Succeed(r.Context(), c)
+	}))
+}
+
+func askBudget[T any](ctx context.Context, c *Controller, name string, q any) (out T, err error) {
+	body, err := json.Marshal(q)
+	if err == nil {
+		err = c.call(ctx, http.MethodPost, "/v1/budget/"+name, bytes.NewReader(body), &out)
+	}
+	return out, err
+}
+
+// Retire is Budget.Retire for a running node.
+func (c *Controller) Retire(ctx context.Context, successor string) ([]byte, error) {
+	return askBudget[[]byte](ctx, c, "retire", successor)
+}
+
+// Succeed is Budget.Succeed for a running node.
+func (c *Controller) Succeed(ctx context.Context, claim Claim) (*Spent, error) {
+	return askBudget[*Spent](ctx, c, "succeed", claim)
+}

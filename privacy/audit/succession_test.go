@@ -1,0 +1,76 @@
+package audit
+
+import (
+	"crypto/ed25519"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+
+	"choir.example/privacy/dp"
+)
+
+func TestVerifierChecksSuccessions(t *testing.T) {
+	f := found(t, 1, "a")
+	by := func(basis, node, from string) *Succeeded {
+		return &Succeeded{Succession: Succession{node, from, basis}}
+	}
+	final := func(signer byte, signedFor, node string) *Succeeded { // of m, whose key is number 0
+		r := by(BasisFinal, signedFor, "m")
+		r.Sign("shop", ed25519.NewKeyFromSeed(append(make([]byte, 31), signer)))
+		r.Node = node
+		return r
+	}
+	for _, c := range []struct {
+		want    string
+		records []Record
+	}{
+		{"<nil>", []Record{final(0, "n", "n")}},
+		{"<nil>", []Record{&NodeRevoked{"m"}, by(BasisLog, "n", "m")}},
+		{"<nil>", []Record{by(BasisUnspent, "o", "m"), final(0, "n", "n")}},
+		{"not one that m signed for n", []Record{final(1, "n", "n")}},
+		{"not one that m signed for o", []Record{final(0, "n", "o")}},
+		{"has done so before", []Record{final(0, "n", "n"), final(0, "n", "n")}},
+		{"node n has these rows too", []Record{final(0, "n", "n"), final(0, "o", "o")}},
+		{"node n has these rows too", []Record{final(0, "n", "n"), by(BasisLog, "o", "m")}},
+		{"node m has these rows too", []Record{by(BasisLog, "n", "m")}},
+		{"was revoked before", []Record{final(0, "n", "n"), &NodeRevoked{"m"}}},
+		{"not two nodes", []Record{by(BasisUnspent, "n", "stranger")}},
+		{"basis is not known", []Record{by("hearsay", "n", "m")}},
+	} {
+		if _, err := replay(encoded(append(f.story(), c.records...))); !strings.Contains(fmt.Sprint(err), c.want) {
+			t.Errorf("%+v: %v, want %s", c.records[len(c.records)-1], err, c.want)
+		}
+	}
+}
+
+func TestSuccessorInheritsTheLargerOfEachDay(t *testing.T) {
+	var price dp.Price
+	for i := range price {
+		price[i] = 1
+	}
+	paid := func(from, to dp.Day, n int64) *Days {
+		return &Days{Rounds: dp.Counts{}.Add(dp.Window{From: from, To: to}, n), Last: 9}
+	}
+	before, err := Ledger{First: map[string]string{"old": "all"}, Accounts: map[string]*Account{
+		"all": {Entry: price, Round: price, Most: 9, Paid: map[string]Paid{"old": {2, 2}}},
+		"daily": {Round: price, Most: 9, Window: 2, Paid: map[string]Paid{"old": {4, 4}, "new": {1, 1}},
+			Days: map[string]*Days{"old": paid(1, 3, 4), "new": paid(2, 4, 1)}},
+	}}.Open(9)
+	if err != nil {
+		t.Fatal(err)
+	}
+	stored, _ := json.Marshal(before)
+	after := before.After(&Succeeded{Succession: Succession{"new", "old", BasisLog}})
+	for day, want := range []int64{3, 7, 7, 4, 3} { // entry and two rounds, and the day's rounds
+		if got := after.Of("new").On(dp.Day(day))[0]; got != want {
+			t.Errorf("day %d has paid %d, want %d", day, got, want)
+		}
+	}
+	if after.First["new"] != "all" || after.Accounts["all"].Paid["new"] != (Paid{Rounds: 2}) {
+		t.Errorf("first job %q, and %+v", after.First["new"], after.Accounts["all"].Paid)
+	}
+	if now, _ := json.Marshal(before); string(now) != string(stored) || before.Of("new").On(0)[0] != 0 {
+		t.Error("the earlier ledger has changed")
+	}
+}
