@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"crypto/ed25519"
 	"crypto/sha256"
-	"reflect"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -36,8 +36,9 @@ func (f *federation) judge(t *testing.T, name string, s *tale, want string) Repo
 
 func TestApprovalsHoldWithinTheirLimits(t *testing.T) {
 	f, _, approve := overseen(t)
-	until9, old := Limits{Set: true, Until: 9}, Limits{}
-	last, past := &Dated{10*dayMS - 1}, &Dated{10 * dayMS}
+	day := f.genesis.TimeMS / dayMS
+	today, old := Limits{Set: true, Until: day}, Limits{}
+	last, past := &Dated{(day+1)*dayMS - 1}, &Dated{(day + 1) * dayMS}
 	more := []Record{&JobControlled{"j", "stop", 0, dig(1)}, &JobEnded{"j", "stopped", ""},
 		&JobControlled{"j", "continue", 5, dig(2)}}
 	for name, c := range map[string]struct {
@@ -45,13 +46,13 @@ func TestApprovalsHoldWithinTheirLimits(t *testing.T) {
 		round, release []Record // come before the first round, and before the release
 		want           string
 	}{
-		"on the last day":       {until9, []Record{last}, nil, ""},
-		"a round after it":      {until9, []Record{past}, nil, "round 0 of job j: the job's approval ended"},
-		"a release after it":    {until9, nil, []Record{past}, "of job j: the job's approval ended on 1970-01-10"},
-		"renewed":               {until9, []Record{past, approve(2, Limits{Set: true}, nil)}, nil, ""},
-		"more rounds":           {until9, more, nil, "no officer has approved"},
-		"approved with them":    {until9, append(more[:3:3], approve(2, Limits{true, 5, 0}, nil)), nil, ""},
-		"approved without them": {until9, append(more[:3:3], approve(2, until9, nil)), nil, "approves 0 added"},
+		"on the last day":       {today, []Record{last}, nil, ""},
+		"a round after it":      {today, []Record{past}, nil, "round 0 of job j: the job's approval ended"},
+		"a release after it":    {today, nil, []Record{past}, "of job j: the job's approval ended on 2026-03-01"},
+		"renewed":               {today, []Record{past, approve(2, Limits{Set: true}, nil)}, nil, ""},
+		"more rounds":           {today, more, nil, "no officer has approved"},
+		"approved with them":    {today, append(more[:3:3], approve(2, Limits{true, 5, 0}, nil)), nil, ""},
+		"approved without them": {today, append(more[:3:3], approve(2, today, nil)), nil, "approves 0 added"},
 		"of protocol 2":         {old, append(more[:3:3], past), nil, ""},
 	} {
 		s := &tale{f.story()}
@@ -61,7 +62,7 @@ func TestApprovalsHoldWithinTheirLimits(t *testing.T) {
 		f.judge(t, name, s, c.want)
 	}
 	s := &tale{f.story()}
-	later := approve(1, until9, nil).(*Decision)
+	later := approve(1, today, nil).(*Decision)
 	later.Limits.Until++
 	s.add(later)
 	f.judge(t, "a changed end", s, "signature")
@@ -93,15 +94,15 @@ func TestRoundsKeepToTheTerms(t *testing.T) {
 
 func TestActsNeedTheirPerson(t *testing.T) {
 	f, olga, approve := overseen(t)
-	key := f.genesis.Officers[0]
+	key, now := f.genesis.Officers[0], f.genesis.TimeMS
 	chain, err := f.root.Certify(seal.RoleOfficer, "olga", olga.Public().(ed25519.PublicKey),
-		time.UnixMilli(f.genesis.TimeMS), time.Hour)
+		time.UnixMilli(now), time.Hour)
 	if err != nil {
 		t.Fatal(err)
 	}
 	hers := sha256.Sum256(chain[0])
-	ada, officer := &Acted{"ada", "operator", dig(1), dig(2), 5}, &Acted{"olga", "officer", key, hers, 5}
-	renewed, revoked := &Acted{"olga", "officer", key, dig(3), 5}, &PersonRevoked{hers}
+	ada, officer := &Acted{"ada", "operator", dig(1), dig(2), now}, &Acted{"olga", "officer", key, hers, now}
+	renewed, revoked := &Acted{"olga", "officer", key, dig(3), now}, &PersonRevoked{hers}
 	first, node := approve(1, Limits{}, nil), &NodeRevoked{"m"}
 	for name, c := range map[string]struct {
 		records  []Record
@@ -111,8 +112,8 @@ func TestActsNeedTheirPerson(t *testing.T) {
 		"an older log":     {[]Record{node}, "", 1},
 		"a later act":      {[]Record{ada, node, &NodeRevoked{"n"}}, "lacks its person", 1},
 		"no act":           {[]Record{ada, ada}, "no act follows", 1},
-		"another day":      {[]Record{&Dated{dayMS}, ada, node}, "another day", 1},
-		"an auditor":       {[]Record{&Acted{"al", "auditor", dig(1), dig(2), 5}, node}, "only operators", 1},
+		"another day":      {[]Record{&Dated{now + dayMS}, ada, node}, "another day", 1},
+		"an auditor":       {[]Record{&Acted{"al", "auditor", dig(1), dig(2), now}, node}, "only operators", 1},
 		"for an officer":   {[]Record{ada, first}, "not the officer who signed", 1},
 		"after revocation": {[]Record{ada, revoked, officer, first}, "was revoked", 1},
 		"known by an act":  {[]Record{officer, first, ada, revoked}, "", 0},
@@ -121,7 +122,7 @@ func TestActsNeedTheirPerson(t *testing.T) {
 		"a renewed officer": {[]Record{renewed, first, ada, revoked,
 			&Holder{"olga", "officer", chain[0]}}, "", 1},
 	} {
-		s := &tale{append(f.story(), &Dated{1})}
+		s := &tale{append(f.story(), &Dated{now})}
 		s.add(c.records...)
 		if r := f.judge(t, name, s, c.want); len(r.Officers) != c.officers {
 			t.Errorf("%s: officers %v", name, r.Officers)
@@ -137,7 +138,7 @@ func TestScopeAndLimitsKeepTheirEncoding(t *testing.T) {
 		{&Decision{Limits: Limits{true, 2, 3}}, "01 1d" + strings.Repeat("00", 4+32+9+3) + "01 02 06"},
 	} {
 		b := e.bytes(t)
-		if got, err := Decode(b); err != nil || !reflect.DeepEqual(got, e.value) || !bytes.Equal(Encode(got), b) {
+		if got, err := Decode(b); err != nil || fmt.Sprint(got) != fmt.Sprint(e.value) || !bytes.Equal(Encode(got), b) {
 			t.Errorf("%x reads as %+v: %v", b, got, err)
 		}
 		if _, err := Decode(append(b[:len(b)-3], 0, 0, 0)); e.name() == "Decision" && err == nil {
