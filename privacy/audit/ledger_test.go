@@ -348,6 +348,23 @@ func TestVerifyDerivesWindowsFromTermsAndDates(t *testing.T) {
 	}
 }
 
+func TestWriteOffKeepsTheRecurrenceOfTheTerms(t *testing.T) {
+	terms := flatTerms("j", 30, 60)
+	terms.Scope = Scope{EveryMS: 1000, EveryRounds: 2}
+	for every, ok := range map[[2]uint64]bool{{1000, 2}: true, {0, 0}: false, {2000, 2}: false,
+		{1000, 1}: false} {
+		h := &history{ledger: ledgerOf(terms), uncharged: map[string]bool{"j": true},
+			jobs: map[string]*jobHistory{"j": {terms: terms}}}
+		r, err := Decode(Encode(&WrittenOff{Job: "j", EveryMS: every[0], EveryRounds: every[1]}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := h.writeOff(r.(*WrittenOff)); (err == nil) != ok {
+			t.Errorf("a rest of %d ms and %d rounds: %v", every[0], every[1], err)
+		}
+	}
+}
+
 func TestRootOfIsTheRootOfTheLog(t *testing.T) {
 	var records [][]byte
 	for i := range 40 {

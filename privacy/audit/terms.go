@@ -290,6 +290,10 @@ func (h *history) writeOff(r *WrittenOff) error {
 		r.After != j.trained || r.To < j.terms.Rounds {
 		return fmt.Errorf("job %q wrote off other rounds than a restore may have lost", r.Job)
 	}
+	s := j.terms.Scope
+	if !s.IsZero() && (r.EveryMS != s.EveryMS || r.EveryRounds != s.EveryRounds) {
+		return fmt.Errorf("job %s wrote off runs of another recurrence than its terms state", r.Job)
+	}
 	delete(h.uncharged, r.Job)
 	return nil
 }
