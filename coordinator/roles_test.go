@@ -34,6 +34,7 @@ var mayCall = map[string][]seal.Role{
 	"choir.v1.Peers":     {seal.RoleCoordinator},
 	"choir.v1.Masking":   {seal.RoleNode},
 	"choir.v1.Heads":     {seal.RoleNode},
+	"choir.v1.Lineage":   {seal.RoleNode},
 	"choir.v1.Relays":    {seal.RoleCoordinator},
 
 	"choir.v1.Rosters":      {seal.RoleNone},

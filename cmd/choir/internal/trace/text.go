@@ -62,8 +62,10 @@ func (j Job) write(b *strings.Builder) {
 		fmt.Fprintf(b, ", submitted by %q", j.SubmittedBy)
 	}
 	b.WriteString("\n")
-	for _, line := range j.Terms {
-		fmt.Fprintf(b, "  %s\n", line)
+	if j.Terms != nil {
+		for line := range strings.Lines(j.Terms.String()) {
+			fmt.Fprintf(b, "  %s\n", strings.TrimSpace(line))
+		}
 	}
 	for _, d := range j.Decisions {
 		fmt.Fprintf(b, "  %s by %q at %s", d.Action, d.Officer, d.Time.Format(time.RFC3339))

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"choir.example/internal/oversight"
 	"choir.example/internal/seam/mechanism"
 	"choir.example/privacy/audit"
 )
@@ -22,6 +23,7 @@ type Log struct {
 	ledger    audit.Ledger
 	capDelta  string // of the last policy; empty without a cap
 	terms     map[string]*audit.JobTerms
+	stated    oversight.Jobs
 	decisions map[string][]Decision // by job
 	nodes     map[string]bool
 	recalls   []*audit.Order
@@ -31,9 +33,11 @@ type Log struct {
 // New indexes the records of a verified log.
 func New(records []audit.Record) *Log {
 	l := &Log{lineage: audit.LineageOf(records), terms: map[string]*audit.JobTerms{},
-		decisions: map[string][]Decision{}, nodes: map[string]bool{}, records: records}
+		decisions: map[string][]Decision{}, nodes: map[string]bool{}, records: records,
+		stated: oversight.Jobs{}}
 	for _, record := range records {
 		l.ledger.Read(record)
+		l.stated.Read(record)
 		switch r := record.(type) {
 		case *audit.JobTerms:
 			l.terms[r.Job] = r
@@ -56,11 +60,11 @@ func New(records []audit.Record) *Log {
 
 // Job is what the log says about a job as a whole.
 type Job struct {
-	Name        string     `json:"job"`
-	Terms       []string   `json:"terms"` // empty in logs of protocol 1
-	SubmittedBy string     `json:"submitted_by,omitempty"`
-	Decisions   []Decision `json:"decisions"`
-	Private     bool       `json:"private"`
+	Name        string           `json:"job"`
+	Terms       *oversight.Terms `json:"terms"`
+	SubmittedBy string           `json:"submitted_by,omitempty"`
+	Decisions   []Decision       `json:"decisions"`
+	Private     bool             `json:"private"`
 	// of a private job: the most that a row of the traced nodes has spent in it, up to the log's end
 	Epsilon float64 `json:"epsilon,omitempty"`
 	Delta   float64 `json:"delta,omitempty"`
@@ -75,12 +79,12 @@ type Decision struct {
 }
 
 func (l *Log) job(name string, nodes []string) Job {
-	j := Job{Name: name, Terms: []string{}, Decisions: append([]Decision{}, l.decisions[name]...)}
+	j := Job{Name: name, Terms: l.stated[name], Decisions: append([]Decision{}, l.decisions[name]...)}
 	terms := l.terms[name]
 	if terms == nil {
 		return j
 	}
-	j.Terms, j.SubmittedBy = []string{terms.String()}, terms.By
+	j.SubmittedBy = terms.By
 	if p, err := terms.Mechanism(); err == nil && l.ledger.Accounts[name] != nil {
 		j.Private, j.Delta = true, p.Delta
 		for _, node := range nodes {
