@@ -53,6 +53,7 @@ var lifeOperations = []lifeOperation{
 	{"halt", 2, func(l *life) bool {
 		return l.decide("halt", cmp.Or(pick(l, "", pick(l, l.releases...).Job), l.someJob()))
 	}},
+	{"trace a prediction", 1, (*life).tracePrediction},
 	{"give feedback", 2, (*life).feedback},
 	{"give feedback in parts", 2, (*life).feedbackInParts},
 	{"narrow an offer", 2, (*life).narrow},
