@@ -163,7 +163,8 @@ func TestPrefixes(t *testing.T) {
 // No file of heads that differs from the kept one makes Since panic, or proves a fork.
 func FuzzKeptHeads(f *testing.F) {
 	fed := found(f, 1, "a", "b", "c")
-	story := fed.story()[:6]
+	// Epoch keys would differ between the fuzzer's processes.
+	story := withTokens(fed.story()[:1], "1", "2", "3", "4", "5")
 	bundle := fed.bundle(story).Encode()
 	k := fed.kept(story[:5], Roster{Cluster: "shop", Coordinators: fed.genesis.Coordinators}, "a", "b")
 	f.Add(encode(&KeptHeads{Newest: k, Root: "r", Proves: true, Fork: []KeptHead{k, k}}))
