@@ -114,6 +114,8 @@ var arrows = map[string][]string{
 	"node/internal/compare":        {"internal", "model", "fedavg", "node/internal/examples"},
 	"node/internal/examples":       {"internal", "model", "fedavg", "node/store"},
 	"node/internal/heads":          {"internal", "privacy", "proto"},
+	"node/internal/erasures":       {"internal", "node/store", "privacy"},
+	"node/internal/leaving":        {"internal", "privacy"},
 	"node/internal/masking":        {"internal", "privacy", "proto"},
 	"node/internal/orders":         {"internal", "privacy", "proto"},
 	"node/internal/retention":      {"internal", "node/store", "node/inference"},

@@ -35,6 +35,7 @@ func (c *Coordinator) nodeStatuses(
 		one := &choirv1.NodeStatus{Name: name, Labels: n.Labels, Key: n.Key, Revoked: n.Revoked,
 			Spent: n.Spent, Token: n.Token, Report: seen.Report, CertificateExpiresMs: seen.Expires}
 		addSpending(one, spending[i])
+		one.Withdrawn = n.Withdrawn > 0
 		if heard {
 			one.LastContactMs = now.Add(-seen.Ago).UnixMilli()
 		}

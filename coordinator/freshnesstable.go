@@ -34,6 +34,8 @@ var freshnessOf = map[string]freshness{
 	choirv1.Restorations_Restoration_FullMethodName: asIs, // the root signed it
 	choirv1.Rosters_CatchUp_FullMethodName:          asIs, // majorities signed it
 
+	choirv1.Withdrawals_Withdraw_FullMethodName: unlessBehind,
+
 	choirv1.Nodes_Poll_FullMethodName:       unlessDoubted,
 	choirv1.Nodes_Upload_FullMethodName:     unlessDoubted,
 	choirv1.Nodes_GetOutcome_FullMethodName: unlessDoubted,

@@ -3,6 +3,7 @@ package coordinator
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -103,13 +104,16 @@ func (u *upkeep) retain(ctx context.Context) {
 }
 
 // sweepBlobs deletes blobs that have not been needed for long enough. While a job keeps everything,
-// it deletes nothing and returns the job's name, because nobody knows which batches were that
-// job's.
+// it deletes only the secrets of orders and returns the job's name, because nobody knows which
+// batches were that job's.
 func (u *upkeep) sweepBlobs(now time.Time) (hoarder string, err error) {
 	if !u.upToDate.known() { // the log is still being replayed
 		return "", nil
 	}
 	s := u.replica.State()
+	if err := u.shredSecrets(s, now); err != nil {
+		return "", err
+	}
 	needed, hoarder := neededBlobs(s)
 	if hoarder != "" {
 		return hoarder, nil
@@ -122,8 +126,8 @@ func (u *upkeep) sweepBlobs(now time.Time) (hoarder string, err error) {
 		}
 	}
 	for _, o := range s.Orders {
-		for _, id := range append([][32]byte{o.Order.Secret}, o.Order.Blobs...) {
-			if !needed[id] && id != [32]byte{} {
+		for _, id := range o.Order.Blobs {
+			if !needed[id] {
 				u.past.add(now, id)
 			}
 		}
@@ -139,6 +143,22 @@ func (u *upkeep) sweepBlobs(now time.Time) (hoarder string, err error) {
 		return nil
 	})
 	return "", err
+}
+
+// shredSecrets overwrites and removes the customers' ids of erasures that all members have answered.
+func (u *upkeep) shredSecrets(s *state.State, now time.Time) (failed error) {
+	needed := s.OrderSecrets()
+	for _, o := range s.Orders {
+		id := state.Digest(o.Order.Secret)
+		if id.IsZero() || slices.Contains(needed, id) {
+			continue
+		}
+		if u.past.add(now, id); u.past.is(id, now) && !u.past.isHeld(id) && u.blobs.Has(id) {
+			failed = errors.Join(failed,
+				u.blobs.Write(func() error { return disk.Shred(u.blobs.Path(id)) }))
+		}
+	}
+	return failed
 }
 
 // neededBlobs returns the blobs that stay: live ones, and models that jobs keep. If a job from

@@ -33,6 +33,8 @@ var roles = map[string][]seal.Role{
 	choirv1.Restorations_Restoration_FullMethodName: {seal.RoleNone},
 	choirv1.Rosters_CatchUp_FullMethodName:          {seal.RoleNone},
 
+	choirv1.Withdrawals_Withdraw_FullMethodName: {seal.RoleNone},
+
 	choirv1.Nodes_Poll_FullMethodName:       {seal.RoleNode},
 	choirv1.Nodes_Upload_FullMethodName:     {seal.RoleNode},
 	choirv1.Nodes_GetOutcome_FullMethodName: {seal.RoleNode},

@@ -77,6 +77,8 @@ type Config struct {
 	// how long rows are kept, at least an hour; 0: for ever. Deps.KeepTables has exceptions.
 	Keep time.Duration
 
+	Erasures ErasureConfig // delay and daily limit of erasures that officers order
+
 	Policy Policy // in which jobs the node takes part; zero: all
 
 	// the models whose releases the node fetches and serves, separated by commas, at most 64; empty:
@@ -135,7 +137,7 @@ func (c Config) check() error {
 				c.Health)
 		}
 	}
-	if err := cmp.Or(c.Metrics.Check(), c.Policy.check()); err != nil {
+	if err := cmp.Or(c.Metrics.Check(), c.Policy.check(), c.Erasures.Check()); err != nil {
 		return err
 	}
 	return c.server().Validate()

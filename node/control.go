@@ -78,6 +78,7 @@ func (n *Node) controlHandler() http.Handler {
 	mux.HandleFunc("GET /v1/status",
 		answering(func(*http.Request) (any, error) { return n.runningStatus() }))
 	mux.HandleFunc("POST /v1/feedback", answering(n.takeFeedback))
+	mux.HandleFunc("POST /v1/leave", answering(n.takeLeave))
 	n.serveData(mux)
 	n.serveRetention(mux)
 	n.serveBudget(mux)

@@ -17,6 +17,7 @@ import (
 	"choir.example/internal/leaf/kind"
 	"choir.example/internal/leaf/pause"
 	"choir.example/internal/wire/rpc"
+	"choir.example/node/internal/leaving"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -130,6 +131,9 @@ func (id *identity) mustEnrolAgain(now time.Time) bool {
 // restored from a backup that does not have the node.
 func Enrol(ctx context.Context, cfg Config, deps Deps, token *seal.Token) error {
 	if err := cfg.Validate(); err != nil {
+		return err
+	}
+	if err := leaving.Return(cfg.Dir, cfg.Name); err != nil {
 		return err
 	}
 	box, err := deps.dataKey(cfg.Dir)

@@ -17,12 +17,15 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"time"
 
 	"choir.example/internal/leaf/scrape"
 	"choir.example/node/inference"
+	"choir.example/node/internal/erasures"
 	"choir.example/node/internal/examples"
 	"choir.example/node/internal/heads"
+	"choir.example/node/internal/leaving"
 	"choir.example/node/internal/masking"
 	"choir.example/node/internal/orders"
 	"choir.example/node/internal/retention"
@@ -48,6 +51,7 @@ type Node struct {
 
 	budget   *Budget
 	keeper   *retention.Keeper
+	erasures *erasures.Clerk
 	orders   *orders.Follower
 	witness  *heads.Witness
 	sessions *masking.Sessions
@@ -56,6 +60,7 @@ type Node struct {
 	progress progress
 	metrics  *metrics
 	offers   offers
+	quit     atomic.Pointer[context.CancelFunc] // ends Run; nil unless the node runs
 
 	// for the goroutine of a task while there is one, otherwise for Run's
 	unanswered bool // the spool has updates to ask about
@@ -81,6 +86,9 @@ type Node struct {
 // New opens the directory of an enrolled node. Close releases what it opened.
 func New(cfg Config, deps Deps) (_ *Node, err error) {
 	if err := cfg.Validate(); err != nil {
+		return nil, err
+	}
+	if err := leaving.Check(cfg.Dir); err != nil {
 		return nil, err
 	}
 	// Check first, without creating keys: another process may be enrolling here now, with its own
@@ -278,9 +286,9 @@ func (n *Node) serveAll() (stop func(), err error) {
 	}, nil
 }
 
-// Run works until ctx ends. It first finishes interrupted work, then polls for tasks and releases.
-// After ctx ends it returns nil, within half a second, in which it tells a coordinator that it
-// stops. An update under way stays in the spool.
+// Run works until ctx ends or the node leaves. It first finishes interrupted work, then polls for
+// tasks and releases. After ctx ends it returns nil, within half a second, in which it tells a
+// coordinator that it stops. An update under way stays in the spool.
 func (n *Node) Run(ctx context.Context) error {
 	if p := n.cfg.Policy; p.protects() && p.Epsilon == 0 {
 		n.deps.Log.Warn("the policy admits private jobs of any epsilon; policy.epsilon sets a limit")
@@ -288,6 +296,10 @@ func (n *Node) Run(ctx context.Context) error {
 	if err := n.checkPeers(); err != nil {
 		return fmt.Errorf("run node %s: %w", n.id.name, err)
 	}
+	ctx, quit := context.WithCancel(ctx)
+	defer quit()
+	n.quit.Store(&quit)
+	defer n.quit.Store(nil)
 	defer context.AfterFunc(ctx, n.trainer.programs.stopStarting)()
 	defer n.keepRows(ctx)()
 	n.loadReleases()

@@ -7,9 +7,11 @@ import (
 	"net/http"
 	"time"
 
+	"choir.example/node/internal/erasures"
 	"choir.example/node/internal/learnt"
 	"choir.example/node/internal/retention"
 	"choir.example/node/store"
+	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -19,17 +21,44 @@ func (n *Node) openKeeper(machine func() time.Time) error {
 	n.keeper = &retention.Keeper{Tables: n.tables, Server: n.server, Log: n.deps.Log, Now: n.deps.Now,
 		Busy:      func() bool { return n.trainer.busy.Load() || n.sessions.Held("") > 0 },
 		DropState: n.trainer.strategyState.dropAll}
+	n.erasures = &erasures.Clerk{Config: n.cfg.Erasures, Rows: n.keeper, Log: n.deps.Log,
+		Confirm: n.orders.Confirm}
+	n.orders.Obey[audit.OrderErase] = n.erasures.Take
+	if err := n.erasures.Open(n.cfg.Dir, n.box); err != nil {
+		return err
+	}
 	return n.tables.SetKeep(store.Keep{All: n.cfg.Keep, Tables: n.deps.KeepTables, Now: n.deps.Now,
 		Machine: machine})
 }
 
-// keepRows expires rows now, and again and again until the returned function is called. Nodes of an
-// experiment keep all rows.
+// keepRows expires rows and carries out ordered erasures, now and until the returned function is
+// called. Nodes of an experiment keep all rows.
 func (n *Node) keepRows(ctx context.Context) (stop func()) {
 	if n.deps.Lab != nil {
 		return func() {}
 	}
-	return n.keeper.Start(ctx)
+	stopExpiry, stopErasures := n.keeper.Start(ctx), n.erasures.Start(ctx)
+	return func() {
+		stopErasures()
+		stopExpiry()
+	}
+}
+
+// ErasureConfig has the delay and the daily limit of erasures that officers order.
+type ErasureConfig = erasures.Config
+
+// Erasure is an erasure that an officer has ordered, and whose rows are hidden.
+type Erasure = erasures.Pending
+
+// Erasures returns the ordered erasures whose rows are not destroyed yet, with the customers' ids.
+func (n *Node) Erasures(context.Context) ([]Erasure, error) { return n.erasures.Pending(true), nil }
+
+// CancelErasures refuses orders, brings their rows back into use, and returns the remaining ones.
+func (n *Node) CancelErasures(ctx context.Context, orders []uint64) ([]Erasure, error) {
+	if err := n.erasures.Cancel(ctx, orders); err != nil {
+		return nil, err
+	}
+	return n.Erasures(ctx)
 }
 
 // ShowOwner returns what the node holds about an owner of rows, such as a customer: rows in all
@@ -80,9 +109,10 @@ func (n *Node) Expire(ctx context.Context, confirm bool) ([]store.Expiry, error)
 
 // forgetRequest is the body of the requests below. An id is never part of a URL.
 type forgetRequest struct {
-	Owner   string `json:"owner,omitempty"`
-	Earlier bool   `json:"earlier,omitempty"`
-	Confirm bool   `json:"confirm,omitempty"`
+	Owner   string   `json:"owner,omitempty"`
+	Earlier bool     `json:"earlier,omitempty"`
+	Confirm bool     `json:"confirm,omitempty"`
+	Orders  []uint64 `json:"orders,omitempty"`
 }
 
 // serveRetention adds the handlers that show, erase and expire rows.
@@ -102,6 +132,11 @@ func (n *Node) serveRetention(mux *http.ServeMux) {
 		func(ctx context.Context, q forgetRequest) (any, error) { return n.EraseOwner(ctx, q.Owner) })
 	handle("lift", func(ctx context.Context, q forgetRequest) (any, error) {
 		return n.LiftTombstone(ctx, q.Owner, q.Earlier)
+	})
+	handle("erasures",
+		func(ctx context.Context, _ forgetRequest) (any, error) { return n.Erasures(ctx) })
+	handle("cancel", func(ctx context.Context, q forgetRequest) (any, error) {
+		return n.CancelErasures(ctx, q.Orders)
 	})
 	handle("expire",
 		func(ctx context.Context, q forgetRequest) (any, error) { return n.Expire(ctx, q.Confirm) })
@@ -137,4 +172,14 @@ func (c *Controller) LiftTombstone(
 // Expire is Node.Expire for a running node.
 func (c *Controller) Expire(ctx context.Context, confirm bool) ([]store.Expiry, error) {
 	return askToForget[[]store.Expiry](ctx, c, "expire", forgetRequest{Confirm: confirm})
+}
+
+// Erasures is Node.Erasures for a running node.
+func (c *Controller) Erasures(ctx context.Context) ([]Erasure, error) {
+	return askToForget[[]Erasure](ctx, c, "erasures", forgetRequest{})
+}
+
+// CancelErasures is Node.CancelErasures for a running node.
+func (c *Controller) CancelErasures(ctx context.Context, orders []uint64) ([]Erasure, error) {
+	return askToForget[[]Erasure](ctx, c, "cancel", forgetRequest{Orders: orders})
 }

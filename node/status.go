@@ -32,6 +32,8 @@ type Status struct {
 	// whether the erasure of an owner is ordered and not finished
 	Erasing bool  `json:"erasing,omitempty"`
 	Memory  int64 `json:"memory"` // bytes that it stays within
+	// erasures that officers have ordered, and that the owner can still cancel
+	Erasures []Erasure `json:"erasures,omitempty"`
 	// which rows it leaves out, and what sets the limit
 	Cuts []string `json:"cuts,omitempty"`
 	// records under the newest head of the audit log that the node has verified
@@ -101,6 +103,7 @@ func (n *Node) Status() (*Status, error) {
 	s.Expiry, s.Erasing = n.keeper.Expiries(), n.tables.Erasing()
 	s.Tables, s.OnlyModels = n.tables.List(), n.cfg.models()
 	s.Rows, s.HeadRecords, s.Fork = rowsOf(s.Tables), n.witness.Records(), n.witness.Fork()
+	s.Erasures = n.erasures.Pending(false)
 	budget := n.trainer.examples.Budget()
 	s.Memory = budget.Memory
 	tables, _ := n.tables.All() // Damaged names the others

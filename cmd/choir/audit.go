@@ -28,7 +28,7 @@ type auditCommand struct {
 
 // verifyCommand is `choir audit verify`.
 type verifyCommand struct {
-	Bundle string `arg:"" help:"The bundle file." type:"path"`
+	Bundle string `arg:"" help:"The bundle file, or the receipt of choir node leave." type:"path"`
 	Root   string `help:"Fingerprint of the federation's root: 64 hex digits. Without it the command only checks that the bundle agrees with itself." placeholder:"FINGERPRINT"`
 	Since  string `help:"An older bundle, or a file from choir node head: check that this bundle extends it." placeholder:"OLD" type:"path"`
 	Output string `short:"o" help:"Output format: ${enum}." enum:"table,json" default:"table"`
@@ -54,6 +54,9 @@ func (c *verifyCommand) Run(t *cli.Terminal) error {
 	if b, err := hex.DecodeString(root); err != nil || len(b) != 32 && c.Root != "" {
 		return cli.Usage(fmt.Sprintf("--root is %q, want a fingerprint of 64 hex digits", c.Root),
 			"context.yaml has it as root, and choir audit export prints it")
+	}
+	if file, ok := readReceipt(c.Bundle); ok {
+		return c.verifyReceipt(t, file, root)
 	}
 	r, err := c.verify(root)
 	if err != nil {

@@ -131,6 +131,8 @@ func (n *nodeRow) tookPart() string {
 
 func nodeState(n *choirv1.NodeStatus) string {
 	switch {
+	case n.Withdrawn:
+		return "withdrawn"
 	case n.Revoked:
 		return "revoked"
 	case n.Present:

@@ -20,6 +20,9 @@ type forgetter interface {
 	EraseOwner(ctx context.Context, id string) (*store.Owned, error)
 	LiftTombstone(ctx context.Context, id string, earlier bool) (*store.Tombstone, error)
 	Expire(ctx context.Context, confirm bool) ([]store.Expiry, error)
+	Erasures(ctx context.Context) ([]node.Erasure, error)
+	CancelErasures(ctx context.Context, orders []uint64) ([]node.Erasure, error)
+	Leave(ctx context.Context, how node.Leaving) error
 }
 
 // withForgetter calls f with the node and its name. It says what it does if that takes long.

@@ -40,6 +40,7 @@ var lifeOperations = []lifeOperation{
 	{"post rows", 2, (*life).postRows},
 	{"fill another table", 1, (*life).fillAnotherTable},
 	{"erase a customer", 2, (*life).eraseCustomer},
+	{"order an erasure", 1, (*life).orderErasure},
 	{"let rows expire", 1, (*life).letRowsExpire},
 	{"grow the schema", 3, (*life).grow},
 	{"push", 3, (*life).push},

@@ -39,6 +39,8 @@ type nodeCommand struct {
 	Succeed nodeSucceed `cmd:"" help:"Take over the privacy spending of the node whose rows were restored."`
 
 	Fingerprint nodeFingerprint `cmd:"" help:"Print the line by which peers pin this node."`
+	Erasures    nodeErasures    `cmd:"" help:"List or cancel the erasures that officers have ordered here."`
+	Leave       nodeLeave       `cmd:"" help:"Leave the federation for good, and destroy rows, models and keys."`
 }
 
 // nodeRun is `choir node [run]`.
@@ -104,6 +106,8 @@ type nodeFile struct {
 	Keep time.Duration `yaml:"keep"`
 	// the same for single tables, by name, in place of keep
 	KeepTables map[string]time.Duration `yaml:"keep_tables"`
+	// your protection against wrong erasure orders; see docs/retention.md
+	Erasures node.ErasureConfig `yaml:"erasures"`
 	// which jobs the node takes part in; see docs/privacy.md and docs/secure-aggregation.md
 	Policy node.Policy `yaml:"policy"`
 	// your program that trains external models; see docs/trainer.md
@@ -193,7 +197,7 @@ func (f nodeFile) config() node.Config {
 	c.GRPC, c.Origins, c.ServeWorse = f.GRPC, strings.Join(f.Origins, ","), f.ServeWorse
 	c.Models, c.Keep = strings.Join(f.Models, ","), f.Keep
 	c.Hours, c.OnlyOnPower, c.Health, c.Poll = f.Hours, f.OnlyOnPower, f.Health, f.Poll
-	c.Memory, c.RoundRows = f.Memory, f.RoundRows
+	c.Memory, c.RoundRows, c.Erasures = f.Memory, f.RoundRows, f.Erasures
 	c.Metrics, c.Policy, c.Bandwidth = scrape.Config(f.Metrics), f.Policy, f.Bandwidth
 	return c
 }

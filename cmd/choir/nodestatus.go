@@ -107,9 +107,12 @@ func openStopped(t *cli.Terminal, file nodeFile) (*node.Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg := file.config()
+	cfg, dial := file.config(), daemon.DialOut
+	if t.Dial != nil {
+		dial = t.Dial
+	}
 	cfg.HTTP, cfg.Health = "", ""
-	n, err := node.New(cfg, node.Deps{Log: log, Dial: daemon.DialOut, Now: clock.Now,
+	n, err := node.New(cfg, node.Deps{Log: log, Dial: dial, Now: clock.Now,
 		Rand: rand.Reader, Keys: daemon.NewKeyring(t, file.UnsealKeys).Open, Trainer: file.Trainer,
 		KeepTables: file.KeepTables})
 	if cure := (*cli.Hinted)(nil); errors.As(err, &cure) {
@@ -155,6 +158,7 @@ func printNode(t *cli.Terminal, s *node.Status) error {
 		fmt.Fprintln(t.Out, s.Fork)
 	}
 	printHidden(t.Out, s.Expiry)
+	printErasures(t.Out, s.Erasures)
 	if s.Erasing {
 		fmt.Fprintln(t.Out, "an erasure is not finished; repeat choir data erase to see why")
 	}

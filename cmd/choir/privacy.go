@@ -14,6 +14,9 @@ type privacyCommand struct {
 	Noise   privacyNoise   `cmd:"" help:"Compute the noise multiplier that keeps an epsilon."`
 	Plan    privacyPlan    `cmd:"" help:"Draw how good a job's model is at several epsilons."`
 	Audit   privacyAudit   `cmd:"" help:"Attack a private run with canaries, and measure its epsilon."`
+
+	Erase    privacyErase    `cmd:"" help:"Order nodes to erase a customer (officers only)."`
+	Erasures privacyErasures `cmd:"" help:"List ordered erasures, and the nodes that are outstanding."`
 }
 
 // accountingFlags describe the training that the accountants are asked about.

@@ -203,6 +203,8 @@ func (t *transition) apply(c *choirv1.Command) error {
 		return t.revokeNode(b.RevokeNode)
 	case *choirv1.Command_SucceedNode:
 		return t.succeedNode(b.SucceedNode)
+	case *choirv1.Command_WithdrawNode:
+		return t.withdraw(b.WithdrawNode)
 	case *choirv1.Command_RevokePerson:
 		return t.revokePerson(b.RevokePerson)
 	case *choirv1.Command_RequestJoin:

@@ -58,8 +58,8 @@ func (t *transition) giveOrder(c *choirv1.GiveOrder) error {
 		return fmt.Errorf("order refused: %w", err)
 	}
 	t.date(c.TimeMs)
-	t.Orders = t.Orders.With(o, t.Log.Size(), t.NodeNames())
 	t.record(o)
+	t.Orders = t.Orders.With(o, t.Log.Size()-1, t.NodeNames())
 	return nil
 }
 

@@ -143,6 +143,8 @@ type Node struct {
 	Reserved uint32 // training rounds reserved by open rounds
 	Spent    uint32 // training rounds charged
 	Revoked  bool   `json:",omitempty"`
+	// index of the record by which it has left; 0 if it has not. It is then revoked, too.
+	Withdrawn uint64 `json:",omitempty"`
 }
 
 // Job states. A paused job opens no round until it is resumed. A job that has ended may be

@@ -37,6 +37,7 @@ func (t *transition) succeedNode(c *choirv1.SucceedNode) error {
 		t.Nodes = put(t.Nodes, r.From, old)
 		t.Roster++
 	}
+	t.Orders = t.Orders.Inherited(r.Succession)
 	t.date(c.TimeMs)
 	t.record(r)
 	return nil

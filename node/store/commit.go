@@ -28,7 +28,7 @@ func (c *change) commit() error {
 	if err := c.lock(context.Background()); err != nil {
 		return err
 	}
-	if err := errors.Join(c.keepErasedOut(), c.uncoverCopies()); err != nil {
+	if err := errors.Join(c.keepErasedOut(), c.hideSuspended(), c.uncoverCopies()); err != nil {
 		return err
 	}
 	next, err := c.nextState()

@@ -235,8 +235,7 @@ func (e *expiring) older(v *sieve, cutoff int64) choice {
 // count finds out what there is to do.
 func (e *expiring) count(v *sieve) error {
 	hide, destroy := e.cutoffs(e.Table)
-	if hide == forget.Never &&
-		!slices.ContainsFunc(v.blocks(), func(b *block) bool { return b.hidden > 0 }) {
+	if hide == forget.Never && !slices.ContainsFunc(v.blocks(), (*block).hasHidden) {
 		return nil
 	}
 	born := e.born(v)

@@ -32,6 +32,8 @@ type forgetting struct {
 	keep   atomic.Pointer[Keep]
 	expiry atomic.Pointer[expiryState]
 	swept  atomic.Pointer[[]Expiry] // result of the last sweep; nil before the first
+	// the owners of Tables.Suspend, as unfinished erasures that are never saved
+	suspended atomic.Pointer[forget.Tombstones]
 
 	saving   sync.Mutex // held while stones is replaced
 	sweeping sync.Mutex // held by Expire, which replaces expiry and swept
@@ -47,6 +49,7 @@ type expiryState struct {
 func newForgetting(dir string, box *seal.Box) *forgetting {
 	f := &forgetting{dir: dir, box: box.Sub("forgetting")}
 	f.stones.Store(new(forget.Tombstones))
+	f.suspended.Store(new(forget.Tombstones))
 	f.expiry.Store(new(expiryState))
 	f.keep.Store(&Keep{Now: time.Now, Machine: time.Now})
 	return f

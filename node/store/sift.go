@@ -14,6 +14,7 @@ import (
 const (
 	hiddenExpired = 1 << iota
 	hiddenErased
+	hiddenSuspended
 )
 
 // choice selects rows.
@@ -93,6 +94,17 @@ func blank(histories *forget.Histories, rows *Batch, except uint8) (changed bool
 	return changed
 }
 
+// mark sets a bit of Meta.Hidden in some rows, clears it in all others, and reports whether that
+// changed one.
+func mark(rows *Batch, bit uint8, hidden choice) (flipped bool) {
+	for i := range rows.Meta {
+		if m := &rows.Meta[i]; hidden(rows.Row(i), m) != (m.Hidden&bit != 0) {
+			m.Hidden, flipped = m.Hidden^bit, true
+		}
+	}
+	return flipped
+}
+
 // hideOnly sets a bit of Meta.Hidden in some rows, clears it in all others, and commits. It leaves
 // the histories of feedback as they are: a caller may have sent them, and hiding must lose nothing.
 func (v *sieve) hideOnly(bit uint8, hidden choice) error {
@@ -103,12 +115,8 @@ func (v *sieve) hideOnly(bit uint8, hidden choice) error {
 	changed, feedback := false, v.base.state.feedback()
 	v.urgent = true // rows must go out of use on a full disk, too
 	err = v.each(v.blocks(), func(b *block, rows *Batch) error {
-		flipped := false
-		for i := range rows.Meta {
-			if m := &rows.Meta[i]; hidden(rows.Row(i), m) != (m.Hidden&bit != 0) {
-				m.Hidden, flipped, changed = m.Hidden^bit, true, true
-			}
-		}
+		flipped := mark(rows, bit, hidden)
+		changed = changed || flipped
 		switch {
 		case (feedback == nil || b.owner != feedback.ID) && blank(histories, rows, bit):
 			changed = true

@@ -52,6 +52,7 @@ type history struct {
 	previous  Record                // the record before the present one
 	named     bool                  // whether acts have their persons
 	certified map[[32]byte][]string // by a person's key: fingerprints of its known certificates
+	withdrawn map[string]bool       // revoked nodes that have left by themselves
 
 	ledger    Ledger
 	capDelta  string          // as the policy states it

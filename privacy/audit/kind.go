@@ -108,6 +108,8 @@ var kinds = [...]recordKind{
 
 	KindOrder:           kindOf("order given", (*history).order),
 	KindOrdersConfirmed: kindOf("orders confirmed", (*history).confirmOrders),
+
+	KindWithdrawn: kindOf("node withdrawn", (*history).withdraw),
 }
 
 // recordKind tells how to decode and verify records of one kind.

@@ -42,6 +42,8 @@ func OrdersOf(records []Record) (all Orders) {
 			nodes[r.Node] = true
 		case *Order:
 			all = all.With(r, uint64(i), slices.Sorted(maps.Keys(nodes)))
+		case *Succeeded:
+			all = all.Inherited(r.Succession)
 		case *OrdersConfirmed:
 			all = all.Confirmed(r)
 		}
@@ -143,6 +145,25 @@ func (all Orders) Confirmed(r *OrdersConfirmed) Orders {
 			all[i].Answers, copied[i] = answers, true
 		}
 		all[i].Answers[c.Node] = Answer{c.Outcome, c.TimeMS, all[i].Answers[c.Node].Count + 1}
+	}
+	return all
+}
+
+// OutcomeInherited is no answer of a node. It stands for a node that has restored the rows of one
+// that an erasure named. The log cannot tell whether that backup is older than the erasure.
+const OutcomeInherited = "inherited"
+
+// Inherited makes a successor outstanding for the erasures of the node whose rows it has restored.
+func (all Orders) Inherited(s Succession) Orders {
+	all = slices.Clone(all)
+	for i, o := range all {
+		at, asked := slices.BinarySearch(o.Asked, s.Node)
+		if o.Order.Action != OrderErase || asked || !o.Asks(s.From) {
+			continue
+		}
+		answers := map[string]Answer{s.Node: {Outcome: OutcomeInherited}}
+		maps.Copy(answers, o.Answers)
+		all[i].Asked, all[i].Answers = slices.Insert(slices.Clone(o.Asked), at, s.Node), answers
 	}
 	return all
 }

@@ -124,6 +124,7 @@ func (h *history) succeed(r *Succeeded) error {
 	if err != nil {
 		return fmt.Errorf("node %s succeeded %s: %w", r.Node, r.From, err)
 	}
+	h.orders = h.orders.Inherited(r.Succession)
 	if r.Basis == BasisFinal {
 		h.revoked[r.From] = true
 	}

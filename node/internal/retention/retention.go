@@ -73,6 +73,25 @@ func (k *Keeper) Erase(ctx context.Context, id string) (*store.Owned, error) {
 	return found, nil
 }
 
+// Suspend hides the rows of exactly these owners. It forgets the remembered predictions of those
+// that are fresh.
+func (k *Keeper) Suspend(ctx context.Context, ids, fresh []string) error {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	failed := k.change(nil, func() error { return k.Tables.Suspend(ctx, ids) })
+	if k.Server == nil {
+		return failed
+	}
+	for _, id := range fresh {
+		found, err := k.Tables.FindOwner(ctx, id, false)
+		if err == nil {
+			err = k.change(found, func() error { return nil })
+		}
+		failed = cmp.Or(failed, err)
+	}
+	return failed
+}
+
 // change runs a change of the tables, during which predictions go on. erased may be nil.
 func (k *Keeper) change(erased *store.Owned, do func() error) error {
 	if k.Server == nil {

@@ -5583,16 +5583,17 @@ func (x *ListNodesReply) GetNextPageToken() string {
 }
 
 type NodeStatus struct {
-	state    protoimpl.MessageState `protogen:"open.v1"`
-	Name     string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Labels   map[string]string      `protobuf:"bytes,2,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	Key      []byte                 `protobuf:"bytes,3,opt,name=key,proto3" json:"key,omitempty"`
-	Revoked  bool                   `protobuf:"varint,4,opt,name=revoked,proto3" json:"revoked,omitempty"`
-	Present  bool                   `protobuf:"varint,5,opt,name=present,proto3" json:"present,omitempty"`                   // a coordinator heard from it lately
-	Spent    uint32                 `protobuf:"varint,6,opt,name=spent,proto3" json:"spent,omitempty"`                       // training rounds charged to its budget
-	Protocol uint32                 `protobuf:"varint,7,opt,name=protocol,proto3" json:"protocol,omitempty"`                 // newest version that it speaks, while it is present
-	TookPart uint64                 `protobuf:"varint,8,opt,name=took_part,json=tookPart,proto3" json:"took_part,omitempty"` // training rounds that counted an update of this node
-	Rounds   uint64                 `protobuf:"varint,9,opt,name=rounds,proto3" json:"rounds,omitempty"`                     // training rounds since its enrolment, of jobs that may invite it
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Name      string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Labels    map[string]string      `protobuf:"bytes,2,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Key       []byte                 `protobuf:"bytes,3,opt,name=key,proto3" json:"key,omitempty"`
+	Revoked   bool                   `protobuf:"varint,4,opt,name=revoked,proto3" json:"revoked,omitempty"`
+	Withdrawn bool                   `protobuf:"varint,60,opt,name=withdrawn,proto3" json:"withdrawn,omitempty"`              // it is revoked at its own request
+	Present   bool                   `protobuf:"varint,5,opt,name=present,proto3" json:"present,omitempty"`                   // a coordinator heard from it lately
+	Spent     uint32                 `protobuf:"varint,6,opt,name=spent,proto3" json:"spent,omitempty"`                       // training rounds charged to its budget
+	Protocol  uint32                 `protobuf:"varint,7,opt,name=protocol,proto3" json:"protocol,omitempty"`                 // newest version that it speaks, while it is present
+	TookPart  uint64                 `protobuf:"varint,8,opt,name=took_part,json=tookPart,proto3" json:"took_part,omitempty"` // training rounds that counted an update of this node
+	Rounds    uint64                 `protobuf:"varint,9,opt,name=rounds,proto3" json:"rounds,omitempty"`                     // training rounds since its enrolment, of jobs that may invite it
 	// running jobs that do not invite it although it is present, and why
 	LeftOut              []*JobDecline `protobuf:"bytes,10,rep,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"`
 	Token                string        `protobuf:"bytes,11,opt,name=token,proto3" json:"token,omitempty"`                                                              // id of the token that it enrolled with
@@ -5663,6 +5664,13 @@ func (x *NodeStatus) GetKey() []byte {
 func (x *NodeStatus) GetRevoked() bool {
 	if x != nil {
 		return x.Revoked
+	}
+	return false
+}
+
+func (x *NodeStatus) GetWithdrawn() bool {
+	if x != nil {
+		return x.Withdrawn
 	}
 	return false
 }
@@ -10080,6 +10088,7 @@ type Command struct {
 	//	*Command_FixSharers
 	//	*Command_GiveOrder
 	//	*Command_ConfirmOrders
+	//	*Command_WithdrawNode
 	Body          isCommand_Body `protobuf_oneof:"body"`
 	Act           *Act           `protobuf:"bytes,50,opt,name=act,proto3" json:"act,omitempty"` // who asked for it; absent if no person did, and before protocol 3
 	unknownFields protoimpl.UnknownFields
@@ -10472,6 +10481,15 @@ func (x *Command) GetConfirmOrders() *ConfirmOrders {
 	return nil
 }
 
+func (x *Command) GetWithdrawNode() *WithdrawNode {
+	if x != nil {
+		if x, ok := x.Body.(*Command_WithdrawNode); ok {
+			return x.WithdrawNode
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetAct() *Act {
 	if x != nil {
 		return x.Act
@@ -10635,6 +10653,10 @@ type Command_ConfirmOrders struct {
 	ConfirmOrders *ConfirmOrders `protobuf:"bytes,56,opt,name=confirm_orders,json=confirmOrders,proto3,oneof"`
 }
 
+type Command_WithdrawNode struct {
+	WithdrawNode *WithdrawNode `protobuf:"bytes,60,opt,name=withdraw_node,json=withdrawNode,proto3,oneof"`
+}
+
 func (*Command_Genesis) isCommand_Body() {}
 
 func (*Command_AnnounceEpoch) isCommand_Body() {}
@@ -10710,6 +10732,8 @@ func (*Command_FixSharers) isCommand_Body() {}
 func (*Command_GiveOrder) isCommand_Body() {}
 
 func (*Command_ConfirmOrders) isCommand_Body() {}
+
+func (*Command_WithdrawNode) isCommand_Body() {}
 
 // Act is the person whose call made a command, as its verified certificate names it.
 type Act struct {
@@ -12599,6 +12623,146 @@ func (x *RevokeNode) GetName() string {
 	return ""
 }
 
+type WithdrawNode struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Record        []byte                 `protobuf:"bytes,1,opt,name=record,proto3" json:"record,omitempty"`                // record for the audit log, signed by the node
+	TimeMs        int64                  `protobuf:"varint,2,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // the proposer's clock
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WithdrawNode) Reset() {
+	*x = WithdrawNode{}
+	mi := &file_choir_v1_choir_proto_msgTypes[161]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WithdrawNode) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WithdrawNode) ProtoMessage() {}
+
+func (x *WithdrawNode) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[161]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WithdrawNode.ProtoReflect.Descriptor instead.
+func (*WithdrawNode) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{161}
+}
+
+func (x *WithdrawNode) GetRecord() []byte {
+	if x != nil {
+		return x.Record
+	}
+	return nil
+}
+
+func (x *WithdrawNode) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
+type WithdrawRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Record        []byte                 `protobuf:"bytes,1,opt,name=record,proto3" json:"record,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WithdrawRequest) Reset() {
+	*x = WithdrawRequest{}
+	mi := &file_choir_v1_choir_proto_msgTypes[162]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WithdrawRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WithdrawRequest) ProtoMessage() {}
+
+func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[162]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WithdrawRequest.ProtoReflect.Descriptor instead.
+func (*WithdrawRequest) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{162}
+}
+
+func (x *WithdrawRequest) GetRecord() []byte {
+	if x != nil {
+		return x.Record
+	}
+	return nil
+}
+
+type WithdrawReply struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Proof         []byte                 `protobuf:"bytes,1,opt,name=proof,proto3" json:"proof,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WithdrawReply) Reset() {
+	*x = WithdrawReply{}
+	mi := &file_choir_v1_choir_proto_msgTypes[163]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WithdrawReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WithdrawReply) ProtoMessage() {}
+
+func (x *WithdrawReply) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[163]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WithdrawReply.ProtoReflect.Descriptor instead.
+func (*WithdrawReply) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{163}
+}
+
+func (x *WithdrawReply) GetProof() []byte {
+	if x != nil {
+		return x.Proof
+	}
+	return nil
+}
+
 type RevokePerson struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Fingerprint   []byte                 `protobuf:"bytes,1,opt,name=fingerprint,proto3" json:"fingerprint,omitempty"`
@@ -12609,7 +12773,7 @@ type RevokePerson struct {
 
 func (x *RevokePerson) Reset() {
 	*x = RevokePerson{}
-	mi := &file_choir_v1_choir_proto_msgTypes[161]
+	mi := &file_choir_v1_choir_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12621,7 +12785,7 @@ func (x *RevokePerson) String() string {
 func (*RevokePerson) ProtoMessage() {}
 
 func (x *RevokePerson) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[161]
+	mi := &file_choir_v1_choir_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12634,7 +12798,7 @@ func (x *RevokePerson) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePerson.ProtoReflect.Descriptor instead.
 func (*RevokePerson) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{161}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *RevokePerson) GetFingerprint() []byte {
@@ -12666,7 +12830,7 @@ type RequestJoin struct {
 
 func (x *RequestJoin) Reset() {
 	*x = RequestJoin{}
-	mi := &file_choir_v1_choir_proto_msgTypes[162]
+	mi := &file_choir_v1_choir_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12678,7 +12842,7 @@ func (x *RequestJoin) String() string {
 func (*RequestJoin) ProtoMessage() {}
 
 func (x *RequestJoin) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[162]
+	mi := &file_choir_v1_choir_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12691,7 +12855,7 @@ func (x *RequestJoin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestJoin.ProtoReflect.Descriptor instead.
 func (*RequestJoin) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{162}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *RequestJoin) GetTokenId() string {
@@ -12755,7 +12919,7 @@ type ApproveCoordinator struct {
 
 func (x *ApproveCoordinator) Reset() {
 	*x = ApproveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[163]
+	mi := &file_choir_v1_choir_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12767,7 +12931,7 @@ func (x *ApproveCoordinator) String() string {
 func (*ApproveCoordinator) ProtoMessage() {}
 
 func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[163]
+	mi := &file_choir_v1_choir_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12780,7 +12944,7 @@ func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinator.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{163}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *ApproveCoordinator) GetName() string {
@@ -12821,7 +12985,7 @@ type RemoveCoordinator struct {
 
 func (x *RemoveCoordinator) Reset() {
 	*x = RemoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[164]
+	mi := &file_choir_v1_choir_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12833,7 +12997,7 @@ func (x *RemoveCoordinator) String() string {
 func (*RemoveCoordinator) ProtoMessage() {}
 
 func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[164]
+	mi := &file_choir_v1_choir_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12846,7 +13010,7 @@ func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinator.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{164}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *RemoveCoordinator) GetName() string {
@@ -12875,7 +13039,7 @@ type SignRoster struct {
 
 func (x *SignRoster) Reset() {
 	*x = SignRoster{}
-	mi := &file_choir_v1_choir_proto_msgTypes[165]
+	mi := &file_choir_v1_choir_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12887,7 +13051,7 @@ func (x *SignRoster) String() string {
 func (*SignRoster) ProtoMessage() {}
 
 func (x *SignRoster) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[165]
+	mi := &file_choir_v1_choir_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12900,7 +13064,7 @@ func (x *SignRoster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignRoster.ProtoReflect.Descriptor instead.
 func (*SignRoster) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{165}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *SignRoster) GetVersion() uint64 {
@@ -12939,7 +13103,7 @@ type ControlJob struct {
 
 func (x *ControlJob) Reset() {
 	*x = ControlJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[166]
+	mi := &file_choir_v1_choir_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12951,7 +13115,7 @@ func (x *ControlJob) String() string {
 func (*ControlJob) ProtoMessage() {}
 
 func (x *ControlJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[166]
+	mi := &file_choir_v1_choir_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12964,7 +13128,7 @@ func (x *ControlJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJob.ProtoReflect.Descriptor instead.
 func (*ControlJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{166}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *ControlJob) GetJob() string {
@@ -13028,7 +13192,7 @@ type EndJob struct {
 
 func (x *EndJob) Reset() {
 	*x = EndJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[167]
+	mi := &file_choir_v1_choir_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13040,7 +13204,7 @@ func (x *EndJob) String() string {
 func (*EndJob) ProtoMessage() {}
 
 func (x *EndJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[167]
+	mi := &file_choir_v1_choir_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13053,7 +13217,7 @@ func (x *EndJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndJob.ProtoReflect.Descriptor instead.
 func (*EndJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{167}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *EndJob) GetJob() string {
@@ -13103,7 +13267,7 @@ type RotateRoot struct {
 
 func (x *RotateRoot) Reset() {
 	*x = RotateRoot{}
-	mi := &file_choir_v1_choir_proto_msgTypes[168]
+	mi := &file_choir_v1_choir_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13115,7 +13279,7 @@ func (x *RotateRoot) String() string {
 func (*RotateRoot) ProtoMessage() {}
 
 func (x *RotateRoot) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[168]
+	mi := &file_choir_v1_choir_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13128,7 +13292,7 @@ func (x *RotateRoot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRoot.ProtoReflect.Descriptor instead.
 func (*RotateRoot) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{168}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *RotateRoot) GetOld() []byte {
@@ -13185,7 +13349,7 @@ type CertifiedCoordinator struct {
 
 func (x *CertifiedCoordinator) Reset() {
 	*x = CertifiedCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[169]
+	mi := &file_choir_v1_choir_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13197,7 +13361,7 @@ func (x *CertifiedCoordinator) String() string {
 func (*CertifiedCoordinator) ProtoMessage() {}
 
 func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[169]
+	mi := &file_choir_v1_choir_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13210,7 +13374,7 @@ func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertifiedCoordinator.ProtoReflect.Descriptor instead.
 func (*CertifiedCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{169}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *CertifiedCoordinator) GetName() string {
@@ -13245,7 +13409,7 @@ type RenewCoordinator struct {
 
 func (x *RenewCoordinator) Reset() {
 	*x = RenewCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[170]
+	mi := &file_choir_v1_choir_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13257,7 +13421,7 @@ func (x *RenewCoordinator) String() string {
 func (*RenewCoordinator) ProtoMessage() {}
 
 func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[170]
+	mi := &file_choir_v1_choir_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13270,7 +13434,7 @@ func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinator.ProtoReflect.Descriptor instead.
 func (*RenewCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{170}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *RenewCoordinator) GetCoordinator() *CertifiedCoordinator {
@@ -13300,7 +13464,7 @@ type AdmitOfficer struct {
 
 func (x *AdmitOfficer) Reset() {
 	*x = AdmitOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[171]
+	mi := &file_choir_v1_choir_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13312,7 +13476,7 @@ func (x *AdmitOfficer) String() string {
 func (*AdmitOfficer) ProtoMessage() {}
 
 func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[171]
+	mi := &file_choir_v1_choir_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13325,7 +13489,7 @@ func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficer.ProtoReflect.Descriptor instead.
 func (*AdmitOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{171}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *AdmitOfficer) GetKey() []byte {
@@ -13367,7 +13531,7 @@ type DeleteJob struct {
 
 func (x *DeleteJob) Reset() {
 	*x = DeleteJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[172]
+	mi := &file_choir_v1_choir_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13379,7 +13543,7 @@ func (x *DeleteJob) String() string {
 func (*DeleteJob) ProtoMessage() {}
 
 func (x *DeleteJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[172]
+	mi := &file_choir_v1_choir_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13392,7 +13556,7 @@ func (x *DeleteJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJob.ProtoReflect.Descriptor instead.
 func (*DeleteJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{172}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *DeleteJob) GetJob() string {
@@ -13421,7 +13585,7 @@ type DeleteRelease struct {
 
 func (x *DeleteRelease) Reset() {
 	*x = DeleteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[173]
+	mi := &file_choir_v1_choir_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13433,7 +13597,7 @@ func (x *DeleteRelease) String() string {
 func (*DeleteRelease) ProtoMessage() {}
 
 func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[173]
+	mi := &file_choir_v1_choir_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13446,7 +13610,7 @@ func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRelease.ProtoReflect.Descriptor instead.
 func (*DeleteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{173}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *DeleteRelease) GetModel() string {
@@ -13483,7 +13647,7 @@ type RollBack struct {
 
 func (x *RollBack) Reset() {
 	*x = RollBack{}
-	mi := &file_choir_v1_choir_proto_msgTypes[174]
+	mi := &file_choir_v1_choir_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13495,7 +13659,7 @@ func (x *RollBack) String() string {
 func (*RollBack) ProtoMessage() {}
 
 func (x *RollBack) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[174]
+	mi := &file_choir_v1_choir_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13508,7 +13672,7 @@ func (x *RollBack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBack.ProtoReflect.Descriptor instead.
 func (*RollBack) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{174}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *RollBack) GetModel() string {
@@ -13552,7 +13716,7 @@ type PromoteRelease struct {
 
 func (x *PromoteRelease) Reset() {
 	*x = PromoteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[175]
+	mi := &file_choir_v1_choir_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13564,7 +13728,7 @@ func (x *PromoteRelease) String() string {
 func (*PromoteRelease) ProtoMessage() {}
 
 func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[175]
+	mi := &file_choir_v1_choir_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13577,7 +13741,7 @@ func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRelease.ProtoReflect.Descriptor instead.
 func (*PromoteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{175}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *PromoteRelease) GetModel() string {
@@ -13619,7 +13783,7 @@ type Decide struct {
 
 func (x *Decide) Reset() {
 	*x = Decide{}
-	mi := &file_choir_v1_choir_proto_msgTypes[176]
+	mi := &file_choir_v1_choir_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13631,7 +13795,7 @@ func (x *Decide) String() string {
 func (*Decide) ProtoMessage() {}
 
 func (x *Decide) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[176]
+	mi := &file_choir_v1_choir_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13644,7 +13808,7 @@ func (x *Decide) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decide.ProtoReflect.Descriptor instead.
 func (*Decide) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{176}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *Decide) GetRecord() []byte {
@@ -13671,7 +13835,7 @@ type RequireOfficer struct {
 
 func (x *RequireOfficer) Reset() {
 	*x = RequireOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[177]
+	mi := &file_choir_v1_choir_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13683,7 +13847,7 @@ func (x *RequireOfficer) String() string {
 func (*RequireOfficer) ProtoMessage() {}
 
 func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[177]
+	mi := &file_choir_v1_choir_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13696,7 +13860,7 @@ func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequireOfficer.ProtoReflect.Descriptor instead.
 func (*RequireOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{177}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *RequireOfficer) GetCoordinator() string {
@@ -13719,7 +13883,7 @@ type AdoptProtocol struct {
 
 func (x *AdoptProtocol) Reset() {
 	*x = AdoptProtocol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[178]
+	mi := &file_choir_v1_choir_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13731,7 +13895,7 @@ func (x *AdoptProtocol) String() string {
 func (*AdoptProtocol) ProtoMessage() {}
 
 func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[178]
+	mi := &file_choir_v1_choir_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13744,7 +13908,7 @@ func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptProtocol.ProtoReflect.Descriptor instead.
 func (*AdoptProtocol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{178}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *AdoptProtocol) GetVersion() uint32 {
@@ -13772,7 +13936,7 @@ type GiveOrder struct {
 
 func (x *GiveOrder) Reset() {
 	*x = GiveOrder{}
-	mi := &file_choir_v1_choir_proto_msgTypes[179]
+	mi := &file_choir_v1_choir_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13784,7 +13948,7 @@ func (x *GiveOrder) String() string {
 func (*GiveOrder) ProtoMessage() {}
 
 func (x *GiveOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[179]
+	mi := &file_choir_v1_choir_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13797,7 +13961,7 @@ func (x *GiveOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrder.ProtoReflect.Descriptor instead.
 func (*GiveOrder) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{179}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *GiveOrder) GetRecord() []byte {
@@ -13825,7 +13989,7 @@ type ConfirmOrders struct {
 
 func (x *ConfirmOrders) Reset() {
 	*x = ConfirmOrders{}
-	mi := &file_choir_v1_choir_proto_msgTypes[180]
+	mi := &file_choir_v1_choir_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13837,7 +14001,7 @@ func (x *ConfirmOrders) String() string {
 func (*ConfirmOrders) ProtoMessage() {}
 
 func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[180]
+	mi := &file_choir_v1_choir_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13850,7 +14014,7 @@ func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmOrders.ProtoReflect.Descriptor instead.
 func (*ConfirmOrders) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{180}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *ConfirmOrders) GetRecord() []byte {
@@ -13877,7 +14041,7 @@ type GiveOrderRequest struct {
 
 func (x *GiveOrderRequest) Reset() {
 	*x = GiveOrderRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[181]
+	mi := &file_choir_v1_choir_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13889,7 +14053,7 @@ func (x *GiveOrderRequest) String() string {
 func (*GiveOrderRequest) ProtoMessage() {}
 
 func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[181]
+	mi := &file_choir_v1_choir_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13902,7 +14066,7 @@ func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrderRequest.ProtoReflect.Descriptor instead.
 func (*GiveOrderRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{181}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *GiveOrderRequest) GetRecord() []byte {
@@ -13927,7 +14091,7 @@ type GiveOrderReply struct {
 
 func (x *GiveOrderReply) Reset() {
 	*x = GiveOrderReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[182]
+	mi := &file_choir_v1_choir_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13939,7 +14103,7 @@ func (x *GiveOrderReply) String() string {
 func (*GiveOrderReply) ProtoMessage() {}
 
 func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[182]
+	mi := &file_choir_v1_choir_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13952,7 +14116,7 @@ func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrderReply.ProtoReflect.Descriptor instead.
 func (*GiveOrderReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{182}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{185}
 }
 
 type ListOrdersRequest struct {
@@ -13965,7 +14129,7 @@ type ListOrdersRequest struct {
 
 func (x *ListOrdersRequest) Reset() {
 	*x = ListOrdersRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[183]
+	mi := &file_choir_v1_choir_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13977,7 +14141,7 @@ func (x *ListOrdersRequest) String() string {
 func (*ListOrdersRequest) ProtoMessage() {}
 
 func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[183]
+	mi := &file_choir_v1_choir_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13990,7 +14154,7 @@ func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOrdersRequest.ProtoReflect.Descriptor instead.
 func (*ListOrdersRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{183}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *ListOrdersRequest) GetAction() string {
@@ -14017,7 +14181,7 @@ type ListOrdersReply struct {
 
 func (x *ListOrdersReply) Reset() {
 	*x = ListOrdersReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[184]
+	mi := &file_choir_v1_choir_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14029,7 +14193,7 @@ func (x *ListOrdersReply) String() string {
 func (*ListOrdersReply) ProtoMessage() {}
 
 func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[184]
+	mi := &file_choir_v1_choir_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14042,7 +14206,7 @@ func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOrdersReply.ProtoReflect.Descriptor instead.
 func (*ListOrdersReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{184}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *ListOrdersReply) GetNext() uint64 {
@@ -14070,7 +14234,7 @@ type OrderStatus struct {
 
 func (x *OrderStatus) Reset() {
 	*x = OrderStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[185]
+	mi := &file_choir_v1_choir_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14082,7 +14246,7 @@ func (x *OrderStatus) String() string {
 func (*OrderStatus) ProtoMessage() {}
 
 func (x *OrderStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[185]
+	mi := &file_choir_v1_choir_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14095,7 +14259,7 @@ func (x *OrderStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderStatus.ProtoReflect.Descriptor instead.
 func (*OrderStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{185}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *OrderStatus) GetRecord() []byte {
@@ -14130,7 +14294,7 @@ type OutstandingNode struct {
 
 func (x *OutstandingNode) Reset() {
 	*x = OutstandingNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[186]
+	mi := &file_choir_v1_choir_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14142,7 +14306,7 @@ func (x *OutstandingNode) String() string {
 func (*OutstandingNode) ProtoMessage() {}
 
 func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[186]
+	mi := &file_choir_v1_choir_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14155,7 +14319,7 @@ func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutstandingNode.ProtoReflect.Descriptor instead.
 func (*OutstandingNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{186}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *OutstandingNode) GetName() string {
@@ -14191,7 +14355,7 @@ type OrderNews struct {
 
 func (x *OrderNews) Reset() {
 	*x = OrderNews{}
-	mi := &file_choir_v1_choir_proto_msgTypes[187]
+	mi := &file_choir_v1_choir_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14203,7 +14367,7 @@ func (x *OrderNews) String() string {
 func (*OrderNews) ProtoMessage() {}
 
 func (x *OrderNews) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[187]
+	mi := &file_choir_v1_choir_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14216,7 +14380,7 @@ func (x *OrderNews) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderNews.ProtoReflect.Descriptor instead.
 func (*OrderNews) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{187}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *OrderNews) GetCount() uint64 {
@@ -14251,7 +14415,7 @@ type SyncOrdersRequest struct {
 
 func (x *SyncOrdersRequest) Reset() {
 	*x = SyncOrdersRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[188]
+	mi := &file_choir_v1_choir_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14263,7 +14427,7 @@ func (x *SyncOrdersRequest) String() string {
 func (*SyncOrdersRequest) ProtoMessage() {}
 
 func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[188]
+	mi := &file_choir_v1_choir_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14276,7 +14440,7 @@ func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncOrdersRequest.ProtoReflect.Descriptor instead.
 func (*SyncOrdersRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{188}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *SyncOrdersRequest) GetKnown() []uint64 {
@@ -14310,7 +14474,7 @@ type SyncOrdersReply struct {
 
 func (x *SyncOrdersReply) Reset() {
 	*x = SyncOrdersReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[189]
+	mi := &file_choir_v1_choir_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14322,7 +14486,7 @@ func (x *SyncOrdersReply) String() string {
 func (*SyncOrdersReply) ProtoMessage() {}
 
 func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[189]
+	mi := &file_choir_v1_choir_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14335,7 +14499,7 @@ func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncOrdersReply.ProtoReflect.Descriptor instead.
 func (*SyncOrdersReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{189}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *SyncOrdersReply) GetOrders() []*ProvenOrder {
@@ -14362,7 +14526,7 @@ type ProvenOrder struct {
 
 func (x *ProvenOrder) Reset() {
 	*x = ProvenOrder{}
-	mi := &file_choir_v1_choir_proto_msgTypes[190]
+	mi := &file_choir_v1_choir_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14374,7 +14538,7 @@ func (x *ProvenOrder) String() string {
 func (*ProvenOrder) ProtoMessage() {}
 
 func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[190]
+	mi := &file_choir_v1_choir_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14387,7 +14551,7 @@ func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProvenOrder.ProtoReflect.Descriptor instead.
 func (*ProvenOrder) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{190}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *ProvenOrder) GetProof() []byte {
@@ -14413,7 +14577,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[191]
+	mi := &file_choir_v1_choir_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14425,7 +14589,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[191]
+	mi := &file_choir_v1_choir_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14438,7 +14602,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{191}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *BackupRequest) GetUnconfirmed() bool {
@@ -14459,7 +14623,7 @@ type RestorationRequest struct {
 
 func (x *RestorationRequest) Reset() {
 	*x = RestorationRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[192]
+	mi := &file_choir_v1_choir_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14471,7 +14635,7 @@ func (x *RestorationRequest) String() string {
 func (*RestorationRequest) ProtoMessage() {}
 
 func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[192]
+	mi := &file_choir_v1_choir_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14484,7 +14648,7 @@ func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationRequest.ProtoReflect.Descriptor instead.
 func (*RestorationRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{192}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *RestorationRequest) GetLater() uint64 {
@@ -14504,7 +14668,7 @@ type RestorationReply struct {
 
 func (x *RestorationReply) Reset() {
 	*x = RestorationReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[193]
+	mi := &file_choir_v1_choir_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14516,7 +14680,7 @@ func (x *RestorationReply) String() string {
 func (*RestorationReply) ProtoMessage() {}
 
 func (x *RestorationReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[193]
+	mi := &file_choir_v1_choir_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14529,7 +14693,7 @@ func (x *RestorationReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationReply.ProtoReflect.Descriptor instead.
 func (*RestorationReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{193}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *RestorationReply) GetRecord() []byte {
@@ -14552,7 +14716,7 @@ type Baseline struct {
 
 func (x *Baseline) Reset() {
 	*x = Baseline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[194]
+	mi := &file_choir_v1_choir_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14564,7 +14728,7 @@ func (x *Baseline) String() string {
 func (*Baseline) ProtoMessage() {}
 
 func (x *Baseline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[194]
+	mi := &file_choir_v1_choir_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14577,7 +14741,7 @@ func (x *Baseline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Baseline.ProtoReflect.Descriptor instead.
 func (*Baseline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{194}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *Baseline) GetVersion() uint64 {
@@ -15082,13 +15246,14 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"page_token\x18\x02 \x01(\tR\tpageToken\"d\n" +
 	"\x0eListNodesReply\x12*\n" +
 	"\x05nodes\x18\x01 \x03(\v2\x14.choir.v1.NodeStatusR\x05nodes\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xb9\x05\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xd7\x05\n" +
 	"\n" +
 	"NodeStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x128\n" +
 	"\x06labels\x18\x02 \x03(\v2 .choir.v1.NodeStatus.LabelsEntryR\x06labels\x12\x10\n" +
 	"\x03key\x18\x03 \x01(\fR\x03key\x12\x18\n" +
-	"\arevoked\x18\x04 \x01(\bR\arevoked\x12\x18\n" +
+	"\arevoked\x18\x04 \x01(\bR\arevoked\x12\x1c\n" +
+	"\twithdrawn\x18< \x01(\bR\twithdrawn\x12\x18\n" +
 	"\apresent\x18\x05 \x01(\bR\apresent\x12\x14\n" +
 	"\x05spent\x18\x06 \x01(\rR\x05spent\x12\x1a\n" +
 	"\bprotocol\x18\a \x01(\rR\bprotocol\x12\x1b\n" +
@@ -15442,7 +15607,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x05chain\x18\x02 \x03(\fR\x05chain\"\x12\n" +
 	"\x10CommittedRequest\"&\n" +
 	"\x0eCommittedReply\x12\x14\n" +
-	"\x05index\x18\x01 \x01(\x04R\x05index\"\xa7\x12\n" +
+	"\x05index\x18\x01 \x01(\x04R\x05index\"\xe6\x12\n" +
 	"\aCommand\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12-\n" +
 	"\agenesis\x18\x02 \x01(\v2\x11.choir.v1.GenesisH\x00R\agenesis\x12@\n" +
@@ -15494,7 +15659,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"fixSharers\x124\n" +
 	"\n" +
 	"give_order\x187 \x01(\v2\x13.choir.v1.GiveOrderH\x00R\tgiveOrder\x12@\n" +
-	"\x0econfirm_orders\x188 \x01(\v2\x17.choir.v1.ConfirmOrdersH\x00R\rconfirmOrders\x12\x1f\n" +
+	"\x0econfirm_orders\x188 \x01(\v2\x17.choir.v1.ConfirmOrdersH\x00R\rconfirmOrders\x12=\n" +
+	"\rwithdraw_node\x18< \x01(\v2\x16.choir.v1.WithdrawNodeH\x00R\fwithdrawNode\x12\x1f\n" +
 	"\x03act\x182 \x01(\v2\r.choir.v1.ActR\x03actB\x06\n" +
 	"\x04body\"z\n" +
 	"\x03Act\x12\x12\n" +
@@ -15668,7 +15834,14 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\tR\x02id\" \n" +
 	"\n" +
 	"RevokeNode\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"R\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"?\n" +
+	"\fWithdrawNode\x12\x16\n" +
+	"\x06record\x18\x01 \x01(\fR\x06record\x12\x17\n" +
+	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\")\n" +
+	"\x0fWithdrawRequest\x12\x16\n" +
+	"\x06record\x18\x01 \x01(\fR\x06record\"%\n" +
+	"\rWithdrawReply\x12\x14\n" +
+	"\x05proof\x18\x01 \x01(\fR\x05proof\"R\n" +
 	"\fRevokePerson\x12 \n" +
 	"\vfingerprint\x18\x01 \x01(\fR\vfingerprint\x12 \n" +
 	"\vcertificate\x182 \x01(\fR\vcertificate\"\xce\x01\n" +
@@ -15893,7 +16066,9 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04List\x12\x1b.choir.v1.ListOrdersRequest\x1a\x19.choir.v1.ListOrdersReply\x12>\n" +
 	"\x04Sync\x12\x1b.choir.v1.SyncOrdersRequest\x1a\x19.choir.v1.SyncOrdersReply2C\n" +
 	"\aLineage\x128\n" +
-	"\x06Learnt\x12\x17.choir.v1.LearntRequest\x1a\x15.choir.v1.LearntReply2W\n" +
+	"\x06Learnt\x12\x17.choir.v1.LearntRequest\x1a\x15.choir.v1.LearntReply2M\n" +
+	"\vWithdrawals\x12>\n" +
+	"\bWithdraw\x12\x19.choir.v1.WithdrawRequest\x1a\x17.choir.v1.WithdrawReply2W\n" +
 	"\fRestorations\x12G\n" +
 	"\vRestoration\x12\x1c.choir.v1.RestorationRequest\x1a\x1a.choir.v1.RestorationReply2F\n" +
 	"\aRosters\x12;\n" +
@@ -15925,7 +16100,7 @@ func file_choir_v1_choir_proto_rawDescGZIP() []byte {
 }
 
 var file_choir_v1_choir_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 200)
+var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 203)
 var file_choir_v1_choir_proto_goTypes = []any{
 	(RoundKind)(0),                    // 0: choir.v1.RoundKind
 	(Stage)(0),                        // 1: choir.v1.Stage
@@ -16091,45 +16266,48 @@ var file_choir_v1_choir_proto_goTypes = []any{
 	(*RecordIncident)(nil),            // 161: choir.v1.RecordIncident
 	(*RevokeToken)(nil),               // 162: choir.v1.RevokeToken
 	(*RevokeNode)(nil),                // 163: choir.v1.RevokeNode
-	(*RevokePerson)(nil),              // 164: choir.v1.RevokePerson
-	(*RequestJoin)(nil),               // 165: choir.v1.RequestJoin
-	(*ApproveCoordinator)(nil),        // 166: choir.v1.ApproveCoordinator
-	(*RemoveCoordinator)(nil),         // 167: choir.v1.RemoveCoordinator
-	(*SignRoster)(nil),                // 168: choir.v1.SignRoster
-	(*ControlJob)(nil),                // 169: choir.v1.ControlJob
-	(*EndJob)(nil),                    // 170: choir.v1.EndJob
-	(*RotateRoot)(nil),                // 171: choir.v1.RotateRoot
-	(*CertifiedCoordinator)(nil),      // 172: choir.v1.CertifiedCoordinator
-	(*RenewCoordinator)(nil),          // 173: choir.v1.RenewCoordinator
-	(*AdmitOfficer)(nil),              // 174: choir.v1.AdmitOfficer
-	(*DeleteJob)(nil),                 // 175: choir.v1.DeleteJob
-	(*DeleteRelease)(nil),             // 176: choir.v1.DeleteRelease
-	(*RollBack)(nil),                  // 177: choir.v1.RollBack
-	(*PromoteRelease)(nil),            // 178: choir.v1.PromoteRelease
-	(*Decide)(nil),                    // 179: choir.v1.Decide
-	(*RequireOfficer)(nil),            // 180: choir.v1.RequireOfficer
-	(*AdoptProtocol)(nil),             // 181: choir.v1.AdoptProtocol
-	(*GiveOrder)(nil),                 // 182: choir.v1.GiveOrder
-	(*ConfirmOrders)(nil),             // 183: choir.v1.ConfirmOrders
-	(*GiveOrderRequest)(nil),          // 184: choir.v1.GiveOrderRequest
-	(*GiveOrderReply)(nil),            // 185: choir.v1.GiveOrderReply
-	(*ListOrdersRequest)(nil),         // 186: choir.v1.ListOrdersRequest
-	(*ListOrdersReply)(nil),           // 187: choir.v1.ListOrdersReply
-	(*OrderStatus)(nil),               // 188: choir.v1.OrderStatus
-	(*OutstandingNode)(nil),           // 189: choir.v1.OutstandingNode
-	(*OrderNews)(nil),                 // 190: choir.v1.OrderNews
-	(*SyncOrdersRequest)(nil),         // 191: choir.v1.SyncOrdersRequest
-	(*SyncOrdersReply)(nil),           // 192: choir.v1.SyncOrdersReply
-	(*ProvenOrder)(nil),               // 193: choir.v1.ProvenOrder
-	(*BackupRequest)(nil),             // 194: choir.v1.BackupRequest
-	(*RestorationRequest)(nil),        // 195: choir.v1.RestorationRequest
-	(*RestorationReply)(nil),          // 196: choir.v1.RestorationReply
-	(*Baseline)(nil),                  // 197: choir.v1.Baseline
-	nil,                               // 198: choir.v1.PollRequest.VersionsEntry
-	nil,                               // 199: choir.v1.CreateTokenRequest.LabelsEntry
-	nil,                               // 200: choir.v1.TokenStatus.LabelsEntry
-	nil,                               // 201: choir.v1.NodeStatus.LabelsEntry
-	nil,                               // 202: choir.v1.CreateToken.LabelsEntry
+	(*WithdrawNode)(nil),              // 164: choir.v1.WithdrawNode
+	(*WithdrawRequest)(nil),           // 165: choir.v1.WithdrawRequest
+	(*WithdrawReply)(nil),             // 166: choir.v1.WithdrawReply
+	(*RevokePerson)(nil),              // 167: choir.v1.RevokePerson
+	(*RequestJoin)(nil),               // 168: choir.v1.RequestJoin
+	(*ApproveCoordinator)(nil),        // 169: choir.v1.ApproveCoordinator
+	(*RemoveCoordinator)(nil),         // 170: choir.v1.RemoveCoordinator
+	(*SignRoster)(nil),                // 171: choir.v1.SignRoster
+	(*ControlJob)(nil),                // 172: choir.v1.ControlJob
+	(*EndJob)(nil),                    // 173: choir.v1.EndJob
+	(*RotateRoot)(nil),                // 174: choir.v1.RotateRoot
+	(*CertifiedCoordinator)(nil),      // 175: choir.v1.CertifiedCoordinator
+	(*RenewCoordinator)(nil),          // 176: choir.v1.RenewCoordinator
+	(*AdmitOfficer)(nil),              // 177: choir.v1.AdmitOfficer
+	(*DeleteJob)(nil),                 // 178: choir.v1.DeleteJob
+	(*DeleteRelease)(nil),             // 179: choir.v1.DeleteRelease
+	(*RollBack)(nil),                  // 180: choir.v1.RollBack
+	(*PromoteRelease)(nil),            // 181: choir.v1.PromoteRelease
+	(*Decide)(nil),                    // 182: choir.v1.Decide
+	(*RequireOfficer)(nil),            // 183: choir.v1.RequireOfficer
+	(*AdoptProtocol)(nil),             // 184: choir.v1.AdoptProtocol
+	(*GiveOrder)(nil),                 // 185: choir.v1.GiveOrder
+	(*ConfirmOrders)(nil),             // 186: choir.v1.ConfirmOrders
+	(*GiveOrderRequest)(nil),          // 187: choir.v1.GiveOrderRequest
+	(*GiveOrderReply)(nil),            // 188: choir.v1.GiveOrderReply
+	(*ListOrdersRequest)(nil),         // 189: choir.v1.ListOrdersRequest
+	(*ListOrdersReply)(nil),           // 190: choir.v1.ListOrdersReply
+	(*OrderStatus)(nil),               // 191: choir.v1.OrderStatus
+	(*OutstandingNode)(nil),           // 192: choir.v1.OutstandingNode
+	(*OrderNews)(nil),                 // 193: choir.v1.OrderNews
+	(*SyncOrdersRequest)(nil),         // 194: choir.v1.SyncOrdersRequest
+	(*SyncOrdersReply)(nil),           // 195: choir.v1.SyncOrdersReply
+	(*ProvenOrder)(nil),               // 196: choir.v1.ProvenOrder
+	(*BackupRequest)(nil),             // 197: choir.v1.BackupRequest
+	(*RestorationRequest)(nil),        // 198: choir.v1.RestorationRequest
+	(*RestorationReply)(nil),          // 199: choir.v1.RestorationReply
+	(*Baseline)(nil),                  // 200: choir.v1.Baseline
+	nil,                               // 201: choir.v1.PollRequest.VersionsEntry
+	nil,                               // 202: choir.v1.CreateTokenRequest.LabelsEntry
+	nil,                               // 203: choir.v1.TokenStatus.LabelsEntry
+	nil,                               // 204: choir.v1.NodeStatus.LabelsEntry
+	nil,                               // 205: choir.v1.CreateToken.LabelsEntry
 }
 var file_choir_v1_choir_proto_depIdxs = []int32{
 	5,   // 0: choir.v1.LearntReply.releases:type_name -> choir.v1.LearntRelease
@@ -16137,7 +16315,7 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	17,  // 2: choir.v1.CatchUpReply.chain:type_name -> choir.v1.RosterLink
 	142, // 3: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
 	22,  // 4: choir.v1.PollRequest.done:type_name -> choir.v1.RoundKey
-	198, // 5: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
+	201, // 5: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
 	22,  // 6: choir.v1.PollRequest.finished:type_name -> choir.v1.RoundKey
 	29,  // 7: choir.v1.PollRequest.declined:type_name -> choir.v1.Decline
 	22,  // 8: choir.v1.PollRequest.uncertain:type_name -> choir.v1.RoundKey
@@ -16154,7 +16332,7 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	36,  // 19: choir.v1.PollReply.releases:type_name -> choir.v1.ReleaseRef
 	34,  // 20: choir.v1.PollReply.ended:type_name -> choir.v1.RoundEnd
 	36,  // 21: choir.v1.PollReply.canaries:type_name -> choir.v1.ReleaseRef
-	190, // 22: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
+	193, // 22: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
 	33,  // 23: choir.v1.ProveHeadReply.prefixes:type_name -> choir.v1.LogPrefix
 	22,  // 24: choir.v1.RoundEnd.key:type_name -> choir.v1.RoundKey
 	22,  // 25: choir.v1.Task.key:type_name -> choir.v1.RoundKey
@@ -16186,11 +16364,11 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	58,  // 51: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
 	60,  // 52: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
 	61,  // 53: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
-	199, // 54: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
+	202, // 54: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
 	66,  // 55: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
-	200, // 56: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
+	203, // 56: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
 	71,  // 57: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
-	201, // 58: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
+	204, // 58: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
 	75,  // 59: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
 	25,  // 60: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
 	73,  // 61: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
@@ -16198,10 +16376,10 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	73,  // 63: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
 	82,  // 64: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
 	89,  // 65: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
-	172, // 66: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	175, // 66: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
 	90,  // 67: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
-	172, // 68: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	172, // 69: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	175, // 68: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	175, // 69: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
 	113, // 70: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
 	110, // 71: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
 	53,  // 72: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
@@ -16244,182 +16422,185 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	159, // 109: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
 	160, // 110: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
 	161, // 111: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
-	170, // 112: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
+	173, // 112: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
 	162, // 113: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
 	163, // 114: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
-	164, // 115: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
-	165, // 116: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
-	166, // 117: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
-	167, // 118: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
-	169, // 119: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
-	171, // 120: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
-	173, // 121: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
-	174, // 122: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
-	181, // 123: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
-	175, // 124: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
-	176, // 125: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
+	167, // 115: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
+	168, // 116: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
+	169, // 117: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
+	170, // 118: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
+	172, // 119: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
+	174, // 120: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
+	176, // 121: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
+	177, // 122: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
+	184, // 123: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
+	178, // 124: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
+	179, // 125: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
 	140, // 126: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
-	177, // 127: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
-	178, // 128: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
-	179, // 129: choir.v1.Command.decide:type_name -> choir.v1.Decide
-	180, // 130: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
+	180, // 127: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
+	181, // 128: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
+	182, // 129: choir.v1.Command.decide:type_name -> choir.v1.Decide
+	183, // 130: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
 	9,   // 131: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
-	168, // 132: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
+	171, // 132: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
 	150, // 133: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
 	152, // 134: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
-	182, // 135: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
-	183, // 136: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
-	139, // 137: choir.v1.Command.act:type_name -> choir.v1.Act
-	142, // 138: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
-	21,  // 139: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
-	202, // 140: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
-	42,  // 141: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
-	148, // 142: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
-	197, // 143: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
-	147, // 144: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
-	22,  // 145: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
-	0,   // 146: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
-	150, // 147: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
-	22,  // 148: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
-	151, // 149: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
-	22,  // 150: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
-	22,  // 151: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
-	154, // 152: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
-	22,  // 153: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
-	22,  // 154: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
-	22,  // 155: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
-	60,  // 156: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
-	158, // 157: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
-	22,  // 158: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
-	22,  // 159: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
-	59,  // 160: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
-	60,  // 161: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
-	22,  // 162: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
-	197, // 163: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
-	172, // 164: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	172, // 165: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	188, // 166: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
-	189, // 167: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
-	13,  // 168: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
-	193, // 169: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
-	190, // 170: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
-	10,  // 171: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
-	12,  // 172: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
-	18,  // 173: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
-	13,  // 174: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
-	23,  // 175: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
-	45,  // 176: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
-	48,  // 177: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
-	52,  // 178: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
-	55,  // 179: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
-	38,  // 180: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
-	62,  // 181: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
-	64,  // 182: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
-	67,  // 183: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
-	69,  // 184: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
-	76,  // 185: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
-	78,  // 186: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
-	80,  // 187: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
-	83,  // 188: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
-	87,  // 189: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
-	91,  // 190: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
-	93,  // 191: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
-	95,  // 192: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
-	85,  // 193: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
-	97,  // 194: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
-	99,  // 195: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
-	108, // 196: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
-	110, // 197: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
-	112, // 198: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
-	112, // 199: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
-	55,  // 200: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
-	52,  // 201: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
-	118, // 202: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
-	121, // 203: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
-	101, // 204: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
-	103, // 205: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
-	194, // 206: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
-	107, // 207: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
-	106, // 208: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
-	105, // 209: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
-	122, // 210: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
-	124, // 211: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
-	184, // 212: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
-	186, // 213: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
-	191, // 214: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
-	3,   // 215: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
-	195, // 216: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
-	15,  // 217: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
-	7,   // 218: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
-	31,  // 219: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
-	126, // 220: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
-	53,  // 221: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
-	52,  // 222: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
-	128, // 223: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
-	134, // 224: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
-	136, // 225: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
-	40,  // 226: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
-	11,  // 227: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
-	11,  // 228: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
-	19,  // 229: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
-	14,  // 230: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
-	30,  // 231: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
-	47,  // 232: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
-	49,  // 233: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
-	53,  // 234: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
-	56,  // 235: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
-	39,  // 236: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
-	63,  // 237: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
-	65,  // 238: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
-	68,  // 239: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
-	70,  // 240: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
-	77,  // 241: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
-	79,  // 242: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
-	81,  // 243: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
-	84,  // 244: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
-	88,  // 245: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
-	92,  // 246: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
-	94,  // 247: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
-	96,  // 248: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
-	86,  // 249: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
-	98,  // 250: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
-	100, // 251: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
-	109, // 252: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
-	111, // 253: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
-	113, // 254: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
-	113, // 255: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
-	56,  // 256: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
-	53,  // 257: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
-	119, // 258: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
-	53,  // 259: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
-	102, // 260: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
-	104, // 261: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
-	53,  // 262: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
-	56,  // 263: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
-	56,  // 264: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
-	111, // 265: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
-	123, // 266: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
-	125, // 267: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
-	185, // 268: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
-	187, // 269: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
-	192, // 270: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
-	4,   // 271: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
-	196, // 272: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
-	16,  // 273: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
-	8,   // 274: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
-	32,  // 275: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
-	127, // 276: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
-	54,  // 277: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
-	53,  // 278: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
-	130, // 279: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
-	135, // 280: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
-	137, // 281: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
-	41,  // 282: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
-	227, // [227:283] is the sub-list for method output_type
-	171, // [171:227] is the sub-list for method input_type
-	171, // [171:171] is the sub-list for extension type_name
-	171, // [171:171] is the sub-list for extension extendee
-	0,   // [0:171] is the sub-list for field type_name
+	185, // 135: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
+	186, // 136: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
+	164, // 137: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
+	139, // 138: choir.v1.Command.act:type_name -> choir.v1.Act
+	142, // 139: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
+	21,  // 140: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
+	205, // 141: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
+	42,  // 142: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
+	148, // 143: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
+	200, // 144: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
+	147, // 145: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
+	22,  // 146: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
+	0,   // 147: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
+	150, // 148: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
+	22,  // 149: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
+	151, // 150: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
+	22,  // 151: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
+	22,  // 152: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
+	154, // 153: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
+	22,  // 154: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
+	22,  // 155: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
+	22,  // 156: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
+	60,  // 157: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
+	158, // 158: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
+	22,  // 159: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
+	22,  // 160: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
+	59,  // 161: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
+	60,  // 162: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
+	22,  // 163: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
+	200, // 164: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
+	175, // 165: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	175, // 166: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	191, // 167: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
+	192, // 168: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
+	13,  // 169: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
+	196, // 170: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
+	193, // 171: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
+	10,  // 172: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
+	12,  // 173: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
+	18,  // 174: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
+	13,  // 175: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
+	23,  // 176: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
+	45,  // 177: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
+	48,  // 178: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
+	52,  // 179: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
+	55,  // 180: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
+	38,  // 181: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
+	62,  // 182: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
+	64,  // 183: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
+	67,  // 184: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
+	69,  // 185: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
+	76,  // 186: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
+	78,  // 187: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
+	80,  // 188: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
+	83,  // 189: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
+	87,  // 190: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
+	91,  // 191: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
+	93,  // 192: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
+	95,  // 193: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
+	85,  // 194: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
+	97,  // 195: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
+	99,  // 196: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
+	108, // 197: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
+	110, // 198: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
+	112, // 199: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
+	112, // 200: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
+	55,  // 201: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
+	52,  // 202: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
+	118, // 203: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
+	121, // 204: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
+	101, // 205: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
+	103, // 206: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
+	197, // 207: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
+	107, // 208: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
+	106, // 209: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
+	105, // 210: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
+	122, // 211: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
+	124, // 212: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
+	187, // 213: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
+	189, // 214: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
+	194, // 215: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
+	3,   // 216: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
+	165, // 217: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
+	198, // 218: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
+	15,  // 219: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
+	7,   // 220: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
+	31,  // 221: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
+	126, // 222: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
+	53,  // 223: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
+	52,  // 224: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
+	128, // 225: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
+	134, // 226: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
+	136, // 227: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
+	40,  // 228: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
+	11,  // 229: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
+	11,  // 230: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
+	19,  // 231: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
+	14,  // 232: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
+	30,  // 233: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
+	47,  // 234: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
+	49,  // 235: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
+	53,  // 236: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
+	56,  // 237: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
+	39,  // 238: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
+	63,  // 239: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
+	65,  // 240: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
+	68,  // 241: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
+	70,  // 242: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
+	77,  // 243: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
+	79,  // 244: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
+	81,  // 245: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
+	84,  // 246: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
+	88,  // 247: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
+	92,  // 248: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
+	94,  // 249: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
+	96,  // 250: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
+	86,  // 251: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
+	98,  // 252: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
+	100, // 253: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
+	109, // 254: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
+	111, // 255: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
+	113, // 256: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
+	113, // 257: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
+	56,  // 258: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
+	53,  // 259: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
+	119, // 260: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
+	53,  // 261: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
+	102, // 262: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
+	104, // 263: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
+	53,  // 264: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
+	56,  // 265: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
+	56,  // 266: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
+	111, // 267: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
+	123, // 268: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
+	125, // 269: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
+	188, // 270: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
+	190, // 271: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
+	195, // 272: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
+	4,   // 273: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
+	166, // 274: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
+	199, // 275: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
+	16,  // 276: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
+	8,   // 277: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
+	32,  // 278: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
+	127, // 279: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
+	54,  // 280: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
+	53,  // 281: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
+	130, // 282: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
+	135, // 283: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
+	137, // 284: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
+	41,  // 285: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
+	229, // [229:286] is the sub-list for method output_type
+	172, // [172:229] is the sub-list for method input_type
+	172, // [172:172] is the sub-list for extension type_name
+	172, // [172:172] is the sub-list for extension extendee
+	0,   // [0:172] is the sub-list for field type_name
 }
 
 func init() { file_choir_v1_choir_proto_init() }
@@ -16485,6 +16666,7 @@ func file_choir_v1_choir_proto_init() {
 		(*Command_FixSharers)(nil),
 		(*Command_GiveOrder)(nil),
 		(*Command_ConfirmOrders)(nil),
+		(*Command_WithdrawNode)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -16492,9 +16674,9 @@ func file_choir_v1_choir_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_choir_v1_choir_proto_rawDesc), len(file_choir_v1_choir_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   200,
+			NumMessages:   203,
 			NumExtensions: 0,
-			NumServices:   15,
+			NumServices:   16,
 		},
 		GoTypes:           file_choir_v1_choir_proto_goTypes,
 		DependencyIndexes: file_choir_v1_choir_proto_depIdxs,

@@ -2450,6 +2450,116 @@ var Lineage_ServiceDesc = grpc.ServiceDesc{
 }
 
 const (
+	Withdrawals_Withdraw_FullMethodName = "/choir.v1.Withdrawals/Withdraw"
+)
+
+// WithdrawalsClient is the client API for Withdrawals service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// Withdrawals needs no client certificate: the node has signed the record, and may ask again after
+// its certificate is refused.
+type WithdrawalsClient interface {
+	// Withdraw commits a node's withdrawal, unless the log has one already, and proves it.
+	Withdraw(ctx context.Context, in *WithdrawRequest, opts ...grpc.CallOption) (*WithdrawReply, error)
+}
+
+type withdrawalsClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewWithdrawalsClient(cc grpc.ClientConnInterface) WithdrawalsClient {
+	return &withdrawalsClient{cc}
+}
+
+func (c *withdrawalsClient) Withdraw(ctx context.Context, in *WithdrawRequest, opts ...grpc.CallOption) (*WithdrawReply, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(WithdrawReply)
+	err := c.cc.Invoke(ctx, Withdrawals_Withdraw_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// WithdrawalsServer is the server API for Withdrawals service.
+// All implementations must embed UnimplementedWithdrawalsServer
+// for forward compatibility.
+//
+// Withdrawals needs no client certificate: the node has signed the record, and may ask again after
+// its certificate is refused.
+type WithdrawalsServer interface {
+	// Withdraw commits a node's withdrawal, unless the log has one already, and proves it.
+	Withdraw(context.Context, *WithdrawRequest) (*WithdrawReply, error)
+	mustEmbedUnimplementedWithdrawalsServer()
+}
+
+// UnimplementedWithdrawalsServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedWithdrawalsServer struct{}
+
+func (UnimplementedWithdrawalsServer) Withdraw(context.Context, *WithdrawRequest) (*WithdrawReply, error) {
+	return nil, status.Error(codes.Unimplemented, "method Withdraw not implemented")
+}
+func (UnimplementedWithdrawalsServer) mustEmbedUnimplementedWithdrawalsServer() {}
+func (UnimplementedWithdrawalsServer) testEmbeddedByValue()                     {}
+
+// UnsafeWithdrawalsServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to WithdrawalsServer will
+// result in compilation errors.
+type UnsafeWithdrawalsServer interface {
+	mustEmbedUnimplementedWithdrawalsServer()
+}
+
+func RegisterWithdrawalsServer(s grpc.ServiceRegistrar, srv WithdrawalsServer) {
+	// If the following call panics, it indicates UnimplementedWithdrawalsServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&Withdrawals_ServiceDesc, srv)
+}
+
+func _Withdrawals_Withdraw_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(WithdrawRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(WithdrawalsServer).Withdraw(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Withdrawals_Withdraw_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(WithdrawalsServer).Withdraw(ctx, req.(*WithdrawRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// Withdrawals_ServiceDesc is the grpc.ServiceDesc for Withdrawals service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var Withdrawals_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "choir.v1.Withdrawals",
+	HandlerType: (*WithdrawalsServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "Withdraw",
+			Handler:    _Withdrawals_Withdraw_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
+	Metadata: "choir/v1/choir.proto",
+}
+
+const (
 	Restorations_Restoration_FullMethodName = "/choir.v1.Restorations/Restoration"
 )
 

@@ -1,0 +1,292 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/client"
+	"choir.example/internal/leaf/blob"
+	"choir.example/internal/wire/ownerid"
+	"choir.example/node"
+	"choir.example/privacy/audit"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// privacyErase is `choir privacy erase`.
+type privacyErase struct {
+	client.ContextFlag
+	cli.OutputFlag
+	Owner     string   `xor:"id" required:"" help:"The customer's id. Your shell's history keeps it; --owner-file avoids that." placeholder:"ID"`
+	OwnerFile string   `xor:"id" required:"" help:"File with the id; - reads standard input." placeholder:"FILE"`
+	Nodes     []string `help:"The nodes on which this id means this customer." placeholder:"NAME"`
+	AllNodes  bool     `help:"All nodes that are members now, if the id means the same customer on each."`
+	Reason    string   `help:"A note for the audit log, such as a ticket's number. Name no person." placeholder:"TEXT"`
+}
+
+// Help is the text of --help.
+func (privacyErase) Help() string {
+	return `Signs an order to erase a customer; only an officer can. Each named node hides the rows at once. It
+destroys them after a delay in which its owner can cancel, 72 hours unless the owner chose another.
+Then it signs "done", whether or not it held anything. The audit log never holds the id. choir
+privacy erasures lists who is outstanding.
+
+Erasure changes no trained model; choir model recall and retraining do. See docs/retention.md.
+
+Example: choir privacy erase --owner-file id.txt --nodes n1,n2 --reason "ticket 88" --context olga`
+}
+
+// Run orders an erasure.
+func (c *privacyErase) Run(ctx context.Context, t *cli.Terminal) error {
+	if c.AllNodes == (len(c.Nodes) > 0) {
+		return cli.Usage("want either --nodes or --all-nodes",
+			"the same id may be another customer in another shop, so name the nodes that you mean")
+	}
+	secret, err := c.secret()
+	if err != nil {
+		return err
+	}
+	o, err := openPolicy(ctx, t, c.ContextFlag, true)
+	if err != nil {
+		return err
+	}
+	order := &audit.Order{Action: audit.OrderErase, Reason: c.Reason, Secret: blob.ID(secret)}
+	if order.Nodes, err = c.nodes(ctx, o.Federation); err != nil {
+		return err
+	}
+	if err := o.Give(ctx, order, secret); err != nil {
+		return err
+	}
+	fmt.Fprintln(t.Err, "erasure changes no trained model; choir model recall and retraining do\n"+
+		"in a job without differential privacy, sums from before and after reveal the erased rows")
+	return c.Tell(t, t.Out, map[string]any{"order": order.Number, "nodes": order.Nodes},
+		"order %d tells %s to erase this customer: %s\nnote its number, because the log does not "+
+			"have the id; choir privacy erasures lists who is outstanding", order.Number,
+		cli.Count(len(order.Nodes), "node"), someOf(order.Nodes))
+}
+
+// secret returns the id as it travels to the nodes.
+func (c *privacyErase) secret() ([]byte, error) {
+	id, in := c.Owner, os.Stdin
+	if c.OwnerFile != "" {
+		var err error
+		if c.OwnerFile != "-" {
+			if in, err = os.Open(c.OwnerFile); err != nil {
+				return nil, cli.FileError("the customer's id", err)
+			}
+			defer in.Close()
+		}
+		b, err := io.ReadAll(io.LimitReader(in, 4096))
+		if err != nil {
+			return nil, cli.FileError("the customer's id", err)
+		}
+		id = strings.TrimPrefix(string(b), "\ufeff")
+	}
+	secret, err := ownerid.Pack(id)
+	if err != nil {
+		return nil, cli.Usage(err.Error(), "give one order for each customer")
+	}
+	if strings.Contains(strings.ToLower(c.Reason), strings.ToLower(strings.TrimSpace(id))) {
+		return nil, cli.Usage("--reason contains the customer's id, and the audit log keeps it for ever",
+			"write another reason, or none")
+	}
+	return secret, nil
+}
+
+// nodes returns the names for the order, sorted. All of them are members.
+func (c *privacyErase) nodes(ctx context.Context, f *client.Federation) ([]string, error) {
+	all, err := f.Nodes(ctx)
+	if err != nil {
+		return nil, client.Explain(err)
+	}
+	var members []string
+	for _, n := range all {
+		if !n.Revoked {
+			members = append(members, n.Name)
+		}
+	}
+	for _, name := range c.Nodes {
+		if !slices.Contains(members, name) {
+			return nil, cli.WithHint(fmt.Errorf("node %.64q is not a member", name),
+				"choir cluster nodes lists them; the owner of a former node can use choir data erase")
+		}
+	}
+	if len(members) == 0 {
+		return nil, errors.New("the federation has no nodes")
+	}
+	if !c.AllNodes {
+		members = c.Nodes
+	}
+	return slices.Compact(slices.Sorted(slices.Values(members))), nil
+}
+
+// someOf lists the first few of some texts.
+func someOf(texts []string) string {
+	const most = 10
+	if len(texts) <= most {
+		return strings.Join(texts, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(texts[:most], ", "), len(texts)-most)
+}
+
+// privacyErasures is `choir privacy erasures`.
+type privacyErasures struct {
+	listFlags
+	All bool `help:"List finished erasures too."`
+}
+
+// Help is the text of --help.
+func (privacyErasures) Help() string {
+	return `Lists the erasures that officers have ordered, with the nodes that have not signed "done", and
+why. A node answers only after its owner's delay. -o json names all outstanding nodes.
+
+Example: choir privacy erasures`
+}
+
+// erasureStatus is an order and who has not done it.
+type erasureStatus struct {
+	Order       uint64            `json:"order"`
+	Officer     string            `json:"officer"`
+	Time        time.Time         `json:"time"`
+	Reason      string            `json:"reason,omitempty"`
+	Nodes       []string          `json:"nodes"` // that the order names
+	Outstanding []outstandingNode `json:"outstanding"`
+}
+
+type outstandingNode struct {
+	Node    string `json:"node"`
+	Outcome string `json:"outcome,omitempty"` // its last answer
+	Revoked bool   `json:"revoked,omitempty"` // or withdrawn
+}
+
+func (n outstandingNode) String() string {
+	why := map[string]string{
+		"":                     "no answer yet",
+		audit.OutcomeCancelled: "refused by its owner",
+		audit.OutcomePartial:   "a table has no owner column",
+		audit.OutcomeLost:      "restored from a backup; order it again",
+		audit.OutcomeInherited: "it has restored a named node's rows; order it again",
+	}[n.Outcome]
+	if n.Revoked && n.Outcome == "" {
+		why = "no longer a member"
+	}
+	return fmt.Sprintf("%s (%s)", n.Node, why)
+}
+
+// Run lists erasures.
+func (c *privacyErasures) Run(ctx context.Context, t *cli.Terminal) error {
+	f, err := c.Open(t)
+	if err != nil {
+		return err
+	}
+	reply, err := f.Orders().List(ctx, &choirv1.ListOrdersRequest{Action: audit.OrderErase})
+	if err != nil {
+		return client.Explain(err)
+	}
+	all := []erasureStatus{}
+	tab := cli.NewTable("ORDER", "TIME", "OFFICER", "REASON", "DONE", "OUTSTANDING")
+	for _, status := range reply.Orders {
+		record, _ := audit.Decode(status.Record)
+		o, ok := record.(*audit.Order)
+		if !ok {
+			return errors.New("a coordinator lists a record that is no order; try another")
+		}
+		e := erasureStatus{o.Number, o.By, time.UnixMilli(o.TimeMS).UTC(), o.Reason, o.Nodes,
+			[]outstandingNode{}}
+		var texts []string
+		for _, n := range status.Outstanding {
+			one := outstandingNode{n.Name, n.Outcome, n.Revoked}
+			e.Outstanding, texts = append(e.Outstanding, one), append(texts, one.String())
+		}
+		if c.All || len(texts) > 0 {
+			all = append(all, e)
+			tab.Add(e.Order, e.Time.Format(time.RFC3339), e.Officer, e.Reason,
+				fmt.Sprintf("%d of %d", int(status.Asked)-len(texts), status.Asked), someOf(texts))
+		}
+	}
+	if c.JSON() {
+		return cli.PrintJSON(t.Out, all)
+	}
+	return tab.Print(t.Out, "no erasure is open")
+}
+
+// nodeErasures is `choir node erasures`.
+type nodeErasures struct {
+	nodeFlag
+	cli.OutputFlag
+	Cancel    []uint64 `xor:"cancel" help:"Refuse the orders with these numbers." placeholder:"ORDER"`
+	CancelAll bool     `xor:"cancel" help:"Refuse all orders that wait."`
+}
+
+// Help is the text of --help.
+func (nodeErasures) Help() string {
+	return `Lists the erasures that officers have ordered on this node, with the customers' ids. Their rows are
+hidden, and are destroyed when the node has run for the time left. If you cancel an order, the rows
+come back into use, and the audit log records that you refused it. The command works whether the
+node runs or not.
+
+Example: choir node erasures --cancel 7`
+}
+
+// Run lists pending erasures, after it has cancelled some.
+func (c *nodeErasures) Run(ctx context.Context, t *cli.Terminal) error {
+	var pending []node.Erasure
+	cancel := append([]uint64{}, c.Cancel...)
+	name, err := c.withForgetter(ctx, t, "reading the orders", func(h forgetter) (err error) {
+		if pending, err = h.Erasures(ctx); err != nil {
+			return err
+		}
+		for _, e := range pending {
+			if c.CancelAll && !e.Begun {
+				cancel = append(cancel, e.Order)
+			}
+		}
+		if len(cancel) > 0 {
+			pending, err = h.CancelErasures(ctx, cancel)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if c.JSON() {
+		return cli.PrintJSON(t.Out, map[string]any{"node": name, "cancelled": cancel, "pending": pending})
+	}
+	for _, number := range cancel {
+		fmt.Fprintf(t.Out, "order %d is cancelled; the officer will see that you refused it\n", number)
+	}
+	tab := cli.NewTable("ORDER", "TIME", "OFFICER", "REASON", "CUSTOMER", "ROWS ARE DESTROYED")
+	for _, e := range pending {
+		tab.Add(e.Order, e.Time.Format(time.RFC3339), e.Officer, e.Reason, e.Owner, whenDestroyed(e))
+	}
+	return tab.Print(t.Out, "no ordered erasure waits on this node")
+}
+
+func whenDestroyed(e node.Erasure) string {
+	text := fmt.Sprintf("after %v of running", time.Duration(e.SecondsLeft)*time.Second)
+	switch {
+	case e.Failure != "":
+		return "when this is mended: " + e.Failure
+	case e.OverLimit:
+		return text + ", because of the daily limit"
+	}
+	return text
+}
+
+// printErasures is the line of `choir node status` about pending erasures.
+func printErasures(w io.Writer, pending []node.Erasure) {
+	var texts []string
+	for _, e := range pending {
+		texts = append(texts, fmt.Sprintf("order %d %s", e.Order, whenDestroyed(e)))
+	}
+	if len(texts) > 0 {
+		fmt.Fprintf(w, "hides rows for %s, and will destroy them: %s; choir node erasures shows or "+
+			"cancels them\n", cli.Count(len(texts), "ordered erasure"), someOf(texts))
+	}
+}

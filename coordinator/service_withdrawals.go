@@ -1,0 +1,51 @@
+package coordinator
+
+import (
+	"context"
+
+	"choir.example/coordinator/state"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+type withdrawalsService struct {
+	choirv1.UnimplementedWithdrawalsServer
+	*Coordinator
+}
+
+// Withdraw commits a node's withdrawal, unless the log has one already, and proves it.
+func (c withdrawalsService) Withdraw(
+	ctx context.Context, req *choirv1.WithdrawRequest,
+) (*choirv1.WithdrawReply, error) {
+	s := c.replica.State()
+	r, err := s.Withdrawal(req.Record)
+	if err != nil {
+		return nil, status.Errorf(codes.InvalidArgument, "withdraw: %v", err)
+	}
+	if s.Nodes[r.Node].Withdrawn == 0 {
+		cmd := &choirv1.Command{Body: &choirv1.Command_WithdrawNode{WithdrawNode: &choirv1.WithdrawNode{
+			Record: req.Record, TimeMs: c.deps.Now().UnixMilli()}}}
+		if err := c.proposer.Commit(ctx, cmd, nil); err != nil {
+			return nil, rpcError("withdraw", err)
+		}
+		c.deps.Log.Info("a node has withdrawn", "node", r.Node)
+	}
+	proof, err := c.proveWithdrawal(ctx, c.replica.State(), r.Node)
+	if err != nil {
+		return nil, status.Errorf(codes.Unavailable, "withdraw: it is recorded, but not proved: %v", err)
+	}
+	return &choirv1.WithdrawReply{Proof: proof}, nil
+}
+
+func (c *Coordinator) proveWithdrawal(
+	ctx context.Context, s *state.State, node string,
+) ([]byte, error) {
+	head, err := c.signedHead(ctx, s, s.Majority())
+	if err != nil {
+		return nil, err
+	}
+	proof, err := s.Log.Prove(s.Nodes[node].Withdrawn, head)
+	return proof.Encode(), err
+}

@@ -1,0 +1,39 @@
+package state
+
+import (
+	"fmt"
+
+	"choir.example/privacy/audit"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// Withdrawal reads the record of a withdrawal, and checks that its node signed it.
+func (s *State) Withdrawal(b []byte) (*audit.Withdrawn, error) {
+	record, err := audit.Decode(b)
+	r, ok := record.(*audit.Withdrawn)
+	if err != nil || !ok {
+		return nil, fmt.Errorf("%w: the record is no withdrawal", ErrFormat)
+	}
+	return r, r.Check(s.Cluster, s.Nodes[r.Node].Key)
+}
+
+// withdraw ends a node's membership at its own request, as revokeNode does at an operator's.
+func (t *transition) withdraw(c *choirv1.WithdrawNode) error {
+	r, err := t.Withdrawal(c.Record)
+	if err != nil {
+		return err
+	}
+	if err := checkTime(c.TimeMs); err != nil {
+		return err
+	}
+	n := t.Nodes[r.Node]
+	if n.Withdrawn > 0 {
+		return nil
+	}
+	t.date(c.TimeMs)
+	t.record(r)
+	n.Revoked, n.Withdrawn = true, t.Log.Size()-1
+	t.Nodes = put(t.Nodes, r.Node, n)
+	t.Roster++
+	return nil
+}

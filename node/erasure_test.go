@@ -1,0 +1,79 @@
+package node
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"choir.example/internal/leaf/blob"
+	"choir.example/internal/wire/ownerid"
+	"choir.example/node/internal/storetest"
+	"choir.example/node/store"
+	"choir.example/privacy/audit"
+	"choir.example/privacy/seal"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/grpc"
+)
+
+// erasureSender is a coordinator that sends one order to a node that lacks it.
+type erasureSender struct {
+	choirv1.UnimplementedOrdersServer
+	order atomic.Pointer[choirv1.ProvenOrder]
+}
+
+func (s *erasureSender) Sync(
+	_ context.Context, req *choirv1.SyncOrdersRequest,
+) (*choirv1.SyncOrdersReply, error) {
+	if slices.Contains(req.Known, 1) {
+		return &choirv1.SyncOrdersReply{}, nil
+	}
+	return &choirv1.SyncOrdersReply{Orders: []*choirv1.ProvenOrder{s.order.Load()}}, nil
+}
+
+func TestALyingCoordinatorErasesNothing(t *testing.T) {
+	for _, lie := range []string{"", "alone", "operator", "coordinator", "other node", "other id"} {
+		synctest.Test(t, func(t *testing.T) {
+			p, s, liar := newTestFederation(t, "test"), newPublisher(), &erasureSender{}
+			s.coordinators["c1"] = p.coordinator("c1",
+				&service{more: func(r *grpc.Server) { choirv1.RegisterOrdersServer(r, liar) }})
+			s.open(p, "c2", "c3")
+			n := p.node(t.TempDir(), func(c *Config, _ *Deps) { c.Erasures.Delay = 5 * time.Minute }, "c1")
+			n.updateRoster(t.Context(), &choirv1.PollReply{Roster: rosterOf(1, s.coordinators, "c1", "c2")})
+			table := customers(t, n, 1, 1)
+
+			secret, _ := ownerid.Pack("1")
+			o := &audit.Order{Cluster: "test", Number: 1, Action: audit.OrderErase, By: "olga",
+				Nodes: []string{n.id.name}, Secret: blob.ID(secret), TimeMS: time.Now().UnixMilli()}
+			role, signers, want := seal.RoleOfficer, []string{"c1", "c2"}, 2
+			switch lie {
+			case "":
+				want = 1
+			case "alone":
+				signers = signers[:1]
+			case "operator", "coordinator":
+				role = seal.Role(lie)
+			case "other node":
+				o.Nodes = []string{"node-02"}
+			case "other id":
+				secret, _ = ownerid.Pack("2")
+			}
+			o.Sign(p.certify(role, o.By))
+			liar.order.Store(&choirv1.ProvenOrder{Proof: s.prove(o, signers...).Encode(), Secret: secret})
+
+			defer n.keepRows(t.Context())()
+			defer n.followOrders(t.Context())()
+			n.orders.Hear(&choirv1.OrderNews{Count: 1, Last: 1})
+			for _, wait := range []time.Duration{time.Second, 20 * time.Minute} {
+				time.Sleep(wait)
+				synctest.Wait()
+				if storetest.WantCount(t, table, store.Train, want); t.Failed() {
+					t.Fatalf("lie %q: %s", lie, p.log)
+				}
+			}
+		})
+	}
+}

@@ -1,0 +1,117 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"choir.example/node/internal/leaving"
+	"choir.example/node/internal/storetest"
+	"choir.example/node/store"
+	"choir.example/privacy/audit"
+	"choir.example/privacy/dp"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/grpc"
+)
+
+type withdrawals struct {
+	choirv1.UnimplementedWithdrawalsServer
+	prove func(*audit.Withdrawn) audit.Proof
+}
+
+func (w *withdrawals) Withdraw(
+	_ context.Context, req *choirv1.WithdrawRequest,
+) (*choirv1.WithdrawReply, error) {
+	record, err := audit.Decode(req.Record)
+	if err != nil {
+		return nil, err
+	}
+	return &choirv1.WithdrawReply{Proof: w.prove(record.(*audit.Withdrawn)).Encode()}, nil
+}
+
+func TestALyingCoordinatorGivesNoReceipt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, s, liar, dir := newTestFederation(t, "test"), newPublisher(), &withdrawals{}, t.TempDir()
+		s.coordinators["c1"] = p.coordinator("c1",
+			&service{more: func(r *grpc.Server) { choirv1.RegisterWithdrawalsServer(r, liar) }})
+		s.open(p, "c2", "c3")
+		n := p.node(dir, nil, "c1", "c2")
+		n.updateRoster(t.Context(), &choirv1.PollReply{Roster: rosterOf(1, s.coordinators, "c1", "c2")})
+		table := customers(t, n, 1, 1)
+		for lie, prove := range map[string]func(*audit.Withdrawn) audit.Proof{
+			"a majority is 2": func(w *audit.Withdrawn) audit.Proof { return s.prove(w, "c1") },
+			"another record": func(w *audit.Withdrawn) audit.Proof {
+				return s.prove(&audit.NodeRevoked{Node: w.Node})
+			},
+			"not enrolled with the key": func(w *audit.Withdrawn) audit.Proof {
+				w.Node = "node-02"
+				w.Sign(p.key())
+				return s.prove(w)
+			},
+		} {
+			liar.prove = prove
+			if err := n.Leave(t.Context(), Leaving{}); err == nil || !strings.Contains(err.Error(), lie) {
+				t.Errorf("%v; want %s", err, lie)
+			}
+		}
+		if left, err := FinishLeaving(t.Context(), dir); left != nil || err != nil {
+			t.Fatalf("it has left without a receipt: %v", err)
+		}
+		storetest.WantCount(t, table, store.Train, 2)
+
+		liar.prove = func(w *audit.Withdrawn) audit.Proof { return s.prove(w, "c1", "c3") }
+		if err := n.Leave(t.Context(), Leaving{}); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := FinishLeaving(t.Context(), dir); err == nil {
+			t.Error("the files of an open node were destroyed")
+		}
+		own := filepath.Join(dir, "notes.txt")
+		if err := errors.Join(n.Close(), os.WriteFile(own, nil, 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := New(n.cfg, p.deps()); err == nil || !strings.Contains(err.Error(), "is leaving") {
+			t.Errorf("a start after an interruption: %v", err)
+		}
+		left, err := FinishLeaving(t.Context(), dir)
+		if files, _ := os.ReadDir(dir); err != nil || len(left.Receipt) == 0 || len(files) != 2 {
+			t.Errorf("%v; the directory has %v, want the note and the owner's file", err, files)
+		}
+	})
+}
+
+func TestKeptRowsKeepTheirSpending(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, dir := newTestFederation(t, "test"), t.TempDir()
+		n := p.node(dir, nil, "nowhere")
+		customers(t, n, 1, 1)
+		var c charge
+		c.price.alone = dp.Budget(2, 1e-5)
+		c.price.honest = c.price.alone
+		if err := n.trainer.ledger.pay(c, "job", account{}); err != nil {
+			t.Fatal(err)
+		}
+		before := n.trainer.ledger.spent(Policy{})
+		if err := errors.Join(n.Leave(t.Context(), Leaving{KeepRows: true, Force: true}),
+			n.Close()); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := FinishLeaving(t.Context(), dir); err != nil {
+			t.Fatal(err)
+		}
+		if leaving.Return(dir, "node-01") == nil || leaving.Return(dir, "node-02") != nil {
+			t.Fatal("want a return only under another name")
+		}
+		next := p.node(dir, nil, "nowhere")
+		storetest.WantCount(t, next.Store(), store.Train, 2)
+		if after := next.trainer.ledger.spent(Policy{}); next.id.key.Equal(n.id.key) ||
+			before.Epsilon < 1 || after.Epsilon != before.Epsilon {
+			t.Errorf("the rows had spent %+v, and now %+v", before, after)
+		}
+	})
+}

@@ -1,0 +1,73 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"choir.example/model/data"
+	"choir.example/node/store/internal/forget"
+)
+
+// Suspend hides the rows of exactly these owners in all tables, and those that arrive later. Rows
+// that an earlier call hid come back if their owner is not named. Nothing is lost. The tables
+// remember the owners only while they are open, so call it after OpenTables, too.
+func (t *Tables) Suspend(ctx context.Context, ids []string) error {
+	owners, key := forget.Tombstones{}, t.forgetting.box.NewKey()
+	for _, id := range ids {
+		who, err := forget.Named(id)
+		if err != nil {
+			return err
+		}
+		owners = owners.Order(who, 0, 0, key)
+	}
+	t.mu.Lock() // a restore under way may bring further tables
+	defer t.mu.Unlock()
+	t.forgetting.suspended.Store(&owners)
+	tables, _ := t.All() // nothing uses a table that could not be opened
+	var failed error
+	for _, s := range tables {
+		err := s.sift(ctx, func(v *sieve) error {
+			if len(owners) == 0 && !slices.ContainsFunc(v.blocks(), (*block).hasHidden) {
+				return nil
+			}
+			suspended, err := erasedBy(v.schema, owners)
+			if err != nil {
+				return onlyIf(len(v.blocks()) > 0, err)
+			}
+			v.whole = true
+			return v.hideOnly(hiddenSuspended, suspended)
+		})
+		if err != nil {
+			failed = errors.Join(failed, fmt.Errorf("table %s: %w", s.Schema().Name, err))
+		}
+	}
+	return failed
+}
+
+func (b *block) hasHidden() bool { return b.hidden > 0 }
+
+// hideSuspended runs before a change commits, under the edit lock. It hides the new rows of
+// suspended owners, and shows those that were suspended only when their backup was made.
+func (c *change) hideSuspended() error {
+	owners := *c.s.forgetting.suspended.Load()
+	if len(owners) == 0 && !c.restore || c.schema == nil {
+		return nil
+	}
+	suspended, err := erasedBy(c.schema, owners)
+	if err != nil { // the table cannot tell owners apart, and Suspend says so
+		suspended = func(data.Row, *Meta) bool { return false }
+	}
+	own := slices.DeleteFunc(c.blocks(), func(b *block) bool {
+		return !c.staged[b.body.id] || len(owners) == 0 && !b.hasHidden()
+	})
+	v := &sieve{change: c, ctx: context.Background()}
+	err = v.each(own, func(_ *block, rows *Batch) error {
+		if !mark(rows, hiddenSuspended, suspended) {
+			return nil
+		}
+		return c.hide(rows)
+	})
+	return errors.Join(err, v.unread)
+}

@@ -1,0 +1,52 @@
+package store
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+
+	"choir.example/model/data"
+	"choir.example/privacy/seal"
+)
+
+func TestSuspendedRowsAreHiddenAndComeBack(t *testing.T) {
+	f := threeTables(t)
+	f.table("d", noOwner)
+	f.add("d", "77@-3=1")
+	f.ok(f.Suspend(t.Context(), []string{"77", "nobody"}))
+	f.add("a", "77@0=5 5@0=6")
+	f.ok(f.named("b").AddExample("p1", data.Row{77, 0, 7, 1}, f.now))
+	for range 2 {
+		f.want("a", "2 4 6")
+		f.want("b", "2 4")
+		f.want("c", "2 4")
+		f.want("d", "1")
+		f.restart()
+	}
+	if o := f.owner("77"); o.Count() != 8 || o.Tombstone != nil {
+		t.Errorf("%d rows are left, and the tombstone %v; want 8 and none", o.Count(), o.Tombstone)
+	}
+	f.ok(f.Suspend(t.Context(), []string{"5"}))
+	f.want("a", "1 3 4 5")
+	f.ok(f.Suspend(t.Context(), nil))
+	f.want("a", "1 2 3 4 5 6")
+	f.want("b", "1 2 3 4 7")
+}
+
+func TestARestoreHidesWhoIsSuspendedNow(t *testing.T) {
+	f := newForgetful(t)
+	f.table("a", hashedOwner)
+	f.add("a", "77@-3=1 5@-2=2 6@-2=3")
+	f.ok(f.Suspend(t.Context(), []string{"77"}))
+	var backup bytes.Buffer
+	f.ok(f.Backup(t.Context(), "", &backup, seal.Lock{Passphrase: "many voices, one song", Work: 1}))
+	for id, want := range map[string]string{"5": "1 3", "": "1 2 3"} {
+		_, err := f.Drop("a")
+		f.ok(err)
+		f.ok(f.Suspend(t.Context(), strings.Fields(id)))
+		_, err = f.Restore(t.Context(), "", bytes.NewReader(backup.Bytes()),
+			seal.Unlock{Passphrase: "many voices, one song"})
+		f.ok(err)
+		f.want("a", want)
+	}
+}
