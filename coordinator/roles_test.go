@@ -37,6 +37,7 @@ var mayCall = map[string][]seal.Role{
 	"choir.v1.Lineage":   {seal.RoleNode},
 	"choir.v1.Relays":    {seal.RoleCoordinator},
 
+	"choir.v1.Successions":  {seal.RoleNode},
 	"choir.v1.Rosters":      {seal.RoleNone},
 	"choir.v1.Restorations": {seal.RoleNone}, // whoever gets in by a certificate need not ask
 }

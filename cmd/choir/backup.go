@@ -270,7 +270,8 @@ func (c *dataRestore) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	}
 	spent, err := b.Succeed(ctx, claim)
 	if err != nil && c.given() {
-		return cli.WithHint(err, "the rows are restored, and count as spent; go on with choir node succeed")
+		return cli.WithHint(err,
+			"the rows are restored, and count as spent; go on with choir node succeed")
 	} else if err != nil { // a running node of an earlier version
 		fmt.Fprintf(t.Err, "choir: warning: the privacy ledger may not be restored: %v\n", err)
 	}

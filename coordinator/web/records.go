@@ -264,6 +264,8 @@ func about(rec audit.Record) string {
 		return "answers of nodes to orders"
 	case *audit.Acted:
 		return oversight.Person(rec) + ", " + text("TimeMS")
+	case *audit.Succeeded:
+		return rec.Node + " from " + rec.From
 	case *audit.Dated:
 		return time.UnixMilli(rec.TimeMS).UTC().Format(time.DateOnly)
 	case *audit.ProtocolAdopted:

@@ -29,7 +29,7 @@ const (
 	remindEvery = time.Hour
 )
 
-// Run puts claims to the coordinators until ctx ends. It calls nobody on a node that never restored.
+// Run puts claims to the coordinators until ctx ends. Without a restore it calls nobody.
 func (k *Keeper) Run(ctx context.Context, ask Ask, log *slog.Logger) {
 	// A node that has just started may not know its coordinators yet, so the first waits are short.
 	for wait := time.Second; ctx.Err() == nil; wait = min(2*wait, retryEvery) {

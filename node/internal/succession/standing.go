@@ -40,7 +40,8 @@ func (k *Keeper) Standing() *Standing {
 		if r == nil {
 			r = &audit.Succeeded{Succession: audit.Succession{From: h.Node}}
 		}
-		s.Holds = append(s.Holds, Held{r.From, bytes.Equal(h.Key, k.public()), h.Until.String(), r.Basis, h.Refused})
+		s.Holds = append(s.Holds, Held{From: r.From, Own: bytes.Equal(h.Key, k.public()),
+			LastDay: h.Until.String(), Claim: r.Basis, Refused: h.Refused})
 	}
 	return s
 }
