@@ -49,7 +49,7 @@ func (private) admit(w *trainer, job *choirv1.JobSpec, p fedavg.Privacy) error {
 	}
 	if !entered {
 		_, round := w.charges(job, p, w.today())
-		if round.price = round.rest; p.Window > 0 && job.EveryMs > 0 { // only the rows of later days pay it all
+		if round.price = round.rest; p.Window > 0 && job.EveryMs > 0 { // only later days pay it all
 			round.days = dp.Window{From: round.days.To, To: round.days.To + 1}
 		}
 		return w.ledger.affords(round, w.policy)
@@ -62,7 +62,9 @@ func (private) admit(w *trainer, job *choirv1.JobSpec, p fedavg.Privacy) error {
 }
 
 // charges returns what a job costs once, and for a training round on a day.
-func (w *trainer) charges(job *choirv1.JobSpec, p fedavg.Privacy, day dp.Day) (entry, round charge) {
+func (w *trainer) charges(
+	job *choirv1.JobSpec, p fedavg.Privacy, day dp.Day,
+) (entry, round charge) {
 	entry.price, round.price = w.policy.costs(p)
 	a, entered := w.ledger.read().Jobs[accountKey(job)]
 	if round.rest = round.price.times(max(jobspec.RoundsOfRow(job)-a.Rounds, 0)); !entered {

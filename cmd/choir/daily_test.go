@@ -78,6 +78,7 @@ type daily struct {
 	sessions []string
 
 	read map[dailyRow]dailyReads
+	last [dailyShops]time.Time // when each shop last sent an update
 	runs int
 	auc  float64
 }
@@ -127,6 +128,9 @@ func (d *daily) run() {
 		}
 		d.night(day)
 	}
+	if d.last[1].Sub(d.last[0]) > aDay {
+		d.failf(ruleWorks, "the restored shop has sent nothing since %v", d.last[0])
+	}
 	d.measure()
 	d.choir("audit export ./bundle")
 	d.offline("audit verify ./bundle --root %s", d.root)
@@ -169,7 +173,7 @@ func (d *daily) generate() {
 func (d *daily) found() {
 	d.foundCluster()
 	if d.private {
-		d.choir("cluster policy --epsilon %d --context ./olga", dailyCap)
+		d.choir("cluster policy --officer required --epsilon %d --context ./olga", dailyCap)
 	}
 	for i := range dailyShops {
 		d.shops = append(d.shops, &lifeShop{})
@@ -237,8 +241,8 @@ func (d *daily) awaitRest(day int) {
 		time.Sleep(2 * time.Second)
 		d.listJobs()
 		switch j := d.states["daily"]; {
-		case strings.Contains(j.Reason, "waits for an officer"):
-			d.choir("job approve daily --context ./olga")
+		case strings.Contains(j.Reason, "job approve"):
+			d.choir("job approve daily --yes --context ./olga")
 		case strings.Contains(j.Reason, "goes on at"):
 			d.runs++
 			return
@@ -260,7 +264,7 @@ func (d *daily) count(shop int, since time.Time) {
 		if !update.Time.Before(since) && update.Kind == "statistics" {
 			sent.statistics++
 		} else if !update.Time.Before(since) {
-			sent.trainings++
+			sent.trainings, d.last[shop] = sent.trainings+1, update.Time
 		}
 	}
 	if since.YearDay() != time.Now().YearDay() {

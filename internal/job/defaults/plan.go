@@ -123,7 +123,7 @@ func (p Plan) withLength(bound uint64, patience uint32) Plan {
 	switch {
 	case f.Rounds > 0 && f.Rounds < bound:
 		bound, patience = f.Rounds, 0
-	case p.Recurs && p.Privacy.Protects():
+	case p.Recurs && !mechanism.Of(p.Privacy).Part.Has(parts.Rereading):
 		bound = Rounds(p.Privacy) / runsOfJob
 	case p.Recurs && f.Has(parts.Gradients) && !f.Has(parts.Deltas):
 		// its tallies come at fixed distances, so runs must be equally long

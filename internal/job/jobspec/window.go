@@ -5,6 +5,7 @@ import (
 
 	"choir.example/internal/leaf/setting"
 	"choir.example/internal/seam/mechanism"
+	"choir.example/internal/seam/parts"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -27,10 +28,9 @@ func RoundsOfRow(spec *choirv1.JobSpec) int64 {
 // CheckWindow refuses a window that a job cannot have. Apply refuses by it, so its rules must never
 // change.
 func CheckWindow(spec *choirv1.JobSpec) error {
-	p := Declare(spec).Privacy
-	switch {
-	case p.Window == 0:
-	case !p.Protects():
+	switch d := Declare(spec); {
+	case d.Privacy.Window == 0:
+	case d.Protection.Part.Has(parts.Rereading):
 		return setting.Errorf("window", " divides a privacy budget, and the job has none; set "+
 			"privacy.protect, or let old rows expire with keep in the nodes' configuration")
 	case len(spec.Schema) == 0:
@@ -45,7 +45,7 @@ func CheckWindow(spec *choirv1.JobSpec) error {
 // CheckJudged refuses a recurring private job that has nothing to compare its releases on.
 // validated says whether the job has public validation rows.
 func CheckJudged(spec *choirv1.JobSpec, validated bool) error {
-	if spec.EveryMs > 0 && Declare(spec).Privacy.Protects() && !validated {
+	if spec.EveryMs > 0 && !validated && !Declare(spec).Protection.Part.Has(parts.Evaluations) {
 		return setting.Errorf("every", " compares each new model with the served one, and nodes of a "+
 			"private job measure nothing; name a file of public rows as validation")
 	}

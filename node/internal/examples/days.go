@@ -11,8 +11,8 @@ import (
 )
 
 // ErrNoKey says that a table cannot serve a job with a window.
-var ErrNoKey = errors.New("a job with a window needs a key, or a row that is exported again would " +
-	"get a new budget; give a column of the table's schema key: true, and import the rows again")
+var ErrNoKey = errors.New("a job with a window needs a key, or a row that is exported again " +
+	"would get a new budget; give a column of the table key: true, and import the rows again")
 
 // days chooses the rows whose keys first reached the node within a window.
 type days struct {
