@@ -245,7 +245,7 @@ func expand(text string) string {
 		}
 		return quoted(b)
 	})
-	return digestForm.ReplaceAllStringFunc(text, func(m string) string {
+	return digestForm.ReplaceAllStringFunc(expandSuccessions(text), func(m string) string {
 		named[hex.EncodeToString(digestOf(m[1:]))] = m
 		return quoted(digestOf(m[1:]))
 	})

@@ -1,0 +1,22 @@
+package state_test
+
+import (
+	"crypto/ed25519"
+	"regexp"
+
+	"choir.example/privacy/audit"
+)
+
+var successionForm = regexp.MustCompile(`\$succeed\((\w+) (\w+) (\w+)\)`)
+
+// expandSuccessions replaces $succeed(new old basis). A final ledger is signed by $key(old).
+func expandSuccessions(text string) string {
+	return successionForm.ReplaceAllStringFunc(text, func(m string) string {
+		p := successionForm.FindStringSubmatch(m)
+		r := &audit.Succeeded{Succession: audit.Succession{Node: p[1], From: p[2], Basis: p[3]}}
+		if r.Basis == audit.BasisFinal {
+			r.Sign("shop", ed25519.NewKeyFromSeed(digestOf("key of "+r.From)))
+		}
+		return quoted(audit.Encode(r))
+	})
+}
