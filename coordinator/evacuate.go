@@ -90,10 +90,10 @@ func (c operatorsService) evacuate(ctx context.Context, s *state.State, leaving 
 // liveBlobs are the blobs that something may still need: the current and best models of jobs, their
 // schemas, statistics and public sets, all that open rounds name, and published variants.
 func liveBlobs(s *state.State) (out []state.Digest) {
-	seen := map[state.Digest]bool{{}: true}
+	seen, recalled := map[state.Digest]bool{{}: true}, s.Orders.RecalledBlobs()
 	add := func(ids ...state.Digest) {
 		for _, id := range ids {
-			if !seen[id] {
+			if !seen[id] && !recalled[id] {
 				seen[id] = true
 				out = append(out, id)
 			}

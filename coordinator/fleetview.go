@@ -75,7 +75,10 @@ func uptakeOf(s *state.State, model string, n *choirv1.NodeStatus) *choirv1.Upta
 	said, known := reportOn(n.Report, model)
 	u := &choirv1.Uptake{Model: model, Version: said.GetVersion(), Due: due.Version,
 		VerifiedOnly: said.GetVerifiedOnly(), Unreported: !known}
-	switch {
+	switch lost := lostRecall(s, model, said); {
+	case lost > 0:
+		u.State, u.Reason = uptake.Blocked, fmt.Sprintf("a restore lost the recall of release %d; "+
+			"repeat choir model recall %s --version %[1]d", lost, model)
 	case n.Report != nil && !n.Report.Predicts:
 		u.State = uptake.Unused
 	case len(n.Report.GetOnlyModels()) > 0 && !slices.Contains(n.Report.OnlyModels, model):
@@ -98,9 +101,23 @@ func uptakeOf(s *state.State, model string, n *choirv1.NodeStatus) *choirv1.Upta
 	return u
 }
 
+// lostRecall returns a release that a node knows as recalled and the log does not, or 0.
+func lostRecall(s *state.State, model string, said *choirv1.ModelReport) uint64 {
+	for _, version := range said.GetRecalled() {
+		r, _ := s.Release(model, version)
+		if len(s.Restored.Numbers) > 0 && s.Orders.Recalling(model, version, r.Blobs()...) == nil {
+			return version
+		}
+	}
+	return 0
+}
+
 // dueRelease is the release of a model that is meant for a node; its version is 0 if none is.
 func dueRelease(s *state.State, model, node string) state.Release {
 	for _, r := range slices.Backward(s.Releases[model]) {
+		if r.Ends(node) {
+			break
+		}
 		if !r.Deleted && r.Withheld() == "" && r.Gets(node) {
 			return r
 		}

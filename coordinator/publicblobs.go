@@ -14,8 +14,11 @@ import (
 
 // public reports whether nodes and operators may read a blob: models, statistics, shared strategy
 // state, candidates under evaluation, published variants, and schemas. Batches and partial sums are
-// never public.
+// never public, nor are recalled models.
 func public(s *state.State, id state.Digest) bool {
+	if s.RecallOf(id) != nil {
+		return false
+	}
 	for _, j := range s.Jobs {
 		if j.Model == id || j.Statistics == id || j.Strategy == id || j.Shadow.Blob == id {
 			return true
@@ -50,6 +53,9 @@ func (c *Coordinator) streamPublic(
 ) error {
 	if len(req.Id) != 32 {
 		return status.Errorf(codes.InvalidArgument, "blob id of %d bytes, want 32", len(req.Id))
+	}
+	if o := c.replica.State().RecallOf([32]byte(req.Id)); o != nil {
+		return status.Errorf(codes.NotFound, "%s, which has this model", state.WhyRecalled(o))
 	}
 	if !public(c.replica.State(), state.Digest(req.Id)) {
 		return status.Errorf(codes.NotFound, "blob %x is not public", req.Id)

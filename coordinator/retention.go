@@ -111,7 +111,7 @@ func (u *upkeep) sweepBlobs(now time.Time) (hoarder string, err error) {
 		return "", nil
 	}
 	s := u.replica.State()
-	if err := u.shredSecrets(s, now); err != nil {
+	if err := errors.Join(u.shredSecrets(s, now), u.removeRecalled(s)); err != nil {
 		return "", err
 	}
 	needed, hoarder := neededBlobs(s)
@@ -122,13 +122,6 @@ func (u *upkeep) sweepBlobs(now time.Time) (hoarder string, err error) {
 		for _, r := range j.Rounds {
 			if !needed[r.Next] && !r.Next.IsZero() {
 				u.past.add(now, r.Next)
-			}
-		}
-	}
-	for _, o := range s.Orders {
-		for _, id := range o.Order.Blobs {
-			if !needed[id] {
-				u.past.add(now, id)
 			}
 		}
 	}
@@ -156,6 +149,18 @@ func (u *upkeep) shredSecrets(s *state.State, now time.Time) (failed error) {
 		if u.past.add(now, id); u.past.is(id, now) && !u.past.isHeld(id) && u.blobs.Has(id) {
 			failed = errors.Join(failed,
 				u.blobs.Write(func() error { return disk.Shred(u.blobs.Path(id)) }))
+		}
+	}
+	return failed
+}
+
+// removeRecalled deletes recalled models. Nothing can need them again, so they go at once, whatever
+// jobs keep.
+func (u *upkeep) removeRecalled(s *state.State) (failed error) {
+	for id := range s.Orders.RecalledBlobs() {
+		if u.blobs.Has(id) && !u.past.isHeld(id) {
+			failed = errors.Join(failed, u.blobs.Remove(id))
+			u.blobs.DropCache()
 		}
 	}
 	return failed

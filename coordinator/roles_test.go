@@ -30,6 +30,7 @@ var mayCall = map[string][]seal.Role{
 	"choir.v1.Operators": {seal.RoleOperator},
 	"choir.v1.Upkeep":    {seal.RoleOperator},
 	"choir.v1.Rollouts":  {seal.RoleOperator},
+	"choir.v1.Orders":    {seal.RoleOperator, seal.RoleOfficer},
 	"choir.v1.Officers":  {seal.RoleOfficer},
 	"choir.v1.Peers":     {seal.RoleCoordinator},
 	"choir.v1.Masking":   {seal.RoleNode},
@@ -49,6 +50,8 @@ var mayCallAlone = map[string][]seal.Role{
 	"/choir.v1.Enrolment/Membership": {seal.RoleNone}, // whoever gets in by a certificate need not ask
 
 	// what people who only watch may read
+	"/choir.v1.Orders/List":            {seal.RoleOperator, seal.RoleOfficer, seal.RoleAuditor},
+	"/choir.v1.Orders/Sync":            {seal.RoleNone, seal.RoleNode},
 	"/choir.v1.Officers/GetPolicy":     {seal.RoleOperator, seal.RoleOfficer, seal.RoleAuditor},
 	"/choir.v1.Operators/GetBundle":    {seal.RoleOperator, seal.RoleOfficer, seal.RoleAuditor},
 	"/choir.v1.Operators/GetStatus":    {seal.RoleOperator, seal.RoleOfficer, seal.RoleAuditor},

@@ -99,7 +99,7 @@ func (c ordersService) Sync(
 		var err error
 		who, err = asker(cmp.Or(req.Member, &choirv1.MembershipRequest{}), c.roots(), c.deps.Now())
 		if err != nil || who.Role != seal.RoleNode || !bytes.Equal(s.NodeKey(who.Name), who.Key) {
-			return nil, status.Error(codes.Unauthenticated, "sync orders: want a node that has enrolled")
+			return nil, status.Error(codes.InvalidArgument, "sync orders: want a node that has enrolled")
 		}
 	}
 	if err := c.confirmations.add(s, who.Name, req.Confirmations); err != nil {

@@ -164,6 +164,10 @@ func (n *Node) fetchKept(ctx context.Context, t *choirv1.Task, id []byte) (body 
 	if diskspace.Check(n.cfg.Dir, 2*uint64(len(body))) == nil && to != from {
 		to.take(hex.EncodeToString(id), body, from)
 	}
+	// checked last, because a recall may come during the download
+	if o := n.recalling("", 0, [32]byte(id)); o != nil {
+		return nil, errors.Join(n.checkNotRecalled(o.Model, o.Version), n.destroyCopies(o))
+	}
 	if isModel {
 		n.noteBase(t, body)
 	}

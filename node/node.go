@@ -302,6 +302,7 @@ func (n *Node) Run(ctx context.Context) error {
 	defer n.quit.Store(nil)
 	defer context.AfterFunc(ctx, n.trainer.programs.stopStarting)()
 	defer n.keepRows(ctx)()
+	n.finishRecalls()
 	n.loadReleases()
 	stop, err := n.serveAll()
 	if err != nil {

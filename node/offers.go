@@ -21,6 +21,7 @@ const (
 // Polls name an offer as if the node had it, so that they wait for news.
 type offers struct {
 	added chan struct{} // signals a new offer; buffers one
+	chore chan func()   // runs between two downloads; buffers one
 	wants func(model string) bool
 
 	mu        sync.Mutex        // guards the fields below
@@ -41,7 +42,8 @@ type offer struct {
 }
 
 func newOffers(wants func(model string) bool) offers {
-	return offers{added: make(chan struct{}, 1), wants: wants, verified: map[string]uint64{},
+	return offers{added: make(chan struct{}, 1), chore: make(chan func(), 1), wants: wants,
+		verified:  map[string]uint64{},
 		interrupt: func() {}, news: func() {}}
 }
 
@@ -126,6 +128,15 @@ func (o *offers) next(interrupt func()) (_ *choirv1.ReleaseRef, wait time.Durati
 	return nil, wait
 }
 
+// forget lets polls ask again for the releases of a model that were not taken.
+func (o *offers) forget(model string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.all = slices.DeleteFunc(o.all, func(one *offer) bool { return one.Model == model && !one.queued })
+	delete(o.verified, model)
+	o.news()
+}
+
 // verify records that a release is proven, downloaded and readable.
 func (o *offers) verify(ref *choirv1.ReleaseRef) {
 	o.mu.Lock()
@@ -197,6 +208,12 @@ func (n *Node) followNext(ctx context.Context) {
 	ctx, interrupt := context.WithCancel(ctx)
 	defer interrupt()
 	ref, wait := n.offers.next(interrupt)
+	select {
+	case chore := <-n.offers.chore:
+		chore()
+		return
+	default:
+	}
 	if ref != nil {
 		n.follow(ctx, ref)
 		return
@@ -205,6 +222,28 @@ func (n *Node) followNext(ctx context.Context) {
 	case <-ctx.Done():
 	case <-n.offers.added:
 	case <-time.After(wait):
+	}
+}
+
+// betweenDownloads interrupts the download of a release, and calls f before the next one begins.
+// Only one call may run at a time.
+func (n *Node) betweenDownloads(ctx context.Context, f func() error) error {
+	if n.server == nil {
+		return f()
+	}
+	done := make(chan error, 1)
+	select {
+	case n.offers.chore <- func() { done <- f() }:
+	case <-ctx.Done():
+	}
+	n.offers.mu.Lock()
+	n.offers.interrupt()
+	n.offers.mu.Unlock()
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"choir.example/internal/leaf/blob"
 	"choir.example/internal/leaf/memory"
+	"choir.example/internal/leaf/shred"
 	"choir.example/model"
 	"choir.example/node/inference"
 	"choir.example/privacy/audit"
@@ -83,6 +84,9 @@ func (n *Node) adopt(ctx context.Context, ref *choirv1.ReleaseRef) error {
 	})
 	if err != nil {
 		return because(err, "no coordinator proves the release to it")
+	}
+	if err := n.checkNotRecalled(rel.Model, rel.Version, rel.Blobs()...); err != nil {
+		return err
 	}
 	v, err := n.variantOf(rel)
 	if err != nil {
@@ -194,6 +198,9 @@ func (n *Node) install(
 	n.offers.verify(ref)
 	if err := n.judge(m, ref.Version, rollback); err != nil {
 		return err
+	}
+	if err := n.checkNotRecalled(m.Name, ref.Version, id); err != nil { // judging takes time
+		return errors.Join(err, shred.File(path+".new"))
 	}
 	if err := os.Rename(path+".new", path); err != nil { // if a crash undoes it, the node fetches again
 		return err
@@ -312,6 +319,9 @@ func (n *Node) loadRelease(path string) error {
 	}
 	m, err := model.Decode(file[40:])
 	if err != nil {
+		return err
+	}
+	if err := n.checkNotRecalled(m.Name, binary.BigEndian.Uint64(file), [32]byte(file[8:40])); err != nil {
 		return err
 	}
 	if !n.cfg.serves(m.Name) {

@@ -32,8 +32,9 @@ type publisher struct {
 	coordinators   map[string]*seal.Credential // the coordinators, by name
 	releases       map[string]*audit.Released
 	blobs          map[string][]byte
-	asked, fetched int    // releases and files
-	from           uint64 // release that the next ones bring back
+	asked, fetched int            // releases and files
+	from           uint64         // release that the next ones bring back
+	history        []audit.Record // if set, the one log under which its records are proved
 }
 
 func newPublisher() *publisher {
@@ -64,6 +65,13 @@ func (s *publisher) add(t testing.TB, m *model.Model, version uint64) *audit.Rel
 func (s *publisher) prove(record audit.Record, signers ...string) audit.Proof {
 	log := audit.NewLog([][]byte{audit.Encode(&audit.NodeRevoked{Node: "x"}), audit.Encode(record),
 		audit.Encode(&audit.NodeRevoked{Node: "y"})})
+	leaf := 1
+	if s.history != nil {
+		log, leaf = audit.Log{}, slices.Index(s.history, record)
+		for _, r := range s.history {
+			log = log.Append(audit.Encode(r))
+		}
+	}
 	h := audit.Head{Cluster: "test", Size: log.Size(), Root: log.Root()}
 	if len(signers) == 0 {
 		signers = slices.Sorted(maps.Keys(s.coordinators))
@@ -72,7 +80,7 @@ func (s *publisher) prove(record audit.Record, signers ...string) audit.Proof {
 		h.Signatures = append(h.Signatures, audit.Signature{Signer: name,
 			Signature: seal.Sign(s.coordinators[name].Key, audit.DomainHead, h.Message())})
 	}
-	p, err := log.Prove(1, h)
+	p, err := log.Prove(uint64(leaf), h)
 	if err != nil {
 		panic(err) // it is in the log
 	}

@@ -62,6 +62,11 @@ func (n *Node) report() *choirv1.NodeReport {
 	for name := range n.server.Versions() {
 		offered[name] = nil
 	}
+	for _, o := range n.orders.Recalls() {
+		if len(n.lostRecalls(o.Model)) > 0 {
+			offered[o.Model] = nil
+		}
+	}
 	for _, one := range all {
 		if n.cfg.serves(one.Model) {
 			offered[one.Model] = &one
@@ -78,7 +83,8 @@ func (n *Node) report() *choirv1.NodeReport {
 // older release says something about its rows. So where these are protected, it names the release
 // that it verified.
 func (n *Node) modelReport(name string, newer *offer, verified uint64) *choirv1.ModelReport {
-	m := &choirv1.ModelReport{Model: name, VerifiedOnly: n.trainer.hidesRows()}
+	m := &choirv1.ModelReport{Model: name, VerifiedOnly: n.trainer.hidesRows(),
+		Recalled: n.lostRecalls(name)}
 	_, m.Version = n.server.Model(name)
 	if worse := n.worths.of(name).Refused; worse != nil {
 		m.Offered, m.Reason, verified = worse.Release, worseReason, max(verified, worse.Release)

@@ -136,6 +136,7 @@ type service struct {
 	release func(*choirv1.ReleaseRequest) (*choirv1.Release, error)
 	masking choirv1.MaskingServer
 	more    func(*grpc.Server) // registers further services
+	orders  choirv1.OrdersServer
 }
 
 func (s *service) Enrol(ctx context.Context, r *choirv1.EnrolRequest) (*choirv1.EnrolReply, error) {
@@ -216,6 +217,9 @@ func (p *testFederation) serve(address string, cred *seal.Credential, root *seal
 	choirv1.RegisterEnrolmentServer(server, s)
 	if s.more != nil {
 		s.more(server)
+	}
+	if s.orders != nil {
+		choirv1.RegisterOrdersServer(server, s.orders)
 	}
 	if s.masking != nil {
 		choirv1.RegisterMaskingServer(server, s.masking)

@@ -355,6 +355,8 @@ func (c *clusterRestore) Run(t *cli.Terminal) error {
 		fmt.Fprintf(t.Err,
 			"choir: warning: no coordinator of the backup had the address %s; point the address of a lost coordinator there, or running nodes will not find it\n", cfg.Address)
 	}
+	fmt.Fprintln(t.Err, "repeat each recall and erasure that was ordered after the backup; "+
+		"choir cluster nodes names the recalls that nodes remember")
 	return c.Tell(t, t.Err, map[string]any{"cluster": r.Cluster, "number": r.Number,
 		"records": r.Records, "lost": r.Lost},
 		"federation %s is restored (restore %d, %d records); no longer members: %s\nstart it: choir coordinator --config %s", r.Cluster, r.Number, r.Records, strings.Join(r.Lost, ", "), c.Config)

@@ -74,6 +74,7 @@ type lifeRelease struct {
 	Version, From uint64
 	Job           string
 	Deleted       bool
+	Recalled      bool
 	Canary        *struct{ After uint64 }
 	Variants      []struct {
 		Digest    string
@@ -181,6 +182,7 @@ func (l *life) listReleases() {
 			l.checkApproved(r)
 		}
 		l.releases[i].Canary, l.releases[i].Deleted = r.Canary, r.Deleted
+		l.releases[i].Recalled = r.Recalled
 	}
 }
 
@@ -254,6 +256,11 @@ func (l *life) checkServing() {
 	l.read(&list, (&clusterNodes{l.flags()}).Run)
 	newest, first := l.last(lifeRelease.isLive), 0
 	stable := l.last(func(r lifeRelease) bool { return r.isLive() && r.Canary == nil })
+	// nodes get nothing from before a recalled release, except by a rollback
+	cut := l.last(func(r lifeRelease) bool { return r.Recalled && r.isPublished() }).Version
+	if stable.Version < cut {
+		stable = lifeRelease{}
+	}
 	for i, s := range l.shops {
 		told := append(list.Nodes[i].Releases, uptakeView{Version: new(uint64(0))})[0]
 		if told.Due < stable.Version || told.Due > newest.Version {
@@ -268,9 +275,10 @@ func (l *life) checkServing() {
 		}
 		if s.node != nil {
 			l.checkShop(s, told)
+			l.checkRecalled(s)
 		}
 	}
-	if newest.Canary != nil && (first < 2 || first == len(l.shops)) {
+	if newest.Canary != nil && newest.Version > cut && (first < 2 || first == len(l.shops)) {
 		l.failf(rulePrinted, "the canary is meant for %d nodes", first)
 	}
 }
@@ -286,6 +294,7 @@ func (l *life) checkShop(s *lifeShop, told uptakeView) {
 	case r.Version > 0 && !strings.Contains(fmt.Sprint(r.Variants), served.Digest):
 		l.failf(ruleServes, "%s serves another file than those of release %d", s.name, r.Version)
 	case served.Version == told.Due:
+	case strings.Contains(told.Reason, "repeat choir model recall") && l.restores > 0:
 	case served.Version > told.Due && told.State == "withdrawn" && !r.isLive():
 	case told.Reason == "":
 		l.failf(ruleServes, "%s serves release %d instead of %d", s.name, served.Version, told.Due)

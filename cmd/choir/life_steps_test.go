@@ -47,6 +47,7 @@ var lifeOperations = []lifeOperation{
 	{"promote", 2, (*life).promote},
 	{"roll back", 4, (*life).rollBack},
 	{"delete a release", 1, (*life).deleteRelease},
+	{"recall", 2, (*life).recall},
 	{"control a job", 2, (*life).controlJob},
 	{"add rounds", 2, (*life).addRounds},
 	{"require an officer", 1, (*life).requireOfficer},

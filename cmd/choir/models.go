@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"fmt"
@@ -23,6 +24,7 @@ type modelCommand struct {
 	Push     modelPush     `cmd:"" help:"Release a model that was trained elsewhere."`
 	Promote  modelPromote  `cmd:"" help:"Give a release to all nodes that some of them got first."`
 	Rollback modelRollback `cmd:"" help:"Give nodes an earlier release's model again."`
+	Recall   modelRecall   `cmd:"" help:"Make all nodes stop serving a release and destroy it."`
 	Delete   modelDelete   `cmd:"" help:"Delete the files of a release."`
 	Describe modelDescribe `cmd:"" help:"Show an architecture's layers, parameters, operations and size."`
 }
@@ -40,9 +42,11 @@ type releaseView struct {
 	Job      string        `json:"job"`
 	Round    uint64        `json:"round"`
 	Deleted  bool          `json:"deleted,omitempty"` // the files were deleted, but not the record
-	From     uint64        `json:"from,omitempty"`    // earlier release whose model it has
-	By       string        `json:"by,omitempty"`      // operator who ordered it
-	Canary   *canaryView   `json:"canary,omitempty"`  // null: all nodes get it
+	Recalled bool          `json:"recalled,omitempty"`
+	Recall   *recallView   `json:"recall,omitempty"` // only in model show
+	From     uint64        `json:"from,omitempty"`   // earlier release whose model it has
+	By       string        `json:"by,omitempty"`     // operator who ordered it
+	Canary   *canaryView   `json:"canary,omitempty"` // null: all nodes get it
 	Variants []variantView `json:"variants"`
 	Fleet    []groupView   `json:"fleet,omitempty"` // which releases of the model the nodes serve
 }
@@ -63,7 +67,7 @@ const madeUpNote = "figures of made-up rows tell how close a variant is to float
 
 func newReleaseView(r *choirv1.Release) releaseView {
 	v := releaseView{Model: r.Model, Version: r.Version, Job: r.Job, Round: r.Round,
-		Deleted: r.Deleted, From: r.From, By: r.By,
+		Deleted: r.Deleted, Recalled: r.Recalled > 0, From: r.From, By: r.By,
 		Variants: append([]variantView{}, newVariantViews(r.Variants)...)}
 	if r.Canary != nil {
 		v.Canary = newCanaryView(r.Canary)
@@ -96,6 +100,9 @@ func (c *modelList) Run(ctx context.Context, t *cli.Terminal) error {
 
 // variants names the published variants.
 func (r *releaseView) variants() string {
+	if r.Recalled {
+		return "recalled"
+	}
 	if r.Deleted {
 		return "deleted"
 	}
@@ -151,19 +158,27 @@ func (modelShow) Help() string { return "Example: choir model show purchase -o j
 
 // Run shows a release.
 func (c *modelShow) Run(ctx context.Context, t *cli.Terminal) error {
-	_, r, err := c.ask(ctx, t, true)
+	f, r, err := c.ask(ctx, t, true)
 	if err != nil {
 		return err
 	}
 	v := newReleaseView(r)
+	if v.Recalled {
+		if v.Recall, err = findRecall(ctx, f, r.Model, r.Version, variantBlobs(r)); err != nil {
+			return err
+		}
+	}
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, v)
 	}
 	fmt.Fprintf(t.Out, "%s, release %d: round %d of job %s\n", v.Model, v.Version, v.Round, v.Job)
 	if v.From > 0 {
-		fmt.Fprintf(t.Out, "the model of release %d, brought back by %s\n", v.From, v.By)
+		fmt.Fprintf(t.Out, "the model of release %d, brought back by %s\n", v.From,
+			cmp.Or(v.By, "a recall"))
 	}
-	if v.Canary != nil {
+	if v.Recall != nil {
+		v.Recall.print(t.Out)
+	} else if v.Canary != nil {
 		if err := v.Canary.print(t, v); err != nil {
 			return err
 		}
@@ -258,6 +273,9 @@ func fetchVariant(
 		}
 	}
 	switch {
+	case r.Recalled > 0:
+		return nil, nil, cli.WithHint(fmt.Errorf("release %d of %s was recalled", r.Version, r.Model),
+			"choir model list shows which releases still have files")
 	case r.Deleted:
 		return nil, nil, cli.WithHint(fmt.Errorf("the files of release %d of %s were deleted", r.Version,
 			r.Model), "choir model list shows which releases still have files")
@@ -295,7 +313,7 @@ type modelDelete struct {
 // Help is the text of --help.
 func (modelDelete) Help() string {
 	return `Deletes the files of a release on all coordinators. The release's record and version number stay,
-and nodes that have the files keep serving them; choir model rollback replaces a release there.
+and nodes that have the files keep serving them; choir model recall takes a release from them.
 
 Example: choir model delete purchase --version 3 --yes`
 }

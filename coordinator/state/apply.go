@@ -188,7 +188,7 @@ func (t *transition) apply(c *choirv1.Command) error {
 	case *choirv1.Command_Charge:
 		return t.charge(b.Charge)
 	case *choirv1.Command_CloseRound:
-		return t.closeRound(b.CloseRound)
+		return t.endIfRecalled(b.CloseRound.GetKey().GetJob(), t.closeRound(b.CloseRound))
 	case *choirv1.Command_AbandonRound:
 		return t.abandonRound(b.AbandonRound)
 	case *choirv1.Command_PublishRelease:
@@ -216,7 +216,7 @@ func (t *transition) apply(c *choirv1.Command) error {
 	case *choirv1.Command_SignRoster:
 		return t.signRoster(b.SignRoster)
 	case *choirv1.Command_ControlJob:
-		return t.controlJob(b.ControlJob)
+		return t.endIfRecalled(b.ControlJob.GetJob(), t.controlJob(b.ControlJob))
 	case *choirv1.Command_RotateRoot:
 		return t.rotateRoot(b.RotateRoot)
 	case *choirv1.Command_RenewCoordinator:

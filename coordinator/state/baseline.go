@@ -46,6 +46,8 @@ func (s *State) whyHeld(j *Job, spec *choirv1.JobSpec, b *choirv1.Baseline) (str
 	switch {
 	case !ok || r.Version == j.Replaces:
 		return "", nil
+	case r.Recalled > 0:
+		return held(r, "was recalled"+cure), nil
 	case r.Deleted:
 		return held(r, "has no files to compare with"+cure), nil
 	case !b.Comparable:

@@ -365,6 +365,9 @@ func (t *transition) submitJob(c *choirv1.SubmitJob) error {
 	if err != nil {
 		return fmt.Errorf("job %s: %w", c.Spec.Name, err)
 	}
+	if err := t.checkStart(c.Spec, model); err != nil {
+		return err
+	}
 	t.Jobs = maps.Clone(t.Jobs)
 	t.Jobs[c.Spec.Name] = &Job{
 		Name: c.Spec.Name, Spec: spec, State: JobRunning, Keep: t.modelsToKeep(c.Spec),

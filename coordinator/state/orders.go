@@ -54,12 +54,18 @@ func (t *transition) giveOrder(c *choirv1.GiveOrder) error {
 	members := audit.Members{Root: root, NodeKey: t.NodeKey,
 		Revoked: func(certificate string) bool { return t.Revoked[certificate] },
 		Officer: func(key [32]byte) bool { return t.CountsOfficer(key[:]) }}
-	if err := o.Check(members, t.NextOrder()); err != nil {
+	recalls := o.Action == audit.OrderRecall
+	if err = o.Check(members, t.NextOrder()); err == nil && recalls {
+		err = t.checkRecall(o)
+	}
+	if err != nil {
 		return fmt.Errorf("order refused: %w", err)
 	}
 	t.date(c.TimeMs)
 	t.record(o)
-	t.Orders = t.Orders.With(o, t.Log.Size()-1, t.NodeNames())
+	if t.Orders = t.Orders.With(o, t.Log.Size()-1, t.NodeNames()); recalls {
+		return t.recall(o)
+	}
 	return nil
 }
 

@@ -103,6 +103,9 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 		w.Evaluation.forgetCounts()
 		rel.Variants = append(rel.Variants, w)
 	}
+	if o := t.RecallOf(rel.Blobs()...); o != nil {
+		return t.endRecalled(j.Name, o)
+	}
 	j.Release = rel.Version
 	if t.Speaks() >= protocol.V2 && len(j.Rounds) > 0 {
 		j.editLastRound().forgetCounts()

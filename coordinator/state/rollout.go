@@ -158,6 +158,8 @@ func (t *transition) whyNotBack(old Release) string {
 	newest, ok := t.Newest(old.Model)
 	same := ok && !newest.Deleted && newest.Variants[0].Blob == old.Variants[0].Blob
 	switch why := old.Withheld(); {
+	case old.Recalled > 0:
+		return "it was recalled"
 	case old.Deleted:
 		return "its files are deleted"
 	case why != "":
@@ -185,6 +187,9 @@ func (t *transition) promoteRelease(c *choirv1.PromoteRelease) error {
 	if !ok || r.Version != c.Version || !r.IsCanary() {
 		return fmt.Errorf("promote release %d of %s: %w: it is no canary", c.Version, c.Model, ErrState)
 	}
+	if r.Recalled > 0 {
+		return fmt.Errorf("promote release %d of %s: %w: it was recalled", c.Version, c.Model, ErrState)
+	}
 	if r.Deleted {
 		return fmt.Errorf("promote release %d of %s: %w: its files are deleted", c.Version, c.Model,
 			ErrState)
@@ -210,14 +215,19 @@ func (t *transition) addRelease(r Release) error {
 		t.record(&audit.RolledOut{Model: r.Model, Version: r.Version, Percent: r.percent(), From: r.From,
 			By: r.By})
 	}
+	t.record(r.record())
+	return nil
+}
+
+// record returns the release's record for the audit log.
+func (r Release) record() *audit.Released {
 	record := &audit.Released{Model: r.Model, Version: r.Version, Job: r.Job, Round: r.Round}
 	for _, v := range r.Variants {
 		record.Variants = append(record.Variants, audit.Variant{
 			Name: v.Name, Blob: v.Blob, Bytes: v.Bytes, Published: v.Published, Reason: v.Reason,
 		})
 	}
-	t.record(record)
-	return nil
+	return record
 }
 
 // replaceRelease replaces a release by a changed copy.

@@ -314,6 +314,8 @@ type Release struct {
 	// oldest protocol version that a node must speak to serve it; 0: V1
 	Protocol uint32 `json:",omitempty"`
 	Deleted  bool   `json:",omitempty"` // its files are deleted; the version number stays taken
+	// number of the order that recalled it, or another release of its model; it is Deleted, too
+	Recalled uint64 `json:",omitempty"`
 	// kind of the label that it predicts; empty: boolean
 	Label data.Kind `json:",omitempty"`
 	// its variants were measured on made-up rows

@@ -117,7 +117,7 @@ func (s *Server) ready(w http.ResponseWriter, _ *http.Request) {
 func (s *Server) find(name, version string) (*release, error) {
 	m, ok := s.models()[name]
 	if !ok {
-		return nil, failed(failedModel, fmt.Errorf("there is no model %q", name))
+		return nil, failed(failedModel, s.whyMissing(name))
 	}
 	return m, m.checkVersion(version)
 }

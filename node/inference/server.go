@@ -50,7 +50,8 @@ type Server struct {
 	mu      sync.Mutex // guards skipped and changes of current
 	skipped map[string]uint64
 
-	feeders sync.Map // *feeder by the name of its table
+	recalled sync.Map // by model name: the last recalled version
+	feeders  sync.Map // *feeder by the name of its table
 }
 
 // release is a released model that the server uses.

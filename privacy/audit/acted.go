@@ -68,6 +68,8 @@ func (r *Acted) Check(act Record) error {
 		if named = x.Officer; role != seal.RoleOfficer || seal.KeyFingerprint(x.Key) != r.Key {
 			return errors.New("its person is not the officer who signed it")
 		}
+	case *Order:
+		named = x.By
 	case *RolledOut:
 		named = x.By
 	}

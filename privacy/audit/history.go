@@ -61,7 +61,8 @@ type history struct {
 	masks     Masks           // least that officers require of each round
 	decided   uint64          // number of the last decision of an officer
 
-	orders Orders
+	orders   Orders
+	recalled map[[32]byte]bool // blobs; nil before the first recall
 }
 
 // replay checks that the records tell a history that the rules allow. Errors name the record. The
@@ -101,6 +102,9 @@ func (h *history) apply(r Record) error {
 			a.Version, a.Model, r.Kind())
 	}
 	if err := h.checkPerson(r); err != nil {
+		return err
+	}
+	if err := h.checkNotRecalled(r); err != nil {
 		return err
 	}
 	if err := kinds[r.Kind()].apply(h, r); err != nil {

@@ -32,9 +32,11 @@ type Order struct {
 	Action  string
 	Reason  string
 
-	// recall: the release, and the blob of each variant. A release that a restore has lost has none
+	// recall: the release, its job and the blob of each variant; without the last two if a restore has
+	// lost the release
 	Model   string
 	Version uint64
+	Job     string
 	Blobs   [][32]byte
 
 	Nodes  []string // erase: sorted
@@ -61,6 +63,7 @@ func (r *Order) statement(v visitor) {
 	v.str(&r.Reason)
 	v.str(&r.Model)
 	v.uint(&r.Version)
+	v.str(&r.Job)
 	list(v, &r.Blobs, v.digest)
 	list(v, &r.Nodes, v.str)
 	v.digest(&r.Secret)
@@ -112,7 +115,7 @@ func (r *Order) Verify(roots seal.Lineage) (seal.Identity, error) {
 }
 
 func (r *Order) checkForm() error {
-	recalls := r.Model != "" || r.Version > 0 || len(r.Blobs) > 0
+	recalls := r.Model != "" || r.Version > 0 || r.Job != "" || len(r.Blobs) > 0
 	erases := len(r.Nodes) > 0 || r.Secret != [32]byte{}
 	texts := r.Reason + " " + r.Model
 	switch {
@@ -179,7 +182,11 @@ func (h *history) members() Members {
 }
 
 func (h *history) order(r *Order) error {
-	if err := r.Check(h.members(), h.orders.Next(h.restored)); err != nil {
+	err := r.Check(h.members(), h.orders.Next(h.restored))
+	if err == nil && r.Action == OrderRecall {
+		err = h.recall(r)
+	}
+	if err != nil {
 		return fmt.Errorf("order %d: %w", r.Number, err)
 	}
 	h.orders = h.orders.With(r, uint64(len(h.before)), slices.Sorted(maps.Keys(h.nodes)))

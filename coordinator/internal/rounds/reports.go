@@ -31,7 +31,7 @@ func cleanReport(r *choirv1.NodeReport) *choirv1.NodeReport {
 	for _, m := range r.Models[:min(len(r.Models), maxModels)] {
 		out.Models = append(out.Models, &choirv1.ModelReport{Model: printable(m.Model),
 			Version: m.Version, VerifiedOnly: m.VerifiedOnly, Offered: m.Offered,
-			Reason: printable(m.Reason)})
+			Reason: printable(m.Reason), Recalled: m.Recalled[max(0, len(m.Recalled)-maxModels):]})
 	}
 	for _, name := range r.OnlyModels[:min(len(r.OnlyModels), maxModels)] {
 		out.OnlyModels = append(out.OnlyModels, printable(name))

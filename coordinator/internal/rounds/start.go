@@ -10,6 +10,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/blob"
 	"choir.example/internal/leaf/setting"
 	"choir.example/internal/seam/family"
 	"choir.example/internal/seam/parts"
@@ -51,6 +52,9 @@ func (rs *Rounds) StartFromFile(ctx context.Context, spec *choirv1.JobSpec, file
 		return errors.New("a job that starts from a file names no other model in its specification")
 	}
 	m, err := model.DecodeAny(file)
+	if err == nil {
+		err = checkNotRecalled(rs.Replica.State(), *m)
+	}
 	if err == nil && m.Schema == nil {
 		return rs.startExternal(ctx, spec, m)
 	}
@@ -72,6 +76,27 @@ func (rs *Rounds) StartFromFile(ctx context.Context, spec *choirv1.JobSpec, file
 		}
 	}
 	return rs.startFrom(ctx, spec, m, "the model file", "")
+}
+
+// checkNotRecalled refuses a recalled model, also under another name.
+func checkNotRecalled(s *state.State, m model.Model) error {
+	tried := map[string]bool{}
+	for _, o := range s.Orders {
+		if len(o.Order.Blobs) == 0 || tried[o.Order.Model] {
+			continue
+		}
+		if tried[o.Order.Model] = true; m.Name != "" {
+			m.Name = o.Order.Model
+		}
+		file, err := m.Encode()
+		if err != nil {
+			return err
+		}
+		if o := s.RecallOf(blob.ID(file)); o != nil {
+			return fmt.Errorf("%s, which has this model", state.WhyRecalled(o))
+		}
+	}
+	return nil
 }
 
 // startExternal stores the tensors that an external model starts from. It has no statistics yet.
@@ -136,6 +161,8 @@ func startRelease(s *state.State, ref *choirv1.ReleaseRef) (state.Release, error
 		return rel, fmt.Errorf("model %q has no release", ref.Model)
 	case !ok:
 		return rel, fmt.Errorf("model %q has no release %d", ref.Model, ref.Version)
+	case rel.Recalled > 0:
+		return rel, fmt.Errorf("release %d of %s was recalled", rel.Version, rel.Model)
 	case rel.Deleted:
 		return rel, fmt.Errorf("the files of release %d of %s are deleted", rel.Version, rel.Model)
 	case !rel.Variants[0].Published:

@@ -1755,9 +1755,11 @@ type ModelReport struct {
 	Version uint64                 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"` // 0: none
 	// the node's rows are protected: version is the newest release that it verified, and it may have
 	// kept an older one that does better on them
-	VerifiedOnly  bool   `protobuf:"varint,3,opt,name=verified_only,json=verifiedOnly,proto3" json:"verified_only,omitempty"`
-	Offered       uint64 `protobuf:"varint,4,opt,name=offered,proto3" json:"offered,omitempty"` // a newer release that it does not serve; 0: none
-	Reason        string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`    // why not, as in Decline; empty while it downloads that release
+	VerifiedOnly bool   `protobuf:"varint,3,opt,name=verified_only,json=verifiedOnly,proto3" json:"verified_only,omitempty"`
+	Offered      uint64 `protobuf:"varint,4,opt,name=offered,proto3" json:"offered,omitempty"` // a newer release that it does not serve; 0: none
+	Reason       string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`    // why not, as in Decline; empty while it downloads that release
+	// releases that it knows as recalled from before the last restore; coordinators read the last 64
+	Recalled      []uint64 `protobuf:"varint,55,rep,packed,name=recalled,proto3" json:"recalled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1825,6 +1827,13 @@ func (x *ModelReport) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *ModelReport) GetRecalled() []uint64 {
+	if x != nil {
+		return x.Recalled
+	}
+	return nil
 }
 
 // Serving says how a release does on a node. The numbers are sums since the node heard of the canary.
@@ -14899,13 +14908,14 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x06models\x18\x03 \x03(\v2\x15.choir.v1.ModelReportR\x06models\x12\x18\n" +
 	"\atrouble\x18\x04 \x01(\tR\atrouble\x12\x1f\n" +
 	"\vonly_models\x18\x05 \x03(\tR\n" +
-	"onlyModels\"\x94\x01\n" +
+	"onlyModels\"\xb0\x01\n" +
 	"\vModelReport\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12#\n" +
 	"\rverified_only\x18\x03 \x01(\bR\fverifiedOnly\x12\x18\n" +
 	"\aoffered\x18\x04 \x01(\x04R\aoffered\x12\x16\n" +
-	"\x06reason\x18\x05 \x01(\tR\x06reason\"\xe9\x01\n" +
+	"\x06reason\x18\x05 \x01(\tR\x06reason\x12\x1a\n" +
+	"\brecalled\x187 \x03(\x04R\brecalled\"\xe9\x01\n" +
 	"\aServing\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x16\n" +
 	"\x06canary\x18\x02 \x01(\x04R\x06canary\x12\x18\n" +

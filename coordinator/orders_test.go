@@ -1,0 +1,126 @@
+package coordinator
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"choir.example/coordinator/state"
+	"choir.example/internal/leaf/protocol"
+	"choir.example/privacy/audit"
+	"choir.example/privacy/seal"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+func recallOf(rel state.Release, by *seal.Credential, at time.Time) *audit.Order {
+	o := &audit.Order{Cluster: "test", Number: 1, Action: audit.OrderRecall, Reason: "why",
+		Model: rel.Model, Version: rel.Version, Job: rel.Job, Blobs: rel.Blobs(), By: "ada",
+		TimeMS: at.UnixMilli()}
+	o.Sign(by)
+	return o
+}
+
+func (f *testFederation) give(o *audit.Order, by *seal.Credential) error {
+	_, err := choirv1.NewOrdersClient(f.connect("c1", by)).Give(f.ctx(),
+		&choirv1.GiveOrderRequest{Record: audit.Encode(o)})
+	return err
+}
+
+func (f *testFederation) checkBundle() {
+	f.t.Helper()
+	if r := audit.Verify(f.bundle(), f.root.Fingerprint(), time.Now()); !r.OK {
+		f.t.Errorf("%+v", r.Checks)
+	}
+}
+
+// Every coordinator proves an order. Confirmations enter the log in batches, and a coordinator that
+// proposes commands of its own gets neither an order nor a confirmation past the others.
+func TestOrdersWithALyingCoordinator(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := startInMemory(t, 3)
+		f.wait("c1", "protocol 3", func(s *state.State) bool { return s.Speaks() >= protocol.V3 })
+		rel, nodes, liar := f.released(), f.enrol("b", "c", "d", "e", "f", "g"), f.member("c2")
+		ada, gone := f.certify(seal.RoleOperator, "ada"), f.certify(seal.RoleOperator, "ada")
+		if _, err := f.operators().RevokePerson(f.ctx(),
+			&choirv1.RevokePersonRequest{Fingerprint: seal.Fingerprint(gone.Chain[0])}); err != nil {
+			t.Fatal(err)
+		}
+		for want, o := range map[string]*audit.Order{
+			"was revoked":              recallOf(rel, gone, time.Now()),
+			"its certificate is of c2": recallOf(rel, liar.certificates.Load().credential, time.Now()),
+			"over an hour":             recallOf(rel, ada, time.Now().Add(2*time.Hour)),
+		} {
+			err := liar.proposer.Commit(f.asOperator(), &choirv1.Command{Body: &choirv1.Command_GiveOrder{
+				GiveOrder: &choirv1.GiveOrder{Record: audit.Encode(o), TimeMs: time.Now().UnixMilli()}}}, nil)
+			if err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("%v, want %q", err, want)
+			}
+		}
+		o := recallOf(rel, ada, time.Now())
+		if err := f.give(o, ada); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Second)
+		before := liar.replica.State().Log.Size()
+		for i, n := range nodes {
+			c := audit.Confirmation{Node: n.name, Order: 1, Outcome: audit.OutcomeDone, TimeMS: 1}
+			c.Sign(o.Digest(), n.cred.Key)
+			reply, err := choirv1.NewOrdersClient(f.connect(f.voters[i%3].Name, n.cred)).Sync(f.ctx(),
+				&choirv1.SyncOrdersRequest{Confirmations: [][]byte{c.Encode(), c.Encode()}})
+			if p, _ := audit.DecodeProof(append(reply.GetOrders(), nil)[0].GetProof()); err != nil ||
+				len(p.Head.Signatures) < 2 {
+				t.Errorf("%v, %v", reply, err)
+			}
+		}
+		forged := audit.Confirmation{Node: "a", Order: 1, Outcome: audit.OutcomeDone, TimeMS: 1}
+		forged.Sign(o.Digest(), nodes[0].cred.Key)
+		liar.confirmations.put([]audit.Confirmation{forged})
+		time.Sleep(10 * time.Second)
+		for _, v := range f.voters {
+			c := f.member(v.Name)
+			s := c.replica.State()
+			if got := fmt.Sprint(s.Orders[0].Outstanding()); got != "[a]" || s.Log.Size() > before+3 ||
+				c.blobs.Has(rel.Variants[0].Blob) {
+				t.Errorf("%s: outstanding %s after %d records, or it has the model", v.Name, got,
+					s.Log.Size()-before)
+			}
+		}
+		snapshot, _ := liar.replica.State().Encode()
+		if s, err := state.Decode(snapshot); err != nil || s.Orders[0].Order.Digest() != o.Digest() {
+			t.Errorf("a snapshot loses the order: %v", err)
+		}
+		f.checkBundle()
+	})
+}
+
+// A job that arrives at a recalled model again ends there.
+func TestRecalledModelIsNotTrainedAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := startInMemory(t, 1)
+		f.wait("c1", "protocol 3", func(s *state.State) bool { return s.Speaks() >= protocol.V3 })
+		node, ada := f.enrol("a")[0], f.certify(seal.RoleOperator, "ada")
+		train := func(name string, rounds int) *state.State {
+			spec := testJob(t, 1)
+			spec.Name = name
+			f.submit(spec)
+			for range rounds {
+				task := node.poll("c1")
+				p := node.payload(task, 1000)
+				for i := range p.Evaluations {
+					p.Evaluations[i] = graded(true)
+				}
+				node.deliver("c1", task, p)
+			}
+			return f.wait("c1", "its end", func(s *state.State) bool { return s.Jobs[name].Ended() })
+		}
+		if err := f.give(recallOf(train("job", 3).Releases["toy"][0], ada, time.Now()), ada); err != nil {
+			t.Fatal(err)
+		}
+		if s := train("twin", 2); !strings.Contains(s.Jobs["twin"].Reason, "ada recalled release 1") {
+			t.Errorf("%+v", s.Jobs["twin"])
+		}
+		f.checkBundle()
+	})
+}

@@ -1,0 +1,45 @@
+package inference
+
+import (
+	"encoding/hex"
+	"fmt"
+	"maps"
+
+	"choir.example/privacy/audit"
+)
+
+// Recall stops serving the release that a verified order recalls, and reports whether it was in
+// use. Until a model has another release, its requests fail with the reason.
+func (s *Server) Recall(o *audit.Order) (wasInUse bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.recalled.Store(o.Model, o.Version)
+	m := s.models()[o.Model]
+	if m == nil {
+		return false
+	}
+	id, _ := hex.DecodeString(m.digest) // Swap has encoded it
+	if !o.Recalls(o.Model, m.version, [32]byte(id)) {
+		return false
+	}
+	next := maps.Clone(s.models())
+	delete(next, o.Model)
+	s.current.Store(&next)
+	return true
+}
+
+// Unskip undoes Skip.
+func (s *Server) Unskip(name string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.skipped, name)
+}
+
+// whyMissing says why the server has no release of a model.
+func (s *Server) whyMissing(name string) error {
+	if version, ok := s.recalled.Load(name); ok {
+		return fmt.Errorf("there is no model %q: release %d was recalled, and this node has no other; "+
+			"ask the federation's operator for a new release", name, version)
+	}
+	return fmt.Errorf("there is no model %q", name)
+}

@@ -1,0 +1,228 @@
+package node
+
+import (
+	"context"
+	"encoding/hex"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"choir.example/node/internal/nodetest"
+	"choir.example/privacy/audit"
+	"choir.example/privacy/seal"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// orderDesk is a coordinator that hands out the proof of one order, and keeps confirmations.
+type orderDesk struct {
+	choirv1.UnimplementedOrdersServer
+
+	mu        sync.Mutex // guards the fields below
+	proof     []byte     // nil: it holds the order back
+	calls     int
+	confirmed []audit.Confirmation
+}
+
+var oneOrder = &choirv1.OrderNews{Count: 1, Last: 1, Unanswered: []uint64{1}}
+
+func (d *orderDesk) Sync(
+	_ context.Context, req *choirv1.SyncOrdersRequest,
+) (*choirv1.SyncOrdersReply, error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.calls++
+	for _, b := range req.Confirmations {
+		c, _ := audit.DecodeConfirmation(b)
+		d.confirmed = append(d.confirmed, c)
+	}
+	reply := &choirv1.SyncOrdersReply{News: oneOrder}
+	if d.proof != nil && len(req.Known) == 0 {
+		reply.Orders = []*choirv1.ProvenOrder{{Proof: d.proof}}
+	}
+	return reply, nil
+}
+
+func (d *orderDesk) seen() (calls int, confirmed []audit.Confirmation) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.calls, slices.Clone(d.confirmed)
+}
+
+// recallScene is a node that serves release 1 of toy, and its three coordinators.
+type recallScene struct {
+	*testFederation
+	*publisher
+	n     *Node
+	rel   *audit.Released
+	desks map[string]*orderDesk
+}
+
+func newRecallScene(t *testing.T) *recallScene {
+	s := &recallScene{testFederation: newTestFederation(t, "test"), publisher: newPublisher(),
+		desks: map[string]*orderDesk{}}
+	for _, name := range []string{"c1", "c2", "c3"} {
+		one := s.service()
+		s.desks[name] = &orderDesk{}
+		one.orders = s.desks[name]
+		s.coordinators[name] = s.coordinator(name, one)
+	}
+	s.rel = s.add(t, nodetest.Model(t, "toy", 1), 1)
+	s.n = s.follower(s.publisher, t.TempDir(), "c1", "c2", "c3")
+	if err := s.n.install(t.Context(), ref("toy", 1), s.blobs[string(s.rel.Variants[0].Blob[:])], "float32",
+		false); err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+func (s *recallScene) recallBy(name string, who *seal.Credential) *audit.Order {
+	o := &audit.Order{Cluster: "test", Number: 1, Action: audit.OrderRecall, Reason: "why", Model: "toy",
+		Version: 1, Job: s.rel.Job, Blobs: s.rel.Blobs(), By: name, TimeMS: time.Now().UnixMilli()}
+	o.Sign(who)
+	return o
+}
+
+func (s *recallScene) recall() *audit.Order {
+	return s.recallBy("olga", s.certify(seal.RoleOfficer, "olga"))
+}
+
+// hearFor lets the node follow orders for a while, with polls that tell of one.
+func (s *recallScene) hearFor(d time.Duration) {
+	defer s.n.startFollowing(s.t.Context())()
+	defer s.n.followOrders(s.t.Context())()
+	for range d / (30 * time.Second) {
+		s.n.orders.Hear(oneOrder)
+		time.Sleep(30 * time.Second)
+	}
+}
+
+// O1: neither a coordinator nor a majority of them can make an order.
+func TestForgedOrdersAreRefused(t *testing.T) {
+	for name, lie := range map[string]func(s *recallScene) audit.Proof{
+		"one coordinator signed the head": func(s *recallScene) audit.Proof { return s.prove(s.recall(), "c1") },
+		"it is not in the log": func(s *recallScene) audit.Proof {
+			p := s.prove(s.rel)
+			p.Record = audit.Encode(s.recall())
+			return p
+		},
+		"genuine":        func(s *recallScene) audit.Proof { return s.prove(s.recall()) },
+		"another record": func(s *recallScene) audit.Proof { return s.prove(s.rel) },
+		"by a coordinator": func(s *recallScene) audit.Proof {
+			return s.prove(s.recallBy("c1", s.coordinators["c1"]))
+		},
+		"by an auditor": func(s *recallScene) audit.Proof {
+			return s.prove(s.recallBy("al", s.certify(seal.RoleAuditor, "al")))
+		},
+		"by an officer whom only polls name": func(s *recallScene) audit.Proof {
+			foreign := newTestFederation(s.t, "test").certify(seal.RoleOfficer, "olga")
+			print := seal.KeyFingerprint(public(foreign.Key))
+			s.n.updateOfficers([][]byte{print[:]})
+			return s.prove(s.recallBy("olga", foreign))
+		},
+		"changed after signing": func(s *recallScene) audit.Proof {
+			o := s.recall()
+			o.Reason = "other"
+			return s.prove(o)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newRecallScene(t)
+				s.desks["c1"].proof = lie(s).Encode()
+				s.hearFor(5 * time.Minute)
+				calls, confirmed := s.desks["c1"].seen()
+				if obeyed := len(s.n.server.InUse()) == 0; calls == 0 || calls > 12 ||
+					obeyed != (name == "genuine") || obeyed != (confirmed != nil) {
+					t.Errorf("%d calls, confirmations %v", calls, confirmed)
+				}
+			})
+		})
+	}
+}
+
+// A coordinator that holds an order back, or drops the confirmation, is passed by. Nothing brings
+// the model back: neither its old file, nor a release with another number.
+func TestRecallPassesALiarAndLasts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newRecallScene(t)
+		n, o := s.n, s.recall()
+		again, next := s.add(t, nodetest.Model(t, "toy", 1), 2), s.add(t, nodetest.Model(t, "toy", 2), 3)
+		s.history = []audit.Record{o, again, next}
+		s.desks["c2"].proof = s.prove(o).Encode()
+		saved, _ := os.ReadFile(n.releasePath("toy"))
+		name := hex.EncodeToString(o.Blobs[0][:])
+		copies := []string{"release-746f79.int8.choir", "release-746f79.choir.new",
+			"transfers/release-746f79/" + name, "transfers/task/" + name,
+			"kept/" + jobFile("other") + "/candidates/" + name, "kept/" + jobFile("job") + "/training/aa",
+			"carry/" + personalFile("job")}
+		others := []string{"kept/" + jobFile("other") + "/training/aa", "carry/" + personalFile("other")}
+		write := func(names ...string) {
+			for _, name := range names {
+				path := filepath.Join(n.cfg.Dir, name)
+				if _ = os.MkdirAll(filepath.Dir(path), 0o700); os.WriteFile(path, saved, 0o600) != nil {
+					t.Fatal(path)
+				}
+			}
+		}
+		write(slices.Concat(copies, others)...)
+		s.hearFor(time.Minute)
+		for _, name := range slices.Concat(copies, others, []string{"release-746f79.choir"}) {
+			if _, err := os.Stat(filepath.Join(n.cfg.Dir, name)); (err == nil) != slices.Contains(others, name) {
+				t.Errorf("%s: %v", name, err)
+			}
+		}
+		told, orders := 0, audit.Orders{}.With(o, 0, []string{"node-01"})
+		for _, d := range s.desks {
+			_, confirmed := d.seen()
+			fresh, _ := orders.Sift(confirmed, func(string) []byte { return n.id.public() })
+			told += len(fresh)
+		}
+		if len(n.server.InUse()) > 0 || told < 2 {
+			t.Errorf("serves %v; %d coordinators have its confirmation", n.server.InUse(), told)
+		}
+
+		_ = n.Close()
+		write("release-746f79.choir")
+		n = s.follower(s.publisher, n.cfg.Dir, "c1")
+		n.finishRecalls()
+		n.loadReleases()
+		if s.releases["toy"] = again; !n.follow(t.Context(), ref("toy", 2)) {
+			t.Errorf("release 2 is not refused for good: %s", s.log)
+		}
+		if _, err := os.Stat(n.releasePath("toy")); err == nil || len(n.server.InUse()) > 0 {
+			t.Errorf("serves %v; its file: %v", n.server.InUse(), err)
+		}
+		s.releases["toy"] = next
+		n.follow(t.Context(), ref("toy", 3))
+		serves(t, n, nodetest.Model(t, "toy", 2), 3)
+	})
+}
+
+// A recall does not wait for the download of another release.
+func TestRecallInterruptsADownload(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newRecallScene(t)
+		slow := s.service()
+		s.history = []audit.Record{s.recall(), s.add(t, nodetest.Model(t, "toy", 2), 2)}
+		slow.orders = &orderDesk{proof: s.prove(s.history[0]).Encode()}
+		slow.blob = func(_ *choirv1.BlobRequest, stream choirv1.Nodes_GetBlobServer) error {
+			<-stream.Context().Done()
+			return stream.Context().Err()
+		}
+		s.serve("slow", s.coordinators["c1"], s.root, slow)
+		s.n.client.setAddresses([]*choirv1.UploadAddress{{Address: "slow"}})
+		defer s.n.startFollowing(t.Context())()
+		defer s.n.followOrders(t.Context())()
+		s.n.offers.take(nil, &choirv1.PollReply{Releases: []*choirv1.ReleaseRef{ref("toy", 2)}}, 1)
+		synctest.Wait()
+		s.n.orders.Hear(oneOrder)
+		synctest.Wait()
+		if _, confirmed := slow.orders.(*orderDesk).seen(); len(confirmed) != 1 || len(s.n.server.InUse()) > 0 {
+			t.Errorf("confirmed %v, serves %v", confirmed, s.n.server.InUse())
+		}
+	})
+}
