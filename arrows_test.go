@@ -171,6 +171,7 @@ var arrows = map[string][]string{
 		"cmd/choir/internal/modelfile", "cmd/choir/internal/rowsfile", "simulate/dataset"},
 	"cmd/choir/internal/client": {"internal", "privacy", "proto", "cmd/choir/internal/cli",
 		"cmd/choir/internal/clock", "cmd/choir/internal/yamlfile"},
+	"cmd/choir/internal/longlog":     {"internal", "fedavg", "privacy"},
 	"cmd/choir/internal/trace":       {"internal", "privacy"},
 	"cmd/choir/internal/auditreport": {"internal", "fedavg", "privacy"},
 	"cmd/choir/internal/console": {"internal", "cmd/choir/internal/cli",

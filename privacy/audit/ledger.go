@@ -206,9 +206,7 @@ func (l Ledger) After(r Record) Ledger {
 	var job string
 	switch r := r.(type) {
 	case *JobTerms:
-		if r.Protects() {
-			l.Accounts = maps.Clone(l.Accounts)
-		}
+		l.Accounts = maps.Clone(l.Accounts)
 	case *RoundOpened:
 		job = r.Job
 	case *WrittenOff:
