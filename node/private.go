@@ -167,7 +167,8 @@ func (w *trainer) privateRows(t *choirv1.Task, s *parsedJob) (*examples.Private,
 		w.checkImports(t.Job, s.Schema)); err != nil {
 		return nil, err
 	}
-	rows, err := w.rows.Private(s.Privacy, protect.Window(s.Privacy, dp.Day(t.Day)))
+	days := protect.Window(s.Privacy, dp.Day(t.Day))
+	rows, err := w.rows.Private(s.Privacy, protect.PlacesIn(days))
 	return rows, unusable(err)
 }
 

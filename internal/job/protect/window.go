@@ -3,6 +3,7 @@ package protect
 import (
 	"fmt"
 	"math"
+	"time"
 
 	"choir.example/fedavg"
 	"choir.example/internal/seam/mechanism"
@@ -15,6 +16,22 @@ func Window(p fedavg.Privacy, day dp.Day) dp.Window {
 		return dp.Window{}
 	}
 	return dp.Window{From: day + 1 - dp.Day(p.Window), To: day + 1}
+}
+
+// Places returns the place of a time's day in a window, from 0, or -1 outside it.
+type Places func(time.Time) int
+
+// PlacesIn returns the places in a window, or nil if it has all days.
+func PlacesIn(w dp.Window) Places {
+	if w.All() {
+		return nil
+	}
+	return func(t time.Time) int {
+		if day := dp.DayOf(t); w.Holds(day) {
+			return int(day - w.From)
+		}
+		return -1
+	}
 }
 
 // Count noises the number of units in the window of a round.

@@ -5,9 +5,9 @@ import (
 	"math"
 	"time"
 
+	"choir.example/internal/job/protect"
 	"choir.example/model/data"
 	"choir.example/node/store"
-	"choir.example/privacy/dp"
 )
 
 // ErrNoKey says that a table cannot serve a job with a window.
@@ -16,7 +16,7 @@ var ErrNoKey = errors.New("a job with a window needs a key, or a row that is exp
 
 // days chooses the rows whose keys first reached the node within a window.
 type days struct {
-	window  dp.Window
+	place   protect.Places
 	keys    *data.Keys
 	user    int  // place of the user in a job's row; -1 if each row is a unit
 	counted bool // whether the counts of blocks are known
@@ -24,8 +24,8 @@ type days struct {
 
 // rowsIn returns the rows of a private job within a window. Rows from before the table had its key
 // are left out: a refusal would tell of them.
-func (r *Reader) rowsIn(window dp.Window, user string) (*rows, error) {
-	d := &days{window: window, keys: data.NewKeys(r.snapshot.Schema()), user: -1}
+func (r *Reader) rowsIn(place protect.Places, user string) (*rows, error) {
+	d := &days{place: place, keys: data.NewKeys(r.snapshot.Schema()), user: -1}
 	if d.keys == nil {
 		return nil, ErrNoKey
 	}
@@ -43,11 +43,9 @@ func (r *Reader) rowsIn(window dp.Window, user string) (*rows, error) {
 	return s, nil
 }
 
-func dayOf(m *store.Meta) dp.Day { return dp.DayOf(time.Unix(m.FirstSeen, 0)) }
-
 // hold reports whether a row of the table is in the window.
 func (d *days) hold(row data.Row, m *store.Meta) bool {
-	if !d.window.Holds(dayOf(m)) {
+	if d.place(time.Unix(m.FirstSeen, 0)) < 0 {
 		return false
 	}
 	_, keyed := d.keys.Of(row)
@@ -62,6 +60,6 @@ func (d *days) hold(row data.Row, m *store.Meta) bool {
 // pairs meet. Models do not read the column.
 func (d *days) split(row data.Row, m *store.Meta) {
 	if d.user >= 0 {
-		row[d.user] = math.Ldexp(0x1.8p52+row[d.user], int(dayOf(m)-d.window.From))
+		row[d.user] = math.Ldexp(0x1.8p52+row[d.user], d.place(time.Unix(m.FirstSeen, 0)))
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"choir.example/fedavg"
+	"choir.example/internal/job/protect"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
@@ -40,7 +41,8 @@ func unitsOf(t *testing.T, leftOut int, room int64) (units []string) {
 	check(t, err)
 	defer r.Close()
 	today := dp.DayOf(time.Now())
-	p, err := r.Private(fedavg.Privacy{User: "user"}, dp.Window{From: today - 2, To: today + 1})
+	p, err := r.Private(fedavg.Privacy{User: "user"},
+		protect.PlacesIn(dp.Window{From: today - 2, To: today + 1}))
 	check(t, err)
 	check(t, eachUsers(p.users(1), func(rows []data.Row) {
 		for _, unit := range p.schema.Users(rows, "user") {

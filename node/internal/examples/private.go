@@ -5,7 +5,6 @@ import (
 	"choir.example/internal/job/protect"
 	"choir.example/internal/seam/family"
 	"choir.example/model/data"
-	"choir.example/privacy/dp"
 )
 
 // Private has the rows of a private job. Their number and size decide only how they are read, and
@@ -28,12 +27,12 @@ func (r *Reader) MostOfUser() int {
 
 // Private returns the rows of a private job that are of some days. The error wraps store.ErrDealt
 // if an import does not suit it, or is ErrNoKey.
-func (r *Reader) Private(p fedavg.Privacy, days dp.Window) (_ *Private, err error) {
+func (r *Reader) Private(p fedavg.Privacy, days protect.Places) (_ *Private, err error) {
 	if err := r.snapshot.CheckUndealt(); err != nil {
 		return nil, err
 	}
 	var s *rows
-	if days.All() {
+	if days == nil {
 		s, err = r.rowsOf("", allRows)
 	} else {
 		s, err = r.rowsIn(days, p.User)

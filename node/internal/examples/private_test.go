@@ -11,7 +11,6 @@ import (
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/node/store"
-	"choir.example/privacy/dp"
 )
 
 var chance = protect.Seeded(1, "node")
@@ -29,7 +28,7 @@ func privateLesson(t *testing.T, table *store.Store, user string) (*lesson, prot
 }
 
 func (l *lesson) privateWork(room int64, e protect.Entry) (*Private, fedavg.Work) {
-	rows, err := l.reader(poolOf(room)).Private(l.Privacy, dp.Window{})
+	rows, err := l.reader(poolOf(room)).Private(l.Privacy, nil)
 	check(l.t, err)
 	w := fedavg.Work{Global: l.params, Round: 1}
 	check(l.t, rows.Train(e, l.stats, &w, chance))
@@ -114,7 +113,7 @@ func TestLargeUserIsCutSilently(t *testing.T) {
 	r, err := poolOf(20_000).Round(table, table.Schema())
 	check(t, err)
 	defer r.Close()
-	rows, err := r.Private(p, dp.Window{})
+	rows, err := r.Private(p, nil)
 	check(t, err)
 	got, want := map[float64]int{}, map[float64]int{}
 	check(t, eachUsers(rows.users(1), func(rows []data.Row) {
