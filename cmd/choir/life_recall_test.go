@@ -109,8 +109,6 @@ func (l *life) allServe(version uint64) {
 	}
 }
 
-func (l *life) switchOff(s *lifeShop) { s.stop(); s.node = nil }
-
 func TestRecallReachesEveryNode(t *testing.T) {
 	recallStory(t, func(l *life) {
 		l.trainJob("first", 1, "")
