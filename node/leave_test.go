@@ -9,7 +9,6 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"choir.example/node/internal/leaving"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/store"
 	"choir.example/privacy/audit"
@@ -85,7 +84,7 @@ func TestALyingCoordinatorGivesNoReceipt(t *testing.T) {
 	})
 }
 
-func TestKeptRowsKeepTheirSpending(t *testing.T) {
+func TestSpentRowsAreKeptOnlyByABackup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, dir := newTestFederation(t, "test"), t.TempDir()
 		n := p.node(dir, nil, "nowhere")
@@ -96,22 +95,10 @@ func TestKeptRowsKeepTheirSpending(t *testing.T) {
 		if err := n.trainer.ledger.pay(c, "job", account{}); err != nil {
 			t.Fatal(err)
 		}
-		before := n.trainer.ledger.spent(Policy{})
-		if err := errors.Join(n.Leave(t.Context(), Leaving{KeepRows: true, Force: true}),
-			n.Close()); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := FinishLeaving(t.Context(), dir); err != nil {
-			t.Fatal(err)
-		}
-		if leaving.Return(dir, "node-01") == nil || leaving.Return(dir, "node-02") != nil {
-			t.Fatal("want a return only under another name")
-		}
-		next := p.node(dir, nil, "nowhere")
-		storetest.WantCount(t, next.Store(), store.Train, 2)
-		if after := next.trainer.ledger.spent(Policy{}); next.id.key.Equal(n.id.key) ||
-			before.Epsilon < 1 || after.Epsilon != before.Epsilon {
-			t.Errorf("the rows had spent %+v, and now %+v", before, after)
+		err := n.Leave(t.Context(), Leaving{KeepRows: true, Force: true})
+		if left, _ := HasLeft(dir); left != nil || err == nil ||
+			!strings.Contains(err.Error(), "choir data backup") {
+			t.Errorf("it leaves with its rows: %v", err)
 		}
 	})
 }

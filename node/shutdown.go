@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"os"
 	"slices"
 	"time"
 
@@ -63,7 +64,7 @@ func (c *client) lastPoll(ctx context.Context, address string, req *choirv1.Poll
 
 // Leaving says how a node leaves its federation.
 type Leaving struct {
-	KeepRows bool `json:"keep_rows"` // with their keys, and with what they have spent
+	KeepRows bool `json:"keep_rows"` // with their keys; not if they have spent privacy budget
 	Force    bool `json:"force"`     // leave even if the coordinators do not prove that they know
 }
 
@@ -73,6 +74,11 @@ type Left = leaving.Note
 // Leave withdraws the node for good, whether it runs or not. Run then returns, and the node does
 // not start again. Close it and call FinishLeaving. After an error, Leave may be repeated.
 func (n *Node) Leave(ctx context.Context, how Leaving) error {
+	// Only a succession carries the officer's cap to another name, and that needs a backup.
+	if _, err := os.Lstat(n.trainer.ledger.path); how.KeepRows && err == nil {
+		return errors.New("these rows have spent privacy budget, which must stay with them; keep " +
+			"them by choir data backup, and then leave without --keep-rows")
+	}
 	quit := n.quit.Load()
 	if quit == nil { // the coordinators may have changed since it ran
 		n.search(ctx, n.client.addressesInOrder())

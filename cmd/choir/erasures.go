@@ -39,7 +39,7 @@ privacy erasures lists who is outstanding.
 
 Erasure changes no trained model; choir model recall and retraining do. See docs/retention.md.
 
-Example: choir privacy erase --owner-file id.txt --nodes n1,n2 --reason "ticket 88" --context olga`
+Example: choir privacy erase --owner-file id.txt --nodes n1,n2 --reason ticket-88 --context olga`
 }
 
 // Run orders an erasure.

@@ -21,7 +21,7 @@ type nodeLeave struct {
 	nodeFlag
 	cli.OutputFlag
 	Receipt  string `help:"Where to write the receipt. Default: NAME.receipt." placeholder:"FILE" type:"path"`
-	KeepRows bool   `help:"Keep the rows, with their keys and the record of what they have spent."`
+	KeepRows bool   `help:"Keep the rows, with their keys. Rows of private jobs need choir data backup instead."`
 	Force    bool   `help:"Leave even if no coordinator gives a receipt."`
 	Yes      bool   `help:"Leave. Without it the command only says what would happen."`
 }
@@ -80,7 +80,7 @@ func (c *nodeLeave) report(t *cli.Terminal, left *node.Left) error {
 	all := map[string]any{"node": left.Node, "kept_rows": left.KeepRows, "receipt": nil}
 	text := "its rows, models and keys are destroyed"
 	if left.KeepRows {
-		text = "its identity and models are destroyed; its rows stay, with what they have spent"
+		text = "its identity and models are destroyed; its rows stay"
 	}
 	if r, err := audit.DecodeWithdrawalReceipt(left.Receipt); err != nil {
 		text += "\nthere is no receipt, and the coordinators may not know: ask an operator for " +
