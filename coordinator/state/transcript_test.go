@@ -105,7 +105,7 @@ func (tr transcript) from(
 		switch word {
 		case ">":
 			e.index++
-			if e.data, err = command(e.privacy(e.restored(e.signed(rest)))); err == nil {
+			if e.data, err = command(e.privacy(e.restored(e.signed(e.ordered(rest))))); err == nil {
 				below = f(stage, e.entry)
 				e.before, _ = state.Apply(e.before, e.index, e.term, e.data) // f tells of refusals
 			}

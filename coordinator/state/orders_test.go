@@ -1,0 +1,39 @@
+package state_test
+
+import (
+	"crypto/ed25519"
+	"regexp"
+	"strconv"
+	"time"
+
+	"choir.example/privacy/audit"
+	"choir.example/privacy/seal"
+)
+
+var orderForm = regexp.MustCompile(`\$(recall|confirm)\((\w+) (\w+)\)`)
+
+// ordered expands $recall(ROLE VERSION), the next order, about the model buyer, and
+// $confirm(NODE SIGNER), an answer to the last order.
+func (e *telling) ordered(text string) string {
+	at := theRoot().Certificate().NotBefore.Add(24 * time.Hour)
+	return orderForm.ReplaceAllStringFunc(text, func(m string) string {
+		p := orderForm.FindStringSubmatch(m)
+		if p[1] == "confirm" {
+			o := e.before.Orders[len(e.before.Orders)-1].Order
+			c := audit.Confirmation{Node: p[2], Order: o.Number, Outcome: audit.OutcomeDone, TimeMS: 1}
+			c.Sign(o.Digest(), ed25519.NewKeyFromSeed(digestOf("key of "+p[3])))
+			return quoted(audit.Encode(&audit.OrdersConfirmed{Confirmations: []audit.Confirmation{c}}))
+		}
+		version, _ := strconv.ParseUint(p[3], 10, 64)
+		r, _ := e.before.Release("buyer", version)
+		chain, err := theRoot().Certify(seal.Role(p[2]), "otto", keyOf("otto"), at, time.Hour)
+		if err != nil {
+			panic(err)
+		}
+		o := &audit.Order{Cluster: "shop", Number: e.before.NextOrder(), Action: audit.OrderRecall,
+			Reason: "why", Model: "buyer", Version: version, Job: r.Job, Blobs: r.Blobs(), By: "otto",
+			TimeMS: at.UnixMilli()}
+		o.Sign(&seal.Credential{Chain: chain, Key: ed25519.NewKeyFromSeed(digestOf("key of otto"))})
+		return quoted(audit.Encode(o)) + " time_ms: " + strconv.FormatInt(o.TimeMS, 10)
+	})
+}
