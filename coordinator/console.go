@@ -65,6 +65,9 @@ func (c *Coordinator) console() http.Handler {
 // others.
 type consoleSource struct{ *Coordinator }
 
+// Now is the time by which approvals end.
+func (c consoleSource) Now() time.Time { return c.deps.Now() }
+
 // State is the state applied here. doubt says why no leader confirms it.
 func (c consoleSource) State(ctx context.Context) (s *state.State, doubt error) {
 	doubt = c.confirm(ctx)

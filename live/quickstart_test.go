@@ -17,10 +17,10 @@ import (
 // block matches the code blocks of the quickstart that are meant to be typed.
 var block = regexp.MustCompile("(?ms)^```sh\n(.*?)^```$")
 
-// quickstart returns all commands of docs/quickstart.md as one script.
-func quickstart(t *testing.T) []string {
+// commandsOf returns the blocks of commands of a page in docs.
+func commandsOf(t *testing.T, page string) []string {
 	t.Helper()
-	text, err := os.ReadFile("../docs/quickstart.md")
+	text, err := os.ReadFile("../docs/" + page + ".md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -28,30 +28,35 @@ func quickstart(t *testing.T) []string {
 	for _, m := range block.FindAllStringSubmatch(string(text), -1) {
 		blocks = append(blocks, m[1])
 	}
+	if len(blocks) < 5 {
+		t.Fatalf("%s has %d blocks of commands", page, len(blocks))
+	}
 	return blocks
 }
 
-// The commands of docs/quickstart.md work as described, on free ports in one shell.
-func TestQuickstart(t *testing.T) {
-	slow.Proof(t)
-	s := newSite(t)
-	blocks := quickstart(t)
-	if len(blocks) < 5 {
-		t.Fatalf("the quickstart has %d blocks of commands", len(blocks))
-	}
+// follow runs the commands of a page on free ports in one shell, and returns what they print.
+func (s *site) follow(t *testing.T, page string) string {
+	t.Helper()
 	// Each block ends with a mark, so that a failure names its block; the daemons end with the shell's
 	// process group.
 	script := "set -eu -o pipefail\n"
-	for i, b := range blocks {
+	for i, b := range commandsOf(t, page) {
 		script += s.move(b) + "\necho \"done $((" + strconv.Itoa(i+1) + ")) $(date +%s.%N)\"\n"
 	}
 	script += "\nkill $(jobs -p)\nwait\n"
-	write(t, s.path("quickstart.sh"), script)
-	p := spawn(t, "quickstart", s.dir, s.env(), "bash", "quickstart.sh")
+	write(t, s.path(page+".sh"), script)
+	p := spawn(t, page, s.dir, s.env(), "bash", page+".sh")
 	if code := p.wait(t, 3*time.Minute); code != 0 {
-		t.Fatalf("the quickstart ended with exit code %d", code)
+		t.Fatalf("%s ended with exit code %d", page, code)
 	}
-	said := p.log.String()
+	return p.log.String()
+}
+
+// The commands of docs/quickstart.md work as described.
+func TestQuickstart(t *testing.T) {
+	slow.Proof(t)
+	s := newSite(t)
+	said := s.follow(t, "quickstart")
 	for _, want := range []string{`"model_name":"purchase"`, "coordinators signed the head",
 		"1 example kept"} {
 		if !strings.Contains(said, want) {

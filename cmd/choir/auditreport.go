@@ -26,7 +26,8 @@ type auditReport struct {
 // Help is the text of --help.
 func (auditReport) Help() string {
 	return `Verifies the audit log and writes one HTML page: jobs, purposes, who approved them,
-who took part, epsilon by round and node, incidents, and what was deleted. -o json prints the same.
+who took part, epsilon by round, node and period, erasures, recalls, withdrawals, incidents, and
+what was deleted. The page has at most 1 MB, and says where it is shortened. -o json prints all.
 
 Example: choir audit report --from 2026-01-01 --to 2026-03-31 --out q1.html`
 }

@@ -119,8 +119,13 @@ func (s *consoleSite) enrolHostile(t *testing.T, network *federation.Network) {
 // context writes the context of a new person.
 func (s *consoleSite) context(t *testing.T, role seal.Role) string {
 	t.Helper()
+	return s.contextOf(t, role, "ada")
+}
+
+func (s *consoleSite) contextOf(t *testing.T, role seal.Role, name string) string {
+	t.Helper()
 	dir := t.TempDir()
-	cred, err := s.Credential(role, "ada")
+	cred, err := s.Credential(role, name)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -217,6 +222,7 @@ func TestConsole(t *testing.T) {
 	t.Run("keeps a lying coordinator from the browser", func(t *testing.T) { testLiar(t, s) })
 	t.Run("shows no half of a page", func(t *testing.T) { testBreaksOff(t, s) })
 	t.Run("in a browser", func(t *testing.T) { testBrowser(t, s) })
+	t.Run("the officer's page and the report", func(t *testing.T) { testOfficersPages(t, s) })
 	t.Run("outlives coordinators", func(t *testing.T) { testOutlives(t, s) }) // last: it kills
 }
 
@@ -494,25 +500,31 @@ var looks = []look{
 	{"360-dark", "dark", 360},
 }
 
-// see checks the page with every look, and saves screenshots if CHOIR_SCREENSHOTS names a
-// directory.
+// see checks a page of the console with every look.
 func (b *tab) see(page string) {
 	b.Helper()
 	for _, l := range looks {
-		b.shape(l)
-		width := get(b, chromedp.Evaluate[int64](`document.documentElement.scrollWidth`))
+		b.fit(page, l)
 		paper := get(b, chromedp.Evaluate[string](`getComputedStyle(document.body).backgroundColor`))
-		if width > l.width {
-			b.Errorf("%s, %s: the page is %d pixels wide", page, l.name, width)
-		}
 		if dark := paper == "rgb(22, 25, 28)"; dark != (l.scheme == "dark") {
 			b.Errorf("%s, %s: the paper is %s", page, l.name, paper)
 		}
-		if dir := os.Getenv("CHOIR_SCREENSHOTS"); dir != "" {
-			picture := get(b, chromedp.FullScreenshot(100))
-			if err := os.WriteFile(filepath.Join(dir, page+"-"+l.name+".png"), picture, 0o644); err != nil {
-				b.Fatal(err)
-			}
+	}
+}
+
+// fit checks that the page is no wider than a window, and saves a screenshot if CHOIR_SCREENSHOTS
+// names a directory.
+func (b *tab) fit(page string, l look) {
+	b.Helper()
+	b.shape(l)
+	width := get(b, chromedp.Evaluate[int64](`document.documentElement.scrollWidth`))
+	if width > l.width {
+		b.Errorf("%s, %s: the page is %d pixels wide", page, l.name, width)
+	}
+	if dir := os.Getenv("CHOIR_SCREENSHOTS"); dir != "" {
+		picture := get(b, chromedp.FullScreenshot(100))
+		if err := os.WriteFile(filepath.Join(dir, page+"-"+l.name+".png"), picture, 0o644); err != nil {
+			b.Fatal(err)
 		}
 	}
 }

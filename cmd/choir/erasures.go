@@ -13,6 +13,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/internal/leaf/blob"
+	"choir.example/internal/oversight"
 	"choir.example/internal/wire/ownerid"
 	"choir.example/node"
 	"choir.example/privacy/audit"
@@ -68,7 +69,7 @@ func (c *privacyErase) Run(ctx context.Context, t *cli.Terminal) error {
 	return c.Tell(t, t.Out, map[string]any{"order": order.Number, "nodes": order.Nodes},
 		"order %d tells %s to erase this customer: %s\nnote its number, because the log does not "+
 			"have the id; choir privacy erasures lists who is outstanding", order.Number,
-		cli.Count(len(order.Nodes), "node"), someOf(order.Nodes))
+		cli.Count(len(order.Nodes), "node"), oversight.Some(order.Nodes, namedNodes))
 }
 
 // secret returns the id as it travels to the nodes.
@@ -126,14 +127,8 @@ func (c *privacyErase) nodes(ctx context.Context, f *client.Federation) ([]strin
 	return slices.Compact(slices.Sorted(slices.Values(members))), nil
 }
 
-// someOf lists the first few of some texts.
-func someOf(texts []string) string {
-	const most = 10
-	if len(texts) <= most {
-		return strings.Join(texts, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(texts[:most], ", "), len(texts)-most)
-}
+// namedNodes is how many nodes a line of text names.
+const namedNodes = 10
 
 // privacyErasures is `choir privacy erasures`.
 type privacyErasures struct {
@@ -151,32 +146,12 @@ Example: choir privacy erasures`
 
 // erasureStatus is an order and who has not done it.
 type erasureStatus struct {
-	Order       uint64            `json:"order"`
-	Officer     string            `json:"officer"`
-	Time        time.Time         `json:"time"`
-	Reason      string            `json:"reason,omitempty"`
-	Nodes       []string          `json:"nodes"` // that the order names
-	Outstanding []outstandingNode `json:"outstanding"`
-}
-
-type outstandingNode struct {
-	Node    string `json:"node"`
-	Outcome string `json:"outcome,omitempty"` // its last answer
-	Revoked bool   `json:"revoked,omitempty"` // or withdrawn
-}
-
-func (n outstandingNode) String() string {
-	why := map[string]string{
-		"":                     "no answer yet",
-		audit.OutcomeCancelled: "refused by its owner",
-		audit.OutcomePartial:   "a table has no owner column",
-		audit.OutcomeLost:      "restored from a backup; order it again",
-		audit.OutcomeInherited: "it has restored a named node's rows; order it again",
-	}[n.Outcome]
-	if n.Revoked && n.Outcome == "" {
-		why = "no longer a member"
-	}
-	return fmt.Sprintf("%s (%s)", n.Node, why)
+	Order       uint64                  `json:"order"`
+	Officer     string                  `json:"officer"`
+	Time        time.Time               `json:"time"`
+	Reason      string                  `json:"reason,omitempty"`
+	Nodes       []string                `json:"nodes"` // that the order names
+	Outstanding []oversight.Outstanding `json:"outstanding"`
 }
 
 // Run lists erasures.
@@ -198,16 +173,17 @@ func (c *privacyErasures) Run(ctx context.Context, t *cli.Terminal) error {
 			return errors.New("a coordinator lists a record that is no order; try another")
 		}
 		e := erasureStatus{o.Number, o.By, time.UnixMilli(o.TimeMS).UTC(), o.Reason, o.Nodes,
-			[]outstandingNode{}}
+			[]oversight.Outstanding{}}
 		var texts []string
 		for _, n := range status.Outstanding {
-			one := outstandingNode{n.Name, n.Outcome, n.Revoked}
+			one := oversight.Outstanding{Node: n.Name, Outcome: n.Outcome, Revoked: n.Revoked}
 			e.Outstanding, texts = append(e.Outstanding, one), append(texts, one.String())
 		}
 		if c.All || len(texts) > 0 {
 			all = append(all, e)
 			tab.Add(e.Order, e.Time.Format(time.RFC3339), e.Officer, e.Reason,
-				fmt.Sprintf("%d of %d", int(status.Asked)-len(texts), status.Asked), someOf(texts))
+				fmt.Sprintf("%d of %d", int(status.Asked)-len(texts), status.Asked),
+				oversight.Some(texts, namedNodes))
 		}
 	}
 	if c.JSON() {
@@ -287,6 +263,6 @@ func printErasures(w io.Writer, pending []node.Erasure) {
 	}
 	if len(texts) > 0 {
 		fmt.Fprintf(w, "hides rows for %s, and will destroy them: %s; choir node erasures shows or "+
-			"cancels them\n", cli.Count(len(texts), "ordered erasure"), someOf(texts))
+			"cancels them\n", cli.Count(len(texts), "ordered erasure"), oversight.Some(texts, namedNodes))
 	}
 }

@@ -17,15 +17,19 @@ type pager struct {
 
 // pageOf returns the page of a list of n rows that the request asks for. Its "from" parameter is
 // the number of rows to skip; anything but a valid number means 0.
-func pageOf(r *http.Request, n uint64) pager {
-	from, err := strconv.ParseUint(r.URL.Query().Get("from"), 10, 64)
+func pageOf(r *http.Request, n uint64) pager { return pageBy(r, "from", pageRows, int(n)) }
+
+// pageBy is pageOf for one of several lists on a page, with its own parameter and number of rows.
+func pageBy(r *http.Request, parameter string, rows uint64, length int) pager {
+	n := uint64(length)
+	from, err := strconv.ParseUint(r.URL.Query().Get(parameter), 10, 64)
 	if err != nil || from >= n {
 		from = 0
 	}
-	p := pager{From: from, To: min(from+pageRows, n), Of: n}
-	link := func(from uint64) string { return fmt.Sprintf("?from=%d", from) }
+	p := pager{From: from, To: min(from+rows, n), Of: n}
+	link := func(from uint64) string { return fmt.Sprintf("?%s=%d", parameter, from) }
 	if from > 0 {
-		p.Back = link(from - min(from, pageRows))
+		p.Back = link(from - min(from, rows))
 	}
 	if p.To < n {
 		p.On = link(p.To)

@@ -113,7 +113,7 @@ func New(self string, source Source, log *slog.Logger) http.Handler {
 	layout := template.Must(template.New("layout.html").Funcs(words).ParseFS(files,
 		"files/layout.html"))
 	for _, page := range []string{"cluster", "nodes", "jobs", "job", "releases", "release", "records",
-		"record", "missing"} {
+		"record", "officer", "periods", "missing"} {
 		c.pages[page] = template.Must(template.Must(layout.Clone()).ParseFS(files, "files/"+page+".html"))
 	}
 	mux := http.NewServeMux()
@@ -125,6 +125,8 @@ func New(self string, source Source, log *slog.Logger) http.Handler {
 	mux.HandleFunc("GET /jobs/{job}", c.page(c.job))
 	mux.HandleFunc("GET /releases", c.page(releases))
 	mux.HandleFunc("GET /releases/{model}/{version}", c.page(c.release))
+	mux.HandleFunc("GET /officer", c.page(c.officer))
+	mux.HandleFunc("GET /officer/{node}", c.page(periods))
 	mux.HandleFunc("GET /records", c.page(records))
 	mux.HandleFunc("GET /records/{index}", c.page(record))
 	mux.HandleFunc("GET /",

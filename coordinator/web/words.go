@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"choir.example/internal/oversight"
 	"choir.example/internal/wire/uptake"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -27,6 +28,7 @@ var words = template.FuncMap{
 	"plural": plural,
 	"minute": minute,
 
+	"epsilon":  oversight.Epsilon,
 	"release":  uptake.Release,
 	"why":      uptake.Why,
 	"names":    uptake.Names,

@@ -1,5 +1,6 @@
 // Package oversight words the audit log for the people who oversee a federation: the terms of jobs,
-// and who did what. Commands, the console and the report all print these words, so they agree.
+// who did what, how far orders are, and what nodes have spent.
+// Commands, the console and the report all print these words, so they agree.
 //
 //	terms := oversight.TermsOf(records, "purchase")
 //	for _, line := range terms.Lines() { … }

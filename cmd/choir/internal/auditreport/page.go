@@ -1,52 +1,62 @@
 package auditreport
 
 import (
-	"bytes"
 	_ "embed"
-	"fmt"
+	"errors"
 	"html/template"
 	"maps"
-	"math"
 	"slices"
 	"strings"
 
-	"choir.example/internal/leaf/plaintext"
 	"choir.example/internal/leaf/plot"
+	"choir.example/internal/oversight"
 )
 
 //go:embed page.html
 var page string
 
-// HTML returns the report as one page that loads nothing from elsewhere.
+// HTML returns the report as one page of at most 1 MB that loads nothing from elsewhere. Where that
+// needs it, the page sums up rounds and periods and leaves out old entries, and says so.
 func (r *Report) HTML() ([]byte, error) {
+	for d := fullDetail; d > 0; d /= 2 {
+		if b, err := r.render(d); !errors.Is(err, errTooLong) {
+			return b, err
+		}
+	}
+	return nil, errTooLong
+}
+
+func (r *Report) render(d detail) ([]byte, error) {
 	t, err := template.New("report").Funcs(template.FuncMap{
-		"names": names, "up": roundedUp, "spending": spending, "curve": curve, "newGroups": newGroups,
+		"up": oversight.Epsilon, "curve": curve, "newGroups": newGroups,
 		"style": func() template.CSS { return plot.Style },
+
+		"names": d.names, "spending": d.spending, "jobs": d.jobs, "events": d.events, "acts": d.acts,
+		"nodes": d.nodes, "periods": d.periods, "orders": d.orders, "outstanding": d.outstanding,
+		"spans": d.spans, "participants": d.participants,
 	}).Parse(page)
 	if err != nil {
 		return nil, err
 	}
-	var b bytes.Buffer
-	err = t.Execute(&b, r)
-	return plaintext.ShowBidi(b.Bytes()), err
+	var s sheet
+	err = t.Execute(&s, r)
+	return s.b.Bytes(), err
 }
 
 func names(all []string) string { return strings.Join(all, ", ") }
 
-func roundedUp(epsilon float64) string { return fmt.Sprintf("%.3f", math.Ceil(epsilon*1e3)/1e3) }
-
 // spending lists a round's nodes by what they have spent.
-func spending(r *Round) (lines []string) {
+func (d detail) spending(r *Round) (lines []string) {
 	nodes := map[float64][]string{}
 	for _, node := range r.Invited {
 		nodes[r.Epsilon[node]] = append(nodes[r.Epsilon[node]], node)
 	}
 	for _, epsilon := range slices.Sorted(maps.Keys(nodes)) {
-		text := roundedUp(epsilon)
+		text := oversight.Epsilon(epsilon)
 		if honest, ok := r.HonestPeers[nodes[epsilon][0]]; ok {
-			text += " (" + roundedUp(honest) + " with honest peers)"
+			text += " (" + oversight.Epsilon(honest) + " with honest peers)"
 		}
-		lines = append(lines, text+": "+names(nodes[epsilon]))
+		lines = append(lines, text+": "+d.names(nodes[epsilon]))
 	}
 	return lines
 }
@@ -54,11 +64,12 @@ func spending(r *Round) (lines []string) {
 // curve draws the most that a node has spent after each round of a private job.
 func curve(j *Job) template.HTML {
 	line, most := plot.Line{Name: "node that spent most", End: true}, 0.0
-	for _, r := range j.Rounds {
-		for _, epsilon := range r.Epsilon {
-			most = max(most, epsilon)
+	const points = 200
+	step := len(j.Rounds)/points + 1
+	for i, r := range j.Rounds {
+		if most = max(most, r.most); i%step == 0 || i == len(j.Rounds)-1 {
+			line.X, line.Y = append(line.X, float64(r.Round)), append(line.Y, most)
 		}
-		line.X, line.Y = append(line.X, float64(r.Round)), append(line.Y, most)
 	}
 	limit := j.Privacy.Epsilon
 	if j.Shared != nil {

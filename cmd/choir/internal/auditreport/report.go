@@ -9,7 +9,6 @@ package auditreport
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -42,6 +41,14 @@ type Report struct {
 
 	Acts    []oversight.Act `json:"acts"`            // of the period
 	Revoked []Event         `json:"revoked_persons"` // all up to the period's end
+
+	// orders that were open at some time of the period, with the answers up to its end
+	Erasures []oversight.Order `json:"erasures"`
+	Recalls  []oversight.Order `json:"recalls"`
+
+	Withdrawals []Event `json:"withdrawals"`
+	Successions []Event `json:"successions"`
+	Unit        string  `json:"unit"` // what the nodes' figures are about
 }
 
 // SignersClaim is the basis of a log's last date: nobody but its signers vouches for it.
@@ -113,35 +120,33 @@ type Round struct {
 	// with shared noise, the same if peers were honest
 	HonestPeers map[string]float64 `json:"epsilon_honest_peers,omitempty"`
 	Masking     *Masking           `json:"masking,omitempty"`
-}
 
-// Node is what a node has given from the founding to the period's end.
-type Node struct {
-	Name        string   `json:"name"`
-	Epsilon     float64  `json:"epsilon"`          // over all private jobs
-	Unprotected []string `json:"unprotected_jobs"` // that invited it; Epsilon does not cover them
+	most float64 // of Epsilon
 }
 
 // reader makes a report, record by record.
 type reader struct {
 	*Report
-	at          int    // number of the present record
-	day         string // and its day
-	inside      bool   // whether that is in the period
-	ledger      audit.Ledger
-	jobs        map[string]*Job
-	unprotected map[string][]string // jobs, for each enrolled node
-	maskings    Maskings
-	required    audit.Masks // by the policy
+	at       int    // number of the present record
+	day      string // and its day
+	inside   bool   // whether that is in the period
+	ledger   audit.Ledger
+	jobs     map[string]*Job
+	nodes    map[string]*Node
+	first    int // number of the records before the period
+	maskings Maskings
+	required audit.Masks // by the policy
 	people
 }
 
 // New reports on the days from and to, both included. Either may be empty. Records that are older
 // than the log's first date count if they may be of the period.
 func New(records []audit.Record, from, to string) *Report {
-	r := reader{jobs: map[string]*Job{}, unprotected: map[string][]string{}, Report: &Report{
+	r := reader{jobs: map[string]*Job{}, nodes: map[string]*Node{}, Report: &Report{
 		Records: len(records), From: from, To: to, Delta: 1e-5,
 		Policy: []Event{}, Jobs: []*Job{}, Nodes: []Node{}, Incidents: []Event{}, Deleted: []Event{},
+		Erasures: []oversight.Order{}, Recalls: []oversight.Order{},
+		Withdrawals: []Event{}, Successions: []Event{}, Unit: oversight.Unit,
 	}}
 	r.maskings = Maskings{}
 	r.beginPeople(records)
@@ -162,17 +167,20 @@ func New(records []audit.Record, from, to string) *Report {
 		}
 	}
 	for i, record := range records[:end] {
-		r.at, r.ledger = i, r.ledger.After(record)
+		r.at = i
+		r.ledger.Read(record)
 		r.maskings.Read(record)
 		r.readPeople(record)
 		r.readFederation(record)
+		r.readFleet(record)
 		r.readJob(record)
+		if !r.inside {
+			r.first++
+		}
 	}
 	r.Jobs = slices.DeleteFunc(r.Jobs, func(j *Job) bool { return !j.active })
-	for _, name := range slices.Sorted(maps.Keys(r.unprotected)) {
-		r.Nodes = append(r.Nodes,
-			Node{name, r.ledger.Spent(name).Epsilon(r.Delta), r.unprotected[name]})
-	}
+	r.addNodes()
+	r.addOrders(records[:end])
 	return r.Report
 }
 
@@ -183,8 +191,6 @@ func (r *reader) readFederation(record audit.Record) {
 	case *audit.Dated:
 		r.day = dayOf(x.TimeMS)
 		r.inside = r.From <= r.day
-	case *audit.Enrolled:
-		r.unprotected[x.Node] = append([]string{}, r.unprotected[x.Node]...)
 	case *audit.OfficerRequired:
 		r.add(&r.Policy, "officer: required, by the configuration of coordinator %s", x.Coordinator)
 	case *audit.OfficerAdmitted:
@@ -201,8 +207,6 @@ func (r *reader) readFederation(record audit.Record) {
 		} else {
 			r.addInside(&r.Incidents, "node %s was refused%s: %s", x.Node, where, x.Reason)
 		}
-	case *audit.Succeeded:
-		r.addInside(&r.Incidents, "%v", x.Succession)
 	case *audit.NodeRevoked:
 		r.addInside(&r.Incidents, "node %s was revoked", x.Node)
 	case *audit.Restored:
@@ -301,15 +305,17 @@ func (r *reader) open(j *Job, x *audit.RoundOpened) {
 	}
 	account, byRounds := r.ledger.Accounts[j.Name], map[int64]float64{}
 	for _, node := range x.Cohort {
+		invited := r.node(node)
 		if j.Privacy == nil {
-			r.unprotected[node] = including(r.unprotected[node], j.Name)
+			invited.Unprotected = including(invited.Unprotected, j.Name)
 			continue
 		}
+		invited.Units = including(invited.Units, j.Unit)
 		n := account.Paid[node].Rounds
 		if _, known := byRounds[n]; !known {
 			byRounds[n] = account.Cost(n).Epsilon(j.Privacy.Delta)
 		}
-		j.last.Epsilon[node] = byRounds[n]
+		j.last.Epsilon[node], j.last.most = byRounds[n], max(j.last.most, byRounds[n])
 		if s := j.Shared; s != nil {
 			j.last.HonestPeers[node] = s.entry.Add(s.round.Times(n)).Epsilon(j.Privacy.Delta)
 		}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
+	"choir.example/internal/oversight"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/dp"
 )
@@ -26,9 +27,9 @@ func TestPageGivesBothEpsilonsOfSharedNoise(t *testing.T) {
 		&audit.JobSubmitted{Job: "j"}, &audit.JobTerms{Job: "j", Privacy: string(text),
 			EntryPrice: entry[:], RoundPrice: round[:], Budget: budget[:]}, attempt, attempt},
 		"", "").HTML()
-	alone := roundedUp(budget.Epsilon(p.Delta))
+	alone := oversight.Epsilon(budget.Epsilon(p.Delta))
 	for _, want := range []string{"if each sum has 4 honest nodes", alone + " without honest peers",
-		alone + " (" + roundedUp(honest) + " with honest peers): a", "<td>a<td>" + alone} {
+		alone + " (" + oversight.Epsilon(honest) + " with honest peers): a", "<td>a<td>" + alone} {
 		if !strings.Contains(string(page), want) {
 			t.Errorf("the page lacks %q; error %v", want, err)
 		}

@@ -1,0 +1,132 @@
+package main
+
+import (
+	"context"
+	"log/slog"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"choir.example/cmd/choir/internal/longlog"
+	"choir.example/coordinator/state"
+	"choir.example/coordinator/web"
+	"choir.example/model/data"
+	"choir.example/privacy/audit"
+	"choir.example/privacy/seal"
+	choirv1 "choir.example/proto/choir/v1"
+	"choir.example/simulate"
+
+	"github.com/chromedp/chromedp"
+)
+
+// unruly is a text that would run a script, turn its line round and stretch a page.
+var unruly = hostile + "\u202e" + strings.Repeat("wide", 30)
+
+// testOfficersPages reads the officer's page and the report in a browser. The node "stranger" never
+// comes, so it stays outstanding.
+func testOfficersPages(t *testing.T, s *consoleSite) {
+	browserPath(t)
+	olga := s.contextOf(t, seal.RoleOfficer, "olga")
+	mustChoir := func(args ...string) {
+		t.Helper()
+		if _, errs, code := choir(t, args...); code != exitOK {
+			t.Fatalf("choir %q: %s", args, errs)
+		}
+	}
+	mustChoir("cluster", "policy", "--officer", "required", "--epsilon", "8", "--context", olga)
+	mustChoir("privacy", "erase", "--owner", "u247", "--nodes", "stranger", "--reason", unruly,
+		"--context", olga)
+	mustChoir("model", "recall", "purchase", "--version", "1", "--reason", unruly, "--wait", "0s",
+		"--yes", "--context", olga)
+	s.submitUnapproved(t)
+	dir := t.TempDir()
+	report, long := filepath.Join(dir, "report.html"), filepath.Join(dir, "long.html")
+	mustChoir("audit", "report", "--out", report, "--context", olga)
+	bundle, root := longlog.Make(t,
+		longlog.Config{Nodes: 3, Jobs: 1, Rounds: 4200, Daily: 50, Window: 30})
+	if err := os.WriteFile(long+".bundle", bundle.Encode(), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	mustChoir("audit", "report", "--out", long, "--bundle", long+".bundle", "--root", root)
+	years := httptest.NewServer(web.New("a", spentIn(t, bundle), slog.New(slog.DiscardHandler)))
+	t.Cleanup(years.Close)
+
+	b := openTab(t)
+	b.do(chromedp.Navigate(openConsole(t, olga)),
+		chromedp.Click(chromedp.Search(`//nav/a[.="Officer"]`)))
+	shown := []string{"Purpose " + hostile + "[U+202E]wide", "erase a customer: " + hostile,
+		"recall release 1 of purchase: " + hostile, "stranger (no answer yet)", "A customer who returns"}
+	b.read("officer", "Officer", append(shown, "second has no officer's approval", "node-01")...)
+	b.see("officer")
+	b.do(chromedp.Navigate(years.URL + "/officer"))
+	b.read("officer-years", "Officer", "shop-0002", ": up to ")
+	b.do(chromedp.Click(chromedp.Search(`//td/a[.="shop-0000"]`)))
+	b.read("periods", "Epsilon of shop-0000", "Most spent", "2026-")
+	b.do(chromedp.Navigate("file://" + report))
+	b.read("report", "Privacy report: shop", shown...)
+	b.do(chromedp.Navigate("file://" + long))
+	b.read("long-report", "Privacy report: shop", "4201 attempts are summed up", "other days")
+}
+
+func (s *consoleSite) submitUnapproved(t *testing.T) {
+	t.Helper()
+	schema, _, _, err := data.Shoppers()
+	if err != nil {
+		t.Fatal(err)
+	}
+	spec := simulate.PurchaseJob(schema, 3, 4, 0)
+	spec.Name, spec.Model, spec.Purpose = "second", "second", unruly
+	_, err = s.Operator().SubmitJob(t.Context(), &choirv1.SubmitJobRequest{Spec: spec})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// read waits for a heading, and checks that the page has some texts, shows what people wrote only
+// as text, and fits a wide and a narrow window.
+func (b *tab) read(page, heading string, texts ...string) {
+	b.Helper()
+	b.do(chromedp.WaitVisible(chromedp.Search(`//h1[.="` + heading + `"]`)))
+	b.shape(looks[0])
+	text := b.text()
+	for _, want := range texts {
+		if !strings.Contains(text, want) {
+			b.Errorf("%s: %q is not on the page: %.5000s", page, want, text)
+		}
+	}
+	scripts := get(b, chromedp.Evaluate[int64](`document.scripts.length`))
+	if scripts > 0 || get(b, chromedp.Title()) == "taken" || strings.Contains(text, "\u202e") {
+		b.Errorf("%s: a person's text has become a script, or turns its line round", page)
+	}
+	for _, l := range looks {
+		if l.scheme == "light" {
+			b.fit(page, l)
+		}
+	}
+}
+
+// madeUp is a console's source that has only nodes and their ledger.
+type madeUp struct{ state *state.State }
+
+func (m madeUp) State(context.Context) (*state.State, error) { return m.state, nil }
+func (madeUp) Cluster(context.Context) (web.Cluster, error)  { return web.Cluster{}, nil }
+func (madeUp) Present(context.Context) map[string]bool       { return nil }
+
+// spentIn returns a source with the spending of a log.
+func spentIn(t *testing.T, bundle *audit.Bundle) madeUp {
+	s := state.New()
+	s.Nodes = map[string]state.Node{}
+	for _, raw := range bundle.Records {
+		record, err := audit.Decode(raw)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if r, ok := record.(*audit.Enrolled); ok {
+			s.Nodes[r.Node] = state.Node{}
+		}
+		s.Ledger.Read(record)
+	}
+	return madeUp{s}
+}

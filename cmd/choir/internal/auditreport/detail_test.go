@@ -1,0 +1,82 @@
+package auditreport
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"choir.example/cmd/choir/internal/longlog"
+	"choir.example/internal/oversight"
+	"choir.example/privacy/audit"
+)
+
+func longReport(t testing.TB, c longlog.Config) *Report {
+	bundle, _ := longlog.Make(t, c)
+	records := make([]audit.Record, len(bundle.Records))
+	for i, raw := range bundle.Records {
+		var err error
+		if records[i], err = audit.Decode(raw); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return New(records, "", "")
+}
+
+// In full, each of these pages would have more than 1 MB.
+func TestLongPagesAreShortened(t *testing.T) {
+	r := longReport(t, longlog.Config{Nodes: 100, Jobs: 1, Rounds: 599, Daily: 3, Window: 30})
+	page := wantOnPage(t, r, "<td>594 to 599<td>", "6 closed<td>100<td>", "shop-0099 (600)",
+		"<td>shop-0099<td>"+oversight.Epsilon(r.Nodes[99].Epsilon))
+	rounds := r.Jobs[0].Rounds
+	if len(page) > 1e6 || len(rounds) != 600 || len(rounds[7].Sent) != 100 {
+		t.Errorf("%d bytes; the report keeps %d rounds", len(page), len(rounds))
+	}
+
+	r = longReport(t, longlog.Config{Nodes: 2, Jobs: 400, Rounds: 1})
+	page = wantOnPage(t, r, "<h3>job-399</h3>", "<td>shop-0001<td>")
+	missing := fmt.Sprintf("This page leaves out %d ", 400-strings.Count(page, "<h3>"))
+	if len(page) > 1e6 || len(r.Jobs) != 400 || !strings.Contains(page, missing) {
+		t.Errorf("%d bytes, %d jobs; want %q", len(page), len(r.Jobs), missing)
+	}
+}
+
+func TestShortPagesKeepOpenOrdersAndTheMostSpent(t *testing.T) {
+	orders, nodes := make([]oversight.Order, 9), make([]Node, 33)
+	orders[0].Outstanding, nodes[0].Epsilon = make([]oversight.Outstanding, 1), 3
+	if e := detail(1).orders(orders); e.Missing != 1 || len(e.Rows[7].Outstanding) != 1 {
+		t.Errorf("%+v", e)
+	}
+	most := 0.0
+	for _, n := range detail(1).nodes(nodes).Rows {
+		most = max(most, n.Epsilon)
+	}
+	merged := detail(1).periods(
+		Node{Periods: []oversight.Period{{Epsilon: 1}, {Epsilon: 3}, {Epsilon: 2}}})
+	if most != 3 || len(merged) != 1 || merged[0].Spent() != "up to 3.000" {
+		t.Errorf("the most spent node has %v; periods %v", most, merged)
+	}
+}
+
+// BenchmarkPage reports the size of the page for about 10,000 rounds of 100 nodes.
+func BenchmarkPage(b *testing.B) {
+	for _, c := range []struct {
+		name string
+		longlog.Config
+	}{
+		{"10000-rounds", longlog.Config{Nodes: 100, Jobs: 1, Rounds: 10000}},
+		{"1000-days",
+			longlog.Config{Nodes: 100, Jobs: 1, Rounds: 10000, Daily: 10, Window: 30, Away: 5}},
+		{"3650-jobs", longlog.Config{Nodes: 100, Jobs: 3650, Rounds: 2}},
+	} {
+		b.Run(c.name, func(b *testing.B) {
+			r := longReport(b, c.Config)
+			for b.Loop() {
+				page, err := r.HTML()
+				if err != nil {
+					b.Fatal(err)
+				}
+				b.ReportMetric(float64(len(page))/1e6, "MB")
+			}
+		})
+	}
+}

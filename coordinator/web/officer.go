@@ -1,0 +1,134 @@
+package web
+
+import (
+	"maps"
+	"net/http"
+	"slices"
+	"time"
+
+	"choir.example/coordinator/state"
+	"choir.example/internal/job/protect"
+	"choir.example/internal/oversight"
+	"choir.example/privacy/audit"
+)
+
+// The officer's page has three lists, each with pages of its own, so its size does not grow with
+// the fleet or the years.
+const (
+	awaitingRows = 10 // finding a job's terms takes a pass over the log
+	orderRows    = 25
+	namedNodes   = 20 // outstanding nodes that an order's row names
+	periodLines  = 6  // in a node's row; the node's own page has all
+)
+
+// clock is an optional interface of a Source. Without it, approvals end by the log's last date.
+type clock interface{ Now() time.Time }
+
+// officerBody is what a privacy officer has to decide or to chase, and what nodes have spent.
+type officerBody struct {
+	Policy state.Policy
+	Delta  float64
+	Unit   string
+
+	Awaiting []awaitingRow
+	Orders   []orderRow
+	Nodes    []spendingRow
+
+	AwaitingPager, OrderPager, NodePager pager
+}
+
+type awaitingRow struct {
+	Job, Why string
+	Terms    []oversight.Line
+}
+
+type orderRow struct {
+	oversight.Order
+	Named string
+}
+
+type spendingRow struct {
+	audit.Spending
+	Gone  bool
+	Lines []oversight.Period
+}
+
+func (c *console) officer(r *http.Request, s *state.State) (view, error) {
+	b := officerBody{Policy: s.Policy, Delta: protect.TotalsDelta(s.Policy.Delta),
+		Unit: oversight.Unit}
+	b.Awaiting, b.AwaitingPager = awaiting(r, s, c.now(s))
+	b.Orders, b.OrderPager = openOrders(r, s)
+	names := s.NodeNames()
+	b.NodePager = pageBy(r, "nodes", pageRows, len(names))
+	for _, one := range s.Ledger.Spending(cut(b.NodePager, names), b.Delta) {
+		b.Nodes = append(b.Nodes, spendingRow{one, s.Nodes[one.Node].Revoked,
+			oversight.Merge(oversight.Periods(one.Periods), periodLines)})
+	}
+	return view{"officer", "officer", "Officer", b}, nil
+}
+
+func (c *console) now(s *state.State) time.Time {
+	if source, ok := c.source.(clock); ok {
+		return source.Now()
+	}
+	return time.Unix(s.Day*24*3600, 0)
+}
+
+// awaiting returns a page of the jobs that cannot go on without an approval.
+func awaiting(r *http.Request, s *state.State, now time.Time) ([]awaitingRow, pager) {
+	var all []awaitingRow
+	for _, name := range slices.Sorted(maps.Keys(s.Jobs)) {
+		if j := s.Jobs[name]; !j.Ended() {
+			if why := s.WhyUnapproved(j, now); why != "" {
+				all = append(all, awaitingRow{Job: name, Why: why})
+			}
+		}
+	}
+	p := pageBy(r, "jobs", awaitingRows, len(all))
+	rows := cut(p, all)
+	for i, row := range rows {
+		if terms := oversight.TermsOf(s.TermRecords(row.Job), row.Job); terms != nil {
+			rows[i].Terms = terms.Lines()
+		}
+	}
+	return rows, p
+}
+
+// openOrders returns a page of the orders with outstanding nodes. The newest come first, because
+// one that a node has refused stays open for ever.
+func openOrders(r *http.Request, s *state.State) (rows []orderRow, p pager) {
+	var open audit.Orders
+	for _, o := range slices.Backward(s.Orders) {
+		if len(o.Outstanding()) > 0 {
+			open = append(open, o)
+		}
+	}
+	p = pageBy(r, "orders", orderRows, len(open))
+	for _, one := range cut(p, open) {
+		o := oversight.OrderOf(one, func(node string) bool { return s.Nodes[node].Revoked })
+		rows = append(rows, orderRow{o, oversight.Some(o.Outstanding, namedNodes)})
+	}
+	return rows, p
+}
+
+// periodsBody has the periods of one node, newest first.
+type periodsBody struct {
+	spendingRow
+	Delta float64
+	Unit  string
+	Pager pager
+}
+
+func periods(r *http.Request, s *state.State) (view, error) {
+	name := r.PathValue("node")
+	if _, ok := s.Nodes[name]; !ok {
+		return view{}, errNotFound
+	}
+	b := periodsBody{Delta: protect.TotalsDelta(s.Policy.Delta), Unit: oversight.Unit}
+	b.Spending = s.Ledger.Spending([]string{name}, b.Delta)[0]
+	all := oversight.Periods(b.Periods)
+	slices.Reverse(all)
+	b.Pager = pageOf(r, uint64(len(all)))
+	b.Lines = cut(b.Pager, all)
+	return view{"periods", "officer", "Epsilon of " + name, b}, nil
+}

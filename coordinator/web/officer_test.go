@@ -1,0 +1,120 @@
+package web
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"choir.example/coordinator/state"
+	"choir.example/internal/oversight"
+	"choir.example/internal/seam/mechanism"
+	"choir.example/privacy/audit"
+	"choir.example/privacy/dp"
+)
+
+// timed is a source with a clock.
+type timed struct {
+	fixed
+	now time.Time
+}
+
+func (s timed) Now() time.Time { return s.now }
+
+var newYear = time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
+
+// runDaily charges nodes for a job with a window of two days: on the i-th day, rounds(i) rounds.
+func runDaily(t *testing.T, s *state.State, nodes []string, days int, rounds func(i int) int) {
+	price, budget := dp.Gaussian(10, 1), dp.Budget(8, 1e-5)
+	p, err := json.Marshal(mechanism.Privacy{Protect: "example", Epsilon: 8, Window: 2})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.Ledger.Read(&audit.JobTerms{Job: "daily", Privacy: string(p), EntryPrice: price[:],
+		RoundPrice: price[:], Budget: budget[:]})
+	var round uint64
+	for i := range days {
+		s.Ledger.Read(&audit.Dated{TimeMS: newYear.AddDate(0, 0, i).UnixMilli()})
+		for range rounds(i) {
+			round++
+			s.Ledger.Read(&audit.RoundOpened{Job: "daily", Round: round, Cohort: nodes})
+		}
+	}
+}
+
+func TestOfficerSeesWhatAwaitsApproval(t *testing.T) {
+	s := site(t)
+	want(t, page(t, s, "/officer"), "No job needs an approval", "No job awaits", "No erasure or")
+	s.state.Policy = state.Policy{Required: true, Epsilon: "8", Delta: "1e-05"}
+	s.state.Jobs["over"] = &state.Job{Name: "over", State: state.JobFinished}
+	s.state.Log = audit.NewLog([][]byte{audit.Encode(&audit.JobSubmitted{Job: "purchase"}),
+		audit.Encode(&audit.JobTerms{Job: "purchase", Purpose: hostile, Rounds: 5,
+			Scope: audit.Scope{Model: "shop", Table: "visits", Columns: []string{"pregnant"}}})})
+	body := page(t, s, "/officer")
+	want(t, body, "The cap is epsilon 8", "choir job approve purchase", "pregnant (table visits)",
+		"at most 5", "&lt;script&gt;")
+	never(t, body, "<script>", "approve over")
+
+	j := s.state.Jobs["purchase"]
+	j.Approved, j.Limits = "olga", audit.Limits{Set: true, Until: int64(dp.DayOf(newYear))}
+	want(t, page(t, timed{s, newYear.AddDate(0, 0, -1)}, "/officer"), "No job awaits")
+	want(t, page(t, timed{s, newYear.AddDate(0, 0, 1)}, "/officer"), "was approved until")
+}
+
+func TestOfficerSeesOpenOrders(t *testing.T) {
+	s, nodes := site(t), []string{"n1", "n2", "n3"}
+	s.state.Orders = audit.Orders{}.
+		With(&audit.Order{Number: 1, Action: audit.OrderErase, Nodes: nodes[:1]}, 1, nodes).
+		With(&audit.Order{Number: 2, Action: audit.OrderErase, Nodes: nodes[:2], Reason: hostile},
+			2, nodes).
+		With(&audit.Order{Number: 3, Action: audit.OrderRecall, Model: "shop", Version: 1}, 3, nodes).
+		Confirmed(&audit.OrdersConfirmed{Confirmations: []audit.Confirmation{
+			{Node: "n1", Order: 1, Outcome: audit.OutcomeDone},
+			{Node: "n2", Order: 2, Outcome: audit.OutcomeCancelled},
+			{Node: "n1", Order: 3, Outcome: audit.OutcomeDone}}})
+	body := page(t, s, "/officer")
+	want(t, body, ">n1 (no answer yet), n2 (refused by its owner)<", "recall release 1 of shop",
+		"1 of 3", ">n2 (no answer yet), n3 (no longer a member)<")
+	never(t, body, "Order 1<", "<script>")
+}
+
+func TestOfficerSeesPeriods(t *testing.T) {
+	s := site(t)
+	runDaily(t, s.state, []string{"n1"}, 2, func(int) int { return 1 })
+	paid := func(n int64) string {
+		return oversight.Epsilon(dp.Gaussian(10, 1).Times(n).Epsilon(1e-5))
+	}
+	want(t, page(t, s, "/officer"), "2025-12-31: "+paid(1), "2026-01-01: "+paid(2),
+		"2026-01-02: "+paid(1), "A customer who returns")
+	want(t, page(t, s, "/officer/n1"), `2026-01-01</td><td class="n">`+paid(2))
+	want(t, page(t, s, "/officer/n2"), "all days have spent the same")
+	if w, _ := get(t, s, http.MethodGet, "/officer/n9"); w.Code != http.StatusNotFound {
+		t.Errorf("an unknown node: %d", w.Code)
+	}
+}
+
+func TestOfficersPageIsBounded(t *testing.T) {
+	s := site(t)
+	var nodes []string
+	for i := range 1000 {
+		nodes = append(nodes, fmt.Sprintf("a%04d", i))
+		s.state.Nodes[nodes[i]] = state.Node{}
+	}
+	s.state.Policy.Required = true
+	for i := range 200 {
+		name := fmt.Sprintf("job%03d", i)
+		s.state.Jobs[name] = &state.Job{Name: name, State: state.JobRunning}
+		s.state.Orders = s.state.Orders.With(
+			&audit.Order{Number: uint64(i + 1), Action: audit.OrderErase, Nodes: nodes}, 1, nodes)
+	}
+	runDaily(t, s.state, nodes[:100], 400, func(i int) int { return 1 + i%3 })
+	body := page(t, s, "/officer")
+	if n := strings.Count(body, ": up to "); len(body) > 120<<10 || n != 100*periodLines {
+		t.Errorf("%d bytes, %d merged periods", len(body), n)
+	}
+	want(t, body, "and 980 more", "Order 200<", "?jobs=10", "?orders=25", "?nodes=100")
+	want(t, page(t, s, "/officer?jobs=190&orders=175&nodes=900"), "job199", "Order 1<", "/a0999")
+	want(t, page(t, s, "/officer/a0000"), "?from=100")
+}

@@ -1,0 +1,53 @@
+//go:build linux
+
+package live_test
+
+import (
+	"os"
+	"regexp"
+	"testing"
+
+	"choir.example/internal/leaf/slow"
+)
+
+// The commands of docs/audit.md work, and tell what that page says.
+func TestOfficersYear(t *testing.T) {
+	slow.Proof(t)
+	s := newSite(t)
+	said := s.follow(t, "audit")
+	report, err := os.ReadFile(s.path("year.html"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		text  string
+		wants []string
+	}{
+		{said, []string{
+			`officer: required; each node may spend epsilon 8`,
+			`Columns: +user, favourite, price, pages \(table visits\)`,
+			`Recurrence: +every 24h`, `End date: +\d+-12-31`,
+			`releases that have learnt from these rows: purchase@1`,
+			`n1 holds [1-9]\d* rows of this owner`, `n1 erased [1-9]`, `ticket 88 +0 of 2`,
+			`ok: node n2 withdrew`,
+			`(?s)release purchase@1, digest.*olga.*release purchase@1, digest`,
+			`officer olga +halted job daily: complaint 17`,
+			`(?s)since: extends the older head.*since: extends the older head`,
+		}},
+		{string(report), []string{
+			`rank offers`, `other days: 0\.000`,
+			`ticket 88\s+<td class="word">0 of 2<td>n1 \(no answer yet\), n2 \(no longer a member\)`,
+			`recall release 1 of purchase: complaint 17\s+<td class="word">2 of 2<td>none`,
+			`node n2 withdrew`, `<h2>Incidents</h2>\s+<p>Nothing`,
+		}},
+	} {
+		for _, want := range c.wants {
+			if !regexp.MustCompile(want).MatchString(c.text) {
+				t.Errorf("nothing matches %s", want)
+			}
+		}
+		if t.Failed() {
+			t.Fatal(c.text)
+		}
+	}
+}
