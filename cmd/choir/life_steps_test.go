@@ -64,6 +64,7 @@ var lifeOperations = []lifeOperation{
 	{"slow and cut a line", 1, (*life).slowLine},
 	{"replace the coordinator", 1, (*life).replaceCoordinator},
 	{"compare heads", 2, (*life).compareHeads},
+	{"read the report", 1, (*life).readReport},
 	{"back up", 2, (*life).backUp},
 	{"restore", 1, (*life).restore},
 }

@@ -26,14 +26,14 @@ func longReport(t testing.TB, c longlog.Config) *Report {
 func TestLongPagesAreShortened(t *testing.T) {
 	r := longReport(t, longlog.Config{Nodes: 100, Jobs: 1, Rounds: 599, Daily: 3, Window: 30})
 	page := wantOnPage(t, r, "<td>594 to 599<td>", "6 closed<td>100<td>", "shop-0099 (600)",
-		"<td>shop-0099<td>"+oversight.Epsilon(r.Nodes[99].Epsilon))
+		`<td>shop-0099<td class="word">`+oversight.Epsilon(r.Nodes[99].Epsilon))
 	rounds := r.Jobs[0].Rounds
 	if len(page) > 1e6 || len(rounds) != 600 || len(rounds[7].Sent) != 100 {
 		t.Errorf("%d bytes; the report keeps %d rounds", len(page), len(rounds))
 	}
 
 	r = longReport(t, longlog.Config{Nodes: 2, Jobs: 400, Rounds: 1})
-	page = wantOnPage(t, r, "<h3>job-399</h3>", "<td>shop-0001<td>")
+	page = wantOnPage(t, r, "<h3>job-399</h3>", "<td>shop-0001<td")
 	missing := fmt.Sprintf("This page leaves out %d ", 400-strings.Count(page, "<h3>"))
 	if len(page) > 1e6 || len(r.Jobs) != 400 || !strings.Contains(page, missing) {
 		t.Errorf("%d bytes, %d jobs; want %q", len(page), len(r.Jobs), missing)
