@@ -43,6 +43,7 @@ var arrows = map[string][]string{
 	"internal/wire/rpc":      {"proto/choir/v1"},
 	"internal/wire/uptake":   {"proto/choir/v1"},
 	"internal/wire/groups":   {"proto/choir/v1"},
+	"internal/wire/ownerid":  {},
 	"internal/wire/jobwatch": {"proto/choir/v1"},
 	"internal/job/defaults":  {"internal/job/stopping", "fedavg", "model"},
 	"internal/oversight":     {"privacy/audit", "privacy/dp"},

@@ -69,6 +69,9 @@ func (j Job) write(b *strings.Builder) {
 	}
 	for _, d := range j.Decisions {
 		fmt.Fprintf(b, "  %s by %q at %s", d.Action, d.Officer, d.Time.Format(time.RFC3339))
+		if d.Until != "" {
+			fmt.Fprintf(b, ", until %s", d.Until)
+		}
 		if d.Reason != "" {
 			fmt.Fprintf(b, ": %q", d.Reason)
 		}

@@ -52,7 +52,7 @@ func New(records []audit.Record) *Log {
 				l.capDelta = r.Delta
 			}
 			l.decisions[r.Job] = append(l.decisions[r.Job], Decision{r.Action, r.Officer,
-				time.UnixMilli(r.TimeMS).UTC().Truncate(time.Second), r.Reason})
+				time.UnixMilli(r.TimeMS).UTC().Truncate(time.Second), r.Reason, r.Limits.LastDay()})
 		}
 	}
 	return l
@@ -76,6 +76,7 @@ type Decision struct {
 	Officer string    `json:"officer"`
 	Time    time.Time `json:"time"`
 	Reason  string    `json:"reason,omitempty"`
+	Until   string    `json:"until,omitempty"` // last day of an approval
 }
 
 func (l *Log) job(name string, nodes []string) Job {
