@@ -289,6 +289,9 @@ func (l *life) checkShop(s *lifeShop, told uptakeView) {
 	switch {
 	case told.VerifiedOnly && compares && told.Version != nil && *told.Version == told.Due &&
 		served.Version < told.Due && l.release(told.Due).From == 0: // it hides that it kept a better one
+	case told.VerifiedOnly && compares && told.Version != nil && *told.Version > served.Version &&
+		l.release(*told.Version).Version == 0 && l.restores > 0: // the same, of a release that is lost
+	case len(l.releases) == 0 && l.restores > 0: // the restored federation knows no model to show
 	case told.Version == nil || *told.Version != served.Version:
 		l.failf(ruleServes, "%s serves release %d, and is shown with another", s.name, served.Version)
 	case r.Version > 0 && !strings.Contains(fmt.Sprint(r.Variants), served.Digest):
