@@ -40,7 +40,7 @@ end, and it can never be released again. An officer or an operator signs the ord
 The command lists the releases that descend from this one, which stay until you recall them too, and the
 nodes that have not confirmed. Run it again to see how far they are.
 
-Example: choir model recall purchase --version 3 --reason "trained without consent" --yes`
+Example: choir model recall purchase --version 3 --reason no-consent --yes`
 }
 
 // recallView is a recall for programs.
