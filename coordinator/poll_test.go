@@ -12,8 +12,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/state"
 	"choir.example/privacy/audit"
+	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/grpc/codes"
@@ -315,13 +317,19 @@ func TestLostAnswerOfTheLeader(t *testing.T) {
 				&choirv1.CreateTokenRequest{LifetimeMs: 1000}); err != nil {
 				t.Fatal(err) // now it is connected to the leader
 			}
+			person, err := seal.VerifyChain(f.operator.Chain, f.root.Certificate(), time.Now())
+			if err != nil {
+				t.Fatal(err)
+			}
+			cut := sync.OnceFunc(func() { close(d.cut) })
+			defer cut() // a deaf coordinator cannot stop
 			d.on.Store(true)
 			// Past the door, where it would ask the leader first and be sent elsewhere.
-			sent, ctx, service := make(chan error, 1), f.ctx(),
+			sent, ctx, service := make(chan error, 1), cluster.For(f.ctx(), person),
 				operatorsService{Coordinator: f.member(follower).Coordinator}
 			go func() { sent <- command.send(ctx, service) }()
 			f.wait(leader, "committed", command.done)
-			close(d.cut)
+			cut()
 			if err := <-sent; err != nil {
 				t.Fatal(err)
 			}
