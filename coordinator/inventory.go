@@ -1,12 +1,13 @@
 package coordinator
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -225,9 +226,18 @@ func (u *upkeep) complete() error {
 
 // lackOf names one of the blobs that are not here, with the reason; u.inventory.mu is held.
 func (u *upkeep) lackOf(lost []state.Digest) error {
-	slices.SortStableFunc(lost,
-		func(a, b state.Digest) int { return strings.Compare(a.String(), b.String()) })
-	s, first := u.replica.State(), lost[0]
+	s, rank := u.replica.State(), map[state.Digest]int{}
+	for _, releases := range s.Releases {
+		for _, r := range releases {
+			for _, v := range r.Variants {
+				rank[v.Blob] = -1 // a release matters most
+			}
+		}
+	}
+	slices.SortFunc(lost, func(a, b state.Digest) int {
+		return cmp.Or(cmp.Compare(rank[a], rank[b]), bytes.Compare(a[:], b[:]))
+	})
+	first := lost[0]
 	for _, id := range lost { // a blob that nobody has says more than one that was not asked for yet
 		if u.inventory.lacks[id].why != nil {
 			first = id

@@ -171,7 +171,8 @@ func TestErasureCoversAllTables(t *testing.T) {
 	f.ok(f.named("b").AddExample("p2", data.Row{78, 0, 7, 1}, f.now))
 	o := f.erase("77")
 	shown, _ := json.Marshal(o.Tables[2])
-	if want := `"hashed":[],"count":2,"ownerless":1,"rows":[{"from":"rows.csv","part":"train",` +
+	if want := `"hashed":[],"count":2,"since":"2026-03-04T12:00:00Z","ownerless":1,` +
+		`"rows":[{"from":"rows.csv","part":"train",` +
 		`"arrived":"2026-03-04T12:00:00Z","values":{"at":"2026-03-01T12:00:00Z","n":1,"who":"77",` +
 		`"y":true}},`; !strings.Contains(string(shown), want) {
 		t.Errorf("table c is shown as %s, want %s", shown, want)

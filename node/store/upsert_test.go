@@ -143,6 +143,7 @@ func TestKeyedTableIsAMap(t *testing.T) {
 	slow.Test(t)
 	chance, s := rand.New(rand.NewPCG(4, 2)), ordersStore(t, orderKey)
 	want, first, from := map[int]storedOrder{}, map[int]int64{}, map[int]string{}
+	behind := false // no new key has come since the last restore
 	for day := range 40 {
 		now := onDay(s, day)
 		switch draw := chance.IntN(10); {
@@ -151,7 +152,7 @@ func TestKeyedTableIsAMap(t *testing.T) {
 		case draw == 1:
 			lock, unlock := nodetest.LockPair(t)
 			file, list := backup(t, s, lock), s.List()
-			s = openTestStore(t, t.TempDir())
+			s, behind = openTestStore(t, t.TempDir()), true
 			restored, err := s.Restore(t.Context(), bytes.NewReader(file), unlock, 0, nil)
 			must(t, err)
 			for n, id := range from {
@@ -167,6 +168,9 @@ func TestKeyedTableIsAMap(t *testing.T) {
 			total, part := chance.IntN(2), Parts()[chance.IntN(3)]
 			got, id := sendOrders(t, s, orderLines(numbers, func(int) int { return total }), part, draw > 7)
 			var counts [3]int
+			if behind && slices.ContainsFunc(numbers, func(n int) bool { return first[n] == 0 }) {
+				now, behind = unknownFirst, false
+			}
 			for _, n := range numbers {
 				o, has := want[n]
 				switch {
