@@ -270,12 +270,16 @@ type Spent struct {
 	OtherUnit   int `json:"other_unit_jobs"`
 	// Epsilon if pinned peers were honest; 0 unless the owner's consent to shared noise lowered it
 	HonestPeers float64 `json:"epsilon_honest_peers,omitempty"`
-	// With Periods, Epsilon is that of the day whose rows have spent most, and NewRows is what rows
-	// start with: the jobs without a window.
-	Periods []SpentPeriod `json:"periods,omitempty"`
-	NewRows float64       `json:"epsilon_of_new_rows,omitempty"`
+	// nil without jobs that have a window. With them, Epsilon is that of the day that has spent most
+	Days *SpentDays `json:"days,omitempty"`
 	// nil unless the node has restored another's rows, or has retired
 	Standing *Standing `json:"standing,omitempty"`
+}
+
+// SpentDays is what rows have spent, by the day on which they came.
+type SpentDays struct {
+	Periods []SpentPeriod `json:"periods"`             // oldest first, at least one
+	NewRows float64       `json:"epsilon_of_new_rows"` // what the jobs without a window cost
 }
 
 // SpentPeriod is what each row has spent whose key first reached the node on one of some UTC days.
@@ -300,9 +304,11 @@ func (l *ledger) spent(p Policy) *Spent {
 		s.HonestPeers = honest
 	}
 	for _, period := range t.alone.Periods(p.delta()) {
-		s.NewRows = min(b.Spent.Epsilon(p.delta()), math.MaxFloat32)
-		s.Periods = append(s.Periods, SpentPeriod{period.From.String(), (period.To - 1).String(),
-			min(period.Epsilon, math.MaxFloat32)})
+		if s.Days == nil {
+			s.Days = &SpentDays{NewRows: min(b.Spent.Epsilon(p.delta()), math.MaxFloat32)}
+		}
+		s.Days.Periods = append(s.Days.Periods, SpentPeriod{period.From.String(),
+			(period.To - 1).String(), min(period.Epsilon, math.MaxFloat32)})
 	}
 	for _, a := range b.Jobs {
 		if p.protects() && a.User != p.User {

@@ -81,7 +81,7 @@ func TestRoundsReadAndPayOnlyTheirWindow(t *testing.T) {
 			time.Sleep(24 * time.Hour)
 			b.restart()
 		}
-		if s := b.ledger.spent(b.policy); s.Epsilon > 3 || s.Epsilon < 2.99 || s.NewRows != 0 {
+		if s := b.ledger.spent(b.policy); s.Epsilon > 3 || s.Epsilon < 2.99 || s.Days.NewRows != 0 {
 			t.Errorf("spent %+v, want just below 3", s)
 		}
 	})
@@ -102,11 +102,11 @@ func TestEmptyDaysPayAlike(t *testing.T) {
 			story := ""
 			for range 5 {
 				_, err := b.work(t.Context(), b.next(0))
-				story += fmt.Sprintln(err, b.ledger.spent(b.policy).Periods)
+				story += fmt.Sprintln(err, b.ledger.spent(b.policy).Days)
 			}
 			stories = append(stories, story)
 		}
-		if stories[0] != stories[1] || strings.Count(stories[0], "<nil>") != 3 {
+		if stories[0] != stories[1] || strings.Count(stories[0], "<nil> ") != 3 {
 			t.Errorf("without rows:\n%swith rows:\n%s", stories[0], stories[1])
 		}
 	})

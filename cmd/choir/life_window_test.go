@@ -27,8 +27,8 @@ func (l *life) submitWindowed() bool {
 		status, err := s.node.Status()
 		l.must(err)
 		for _, sent := range status.Sent {
-			if p := status.Spent; sent.Job == name && (p == nil || len(p.Periods) == 0 ||
-				p.Periods[len(p.Periods)-1].Last != sent.Time.UTC().Format(time.DateOnly) || p.NewRows > 0) {
+			if p := status.Spent; sent.Job == name && (p == nil || p.Days == nil || p.Days.NewRows > 0 ||
+				p.Days.Periods[len(p.Days.Periods)-1].Last != sent.Time.UTC().Format(time.DateOnly)) {
 				l.failf(rulePrinted, "%s sent %+v, and has spent %+v", s.name, sent, p)
 			}
 		}

@@ -261,10 +261,10 @@ func printSpent(t *cli.Terminal, p *node.Spent) {
 			cmp.Or(p.Policy.User, "row"), cli.Count(p.OtherUnit, "job"))
 	}
 	fmt.Fprintln(t.Out)
-	if n := len(p.Periods); n > 0 {
+	if d := p.Days; d != nil {
+		last := d.Periods[len(d.Periods)-1]
 		fmt.Fprintf(t.Out, "that is the most for the rows of one day: those of %s have spent %.2f, and "+
-			"later ones start at %.2f; -o json lists all days\n", p.Periods[n-1].Last,
-			p.Periods[n-1].Epsilon, p.NewRows)
+			"later ones start at %.2f; -o json lists all days\n", last.Last, last.Epsilon, d.NewRows)
 	}
 	warnIfWeak(t.Err, p.Epsilon, p.Delta)
 }
