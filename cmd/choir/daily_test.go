@@ -300,6 +300,11 @@ func (d *daily) night(day int) {
 		d.install(shop, "n1-again")
 		d.choir("data restore ./rows.backup --config ./%s.yaml --passphrase-file ./pass", shop.name)
 	}
+	if day%300 == 299 { // people's certificates last a year
+		for role, context := range map[string]string{"operator": "ops", "officer": "olga"} {
+			d.choir("credential create %s --renew %s --context ./%s", role, lifeRoot, context)
+		}
+	}
 	d.stopCoordinator()
 	time.Sleep(aDay - 5*time.Second)
 	d.startCoordinator(nil)
