@@ -58,7 +58,8 @@ func (rs *Rounds) gather(
 	began, key, timed := time.Now(), r.Key(job), timedStep{job, r.Kind, q.step}
 	p := patience{key: AttemptOf(key), busy: time.Duration(len(q.asked)) * nodeLoad,
 		duration: duration, grouped: q.step > choirv1.Step_STEP_KEYS, adopted: q.adopted,
-		lastTime: func(node string) time.Duration { return rs.responseTimes.of(timed, node) }}
+		allNeeded: len(q.asked) <= int(spec.MinimumCohort),
+		lastTime:  func(node string) time.Duration { return rs.responseTimes.of(timed, node) }}
 	silent := slices.Clone(q.asked)
 	for {
 		changed, declined, mail := rs.Replica.Changed(), rs.Declines.changed(), rs.mail.news.Next()

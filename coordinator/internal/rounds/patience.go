@@ -22,12 +22,13 @@ const (
 // attempt's opening, or from the beginning of a masked round's step.
 type patience struct {
 	cohortView
-	key      Attempt
-	busy     time.Duration                   // how long coordinators may need for a call of each invited node
-	lastTime func(node string) time.Duration // that it needed; 0 if unknown
-	duration time.Duration                   // the job's
-	grouped  bool                            // the nodes have done the task, and are in groups
-	adopted  bool                            // they are in groups before they have done it
+	key       Attempt
+	busy      time.Duration                   // how long coordinators may need for a call of each invited node
+	lastTime  func(node string) time.Duration // that it needed; 0 if unknown
+	duration  time.Duration                   // the job's
+	grouped   bool                            // the nodes have done the task, and are in groups
+	adopted   bool                            // they are in groups before they have done it
+	allNeeded bool                            // they are no more than the minimum cohort
 
 	open      time.Duration // now
 	seenAt    time.Duration // of the view
@@ -78,6 +79,11 @@ func (p *patience) isGone(node string) bool { return p.nodes[node].Left && !p.ad
 // has had nothing to do before the step, and may have taken up another job meanwhile.
 func (p *patience) advances(node string) bool {
 	one := p.nodes[node]
+	// A line may be cut before a member of an adopted group has told of its progress. Another attempt
+	// would have to wait for that member, too, and all would work again.
+	if p.adopted && p.allNeeded && p.open < leastStallNeeded {
+		return true
+	}
 	if one.Progress == nil {
 		return false
 	}
