@@ -107,8 +107,10 @@ func fetch(ctx context.Context, p Peer, id [32]byte, take func(blobStream) error
 // body must not change afterwards.
 func (s *Store) PutQuorum(
 	ctx context.Context, body []byte,
-) (id [32]byte, holders []string, err error) {
-	if id = blob.ID(body); len(body) > memoryBytes { // a slow peer must not keep it in memory
+) (_ [32]byte, holders []string, err error) {
+	// Not the result, which the return would write while slow peers are still being served.
+	id := blob.ID(body)
+	if len(body) > memoryBytes { // a slow peer must not keep it in memory
 		if err := s.Keep(id, body); err != nil {
 			return id, nil, &OwnDiskError{err}
 		}
