@@ -29,7 +29,8 @@ func TestPageGivesBothEpsilonsOfSharedNoise(t *testing.T) {
 		"", "").HTML()
 	alone := oversight.Epsilon(budget.Epsilon(p.Delta))
 	for _, want := range []string{"if each sum has 4 honest nodes", alone + " without honest peers",
-		alone + " (" + oversight.Epsilon(honest) + " with honest peers): a", "<td>a<td>" + alone} {
+		alone + " (" + oversight.Epsilon(honest) + " with honest peers): a",
+		`<td>a<td class="word">` + alone} {
 		if !strings.Contains(string(page), want) {
 			t.Errorf("the page lacks %q; error %v", want, err)
 		}
