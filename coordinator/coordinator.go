@@ -363,7 +363,9 @@ func (c *Coordinator) server() *grpc.Server {
 			Timeout: 20 * time.Second}),
 	)...)
 	choirv1.RegisterEnrolmentServer(s, enrolmentService{Coordinator: c})
-	choirv1.RegisterNodesServer(s, nodesService{Coordinator: c})
+	heads := newHeadsService(c)
+	choirv1.RegisterHeadsServer(s, heads)
+	choirv1.RegisterNodesServer(s, nodesService{Coordinator: c, heads: heads})
 	choirv1.RegisterMaskingServer(s, maskingService{Coordinator: c})
 	choirv1.RegisterSuccessionsServer(s, successionsService{Coordinator: c})
 	choirv1.RegisterRelaysServer(s, relaysService{Coordinator: c})
@@ -376,7 +378,6 @@ func (c *Coordinator) server() *grpc.Server {
 	choirv1.RegisterRestorationsServer(s, restorationsService{Coordinator: c})
 	choirv1.RegisterWithdrawalsServer(s, withdrawalsService{Coordinator: c})
 	choirv1.RegisterRostersServer(s, rostersService{Coordinator: c})
-	choirv1.RegisterHeadsServer(s, newHeadsService(c))
 	choirv1.RegisterPeersServer(s, peersService{Coordinator: c})
 	return s
 }

@@ -30,6 +30,7 @@ const (
 type nodesService struct {
 	choirv1.UnimplementedNodesServer
 	*Coordinator
+	heads choirv1.HeadsServer
 }
 
 // Poll holds the call until there is a task or something to fetch for the node.
@@ -420,5 +421,9 @@ func (c nodesService) GetRelease(
 		return nil, err
 	}
 	rel.Proof = c.proof(ctx, rel.Model, rel.Version)
+	if p, err := audit.DecodeProof(rel.Proof); err == nil && req.Head != nil && c.heads != nil {
+		req.Head.Sizes = append(req.Head.Sizes, p.Head.Size)
+		rel.Head, _ = c.heads.Prove(ctx, req.Head) // without it the node calls Prove itself
+	}
 	return rel, nil
 }

@@ -240,12 +240,13 @@ func (c *client) exchange(
 // release asks one coordinator after the other for a release, once each, until take accepts the
 // answer.
 func (c *client) release(
-	ctx context.Context, ref *choirv1.ReleaseRef,
+	ctx context.Context, ref *choirv1.ReleaseRef, head *choirv1.ProveHeadRequest,
 	take func(rel *choirv1.Release, address string) error,
 ) error {
 	return c.once(ctx, &route{}, func(ctx context.Context, l *link) error {
 		return l.call(ctx, callTimeout, always, func(ctx context.Context, _ *watchdog) error {
-			rel, err := l.GetRelease(ctx, &choirv1.ReleaseRequest{Model: ref.Model, Version: ref.Version})
+			rel, err := l.GetRelease(ctx,
+				&choirv1.ReleaseRequest{Model: ref.Model, Version: ref.Version, Head: head})
 			if err != nil {
 				return err
 			}

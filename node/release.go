@@ -17,6 +17,7 @@ import (
 	"choir.example/internal/leaf/shred"
 	"choir.example/model"
 	"choir.example/node/inference"
+	"choir.example/node/internal/heads"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -73,9 +74,10 @@ func (n *Node) adopt(ctx context.Context, ref *choirv1.ReleaseRef) error {
 		return fmt.Errorf("version %d is known here, but a coordinator offers an older one", version)
 	}
 	var rel *audit.Released
-	rollback := false
-	err := n.client.release(ctx, ref, func(answer *choirv1.Release, address string) (err error) {
+	rollback, head := false, n.witness.Request()
+	err := n.client.release(ctx, ref, head, func(answer *choirv1.Release, address string) (err error) {
 		rollback = answer.From > 0
+		ctx := heads.WithReply(ctx, head, answer.Head)
 		if rel, err = n.committed(ctx, answer.Proof, ref); err != nil {
 			n.complain(ref, "a coordinator did not prove that the release was committed", "address", address,
 				"error", err)

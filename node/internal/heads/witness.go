@@ -121,7 +121,7 @@ func (w *Witness) Admit(ctx context.Context, h audit.Head, modern bool) error {
 		req := &choirv1.ProveHeadRequest{Sizes: []uint64{v.Newest.Head.Size, h.Size},
 			Restore: v.restore()}
 		var verdict error // what no other coordinator can change
-		err := w.Ask(ctx, req, func(reply *choirv1.ProveHeadReply) error {
+		err := w.ask(ctx, req, func(reply *choirv1.ProveHeadReply) error {
 			if reply == nil {
 				return v.takeUnproved(offered)
 			}
