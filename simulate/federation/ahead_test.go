@@ -62,6 +62,7 @@ func oneAttempt(_ *fedavg.Settings, spec *choirv1.JobSpec) { spec.MaxAttempts = 
 // Three nodes of four train the same trees twice. With a goal the cohort counts as sampled, so
 // nothing is prepared.
 func TestMaskedRoundsAheadSaveTwoRoundTrips(t *testing.T) {
+	slow.Test(t)
 	const trip = 400 * time.Millisecond
 	var trips [2]float64
 	var sums [2]string

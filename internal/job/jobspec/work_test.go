@@ -34,7 +34,7 @@ func TestWorkDigestCoversTheTask(t *testing.T) {
 			m.Set(f, protoreflect.ValueOf(map[protoreflect.Kind]any{protoreflect.BytesKind: []byte{1},
 				protoreflect.StringKind: "a", protoreflect.Uint64Kind: uint64(1), protoreflect.BoolKind: true,
 				protoreflect.Uint32Kind: uint32(1), protoreflect.Int64Kind: int64(1),
-				protoreflect.EnumKind:   protoreflect.EnumNumber(1)}[f.Kind()]))
+				protoreflect.EnumKind: protoreflect.EnumNumber(1)}[f.Kind()]))
 		}
 		if WorkDigest(task) == WorkDigest(&choirv1.Task{}) {
 			t.Errorf("%s does not change the digest", f.Name())
