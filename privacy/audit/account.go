@@ -1,7 +1,6 @@
 package audit
 
 import (
-	"cmp"
 	"sort"
 	"time"
 
@@ -36,6 +35,14 @@ type Days struct {
 	Entry  dp.Counts `json:",omitzero"` // 1 if the day has paid the entry
 	Rounds dp.Counts `json:",omitzero"`
 	Last   dp.Day    `json:",omitempty"` // the only day on which Paid.Last holds
+}
+
+// clone returns days that may be changed in place; d may be nil.
+func (d *Days) clone() *Days {
+	if d == nil {
+		return new(Days)
+	}
+	return &Days{d.Entry, d.Rounds.Clone(), d.Last} // Entry never changes in place
 }
 
 // mostRounds is more than any job has.
@@ -158,12 +165,9 @@ func (a *Account) refuses(s standing, b bill, round uint64) bool {
 }
 
 // pay adds some bills to a node's total over all jobs, and returns its standing after them. No day
-// pays for more than Most rounds, because no more can have run.
+// pays for more than Most rounds, because no more can have run. It changes the total and the days
+// in place, so no other node may share them.
 func (a *Account) pay(s standing, total *dp.Account, bills ...bill) standing {
-	if a.Window > 0 { // others may share the old days
-		days := *cmp.Or(s.days, &Days{})
-		s.days = &days
-	}
 	for _, b := range bills {
 		if a.Window > 0 {
 			a.payDays(s.days, total, b)
@@ -171,8 +175,8 @@ func (a *Account) pay(s standing, total *dp.Account, bills ...bill) standing {
 			continue
 		}
 		n := max(min(b.rounds, a.Most-s.Rounds), 0)
-		if *total = total.Pay(b.window, a.Round, n); b.entry {
-			*total = total.Pay(b.window, a.Entry, 1)
+		if total.Debit(b.window, &a.Round, n); b.entry {
+			total.Debit(b.window, &a.Entry, 1)
 		}
 		s.Rounds += n
 	}
@@ -183,16 +187,19 @@ func (a *Account) pay(s standing, total *dp.Account, bills ...bill) standing {
 func (a *Account) payDays(days *Days, total *dp.Account, b bill) {
 	if b.entry {
 		for w, paid := range days.Entry.Runs(b.window) {
-			days.Entry, *total = days.Entry.Add(w, 1-paid), total.Pay(w, a.Entry, 1-paid)
+			days.Entry = days.Entry.Add(w, 1-paid)
+			total.Debit(w, &a.Entry, 1-paid)
 		}
 	}
 	if days.Rounds.Most(b.window)+b.rounds <= a.Most { // the usual case, in one step
-		days.Rounds, *total = days.Rounds.Add(b.window, b.rounds), total.Pay(b.window, a.Round, b.rounds)
+		days.Rounds.Raise(b.window, b.rounds)
+		total.Debit(b.window, &a.Round, b.rounds)
 		return
 	}
 	for w, paid := range days.Rounds.Runs(b.window) {
 		n := max(min(b.rounds, a.Most-paid), 0)
-		days.Rounds, *total = days.Rounds.Add(w, n), total.Pay(w, a.Round, n)
+		days.Rounds = days.Rounds.Add(w, n) // not in place: Runs still reads the old counts
+		total.Debit(w, &a.Round, n)
 	}
 }
 

@@ -36,11 +36,14 @@ type Ledger struct {
 	lost   dp.Window         // from the last date in a backup to the day of its restore
 }
 
-// A total is a node's running sum over all jobs. It never changes, so nodes with the same history
-// share one, and a round computes each new total once.
+// A total is a node's running sum over all jobs. Nodes with the same history share one, and a round
+// computes each new total once.
 type total struct {
 	dp.Account
 	jobs int
+	// Read has made it for one node, and changes it in place. No other total ever changes.
+	sole bool
+	days *Days // with sole: days that only this node has
 }
 
 var nothingPaid total
@@ -128,7 +131,7 @@ func (l Ledger) On(day dp.Day) Ledger {
 }
 
 // Of returns what a node has paid over all jobs, by period.
-func (l Ledger) Of(node string) dp.Account { return l.total(node).Account }
+func (l Ledger) Of(node string) dp.Account { return l.total(node).Clone() }
 
 // Spent is what a node has paid over all jobs: at each order, the most of any period.
 func (l Ledger) Spent(node string) dp.Price { return l.total(node).Most() }
@@ -140,21 +143,31 @@ func (l Ledger) Refuses(job, node string, round uint64) string {
 	if a == nil {
 		return ""
 	}
-	return l.refuses(a, l.payer(a, node), round)
+	return l.refuses(a, l.payer(a, node), round, l.filter())
+}
+
+// filter returns that of the cap, if there is one.
+func (l *Ledger) filter() (f dp.Filter) {
+	if len(l.Cap) > 0 {
+		f = dp.NewFilter((*dp.Price)(l.Cap))
+	}
+	return f
 }
 
 // refusesAny is Refuses for a cohort. It returns the first node that would pass a cap.
 func (l *Ledger) refusesAny(r *RoundOpened) (node, limit string) {
-	a, allowed := l.Accounts[r.Job], make(map[payer]bool, len(r.Cohort))
+	a, allowed, filter := l.Accounts[r.Job], map[payer]bool{}, l.filter()
 	if a == nil {
 		return "", ""
 	}
 	for _, node := range r.Cohort {
 		if p := l.payer(a, node); !allowed[p] {
-			if limit := l.refuses(a, p, r.Round); limit != "" {
+			if limit := l.refuses(a, p, r.Round, filter); limit != "" {
 				return node, limit
 			}
-			allowed[p] = true
+			if !p.total.sole {
+				allowed[p] = true
+			}
 		}
 	}
 	return "", ""
@@ -176,7 +189,7 @@ func (l *Ledger) begins(p payer) bool {
 	return l.Filter && only && p.total.First == dp.Price{}
 }
 
-func (l *Ledger) refuses(a *Account, p payer, round uint64) string {
+func (l *Ledger) refuses(a *Account, p payer, round uint64, filter dp.Filter) string {
 	b := a.attempt(p.standing, round, l.day)
 	switch {
 	case a.Window > 0 && (l.day < 1 || l.day == math.MaxInt32):
@@ -186,16 +199,17 @@ func (l *Ledger) refuses(a *Account, p payer, round uint64) string {
 	case len(l.Cap) == 0 || !b.entry && b.rounds == 0:
 		return ""
 	}
-	price, paid := a.Round, &p.total.Account
-	if b.entry {
-		price = a.Cost(b.rounds) // otherwise the bill is for one round
+	price, paid := &a.Round, &p.total.Account
+	if b.entry { // otherwise the bill is for one round
+		cost := a.Cost(b.rounds)
+		price = &cost
 	}
 	if l.begins(p) {
 		begun := paid.Begin(a.Cost(a.Most))
 		paid = &begun
 	}
-	if l.Filter && !paid.Affords(b.window, price, dp.Price(l.Cap)) ||
-		!l.Filter && !paid.Most().Add(price).Within(dp.Price(l.Cap)) {
+	if l.Filter && !filter.Admits(paid, b.window, price) ||
+		!l.Filter && !paid.Most().Add(*price).Within(dp.Price(l.Cap)) {
 		return "the federation's cap on epsilon"
 	}
 	return ""
@@ -218,22 +232,25 @@ func (l Ledger) After(r Record) Ledger {
 		l.Accounts, l.First, l.totals = maps.Clone(l.Accounts), maps.Clone(l.First), maps.Clone(l.totals)
 		l.Accounts[job] = &a
 	}
-	l.Read(r)
+	l.read(r, false)
 	return l
 }
 
 // Read is After in place, for reading a whole log: it copies nothing, and so changes all copies of
 // the ledger and of its accounts.
-func (l *Ledger) Read(r Record) {
+func (l *Ledger) Read(r Record) { l.read(r, true) }
+
+// read changes the ledger's tables, and with inPlace also the totals and days in them.
+func (l *Ledger) read(r Record, inPlace bool) {
 	switch r := r.(type) {
 	case *JobTerms:
 		if r.Protects() {
 			set(&l.Accounts, r.Job, newAccount(r))
 		}
 	case *RoundOpened:
-		l.charge(r)
+		l.charge(r, inPlace)
 	case *WrittenOff:
-		l.writeOff(r)
+		l.writeOff(r, inPlace)
 	case *Succeeded:
 		l.inherit(r.Succession)
 	case *Decision:
@@ -252,8 +269,8 @@ func (l *Ledger) Read(r Record) {
 
 // charge charges the nodes that a round invites. Coordinators can read an update as soon as it is
 // sent, whether it counts or not.
-func (l *Ledger) charge(r *RoundOpened) {
-	l.edit(r.Job, r.Cohort, func(a *Account, s standing, paid *dp.Account) standing {
+func (l *Ledger) charge(r *RoundOpened, inPlace bool) {
+	l.edit(r.Job, r.Cohort, inPlace, func(a *Account, s standing, paid *dp.Account) standing {
 		if s = a.pay(s, paid, a.attempt(s, r.Round, l.day)); r.Round > 0 {
 			s.Last = r.Round
 		}
@@ -266,9 +283,9 @@ func (l *Ledger) charge(r *RoundOpened) {
 
 // writeOff charges rounds that may have run after a backup, up to the job's budget.
 // Running one of them again costs again.
-func (l *Ledger) writeOff(r *WrittenOff) {
+func (l *Ledger) writeOff(r *WrittenOff, inPlace bool) {
 	nodes := slices.Compact(slices.Sorted(slices.Values(r.Nodes)))
-	l.edit(r.Job, nodes, func(a *Account, s standing, paid *dp.Account) standing {
+	l.edit(r.Job, nodes, inPlace, func(a *Account, s standing, paid *dp.Account) standing {
 		s = a.pay(s, paid, a.lost(s, r, l.lost)...)
 		if s.Last = 0; s.days != nil {
 			s.days.Last = 0
@@ -279,9 +296,9 @@ func (l *Ledger) writeOff(r *WrittenOff) {
 
 // edit changes what some nodes have paid in a job, once for each different history.
 func (l *Ledger) edit(
-	job string, nodes []string, change func(*Account, standing, *dp.Account) standing,
+	job string, nodes []string, inPlace bool, change func(*Account, standing, *dp.Account) standing,
 ) {
-	a, after := l.Accounts[job], make(map[payer]payer, len(nodes))
+	a, after := l.Accounts[job], map[payer]payer{}
 	if a == nil {
 		return
 	}
@@ -292,19 +309,23 @@ func (l *Ledger) edit(
 	}
 	for _, node := range nodes {
 		was := l.payer(a, node)
+		begins := l.begins(was)
 		now, known := after[was]
-		if !known {
-			own := *was.total
-			now.standing, now.total = change(a, was.standing, &own.Account), &own
-			if !was.entered {
+		if known {
+			now.total.sole = false
+		} else {
+			now = was.writable(a, inPlace)
+			if now.standing = change(a, now.standing, &now.total.Account); !was.entered {
 				now.total.jobs++
 			}
-			if l.begins(was) {
+			if begins {
 				now.total.First = a.Cost(a.Most)
 			}
-			after[was] = now
+			if now.total != was.total {
+				after[was] = now
+			}
 		}
-		if l.begins(was) {
+		if begins {
 			set(&l.First, node, job)
 		}
 		if l.totals[node] = now.total; now.days != nil {
@@ -312,6 +333,20 @@ func (l *Ledger) edit(
 		}
 		set(&a.Paid, node, now.Paid)
 	}
+}
+
+// writable returns the payer with a total and days that may be changed. It copies those that
+// another node may share, and without inPlace both.
+func (p payer) writable(a *Account, inPlace bool) payer {
+	if !inPlace || !p.total.sole {
+		p.total = &total{Account: p.total.Clone(), jobs: p.total.jobs, sole: inPlace}
+	}
+	if a.Window > 0 && (p.days == nil || p.days != p.total.days) {
+		if p.days = p.days.clone(); inPlace {
+			p.total.days = p.days
+		}
+	}
+	return p
 }
 
 // set sets an entry of a table that may be nil.

@@ -374,3 +374,45 @@ func TestRootOfIsTheRootOfTheLog(t *testing.T) {
 		records = append(records, []byte{byte(i)})
 	}
 }
+
+// Read changes sums in place, also after nodes have shared them. It must give what After gives, and
+// leave alone what Of has returned.
+func TestReadInPlaceIsAfter(t *testing.T) {
+	nodes := []string{"a", "b", "c", "d"}
+	for seed := range uint64(40) {
+		r := rand.New(rand.NewPCG(seed, 1))
+		var read, after Ledger
+		add := func(record Record) { read.Read(record); after = after.After(record) }
+		add(&ProtocolAdopted{3})
+		add(capOf(flat(300)))
+		for j, window := range []int{0, 3, 5} {
+			add(flatTerms(fmt.Sprint(j), window, 6))
+		}
+		for step := range 40 {
+			day, job := firstDay+dp.Day(step/3), fmt.Sprint(r.IntN(3))
+			some := slices.DeleteFunc(slices.Clone(nodes), func(string) bool { return r.IntN(5) == 0 })
+			given, was := read.Of("a"), after.Of("a").On(day)
+			switch add(dated(day)); r.IntN(12) {
+			case 0:
+				add(&Restored{TimeMS: dated(day + 1).TimeMS})
+				add(&WrittenOff{Job: job, After: uint64(step), To: uint64(step + 2), Nodes: some})
+			case 1:
+				add(&Succeeded{Succession: Succession{Node: "a", From: "b", Basis: BasisLog}})
+			default:
+				add(&RoundOpened{Job: job, Round: uint64(step / 2), Cohort: some})
+			}
+			if given.On(day) != was {
+				t.Fatalf("seed %d, step %d: Read changes an account that Of has returned", seed, step)
+			}
+			for _, node := range nodes {
+				if !reflect.DeepEqual(read.Of(node), after.Of(node)) ||
+					read.Of(node).On(day) != read.sumOf(node).On(day) {
+					t.Fatalf("seed %d, step %d: the sums of %s differ", seed, step, node)
+				}
+			}
+		}
+		if jsonOf(read) != jsonOf(after) {
+			t.Fatalf("seed %d: the ledgers differ", seed)
+		}
+	}
+}

@@ -6,8 +6,8 @@ import "slices"
 // base and the charges of that day: rows of different days are disjoint, so their prices do not
 // add up (McSherry 2009, "Privacy Integrated Queries", Theorem 4).
 //
-// It computes with integers only, and is immutable: changes return a new one. The zero value has
-// paid nothing.
+// It computes with integers only. Only Debit changes it; other changes return a new one. The zero
+// value has paid nothing.
 type Account struct {
 	Base  Price    `json:"base,omitzero"`   // paid by the rows of all days, also of future ones
 	Daily []Charge `json:"daily,omitempty"` // each price once, in the order of first use
@@ -33,27 +33,42 @@ func (a Account) Begin(whole Price) Account {
 // Pay charges a price n times to each day of a window; with the zero Window, to the base. The
 // account grows with the number of different prices, so pass a round's price and not a sum.
 func (a Account) Pay(w Window, p Price, n int64) Account {
+	a = a.Clone()
+	a.Debit(w, &p, n)
+	return a
+}
+
+// Clone returns a copy that shares no memory.
+func (a Account) Clone() Account {
+	a.Daily = slices.Clone(a.Daily)
+	for i := range a.Daily {
+		a.Daily[i].Times = a.Daily[i].Times.Clone()
+	}
+	return a
+}
+
+// Debit is Pay in place. It spoils all copies of the account that Clone has not made.
+func (a *Account) Debit(w Window, p *Price, n int64) {
 	switch {
 	case w.All():
 		for i := range p {
 			a.Base[i] = add(a.Base[i], times(p[i], n))
 		}
-	case n != 0 && p != Price{}:
-		a.edit(p, func(c Counts) Counts { return c.Add(w, n) })
+	case n != 0 && *p != Price{}:
+		a.countsOf(p).Raise(w, n)
 	}
-	return a
 }
 
-// edit changes the counts of a price, in a copy of the charges.
-func (a *Account) edit(p Price, change func(Counts) Counts) {
+// countsOf returns the counts of a price, which it adds if it is new.
+func (a *Account) countsOf(p *Price) *Counts {
 	i := 0
-	for i < len(a.Daily) && a.Daily[i].Price != p {
+	for i < len(a.Daily) && a.Daily[i].Price != *p {
 		i++
 	}
-	if a.Daily = slices.Clone(a.Daily); i == len(a.Daily) {
-		a.Daily = append(a.Daily, Charge{Price: p})
+	if i == len(a.Daily) {
+		a.Daily = append(a.Daily, Charge{Price: *p})
 	}
-	a.Daily[i].Times = change(a.Daily[i].Times)
+	return &a.Daily[i].Times
 }
 
 // Add returns the account of rows that have paid both accounts.
@@ -72,8 +87,10 @@ func (a Account) Max(b Account) Account {
 }
 
 func (a Account) merge(b Account, by func(m, n int64) int64) Account {
+	a.Daily = slices.Clone(a.Daily)
 	for _, theirs := range b.Daily {
-		a.edit(theirs.Price, func(c Counts) Counts { return c.merge(theirs.Times, by) })
+		c := a.countsOf(&theirs.Price)
+		*c = c.merge(theirs.Times, by)
 	}
 	return a.Begin(b.First)
 }
@@ -128,10 +145,16 @@ func (a *Account) changes(w Window) []Day {
 // comes from Budget. It judges at one order, which follows from the limit and First, so the limit
 // holds even if each job is chosen in view of earlier results.
 func (a Account) Affords(w Window, p, limit Price) bool {
-	i := filterOrder(&limit, &a.First)
+	f := NewFilter(&limit)
+	return f.Admits(&a, w, &p)
+}
+
+// Admits is Affords for the filter's limit.
+func (f Filter) Admits(a *Account, w Window, p *Price) bool {
+	i := f.order(&a.First)
 	fits := func(daily int64) bool {
 		sum := add(add(a.Base[i], p[i]), daily)
-		return bounded(sum) && sum <= limit[i]
+		return bounded(sum) && sum <= f.limit[i]
 	}
 	var peaks int64 // at least what any day has paid; it mostly settles the question
 	for j := range a.Daily {

@@ -11,7 +11,7 @@ import (
 func TestAccountAgainstArray(t *testing.T) {
 	prices := []Price{Gaussian(9, 1), Gaussian(2, .05), Gaussian(20, 1)}
 	limit := Budget(2, 1e-5)
-	order := filterOrder(&limit, &Price{})
+	order := NewFilter(&limit).order(&Price{})
 	for seed := range uint64(20) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		var a Account

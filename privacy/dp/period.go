@@ -43,8 +43,8 @@ func (w Window) bounds() (from, to Day) {
 }
 
 // Counts has a number for each day, at first 0. It stores only the days on which the number
-// changes, so a job that runs daily for years takes no more room than after two windows. It is
-// immutable: changes return a new one. Numbers saturate at MostCount.
+// changes, so a job that runs daily for years takes no more room than after two windows. Only
+// Raise changes it; other changes return a new one. Numbers saturate at MostCount.
 type Counts struct{ steps []step }
 
 // A step gives the number from its day until the next step. The last step's number is 0.
@@ -95,23 +95,34 @@ func (c Counts) Runs(w Window) iter.Seq2[Window, int64] {
 	}
 }
 
+// Clone returns a copy that shares no memory.
+func (c Counts) Clone() Counts { return Counts{slices.Clone(c.steps)} }
+
 // Add adds n to each day of a window. A negative n is invalid and counts as MostCount.
 func (c Counts) Add(w Window, n int64) Counts {
+	c = c.Clone()
+	c.Raise(w, n)
+	return c
+}
+
+// Raise is Add in place, so the days before the window cost no time. It spoils all copies of the
+// counts that Clone has not made.
+func (c *Counts) Raise(w Window, n int64) {
 	if n < 0 || n > MostCount {
 		n = MostCount
 	}
 	first, end := w.bounds()
 	i, j := c.after(first-1), c.after(end)
-	next := Counts{append(make([]step, 0, len(c.steps)+2), c.steps[:i]...)}
-	next.set(first, c.On(first)+n)
+	before := max(i-1, 0) // set compares with the step before
+	part := Counts{append(make([]step, 0, j-before+2), c.steps[before:i]...)}
+	part.set(first, c.On(first)+n)
 	for _, s := range c.steps[c.after(first):c.after(end-1)] {
-		next.set(s.day, int64(s.n)+n)
+		part.set(s.day, int64(s.n)+n)
 	}
-	next.set(end, c.On(end))
-	if next.steps = append(next.steps, c.steps[j:]...); next.IsZero() {
-		return Counts{}
+	part.set(end, c.On(end))
+	if c.steps = slices.Replace(c.steps, before, j, part.steps...); c.IsZero() {
+		*c = Counts{}
 	}
-	return next
 }
 
 // set appends a step, unless the number stays the same.
