@@ -166,6 +166,20 @@ func TestCorrectionBetweenAttemptsIsFree(t *testing.T) {
 	}
 }
 
+// Coordinators charge a round once. A second update would pass their cap unseen, and would tell
+// that the erased customer had rows.
+func TestErasureKeepsThePaidUpdate(t *testing.T) {
+	b := newPrivateTrainer(t, 300, .5)
+	b.do(b.round(0, 0))
+	first, paid := b.do(b.round(1, 0)), b.ledger.read().Spent
+	resume, err := b.strategyState.dropAll()
+	b.ok(err)
+	resume()
+	if bytesOf(b.do(b.round(1, 1))) != bytesOf(first) || b.ledger.read().Spent != paid {
+		t.Error("after an erasure, a further attempt trains and pays again")
+	}
+}
+
 func TestFurtherAttemptIsFree(t *testing.T) {
 	b := newPrivateTrainer(t, 300, .5)
 	for round := range uint64(3) {

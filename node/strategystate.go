@@ -119,8 +119,8 @@ func (c *strategyState) beginTask() {
 
 // dropAll destroys the state of all jobs, because rows are about to be erased; strategies then
 // start from zero. Tasks that begin before resume is called save none. The state of private jobs
-// stays: it is noised, and dropping it would tell whether a customer had rows. So do personal
-// tensors, which are part of a model.
+// stays with their paid updates: it is noised, and dropping it would tell whether a customer had
+// rows. So do personal tensors, which are part of a model.
 func (c *strategyState) dropAll() (resume func(), err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -130,7 +130,8 @@ func (c *strategyState) dropAll() (resume func(), err error) {
 		err = nil
 	}
 	for _, e := range entries {
-		if name := e.Name(); !strings.HasPrefix(name, personalFile("")) && name[0] != '.' {
+		if name := e.Name(); !strings.HasPrefix(name, personalFile("")) &&
+			!strings.HasPrefix(name, paidFile("")) && name[0] != '.' {
 			if state, _ := c.read(name); !isNoised(state) { // a damaged file goes, too
 				err = errors.Join(err, shred.File(filepath.Join(c.dir, name)))
 			}
