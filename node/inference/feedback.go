@@ -86,7 +86,7 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.judge(p, own, outcomes, taken)
+	s.judge(p, own, outcomes, taken, table.Suspended(own))
 	added := len(slices.Concat(taken.Added...))
 	return &FeedbackTaken{f.PredictionID, m.Name, added, taken.Corrected, taken.Expired,
 		taken.Blocked}, nil
@@ -112,8 +112,11 @@ func (s *Server) addOutcomes(
 }
 
 // judge counts how right a prediction was about new outcomes, if its release is still in use. It
-// skips corrections, which would count twice, and outcomes that are newer than the release.
-func (s *Server) judge(p *prediction, own *data.Schema, outcomes []outcome, taken store.Taken) {
+// skips corrections, which would count twice, outcomes that are newer than the release, and hidden
+// rows.
+func (s *Server) judge(
+	p *prediction, own *data.Schema, outcomes []outcome, taken store.Taken, hidden func(data.Row) bool,
+) {
 	current := s.models()[p.model.Name]
 	if current == nil || current.model != p.model {
 		return
@@ -122,6 +125,9 @@ func (s *Server) judge(p *prediction, own *data.Schema, outcomes []outcome, take
 	at := own.LabelPlace()
 	for i, o := range outcomes {
 		for _, added := range taken.Added[i] {
+			if hidden(added) {
+				continue
+			}
 			k := slices.IndexFunc(o.Rows, func(r data.Row) bool { return r[at] == added[at] })
 			if row, err := p.model.Schema.WithLabel(p.rows[o.row], o.labels[k]); err == nil {
 				judged = append(judged, row)

@@ -123,6 +123,49 @@ func TestErasureReachesHistoriesAndRememberedPredictions(t *testing.T) {
 	}
 }
 
+func TestRowsThatComeDuringTheDelayAreNotUsed(t *testing.T) {
+	s := shopWithTables(t, 2, "7,1,b\n8,3,a\n")
+	s.token = "0123456789abcdef0123456789abcdef"
+	suspend := func(ids ...string) {
+		err := s.Forget(nil, func() error { return s.deps.Tables.Suspend(t.Context(), ids) })
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	wantItems := func(after string, customer float64, want int) {
+		t.Helper()
+		items, _ := s.models()["toy"].histories.holdings.Complete([]float64{customer, 9, 0, 0, 0}, 0)
+		if len(items) != want {
+			t.Errorf("after %s, customer %v has the items %v, want %d", after, customer, items, want)
+		}
+	}
+	recommend(t, s, "8")
+	s.Measure(map[string]uint64{"toy": 1})
+	suspend("7")
+	wantItems("the order", 7, 0)
+	ask(s.handler(), "POST", "/v2/tables/purchases/rows", "customer,order,item\n7,4,c\n8,4,c\n",
+		s.token.show)
+	wantItems("rows by HTTP", 7, 0)
+	wantItems("rows by HTTP", 8, 2)
+	for customer, counts := range map[string]bool{"7": false, "8": true} {
+		id, _ := recommend(t, s, customer)
+		before := s.servings.byModel["toy"].recent.Examples
+		if _, err := s.addFeedback(Feedback{PredictionID: id, Outcome: "d"}); err != nil {
+			t.Fatal(err)
+		}
+		if after := s.servings.byModel["toy"].recent.Examples; (after != before) != counts {
+			t.Errorf("feedback of %s: %d judged, then %d", customer, before, after)
+		}
+		shown, _ := s.deps.Tables.FindOwner(t.Context(), customer, true)
+		if s.FindOwner(shown); shown.Predictions[0].Rows[0].Hidden == counts {
+			t.Errorf("the prediction of %s is shown as %+v", customer, shown.Predictions[0].Rows[0])
+		}
+	}
+	wantItems("feedback", 7, 0)
+	suspend()
+	wantItems("the refusal", 7, 3)
+}
+
 var eraseRows = flag.Int("erase-rows", 0, "rows for TestEraseSpeed; 0 skips it")
 
 // The customer has 1,000 rows, spread over the whole table, so nearly every block is rewritten.

@@ -138,7 +138,7 @@ func (h *histories) stored(table *store.Store, own *data.Schema, taken store.Tak
 	if h == nil || own.Name != h.schema.Name {
 		return
 	}
-	terms := h.fromStore.between(own, h.schema)
+	terms, hidden := h.fromStore.between(own, h.schema), table.Suspended(own)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.table != table || h.revision != before || table.Revision() != before+1 {
@@ -148,9 +148,13 @@ func (h *histories) stored(table *store.Store, own *data.Schema, taken store.Tak
 		return
 	}
 	for _, row := range taken.Before {
-		h.holdings.Remove(terms.Convert(row))
+		if !hidden(row) {
+			h.holdings.Remove(terms.Convert(row))
+		}
 	}
 	for _, row := range taken.After {
-		h.holdings.Add(terms.Convert(row))
+		if !hidden(row) {
+			h.holdings.Add(terms.Convert(row))
+		}
 	}
 }

@@ -25,8 +25,9 @@ type Owned struct {
 	Releases        []OwnedRelease `json:"releases,omitempty"`
 	ReleasesUnknown string         `json:"releases_unknown,omitempty"`
 
-	who    forget.Person
-	latest int64 // the last time of the rows
+	who       forget.Person
+	latest    int64 // the last time of the rows
+	suspended bool
 }
 
 // OwnedRelease names a release that has learnt from an owner's rows.
@@ -97,6 +98,7 @@ func (t *Tables) FindOwner(ctx context.Context, id string, values bool) (*Owned,
 	}
 	o := &Owned{Tables: []OwnedRows{}, Unowned: []string{}, Predictions: []OwnedRows{}, who: who,
 		Tombstone: t.tombstoneOf(who)}
+	_, o.suspended = t.forgetting.suspended.Load().Find(who)
 	for _, table := range t.tables() {
 		if table.store == nil {
 			o.Tables = append(o.Tables, OwnedRows{Name: table.name(), Error: table.err.Error()})
@@ -179,7 +181,8 @@ func (o *Owned) InPredictions(
 		values := found.describe(schema).Values(row)
 		values[schema.Label] = nil // its place holds no value yet
 		found.Count++
-		found.Rows = append(found.Rows, OwnedRow{From: id(), Arrived: at.UTC(), Values: values})
+		found.Rows = append(found.Rows,
+			OwnedRow{From: id(), Arrived: at.UTC(), Hidden: o.suspended, Values: values})
 		return true
 	}
 }

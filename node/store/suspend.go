@@ -46,6 +46,16 @@ func (t *Tables) Suspend(ctx context.Context, ids []string) error {
 	return failed
 }
 
+// Suspended returns a test for the rows of a schema whose owners Tables.Suspend hides now.
+func (s *Store) Suspended(schema *data.Schema) func(data.Row) bool {
+	if owners := *s.forgetting.suspended.Load(); len(owners) > 0 {
+		if suspended, err := erasedBy(schema, owners); err == nil { // else Suspend has said why
+			return func(row data.Row) bool { return suspended(row, &Meta{}) }
+		}
+	}
+	return func(data.Row) bool { return false }
+}
+
 func (b *block) hasHidden() bool { return b.hidden > 0 }
 
 // hideSuspended runs before a change commits, under the edit lock. It hides the new rows of

@@ -203,7 +203,9 @@ func (c *Clerk) hide(ctx context.Context) error {
 	err := c.Rows.Suspend(ctx, ids, fresh)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.stale = c.stale || err != nil
+	if err != nil { // the next try forgets their predictions
+		c.fresh, c.stale = append(c.fresh, fresh...), true
+	}
 	return err
 }
 

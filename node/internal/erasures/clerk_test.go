@@ -32,6 +32,9 @@ type shop struct {
 	fails  error
 	hidden []string
 	story  []string
+
+	cannotHide error
+	forgotten  []string // owners whose predictions are gone
 }
 
 func inShop(t *testing.T, cfg Config, f func(*shop)) {
@@ -60,10 +63,13 @@ func (s *shop) tell(what string) error {
 	return nil
 }
 
-func (s *shop) Suspend(_ context.Context, ids, _ []string) error {
+func (s *shop) Suspend(_ context.Context, ids, fresh []string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.hidden = ids
+	if s.hidden = ids; s.cannotHide != nil {
+		return s.cannotHide
+	}
+	s.forgotten = append(s.forgotten, fresh...)
 	return nil
 }
 
@@ -172,6 +178,25 @@ func TestAFailedErasureIsNotConfirmed(t *testing.T) {
 		s.after(time.Hour, "", "erase anna at 1h5m0s, done 1 at 1h10m0s")
 		if got, err := s.Take(t.Context(), &audit.Order{Number: 2}, nil); got != audit.OutcomeLost {
 			t.Errorf("without the id: %q, %v", got, err)
+		}
+	})
+}
+
+func TestPredictionsAreForgottenAfterAFailureToHide(t *testing.T) {
+	inShop(t, Config{}, func(s *shop) {
+		secret, _ := ownerid.Pack("anna")
+		s.cannotHide = errors.New("the table is busy")
+		if _, err := s.Take(t.Context(), &audit.Order{Number: 1}, secret); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		s.mu.Lock()
+		s.cannotHide = nil
+		s.mu.Unlock()
+		time.Sleep(2 * slot)
+		synctest.Wait()
+		if fmt.Sprint(s.forgotten) != "[anna]" {
+			t.Errorf("the predictions of %v are forgotten", s.forgotten)
 		}
 	})
 }
