@@ -12,7 +12,6 @@ import (
 	"choir.example/node/internal/storetest"
 	"choir.example/node/store"
 	"choir.example/privacy/audit"
-	"choir.example/privacy/dp"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/grpc"
@@ -84,15 +83,11 @@ func TestALyingCoordinatorGivesNoReceipt(t *testing.T) {
 	})
 }
 
-func TestSpentRowsAreKeptOnlyByABackup(t *testing.T) {
+func TestARetiredNodeKeepsNoRows(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, dir := newTestFederation(t, "test"), t.TempDir()
 		n := p.node(dir, nil, "nowhere")
-		customers(t, n, 1, 1)
-		var c charge
-		c.price.alone = dp.Budget(2, 1e-5)
-		c.price.honest = c.price.alone
-		if err := n.trainer.ledger.pay(c, "job", account{}); err != nil {
+		if _, err := n.Budget().Retire(t.Context(), "heir"); err != nil {
 			t.Fatal(err)
 		}
 		err := n.Leave(t.Context(), Leaving{KeepRows: true, Force: true})

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"os"
 	"slices"
 	"time"
 
@@ -64,7 +63,7 @@ func (c *client) lastPoll(ctx context.Context, address string, req *choirv1.Poll
 
 // Leaving says how a node leaves its federation.
 type Leaving struct {
-	KeepRows bool `json:"keep_rows"` // with their keys; not if they have spent privacy budget
+	KeepRows bool `json:"keep_rows"` // with their keys and their privacy ledger
 	Force    bool `json:"force"`     // leave even if the coordinators do not prove that they know
 }
 
@@ -74,10 +73,8 @@ type Left = leaving.Note
 // Leave withdraws the node for good, whether it runs or not. Run then returns, and the node does
 // not start again. Close it and call FinishLeaving. After an error, Leave may be repeated.
 func (n *Node) Leave(ctx context.Context, how Leaving) error {
-	// Only a succession carries the officer's cap to another name, and that needs a backup.
-	if _, err := os.Lstat(n.trainer.ledger.path); how.KeepRows && err == nil {
-		return errors.New("these rows have spent privacy budget, which must stay with them; keep " +
-			"them by choir data backup, and then leave without --keep-rows")
+	if err := n.budget.keeper.MayKeep(); how.KeepRows && err != nil {
+		return err
 	}
 	quit := n.quit.Load()
 	if quit == nil { // the coordinators may have changed since it ran
@@ -91,6 +88,9 @@ func (n *Node) Leave(ctx context.Context, how Leaving) error {
 	if how.KeepRows {
 		if err := n.erasures.Finish(ctx); err != nil {
 			return fmt.Errorf("finish the ordered erasures: %w", err)
+		}
+		if err := n.budget.keeper.Keep(); err != nil {
+			return err
 		}
 	}
 	if err := (&Left{Node: n.id.name, KeepRows: how.KeepRows, Receipt: receipt}).Write(

@@ -21,7 +21,7 @@ type nodeLeave struct {
 	nodeFlag
 	cli.OutputFlag
 	Receipt  string `help:"Where to write the receipt. Default: NAME.receipt." placeholder:"FILE" type:"path"`
-	KeepRows bool   `help:"Keep the rows, with their keys. Rows of private jobs need choir data backup instead."`
+	KeepRows bool   `help:"Keep the rows, with their keys and what they have spent of their privacy budget."`
 	Force    bool   `help:"Leave even if no coordinator gives a receipt."`
 	Yes      bool   `help:"Leave. Without it the command only says what would happen."`
 }

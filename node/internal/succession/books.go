@@ -60,7 +60,10 @@ type Hold struct {
 	Until dp.Day `json:"until"`
 	// Quiet is set if neither machine has a policy and the backup knows no private job. Then it
 	// suffices that the log shows none either.
-	Quiet   bool   `json:"quiet,omitempty"`
+	Quiet bool `json:"quiet,omitempty"`
+	// Kept is set if the node has left this very directory. Then the ledger knows all that it spent,
+	// and only the log must still learn who has the rows.
+	Kept    bool   `json:"kept,omitempty"`
 	Claim   []byte `json:"claim,omitempty"`   // audit.Succeeded, for the coordinators
 	Refused string `json:"refused,omitempty"` // why the last claim has not lifted it
 }

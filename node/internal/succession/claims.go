@@ -29,7 +29,7 @@ const (
 	remindEvery = time.Hour
 )
 
-// Run puts claims to the coordinators until ctx ends. Without a restore it calls nobody.
+// Run puts claims to the coordinators until ctx ends. Without a hold it calls nobody.
 func (k *Keeper) Run(ctx context.Context, ask Ask, log *slog.Logger) {
 	// A node that has just started may not know its coordinators yet, so the first waits are short.
 	for wait := time.Second; ctx.Err() == nil; wait = min(2*wait, retryEvery) {
@@ -56,9 +56,16 @@ func (k *Keeper) Run(ctx context.Context, ask Ask, log *slog.Logger) {
 
 // claimOf returns what to ask about a hold, nil if only the owner can go on.
 func (k *Keeper) claimOf(h Hold) *audit.Succeeded {
-	if h.Claim == nil && h.Quiet && h.Refused == "" {
-		return &audit.Succeeded{
-			Succession: audit.Succession{Node: k.Node, From: h.Node, Basis: audit.BasisUnspent}}
+	by := func(basis string) *audit.Succeeded {
+		return &audit.Succeeded{Succession: audit.Succession{Node: k.Node, From: h.Node, Basis: basis}}
+	}
+	switch {
+	case h.Kept && bytes.Equal(h.Key, k.public()): // it waits for the next node
+		return nil
+	case h.Claim == nil && h.Quiet && h.Refused == "":
+		return by(audit.BasisUnspent)
+	case h.Claim == nil && h.Kept:
+		return by(audit.BasisLog)
 	}
 	return decodeClaim(h.Claim)
 }
@@ -84,6 +91,10 @@ func (k *Keeper) hear(h Hold, r *audit.Succeeded, reply *choirv1.SucceedReply, s
 	}
 	logged = logged.Begin(logged.Most()) // a later job must not choose the order of the policy's limit
 	refused, err := refusal(r, said)
+	stranger := h.Kept && status.Code(said) == codes.NotFound // the rows have changed federations
+	if stranger {
+		refused = ""
+	}
 	if err != nil || refused != "" && refused == h.Refused {
 		return err
 	}
@@ -100,8 +111,9 @@ func (k *Keeper) hear(h Hold, r *audit.Succeeded, reply *choirv1.SucceedReply, s
 			b.raise(Books{Alone: logged, Honest: logged, Estate: Estate{Entered: reply.GetEntered()}})
 		}
 		e.Holds = without(e.Holds, h.Key)
+		h.Claim = audit.Encode(r)
 		known := slices.ContainsFunc(e.Lifted, func(l Hold) bool { return bytes.Equal(l.Claim, h.Claim) })
-		if r.Basis != audit.BasisUnspent && r.From != k.Node && !known {
+		if r.Basis != audit.BasisUnspent && r.From != k.Node && !known && !stranger {
 			e.Lifted = append(slices.Clip(e.Lifted), h)
 		}
 		return nil

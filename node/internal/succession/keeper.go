@@ -32,9 +32,13 @@ func (k *Keeper) public() []byte { return k.Key.Public().(ed25519.PublicKey) }
 // Export returns the ledger for a backup. After Retire it is the final ledger.
 func (k *Keeper) Export() ([]byte, error) {
 	b := k.Read()
-	guarded := k.Policy || len(b.Jobs) > 0 || b.Alone.Most() != dp.Price{} || b.Estate.Guards()
-	return statement{Node: k.Node, Key: k.public(), Day: dp.DayOf(k.Now()), Guarded: guarded,
+	return statement{Node: k.Node, Key: k.public(), Day: dp.DayOf(k.Now()), Guarded: k.guarded(b),
 		Books: b}.encode(k.Cluster, k.Key)
+}
+
+// guarded reports whether the node has a policy, or rows that were in a private job.
+func (k *Keeper) guarded(b Books) bool {
+	return k.Policy || len(b.Jobs) > 0 || b.Alone.Most() != dp.Price{} || b.Estate.Guards()
 }
 
 // Retire ends the node's part in private jobs for ever, and returns its final ledger. A second
@@ -56,6 +60,31 @@ func (k *Keeper) Retire(successor string) ([]byte, error) {
 		return nil, fmt.Errorf("retire node %s: %w", k.Node, err)
 	}
 	return k.Export()
+}
+
+// MayKeep says why the rows cannot stay for a later node, or returns nil.
+func (k *Keeper) MayKeep() error {
+	if heir := k.Read().Estate.Successor; heir != "" {
+		return fmt.Errorf("this node has passed the privacy budget of its rows to %s; move the rows "+
+			"there by choir data backup, and then leave without --keep-rows", heir)
+	}
+	return nil
+}
+
+// Keep leaves the ledger to the next node in this directory, which will succeed this one. This node
+// pays for nothing afterwards.
+func (k *Keeper) Keep() error {
+	return k.Change(func(b *Books) error {
+		e := &b.Estate
+		e.Holds = slices.Clone(e.Holds)
+		for i := range e.Holds { // a claim names its heir, so the next node makes its own
+			e.Holds[i].Claim, e.Holds[i].Refused = nil, ""
+		}
+		own := find(e.Holds, k.public()) // if there is one, the ledger may be an older copy
+		e.hold(Hold{Node: k.Node, Key: k.public(), Until: dp.DayOf(k.Now()), Quiet: !k.guarded(*b),
+			Kept: own < 0 || e.Holds[own].Kept})
+		return nil
+	})
 }
 
 // Inherit takes the ledger of a backup, nil if it has none, before its rows are restored.
