@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,6 +29,7 @@ type privacyErase struct {
 	OwnerFile string   `xor:"id" required:"" help:"File with the id; - reads standard input." placeholder:"FILE"`
 	Nodes     []string `help:"The nodes on which this id means this customer." placeholder:"NAME"`
 	AllNodes  bool     `help:"All nodes that are members now, if the id means the same customer on each."`
+	Again     uint64   `help:"Repeat this order, for the same customer, on the members that have not done it. Their answers close it." placeholder:"ORDER"`
 	Reason    string   `help:"A note for the audit log, such as a ticket's number. Name no person." placeholder:"TEXT"`
 }
 
@@ -38,6 +40,9 @@ destroys them after a delay in which its owner can cancel, 72 hours unless the o
 Then it signs "done", whether or not it held anything. The audit log never holds the id. choir
 privacy erasures lists who is outstanding.
 
+--again repeats an order, such as for a node that has succeeded a named one. Give the id again: the
+coordinators no longer have it, and nothing can check that it is the same.
+
 Erasure changes no trained model; choir model recall and retraining do. See docs/retention.md.
 
 Example: choir privacy erase --owner-file id.txt --nodes n1,n2 --reason ticket-88 --context olga`
@@ -45,7 +50,11 @@ Example: choir privacy erase --owner-file id.txt --nodes n1,n2 --reason ticket-8
 
 // Run orders an erasure.
 func (c *privacyErase) Run(ctx context.Context, t *cli.Terminal) error {
-	if c.AllNodes == (len(c.Nodes) > 0) {
+	if c.Again > 0 && c.AllNodes {
+		return cli.Usage("--again is for the nodes that have not done that order",
+			"leave out --all-nodes")
+	}
+	if c.Again == 0 && c.AllNodes == (len(c.Nodes) > 0) {
 		return cli.Usage("want either --nodes or --all-nodes",
 			"the same id may be another customer in another shop, so name the nodes that you mean")
 	}
@@ -58,6 +67,11 @@ func (c *privacyErase) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	order := &audit.Order{Action: audit.OrderErase, Reason: c.Reason, Secret: blob.ID(secret)}
+	if c.Again > 0 {
+		if order.Repeats, err = c.repeat(ctx, o.Federation); err != nil {
+			return err
+		}
+	}
 	if order.Nodes, err = c.nodes(ctx, o.Federation); err != nil {
 		return err
 	}
@@ -100,6 +114,34 @@ func (c *privacyErase) secret() ([]byte, error) {
 	return secret, nil
 }
 
+// repeat returns the number of the first order for the customer of --again. Without --nodes it
+// chooses the members that are outstanding.
+func (c *privacyErase) repeat(ctx context.Context, f *client.Federation) (uint64, error) {
+	reply, err := f.Orders().List(ctx, &choirv1.ListOrdersRequest{Action: audit.OrderErase})
+	if err != nil {
+		return 0, client.Explain(err)
+	}
+	const hint = "choir privacy erasures lists the open ones"
+	for _, status := range reply.Orders {
+		record, _ := audit.Decode(status.Record)
+		o, ok := record.(*audit.Order)
+		if !ok || o.Number != c.Again {
+			continue
+		}
+		named := len(c.Nodes) > 0
+		for _, n := range status.Outstanding {
+			if !named && !n.Revoked {
+				c.Nodes = append(c.Nodes, n.Name)
+			}
+		}
+		if len(c.Nodes) == 0 {
+			return 0, cli.WithHint(fmt.Errorf("no member is outstanding for order %d", c.Again), hint)
+		}
+		return cmp.Or(o.Repeats, o.Number), nil
+	}
+	return 0, cli.WithHint(fmt.Errorf("no erasure has the number %d", c.Again), hint)
+}
+
 // nodes returns the names for the order, sorted. All of them are members.
 func (c *privacyErase) nodes(ctx context.Context, f *client.Federation) ([]string, error) {
 	all, err := f.Nodes(ctx)
@@ -139,7 +181,8 @@ type privacyErasures struct {
 // Help is the text of --help.
 func (privacyErasures) Help() string {
 	return `Lists the erasures that officers have ordered, with the nodes that have not signed "done", and
-why. A node answers only after its owner's delay. -o json names all outstanding nodes.
+why. A node answers only after its owner's delay. -o json names all outstanding nodes. choir
+privacy erase --again ORDER repeats an order for them.
 
 Example: choir privacy erasures`
 }
@@ -150,7 +193,8 @@ type erasureStatus struct {
 	Officer     string                  `json:"officer"`
 	Time        time.Time               `json:"time"`
 	Reason      string                  `json:"reason,omitempty"`
-	Nodes       []string                `json:"nodes"` // that the order names
+	Repeats     uint64                  `json:"repeats,omitempty"` // the customer's first order
+	Nodes       []string                `json:"nodes"`             // that the order names
 	Outstanding []oversight.Outstanding `json:"outstanding"`
 }
 
@@ -172,8 +216,8 @@ func (c *privacyErasures) Run(ctx context.Context, t *cli.Terminal) error {
 		if !ok {
 			return errors.New("a coordinator lists a record that is no order; try another")
 		}
-		e := erasureStatus{o.Number, o.By, time.UnixMilli(o.TimeMS).UTC(), o.Reason, o.Nodes,
-			[]oversight.Outstanding{}}
+		e := erasureStatus{o.Number, o.By, time.UnixMilli(o.TimeMS).UTC(), o.Reason, o.Repeats,
+			o.Nodes, []oversight.Outstanding{}}
 		var texts []string
 		for _, n := range status.Outstanding {
 			one := oversight.Outstanding{Node: n.Name, Outcome: n.Outcome, Revoked: n.Revoked}

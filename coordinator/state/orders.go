@@ -57,6 +57,8 @@ func (t *transition) giveOrder(c *choirv1.GiveOrder) error {
 	recalls := o.Action == audit.OrderRecall
 	if err = o.Check(members, t.NextOrder()); err == nil && recalls {
 		err = t.checkRecall(o)
+	} else if err == nil {
+		err = t.Orders.CheckRepeat(o)
 	}
 	if err != nil {
 		return fmt.Errorf("order refused: %w", err)

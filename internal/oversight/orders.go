@@ -17,6 +17,7 @@ type Order struct {
 	Reason  string    `json:"reason,omitempty"`
 	Model   string    `json:"model,omitempty"` // of a recall
 	Version uint64    `json:"version,omitempty"`
+	Repeats uint64    `json:"repeats,omitempty"` // number of the first erasure of the same customer
 
 	Nodes       []string      `json:"nodes"` // that are to confirm it
 	Outstanding []Outstanding `json:"outstanding"`
@@ -33,7 +34,7 @@ type Outstanding struct {
 func OrderOf(s audit.OrderState, gone func(node string) bool) Order {
 	r := s.Order
 	o := Order{Number: r.Number, Record: s.Leaf, Time: time.UnixMilli(r.TimeMS).UTC(), By: r.By,
-		Reason: r.Reason, Model: r.Model, Version: r.Version,
+		Reason: r.Reason, Model: r.Model, Version: r.Version, Repeats: r.Repeats,
 		Nodes: append([]string{}, s.Asked...), Outstanding: []Outstanding{}}
 	for _, node := range s.Outstanding() {
 		o.Outstanding = append(o.Outstanding, Outstanding{node, s.Answers[node].Outcome, gone(node)})
@@ -47,6 +48,9 @@ func (o Order) Done() int { return len(o.Nodes) - len(o.Outstanding) }
 // What says what was ordered, and why.
 func (o Order) What() string {
 	text := "erase a customer"
+	if o.Repeats > 0 {
+		text = fmt.Sprintf("erase the customer of order %d again", o.Repeats)
+	}
 	if o.Model != "" {
 		text = fmt.Sprintf("recall release %d of %s", o.Version, o.Model)
 	}
@@ -62,8 +66,8 @@ func (n Outstanding) String() string {
 		"":                     "no answer yet",
 		audit.OutcomeCancelled: "refused by its owner",
 		audit.OutcomePartial:   "a table has no owner column",
-		audit.OutcomeLost:      "restored from a backup; order it again",
-		audit.OutcomeInherited: "it has restored a named node's rows; order it again",
+		audit.OutcomeLost:      "restored from a backup; use privacy erase --again",
+		audit.OutcomeInherited: "it has a named node's rows; use privacy erase --again",
 	}[n.Outcome]
 	if n.Revoked && n.Outcome == "" {
 		why = "no longer a member"

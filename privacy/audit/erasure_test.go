@@ -3,6 +3,7 @@ package audit
 import (
 	"crypto/ed25519"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -16,6 +17,30 @@ func TestASuccessorIsOutstandingForEarlierErasures(t *testing.T) {
 	if !slices.Equal(all[0].Outstanding(), []string{"b", "c"}) || all[1].Asks("b") ||
 		all[0].Answers["b"].Outcome != OutcomeInherited || len(all[0].Order.Nodes) != 2 {
 		t.Errorf("%+v", all)
+	}
+}
+
+func TestARepeatedErasureClosesTheEarlierOnes(t *testing.T) {
+	erase := func(number, repeats uint64) Record {
+		return &Order{Number: number, Action: OrderErase, Nodes: []string{"a", "b"}, Repeats: repeats}
+	}
+	records := []Record{erase(1, 0), erase(2, 0), erase(3, 1), erase(4, 1), erase(5, 1)}
+	for _, step := range []struct {
+		answer Confirmation
+		want   string // who is outstanding for each order
+	}{
+		{Confirmation{Node: "a", Order: 4, Outcome: OutcomePartial}, "ab ab ab ab ab "},
+		{Confirmation{Node: "b", Order: 4, Outcome: OutcomeDone}, "a ab a a ab "},
+		{Confirmation{Node: "b", Order: 1, Outcome: OutcomeCancelled}, "a ab a a ab "},
+	} {
+		records = append(records, &OrdersConfirmed{[]Confirmation{step.answer}})
+		got := ""
+		for _, o := range OrdersOf(records) {
+			got += strings.Join(o.Outstanding(), "") + " "
+		}
+		if got != step.want {
+			t.Errorf("after %+v: %q, want %q", step.answer, got, step.want)
+		}
 	}
 }
 

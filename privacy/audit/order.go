@@ -41,6 +41,9 @@ type Order struct {
 
 	Nodes  []string // erase: sorted
 	Secret [32]byte // erase: blob id of the part that travels beside the log
+	// erase: the number of the first order for the same customer, or 0. Only the signer knows that
+	// both name one customer.
+	Repeats uint64
 
 	By        string   // name in the certificate
 	TimeMS    int64    // by that person's clock
@@ -67,6 +70,7 @@ func (r *Order) statement(v visitor) {
 	list(v, &r.Blobs, v.digest)
 	list(v, &r.Nodes, v.str)
 	v.digest(&r.Secret)
+	v.uint(&r.Repeats)
 	v.str(&r.By)
 	v.int(&r.TimeMS)
 	list(v, &r.Chain, v.bytes)
@@ -116,7 +120,7 @@ func (r *Order) Verify(roots seal.Lineage) (seal.Identity, error) {
 
 func (r *Order) checkForm() error {
 	recalls := r.Model != "" || r.Version > 0 || r.Job != "" || len(r.Blobs) > 0
-	erases := len(r.Nodes) > 0 || r.Secret != [32]byte{}
+	erases := len(r.Nodes) > 0 || r.Secret != [32]byte{} || r.Repeats > 0
 	texts := r.Reason + " " + r.Model
 	switch {
 	case len(r.Reason) > maxNote || !utf8.ValidString(texts) ||
@@ -185,6 +189,8 @@ func (h *history) order(r *Order) error {
 	err := r.Check(h.members(), h.orders.Next(h.restored))
 	if err == nil && r.Action == OrderRecall {
 		err = h.recall(r)
+	} else if err == nil {
+		err = h.orders.CheckRepeat(r)
 	}
 	if err != nil {
 		return fmt.Errorf("order %d: %w", r.Number, err)

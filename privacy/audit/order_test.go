@@ -36,6 +36,12 @@ func TestRulesOfOrders(t *testing.T) {
 				TimeMS: o.TimeMS}
 		}
 	}
+	repeats := func(first uint64, nodes ...string) *Order {
+		return order("olga", func(o *Order) {
+			erases(nodes...)(o)
+			o.Number, o.Repeats = 2, first
+		})
+	}
 	recall, erasure := order("ada", nil), order("olga", erases("m"))
 	// The story's nodes m and n have the keys 0 and 1.
 	answer := func(o *Order, node string, key byte, outcome string, at int64) Confirmation {
@@ -68,6 +74,11 @@ func TestRulesOfOrders(t *testing.T) {
 		{[]Record{order("ada", func(o *Order) { o.Version, o.Job, o.Blobs = 2, "", nil })}, "no release 2"},
 		{[]Record{order("olga", erases("n", "m"))}, "sorted set"},
 		{[]Record{order("olga", erases("x"))}, "not enrolled"},
+		{[]Record{erasure, repeats(1, "m")}, ""},
+		{[]Record{erasure, repeats(1, "m", "n")}, `order 1 is not for node "n"`},
+		{[]Record{erasure, repeats(2, "m")}, "not a customer's first erasure"},
+		{[]Record{recall, repeats(1, "m")}, "not a customer's first erasure"},
+		{[]Record{order("ada", func(o *Order) { o.Repeats = 1 })}, "a recall has"},
 		{[]Record{recall, recall}, "the next is 2"},
 		{[]Record{recall, order("ada", func(o *Order) { o.Number = 2 })}, "already"},
 

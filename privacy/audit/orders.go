@@ -28,6 +28,8 @@ type Answer struct {
 	Outcome string
 	TimeMS  int64 // by the node's clock
 	Count   int   // of the node's answers to this order
+	// the number of an order that repeats this one, and that the node has confirmed as done; or 0
+	Redone uint64 `json:",omitempty"`
 }
 
 // maxAnswers bounds how often a node may change its answer, and so what it can add to the log.
@@ -51,11 +53,12 @@ func OrdersOf(records []Record) (all Orders) {
 	return all
 }
 
-// Outstanding returns the nodes that have not confirmed the order as done, sorted. Some of them may
-// be revoked.
+// Outstanding returns the nodes that have confirmed neither the order nor a repetition as done,
+// sorted. Some of them may be revoked.
 func (o OrderState) Outstanding() []string {
-	return slices.DeleteFunc(slices.Clone(o.Asked),
-		func(node string) bool { return o.Answers[node].Outcome == OutcomeDone })
+	return slices.DeleteFunc(slices.Clone(o.Asked), func(node string) bool {
+		return o.Answers[node].Outcome == OutcomeDone || o.Answers[node].Redone > 0
+	})
 }
 
 // Asks reports whether a node is to confirm the order.
@@ -75,6 +78,25 @@ func (all Orders) Next(restore uint64) uint64 {
 func (all Orders) find(number uint64) (int, bool) {
 	return slices.BinarySearchFunc(all, number,
 		func(o OrderState, n uint64) int { return cmp.Compare(o.Order.Number, n) })
+}
+
+// CheckRepeat refuses an order that repeats anything but a first erasure, or names a node which
+// that erasure does not ask.
+func (all Orders) CheckRepeat(r *Order) error {
+	if r.Repeats == 0 {
+		return nil
+	}
+	i, ok := all.find(r.Repeats)
+	if !ok || all[i].Order.Action != OrderErase || all[i].Order.Repeats > 0 {
+		return fmt.Errorf("it repeats order %d, which is not a customer's first erasure", r.Repeats)
+	}
+	for _, node := range r.Nodes {
+		if !all[i].Asks(node) {
+			return fmt.Errorf("order %d is not for node %.64q; give it an order of its own", r.Repeats,
+				node)
+		}
+	}
+	return nil
 }
 
 // With adds a checked order. enrolled are the names of all nodes, sorted.
@@ -130,21 +152,35 @@ func (all Orders) check(c Confirmation, key []byte, digests map[uint64][32]byte)
 	return nil
 }
 
-// Confirmed adds a batch that has passed Sift.
+// Confirmed adds a batch that has passed Sift. A node that has done a repeated erasure has done the
+// earlier orders for that customer, too.
 func (all Orders) Confirmed(r *OrdersConfirmed) Orders {
 	all = slices.Clone(all)
 	copied := map[int]bool{}
-	for _, c := range r.Confirmations {
-		i, ok := all.find(c.Order)
-		if !ok {
-			continue
-		}
+	set := func(i int, node string, a Answer) {
 		if !copied[i] {
 			answers := map[string]Answer{}
 			maps.Copy(answers, all[i].Answers)
 			all[i].Answers, copied[i] = answers, true
 		}
-		all[i].Answers[c.Node] = Answer{c.Outcome, c.TimeMS, all[i].Answers[c.Node].Count + 1}
+		all[i].Answers[node] = a
+	}
+	for _, c := range r.Confirmations {
+		i, ok := all.find(c.Order)
+		if !ok {
+			continue
+		}
+		last, first := all[i].Answers[c.Node], all[i].Order.Repeats
+		set(i, c.Node, Answer{c.Outcome, c.TimeMS, last.Count + 1, last.Redone})
+		if first == 0 || c.Outcome != OutcomeDone {
+			continue
+		}
+		for k, o := range all[:i] {
+			if a := o.Answers[c.Node]; cmp.Or(o.Order.Repeats, o.Order.Number) == first && o.Asks(c.Node) {
+				a.Redone = c.Order
+				set(k, c.Node, a)
+			}
+		}
 	}
 	return all
 }

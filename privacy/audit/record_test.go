@@ -27,9 +27,9 @@ type example struct {
 
 var examples = []example{
 	{&Order{Cluster: "s", Number: 2, Action: "a", Reason: "r", Model: "m", Version: 3, Job: "j",
-		Blobs: [][32]byte{dig(0xaa)}, Nodes: []string{"n"}, Secret: dig(0xbb), By: "o", TimeMS: 1,
-		Chain: [][]byte{{7}}, Signature: []byte{9}},
-		"01 2d 0173 02 0161 0172 016d 03 016a 01 <aa> 01 016e <bb> 016f 02 01 0107 0109"},
+		Blobs: [][32]byte{dig(0xaa)}, Nodes: []string{"n"}, Secret: dig(0xbb), Repeats: 1, By: "o",
+		TimeMS: 1, Chain: [][]byte{{7}}, Signature: []byte{9}},
+		"01 2d 0173 02 0161 0172 016d 03 016a 01 <aa> 01 016e <bb> 01 016f 02 01 0107 0109"},
 	{&OrdersConfirmed{Confirmations: []Confirmation{{"n", 2, "done", 1, []byte{9}}}},
 		"01 2e 01 016e 02 04646f6e65 02 0109"},
 	{&Genesis{Cluster: "shop", Root: []byte{1, 2}, TimeMS: -1, Coordinators: []Coordinator{
