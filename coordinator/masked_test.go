@@ -274,7 +274,8 @@ func TestMaskedRoundWaitsOrIsVoid(t *testing.T) {
 		j := f.finished()
 		f.sums(j, 0, f.nodes)
 		f.sums(j, 2, f.nodes)
-		if void := f.jobStatus("job").Rounds[1]; !void.Masking.Void || j.Closed(1) != nil {
+		if void := f.jobStatus("job").Rounds[1]; !void.Masking.Void || void.Masking.Wrapped ||
+			j.Closed(1) != nil {
 			t.Errorf("round 1: %v", void)
 		} else {
 			says(t, void.Reason, "missing: n02", "it is broken")

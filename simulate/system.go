@@ -364,7 +364,7 @@ func (s *systemRun) follow(ctx context.Context) error {
 func (s *systemRun) roundClosed(ctx context.Context, r *choirv1.RoundStatus, blob []byte) error {
 	t, round := s.trial, int(r.Round)
 	plan := t.participation(round)
-	t.wrapped = wrapped(r)
+	t.wrapped = r.Masking.GetWrapped()
 	if err := plan.compare(r); err != nil && !t.wrapped {
 		return fmt.Errorf("round %d: %w%s: %w", r.Round, err, s.lastWarning(), federation.ErrFederation)
 	}

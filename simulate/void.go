@@ -2,10 +2,8 @@ package simulate
 
 import (
 	"maps"
-	"strings"
 
 	"choir.example/privacy/secagg"
-	choirv1 "choir.example/proto/choir/v1"
 )
 
 // A masked round with steps is void if a group's sum outgrows its ring. Unlike all other outcomes,
@@ -13,11 +11,6 @@ import (
 
 // voidByWrap is why such a round makes no model.
 var voidByWrap = "void: " + secagg.ErrWrapped.Error()
-
-// wrapped reports whether a federation's round ended so.
-func wrapped(r *choirv1.RoundStatus) bool {
-	return r.Masking.GetVoid() && strings.Contains(r.Reason, secagg.ErrWrapped.Error())
-}
 
 // draft returns where the nodes of a round keep their memories, and a function that makes these
 // last. Only a round that may wrap pays for a second copy.

@@ -23,6 +23,8 @@ type Masks struct {
 	Repeats bool `json:",omitempty"`
 	// it was abandoned and its number is used up; Skipped: by an unmasking that a restore lost
 	Void, Skipped bool `json:",omitempty"`
+	// it is void because a group's sum outgrew its ring
+	Wrapped bool `json:",omitempty"`
 	// the leader's clock when it opened, in Unix milliseconds
 	Time int64 `json:",omitempty"`
 

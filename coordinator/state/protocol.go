@@ -175,6 +175,7 @@ var fieldVersions = map[protoreflect.FullName]uint32{
 	"choir.v1.CloseRound.counted":    protocol.V3,
 	"choir.v1.AbandonRound.waits":    protocol.V3,
 	"choir.v1.AbandonRound.skip":     protocol.V3,
+	"choir.v1.AbandonRound.wrapped":  protocol.V3,
 }
 
 // Needs returns the oldest protocol version that has all fields of a command. An older program

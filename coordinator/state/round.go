@@ -243,7 +243,7 @@ func (t *transition) abandonRound(c *choirv1.AbandonRound) error {
 	r.Phase, r.Reason, r.Ended = PhaseAbandoned, c.Reason, t.index
 	t.record(&audit.RoundAbandoned{Job: j.Name, Round: r.Number, Attempt: r.Attempt, Reason: c.Reason})
 	if used {
-		err = t.useUp(j, r, spec, c.Skip)
+		err = t.useUp(j, r, spec, c)
 	} else {
 		t.countAttempt(j, r, spec, c)
 	}

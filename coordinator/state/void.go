@@ -22,13 +22,15 @@ func (j *Job) checkAbandon(r *Round, c *choirv1.AbandonRound) error {
 	case c.Skip && (r.Masks == nil || j.Past == 0 || charged):
 		return fmt.Errorf("%w: only a masked round is skipped, after a restore and before the charge",
 			ErrFormat)
+	case c.Wrapped && (r.Masks == nil || !charged):
+		return fmt.Errorf("%w: only the sum of a masked round wraps, after the charge", ErrFormat)
 	}
 	return nil
 }
 
 // useUp does what follows the abandonment of a round that nodes may have unmasked. The round is
 // void, or the job ends if its next round would repeat the sum.
-func (t *transition) useUp(j *Job, r *Round, spec *choirv1.JobSpec, skipped bool) error {
+func (t *transition) useUp(j *Job, r *Round, spec *choirv1.JobSpec, c *choirv1.AbandonRound) error {
 	if r.Masks.Repeats {
 		j.Final = fmt.Sprintf("nodes may have unmasked round %d, and a second sum of the same numbers "+
 			"could reveal a node; submit a new job", r.Number)
@@ -39,13 +41,13 @@ func (t *transition) useUp(j *Job, r *Round, spec *choirv1.JobSpec, skipped bool
 		}
 		return nil
 	}
-	r.Masks.Void, r.Masks.Skipped = true, skipped
+	r.Masks.Void, r.Masks.Skipped, r.Masks.Wrapped = true, c.Skip, c.Wrapped
 	// A restore forgives. A round with steps may have wrapped, which the next, exact one cannot.
-	if !skipped && r.Attempt > j.Forgiven && len(r.Steps) == 0 {
+	if !c.Skip && r.Attempt > j.Forgiven && len(r.Steps) == 0 {
 		j.Voids++
 	}
 	j.Voided, j.Forgiven, j.Steps = r.Number, 0, nil
-	t.record(&audit.RoundVoid{Job: j.Name, Round: r.Number, Attempt: r.Attempt, Skipped: skipped})
+	t.record(&audit.RoundVoid{Job: j.Name, Round: r.Number, Attempt: r.Attempt, Skipped: c.Skip})
 	barren := fmt.Sprintf("no training round closed; round %d, the last, is void: %s",
 		r.Number, r.Reason)
 	switch {

@@ -82,7 +82,7 @@ func TestGuardAWrapVoidsOneRound(t *testing.T) {
 		job := s.ended("job", "finished")
 		for _, r := range job.Rounds {
 			if wraps := r.Round == 2; r.Masking.Void != wraps || (r.State == "closed") == wraps ||
-				strings.Contains(r.Reason, "outgrew its ring") != wraps {
+				r.Masking.Wrapped != wraps || strings.Contains(r.Reason, "outgrew its ring") != wraps {
 				s.t.Fatalf("want round 2 void by a wrap:\n%s", describe(job))
 			}
 		}

@@ -387,7 +387,7 @@ func (m masked) checkUnused(ctx context.Context) error {
 // excusedError abandons an attempt that does not count as failed; see choirv1.AbandonRound.
 type excusedError struct {
 	*abandonError
-	waits, skip bool
+	waits, skip, wrapped bool
 }
 
 func (e *excusedError) Unwrap() error { return e.abandonError }

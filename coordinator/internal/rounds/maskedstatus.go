@@ -147,7 +147,8 @@ func MaskingStatus(r *state.Round) *choirv1.MaskingStatus {
 	if r.Masks == nil {
 		return nil
 	}
-	out := &choirv1.MaskingStatus{Void: r.Masks.Void, Adopted: r.Masks.Adopted}
+	out := &choirv1.MaskingStatus{Void: r.Masks.Void, Wrapped: r.Masks.Wrapped,
+		Adopted: r.Masks.Adopted}
 	if !r.Over() {
 		out.Step = r.Masks.Step
 	}

@@ -322,7 +322,7 @@ func (rs *Rounds) handleFailure(ctx context.Context, term uint64, job string, ca
 		c := &choirv1.AbandonRound{Key: r.Key(job), Reason: abandonReason(cause), Term: r.Term,
 			Spent: rs.invitedSpent(ctx, s, job, r)}
 		if excused := (*excusedError)(nil); errors.As(cause, &excused) {
-			c.Waits, c.Skip = excused.waits, excused.skip
+			c.Waits, c.Skip, c.Wrapped = excused.waits, excused.skip, excused.wrapped
 		}
 		err = rs.ProposeAsLeader(ctx,
 			&choirv1.Command{Body: &choirv1.Command_AbandonRound{AbandonRound: c}})

@@ -8461,6 +8461,7 @@ type MaskingStatus struct {
 	Groups        []*GroupStatus         `protobuf:"bytes,2,rep,name=groups,proto3" json:"groups,omitempty"`                 // empty before they are fixed
 	Void          bool                   `protobuf:"varint,3,opt,name=void,proto3" json:"void,omitempty"`                    // the round was charged and gave no sum
 	Adopted       bool                   `protobuf:"varint,10,opt,name=adopted,proto3" json:"adopted,omitempty"`             // its groups were prepared during the round before
+	Wrapped       bool                   `protobuf:"varint,11,opt,name=wrapped,proto3" json:"wrapped,omitempty"`             // it is void because a group's sum outgrew its ring
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8519,6 +8520,13 @@ func (x *MaskingStatus) GetVoid() bool {
 func (x *MaskingStatus) GetAdopted() bool {
 	if x != nil {
 		return x.Adopted
+	}
+	return false
+}
+
+func (x *MaskingStatus) GetWrapped() bool {
+	if x != nil {
+		return x.Wrapped
 	}
 	return false
 }
@@ -12298,7 +12306,8 @@ type AbandonRound struct {
 	Spent bool `protobuf:"varint,4,opt,name=spent,proto3" json:"spent,omitempty"`
 	// members of fixed groups were missing, so the attempt does not count toward max_attempts
 	Waits         bool `protobuf:"varint,5,opt,name=waits,proto3" json:"waits,omitempty"`
-	Skip          bool `protobuf:"varint,6,opt,name=skip,proto3" json:"skip,omitempty"` // nodes unmasked this round before a restore, so the job goes on with the next
+	Skip          bool `protobuf:"varint,6,opt,name=skip,proto3" json:"skip,omitempty"`       // nodes unmasked this round before a restore, so the job goes on with the next
+	Wrapped       bool `protobuf:"varint,7,opt,name=wrapped,proto3" json:"wrapped,omitempty"` // a group's sum outgrew its ring
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -12371,6 +12380,13 @@ func (x *AbandonRound) GetWaits() bool {
 func (x *AbandonRound) GetSkip() bool {
 	if x != nil {
 		return x.Skip
+	}
+	return false
+}
+
+func (x *AbandonRound) GetWrapped() bool {
+	if x != nil {
+		return x.Wrapped
 	}
 	return false
 }
@@ -13953,9 +13969,11 @@ func (x *AdoptProtocol) GetVoters() uint64 {
 
 // GiveOrder is the command for a person's order.
 type GiveOrder struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Record        []byte                 `protobuf:"bytes,1,opt,name=record,proto3" json:"record,omitempty"`                // record for the audit log, signed by the person
-	TimeMs        int64                  `protobuf:"varint,2,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // the proposer's clock
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Record []byte                 `protobuf:"bytes,1,opt,name=record,proto3" json:"record,omitempty"`                // record for the audit log, signed by the person
+	TimeMs int64                  `protobuf:"varint,2,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // the proposer's clock
+	// with a recall: the oldest protocol version that a node was last seen with; 0 if none is older
+	Oldest        uint32 `protobuf:"varint,3,opt,name=oldest,proto3" json:"oldest,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -14000,6 +14018,13 @@ func (x *GiveOrder) GetRecord() []byte {
 func (x *GiveOrder) GetTimeMs() int64 {
 	if x != nil {
 		return x.TimeMs
+	}
+	return 0
+}
+
+func (x *GiveOrder) GetOldest() uint32 {
+	if x != nil {
+		return x.Oldest
 	}
 	return 0
 }
@@ -15497,13 +15522,14 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
 	"erased_ppm\x18\x10 \x01(\rR\terasedPpm\x121\n" +
 	"\amasking\x18\x0f \x01(\v2\x17.choir.v1.MaskingStatusR\amasking\x12)\n" +
-	"\x10difference_bytes\x18( \x01(\x04R\x0fdifferenceBytes\"\x90\x01\n" +
+	"\x10difference_bytes\x18( \x01(\x04R\x0fdifferenceBytes\"\xaa\x01\n" +
 	"\rMaskingStatus\x12\"\n" +
 	"\x04step\x18\x01 \x01(\x0e2\x0e.choir.v1.StepR\x04step\x12-\n" +
 	"\x06groups\x18\x02 \x03(\v2\x15.choir.v1.GroupStatusR\x06groups\x12\x12\n" +
 	"\x04void\x18\x03 \x01(\bR\x04void\x12\x18\n" +
 	"\aadopted\x18\n" +
-	" \x01(\bR\aadopted\"\xd4\x01\n" +
+	" \x01(\bR\aadopted\x12\x18\n" +
+	"\awrapped\x18\v \x01(\bR\awrapped\"\xd4\x01\n" +
 	"\vGroupStatus\x12\x1c\n" +
 	"\tthreshold\x18\x01 \x01(\rR\tthreshold\x12\x1d\n" +
 	"\n" +
@@ -15831,14 +15857,15 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
 	"difference\x18\x03 \x01(\fR\n" +
 	"difference\x12)\n" +
-	"\x10difference_bytes\x18\x04 \x01(\x04R\x0fdifferenceBytes\"\xa0\x01\n" +
+	"\x10difference_bytes\x18\x04 \x01(\x04R\x0fdifferenceBytes\"\xba\x01\n" +
 	"\fAbandonRound\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x12\n" +
 	"\x04term\x18\x03 \x01(\x04R\x04term\x12\x14\n" +
 	"\x05spent\x18\x04 \x01(\bR\x05spent\x12\x14\n" +
 	"\x05waits\x18\x05 \x01(\bR\x05waits\x12\x12\n" +
-	"\x04skip\x18\x06 \x01(\bR\x04skip\"\xaf\x02\n" +
+	"\x04skip\x18\x06 \x01(\bR\x04skip\x12\x18\n" +
+	"\awrapped\x18\a \x01(\bR\awrapped\"\xaf\x02\n" +
 	"\x0ePublishRelease\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x14\n" +
 	"\x05round\x18\x02 \x01(\x04R\x05round\x122\n" +
@@ -15957,10 +15984,11 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\vcoordinator\x18\x01 \x01(\tR\vcoordinator\"A\n" +
 	"\rAdoptProtocol\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x16\n" +
-	"\x06voters\x18\x02 \x01(\x04R\x06voters\"<\n" +
+	"\x06voters\x18\x02 \x01(\x04R\x06voters\"T\n" +
 	"\tGiveOrder\x12\x16\n" +
 	"\x06record\x18\x01 \x01(\fR\x06record\x12\x17\n" +
-	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\"@\n" +
+	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12\x16\n" +
+	"\x06oldest\x18\x03 \x01(\rR\x06oldest\"@\n" +
 	"\rConfirmOrders\x12\x16\n" +
 	"\x06record\x18\x01 \x01(\fR\x06record\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\"B\n" +
