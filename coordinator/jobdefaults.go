@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -29,21 +30,28 @@ func (c *Coordinator) addOlder(ctx context.Context, out *choirv1.StatusReply) {
 		_, _ = c.replica.Wait(within, func(s *state.State) bool { return s.Speaks() >= protocol.Current })
 	}
 	s := c.replica.State()
+	older, _ := c.olderNodes(ctx, s)
+	out.Protocol, out.OlderCount = s.Speaks(), uint32(len(older))
+	out.OlderNodes = older[:min(len(older), olderNamed)]
+}
+
+// olderNodes returns the members that were last seen with an earlier protocol, and the least such
+// protocol, or 0.
+func (c *Coordinator) olderNodes(
+	ctx context.Context, s *state.State,
+) (names []string, oldest uint32) {
 	all := c.rounds.Fleet(ctx, s)
-	out.Protocol = s.Speaks()
 	for _, name := range s.NodeNames() {
 		n, one := s.Nodes[name], all[name]
 		older := one.Protocol < protocol.Current
 		if one.Expires == 0 { // no poll is known: the node is new, or has been off since an upgrade
 			older = n.Spent > 0 || one.Recalled
 		}
-		if !older || n.Revoked {
-			continue
-		}
-		if out.OlderCount++; out.OlderCount <= olderNamed {
-			out.OlderNodes = append(out.OlderNodes, name)
+		if speaks := protocol.Of(one.Protocol); older && !n.Revoked {
+			names, oldest = append(names, name), min(cmp.Or(oldest, speaks), speaks)
 		}
 	}
+	return names, oldest
 }
 
 // algorithmOf returns settings with the architecture and inputs of a release: those of its job, or,

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"testing"
@@ -123,4 +124,95 @@ func TestRecalledModelIsNotTrainedAgain(t *testing.T) {
 		}
 		f.checkBundle()
 	})
+}
+
+// Nodes of protocols 1 and 2 know no orders. They stay outstanding, and get a release that they can
+// read. The other nodes end with the newest model that they may have.
+func TestRecallMovesOlderNodes(t *testing.T) {
+	for _, c := range []struct {
+		name      string
+		protocols []uint32 // of releases 1, 2, ...
+		recall    uint64
+		speaks    []uint32 // of the nodes
+		want      string   // for each node, the release whose model it is offered; 0: none
+	}{
+		{"all read the replacement", []uint32{1, 1}, 2, []uint32{1, 2, 3}, "[1 1 1] 3 releases"},
+		{"the replacement is too new", []uint32{1, 3, 1}, 3, []uint32{1, 2, 3}, "[1 1 2] 5 releases"},
+		{"the successor is too new", []uint32{1, 2, 3}, 2, []uint32{2, 3}, "[1 3] 5 releases"},
+		{"no node is older", []uint32{1, 2, 3}, 2, []uint32{3}, "[3] 3 releases"},
+		{"only newer nodes had it", []uint32{1, 3, 3}, 2, []uint32{2, 3}, "[1 3] 3 releases"},
+		{"nothing is old enough", []uint32{3, 1}, 2, []uint32{2, 3}, "[0 1] 3 releases"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f := startInMemory(t, 1)
+				f.releaseFor(c.protocols)
+				var nodes []*testNode
+				for i, speaks := range c.speaks {
+					nodes = append(nodes, f.enrol(fmt.Sprint("n", i))...)
+					nodes[i].speaks = speaks
+					nodes[i].offered()
+				}
+				rel, _ := f.member("c1").replica.State().Release("toy", c.recall)
+				ada := f.certify(seal.RoleOperator, "ada")
+				if err := f.give(recallOf(rel, ada, time.Now()), ada); err != nil {
+					t.Fatal(err)
+				}
+				s := f.member("c1").replica.State()
+				var got []uint64
+				for _, n := range nodes {
+					got = append(got, n.offered())
+				}
+				if text := fmt.Sprint(got, len(s.Releases["toy"]), " releases"); text != c.want {
+					t.Errorf("%s, want %s", text, c.want)
+				}
+				list, err := choirv1.NewOrdersClient(f.connect("c1", ada)).List(f.ctx(),
+					&choirv1.ListOrdersRequest{})
+				if err != nil || len(list.Orders[0].Outstanding) != 1+len(nodes) {
+					t.Errorf("%v, %v: want all nodes outstanding", list, err)
+				}
+				f.checkBundle()
+			})
+		})
+	}
+}
+
+// releaseFor makes a release of toy for each protocol, each with another model.
+func (f *testFederation) releaseFor(protocols []uint32) {
+	f.wait("c1", "protocol 3", func(s *state.State) bool { return s.Speaks() >= protocol.V3 })
+	node := f.enrol("a")[0]
+	node.speaks = protocol.Current
+	for i, speaks := range protocols {
+		spec := testJob(f.t, 1)
+		if spec.Name = fmt.Sprint("job", i); speaks > protocol.V1 {
+			spec.Protocol = speaks
+		}
+		f.submit(spec)
+		for range 3 {
+			task := node.poll("c1")
+			p := node.payload(task, int32(1000+i))
+			for i := range p.Evaluations {
+				p.Evaluations[i] = graded(true)
+			}
+			node.deliver("c1", task, p)
+		}
+		f.wait("c1", "a release", func(s *state.State) bool { return len(s.Releases["toy"]) > i })
+	}
+}
+
+// offered polls, and returns the release whose model the node is offered, or 0.
+func (n *testNode) offered() uint64 {
+	req := &choirv1.PollRequest{Roster: 1}
+	if n.speaks > protocol.V1 {
+		req.Protocol = n.speaks
+	}
+	reply, err := n.at("c1").Poll(n.f.ctx(), req)
+	if err != nil {
+		n.f.t.Fatal(err)
+	}
+	if len(reply.Releases) == 0 {
+		return 0
+	}
+	r, _ := n.f.member("c1").replica.State().Release("toy", reply.Releases[0].Version)
+	return cmp.Or(r.From, r.Version)
 }

@@ -164,10 +164,13 @@ func newer(
 	var out []*choirv1.ReleaseRef
 	for _, name := range slices.Sorted(maps.Keys(s.Releases)) {
 		for _, r := range slices.Backward(s.Releases[name]) {
+			if protocol.Of(r.Protocol) > speaks {
+				continue
+			}
 			if r.Ends(node) { // an earlier one comes back only by a rollback
 				break
 			}
-			if protocol.Of(r.Protocol) > speaks || r.Deleted || r.Withheld() != "" || !r.Gets(node) {
+			if r.Deleted || r.Withheld() != "" || !r.Gets(node) {
 				continue
 			}
 			if r.Version > held[name] {

@@ -46,8 +46,11 @@ func (c ordersService) Give(
 		return slices.ContainsFunc(s.Orders,
 			func(x audit.OrderState) bool { return bytes.Equal(x.Order.Signature, o.Signature) })
 	}
-	cmd := &choirv1.Command{Body: &choirv1.Command_GiveOrder{
-		GiveOrder: &choirv1.GiveOrder{Record: req.Record, TimeMs: c.deps.Now().UnixMilli()}}}
+	give := &choirv1.GiveOrder{Record: req.Record, TimeMs: c.deps.Now().UnixMilli()}
+	if o.Action == audit.OrderRecall {
+		_, give.Oldest = c.olderNodes(ctx, c.replica.State())
+	}
+	cmd := &choirv1.Command{Body: &choirv1.Command_GiveOrder{GiveOrder: give}}
 	if err := c.proposer.Commit(ctx, cmd, recorded); err != nil {
 		return nil, rpcError("order", err)
 	}

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -190,19 +191,35 @@ func (n *Node) witnessed(ctx context.Context, proof []byte) (audit.Record, error
 		return nil, errors.New("there is no roster yet to verify it")
 	}
 	now := n.deps.Now()
+	if errors.Is(n.client.reachability.check(), errRevoked) {
+		if o := provenRecall(p, roster, n.id.roots.lineage(), now); o != nil {
+			return o, nil
+		}
+	}
 	record, err := p.Verify(roster, n.id.trusted(), now)
 	if err != nil {
 		return nil, clockError(err, now)
 	}
-	order, isOrder := record.(*audit.Order)
-	if isOrder && order.Action == audit.OrderRecall &&
-		errors.Is(n.client.reachability.check(), errRevoked) {
-		return record, nil // a revoked node gets no consistency proofs, and must still drop a model
-	}
+	_, isOrder := record.(*audit.Order)
 	if err := n.witness.Admit(ctx, p.Head, isOrder); err != nil {
 		return nil, err
 	}
 	return record, nil
+}
+
+// provenRecall returns the recall in a proof for a revoked node, or nil. Such a node must still
+// drop a model, and gets neither consistency proofs nor newer rosters. So an earlier root may have
+// certified the keys in its roster.
+func provenRecall(
+	p audit.Proof, roster audit.Roster, roots seal.Lineage, now time.Time,
+) *audit.Order {
+	for _, root := range slices.Backward(roots.Roots()) {
+		record, _ := p.Verify(roster, root, now) // the caller tells why a proof fails
+		if o, ok := record.(*audit.Order); ok && o.Action == audit.OrderRecall {
+			return o
+		}
+	}
+	return nil
 }
 
 // proveHead asks one coordinator after the other, once each, until take accepts the reply. That is

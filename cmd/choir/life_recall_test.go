@@ -237,3 +237,46 @@ func TestRecallAndJobs(t *testing.T) {
 		l.allServe(0)
 	})
 }
+
+// A recall reaches nodes that were off or revoked, also if the root changes before they return.
+// Afterwards a person needs a certificate by the new root to give one.
+func TestRecallAndRotation(t *testing.T) {
+	slow.Proof(t)
+	for name, flags := range map[string]string{"kept": "", "retired": "--retire-old"} {
+		t.Run(name, func(t *testing.T) {
+			recallStory(t, func(l *life) { l.recallAndRotate(flags) })
+		})
+	}
+}
+
+func (l *life) recallAndRotate(flags string) {
+	l.trainJob("first", 1, "")
+	l.trainJob("second", 2, "")
+	off, two := l.shops[:3], l.release(2).digest()
+	for _, s := range off {
+		l.switchOff(s)
+	}
+	l.choir("cluster revoke n3 --yes")
+	l.expect(l.recalled(2, "--context ./olga"), "outstanding [{n1 false} {n2 false} {n3 true}]")
+	l.choir("cluster rotate-root --new-root-key ./root-2.key --yes %s %s", lifeRoot, flags)
+	time.Sleep(10 * time.Second)
+	off[1].knows = "" // it returns with a token of the new root
+	for _, s := range off {
+		l.switchOn(s)
+	}
+	time.Sleep(10 * time.Minute)
+	l.expect(l.recalled(2, ""), "serves 3, outstanding []")
+	for _, s := range l.shops {
+		if l.hasFile(s.name, two) || l.serving(s).Digest == two {
+			l.failf(ruleRecalled, "%s has release 2", s.name)
+		}
+	}
+
+	l.refuses("model recall m --version 1 --reason why --yes --context ./olga", "choir credential create")
+	l.choir("credential create officer --request ./olga.csr --out ./olga.crt --root-key ./root-2.key " +
+		"--passphrase-file ./pass")
+	l.choir("credential install ./olga.crt --context ./olga --from ./ops")
+	l.expect(l.recalled(1, "--context ./olga"), "serves 0, outstanding [{n3 true}]")
+	time.Sleep(2 * time.Hour)
+	l.allServe(0)
+}

@@ -1,12 +1,14 @@
 package state
 
 import (
+	"cmp"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"slices"
 	"time"
 
+	"choir.example/internal/leaf/protocol"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -66,7 +68,7 @@ func (t *transition) giveOrder(c *choirv1.GiveOrder) error {
 	t.date(c.TimeMs)
 	t.record(o)
 	if t.Orders = t.Orders.With(o, t.Log.Size()-1, t.NodeNames()); recalls {
-		return t.recall(o)
+		return t.recall(o, cmp.Or(c.Oldest, protocol.V3))
 	}
 	return nil
 }

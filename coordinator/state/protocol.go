@@ -143,6 +143,7 @@ var fieldVersions = map[protoreflect.FullName]uint32{
 	"choir.v1.Command.give_order":     protocol.V3,
 	"choir.v1.GiveOrder.record":       protocol.V3,
 	"choir.v1.GiveOrder.time_ms":      protocol.V3,
+	"choir.v1.GiveOrder.oldest":       protocol.V3,
 	"choir.v1.Command.confirm_orders": protocol.V3,
 	"choir.v1.ConfirmOrders.record":   protocol.V3,
 	"choir.v1.ConfirmOrders.time_ms":  protocol.V3,

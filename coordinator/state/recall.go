@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"choir.example/internal/leaf/protocol"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -38,9 +39,8 @@ func (s *State) checkRecall(o *audit.Order) error {
 	return s.Orders.CheckRecall(o, of, s.Restored.number())
 }
 
-// recall carries out a recall that was just recorded.
-func (t *transition) recall(o *audit.Order) error {
-	newest, _ := t.Newest(o.Model)
+// recall carries out a recall that was just recorded. oldest is the least protocol of the nodes.
+func (t *transition) recall(o *audit.Order, oldest uint32) error {
 	first := uint64(0) // all that descends from the model comes after this release
 	for _, r := range t.Releases[o.Model] {
 		if r.Recalled == 0 && o.Recalls(r.Model, r.Version, r.Blobs()...) {
@@ -55,12 +55,7 @@ func (t *transition) recall(o *audit.Order) error {
 			}
 		}
 	}
-	for _, served := range []uint64{newest.Version, newest.Canary.After} {
-		if t.recalledBy(o.Model, served) == o.Number {
-			return t.fallBack(o.Model, first)
-		}
-	}
-	return nil
+	return t.fallBack(o, first, oldest)
 }
 
 // recalledBy returns the number of the order that recalled a release, 0 if none did.
@@ -71,18 +66,56 @@ func (s *State) recalledBy(model string, version uint64) uint64 {
 	return 0
 }
 
-// fallBack releases again the newest release before a recalled one that all nodes had, that still
-// has its files, and that officers allow. Nodes of every protocol version take a rollback.
-func (t *transition) fallBack(model string, before uint64) error {
-	old, ok := t.newest(model, func(r Release) bool {
-		return r.Version < before && !r.Deleted && !r.IsCanary() && t.permitRelease(r) == nil
-	})
-	if !ok {
+// fallBack moves nodes off a recalled model by rollbacks, which nodes of every protocol take. Older
+// nodes cannot read every release, so they may need a rollback of their own. That comes first, and
+// the other nodes pass over it.
+func (t *transition) fallBack(o *audit.Order, before uint64, oldest uint32) error {
+	next, ok := t.Newest(o.Model)
+	moves := next.Recalled == o.Number || t.recalledBy(o.Model, next.Canary.After) == o.Number
+	if moves {
+		next, ok = t.replacement(o.Model, before, protocol.Current)
+	}
+	if !ok || !t.mayReturn(next) {
 		return nil
 	}
-	again := old
-	again.Version, again.Index, again.From, again.By = t.nextRelease(model), t.index, old.Version, ""
-	return t.addRelease(again)
+	for speaks := oldest; speaks < protocol.Of(next.Protocol); speaks++ {
+		if old, ok := t.replacement(o.Model, before, speaks); ok && t.strands(o, speaks) {
+			if err := t.releaseAgain(old); err != nil {
+				return err
+			}
+			moves = true
+		}
+	}
+	if !moves {
+		return nil
+	}
+	return t.releaseAgain(next)
+}
+
+// replacement returns the newest release before a recalled one that nodes of a protocol can get.
+func (t *transition) replacement(model string, before uint64, speaks uint32) (Release, bool) {
+	return t.newest(model, func(r Release) bool {
+		return r.Version < before && protocol.Of(r.Protocol) <= speaks && t.mayReturn(r)
+	})
+}
+
+// mayReturn reports whether a release went to all nodes, has its files, and officers allow it.
+func (t *transition) mayReturn(r Release) bool {
+	return !r.Deleted && !r.IsCanary() && t.permitRelease(r) == nil
+}
+
+// strands reports whether a recall leaves nodes of a protocol without a later release.
+func (s *State) strands(o *audit.Order, speaks uint32) bool {
+	last, _ := s.newest(o.Model, func(r Release) bool {
+		return protocol.Of(r.Protocol) <= speaks &&
+			(r.Recalled == o.Number || !r.Deleted && !r.IsCanary())
+	})
+	return last.Recalled == o.Number
+}
+
+func (t *transition) releaseAgain(r Release) error {
+	r.Version, r.Index, r.From, r.By = t.nextRelease(r.Model), t.index, r.Version, ""
+	return t.addRelease(r)
 }
 
 // trainsFrom reports whether a job's next round would use a recalled model, or one trained from it

@@ -156,7 +156,8 @@ func (r *Order) Check(m Members, next uint64) error {
 	id, err := r.Verify(seal.LineageFrom(m.Root))
 	switch {
 	case errors.Is(err, seal.ErrForeign):
-		return fmt.Errorf("%w; nodes may know only the present root, so get a credential by it", err)
+		return fmt.Errorf("%w; nodes may know only the present root, so get a credential by it: "+
+			"choir credential create", err)
 	case err != nil:
 		return err
 	case m.Revoked(seal.Fingerprint(r.Chain[0])),

@@ -47,7 +47,8 @@ func unavailableHint(err, text error) error {
 			"the addresses in context.yaml belong to another federation; use the context of that federation")
 	case errors.Is(err, rpc.ErrClosed):
 		return cli.WithHint(fmt.Errorf("a coordinator closed the connection: %w", text),
-			"the credential may be revoked or expired; choir credential list shows its state")
+			"the credential may be revoked or expired; choir credential list shows its state; "+
+				"after a rotation of the root, get a new one: choir credential create")
 	case answered(err):
 		return cli.WithHint(fmt.Errorf("the coordinators cannot do that now: %w", text),
 			"a majority of them must run and reach each other; choir cluster status shows their state")
