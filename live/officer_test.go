@@ -5,6 +5,8 @@ package live_test
 import (
 	"os"
 	"regexp"
+	"slices"
+	"strings"
 	"testing"
 
 	"choir.example/internal/leaf/slow"
@@ -28,11 +30,14 @@ func TestOfficersYear(t *testing.T) {
 			`Columns: +user, favourite, price, pages \(table visits\)`,
 			`Recurrence: +every 24h`, `End date: +\d+-12-31`,
 			`releases that have learnt from these rows: purchase@1`,
-			`n1 holds [1-9]\d* rows of this owner`, `n1 erased [1-9]`, `ticket 88 +0 of 2`,
+			`n1 holds [1-9]\d* rows of this owner`, `n1 erased [1-9]`,
+			`0 of 2 nodes signed "done": none\noutstanding: n1 \(no answer yet\), n2`,
+			`olga: officer olga`, `console of \S+, for officer olga`,
 			`ok: node n2 withdrew`,
 			`(?s)release purchase@1, digest.*olga.*release purchase@1, digest`,
 			`officer olga +halted job daily: complaint 17`,
-			`(?s)since: extends the older head.*since: extends the older head`,
+			`(?s)since: extends the older head.*since: extends the older head.*n1.head\)\n` +
+				`ok +since: extends the older head.*n2.head\)`,
 		}},
 		{string(report), []string{
 			`rank offers`, `other days: 0\.000`,
@@ -48,6 +53,33 @@ func TestOfficersYear(t *testing.T) {
 		}
 		if t.Failed() {
 			t.Fatal(c.text)
+		}
+	}
+}
+
+// Each question in the table of docs/audit.md has one command, which TestOfficersYear runs.
+func TestEachQuestionHasOneCommand(t *testing.T) {
+	_, table, _ := strings.Cut(read(t, "../docs/audit.md"), "| question | who | command |\n|---|---|---|\n")
+	table, _, _ = strings.Cut(table, "\n\n")
+	run := strings.Split(strings.Join(commandsOf(t, "audit"), ""), "\n")
+	command := regexp.MustCompile("`choir ([^`]*)`")
+	for _, row := range strings.Split(table, "\n") {
+		found := command.FindAllStringSubmatch(row, -1)
+		if len(found) != 1 {
+			t.Errorf("%d commands in %q", len(found), row)
+			continue
+		}
+		pattern := "choir"
+		for _, word := range strings.Fields(found[0][1]) {
+			if strings.HasPrefix(word, "--") {
+				pattern += ".*"
+			}
+			if word == strings.ToLower(word) { // the others are placeholders
+				pattern += " " + word
+			}
+		}
+		if !slices.ContainsFunc(run, regexp.MustCompile(pattern).MatchString) {
+			t.Errorf("the page never runs %s", found[0][0])
 		}
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"slices"
 	"strings"
 	"time"
 
@@ -28,10 +27,10 @@ type auditCommand struct {
 
 // verifyCommand is `choir audit verify`.
 type verifyCommand struct {
-	Bundle string `arg:"" help:"The bundle file, or the receipt of choir node leave." type:"path"`
-	Root   string `help:"Fingerprint of the federation's root: 64 hex digits. Without it the command only checks that the bundle agrees with itself." placeholder:"FINGERPRINT"`
-	Since  string `help:"An older bundle, or a file from choir node head: check that this bundle extends it." placeholder:"OLD" type:"path"`
-	Output string `short:"o" help:"Output format: ${enum}." enum:"table,json" default:"table"`
+	Bundle string   `arg:"" help:"The bundle file, or the receipt of choir node leave." type:"path"`
+	Root   string   `help:"Fingerprint of the federation's root: 64 hex digits. Without it the command only checks that the bundle agrees with itself." placeholder:"FINGERPRINT"`
+	Since  []string `help:"An older bundle, or a file from choir node head: check that this bundle extends it. Repeat it to compare several." placeholder:"OLD" type:"path" sep:"none"`
+	Output string   `short:"o" help:"Output format: ${enum}." enum:"table,json" default:"table"`
 }
 
 // Help is the text of `choir audit verify --help`.
@@ -44,6 +43,7 @@ because a bundle does not contain them.
 Certificates are judged at the log's last date, so a bundle outlasts them. That date is the
 signers' claim. --since compares the log with a head that was kept elsewhere: the log extends it,
 or a restore that the root signed explains the difference, or the command fails, as for a fork.
+With the heads of several nodes it shows whether they saw one history.
 
 Example: choir audit verify run.bundle --root $(cat root.fingerprint) --since last-year.bundle`
 }
@@ -62,7 +62,7 @@ func (c *verifyCommand) Run(t *cli.Terminal) error {
 	if err != nil {
 		return cli.WithHint(fmt.Errorf("read bundle: %w", err), "choir audit export FILE writes one")
 	}
-	since, err := c.compare(&r)
+	since, failed, err := c.compare(&r)
 	if err != nil {
 		return err
 	}
@@ -76,11 +76,12 @@ func (c *verifyCommand) Run(t *cli.Terminal) error {
 		return err
 	case r.Self:
 		return cli.WithHint(fmt.Errorf("self-consistent only: the bundle agrees with itself, but nothing shows which federation it is from"), "give the root's fingerprint with --root")
-	case hasVerdict(since, audit.VerdictFork):
-		return cli.WithHint(fmt.Errorf("%s and %s show a fork of the audit log", c.Bundle, c.Since),
+	case failed[audit.VerdictFork] != "":
+		return cli.WithHint(
+			fmt.Errorf("%s and %s show a fork of the audit log", c.Bundle, failed[audit.VerdictFork]),
 			"keep both files: they prove that coordinators signed two histories")
-	case hasVerdict(since, audit.VerdictBehind):
-		return cli.WithHint(fmt.Errorf("%s does not extend %s", c.Bundle, c.Since),
+	case failed[audit.VerdictBehind] != "":
+		return cli.WithHint(fmt.Errorf("%s does not extend %s", c.Bundle, failed[audit.VerdictBehind]),
 			"give the older file to --since; if a fresh export fails too, records were dropped")
 	}
 	return cli.WithHint(fmt.Errorf("%s does not verify: %s", c.Bundle, failures(r)),
@@ -96,33 +97,48 @@ func (c *verifyCommand) verify(root string) (audit.Report, error) {
 	return audit.VerifyFile(file, root, clock.Now())
 }
 
-// compare adds a check for each head in the file of --since, if the bundle itself has passed.
-func (c *verifyCommand) compare(r *audit.Report) ([]audit.Comparison, error) {
-	if c.Since == "" || !r.OK && !r.Self {
-		return nil, nil
+// compare adds a check for each head in the files of --since, if the bundle itself has passed.
+// failed names a file for each verdict that fails.
+func (c *verifyCommand) compare(
+	r *audit.Report,
+) (all []audit.Comparison, failed map[string]string, _ error) {
+	if len(c.Since) == 0 || !r.OK && !r.Self {
+		return nil, nil, nil
 	}
 	bundle, err := os.ReadFile(c.Bundle)
 	if err != nil {
-		return nil, fmt.Errorf("read bundle: %w", err)
+		return nil, nil, fmt.Errorf("read bundle: %w", err)
 	}
-	older, err := os.ReadFile(c.Since)
-	var all []audit.Comparison
+	failed = map[string]string{}
+	for _, path := range c.Since {
+		some, err := compareWith(bundle, path)
+		if err != nil {
+			return nil, nil, err
+		}
+		for _, x := range some {
+			if len(c.Since) > 1 {
+				x.Detail += " (" + path + ")"
+			}
+			if all = append(all, x); !x.OK() {
+				failed[x.Verdict] = path
+			}
+			r.Checks = append(r.Checks, audit.Check{Name: "since", OK: x.OK(), Detail: x.Detail})
+			r.OK, r.Self = r.OK && x.OK(), r.Self && x.OK()
+		}
+	}
+	return all, failed, nil
+}
+
+func compareWith(bundle []byte, path string) (all []audit.Comparison, _ error) {
+	older, err := os.ReadFile(path)
 	if err == nil {
 		all, err = audit.Since(bundle, older)
 	}
 	if err != nil {
-		return nil, cli.WithHint(fmt.Errorf("compare with %s: %w", c.Since, err),
+		return nil, cli.WithHint(fmt.Errorf("compare with %s: %w", path, err),
 			"--since takes a file of this federation, from choir audit export or choir node head")
 	}
-	for _, x := range all {
-		r.Checks = append(r.Checks, audit.Check{Name: "since", OK: x.OK(), Detail: x.Detail})
-		r.OK, r.Self = r.OK && x.OK(), r.Self && x.OK()
-	}
 	return all, nil
-}
-
-func hasVerdict(all []audit.Comparison, verdict string) bool {
-	return slices.ContainsFunc(all, func(c audit.Comparison) bool { return c.Verdict == verdict })
 }
 
 // failures names the checks that failed.

@@ -265,7 +265,7 @@ func (c *coordinatorRun) officers(t *cli.Terminal, root *seal.Root) (prints [][]
 		if err != nil {
 			return nil, err
 		}
-		out := strings.TrimSuffix(path, filepath.Ext(path)) + ".crt"
+		out := certificateBeside(path)
 		if err := client.WritePEM(out, "CERTIFICATE", chain...); err != nil {
 			return nil, err
 		}

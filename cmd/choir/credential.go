@@ -18,6 +18,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/clock"
+	"choir.example/internal/leaf/pause"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -218,21 +219,28 @@ func (c *credentialCreate) tell(t *cli.Terminal, chain [][]byte, where string) e
 type credentialRequest struct {
 	client.ContextFlag
 	cli.OutputFlag
-	Role string `arg:"" help:"${enum}." enum:"operator,officer,auditor"`
-	Name string `help:"Your name." required:"" placeholder:"NAME"`
-	Out  string `help:"The request to write." required:"" placeholder:"FILE" type:"path"`
+	Role string        `arg:"" help:"${enum}." enum:"operator,officer,auditor"`
+	Name string        `help:"Your name." required:"" placeholder:"NAME"`
+	Out  string        `help:"The request to write." required:"" placeholder:"FILE" type:"path"`
+	Wait time.Duration `help:"Wait this long for the certificate, and install it. It is the file beside the request that ends in .crt." placeholder:"DURATION"`
+	From string        `help:"With --wait: copy the addresses and the root from this context, if yours has none yet." placeholder:"DIR" type:"path"`
 }
 
 // Help is the text of --help.
 func (credentialRequest) Help() string {
 	return `Makes your key in your context; it never leaves this machine. Send the request to the person who
-has the root key, and tell them the fingerprint in another way, such as by phone.
+has the root key, and tell them the fingerprint in another way, such as by phone. Then run choir
+credential install, or let --wait do that when the certificate arrives.
 
 Example: choir credential request officer --name olga --out olga.csr`
 }
 
 // Run makes a key and a request.
-func (c *credentialRequest) Run(t *cli.Terminal) error {
+func (c *credentialRequest) Run(ctx context.Context, t *cli.Terminal) error {
+	if c.From != "" && c.Wait <= 0 || c.Wait > 0 && certificateBeside(c.Out) == c.Out {
+		return cli.Usage("--from needs --wait, and --wait a request that does not end in .crt",
+			"for example: --out olga.csr --wait 1h --from shared-context")
+	}
 	if err := seal.CheckName(seal.Role(c.Role), c.Name); err != nil {
 		return cli.Usage("--name: "+err.Error(), "")
 	}
@@ -257,8 +265,35 @@ func (c *credentialRequest) Run(t *cli.Terminal) error {
 		return err
 	}
 	print := keyFingerprint(key.Public().(ed25519.PublicKey))
+	text := fmt.Sprintf("%s: request of %s; fingerprint of the key: %s", c.Out, c.Name, print)
+	if c.Wait > 0 {
+		fmt.Fprintf(t.Err, "%s\nwaiting for %s\n", text, certificateBeside(c.Out))
+		return c.install(ctx, t)
+	}
 	return c.Tell(t, t.Out, map[string]any{"name": c.Name, "role": c.Role, "key": print,
-		"path": c.Out}, "%s: request of %s; fingerprint of the key: %s", c.Out, c.Name, print)
+		"path": c.Out}, "%s", text)
+}
+
+// certificateBeside returns the file in which a request gets its certificate.
+func certificateBeside(request string) string {
+	return strings.TrimSuffix(request, filepath.Ext(request)) + ".crt"
+}
+
+// install waits for the certificate and installs it.
+func (c *credentialRequest) install(ctx context.Context, t *cli.Terminal) error {
+	ctx, cancel := context.WithTimeout(ctx, c.Wait)
+	defer cancel()
+	path := certificateBeside(c.Out)
+	for {
+		_, err := client.ReadPEM(path, "CERTIFICATE") // it may be half copied
+		if err == nil {
+			return (&credentialInstall{c.ContextFlag, c.OutputFlag, path, c.From}).Run(t)
+		}
+		if pause.For(ctx, 250*time.Millisecond) != nil {
+			return cli.WithHint(fmt.Errorf("no certificate has come: %w", err),
+				"the request stays valid; run this command again, or choir credential install FILE")
+		}
+	}
 }
 
 func newPersonKey(dir, path string) (ed25519.PrivateKey, error) {

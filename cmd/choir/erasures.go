@@ -25,20 +25,21 @@ import (
 type privacyErase struct {
 	client.ContextFlag
 	cli.OutputFlag
-	Owner     string   `xor:"id" required:"" help:"The customer's id. Your shell's history keeps it; --owner-file avoids that." placeholder:"ID"`
-	OwnerFile string   `xor:"id" required:"" help:"File with the id; - reads standard input." placeholder:"FILE"`
-	Nodes     []string `help:"The nodes on which this id means this customer." placeholder:"NAME"`
-	AllNodes  bool     `help:"All nodes that are members now, if the id means the same customer on each."`
-	Again     uint64   `help:"Repeat this order, for the same customer, on the members that have not done it. Their answers close it." placeholder:"ORDER"`
-	Reason    string   `help:"A note for the audit log, such as a ticket's number. Name no person." placeholder:"TEXT"`
+	Owner     string        `xor:"id" required:"" help:"The customer's id. Your shell's history keeps it; --owner-file avoids that." placeholder:"ID"`
+	OwnerFile string        `xor:"id" required:"" help:"File with the id; - reads standard input." placeholder:"FILE"`
+	Nodes     []string      `help:"The nodes on which this id means this customer." placeholder:"NAME"`
+	AllNodes  bool          `help:"All nodes that are members now, if the id means the same customer on each."`
+	Again     uint64        `help:"Repeat this order, for the same customer, on the members that have not done it. Their answers close it." placeholder:"ORDER"`
+	Reason    string        `help:"A note for the audit log, such as a ticket's number. Name no person." placeholder:"TEXT"`
+	Wait      time.Duration `help:"Wait this long for the nodes' signed answers, and list them." placeholder:"DURATION"`
 }
 
 // Help is the text of --help.
 func (privacyErase) Help() string {
 	return `Signs an order to erase a customer; only an officer can. Each named node hides the rows at once. It
 destroys them after a delay in which its owner can cancel, 72 hours unless the owner chose another.
-Then it signs "done", whether or not it held anything. The audit log never holds the id. choir
-privacy erasures lists who is outstanding.
+Then it signs "done", whether or not it held anything. The audit log never holds the id. --wait
+lists the answers, and choir privacy erasures does so at any later time.
 
 --again repeats an order, such as for a node that has succeeded a named one. Give the id again: the
 coordinators no longer have it, and nothing can check that it is the same.
@@ -80,6 +81,9 @@ func (c *privacyErase) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	fmt.Fprintln(t.Err, "erasure changes no trained model; choir model recall and retraining do\n"+
 		"in a job without differential privacy, sums from before and after reveal the erased rows")
+	if c.Wait > 0 {
+		return c.await(ctx, t, o.Federation, order)
+	}
 	return c.Tell(t, t.Out, map[string]any{"order": order.Number, "nodes": order.Nodes},
 		"order %d tells %s to erase this customer: %s\nnote its number, because the log does not "+
 			"have the id; choir privacy erasures lists who is outstanding", order.Number,

@@ -49,7 +49,8 @@ func (l *life) expectHistory(older string) {
 // since returns the verdicts of the last exported bundle against an older file.
 func (l *life) since(older string) (verdicts []string) {
 	var out bytes.Buffer
-	verify := &verifyCommand{Bundle: l.path("bundle"), Root: l.root, Since: l.path(older), Output: "json"}
+	verify := &verifyCommand{Bundle: l.path("bundle"), Root: l.root, Since: []string{l.path(older)},
+		Output: "json"}
 	err := verify.Run(&cli.Terminal{Out: &out})
 	var r struct{ Since []audit.Comparison }
 	if json.Unmarshal(out.Bytes(), &r) != nil || len(r.Since) == 0 ||
