@@ -72,6 +72,36 @@ func TestMixedVersions(t *testing.T) {
 	u.agree()
 	u.sameHeads()
 	u.samePredictions()
+	u.recallMoves("n3")
+}
+
+// recallMoves recalls the release that an old node serves, while the others serve one that it
+// cannot read. The old node goes back to an earlier model, and stays outstanding.
+func (u *upgrade) recallMoves(old string) {
+	u.t.Helper()
+	if u.with("old").protocol("version") >= 3 {
+		return
+	}
+	keys := small(1)
+	keys["model"], keys["protocol"], keys["minimum_cohort"] = "purchase", "3", "2"
+	u.submit("too-new", keys)
+	u.ended("too-new", 60*time.Second)
+	u.choir("model", "recall", "purchase", "--version", fmt.Sprint(u.releases), "--reason", "why", "--yes",
+		"--wait", "0s")
+	says := func(want string, command ...string) {
+		eventually(u.t, 30*time.Second, want, func() error {
+			if out := u.choir(command...); !strings.Contains(out, want) {
+				return errors.New(out)
+			}
+			return nil
+		})
+	}
+	says("2 of 3 nodes confirmed; outstanding: "+old, "model", "show", "purchase", "--version",
+		fmt.Sprint(u.releases))
+	for node, version := range map[string]int{old: u.releases + 2, "n1": u.releases + 3} {
+		says(fmt.Sprintf(`"model_version":"%d"`, version), append([]string{"predict", "purchase",
+			"--config", node + ".yaml", "-o", "json"}, mixedSession...)...)
+	}
 }
 
 // newUpgrade makes a federation with the old binary, and leaves it running.
@@ -325,12 +355,11 @@ func (u *upgrade) sameHeads() {
 // rounding.
 func (u *upgrade) samePredictions() {
 	u.t.Helper()
-	session := strings.Fields("hour=9 device=mobile source=advert category=music favourite=false price=80 discount=false rating=2.5 usual_spend=30 visits=0 pages=2 seconds=35")
 	var answers []float64
 	for _, n := range []string{"n1", "n2", "n3"} {
 		eventually(u.t, 20*time.Second, n+" answers from the last release", func() error {
 			out, errs, code := u.try(append([]string{"predict", "purchase", "--config", n + ".yaml", "-o",
-				"json"}, session...)...)
+				"json"}, mixedSession...)...)
 			if code != 0 {
 				return errors.New(errs)
 			}
@@ -351,3 +380,6 @@ func (u *upgrade) samePredictions() {
 		}
 	}
 }
+
+// mixedSession is the input of a prediction.
+var mixedSession = strings.Fields("hour=9 device=mobile source=advert category=music favourite=false price=80 discount=false rating=2.5 usual_spend=30 visits=0 pages=2 seconds=35")
