@@ -55,14 +55,11 @@ func (s *Settings) protect(a *Algorithm) error {
 }
 
 // protectExamples sets up DP-SGD, which clips gradients and not updates. Clipped gradients are
-// short, and more noise needs smaller steps, so it has a usual learning rate of its own.
+// short, so it has a usual learning rate of its own.
 func (s *Settings) protectExamples(a *Algorithm) error {
 	p, l := s.Privacy, s.Local
 	if a.Privacy = p; p.Clip > 0 && l.LearningRate == 0 && l.Optimiser == (model.Optimiser{}) {
-		a.Local.Rate = min(1, 1.4/p.NoiseMultiplier) / p.Clip
-		if mechanism.SharesNoise(p) { // the server's optimiser adapts to the noise
-			a.Local.Rate = 1 / p.Clip
-		}
+		a.Local.Rate = mechanism.UsualRate(p)
 	}
 	if _, oneStep := a.Strategy.(FedSGD); oneStep && p.Steps != 1 {
 		return setting.Errorf("privacy.steps", " is %d, and fedsgd takes 1", p.Steps)

@@ -104,6 +104,9 @@ func (c *privacyPlan) experimentOfJob(
 		Compression: s.Compression, Privacy: s.Privacy}
 	if x.Privacy.Window = window; window > 0 {
 		x.Rounds = int(jobspec.RoundsOfRow(job.Spec))
+		if x.Local.Optimiser == (model.Optimiser{}) { // the job's default suits only its own epsilon
+			x.Local.LearningRate = named.Local.LearningRate
+		}
 		fmt.Fprintf(talk, "choir: note: %s\nchoir: note: simulating the %d rounds that read one row, "+
 			"with the data as one window; the noise is that of each run\n", job.WindowNote(), x.Rounds)
 	}

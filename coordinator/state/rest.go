@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"choir.example/internal/job/jobspec"
 	"choir.example/internal/leaf/protocol"
 	"choir.example/model/task"
 	"choir.example/privacy/audit"
@@ -18,6 +19,10 @@ import (
 // actionAgain makes a resting job train again. The leader proposes it when the time has come;
 // people cannot.
 const actionAgain = "again"
+
+// actionOnward replaces actionAgain in the audit record of a run that starts from the job's last
+// model, although that was not released.
+const actionOnward = "onward"
 
 // actionRest is the action in the audit record of a job that starts to rest.
 const actionRest = "rest"
@@ -36,8 +41,7 @@ func (t *transition) beginRest(j *Job, spec *choirv1.JobSpec, from int64, reason
 	t.record(&audit.JobControlled{Job: j.Name, Action: actionRest, Spec: sha256.Sum256(j.Spec)})
 }
 
-// trainAgain starts the next rounds from the newest release's model. The strategy's state belongs
-// to the last round's model. If the release has another model, the strategy starts without state.
+// trainAgain starts the next rounds of a resting job.
 func (t *transition) trainAgain(j *Job, c *choirv1.ControlJob) error {
 	if j.State != JobRunning || j.Wakes == 0 || c.TimeMs < j.Wakes || c.Term != t.term {
 		return fmt.Errorf("train job %s again: %w", j.Name, ErrStale)
@@ -56,14 +60,41 @@ func (t *transition) trainAgain(j *Job, c *choirv1.ControlJob) error {
 	if err := j.setSpec(spec); err != nil {
 		return err
 	}
-	if j.Served = t.servedModel(j, spec); !j.Served.IsZero() && j.Served != j.Model {
-		j.startOver(j.Served)
-	}
+	action := t.chooseStart(j, spec)
 	j.Wakes, j.Reason, j.Early, j.Best = 0, "", 0, Best{}
 	j.restartCurve(spec)
-	t.record(&audit.JobControlled{Job: j.Name, Action: actionAgain, Rounds: spec.EveryRounds,
+	t.record(&audit.JobControlled{Job: j.Name, Action: action, Rounds: spec.EveryRounds,
 		Spec: sha256.Sum256(j.Spec)})
 	return t.follow(j, spec, c.Baseline)
+}
+
+// chooseStart gives a run its first model, and returns the action that the audit log records. That
+// model is usually the newest release's. The strategy's state belongs to the last round's model. If
+// the release has another model, the strategy starts without state.
+func (t *transition) chooseStart(j *Job, spec *choirv1.JobSpec) string {
+	j.Served = t.servedModel(j, spec)
+	if !j.Served.IsZero() && j.Served != j.Model {
+		if t.goesOnward(j, spec) {
+			j.Onward++
+			return actionOnward
+		}
+		j.startOver(j.Served)
+	}
+	j.Onward = 0
+	return actionAgain
+}
+
+// goesOnward reports whether a job keeps a model that did not beat its own release. A job with a
+// window does: its runs are short and noised, so good ones often lose, and a job that discards them
+// can stay at a poor release for ever. It starts over after losing for a whole window, so that a
+// spoilt model does not last. A rollback is a newer release, so it makes the job start over, too.
+func (s *State) goesOnward(j *Job, spec *choirv1.JobSpec) bool {
+	r, ok := s.Baseline(spec)
+	if !ok || r.Version != j.Release || jobspec.Declare(spec).Privacy.Window == 0 {
+		return false
+	}
+	runs, _ := jobspec.Runs(spec)
+	return j.Onward+1 < runs
 }
 
 // servedModel returns the float32 model of the job's newest release that nodes can serve, zero if

@@ -217,6 +217,8 @@ type Job struct {
 	Final    string `json:",omitempty"` // why it cannot be continued, and the cure
 	// sorted nodes that spoilt a sum; they are not invited until the job is continued
 	Broken []string `json:",omitempty"`
+
+	Onward int `json:",omitempty"` // runs in a row that started from a model that was not released
 }
 
 // Round phases.

@@ -506,11 +506,13 @@ func (h *history) control(r *JobControlled) error {
 		lawful = lawful && j.ended == "" && !j.resting &&
 			(j.last == nil || j.last.phase == phaseOver) && (judged || j.last != nil && j.last.void)
 		j.resting = true
-	case "again":
+	case "again", "onward": // from the served release, or from the job's last model
 		lawful = j.ended == "" && !j.paused && !j.stopping && j.resting && r.Rounds > 0 &&
 			j.recur(r.Rounds)
 		j.continueJob(r.Rounds)
-		j.startFromServed()
+		if r.Action == "again" {
+			j.startFromServed()
+		}
 		j.woke = len(h.before)
 	case "keep": // only the number of models that coordinators keep changes
 	case "delete":

@@ -8,6 +8,7 @@ package defaults
 
 import (
 	"cmp"
+	"math"
 	"reflect"
 	"slices"
 
@@ -74,6 +75,24 @@ func WithOptimiser(s fedavg.Settings) fedavg.Settings {
 		s.Strategy = fedavg.StrategySettings{Name: "fedadagrad", ServerRate: .2, Tau: .025}
 	}
 	return s
+}
+
+// fullRateRounds is the most rounds that read one row of a recurring job at the usual rate.
+const fullRateRounds = 15
+
+// RecurringRate returns the learning rate of a job in which so many runs and rounds in all read one
+// row, or else the rate that the settings have. Their privacy must be planned.
+//
+// DP-SGD's usual rate suits a training that ends soon. A job that goes on has time to converge, and
+// gains more from smaller steps, which average out the noise. With much noise the usual rate falls
+// with the root of the rounds, too, so the steps of a window add up to about the same length.
+func RecurringRate(s fedavg.Settings, runs, rounds int) float64 {
+	p, l, part := s.Privacy, s.Local, mechanism.Of(s.Privacy).Part
+	if runs < 2 || rounds <= fullRateRounds || part.Has(parts.Rereading) ||
+		!part.Has(parts.OwnSteps) || l.LearningRate != 0 || l.Optimiser != (model.Optimiser{}) {
+		return l.LearningRate
+	}
+	return mechanism.UsualRate(p) * math.Sqrt(fullRateRounds/float64(rounds))
 }
 
 // needsAdam reports whether an architecture has a bag of embeddings that SGD would hardly move.

@@ -131,3 +131,11 @@ func Unit(p Privacy) string {
 	}
 	return "one row"
 }
+
+// UsualRate returns the learning rate of DP-SGD with plain steps. More noise needs smaller steps.
+func UsualRate(p Privacy) float64 {
+	if SharesNoise(p) { // the server's optimiser adapts to the noise
+		return 1 / p.Clip
+	}
+	return min(1, 1.4/p.NoiseMultiplier) / p.Clip
+}

@@ -274,7 +274,7 @@ func (j *File) spec() (*choirv1.JobSpec, error) {
 		}
 	}
 	settings := defaults.WithOptimiser(j.Settings)
-	if settings.Privacy, err = j.planPrivacy(); err != nil {
+	if err := j.planPrivacy(&settings); err != nil {
 		return nil, err
 	}
 	algorithm, err := jobspec.Encode(&settings)

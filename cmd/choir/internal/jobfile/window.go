@@ -7,6 +7,7 @@ import (
 
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/fedavg"
+	"choir.example/internal/job/defaults"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/protect"
 	"choir.example/internal/leaf/setting"
@@ -27,11 +28,12 @@ func (j *File) windowDays() (int, error) {
 	return days, nil
 }
 
-// planPrivacy finds the noise with which a row keeps epsilon over all the runs that can read it.
-func (j *File) planPrivacy() (p fedavg.Privacy, err error) {
-	p = j.Privacy
+// planPrivacy finds the noise with which a row keeps epsilon over all the runs that can read it,
+// and the learning rate that goes with them.
+func (j *File) planPrivacy(s *fedavg.Settings) (err error) {
+	p := j.Privacy
 	if p.Window, err = j.windowDays(); err != nil {
-		return p, err
+		return err
 	}
 	runs := 1
 	if j.Every != 0 {
@@ -39,10 +41,14 @@ func (j *File) planPrivacy() (p fedavg.Privacy, err error) {
 	}
 	rounds := min(j.Rounds, 1e6) * uint64(runs)
 	if runs > 1 && rounds > 1e6 {
-		return p, setting.Errorf("every", " is %v, so %d rounds would read each row; want at most "+
+		return setting.Errorf("every", " is %v, so %d rounds would read each row; want at most "+
 			"1000000: train less often, or with a shorter window", j.Every, rounds)
 	}
-	return protect.Plan(p, int(rounds))
+	if s.Privacy, err = protect.Plan(p, int(rounds)); err != nil {
+		return err
+	}
+	s.Local.LearningRate = defaults.RecurringRate(*s, runs, int(rounds))
+	return nil
 }
 
 // checkWindow refuses what the specification does not show: it has neither keys nor public rows.

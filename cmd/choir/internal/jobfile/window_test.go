@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/seam/mechanism"
 	"choir.example/privacy/dp"
 )
 
@@ -61,6 +62,34 @@ func TestEpsilonCoversAllRunsOfARow(t *testing.T) {
 		if got := entry.Add(round.Times(2 * runs)).Epsilon(1e-5); got > 8 || got < 7.98 ||
 			jobspec.RoundsOfRow(s.Spec) != 2*runs || s.Spec.Protocol != 3 {
 			t.Errorf("every %s: epsilon %v; %s", every, got, s.WindowNote())
+		}
+	}
+}
+
+// A job that reads a row in many runs takes smaller steps, unless its file says how to step.
+func TestRecurringPrivateJobsTakeSmallerSteps(t *testing.T) {
+	const windowed = windowedJob + "window: 30d; validation: rows.csv; "
+	shared := strings.Replace(windowed, "8}", "8, updates: masked, hide_among: 5, noise: shared}", 1)
+	for keys, share := range map[string]float64{
+		windowed + "every: 24h":                            .5, // 60 rounds
+		windowed + "every: 6h":                             .25,
+		windowed + "every: 24h; rounds: 8":                 .25,
+		windowed + "every: 24h; architecture: {name: mlp}": .5,
+		windowed + "every: 168h":                           1, // 10 rounds
+		windowed + "rounds: 60":                            1,
+		windowed + "every: 24h; local: {learning_rate: 1}": 1,
+		shared + "every: 24h":                              1,
+	} {
+		s, err := readWindowed(t, keys)
+		if err != nil {
+			t.Fatalf("%s: %v", keys, err)
+		}
+		j, err := jobspec.Parse(s.Spec, nil)
+		if err != nil {
+			t.Fatalf("%s: %v", keys, err)
+		}
+		if want := share * mechanism.UsualRate(j.Privacy); j.Local.Rate != want {
+			t.Errorf("%s: rate %v, want %v", keys, j.Local.Rate, want)
 		}
 	}
 }
