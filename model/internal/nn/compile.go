@@ -115,6 +115,9 @@ func (c *compiler) layer(l LayerSpec) error {
 	if err := checkShape(at.output()); err != nil {
 		return fmt.Errorf("output: %w", err)
 	}
+	if l.Frozen && at.size() == 0 {
+		return setting.At("frozen", fmt.Errorf("a %s layer has no parameters to freeze", l.Kind))
+	}
 	at.table, _ = at.layer.(lookup)
 	if at.table != nil && n.root(at.from[0]) >= 0 {
 		return fmt.Errorf("it reads %s, but must read ids from the input", n.nodes[at.from[0]].name)

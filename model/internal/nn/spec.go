@@ -79,12 +79,14 @@ type LayerSpec struct {
 	Gain float64 `json:"gain,omitempty" yaml:"gain"`
 	// whether an embedding starts as zeros, so that an id that nobody has trained says nothing
 	Zeros bool `json:"zeros,omitempty" yaml:"zeros"`
+	// for a layer with parameters, of any kind: training leaves them as they are
+	Frozen bool `json:"frozen,omitempty" yaml:"frozen"`
 }
 
 // Protocol returns the oldest protocol version that has a named architecture, or these layers.
 func Protocol(name string, layers []LayerSpec) uint32 {
 	if name == WideDeep || slices.ContainsFunc(layers, func(l LayerSpec) bool {
-		return l.Spans != nil || l.Gain != 0 || l.Zeros || l.Pool == "sqrt"
+		return l.Spans != nil || l.Gain != 0 || l.Zeros || l.Pool == "sqrt" || l.Frozen
 	}) {
 		return protocol.V3
 	}
@@ -160,6 +162,9 @@ func (s Spec) CheckLayer(i int, fields string) error {
 		return errors.New("the name is taken, or is not 1 to 40 of a-z, 0-9, dot, dash and underscore")
 	}
 	allowed := append(strings.Fields(fields), "name", "kind", "from")
+	if _, ok := kinds[l.Kind]; ok {
+		allowed = append(allowed, "frozen") // the compiler knows whether it has parameters
+	}
 	if i == len(s.Layers)-1 {
 		allowed = append(allowed, "repeats")
 	}
