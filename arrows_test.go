@@ -63,6 +63,7 @@ var arrows = map[string][]string{
 	"model/internal/data":        {"model/codec"},
 	"model/internal/safetensors": {},
 	"model/internal/grid":        {},
+	"model/internal/onnxfile":    {},
 	"model/internal/parquet":     {"model/internal/grid"},
 	"model/internal/xlsx":        {"model/internal/grid"},
 	"model/internal/flat":        {"model/kernel", "model/internal/safetensors"},
@@ -211,7 +212,8 @@ var contained = map[string][]string{
 	"golang.org/x/crypto":           {"privacy/seal", "privacy/secagg"},
 	"github.com/hashicorp/go-hclog": {"coordinator/internal", "coordinator"},
 	"google.golang.org/protobuf": {"internal/wire/rpc", "coordinator", "coordinator/state", "node",
-		"simulate", "cmd/choir", "proto", "model/internal/onnx", "internal/job/jobspec"},
+		"simulate", "cmd/choir", "proto", "model/internal/onnx", "internal/job/jobspec",
+		"model/internal/onnxfile"},
 }
 
 type goPackage struct {

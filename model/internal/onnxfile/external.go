@@ -1,0 +1,74 @@
+package onnxfile
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"strconv"
+	"strings"
+)
+
+// external reads the size bytes of a tensor that lie in another file.
+func (r *reader) external(where map[string]string, size int64) []byte {
+	name := strings.TrimPrefix(where["location"], "./")
+	raw, err := r.readExternal(name, where, size)
+	if err != nil {
+		r.fail(fmt.Errorf("external data %.80q: %w", name, err))
+	}
+	return raw
+}
+
+func (r *reader) readExternal(name string, where map[string]string, size int64) ([]byte, error) {
+	if r.dir == nil {
+		return nil, errors.New("only a single file can be read here; " +
+			"export the model with external_data=False")
+	}
+	if !fs.ValidPath(name) || strings.ContainsAny(name, `\:`) {
+		return nil, errors.New("they lie outside the model's folder; export the model again, " +
+			"with its data beside it")
+	}
+	offset, okOffset := number(where, "offset", 0)
+	length, okLength := number(where, "length", size)
+	if !okOffset || !okLength || length != size {
+		return nil, errDamaged
+	}
+	if r.room -= size; r.room < 0 {
+		return nil, errTooLarge
+	}
+	info, err := fs.Stat(r.dir, name) // before opening: opening a pipe would block
+	if err != nil {
+		return nil, fmt.Errorf("%w; copy this file into the model's folder", err)
+	}
+	// Tensors that overlap could make a small file take any amount of memory.
+	r.taken[name] += size
+	if !info.Mode().IsRegular() || offset > info.Size()-size || r.taken[name] > info.Size() {
+		return nil, errors.New("the file is too short, or is no regular file; " +
+			"export the model again")
+	}
+	return readAt(r.dir, name, offset, size)
+}
+
+func number(where map[string]string, key string, absent int64) (n int64, ok bool) {
+	text, has := where[key]
+	if !has {
+		return absent, true
+	}
+	n, err := strconv.ParseInt(text, 10, 64)
+	return n, err == nil && n >= 0
+}
+
+func readAt(dir fs.FS, name string, offset, size int64) ([]byte, error) {
+	file, err := dir.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	at, ok := file.(io.ReaderAt)
+	if !ok {
+		return nil, errors.ErrUnsupported
+	}
+	raw := make([]byte, size)
+	_, err = io.ReadFull(io.NewSectionReader(at, offset, size), raw)
+	return raw, err
+}

@@ -1,0 +1,103 @@
+package onnxfile
+
+import (
+	"iter"
+
+	"google.golang.org/protobuf/encoding/protowire"
+)
+
+// A field is one field of a protobuf message.
+type field struct {
+	number protowire.Number
+	kind   protowire.Type
+	data   []byte // a varint as it is in the file; of a string, without the length
+}
+
+// fields yields the fields of a message, until any error.
+func (r *reader) fields(b []byte) iter.Seq[field] {
+	return func(yield func(field) bool) {
+		for len(b) > 0 && r.err == nil {
+			number, kind, tag := protowire.ConsumeTag(b)
+			if tag < 0 || kind == protowire.StartGroupType {
+				r.fail(errDamaged)
+				return
+			}
+			size := protowire.ConsumeFieldValue(number, kind, b[tag:])
+			if size < 0 {
+				r.fail(errDamaged)
+				return
+			}
+			f := field{number, kind, b[tag : tag+size]}
+			if kind == protowire.BytesType {
+				f.data, _ = protowire.ConsumeBytes(f.data)
+			}
+			if b = b[tag+size:]; !yield(f) {
+				return
+			}
+		}
+	}
+}
+
+// child returns the message in a field of b, or nil.
+func (r *reader) child(b []byte, number protowire.Number) (child []byte) {
+	for f := range r.fields(b) {
+		if f.number == number {
+			child = r.bytes(f)
+		}
+	}
+	return child
+}
+
+func (r *reader) bytes(f field) []byte {
+	if f.kind != protowire.BytesType {
+		r.fail(errDamaged)
+		return nil
+	}
+	return f.data
+}
+
+func (r *reader) string(f field) string {
+	r.reserve(2)
+	return string(r.bytes(f))
+}
+
+func (r *reader) int(f field) int64 {
+	if f.kind != protowire.VarintType {
+		r.fail(errDamaged)
+	}
+	n, _ := protowire.ConsumeVarint(f.data)
+	return int64(n)
+}
+
+// reserve counts n words of memory for lists, and reports whether there is room for them.
+func (r *reader) reserve(n int) bool {
+	if r.listRoom -= n; r.listRoom < 0 {
+		r.fail(errTooLarge)
+	}
+	return r.err == nil
+}
+
+// ints appends the integers of a repeated field, packed or not.
+func (r *reader) ints(list []int64, f field) []int64 {
+	if f.kind != protowire.VarintType && f.kind != protowire.BytesType {
+		r.fail(errDamaged)
+	}
+	for b := f.data; len(b) > 0 && r.reserve(1); {
+		n, size := protowire.ConsumeVarint(b)
+		if size < 0 {
+			r.fail(errDamaged)
+			break
+		}
+		list, b = append(list, int64(n)), b[size:]
+	}
+	return list
+}
+
+// fixed appends the bytes of a repeated field of floats of a kind, packed or not.
+func (r *reader) fixed(list []byte, f field, kind protowire.Type) []byte {
+	if f.kind != kind && f.kind != protowire.BytesType || len(f.data)%4 != 0 {
+		r.fail(errDamaged)
+		return list
+	}
+	return append(list, f.data...)
+}

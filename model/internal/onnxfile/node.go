@@ -1,0 +1,164 @@
+package onnxfile
+
+import (
+	"fmt"
+
+	"google.golang.org/protobuf/encoding/protowire"
+)
+
+// A Node applies an operator. An optional input or output that is left out has the name "".
+type Node struct {
+	Op, Domain, Name string
+	Inputs, Outputs  []string
+	Attributes       map[string]Attribute
+}
+
+// A Kind is the type of an attribute, numbered as in the file.
+type Kind int64
+
+// The kinds of attributes that can be read. Of others, such as graphs, only the Kind is kept.
+const (
+	AFloat   Kind = 1
+	AnInt    Kind = 2
+	AString  Kind = 3
+	ATensor  Kind = 4
+	AFloats  Kind = 6
+	AnInts   Kind = 7
+	AStrings Kind = 8
+)
+
+// An Attribute is a setting of a node. A single number or string is a list of one.
+type Attribute struct {
+	Kind    Kind
+	Floats  []float32
+	Ints    []int64
+	Strings []string
+	Tensor  *Tensor
+}
+
+// Has reports whether the node has an attribute. The getters below treat an attribute of another
+// kind as absent, so check the kinds first.
+func (n *Node) Has(name string) bool { return n.Attributes[name].Kind != 0 }
+
+// Int returns an integer attribute, or absent.
+func (n *Node) Int(name string, absent int64) int64 {
+	return first(n.get(name, AnInt).Ints, absent)
+}
+
+// Float returns a float attribute, or absent.
+func (n *Node) Float(name string, absent float32) float32 {
+	return first(n.get(name, AFloat).Floats, absent)
+}
+
+// Text returns a string attribute, or absent.
+func (n *Node) Text(name, absent string) string {
+	return first(n.get(name, AString).Strings, absent)
+}
+
+// Ints returns a list of integers, or nil.
+func (n *Node) Ints(name string) []int64 { return n.get(name, AnInts).Ints }
+
+// Floats returns a list of floats, or nil.
+func (n *Node) Floats(name string) []float32 { return n.get(name, AFloats).Floats }
+
+// Strings returns a list of strings, or nil.
+func (n *Node) Strings(name string) []string { return n.get(name, AStrings).Strings }
+
+// Tensor returns a tensor attribute, or nil.
+func (n *Node) Tensor(name string) *Tensor { return n.get(name, ATensor).Tensor }
+
+func (n *Node) get(name string, kind Kind) Attribute {
+	if a := n.Attributes[name]; a.Kind == kind {
+		return a
+	}
+	return Attribute{}
+}
+
+func first[T any](list []T, absent T) T {
+	if len(list) == 0 {
+		return absent
+	}
+	return list[0]
+}
+
+// constant returns the value of a Constant node, and nil for other nodes.
+func (n *Node) constant() *Tensor {
+	if n.Op != "Constant" || n.Domain != "" || len(n.Outputs) != 1 || len(n.Attributes) != 1 {
+		return nil
+	}
+	switch ints, floats := n.Ints("value_ints"), n.Floats("value_floats"); {
+	case n.Attributes["value_int"].Kind == AnInt:
+		return &Tensor{Type: Int64, Ints: []int64{n.Int("value_int", 0)}}
+	case n.Attributes["value_float"].Kind == AFloat:
+		return &Tensor{Type: Float, Floats: []float32{n.Float("value_float", 0)}}
+	case n.Attributes["value_ints"].Kind == AnInts:
+		return &Tensor{Type: Int64, Shape: []int{len(ints)}, Ints: ints}
+	case n.Attributes["value_floats"].Kind == AFloats:
+		return &Tensor{Type: Float, Shape: []int{len(floats)}, Floats: floats}
+	}
+	return n.Tensor("value")
+}
+
+func (r *reader) node(b []byte) Node {
+	n := Node{Attributes: map[string]Attribute{}}
+	for f := range r.fields(b) {
+		switch f.number {
+		case 1:
+			n.Inputs = append(n.Inputs, r.string(f))
+		case 2:
+			n.Outputs = append(n.Outputs, r.string(f))
+		case 3:
+			n.Name = r.string(f)
+		case 4:
+			n.Op = r.string(f)
+		case 5:
+			name, a := r.attribute(r.bytes(f))
+			if n.Has(name) || a.Kind == 0 {
+				r.fail(fmt.Errorf("attribute %.80q: %w", name, errDamaged))
+			}
+			n.Attributes[name] = a
+		case 7:
+			n.Domain = r.domain(f)
+		}
+		r.few(len(n.Inputs)+len(n.Outputs)+len(n.Attributes), "inputs and attributes of a node")
+	}
+	if n.Op == "" || len(n.Outputs) == 0 {
+		r.fail(errDamaged)
+	}
+	return n
+}
+
+func (r *reader) attribute(b []byte) (name string, a Attribute) {
+	r.reserve(32)
+	var floats []byte
+	for f := range r.fields(b) {
+		switch f.number {
+		case 1:
+			name = r.string(f)
+		case 2, 7:
+			floats = r.fixed(floats, f, protowire.Fixed32Type)
+		case 3, 8:
+			a.Ints = r.ints(a.Ints, f)
+		case 4, 9:
+			a.Strings = append(a.Strings, r.string(f))
+		case 5:
+			_, a.Tensor = r.tensor(r.bytes(f))
+		case 20:
+			a.Kind = Kind(r.int(f))
+		}
+	}
+	a.Floats = decode(floats, 4, float32Of)
+	// Some writers leave out a value that is zero.
+	switch {
+	case a.Kind <= AString && len(a.Floats)+len(a.Ints)+len(a.Strings) > 1,
+		a.Kind == ATensor && a.Tensor == nil:
+		r.fail(errDamaged)
+	case a.Kind == AFloat && len(a.Floats) == 0:
+		a.Floats = []float32{0}
+	case a.Kind == AnInt && len(a.Ints) == 0:
+		a.Ints = []int64{0}
+	case a.Kind == AString && len(a.Strings) == 0:
+		a.Strings = []string{""}
+	}
+	return name, a
+}

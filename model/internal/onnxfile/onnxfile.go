@@ -1,0 +1,225 @@
+// Package onnxfile reads ONNX files: the graph, its constants, and their external data. It gives
+// operators no meaning; package importer does.
+//
+// A file is untrusted. Sizes are compared with the bytes at hand before anything is allocated.
+// Field numbers are those of onnx.proto, https://github.com/onnx/onnx/blob/main/onnx/onnx.proto.
+package onnxfile
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+)
+
+const (
+	// MaxBytes is the largest size of a file and its external data together.
+	MaxBytes = 512 << 20
+
+	maxEntries = 1 << 16 // nodes, constants, inputs or outputs of a graph; inputs of a node
+	maxList    = 1 << 26 // integers or strings in a file; they grow eightfold in memory
+	maxRank    = 16
+)
+
+// Unknown is the length of an axis that a file leaves open, such as the number of rows.
+const Unknown = -1
+
+// A Graph is the content of an ONNX file. Callers must not change it.
+type Graph struct {
+	Metadata  map[string]string
+	Opsets    map[string]int64 // versions by domain; "" is the standard one
+	Inputs    []Value          // without those that have a constant
+	Outputs   []Value
+	Nodes     []Node             // in the file's order, without Constant nodes
+	Constants map[string]*Tensor // initialisers, and the outputs of Constant nodes
+}
+
+// A Value is an input or an output of a graph.
+type Value struct {
+	Name  string
+	Type  Type  // 0 if it is no tensor
+	Shape []int // nil if the file does not say; may hold Unknown
+}
+
+var errDamaged = errors.New("it is damaged, or is no ONNX file; export the model again")
+
+var errTooLarge = fmt.Errorf("the model is too large: choir reads up to %d MiB; "+
+	"distil a student from its answers with --teacher-outputs", MaxBytes>>20)
+
+// A reader keeps the first error. After it, every message seems to be empty.
+type reader struct {
+	err      error
+	dir      fs.FS
+	room     int64            // bytes that external data may still take
+	listRoom int              // integers and strings that may still be read
+	taken    map[string]int64 // bytes read from each file of external data
+}
+
+func (r *reader) fail(err error) {
+	if r.err == nil {
+		r.err = err
+	}
+}
+
+// Read decodes an ONNX file. External data are read from dir, the file's folder, and nil forbids
+// them. Pass the FS of an os.Root, so that links cannot lead out of the folder.
+func Read(file []byte, dir fs.FS) (*Graph, error) {
+	r := &reader{dir: dir, room: MaxBytes - int64(len(file)), listRoom: maxList,
+		taken: map[string]int64{}}
+	if r.room < 0 {
+		r.fail(errTooLarge)
+	}
+	g := r.model(file)
+	if r.err != nil {
+		return nil, fmt.Errorf("read ONNX file: %w", r.err)
+	}
+	return g, nil
+}
+
+func (r *reader) model(b []byte) *Graph {
+	g := &Graph{Metadata: map[string]string{}, Opsets: map[string]int64{},
+		Constants: map[string]*Tensor{}}
+	graphs := 0
+	for f := range r.fields(b) {
+		switch f.number {
+		case 7:
+			graphs++
+			r.graph(g, r.bytes(f))
+		case 8:
+			r.opset(g, r.bytes(f))
+		case 14:
+			key, value := r.entry(r.bytes(f))
+			g.Metadata[key] = value
+		}
+		r.few(len(g.Opsets)+len(g.Metadata), "properties")
+	}
+	if graphs != 1 || len(g.Opsets) == 0 || len(g.Outputs) == 0 {
+		r.fail(errDamaged)
+	}
+	return g
+}
+
+func (r *reader) few(n int, what string) {
+	if n > maxEntries {
+		r.fail(fmt.Errorf("it has more than %d %s; export a smaller model", maxEntries, what))
+	}
+}
+
+func (r *reader) opset(g *Graph, b []byte) {
+	var domain string
+	var version int64
+	for f := range r.fields(b) {
+		switch f.number {
+		case 1:
+			domain = r.domain(f)
+		case 2:
+			version = r.int(f)
+		}
+	}
+	g.Opsets[domain] = max(version, g.Opsets[domain])
+}
+
+func (r *reader) domain(f field) string {
+	if name := r.string(f); name != "ai.onnx" {
+		return name
+	}
+	return ""
+}
+
+func (r *reader) entry(b []byte) (key, value string) {
+	for f := range r.fields(b) {
+		switch f.number {
+		case 1:
+			key = r.string(f)
+		case 2:
+			value = r.string(f)
+		}
+	}
+	return key, value
+}
+
+func (r *reader) graph(g *Graph, b []byte) {
+	var inputs []Value
+	for f := range r.fields(b) {
+		switch f.number {
+		case 1:
+			r.add(g, r.node(r.bytes(f)))
+		case 5:
+			name, t := r.tensor(r.bytes(f))
+			r.constant(g, name, t)
+		case 11:
+			inputs = append(inputs, r.value(r.bytes(f)))
+		case 12:
+			g.Outputs = append(g.Outputs, r.value(r.bytes(f)))
+		case 15:
+			r.fail(errors.New("it has sparse constants; export the model with dense ones"))
+		}
+		r.few(len(g.Nodes)+len(g.Constants)+len(inputs)+len(g.Outputs), "nodes and tensors")
+	}
+	for _, in := range inputs {
+		if g.Constants[in.Name] == nil {
+			g.Inputs = append(g.Inputs, in)
+		}
+	}
+}
+
+func (r *reader) add(g *Graph, n Node) {
+	if t := n.constant(); t != nil {
+		r.constant(g, n.Outputs[0], t)
+	} else {
+		g.Nodes = append(g.Nodes, n)
+	}
+}
+
+func (r *reader) constant(g *Graph, name string, t *Tensor) {
+	if name == "" || g.Constants[name] != nil {
+		r.fail(fmt.Errorf("constant %.80q: %w", name, errDamaged))
+	}
+	g.Constants[name] = t
+}
+
+func (r *reader) value(b []byte) Value {
+	var v Value
+	for f := range r.fields(b) {
+		if f.number == 1 {
+			v.Name = r.string(f)
+		}
+	}
+	for f := range r.fields(r.child(r.child(b, 2), 1)) { // type.tensor_type
+		switch f.number {
+		case 1:
+			v.Type = Type(r.int(f))
+		case 2:
+			v.Shape = r.shape(r.bytes(f))
+		}
+	}
+	return v
+}
+
+func (r *reader) shape(b []byte) []int {
+	shape := []int{}
+	for axis := range r.fields(b) {
+		length := Unknown
+		for f := range r.fields(r.bytes(axis)) {
+			if f.number == 1 && r.int(f) >= 0 {
+				length = r.length(r.int(f))
+			}
+		}
+		if shape = append(shape, length); len(shape) > maxRank {
+			r.fail(errDamaged)
+		}
+	}
+	return shape
+}
+
+// length checks the length of an axis.
+func (r *reader) length(n int64) int {
+	switch {
+	case n < 0:
+		r.fail(errDamaged)
+	case n > MaxBytes:
+		r.fail(errTooLarge)
+	default:
+		return int(n)
+	}
+	return 0
+}

@@ -1,0 +1,192 @@
+package onnxfile
+
+import (
+	"encoding/binary"
+	"fmt"
+	"math"
+
+	"google.golang.org/protobuf/encoding/protowire"
+)
+
+// A Type is the type of a tensor's elements, numbered as in the file.
+type Type int64
+
+// The types that can be read.
+const (
+	Float    Type = 1
+	Uint8    Type = 2
+	Int8     Type = 3
+	Uint16   Type = 4
+	Int16    Type = 5
+	Int32    Type = 6
+	Int64    Type = 7
+	String   Type = 8
+	Bool     Type = 9
+	Float16  Type = 10
+	Double   Type = 11
+	BFloat16 Type = 16
+)
+
+// widths are the bytes of an element.
+var widths = map[Type]int{Float: 4, Uint8: 1, Int8: 1, Uint16: 2, Int16: 2, Int32: 4, Int64: 8,
+	Bool: 1, Float16: 2, Double: 8, BFloat16: 2}
+
+// IsFloat reports whether elements of the type are floating-point numbers.
+func (t Type) IsFloat() bool { return t == Float || t == Double || t == Float16 || t == BFloat16 }
+
+// A Tensor is a constant. Its elements are row-major, in the list that fits its type, and there
+// are as many as its shape says.
+type Tensor struct {
+	Type    Type
+	Shape   []int
+	Floats  []float32 // of all floating-point types, rounded
+	Doubles []float64 // of Double, beside Floats
+	Ints    []int64   // of integers and booleans
+	Strings []string
+}
+
+// Len returns the number of elements.
+func (t *Tensor) Len() int { return len(t.Floats) + len(t.Ints) + len(t.Strings) }
+
+func (r *reader) tensor(b []byte) (name string, t *Tensor) {
+	t = &Tensor{}
+	var dims []int64
+	var raw []byte
+	var external bool
+	where := map[string]string{}
+	for f := range r.fields(b) {
+		switch f.number {
+		case 1:
+			dims = r.ints(dims, f)
+		case 2:
+			t.Type = Type(r.int(f))
+		case 4:
+			raw = r.fixed(raw, f, protowire.Fixed32Type)
+		case 5, 7:
+			t.Ints = r.ints(t.Ints, f)
+		case 6:
+			t.Strings = append(t.Strings, r.string(f))
+		case 8:
+			name = r.string(f)
+		case 9:
+			raw = r.bytes(f)
+			raw = raw[:len(raw):len(raw)] // appending must not write into the file
+		case 10:
+			raw = r.fixed(raw, f, protowire.Fixed64Type)
+		case 13:
+			key, value := r.entry(r.bytes(f))
+			where[key] = value
+			r.few(len(where), "properties")
+		case 14:
+			external = r.int(f) == 1
+		}
+	}
+	if r.err != nil {
+		return name, t
+	}
+	count := r.count(t, dims)
+	if external && r.err == nil {
+		raw = r.external(where, int64(count)*int64(widths[t.Type]))
+	}
+	if r.fill(t, raw, count); r.err != nil {
+		r.err = fmt.Errorf("tensor %.80q: %w", name, r.err)
+	}
+	return name, t
+}
+
+// count sets the shape of t, and returns the number of its elements.
+func (r *reader) count(t *Tensor, dims []int64) int {
+	if widths[t.Type] == 0 && t.Type != String {
+		r.fail(fmt.Errorf("elements of type %d are not supported; export the model in float32",
+			t.Type))
+	}
+	if len(dims) > maxRank {
+		r.fail(errDamaged)
+		return 0
+	}
+	count, bound := 1, 1 // an empty tensor must not have huge axes either
+	for _, n := range dims {
+		length := r.length(n)
+		t.Shape = append(t.Shape, length)
+		bound = r.length(int64(bound) * int64(max(length, 1)))
+		count = min(count*length, bound)
+	}
+	return count
+}
+
+// fill decodes raw into the list of t's type, and checks that there are count elements.
+func (r *reader) fill(t *Tensor, raw []byte, count int) {
+	width := widths[t.Type]
+	if t.Type.IsFloat() && width == 2 && len(raw) == 0 { // their bits may come as integers
+		for _, bits := range t.Ints {
+			raw = binary.LittleEndian.AppendUint16(raw, uint16(bits))
+		}
+		t.Ints = nil
+	}
+	var whole bool
+	switch {
+	case t.Type == String:
+		whole = len(t.Strings) == count && t.Len() == count && len(raw) == 0
+	case len(raw) == 0 && !t.Type.IsFloat():
+		whole = len(t.Ints) == count && t.Len() == count
+	default:
+		whole = int64(len(raw)) == int64(count)*int64(width) && t.Len() == 0
+	}
+	if !whole {
+		r.fail(errDamaged)
+	}
+	if r.err == nil && len(raw) > 0 && (t.Type.IsFloat() || r.reserve(count)) {
+		t.decode(raw)
+	}
+}
+
+func (t *Tensor) decode(raw []byte) {
+	switch width := widths[t.Type]; t.Type {
+	case Float:
+		t.Floats = decode(raw, width, float32Of)
+	case Float16:
+		t.Floats = decode(raw, width, halfOf)
+	case BFloat16:
+		t.Floats = decode(raw, width, func(bits uint64) float32 { return float32Of(bits << 16) })
+	case Double:
+		t.Doubles = decode(raw, width, math.Float64frombits)
+		t.Floats = decode(raw, width, func(bits uint64) float32 {
+			return float32(math.Float64frombits(bits))
+		})
+	case Uint8, Uint16, Bool:
+		t.Ints = decode(raw, width, func(bits uint64) int64 { return int64(bits) })
+	default:
+		spare := 64 - 8*width
+		t.Ints = decode(raw, width, func(bits uint64) int64 { return int64(bits<<spare) >> spare })
+	}
+}
+
+// decode converts little-endian elements of width bytes.
+func decode[T any](raw []byte, width int, convert func(bits uint64) T) []T {
+	if len(raw) == 0 {
+		return nil
+	}
+	list := make([]T, len(raw)/width)
+	for i := range list {
+		var bits uint64
+		for j, b := range raw[i*width : (i+1)*width] {
+			bits |= uint64(b) << (8 * j)
+		}
+		list[i] = convert(bits)
+	}
+	return list
+}
+
+func float32Of(bits uint64) float32 { return math.Float32frombits(uint32(bits)) }
+
+// halfOf converts an IEEE 754 binary16.
+func halfOf(bits uint64) float32 {
+	sign, exponent, fraction := bits>>15<<31, bits>>10&31, bits&1023
+	switch exponent {
+	case 0:
+		return float32Of(sign | uint64(math.Float32bits(float32(fraction)/(1<<24))))
+	case 31:
+		return float32Of(sign | 255<<23 | fraction<<13)
+	}
+	return float32Of(sign | (exponent+112)<<23 | fraction<<13)
+}
