@@ -8,7 +8,7 @@ import (
 	"choir.example/model/data"
 )
 
-// The graph makes the same ramps and bins as choir: at the edges, between them, outside the range
+// The graph makes the same ramps, bins and raw values as choir: at the edges, between them, outside the range
 // and for missing values.
 func TestONNXOfInputs(t *testing.T) {
 	plain := &data.Schema{Name: "s", Unit: "row", Label: "y", Columns: []data.Column{
@@ -46,7 +46,7 @@ func TestONNXOfInputs(t *testing.T) {
 	}
 	var runs []onnxRun
 	var wants [][]float32
-	for _, inputs := range []string{data.InputsPiecewise, data.InputsBins} {
+	for _, inputs := range []string{data.InputsPiecewise, data.InputsBins, data.InputsRaw} {
 		m := modelWithInputs(t, plain, inputs, rows[:n/2])
 		file, err := m.ONNX()
 		x, _ := m.Statistics.Matrix(rows)

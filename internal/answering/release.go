@@ -91,7 +91,7 @@ func (r *Release) Answer(q Question, w *Warnings, logits *[]float32) ([]task.Ten
 	filter.Apply(*logits, width)
 	answer := asked.Answer(m.Thresholds, *logits)
 	if q.Reasons {
-		answer = append(answer, task.Reasons(p, m.Schema, width, q.Features))
+		answer = append(answer, task.ReasonsOfModel(p, m, q.Features))
 	}
 	if err := failure(); err != nil {
 		return nil, err

@@ -66,6 +66,8 @@ const (
 	InputsStandard  = core.InputsStandard  // a number is one standardised input
 	InputsPiecewise = core.InputsPiecewise // a number is ramps between its quantiles
 	InputsBins      = core.InputsBins      // a column is the number of a bin, for trees
+	InputsRaw       = core.InputsRaw       // a column is its value, for imported networks
+	InputsRawNaN    = core.InputsRawNaN    // the same with NaN if it is missing, for imported trees
 )
 
 // Parts of a time, for Column.Part.

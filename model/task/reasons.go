@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"choir.example/model"
 	"choir.example/model/internal/data"
 )
 
@@ -16,6 +17,20 @@ const ReasonsShown = 3
 // logit, or the logarithm of its probability, falls when the column's value is missing. Rows with
 // fewer such columns have empty names at the end.
 func Reasons(p Predictor, s *data.Schema, outputs int, x []float32) Tensor {
+	return reasons(p, s, outputs, x, forgotten(s))
+}
+
+// ReasonsOfModel is Reasons for a predictor of m. It also suits raw inputs, where zero is a value
+// like any other: a column is compared with its stand-in for a missing value.
+func ReasonsOfModel(p Predictor, m *model.Model, x []float32) Tensor {
+	if data.IsRaw(m.Schema) {
+		return reasons(p, m.Schema, m.Network.Outputs(), x, data.StandIns(m.Statistics))
+	}
+	return Reasons(p, m.Schema, m.Network.Outputs(), x)
+}
+
+// reasons compares each column with its part of the row blank.
+func reasons(p Predictor, s *data.Schema, outputs int, x, blank []float32) Tensor {
 	width, classes := s.Features(), s.Classes() // a window may follow the classes
 	rows := len(x) / width
 	out, without := make([]float32, rows*outputs), make([]float32, rows*outputs)
@@ -41,7 +56,7 @@ func Reasons(p Predictor, s *data.Schema, outputs int, x []float32) Tensor {
 		kept = kept[:0]
 		for i := range rows {
 			kept = append(kept, part(i)...)
-			forget(s, part(i))
+			copy(part(i), blank[from:to])
 		}
 		p.Predict(x, without)
 		for i := range rows {
@@ -63,12 +78,16 @@ func Reasons(p Predictor, s *data.Schema, outputs int, x []float32) Tensor {
 	return names
 }
 
-// forget takes a column's value out of its inputs. A missing value has a bin of its own, and can be
-// a reason. NaN has none, so a model of bins averages over all of them.
-func forget(s *data.Schema, inputs []float32) {
-	if clear(inputs); s.Inputs() == data.InputsBins {
-		inputs[0] = float32(math.NaN())
+// forgotten returns the inputs of a row without values. A missing value has a bin of its own, and
+// can be a reason. NaN has none, so a model of bins averages over all of them.
+func forgotten(s *data.Schema) []float32 {
+	blank := make([]float32, s.Features())
+	for i, b := range s.Bins() {
+		if b.Count > 0 {
+			blank[i] = float32(math.NaN())
+		}
 	}
+	return blank
 }
 
 // evidence is how strongly a row of outputs speaks for an answer: the logit of yes, or the

@@ -33,15 +33,17 @@ func View(s *fedavg.Settings, schema *data.Schema) (*data.Schema, error) {
 	needs := parts.Part{Key: "inputs", Name: "inputs: " + view.Inputs(),
 		Needs: parts.Histograms | parts.Native, Instead: "use inputs: standard"}
 	switch inputs := view.Inputs(); {
+	case inputs == f.Inputs && inputs == data.InputsRawNaN:
+		return view, nil
 	case inputs == f.Inputs:
 		needs = parts.Part{Key: f.Key, Name: f.Name, Needs: parts.Histograms, Instead: f.Instead}
 	case f.Inputs != "":
 		return nil, setting.At("inputs", &parts.Refusal{Part: needs.Or(""), Other: f,
 			Missing: "a model that reads other inputs than " + f.Inputs})
-	case inputs == data.InputsBins:
-		return nil, setting.Errorf("inputs", " is bins, which %s cannot read; want standard or piecewise",
-			f.Name)
-	case inputs == data.InputsStandard:
+	case inputs == data.InputsBins || inputs == data.InputsRawNaN:
+		return nil, setting.Errorf("inputs",
+			" is %s, which %s cannot read; want standard, piecewise or raw", inputs, f.Name)
+	case inputs == data.InputsStandard || inputs == data.InputsRaw: // they need no histograms
 		return view, nil
 	}
 	return view, Declared{Family: f, Protection: mechanism.Of(s.Privacy)}.Check(needs)

@@ -19,7 +19,7 @@ const StatGrid = 1 << 22
 // order, these are: four for a numeric column (count, count at the minimum, sum, sum of squares),
 // one for each category, two for a boolean (count, ones), and none for ids and times, which are not
 // standardised. Last come those of the label if it is numeric or boolean, or else its count.
-// Other inputs than the standard ones add the counts of a category label's classes, and a histogram
+// Piecewise inputs and bins add the counts of a category label's classes, and a histogram
 // of each number.
 func (s *Schema) StatLen() int { return s.standardLen() + s.classLen() + s.histogramsLen() }
 
@@ -77,7 +77,7 @@ func Collect(s *Schema, rows []Row) []int64 {
 			label.collect(sums[at:], row[place])
 		}
 	}
-	if s.view != (view{}) {
+	if s.view.cuts() {
 		s.collectView(sums[s.standardLen():], rows)
 	}
 	return sums
@@ -362,9 +362,12 @@ func (t *Statistics) chunkFeatures(rows []Row, x []float32, width int) {
 		c := &t.schema.Columns[i]
 		n := c.values()
 		if c.Name != t.schema.Label && c.Feature() {
-			if t.schema.changes(c) {
+			switch {
+			case t.schema.isRaw(c):
+				t.rawFeatures(i, rows, from, x[at:], width)
+			case t.schema.changes(c):
 				t.columns[i].viewFeatures(t.schema.view, rows, from, x[at:], width)
-			} else {
+			default:
 				t.columns[i].features(c, rows, from, n, x[at:], width)
 			}
 			at += t.schema.width(c)
@@ -466,7 +469,7 @@ func (t *Statistics) Value(y float32) float64 {
 // each other. A number is at its minimum with the observed share, and otherwise normal with the
 // mean and deviation of the other values, within its range. Categories and booleans follow their
 // shares. Ids, for which there are no sums, are uniform, each place of a text or sequence
-// separately. With other inputs than the standard ones, numbers follow their quantiles, and values
+// separately. With piecewise inputs and bins, numbers follow their quantiles, and values
 // may be missing. Only the federated sums enter, and no private row.
 //
 // Cutting the normal distribution at the ends of the range changes the moments of a skewed column a
@@ -484,6 +487,8 @@ func (t *Statistics) Synthetic(n int, seed uint64) []float32 {
 			switch {
 			case c.Name == t.schema.Label || !c.Feature():
 				continue
+			case t.schema.isRaw(c):
+				row[at] = t.rawDraw(i, rng)
 			case t.schema.changes(c):
 				t.columns[i].viewDraw(t, c, rng, row[at:])
 			default:
@@ -495,14 +500,18 @@ func (t *Statistics) Synthetic(n int, seed uint64) []float32 {
 	return x
 }
 
+// drawScaled draws a number, scaled to [0, 1].
+func (cs *columnStats) drawScaled(rng *rand.Rand) float64 {
+	if rng.Float64() < cs.zeros {
+		return 0
+	}
+	return min(max(cs.midMean+rng.NormFloat64()*cs.midStd, 0), 1)
+}
+
 func (cs *columnStats) draw(c *Column, rng *rand.Rand, x []float32) {
 	switch c.Kind {
 	case Numeric:
-		v := 0.0
-		if rng.Float64() >= cs.zeros {
-			v = min(max(cs.midMean+rng.NormFloat64()*cs.midStd, 0), 1)
-		}
-		x[0] = float32((v - cs.mean) / cs.std)
+		x[0] = float32((cs.drawScaled(rng) - cs.mean) / cs.std)
 	case Category:
 		u := rng.Float64()
 		for i, share := range cs.shares {

@@ -14,7 +14,7 @@ import (
 
 // classLen is the number of counts of classes.
 func (s *Schema) classLen() int {
-	if label := s.LabelColumn(); s.view != (view{}) && label.Kind == Category {
+	if label := s.LabelColumn(); s.view.cuts() && label.Kind == Category {
 		return len(label.Categories)
 	}
 	return 0
@@ -22,7 +22,7 @@ func (s *Schema) classLen() int {
 
 // histogramsLen is the number of counts in all histograms.
 func (s *Schema) histogramsLen() int {
-	if s.view == (view{}) {
+	if !s.view.cuts() {
 		return 0
 	}
 	return s.numbers() * histogramLen
@@ -153,15 +153,15 @@ func PiecesOf(t *Statistics, i int) *Pieces { return t.columns[i].pieces }
 func WidthOf(s *Schema, c *Column) int { return s.width(c) }
 
 // LabelShares returns the share of each class among the rows: of no and yes for a boolean label,
-// and of each category unless the inputs are standard. Otherwise it is nil.
+// and of each category if the inputs are piecewise or bins. Otherwise it is nil.
 func (t *Statistics) LabelShares() []float64 { return slices.Clone(t.labelShares) }
 
 // Rows returns the number of rows that the statistics sum over.
 func (t *Statistics) Rows() int64 { return t.rows }
 
-// changes reports whether a column has other features than the standard ones.
+// changes reports whether a column has ramps, bins or the one-hot of such a view.
 func (s *Schema) changes(c *Column) bool {
-	return s.hasQuantiles(c) || s.view != view{} && c.choices() > 0
+	return s.hasQuantiles(c) || s.view.cuts() && c.choices() > 0
 }
 
 // viewFeatures is features for a column that the view changes.
@@ -196,16 +196,23 @@ func (cs *columnStats) viewDraw(t *Statistics, c *Column, rng *rand.Rand, x []fl
 	case cs.pieces != nil:
 		cs.pieces.write(v, cs.pieces.draw(rng), x)
 	default:
-		shares := cs.shares
-		if c.Kind == Boolean {
-			shares = []float64{1 - shares[0], shares[0]}
-		}
-		u := rng.Float64()
-		for i, share := range shares {
-			if u -= share; u < 0 {
-				v.choose(i, x)
-				return
-			}
+		if i := cs.drawChoice(c, rng); i >= 0 {
+			v.choose(i, x)
 		}
 	}
+}
+
+// drawChoice draws a boolean or the index of a category. It is -1 if rounding left no share for it.
+func (cs *columnStats) drawChoice(c *Column, rng *rand.Rand) int {
+	shares := cs.shares
+	if c.Kind == Boolean {
+		shares = []float64{1 - shares[0], shares[0]}
+	}
+	u := rng.Float64()
+	for i, share := range shares {
+		if u -= share; u < 0 {
+			return i
+		}
+	}
+	return -1
 }

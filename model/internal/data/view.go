@@ -1,6 +1,7 @@
 package data
 
 import (
+	"cmp"
 	"slices"
 
 	"choir.example/internal/leaf/setting"
@@ -21,6 +22,11 @@ const (
 	InputsPiecewise = "piecewise"
 	// a number, boolean or category is one input: the number of its bin, or 0 if it is missing
 	InputsBins = "bins"
+	// a number is its value, a boolean is 0 or 1, and a category is its index, as models from other
+	// programs read them; a missing value has a stand-in
+	InputsRaw = "raw"
+	// like InputsRaw, but a missing value is NaN
+	InputsRawNaN = "raw-nan"
 )
 
 const (
@@ -32,8 +38,13 @@ const (
 
 // view says which inputs a schema's columns become. At most one field is set.
 type view struct {
-	ramps, bins int // the most that a numeric column has
+	ramps, bins int    // the most that a numeric column has
+	raw         string // InputsRaw or InputsRawNaN
 }
+
+// cuts reports whether the view cuts numbers at their quantiles. Only then its statistics have more
+// than the standard sums.
+func (v view) cuts() bool { return v.ramps > 0 || v.bins > 0 }
 
 // WithInputs returns a view of a valid schema with other inputs. An empty name means standard.
 func (s *Schema) WithInputs(name string) (*Schema, error) {
@@ -45,14 +56,20 @@ func (s *Schema) WithInputs(name string) (*Schema, error) {
 		v.view.ramps = min(max(rampsInAll/max(s.numbers(), 1), 2), maxRamps)
 	case InputsBins:
 		v.view.bins = maxBins
+	case InputsRaw, InputsRawNaN:
+		v.view.raw = name
 	default:
-		return nil, setting.Errorf("inputs", " is %.40q, want standard, piecewise or bins", name)
+		return nil, setting.Errorf("inputs", " is %.40q, want standard, piecewise, bins or raw", name)
 	}
 	if v.view == s.view {
 		return s, nil
 	}
 	if v.view.bins > 0 && s.Image != nil {
 		return nil, setting.Errorf("inputs", ": the pixels of an image have no bins; want a network")
+	}
+	if v.view.raw != "" && s.Image != nil {
+		return nil, setting.Errorf("inputs",
+			": the pixels of an image are always shares of their range; use inputs: standard")
 	}
 	if n := v.Features(); n > MaxFeatures {
 		return nil, setting.Errorf("inputs",
@@ -70,7 +87,7 @@ func (s *Schema) Inputs() string {
 	case s.view.bins > 0:
 		return InputsBins
 	}
-	return InputsStandard
+	return cmp.Or(s.view.raw, InputsStandard)
 }
 
 // Bin describes an input that is the number of a bin.
@@ -117,7 +134,7 @@ func (s *Schema) numbers() (n int) {
 
 // hasQuantiles reports whether a column's inputs follow from its quantiles.
 func (s *Schema) hasQuantiles(c *Column) bool {
-	return s.view != view{} && c.Kind == Numeric && s.Image == nil && c.Name != s.Label
+	return s.view.cuts() && c.Kind == Numeric && s.Image == nil && c.Name != s.Label
 }
 
 // choices is the number of values of a boolean or category, and 0 for other kinds.
@@ -138,7 +155,7 @@ func (s *Schema) width(c *Column) int {
 		return s.view.ramps + 1
 	case s.view.ramps > 0 && c.choices() > 0:
 		return c.choices()
-	case s.view.bins > 0 && c.choices() > 0:
+	case s.view != view{} && c.choices() > 0:
 		return 1
 	}
 	return c.width()

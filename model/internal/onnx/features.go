@@ -42,6 +42,8 @@ func (g *Graph) features(s *data.Schema, t *data.Statistics) string {
 			kind, part = String, g.category(c)
 			if binned {
 				part = g.place(part, len(c.Categories))
+			} else if data.IsRaw(s) {
+				part = g.index(part, len(c.Categories), data.MissingOf(t, i))
 			}
 		case data.Boolean:
 			kind, part = Bool, g.boolean(c, data.WidthOf(s, c), binned)
@@ -57,12 +59,17 @@ func (g *Graph) features(s *data.Schema, t *data.Statistics) string {
 // numeric standardises a column of numbers. A missing number becomes the mean, which is 0.
 func (g *Graph) numeric(c *data.Column, t *data.Statistics, i int) string {
 	shift, scale := t.Standardisation(i)
-	x := g.Binary("Min", g.Binary("Max", c.Name, g.Scalar(float32(c.Min))), g.Scalar(float32(c.Max)))
+	x := g.inRange(c)
 	if c.LongTail {
 		x = g.Unary("Log", g.Binary("Add", x, g.Scalar(1)))
 	}
 	x = g.Binary("Mul", g.Binary("Sub", x, g.Scalar(float32(shift))), g.Scalar(float32(scale)))
 	return g.Op("Where", []string{g.Unary("IsNaN", c.Name), g.Scalar(0), x})
+}
+
+// inRange returns a column of numbers, each within the column's range.
+func (g *Graph) inRange(c *data.Column) string {
+	return g.Binary("Min", g.Binary("Max", c.Name, g.Scalar(float32(c.Min))), g.Scalar(float32(c.Max)))
 }
 
 // known replaces the unknown ids of a column by 0, a missing id. In a sequence the known ids move

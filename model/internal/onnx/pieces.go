@@ -5,6 +5,10 @@ import "choir.example/model/internal/data"
 // number returns the features of numeric column i.
 func (g *Graph) number(s *data.Schema, t *data.Statistics, i int) string {
 	c, p := &s.Columns[i], data.PiecesOf(t, i)
+	if data.IsRaw(s) {
+		return g.Op("Where",
+			[]string{g.Unary("IsNaN", c.Name), g.Scalar(data.MissingOf(t, i)), g.inRange(c)})
+	}
 	if p == nil {
 		return g.numeric(c, t, i)
 	}
@@ -42,6 +46,12 @@ func (g *Graph) place(hot string, n int) string {
 		places[k] = float32(k + 1)
 	}
 	return g.Binary("MatMul", hot, g.Floats("places", []int{n, 1}, places))
+}
+
+// index returns the place of the one among n values, from 0, or missing if all are zeros.
+func (g *Graph) index(hot string, n int, missing float32) string {
+	at := g.Binary("Sub", g.place(hot, n), g.Scalar(1))
+	return g.Op("Where", []string{g.Binary("Less", at, g.Scalar(0)), g.Scalar(missing), at})
 }
 
 // boolean returns the features of a boolean: 0 or 1, one-hot, or its bin.
