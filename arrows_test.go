@@ -53,6 +53,7 @@ var arrows = map[string][]string{
 	"internal/job/protect":   {"fedavg", "model", "privacy/dp"},
 	"internal/job/trainer":   {"fedavg", "model"},
 	"internal/job/shadow":    {"fedavg", "model"},
+	"internal/job/variants":  {"internal/job/jobspec", "proto/choir/v1", "model"},
 	"internal/job/traffic": {"internal/job/jobspec", "internal/job/shadow", "proto/choir/v1",
 		"fedavg", "model"},
 	"internal/job/jobspec": {"internal/job/encoding", "internal/job/protect", "proto/choir/v1",

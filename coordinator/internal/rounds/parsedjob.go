@@ -163,16 +163,6 @@ func (p *ParsedJob) PerUpdate(r *state.Round) bool {
 	return r.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN && p.Each()
 }
 
-// width returns the width of the network's first layer with weights.
-func (p *ParsedJob) width() int {
-	for _, t := range p.Network.Tensors() {
-		if t.Weight {
-			return t.Outputs()
-		}
-	}
-	return 1
-}
-
 // initial stores the first model of a job without a statistics round.
 func (rs *Rounds) initial(ctx context.Context, j *state.Job) (state.Digest, error) {
 	p, err := rs.ParsedJob(j)

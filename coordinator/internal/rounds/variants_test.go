@@ -9,6 +9,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/variants"
 	"choir.example/model"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
@@ -67,13 +68,14 @@ func TestVariantsOfJobs(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			made := compressor{job: p, float: p.firstModel(statisticsOf(t, p.Schema), nil)}
+			made := variants.Maker{Job: p.Job, Spec: p.spec,
+				Float: p.firstModel(statisticsOf(t, p.Schema), nil)}
 			if c.public {
-				made.public = made.float.Statistics.Synthetic(100, 1) // any ids do
+				made.Public = made.Float.Statistics.Synthetic(100, 1) // any ids do
 			}
 			var got []string
 			for _, name := range jobspec.Variants(spec) {
-				m, err := made.variant(t.Context(), name)
+				m, err := made.Make(t.Context(), name)
 				if err != nil {
 					t.Fatalf("%s: %v", name, err)
 				}
@@ -162,7 +164,8 @@ func TestStudentOfManyInputsTakesClippedSteps(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		made := compressor{job: p, float: p.firstModel(stats, nil)}
+		made := variants.Maker{Job: p.Job, Spec: p.spec,
+			Float: p.firstModel(stats, nil)}
 		student, err := made.distil(t.Context())
 		if tame := err == nil && max(slices.Max(student.Params), -slices.Min(student.Params)) < 5; tame !=
 			(clip > 0) {

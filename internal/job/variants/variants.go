@@ -1,0 +1,89 @@
+// Package variants makes the variants of a release: int8, a pruned model and a student.
+// Coordinators and choir model compress both use it, so they make the same ones.
+package variants
+
+import (
+	"context"
+	"fmt"
+
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/seeds"
+	"choir.example/model"
+	"choir.example/model/compress"
+	"choir.example/model/data"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// Maker makes the variants of one model. jobspec.Variants says which a job has.
+type Maker struct {
+	Job    jobspec.Job
+	Spec   *choirv1.JobSpec
+	Float  *model.Model
+	Public []float32 // features of the public rows that a student learns from; may be nil
+
+	student *model.Model // nil until it is made
+}
+
+// Make makes a variant. A student comes before its int8 form.
+func (c *Maker) Make(ctx context.Context, name string) (m *model.Model, err error) {
+	switch name {
+	case model.VariantFloat32:
+		return c.Float, nil
+	case model.VariantInt8:
+		return compress.Int8(c.Float)
+	case model.VariantPrunedInt8:
+		return compress.Prune(c.Float, float64(c.Spec.PrunePercent)/100, c.Public)
+	case model.VariantStudent:
+		c.student, err = c.distil(ctx)
+		return c.student, err
+	case model.VariantStudentInt8:
+		return compress.Int8(c.student)
+	}
+	return nil, fmt.Errorf("variant %s is unknown", name)
+}
+
+func (c *Maker) distil(ctx context.Context) (*model.Model, error) {
+	cfg, err := c.distillation()
+	if err != nil {
+		return nil, err
+	}
+	if c.Public != nil {
+		return compress.DistilRows(ctx, c.Float, cfg, c.Public)
+	}
+	return compress.Distil(ctx, c.Float, cfg)
+}
+
+// distillation returns the training settings of the student. A student that reads ids, texts or
+// images trains with the job's own optimiser: plain SGD hardly moves embeddings.
+func (c *Maker) distillation() (cfg compress.DistilConfig, err error) {
+	job, spec := c.Job, c.Spec
+	cfg = compress.DistilConfig{
+		Hidden: int(spec.StudentHidden), Rows: int(spec.StudentRows), Epochs: int(spec.StudentEpochs),
+		Batch: job.Batch, Rate: spec.StudentRate, Temperature: spec.StudentTemperature,
+		Seed: seeds.Derive("choir/student/v1", spec.Seed, spec.Name, spec.Rounds),
+	}
+	if cfg.Hidden == 0 {
+		cfg.Hidden = max(1, width(job.Network)/2)
+	}
+	if cfg.Rate == 0 {
+		cfg.Rate = job.Local.Rate
+	}
+	if !jobspec.IsPlain(job.Schema) {
+		cfg.Optimiser = job.Local.Optimiser
+	}
+	if job.Schema.Inputs() != data.InputsStandard { // among so many inputs, unclipped SGD can diverge
+		cfg.Clip = job.Local.Clip
+	}
+	cfg.Student, err = job.Student(spec)
+	return cfg, err
+}
+
+// width returns the width of a network's first layer with weights.
+func width(n *model.Network) int {
+	for _, t := range n.Tensors() {
+		if t.Weight {
+			return t.Outputs()
+		}
+	}
+	return 1
+}
