@@ -38,7 +38,7 @@ func TestCompileRefuses(t *testing.T) {
 		"layer a: no layer reads it, and it is not": of(LayerSpec{Name: "a", Kind: "dense",
 			Units: 2}, LayerSpec{Kind: "dense", Units: 2, From: []string{"input"}}),
 		"layer dense1: units 0, want 1 to 131072": of(LayerSpec{Kind: "dense"}),
-		`layer dense1: activation "gelu", want relu`: of(LayerSpec{Kind: "dense", Units: 2,
+		`layer dense1: activation gelu needs a layer`: of(LayerSpec{Kind: "dense", Units: 2,
 			Activation: "gelu"}),
 		"layer flatten1: a flatten layer has no units": of(LayerSpec{Kind: "flatten",
 			Units: 2}),

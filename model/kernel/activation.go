@@ -14,6 +14,10 @@ func Activate(dst, x []float32, act Activation) {
 			use.sigmoid(d, x)
 		case Tanh:
 			use.tanh(d, x)
+		case ReLU6:
+			relu6(d, x)
+		case HardSigmoid:
+			hardSigmoid(d, x)
 		default:
 			copy(d, x)
 		}
@@ -31,6 +35,10 @@ func ActivationGrad(grad, y []float32, act Activation) {
 			use.sigmoidGrad(g, y)
 		case Tanh:
 			use.tanhGrad(g, y)
+		case ReLU6:
+			clampGrad(g, y, 6, 1)
+		case HardSigmoid:
+			clampGrad(g, y, 1, 1.0/6)
 		}
 	}
 }

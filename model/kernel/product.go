@@ -11,6 +11,8 @@ const (
 	ReLU
 	Sigmoid
 	Tanh
+	ReLU6       // x clamped to [0, 6]
+	HardSigmoid // x/6 + 1/2 clamped to [0, 1], as in PyTorch
 )
 
 // Matrix is a view of row-major data: element (i, j) is Data[i*Stride+j].

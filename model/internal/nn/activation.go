@@ -1,10 +1,52 @@
 package nn
 
 import (
+	"math"
+	"strings"
+
 	"choir.example/internal/leaf/setting"
 	"choir.example/model/internal/flat"
+	"choir.example/model/internal/onnx"
 	"choir.example/model/kernel"
 )
+
+// activations has the functions that any layer with an activation can apply in place, because
+// their derivatives follow from their results.
+var activations = map[string]kernel.Activation{
+	"": kernel.Identity, "relu": kernel.ReLU, "sigmoid": kernel.Sigmoid, "tanh": kernel.Tanh,
+	"relu6": kernel.ReLU6, "hardsigmoid": kernel.HardSigmoid,
+}
+
+// curve is a function that only a layer of its own applies, because its derivative is computed from
+// its input.
+type curve struct {
+	apply func(dst, x []float32)        // dst is not x
+	grad  func(grad, x, work []float32) // multiplies grad by the derivative; work is as long
+	onnx  func(g *onnx.Graph, x string) string
+}
+
+var curves = map[string]curve{
+	"hardswish": {kernel.HardSwish, func(grad, x, _ []float32) { kernel.HardSwishGrad(grad, x) },
+		gatedONNX(kernel.HardSigmoid)},
+	"silu":       {silu, siluGrad, gatedONNX(kernel.Sigmoid)},
+	"gelu":       {gelu, geluGrad, geluONNX},
+	"leaky-relu": {leakyReLU, leakyReLUGrad, leakyReLUONNX},
+}
+
+// Fusable reports whether a dense, conv or scale layer takes the activation. Others need a layer of
+// kind activation.
+func Fusable(activation string) bool {
+	_, ok := activations[activation]
+	return ok
+}
+
+func errActivation(name string) error {
+	if _, ok := curves[name]; ok {
+		return setting.Errorf("activation", " %s needs a layer of its own, of kind activation", name)
+	}
+	return setting.Errorf("activation", " %.40q, want relu, relu6, sigmoid, hardsigmoid or tanh; "+
+		"in a layer of its own also %s", name, strings.Join(sortedNames(curves), ", "))
+}
 
 // activation applies a function to each value.
 type activation struct {
@@ -14,15 +56,14 @@ type activation struct {
 }
 
 func newActivation(l LayerSpec, in [][]int) (layer, error) {
+	if c, ok := curves[l.Activation]; ok {
+		return curved{activation{shape: in[0]}, c}, nil
+	}
 	act, ok := activations[l.Activation]
 	if !ok || act == kernel.Identity {
 		return nil, errActivation(l.Activation)
 	}
 	return activation{shape: in[0], act: act}, nil
-}
-
-func errActivation(name string) error {
-	return setting.Errorf("activation", " %.40q, want relu, sigmoid or tanh", name)
 }
 
 func (a activation) output() []int { return a.shape }
@@ -37,4 +78,95 @@ func (a activation) backward(p *pass) {
 	size := p.n * flat.Values(a.shape)
 	kernel.ActivationGrad(p.dout[:size], p.out[:size], a.act)
 	p.give(0, p.dout[:size])
+}
+
+// curved applies a curve to each value.
+type curved struct {
+	activation
+	curve curve
+}
+
+func (c curved) work(int) int { return flat.Values(c.shape) }
+
+func (c curved) forward(p *pass) {
+	size := p.n * flat.Values(c.shape)
+	c.curve.apply(p.out[:size], p.in[0][:size])
+}
+
+func (c curved) backward(p *pass) {
+	size := flat.Values(c.shape)
+	for i := range p.n {
+		c.curve.grad(p.dout[i*size:][:size], p.in[0][i*size:][:size], p.work[:size])
+	}
+	p.give(0, p.dout[:p.n*size])
+}
+
+func (c curved) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
+	v := in[0]
+	v.Name = c.curve.onnx(g, v.Name)
+	return v
+}
+
+// gatedONNX writes x·gate(x); opset 13 has no operator for these.
+func gatedONNX(gate kernel.Activation) func(g *onnx.Graph, x string) string {
+	return func(g *onnx.Graph, x string) string { return g.Binary("Mul", x, g.Activate(x, gate)) }
+}
+
+// silu is x·sigmoid(x).
+func silu(dst, x []float32) {
+	kernel.Activate(dst, x, kernel.Sigmoid)
+	kernel.Multiply(dst, dst, x)
+}
+
+func siluGrad(grad, x, work []float32) {
+	kernel.Activate(work, x, kernel.Sigmoid)
+	for i, s := range work {
+		grad[i] *= s * (1 + float32(x[i]*(1-s)))
+	}
+}
+
+// normalCDF is the probability that a standard normal value is below x.
+func normalCDF(x float64) float64 { return (1 + math.Erf(x/math.Sqrt2)) / 2 }
+
+// gelu is the exact one, x·Φ(x), as in PyTorch by default.
+func gelu(dst, x []float32) {
+	for i, v := range x {
+		dst[i] = v * float32(normalCDF(float64(v)))
+	}
+}
+
+func geluGrad(grad, x, work []float32) {
+	kernel.Multiply(work, x, x)
+	kernel.Scale(work, -.5)
+	kernel.Exp(work, work)
+	for i, v := range x {
+		density := work[i] / (math.Sqrt2 * math.SqrtPi)
+		grad[i] *= float32(normalCDF(float64(v))) + float32(v*density)
+	}
+}
+
+func geluONNX(g *onnx.Graph, x string) string {
+	erf := g.Unary("Erf", g.Binary("Div", x, g.Scalar(math.Sqrt2)))
+	return g.Binary("Mul", g.Binary("Mul", x, g.Binary("Add", erf, g.Scalar(1))), g.Scalar(.5))
+}
+
+// LeakySlope is the slope of leaky-relu below zero, PyTorch's and ONNX's default.
+const LeakySlope = .01
+
+func leakyReLU(dst, x []float32) {
+	for i, v := range x {
+		dst[i] = max(v, v*LeakySlope)
+	}
+}
+
+func leakyReLUGrad(grad, x, _ []float32) {
+	for i, v := range x {
+		if v <= 0 {
+			grad[i] *= LeakySlope
+		}
+	}
+}
+
+func leakyReLUONNX(g *onnx.Graph, x string) string {
+	return g.Op("LeakyRelu", []string{x}, onnx.FloatAttribute("alpha", LeakySlope))
 }

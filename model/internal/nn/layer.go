@@ -96,11 +96,6 @@ func (stateless) scratch(int) int            { return 0 }
 func (stateless) work(int) int               { return 0 }
 func (stateless) init([]float32, *rand.Rand) {}
 
-// activations maps names to activations.
-var activations = map[string]kernel.Activation{
-	"": kernel.Identity, "relu": kernel.ReLU, "sigmoid": kernel.Sigmoid, "tanh": kernel.Tanh,
-}
-
 // glorot draws weights uniformly from ±sqrt(6/(in+out)) (Glorot and Bengio 2010, §4.2), where in
 // and out are the numbers of inputs and outputs, with the same bits on every processor. It draws
 // output by output, the order of files, so that a seed keeps its meaning whatever the order in

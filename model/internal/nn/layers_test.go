@@ -62,6 +62,9 @@ func TestPoolGradient(t *testing.T) {
 		{Kind: "maxpool", Kernel: 2, Stride: 3},
 		{Kind: "avgpool", Kernel: 2},
 		{Kind: "avgpool", Kernel: 3, Stride: 2},
+		{Kind: "maxpool", Kernel: 3, Stride: 2, Padding: 1},
+		{Kind: "maxpool", Kernel: 2, Stride: 3, Padding: 1},
+		{Kind: "avgpool", Kernel: 3, Stride: 2, Padding: 2},
 		{Kind: "globalpool"},
 	} {
 		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) { checkOver(t, c) })
@@ -76,6 +79,9 @@ func TestElementwiseGradient(t *testing.T) {
 		{Kind: "activation", Activation: "relu"},
 		{Kind: "activation", Activation: "tanh"},
 		{Kind: "activation", Activation: "sigmoid"},
+		{Kind: "scale"},
+		{Kind: "scale", Activation: "tanh"},
+		{Kind: "channels", Spans: [][]int{{0, 1}, {3, 5}}},
 	} {
 		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) { checkOver(t, c) })
 	}
@@ -113,6 +119,11 @@ func TestBranchGradient(t *testing.T) {
 		{Kind: "activation", Activation: "tanh"},
 		{Kind: "dropout", Rate: .5},
 		{Kind: "dense", Units: 6},
+		{Kind: "maxpool", Kernel: 3, Stride: 1, Padding: 1},
+		{Kind: "avgpool", Kernel: 3, Stride: 1, Padding: 1},
+		{Kind: "scale"},
+		{Kind: "channels", Spans: [][]int{{0, 2}, {2, 6}}},
+		{Kind: "activation", Activation: "hardswish"},
 	} {
 		c.From = []string{"below"}
 		c.Name = "a"

@@ -41,16 +41,16 @@ func (n *norm) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
 	case n.positions == 1: // only over the channels of each position
 		hat := g.Reshape(n.groupsAlone(g, g.Reshape(g.Last(v), n.groups, n.channels/n.groups)),
 			n.shape...)
-		return onnx.Value{Name: n.affine(g, hat, n.channels), Shape: n.shape}
+		return onnx.Value{Name: affine(g, hat, n.channels), Shape: n.shape}
 	case len(n.shape) == 3:
 		hat := n.groupsAlone(g, g.Reshape(g.First(v), n.groups, flat.Values(n.shape)/n.groups))
 		hat = g.Reshape(hat, n.channels, n.shape[0], n.shape[1])
-		return imageValue(n.affine(g, hat, n.channels, 1, 1), n.shape)
+		return imageValue(affine(g, hat, n.channels, 1, 1), n.shape)
 	default: // a sequence
 		hat := n.groupsAlone(g,
 			g.Reshape(g.Transpose(v.Name, 0, 2, 1), n.groups, flat.Values(n.shape)/n.groups))
 		hat = g.Transpose(g.Reshape(hat, n.channels, n.positions), 0, 2, 1)
-		return onnx.Value{Name: n.affine(g, hat, n.channels), Shape: n.shape}
+		return onnx.Value{Name: affine(g, hat, n.channels), Shape: n.shape}
 	}
 }
 
@@ -64,7 +64,7 @@ func (n *norm) groupsAlone(g *onnx.Graph, x string) string {
 }
 
 // affine scales and shifts each channel. shape says where the channels are.
-func (n *norm) affine(g *onnx.Graph, x string, shape ...int) string {
+func affine(g *onnx.Graph, x string, shape ...int) string {
 	gain, bias := g.Own[0], g.Own[1]
 	gain.Shape, bias.Shape = shape, shape
 	return g.Binary("Add", g.Binary("Mul", x, g.Put(gain)), g.Put(bias))

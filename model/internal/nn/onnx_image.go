@@ -41,13 +41,24 @@ func (c *conv) convolve(g *onnx.Graph, v onnx.Value) onnx.Value {
 }
 
 func (p maxPool) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
-	return imageValue(g.Op("MaxPool", []string{g.First(in[0])}, slide(p.kernel, p.stride)...),
-		p.output())
+	return imageValue(g.Op("MaxPool", []string{g.First(in[0])}, p.slide()...), p.output())
 }
 
 func (p avgPool) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
-	return imageValue(g.Op("AveragePool", []string{g.First(in[0])}, slide(p.kernel, p.stride)...),
-		p.output())
+	window := p.slide()
+	if p.padding > 0 {
+		window = append(window, onnx.IntAttribute("count_include_pad", 1))
+	}
+	return imageValue(g.Op("AveragePool", []string{g.First(in[0])}, window...), p.output())
+}
+
+// slide returns the attributes of the pool's window.
+func (p pool) slide() []onnx.Attribute {
+	window := slide(p.kernel, p.stride)
+	if n := p.padding; n > 0 {
+		window = append(window, onnx.IntsAttribute("pads", n, n, n, n))
+	}
+	return window
 }
 
 func (p globalPool) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {

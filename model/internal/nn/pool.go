@@ -2,17 +2,20 @@ package nn
 
 import (
 	"fmt"
+	"math"
 
+	"choir.example/internal/leaf/setting"
 	"choir.example/model/internal/flat"
 	"choir.example/model/kernel"
 )
 
-// pool takes the largest or the mean value of each channel in square windows without padding.
+// pool takes the largest or the mean value of each channel in square windows. As in PyTorch, the
+// largest ignores the padding, and the mean counts it as zeros.
 type pool struct {
 	stateless
 	height, width, channels int
 	rows, columns           int // of the output
-	kernel, stride          int
+	kernel, stride, padding int
 }
 
 func newPool(l LayerSpec, in [][]int) (p pool, err error) {
@@ -27,8 +30,12 @@ func newPool(l LayerSpec, in [][]int) (p pool, err error) {
 		stride = l.Kernel
 	}
 	h, w := in[0][0], in[0][1]
+	if int64(h+2*l.Padding)*int64(w+2*l.Padding)*int64(in[0][2]) > maxValues {
+		return p, setting.Errorf("padding", " %d around %v gives more than 2^26 values", l.Padding, in[0])
+	}
 	return pool{height: h, width: w, channels: in[0][2], kernel: l.Kernel, stride: stride,
-		rows: windowCount(h, l.Kernel, stride, 0), columns: windowCount(w, l.Kernel, stride, 0)}, nil
+		padding: l.Padding, rows: windowCount(h, l.Kernel, stride, l.Padding),
+		columns: windowCount(w, l.Kernel, stride, l.Padding)}, nil
 }
 
 func (p pool) output() []int { return []int{p.rows, p.columns, p.channels} }
@@ -39,12 +46,12 @@ func (p pool) flops() int64 {
 // each calls f for every window of an image and every pixel in it, with the offsets of their
 // channels.
 func (p pool) each(image int, f func(out, in int)) {
-	for i := image * p.rows; i < (image+1)*p.rows; i++ {
-		top := (i/p.rows*p.height + i%p.rows*p.stride) * p.width
-		for x := range p.columns {
-			for k := range p.kernel * p.kernel {
-				in := top + k/p.kernel*p.width + x*p.stride + k%p.kernel
-				f((i*p.columns+x)*p.channels, in*p.channels)
+	for i := range p.rows * p.columns {
+		top, left := i/p.columns*p.stride-p.padding, i%p.columns*p.stride-p.padding
+		out := (image*p.rows*p.columns + i) * p.channels
+		for y := max(top, 0); y < min(top+p.kernel, p.height); y++ {
+			for x := max(left, 0); x < min(left+p.kernel, p.width); x++ {
+				f(out, ((image*p.height+y)*p.width+x)*p.channels)
 			}
 		}
 	}
@@ -65,35 +72,87 @@ func newMaxPool(l LayerSpec, in [][]int) (layer, error) {
 	return maxPool{p}, err
 }
 
+// work holds a padded image and its gradient.
+func (m maxPool) work(int) int {
+	if m.padding == 0 {
+		return 0
+	}
+	return 2 * (m.height + 2*m.padding) * m.line()
+}
+
+// line is the number of values in a row of the padded image.
+func (m maxPool) line() int { return (m.width + 2*m.padding) * m.channels }
+
 // row describes a row of windows.
 func (m maxPool) row() kernel.Pool {
 	return kernel.Pool{Columns: m.columns, Channels: m.channels, Kernel: m.kernel,
-		Step: m.stride * m.channels, Width: m.width * m.channels}
+		Step: m.stride * m.channels, Width: m.line()}
 }
 
-// eachRow calls f for each row of windows over an image, with the offsets of its output and of its
-// input.
+// eachRow calls f for each row of windows over an image, with its offsets in the batch's output and
+// in the padded image.
 func (m maxPool) eachRow(image int, f func(out, in int)) {
 	for y := range m.rows {
-		f((image*m.rows+y)*m.columns*m.channels, (image*m.height+y*m.stride)*m.width*m.channels)
+		f((image*m.rows+y)*m.columns*m.channels, y*m.stride*m.line())
 	}
+}
+
+// inner returns row y of an image that lies within its padding.
+func (m maxPool) inner(padded []float32, y int) []float32 {
+	return padded[(y+m.padding)*m.line()+m.padding*m.channels:][:m.width*m.channels]
+}
+
+// padded returns an image of the batch within a border of -Inf, which is never the largest value.
+func (m maxPool) padded(p *pass, image int) []float32 {
+	row := m.width * m.channels
+	in := p.in[0][image*m.height*row:]
+	if m.padding == 0 {
+		return in
+	}
+	padded := p.work[:m.work(1)/2]
+	if image == 0 { // later images find the border there
+		for i := range m.line() {
+			padded[i] = float32(math.Inf(-1))
+		}
+		tile(padded[m.line():], padded[:m.line()])
+	}
+	for y := range m.height {
+		copy(m.inner(padded, y), in[y*row:])
+	}
+	return padded
 }
 
 func (m maxPool) forward(p *pass) {
 	row := m.row()
 	for image := range p.n {
-		m.eachRow(image, func(out, in int) { kernel.MaxPool(p.out[out:], p.in[0][in:], row) })
+		x := m.padded(p, image)
+		m.eachRow(image, func(out, in int) { kernel.MaxPool(p.out[out:], x[in:], row) })
 	}
 }
 
 func (m maxPool) backward(p *pass) {
-	row, add := m.row(), p.add[0] || m.stride < m.kernel
+	row := m.width * m.channels
 	for image := range p.n {
-		m.clearUnless(p, image)
-		m.eachRow(image, func(out, in int) {
-			kernel.RoutePool(p.din[0][in:], p.dout[out:], p.in[0][in:], p.out[out:], row, add)
-		})
+		if m.padding == 0 {
+			m.clearUnless(p, image)
+			m.route(p, image, p.din[0][image*m.height*row:])
+			continue
+		}
+		gradient := p.work[m.work(1)/2 : m.work(1)]
+		clear(gradient)
+		m.route(p, image, gradient)
+		for y := range m.height {
+			p.passBack(0, (image*m.height+y)*row, 1, m.inner(gradient, y))
+		}
 	}
+}
+
+// route adds the gradient of an image's windows to dst, which has the shape of the padded image.
+func (m maxPool) route(p *pass, image int, dst []float32) {
+	row, add, x := m.row(), p.add[0] || m.stride < m.kernel, m.padded(p, image)
+	m.eachRow(image, func(out, in int) {
+		kernel.RoutePool(dst[in:], p.dout[out:], x[in:], p.out[out:], row, add)
+	})
 }
 
 // avgPool passes each pixel its share of the gradient.

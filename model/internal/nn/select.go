@@ -2,8 +2,10 @@ package nn
 
 import (
 	"fmt"
+	"slices"
 
 	"choir.example/internal/leaf/setting"
+	"choir.example/model/internal/flat"
 	"choir.example/model/internal/onnx"
 )
 
@@ -51,24 +53,29 @@ func places(spans [][]int) (all []int) {
 func (l selection) output() []int { return []int{l.out} }
 func (l selection) flops() int64  { return 0 }
 
-func (l selection) forward(p *pass) {
+func (l selection) forward(p *pass)  { l.gather(p, p.n) }
+func (l selection) backward(p *pass) { l.scatter(p, p.n) }
+
+// gather copies the spans of so many rows.
+func (l selection) gather(p *pass, rows int) {
 	out := p.out
-	for i := range p.n {
+	for i := range rows {
 		for _, s := range l.spans {
 			out = out[copy(out, p.in[0][i*l.in+s[0]:i*l.in+s[1]]):]
 		}
 	}
 }
 
-func (l selection) backward(p *pass) {
+// scatter passes their gradient back.
+func (l selection) scatter(p *pass, rows int) {
 	if p.din[0] == nil {
 		return
 	}
 	if !p.add[0] {
-		clear(p.din[0][:p.n*l.in])
+		clear(p.din[0][:rows*l.in])
 	}
 	dout := p.dout
-	for i := range p.n {
+	for i := range rows {
 		for _, s := range l.spans {
 			p.passBack(0, i*l.in+s[0], 1, dout[:s[1]-s[0]])
 			dout = dout[s[1]-s[0]:]
@@ -78,4 +85,34 @@ func (l selection) backward(p *pass) {
 
 func (l selection) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
 	return onnx.Value{Name: g.Gather(in[0].Name, g.Ints(places(l.spans)...), 1), Shape: l.output()}
+}
+
+// channels passes on parts of the last axis of an image or a sequence.
+type channels struct {
+	selection // at one position
+	shape     []int
+	positions int
+}
+
+func newChannels(l LayerSpec, in [][]int) (layer, error) {
+	last := len(in[0]) - 1
+	if last == 0 {
+		return newSelect(l, in)
+	}
+	out, err := spanned(l.Spans, in[0][last])
+	return channels{selection{spans: l.Spans, in: in[0][last], out: out},
+		append(slices.Clone(in[0][:last]), out), flat.Values(in[0][:last])}, err
+}
+
+func (c channels) output() []int    { return c.shape }
+func (c channels) forward(p *pass)  { c.gather(p, p.n*c.positions) }
+func (c channels) backward(p *pass) { c.scatter(p, p.n*c.positions) }
+
+func (c channels) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
+	v, axis := in[0], len(c.shape)
+	if v.ChannelsFirst {
+		axis = 1
+	}
+	v.Name, v.Shape = g.Gather(v.Name, g.Ints(places(c.spans)...), axis), c.shape
+	return v
 }

@@ -45,10 +45,11 @@ type LayerSpec struct {
 	Kernel  int `json:"kernel,omitempty" yaml:"kernel"` // side of a square window
 	// step of the window; default 1, for pools the kernel
 	Stride int `json:"stride,omitempty" yaml:"stride"`
-	// rows and columns of zeros added at each side
+	// rows and columns of zeros added at each side; maxpool ignores them, avgpool counts them
 	Padding int `json:"padding,omitempty" yaml:"padding"`
 	Groups  int `json:"groups,omitempty" yaml:"groups"` // groups of channels; default 1
-	// relu, sigmoid or tanh; default none
+	// relu, relu6, sigmoid, hardsigmoid or tanh; in a layer of kind activation also hardswish, silu,
+	// gelu or leaky-relu; default none
 	Activation string `json:"activation,omitempty" yaml:"activation"`
 	// share of values that dropout sets to zero
 	Rate float64 `json:"rate,omitempty" yaml:"rate"`
@@ -73,7 +74,8 @@ type LayerSpec struct {
 	LeafRows int `json:"leaf_rows,omitempty" yaml:"leaf_rows"`
 	// for the last layer of a recommender, of any kind: it also offers items that a customer has
 	Repeats bool `json:"repeats,omitempty" yaml:"repeats"`
-	// parts of the input that select or an embedding bag reads, each as [first, last + 1]
+	// parts of the input that select or an embedding bag reads, or of the last axis that channels
+	// passes on, each as [first, last + 1]
 	Spans [][]int `json:"spans,omitempty" yaml:"spans"`
 	// factor of an embedding bag's output, by whose square SGD moves it faster; default 1
 	Gain float64 `json:"gain,omitempty" yaml:"gain"`
@@ -86,7 +88,9 @@ type LayerSpec struct {
 // Protocol returns the oldest protocol version that has a named architecture, or these layers.
 func Protocol(name string, layers []LayerSpec) uint32 {
 	if name == WideDeep || slices.ContainsFunc(layers, func(l LayerSpec) bool {
-		return l.Spans != nil || l.Gain != 0 || l.Zeros || l.Pool == "sqrt" || l.Frozen
+		return l.Spans != nil || l.Gain != 0 || l.Zeros || l.Pool == "sqrt" ||
+			l.Kind == "multiply" || l.Kind == "scale" || l.Kind != "conv" && l.Padding != 0 ||
+			!slices.Contains([]string{"", "relu", "sigmoid", "tanh"}, l.Activation) || l.Frozen
 	}) {
 		return protocol.V3
 	}
@@ -116,7 +120,8 @@ type kind struct {
 var kinds = map[string]kind{
 	"activation": {"activation", 1, newActivation},
 	"add":        {"", 0, newAdd},
-	"avgpool":    {"kernel stride", 1, newAvgPool},
+	"avgpool":    {"kernel stride padding", 1, newAvgPool},
+	"channels":   {"spans", 1, newChannels},
 	"concat":     {"", 0, newConcat},
 	"conv":       {"filters kernel stride padding groups activation", 1, newConv},
 	"dense":      {"units activation", 1, newDense},
@@ -125,7 +130,9 @@ var kinds = map[string]kind{
 	"globalpool": {"", 1, newGlobalPool},
 	"groupnorm":  {"groups", 1, newGroupNorm},
 	"layernorm":  {"", 1, newLayerNorm},
-	"maxpool":    {"kernel stride", 1, newMaxPool},
+	"maxpool":    {"kernel stride padding", 1, newMaxPool},
+	"multiply":   {"", 2, newMultiply},
+	"scale":      {"activation", 1, newScale},
 	"select":     {"spans", 1, newSelect},
 	"shuffle":    {"groups", 1, newShuffle},
 

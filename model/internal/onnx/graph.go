@@ -132,8 +132,14 @@ var onnxActivations = map[kernel.Activation]string{kernel.ReLU: "Relu", kernel.S
 	kernel.Tanh: "Tanh"}
 
 func (g *Graph) Activate(x string, act kernel.Activation) string {
-	if act == kernel.Identity {
+	switch act {
+	case kernel.Identity:
 		return x
+	case kernel.ReLU6:
+		return g.Op("Clip", []string{x, g.Scalar(0), g.Scalar(6)})
+	case kernel.HardSigmoid:
+		return g.Op("HardSigmoid", []string{x}, FloatAttribute("alpha", 1.0/6),
+			FloatAttribute("beta", .5))
 	}
 	return g.Unary(onnxActivations[act], x)
 }

@@ -1,0 +1,90 @@
+package nn
+
+import (
+	"fmt"
+	"slices"
+
+	"choir.example/model/internal/flat"
+	"choir.example/model/internal/onnx"
+	"choir.example/model/kernel"
+)
+
+// multiply is the product of two inputs, value by value. The second may instead have one value for
+// each channel, as in squeeze-and-excitation (Hu et al. 2018, §3.2).
+type multiply struct {
+	stateless
+	shape   []int
+	values  int // of an example of the first input
+	factors int // of an example of the second
+}
+
+func newMultiply(_ LayerSpec, in [][]int) (layer, error) {
+	m := multiply{shape: in[0], values: flat.Values(in[0]), factors: flat.Values(in[1])}
+	c := in[0][len(in[0])-1]
+	if !slices.Equal(in[0], in[1]) && (m.factors != c || in[1][len(in[1])-1] != c) {
+		return nil, fmt.Errorf("its inputs have the shapes %v and %v, want equal ones, or a second "+
+			"with one value for each of %d channels", in[0], in[1], c)
+	}
+	return m, nil
+}
+
+func (m multiply) output() []int { return m.shape }
+func (m multiply) flops() int64  { return int64(m.values) }
+func (m multiply) work(int) int  { return m.values }
+
+// spread returns an example's second input in the shape of the first.
+func (m multiply) spread(p *pass, example int) []float32 {
+	factors := p.in[1][example*m.factors:][:m.factors]
+	if m.factors == m.values {
+		return factors
+	}
+	tile(p.work[:m.values], factors)
+	return p.work[:m.values]
+}
+
+func (m multiply) forward(p *pass) {
+	for i := range p.n {
+		kernel.Multiply(p.out[i*m.values:][:m.values], p.in[0][i*m.values:], m.spread(p, i))
+	}
+}
+
+func (m multiply) backward(p *pass) {
+	products := p.work[:m.values]
+	for i := range p.n {
+		dout := p.dout[i*m.values:][:m.values]
+		if p.din[0] != nil {
+			kernel.Multiply(products, dout, m.spread(p, i))
+			p.passBack(0, i*m.values, 1, products)
+		}
+		if p.din[1] != nil {
+			din := p.din[1][i*m.factors:][:m.factors]
+			if !p.add[1] {
+				clear(din)
+			}
+			kernel.Multiply(products, dout, p.in[0][i*m.values:])
+			kernel.AddColumnSums(din, products, m.values/m.factors, m.factors, 1)
+		}
+	}
+}
+
+func (m multiply) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
+	if slices.Equal(in[0].Shape, in[1].Shape) {
+		names, v := g.Aligned(in)
+		v.Name = g.Binary("Mul", names[0], names[1])
+		return v
+	}
+	v := in[0]
+	v.Name = g.Binary("Mul", v.Name, g.Reshape(in[1].Name, perChannel(v)...))
+	return v
+}
+
+// perChannel is the shape that broadcasts one number for each channel over an example of v.
+func perChannel(v onnx.Value) []int {
+	shape, last := slices.Repeat([]int{1}, len(v.Shape)), len(v.Shape)-1
+	if v.ChannelsFirst {
+		shape[0] = v.Shape[last]
+	} else {
+		shape[last] = v.Shape[last]
+	}
+	return shape
+}

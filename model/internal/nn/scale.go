@@ -1,0 +1,94 @@
+package nn
+
+import (
+	"math/rand/v2"
+
+	"choir.example/model/internal/flat"
+	"choir.example/model/internal/onnx"
+	"choir.example/model/kernel"
+)
+
+// scale is out = act(in·weight + bias), with a weight and a bias for each channel. It normalises
+// inputs, scales a label, or is a batch norm with fixed statistics. Its weights are too few and too
+// unlike each other to be quantised or pruned.
+type scale struct {
+	shape    []int
+	channels int
+	row      int // values that are handled at once: a row of an image, or else the channels
+	act      kernel.Activation
+}
+
+func newScale(l LayerSpec, in [][]int) (layer, error) {
+	act, ok := activations[l.Activation]
+	if !ok {
+		return nil, errActivation(l.Activation)
+	}
+	shape := in[0]
+	last := len(shape) - 1
+	return &scale{shape, shape[last], flat.Values(shape[min(1, last):]), act}, nil
+}
+
+func (s *scale) output() []int   { return s.shape }
+func (s *scale) size() int       { return 2 * s.channels }
+func (s *scale) flops() int64    { return 2 * int64(flat.Values(s.shape)) }
+func (s *scale) scratch(int) int { return 0 }
+func (s *scale) work(int) int    { return 2 * s.row }
+
+func (s *scale) tensors() []flat.Tensor {
+	return []flat.Tensor{
+		{Name: "weight", Shape: []int{s.channels}},
+		{Name: "bias", Shape: []int{s.channels}, Offset: s.channels},
+	}
+}
+
+func (s *scale) init(params []float32, _ *rand.Rand) {
+	for i := range s.channels {
+		params[i], params[s.channels+i] = 1, 0
+	}
+}
+
+func (s *scale) forward(p *pass) {
+	weight, bias := p.work[:s.row], p.work[s.row:][:s.row]
+	tile(weight, p.params[:s.channels])
+	tile(bias, p.params[s.channels:])
+	all := p.n * flat.Values(s.shape)
+	for at := 0; at < all; at += s.row {
+		out := p.out[at:][:s.row]
+		kernel.Multiply(out, p.in[0][at:], weight)
+		kernel.Add(out, out, bias)
+	}
+	kernel.Activate(p.out[:all], p.out[:all], s.act)
+}
+
+func (s *scale) backward(p *pass) {
+	all := p.n * flat.Values(s.shape)
+	kernel.ActivationGrad(p.dout[:all], p.out[:all], s.act)
+	if p.din[0] != nil { // from the weights before the step changes them
+		s.backwardInput(p)
+	}
+	sums := p.work[:s.row]
+	clear(sums)
+	for at := 0; at < all; at += s.row {
+		kernel.AddProduct(sums, p.dout[at:], p.in[0][at:])
+	}
+	p.bias(0, s.channels, sums, s.row/s.channels)
+	p.bias(s.channels, s.channels, p.dout, all/s.channels)
+}
+
+// backwardInput expects the gradient before the activation in dout.
+func (s *scale) backwardInput(p *pass) {
+	weight, din := p.work[:s.row], p.din[0][:p.n*flat.Values(s.shape)]
+	tile(weight, p.params[:s.channels])
+	if !p.add[0] {
+		clear(din)
+	}
+	for at := 0; at < len(din); at += s.row {
+		kernel.AddProduct(din[at:][:s.row], p.dout[at:], weight)
+	}
+}
+
+func (s *scale) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
+	v := in[0]
+	v.Name = g.Activate(affine(g, v.Name, perChannel(v)...), s.act)
+	return v
+}

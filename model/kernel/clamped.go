@@ -1,0 +1,49 @@
+package kernel
+
+// The activations of mobile networks are made of clamps (Howard et al. 2019, "Searching for
+// MobileNetV3", §5.2). They have only this implementation in plain Go, for all paths.
+
+// relu6 is dst = x clamped to [0, 6].
+func relu6(dst, x []float32) {
+	for i, v := range x[:len(dst)] {
+		dst[i] = min(max(v, 0), 6)
+	}
+}
+
+func hardSigmoidOf(x float32) float32 { return min(max(float32(x*(1.0/6))+.5, 0), 1) }
+
+func hardSigmoid(dst, x []float32) {
+	for i, v := range x[:len(dst)] {
+		dst[i] = hardSigmoidOf(v)
+	}
+}
+
+// clampGrad multiplies grad by slope where y lies between 0 and top, and clears it elsewhere.
+func clampGrad(grad, y []float32, top, slope float32) {
+	for i, v := range y[:len(grad)] {
+		if v > 0 && v < top {
+			grad[i] *= slope
+		} else {
+			grad[i] = 0
+		}
+	}
+}
+
+// HardSwish is dst = x·HardSigmoid(x); dst may be x. It is no Activation, because its derivative
+// does not follow from its result.
+func HardSwish(dst, x []float32) {
+	for i, v := range x[:len(dst)] {
+		dst[i] = v * hardSigmoidOf(v)
+	}
+}
+
+// HardSwishGrad multiplies grad by the derivative of HardSwish at x.
+func HardSwishGrad(grad, x []float32) {
+	for i, v := range x[:len(grad)] {
+		if v <= -3 {
+			grad[i] = 0
+		} else if v < 3 {
+			grad[i] *= float32(v*(1.0/3)) + .5
+		}
+	}
+}
