@@ -89,6 +89,9 @@ func decode(b []byte) (*Model, error) {
 		return nil, err
 	}
 	m.Params, m.Quantised, err = m.Network.c.Tensors.FromFile(safetensors.ByName(f.Tensors))
+	if err == nil {
+		err = m.Network.c.CheckParams(m.Params)
+	}
 	if err == nil && m.Schema != nil {
 		err = checkVariant(m.Variant, m.Quantised != nil)
 	}

@@ -111,7 +111,7 @@ func (m *Model) checkParameters() error {
 	if i := flat.NotFinite(m.Params); i >= 0 {
 		return fmt.Errorf("%s is %v: %w", layout.Parameter(i), m.Params[i], ErrNaN)
 	}
-	return nil
+	return m.Network.c.CheckParams(m.Params)
 }
 
 // Variants of a model. Those whose names end in int8 have int8 weights.

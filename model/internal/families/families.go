@@ -1,6 +1,7 @@
-// Package families has the model families: neural networks, boosted trees, co-occurrence counts,
-// and external models that another program trains. Package family says what a family does in a
-// round. Here each one also describes its tensors, and may add int8 predictions and an ONNX graph.
+// Package families has the model families: neural networks, boosted trees, imported forests,
+// co-occurrence counts, and external models that another program trains. Package family says what a
+// family does in a round. Here each one also describes its tensors, and may add int8 predictions
+// and an ONNX graph.
 //
 // A new family is a file with a compile function, and a row in table.
 package families
@@ -35,6 +36,7 @@ var table = []row{
 	{CountsKind, "units dim recency", countsPart, compileCounts},
 	{MixedKind, "units dim recency", mixedPart, compileCounts},
 	{TreesKind, "units trees depth bins rate leaf_rows rows columns", treesPart, compileTrees},
+	{ForestKind, "units trees rows dim groups activation", forestPart, compileForest},
 	{ExternalKind, "units dim", externalPart, compileExternal},
 }
 
@@ -157,6 +159,10 @@ type (
 	columnReader interface {
 		checkTables(s *data.Schema) error
 	}
+	// structured has parameters that are indices, so that not all finite values are valid.
+	structured interface {
+		checkParams(params []float32) error
+	}
 	// quantised predicts with int8 weights. A family that offers parts.Compression must.
 	quantised interface {
 		int8Predictor(tensors []flat.Int8Tensor) family.Predictor
@@ -174,6 +180,14 @@ func (c *Compiled) CheckTables(s *data.Schema) error {
 	}
 	if f, ok := c.Family.(columnReader); ok {
 		return f.checkTables(s)
+	}
+	return nil
+}
+
+// CheckParams returns an error if Size finite parameters are no model of the family.
+func (c *Compiled) CheckParams(params []float32) error {
+	if f, ok := c.Family.(structured); ok {
+		return f.checkParams(params)
 	}
 	return nil
 }
@@ -213,9 +227,12 @@ func (c *Compiled) Export(params []float32, tensors []flat.Int8Tensor) (e onnx.E
 		err = c.Tensors.CheckInt8(tensors)
 	case len(params) != c.Size:
 		err = fmt.Errorf("%d parameters, want %d", len(params), c.Size)
+	default:
+		err = c.CheckParams(params)
 	}
+	_, numbers := f.(fixed)
 	return onnx.Export{Input: c.Spec.Input, Loss: c.Spec.Loss, Quantised: tensors != nil,
-		IDs: c.Net == nil || c.Net.ReadsIDs(),
+		IDs: c.Net == nil && !numbers || c.Net != nil && c.Net.ReadsIDs(),
 		Layers: func(g *onnx.Graph, input onnx.Value) onnx.Value {
 			return f.onnx(g, onnx.Weights(c.Tensors, params, tensors), input)
 		}}, err

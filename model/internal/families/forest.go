@@ -1,0 +1,99 @@
+package families
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/seam/family"
+	"choir.example/internal/seam/parts"
+	"choir.example/model/internal/data"
+	"choir.example/model/internal/flat"
+	"choir.example/model/internal/forest"
+	"choir.example/model/internal/nn"
+	"choir.example/model/internal/onnx"
+)
+
+// ForestKind names the only layer of trees that another program has grown.
+const ForestKind = "forest"
+
+var forestPart = parts.Part{Role: parts.Family, Key: "architecture", Name: "an imported forest",
+	Offers: parts.Native, Protocol: protocol.V3, Inputs: data.InputsRawNaN,
+	Instead: "grow new trees with architecture: {name: trees}"}
+
+// fixed is the family of such trees. No round changes them.
+type fixed struct{ forest.Shape }
+
+// ForestSpec returns the architecture of a forest, without a loss.
+func ForestSpec(s forest.Shape) nn.Spec {
+	return nn.Spec{Input: []int{s.Inputs}, Layers: []nn.LayerSpec{{Name: ForestKind, Kind: ForestKind,
+		Units: s.Outputs, Trees: s.Trees, Rows: []int{s.Nodes, s.Leaves}, Dim: s.Width, Groups: s.Sums,
+		Activation: s.Link}}}
+}
+
+// ForestShape is the inverse of ForestSpec.
+func ForestShape(s nn.Spec) forest.Shape {
+	l := s.Layers[0]
+	return forest.Shape{Inputs: s.Input[0], Outputs: l.Units, Trees: l.Trees, Nodes: l.Rows[0],
+		Leaves: l.Rows[1], Width: l.Dim, Sums: l.Groups, Link: l.Activation}
+}
+
+func compileForest(s nn.Spec) (*Compiled, error) {
+	last := len(s.Layers) - 1
+	if len(s.Input) != 1 || len(s.Layers[last].Rows) != 2 {
+		return nil, s.LayerError(last, errors.New("a forest comes from choir model push, and reads "+
+			"a table; to grow trees, write architecture: {name: trees}"))
+	}
+	if err := checkAlone(s); err != nil {
+		return nil, s.LayerError(last, err)
+	}
+	shape := ForestShape(s)
+	if err := shape.Check(); err != nil {
+		return nil, s.LayerError(last, err)
+	}
+	c := &Compiled{Family: fixed{shape}}
+	c.addLast(s, []int{shape.Outputs}, int64(shape.Trees*(1+shape.Width)), shape.Tensors()...)
+	return c, nil
+}
+
+func (fixed) Init(params []float32, _ uint64) { clear(params) }
+func (fixed) Tally(_, _ uint64) family.Tally  { return nil }
+
+// Predictor answers NaN for parameters that checkParams refuses.
+func (f fixed) Predictor(params []float32) family.Predictor {
+	p, err := forest.NewPredictor(f.Of(params))
+	if err != nil {
+		return Asking(nil)
+	}
+	return p
+}
+
+func (f fixed) checkParams(params []float32) error {
+	if !flat.Finite(params) {
+		return flat.ErrNaN
+	}
+	_, err := f.Of(params).Depths()
+	return err
+}
+
+func (fixed) checkTables(s *data.Schema) error {
+	if s.LabelColumn().Kind == data.ID {
+		return fmt.Errorf("label %s is an id, and a forest does not recommend; make it a category",
+			s.Label)
+	}
+	return nil
+}
+
+func (f fixed) onnx(g *onnx.Graph, weights []onnx.Weight, input onnx.Value) onnx.Value {
+	var params []float32
+	var names []string
+	g.Layer = ForestKind
+	for _, w := range weights {
+		params, names = append(params, w.Floats...), append(names, g.Put(w))
+	}
+	depths, _ := f.Of(params).Depths() // Export has checked them
+	// At least one level, so that the graph uses every tensor.
+	return f.ONNX(g, names, int(cmp.Or(slices.Max(depths), 1)), input.Name)
+}

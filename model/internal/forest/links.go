@@ -1,0 +1,50 @@
+package forest
+
+import (
+	"math"
+
+	"choir.example/model/internal/onnx"
+)
+
+// Links turn a sum into a logit or a number. The empty link leaves it as it is.
+const (
+	Logit      = "logit"       // the sum is the probability of yes
+	Log        = "log"         // the sums are probabilities of classes
+	LogSigmoid = "log-sigmoid" // each sum is the logit of one class against the rest
+	Exp        = "exp"         // the sum is the logarithm of a number
+)
+
+const (
+	leastShare = 0x1p-24 // stands for a probability of 0, whose logarithm is not finite
+	mostPower  = 80      // keeps an exponential within float32
+)
+
+// link has a function twice: for predictions, and for ONNX graphs.
+type link struct {
+	apply func(float64) float64
+	onnx  func(g *onnx.Graph, x string) string
+}
+
+var links = map[string]link{
+	"": {func(x float64) float64 { return x }, func(_ *onnx.Graph, x string) string { return x }},
+	Logit: {func(p float64) float64 { return logShare(p) - logShare(1-p) },
+		func(g *onnx.Graph, p string) string {
+			return g.Binary("Sub", onnxLog(g, p), onnxLog(g, g.Binary("Sub", g.Scalar(1), p)))
+		}},
+	Log: {logShare, onnxLog},
+	LogSigmoid: {func(x float64) float64 { return -softplus(-x) },
+		func(g *onnx.Graph, x string) string {
+			return g.Unary("Neg", g.Unary("Softplus", g.Unary("Neg", x)))
+		}},
+	Exp: {func(x float64) float64 { return math.Exp(min(x, mostPower)) },
+		func(g *onnx.Graph, x string) string {
+			return g.Unary("Exp", g.Binary("Min", x, g.Scalar(mostPower)))
+		}},
+}
+
+func logShare(p float64) float64 { return math.Log(max(p, leastShare)) }
+func softplus(x float64) float64 { return max(x, 0) + math.Log1p(math.Exp(-math.Abs(x))) }
+
+func onnxLog(g *onnx.Graph, p string) string {
+	return g.Unary("Log", g.Binary("Max", p, g.Scalar(leastShare)))
+}

@@ -1,0 +1,44 @@
+package forest
+
+import "choir.example/model/internal/onnx"
+
+// ONNX adds a valid forest to a graph. tensors name its tensors there, in the order of Tensors. All
+// trees descend at once, level by level. TreeEnsembleRegressor cannot have nodes with two parents.
+func (s Shape) ONNX(g *onnx.Graph, tensors []string, depth int, input string) onnx.Value {
+	ids := func(name string) string { return g.IDs(onnx.Value{Name: name}) }
+	roots, targets, children, reads := ids(tensors[0]), ids(tensors[1]), ids(tensors[2]),
+		ids(tensors[3])
+	thresholds, values, base, mix, shift := tensors[4], tensors[5], tensors[6], tensors[7], tensors[8]
+	splits := g.Binary("Min", children, g.Ints(1)) // 0 for a leaf
+	inputs := g.Binary("Mul", g.Binary("Div", reads, g.Ints(2)), splits)
+	missing := g.Binary("Equal", g.Binary("Mod", reads, g.Ints(2)), g.Ints(1))
+	// node is [batch, trees]
+	zeros := g.Binary("Mul", ids(g.Unary("IsNaN", g.Gather(input, g.Ints(0), 1))), g.Ints(0))
+	node := g.Binary("Add", zeros, roots)
+	for range depth {
+		x := g.Op("GatherElements", []string{input, g.Gather(inputs, node, 0)},
+			onnx.IntAttribute("axis", 1))
+		right := g.Binary("Or", g.Binary("Greater", x, g.Gather(thresholds, node, 0)),
+			g.Binary("And", g.Unary("IsNaN", x), g.Gather(missing, node, 0)))
+		node = g.Binary("Add", g.Binary("Add", node, g.Gather(children, node, 0)),
+			g.Binary("Mul", ids(right), g.Gather(splits, node, 0)))
+	}
+	leaves := g.Gather(values, g.Gather(reads, node, 0), 0) // [batch, trees, width]
+	sums := g.Binary("Add", s.onnxSums(g, leaves, targets), base)
+	out := g.Binary("Add", g.Binary("MatMul", links[s.Link].onnx(g, sums), mix), shift)
+	return onnx.Value{Name: out, Shape: []int{s.Outputs}}
+}
+
+// onnxSums adds up the leaves' values, each in its sum.
+func (s Shape) onnxSums(g *onnx.Graph, leaves, targets string) string {
+	if s.Width == s.Sums {
+		return g.Op("ReduceSum", []string{leaves, g.Ints(1)}, onnx.IntAttribute("keepdims", 0))
+	}
+	upTo := make([]int, s.Sums)
+	for i := range upTo {
+		upTo[i] = i
+	}
+	places := g.Reshape(g.Binary("Add", g.Reshape(targets, 1), g.Ints(upTo[:s.Width]...)), 1)
+	return g.Binary("MatMul", g.Reshape(leaves, s.Trees*s.Width),
+		g.Float(g.Binary("Equal", places, g.Ints(upTo...))))
+}

@@ -1,0 +1,165 @@
+package forest
+
+import (
+	"math"
+	"sync"
+)
+
+// Predictor computes a forest's outputs. It is safe for concurrent use.
+//
+// Splits go either way at random, so a branch for each would mostly be mispredicted. The predictor
+// computes the child instead, and takes a step in several trees at once, so that their loads from
+// memory overlap.
+type Predictor struct {
+	*Forest
+	nodes  []node
+	groups []group
+	link   func(float64) float64
+	spaces sync.Pool // of *space
+}
+
+// node sends a row to left, or to the node after it if the row's key is above the threshold. A leaf
+// reads the lowest key, and is its own left child. Its threshold is the place of its values.
+type node struct {
+	threshold int32
+	key, left uint32
+}
+
+// lanes is the number of trees that are walked at once.
+const lanes = 8
+
+// group is the trees of one walk. Spare lanes repeat the last tree, and add nothing.
+type group struct {
+	roots   [lanes]uint32
+	targets [lanes]uint16
+	trees   int32
+	depth   int32
+}
+
+// space is the memory of one prediction.
+type space struct {
+	// the lowest key; then each input twice, as the lowest and the highest key if it is missing
+	keys []int32
+	sums []float64
+}
+
+// NewPredictor checks a forest, and returns a predictor that keeps it and only reads it.
+func NewPredictor(f *Forest) (*Predictor, error) {
+	depths, err := f.Depths()
+	if err != nil {
+		return nil, err
+	}
+	p := &Predictor{Forest: f, nodes: make([]node, f.Nodes), link: links[f.Link].apply}
+	p.spaces.New = func() any { return &space{make([]int32, 1+2*f.Inputs), make([]float64, f.Sums)} }
+	for i, child := range f.Children {
+		p.nodes[i] = node{Key(f.Thresholds[i]), 1 + uint32(f.Reads[i]), uint32(i + int(child))}
+		if child == 0 {
+			p.nodes[i] = node{int32(int(f.Reads[i]) * f.Width), 0, uint32(i)}
+		}
+	}
+	for first := 0; first < f.Trees; first += lanes {
+		g := group{trees: int32(min(lanes, f.Trees-first))}
+		for k := range lanes {
+			t := min(first+k, f.Trees-1)
+			g.roots[k], g.targets[k] = uint32(f.Roots[t]), uint16(f.Targets[t])
+			g.depth = max(g.depth, depths[t])
+		}
+		p.groups = append(p.groups, g)
+	}
+	return p, nil
+}
+
+// Key maps numbers to integers in the same order, without gaps. Both zeros give 0.
+func Key(x float32) int32 {
+	bits := int32(math.Float32bits(x))
+	sign := bits >> 31
+	return (bits&math.MaxInt32 ^ sign) - sign
+}
+
+// Number is the inverse of Key.
+func Number(key int32) float32 {
+	if key < 0 {
+		return -math.Float32frombits(uint32(-key))
+	}
+	return math.Float32frombits(uint32(key))
+}
+
+// Predict writes the outputs of each row of x to out. It sums in float64.
+func (p *Predictor) Predict(x, out []float32) {
+	s := p.spaces.Get().(*space)
+	defer p.spaces.Put(s)
+	for ; len(out) > 0; x, out = x[p.Inputs:], out[p.Outputs:] {
+		s.read(x[:p.Inputs])
+		for i, b := range p.Base {
+			s.sums[i] = float64(b)
+		}
+		for i := range p.groups {
+			g := &p.groups[i]
+			at := g.roots
+			walk(p.nodes, s.keys, &at, g.depth)
+			p.add(s.sums, g, &at)
+		}
+		p.finish(s.sums, out[:p.Outputs])
+	}
+}
+
+func (s *space) read(row []float32) {
+	s.keys[0] = math.MinInt32
+	for i, v := range row {
+		low, high := Key(v), Key(v)
+		if v != v {
+			low, high = math.MinInt32, math.MaxInt32
+		}
+		s.keys[1+2*i], s.keys[2+2*i] = low, high
+	}
+}
+
+// walk moves each lane down to its leaf.
+func walk(nodes []node, keys []int32, at *[lanes]uint32, depth int32) {
+	step := func(k int) (key uint32) {
+		n := &nodes[at[k]]
+		at[k] = n.left + uint32(uint64(int64(n.threshold)-int64(keys[n.key]))>>63)
+		return n.key
+	}
+	for range depth {
+		if step(0)|step(1)|step(2)|step(3)|step(4)|step(5)|step(6)|step(7) == 0 {
+			return // only leaves read key 0
+		}
+	}
+}
+
+// add adds the values of a group's leaves to the sums.
+func (p *Predictor) add(sums []float64, g *group, at *[lanes]uint32) {
+	nodes, values := p.nodes, p.Values
+	switch leaves := at[:g.trees]; {
+	case len(sums) == 1:
+		var sum float64
+		for _, leaf := range leaves {
+			sum += float64(values[nodes[leaf].threshold])
+		}
+		sums[0] += sum
+	case p.Width == 1:
+		for k, leaf := range leaves {
+			sums[g.targets[k]] += float64(values[nodes[leaf].threshold])
+		}
+	default:
+		for k, leaf := range leaves {
+			for i, v := range values[nodes[leaf].threshold:][:p.Width] {
+				sums[int(g.targets[k])+i] += float64(v)
+			}
+		}
+	}
+}
+
+func (p *Predictor) finish(sums []float64, out []float32) {
+	for i, sum := range sums {
+		sums[i] = p.link(sum)
+	}
+	for o := range out {
+		y := float64(p.Shift[o])
+		for i, v := range sums {
+			y += v * float64(p.Mix[i*len(out)+o])
+		}
+		out[o] = float32(y)
+	}
+}
