@@ -212,8 +212,8 @@ func algorithmNeeds(settings []byte) uint32 {
 }
 
 // SchemaNeeds returns the oldest protocol version that supports a job's schema. V1 has no columns
-// of ids or texts in jobs, no parts of a time, and no images. V2 has no open categories, and
-// no keys, which commands leave out.
+// of ids or texts in jobs, no parts of a time, and no images. V2 has no open categories, no
+// image columns, and no keys, which commands leave out.
 func SchemaNeeds(schema []byte) uint32 {
 	var s struct {
 		Image   json.RawMessage
@@ -228,7 +228,7 @@ func SchemaNeeds(schema []byte) uint32 {
 		return protocol.V1
 	}
 	for _, c := range s.Columns {
-		if c.Open != nil || c.Key != nil {
+		if c.Open != nil || c.Key != nil || c.Kind == data.Image {
 			return protocol.V3
 		}
 	}

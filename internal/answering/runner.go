@@ -28,12 +28,17 @@ func (l local) begin(*Release) (task.Predictor, func() error) {
 	return l.predictor, func() error { return nil }
 }
 
-// selfTestRows is how many synthetic rows a release must predict before it is served.
-const selfTestRows = 256
+// A release must predict so many synthetic rows before it is served, or as many as have so many
+// features.
+const (
+	selfTestRows     = 256
+	selfTestFeatures = 1 << 20
+)
 
 func (local) selfTest(r *Release) error {
-	logits := make([]float32, selfTestRows*r.model.Network.Outputs())
-	r.predictor.Predict(r.model.Statistics.Synthetic(selfTestRows, 1), logits)
+	rows := min(selfTestRows, max(selfTestFeatures/r.model.Network.Inputs(), 1))
+	logits := make([]float32, rows*r.model.Network.Outputs())
+	r.predictor.Predict(r.model.Statistics.Synthetic(rows, 1), logits)
 	if !model.Finite(logits) {
 		return errors.New("its predictions for synthetic rows are not numbers")
 	}

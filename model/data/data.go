@@ -59,6 +59,7 @@ const (
 	Sequence = core.Sequence // up to Length ids of earlier events, the newest last
 	Time     = core.Time     // time of the row; it orders sequences and is not a feature
 	Key      = core.Key      // hash of a text that identifies the row; it is not a feature
+	Image    = core.Image    // all pixels of an image, read from PNG or JPEG
 )
 
 // Kinds of a model's inputs, for Schema.WithInputs.
@@ -83,7 +84,7 @@ const (
 	DatesMonthFirst = core.DatesMonthFirst
 )
 
-// MaxFeatures is the largest length of a feature vector.
+// MaxFeatures is the largest length of a feature vector that is no image.
 const MaxFeatures = core.MaxFeatures
 
 // StatGrid is the fixed-point unit of statistics: a value is scaled to [0, 1] by its column's range

@@ -33,6 +33,9 @@ func shapeOf(schema *data.Schema) *shape {
 		switch c.Kind {
 		case data.Text, data.Sequence:
 			sh.blank = append(sh.blank, make(data.Row, c.Length)...)
+		case data.Image:
+			from, to := schema.Place(c.Name)
+			sh.blank = append(sh.blank, make(data.Row, to-from)...)
 		case data.Key:
 			sh.blank = append(sh.blank, math.NaN(), math.NaN())
 		default:

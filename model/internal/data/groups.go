@@ -43,8 +43,11 @@ func (s *Schema) GroupName(column string, group int32) string {
 
 // text returns a value as read accepts it.
 func (c *Column) text(values []float64) string {
-	if c.Kind == Sequence {
+	switch c.Kind {
+	case Sequence:
 		return sequenceText(values)
+	case Image:
+		return c.imageText(values)
 	}
 	x := values[0]
 	switch {

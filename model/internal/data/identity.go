@@ -52,6 +52,8 @@ func (c *Column) checkKeyColumn(label bool) error {
 	case c.Open:
 		return errors.New("an open category cannot be a key, because unlisted values are lost; " +
 			"list them all and leave out open, or " + alone)
+	case c.Kind == Image:
+		return errors.New("an image cannot be a key; add a column with its name, and give that key: true")
 	case c.Kind == Text, c.Kind == Sequence:
 		return fmt.Errorf("a %s is stored in part, so it cannot be a key; %s", c.Kind, alone)
 	case c.Kind == Numeric && max(-c.Min, c.Max) > 1<<53:

@@ -14,7 +14,7 @@ var schemaKeys = []string{
 	"name", "columns", "label", "unit", "ignore", "image",
 	"kind", "min", "max", "categories", "longTail", "required",
 	"length", "buckets", "words", "characters", "seed", "hashed", "of", "by", "part",
-	"owner", "open", "key",
+	"owner", "open", "key", "shape",
 }
 
 // checkKeys returns an error for JSON that encoding/json would silently accept: keys in the wrong

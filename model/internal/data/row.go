@@ -13,7 +13,7 @@ import (
 // value: a number or an id, the index of a category, 0 or 1 for a boolean, or seconds for a time;
 // NaN if it is missing. A text or sequence has Length values, which are ids. Unused places are 0:
 // after the ids of a text, and before those of a sequence. A key has two values, a hash of its
-// text. In a stored row the label is never missing.
+// text. An image column has six pixels in each value. In a stored row the label is never missing.
 type Row []float64
 
 // ParseNumber reads a number as Go writes it.
@@ -65,6 +65,8 @@ func (c *Column) check(values []float64, label bool) error {
 		return c.checkIDs(values, int(c.Max), false)
 	case Key:
 		return checkKeyValues(values)
+	case Image:
+		return c.checkPixels(values)
 	}
 	return c.checkValue(values[0], label)
 }
@@ -236,7 +238,7 @@ func (c *Column) fromNumber(x float64) (float64, error) {
 	switch c.Kind {
 	case Numeric, ID:
 		return c.number(x)
-	case Text, Sequence:
+	case Text, Sequence, Image:
 		return 0, fmt.Errorf("a number for a %s column", c.Kind)
 	}
 	return x, c.checkValue(x, true)

@@ -24,8 +24,8 @@ import (
 	"choir.example/internal/leaf/setting"
 )
 
-// MaxFeatures is the largest length of a feature vector. It keeps a schema from an untrusted source
-// from causing excessive allocations.
+// MaxFeatures is the largest length of a feature vector that is no image. It keeps a schema from an
+// untrusted source from causing excessive allocations.
 const MaxFeatures = 1 << 16
 
 // Kind is the type of a column's values.
@@ -46,6 +46,8 @@ const (
 	Time Kind = "time"
 	// hash of a text that identifies the row, such as an order's id; it is not a feature
 	Key Kind = "key"
+	// all pixels of an image, packed into values; see Schema.Image
+	Image Kind = "image"
 )
 
 // Largest numbers of columns in a schema, and of categories in a column.
@@ -96,6 +98,8 @@ type Column struct {
 	Open bool `json:"open,omitempty"`
 	// whether it identifies the row, together with the other columns that have Key
 	Key bool `json:"key,omitempty"`
+	// image: the same as Schema.Image
+	Shape []int `json:"shape,omitempty"`
 }
 
 // Schema describes the rows of one data set.
@@ -176,7 +180,7 @@ func (s *Schema) Validate() error {
 	if err := s.checkImage(); err != nil {
 		return setting.At("image", fmt.Errorf("schema %s: %w", s.Name, err))
 	}
-	if n := s.Features(); n < 1 || n > MaxFeatures {
+	if n := s.Features(); n < 1 || n > MaxFeatures && s.Image == nil {
 		return fmt.Errorf("schema %s: %w", s.Name,
 			setting.Errorf("columns", ": %d features, want at least 1 and at most %d", n, MaxFeatures))
 	}
@@ -252,7 +256,8 @@ func IsID(x float64, low float64) bool { return x >= low && x <= MaxID && x == m
 
 // checkFields returns an error for fields that belong to other kinds.
 func (c *Column) checkFields() error {
-	if !slices.Contains([]Kind{Numeric, Category, Boolean, ID, Text, Sequence, Time, Key}, c.Kind) {
+	if !slices.Contains([]Kind{Numeric, Category, Boolean, ID, Text, Sequence, Time, Key, Image},
+		c.Kind) {
 		return fmt.Errorf("kind %q, want numeric, category, boolean, id, text, sequence or time", c.Kind)
 	}
 	for _, f := range []struct {
@@ -269,6 +274,7 @@ func (c *Column) checkFields() error {
 		{c.Length != 0, "length", []Kind{Text, Sequence}},
 		{c.Buckets != 0 || c.Words != 0 || c.Characters != 0 || c.Seed != 0,
 			"buckets, words, characters and seed", []Kind{Text}},
+		{c.Shape != nil, "shape", []Kind{Image}},
 		{c.Open, "open", []Kind{Category}},
 		{c.Part != "", "part", []Kind{Category}},
 		{c.Part == "" && (c.Of != "" || c.By != ""), "of and by", []Kind{Sequence}},
@@ -368,6 +374,8 @@ func (c *Column) values() int {
 		return c.Length
 	case Key:
 		return keyValues
+	case Image:
+		return (pixelsOf(c.Shape) + PackedPixels - 1) / PackedPixels
 	}
 	return 1
 }
@@ -480,6 +488,8 @@ func (c *Column) width() int {
 		return 0
 	case c.Kind == Category:
 		return len(c.Categories)
+	case c.Kind == Image:
+		return pixelsOf(c.Shape)
 	}
 	return c.values()
 }
@@ -500,6 +510,9 @@ func (c *Column) scale(x float64) float64 {
 
 // read reads a field of a file into the column's values in a row. An empty text is a missing value.
 func (c *Column) read(text string, into []float64) (err error) {
+	if c.Kind == Image {
+		return c.readImage(text, into)
+	}
 	text = Composed(strings.TrimSpace(text))
 	switch {
 	case c.Kind == Key:

@@ -214,7 +214,7 @@ func (c *Column) statistics(sums []int64, rows int64) (columnStats, error) {
 		}
 	}
 	switch c.Kind {
-	case ID, Text, Sequence, Time, Key:
+	case ID, Text, Sequence, Time, Key, Image:
 		return columnStats{}, nil
 	case Numeric:
 		if err := checkNumeric(sums); err != nil {
@@ -388,6 +388,8 @@ func (t *Statistics) Standardisation(i int) (shift, scale float64) {
 // first value in a row.
 func (cs *columnStats) features(c *Column, rows []Row, from, n int, x []float32, width int) {
 	switch c.Kind {
+	case Image:
+		c.imageFeatures(rows, from, x, width)
 	case Text, Sequence:
 		for k, row := range rows {
 			for j, id := range row[from : from+n] {
@@ -523,6 +525,10 @@ func (cs *columnStats) draw(c *Column, rng *rand.Rand, x []float32) {
 	case Boolean:
 		if rng.Float64() < cs.shares[0] {
 			x[0] = 1
+		}
+	case Image:
+		for k := range x {
+			x[k] = rng.Float32()
 		}
 	case ID:
 		x[0] = float32(int(c.Min) + rng.IntN(int(c.Max-c.Min)+1))

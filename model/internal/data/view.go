@@ -71,7 +71,7 @@ func (s *Schema) WithInputs(name string) (*Schema, error) {
 		return nil, setting.Errorf("inputs",
 			": the pixels of an image are always shares of their range; use inputs: standard")
 	}
-	if n := v.Features(); n > MaxFeatures {
+	if n := v.Features(); n > MaxFeatures && s.Image == nil {
 		return nil, setting.Errorf("inputs",
 			": %s makes %d features, want at most %d; use inputs: standard, or ignore some columns",
 			name, n, MaxFeatures)

@@ -48,7 +48,7 @@ func readerOf(s *data.Schema) string {
 }
 
 func (n *Network) CheckColumns(s *data.Schema) error {
-	if err := n.CheckTables(s); err != nil {
+	if err := n.CheckTables(s); err != nil || s.Image != nil { // pixels are no ids
 		return err
 	}
 	columns := s.FeatureColumns()
@@ -79,11 +79,14 @@ func holdsIDs(c *data.Column) bool {
 // CheckTables returns an error if an embedding has no row for an id that the schema allows, or if
 // it reads a column without ids.
 func (n *Network) CheckTables(s *data.Schema) (err error) {
-	columns := s.FeatureColumns()
+	var columns []data.Column
 	for i := range n.nodes {
 		l := n.nodes[i].table
 		if l == nil {
 			continue
+		}
+		if columns == nil { // only now: they are many for an image
+			columns = s.FeatureColumns()
 		}
 		l.reads(func(column, rows int) {
 			c := columns[column]

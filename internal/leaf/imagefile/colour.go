@@ -1,0 +1,69 @@
+package imagefile
+
+import (
+	"image"
+	"image/color"
+)
+
+// lineReader returns a function that writes line y of a decoded image as red, green and blue.
+// Transparent pixels keep their colour.
+func lineReader(m image.Image) func(y int, rgb []byte) {
+	switch m := m.(type) {
+	case *image.Gray:
+		return samples(m.Pix, m.Stride, 1, 0)
+	case *image.Gray16:
+		return samples(m.Pix, m.Stride, 2, 0)
+	case *image.RGBA: // the decoders use it only for opaque images
+		return samples(m.Pix, m.Stride, 4, 1)
+	case *image.NRGBA:
+		return samples(m.Pix, m.Stride, 4, 1)
+	case *image.RGBA64:
+		return samples(m.Pix, m.Stride, 8, 2)
+	case *image.NRGBA64:
+		return samples(m.Pix, m.Stride, 8, 2)
+	case *image.YCbCr:
+		return func(y int, rgb []byte) {
+			luma := m.Y[y*m.YStride:]
+			for x := range len(rgb) / 3 {
+				at := m.COffset(x, y)
+				rgb[3*x], rgb[3*x+1], rgb[3*x+2] = color.YCbCrToRGB(luma[x], m.Cb[at], m.Cr[at])
+			}
+		}
+	case *image.CMYK:
+		return func(y int, rgb []byte) {
+			for x := range len(rgb) / 3 {
+				c := m.CMYKAt(x, y)
+				rgb[3*x], rgb[3*x+1], rgb[3*x+2] = color.CMYKToRGB(c.C, c.M, c.Y, c.K)
+			}
+		}
+	}
+	return func(y int, rgb []byte) { // a palette
+		for x := range len(rgb) / 3 {
+			c := m.At(x, y)
+			if plain, ok := c.(color.NRGBA); ok {
+				rgb[3*x], rgb[3*x+1], rgb[3*x+2] = plain.R, plain.G, plain.B
+				continue
+			}
+			r, g, b, _ := c.RGBA()
+			rgb[3*x], rgb[3*x+1], rgb[3*x+2] = byte(r>>8), byte(g>>8), byte(b>>8)
+		}
+	}
+}
+
+// samples reads lines whose pixels and channels are so many bytes apart.
+func samples(pix []byte, line, pixel, channel int) func(y int, rgb []byte) {
+	return func(y int, rgb []byte) {
+		for x := range len(rgb) / 3 {
+			p := pix[y*line+x*pixel:]
+			rgb[3*x], rgb[3*x+1], rgb[3*x+2] = p[0], p[channel], p[2*channel]
+		}
+	}
+}
+
+// toGrey puts the luma of each pixel (ITU-R BT.601) into the first third of rgb.
+func toGrey(rgb []byte) {
+	for x := range len(rgb) / 3 {
+		r, g, b := int(rgb[3*x]), int(rgb[3*x+1]), int(rgb[3*x+2])
+		rgb[x] = byte((19595*r + 38470*g + 7471*b + 1<<15) >> 16)
+	}
+}

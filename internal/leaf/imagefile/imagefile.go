@@ -1,0 +1,165 @@
+// Package imagefile turns PNG and JPEG files into pixels of one size, as Pillow does with
+//
+//	ImageOps.exif_transpose(image).convert("RGB").resize((width, height), Image.BILINEAR)
+//
+// An image is stretched, never cropped. Alpha and colour profiles are ignored, and of 16 bits the
+// upper 8 count. The files may come from anybody: Open reads only their headers, and says what
+// decoding will cost.
+package imagefile
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"image"
+	"image/color"
+	"image/jpeg"
+	"image/png"
+)
+
+// Limits of a file. They admit the 50 megapixels of a phone.
+const (
+	MaxBytes  = 64 << 20
+	maxPixels = 64 << 20
+	maxSide   = 1 << 15
+)
+
+// Size is the size of decoded images. Channels is 1 for grey, or 3 for red, green and blue.
+type Size struct{ Height, Width, Channels int }
+
+// File is a PNG or JPEG file whose header is within the limits.
+type File struct {
+	bytes       []byte
+	config      image.Config
+	orientation int  // as in EXIF: 1 to 8, or 0
+	jpeg        bool // or else PNG
+	passes      bool // a progressive JPEG or an interlaced PNG
+}
+
+// ErrFormat is wrapped by the error about bytes that are no known kind of image.
+var ErrFormat = errors.New("not a PNG or JPEG file")
+
+const (
+	pngMagic  = "\x89PNG\r\n\x1a\n"
+	jpegMagic = "\xff\xd8\xff"
+)
+
+// Open reads the header of a file, which it keeps. Errors contain nothing of the file but its
+// format and size.
+func Open(file []byte) (f *File, err error) {
+	f = &File{bytes: file, jpeg: has(file, 0, jpegMagic)}
+	switch other := otherFormat(file); {
+	case len(file) > MaxBytes:
+		return nil, fmt.Errorf("the image has more than %d MiB; scale it down", MaxBytes>>20)
+	case f.jpeg:
+		if f.config, err = jpeg.DecodeConfig(bytes.NewReader(file)); err == nil {
+			err = f.readSegments()
+		}
+	case has(file, 0, pngMagic):
+		const interlaceAt = 28
+		f.config, err = png.DecodeConfig(bytes.NewReader(file))
+		f.passes = !has(file, interlaceAt, "\x00")
+	case other != "":
+		return nil, fmt.Errorf("the image is %s, want PNG or JPEG; convert it, "+
+			"for example with ImageMagick: magick mogrify -format jpg FILE", other)
+	default:
+		return nil, ErrFormat
+	}
+	if err != nil {
+		return nil, f.damaged(err)
+	}
+	w, h := f.config.Width, f.config.Height
+	if min(w, h) < 1 || max(w, h) > maxSide || w*h > maxPixels {
+		return nil, fmt.Errorf("the image has %d × %d pixels, want 1 to %d a side and at most %d "+
+			"million in all; scale it down", w, h, maxSide, maxPixels/1_000_000)
+	}
+	return f, nil
+}
+
+func has(file []byte, at int, text string) bool {
+	return len(file) >= at+len(text) && string(file[at:at+len(text)]) == text
+}
+
+// otherFormat names the format of an image that is neither PNG nor JPEG, if it can.
+func otherFormat(file []byte) string {
+	for _, f := range []struct {
+		name, magic string
+		at          int
+	}{
+		{"WebP", "WEBPVP8", 8}, {"AVIF", "ftypavi", 4}, {"HEIC", "ftyphe", 4}, {"HEIC", "ftypmif1", 4},
+		{"GIF", "GIF87a", 0}, {"GIF", "GIF89a", 0}, {"TIFF", "II*\x00", 0}, {"TIFF", "MM\x00*", 0},
+		{"JPEG XL", "\xff\x0a", 0}, {"JPEG XL", "JXL \r\n", 4}, {"JPEG 2000", "jP  \r\n", 4},
+		{"DICOM", "DICM", 128},
+	} {
+		if has(file, f.at, f.magic) {
+			return f.name
+		}
+	}
+	if has(file, 0, "BM") && has(file, 6, "\x00\x00\x00\x00") {
+		return "BMP"
+	}
+	return ""
+}
+
+func (f *File) damaged(err error) error {
+	format := "PNG"
+	if f.jpeg {
+		format = "JPEG"
+	}
+	return fmt.Errorf("the %s is damaged or of a rare kind (%w); save it anew", format, err)
+}
+
+// Memory returns an upper bound on the bytes that Decode allocates.
+func (f *File) Memory(to Size) int64 {
+	const block, tables = 32, 1 << 20 // JPEG rounds sides up to its blocks
+	w, h := int64(f.config.Width+block), int64(f.config.Height+block)
+	narrowed := h * int64(max(to.Width, to.Height)*to.Channels)
+	return w*h*f.pixelBytes() + narrowed + 2*int64(to.Height*to.Width*to.Channels) +
+		64*(w+h) + tables
+}
+
+// pixelBytes is the most that the standard library allocates for a pixel.
+func (f *File) pixelBytes() int64 {
+	const coefficient = 4 // a progressive JPEG keeps one for each sample
+	samples, converted := int64(3), int64(0)
+	switch m := f.config.ColorModel; {
+	case !f.jpeg:
+		samples = 4
+		if m == color.Gray16Model || m == color.RGBA64Model || m == color.NRGBA64Model {
+			samples = 8
+		}
+		if f.passes {
+			return 2 * samples
+		}
+	case m == color.GrayModel:
+		samples = 1
+	case m == color.CMYKModel:
+		samples, converted = 4, 4
+	case m == color.RGBAModel:
+		converted = 4
+	}
+	if f.passes {
+		return samples*(1+coefficient) + converted
+	}
+	return samples + converted
+}
+
+// Decode returns the pixels line by line, with the channels of a pixel together.
+func (f *File) Decode(to Size) ([]byte, error) {
+	if to.Channels != 1 && to.Channels != 3 {
+		return nil, fmt.Errorf("PNG and JPEG give 1 or 3 channels, not %d", to.Channels)
+	}
+	decode := png.Decode
+	if f.jpeg {
+		decode = jpeg.Decode
+	}
+	m, err := decode(bytes.NewReader(f.bytes))
+	if err != nil {
+		return nil, f.damaged(err)
+	}
+	stored := to
+	if f.orientation >= firstTransposed {
+		stored.Height, stored.Width = to.Width, to.Height
+	}
+	return upright(resize(m, stored), to, f.orientation), nil
+}
