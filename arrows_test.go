@@ -74,6 +74,7 @@ var arrows = map[string][]string{
 		"model/internal/losses", "model/internal/safetensors"},
 	"model/internal/nn": {"model/kernel", "model/internal/data", "model/internal/flat",
 		"model/internal/losses", "model/internal/onnx", "model/internal/safetensors"},
+	"model/internal/catalogue": {"model/internal/data", "model/internal/nn"},
 	"model/internal/external": {"model/internal/flat", "model/internal/nn",
 		"model/internal/safetensors"},
 	"model/internal/trees":  {"model/internal/onnx"},

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"choir.example/internal/leaf/setting"
+	"choir.example/model/internal/catalogue"
 	"choir.example/model/internal/data"
 	"choir.example/model/internal/losses"
 	"choir.example/model/internal/nn"
@@ -47,10 +48,10 @@ type Architecture struct {
 
 // WideDeepName names the architecture that reads numbers, categories, ids, texts and sequences
 // together. Its layers follow from the schema that Architecture.For gets.
-const WideDeepName = nn.WideDeep
+const WideDeepName = catalogue.WideDeep
 
 // Protocol returns the oldest protocol version whose nodes know a network's name and layers.
-func (a Architecture) Protocol() uint32 { return nn.Protocol(a.Name, a.Layers) }
+func (a Architecture) Protocol() uint32 { return catalogue.Protocol(a.Name, a.Layers) }
 
 // UsualOptimiser returns the optimiser that suits the architecture, with its learning rate, or ""
 // and 0 if any does. Text models average many embeddings. Each of them gets a small part of the
@@ -94,7 +95,7 @@ func (a Architecture) For(s *data.Schema) Architecture {
 
 // CheckColumns returns an error if a named architecture cannot read the schema's columns. It names
 // the column, and what would do.
-func (a Architecture) CheckColumns(s *data.Schema) error { return nn.CheckNamed(a.Name, s) }
+func (a Architecture) CheckColumns(s *data.Schema) error { return catalogue.CheckNamed(a.Name, s) }
 
 // Spec returns the architecture for examples of the input's shape, with a number of outputs. For
 // ids see Named.
@@ -122,7 +123,7 @@ func (a Architecture) Spec(input []int, outputs int, ids ...int) (Spec, error) {
 	if a.Hidden != nil && a.Name == "mlp" { // Named rejects unknown names below
 		spec.Layers, spec.Loss = nn.HiddenLayers(len(input) > 1, a.Hidden, outputs)
 	} else if a.Name == WideDeepName && (a.rows != nil || a.Hidden != nil) {
-		spec = Spec(nn.WideDeepFor(a.rows, input, a.Hidden, outputs))
+		spec = Spec(catalogue.WideDeepFor(a.rows, input, a.Hidden, outputs))
 	} else if a.Name != "" {
 		var err error
 		if spec, err = Named(a.Name, input, outputs, ids...); err != nil {

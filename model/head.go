@@ -6,6 +6,7 @@ import (
 
 	"choir.example/internal/leaf/setting"
 	"choir.example/internal/seam/family"
+	"choir.example/model/internal/catalogue"
 	"choir.example/model/internal/data"
 	"choir.example/model/internal/families"
 	"choir.example/model/internal/losses"
@@ -137,7 +138,7 @@ func (h Head) withCounts(spec Spec, items int) (Spec, error) {
 		return spec, err
 	}
 	last := LayerSpec{Name: "counts", Kind: recommenders[h.Recommend], Units: items,
-		Dim: min(keptNeighbours, items), Recency: cmp.Or(h.Recency, nn.UsualRecency),
+		Dim: min(keptNeighbours, items), Recency: cmp.Or(h.Recency, catalogue.UsualRecency),
 		Repeats: nn.Spec(spec).Repeats()}
 	var layers []LayerSpec
 	if last.Kind == families.MixedKind {

@@ -1,9 +1,12 @@
 package model
 
-import "choir.example/model/internal/nn"
+import (
+	"choir.example/model/internal/catalogue"
+	"choir.example/model/internal/nn"
+)
 
 // Architectures lists the names of all architectures.
-func Architectures() []string { return nn.Architectures() }
+func Architectures() []string { return catalogue.Architectures() }
 
 // Named returns a well-known architecture for examples of the input's shape and a number of
 // outputs; nil and 0 stand for its usual ones. A single output is a real number, the logit of the
@@ -11,7 +14,7 @@ func Architectures() []string { return nn.Architectures() }
 // read ids, and ids says how many exist: for text the number of buckets that n-grams are hashed to,
 // for recommenders the numbers of users and items.
 func Named(name string, input []int, outputs int, ids ...int) (Spec, error) {
-	s, err := nn.Named(name, input, outputs, ids...)
+	s, err := catalogue.Named(name, input, outputs, ids...)
 	return Spec(s), err
 }
 
@@ -23,38 +26,38 @@ func MLP(inputs int, hidden ...int) Spec { return Spec(nn.MLP(inputs, hidden...)
 // kind, and scores of the next character at every step. McMahan et al. 2017, §3, use two LSTM
 // layers of 256 units.
 func CharLM(kind string, steps, classes, units, depth int) Spec {
-	return Spec(nn.CharLM(kind, steps, classes, units, depth))
+	return Spec(catalogue.CharLM(kind, steps, classes, units, depth))
 }
 
 // Text classifies bags of hashed n-grams, in which id 0 is padding: it takes the mean of their
 // embeddings and adds dense layers (Joulin et al. 2017). With one class the output is the logit of
 // the positive one.
 func Text(bag, rows, dim int, hidden []int, classes int) Spec {
-	return Spec(nn.Text(bag, rows, dim, hidden, classes))
+	return Spec(catalogue.Text(bag, rows, dim, hidden, classes))
 }
 
 // NextItem predicts which of several items comes next after a history, in which id 0 is padding. It
 // scores them by the mean of the history's embeddings, in which newer items weigh more.
 func NextItem(history, rows, dim, items int) Spec {
-	return Spec(nn.NextItem(history, rows, dim, items))
+	return Spec(catalogue.NextItem(history, rows, dim, items))
 }
 
 // RecommendMLP predicts whether a user takes an item: embeddings of both, a hidden layer, and one
 // logit for each answer.
 func RecommendMLP(users, items, dim, hidden, answers int) Spec {
-	return Spec(nn.RecommendMLP(users, items, dim, hidden, answers))
+	return Spec(catalogue.RecommendMLP(users, items, dim, hidden, answers))
 }
 
 // RecommendLSTM predicts the same from a sequence of users and items.
 func RecommendLSTM(steps, users, items, dim, units, answers int) Spec {
-	return Spec(nn.RecommendLSTM(steps, users, items, dim, units, answers))
+	return Spec(catalogue.RecommendLSTM(steps, users, items, dim, units, answers))
 }
 
 // Factorisation scores items for a user by matrix factorisation with biases. An example is a user
 // and a number of items. For the losses bpr and sampled-softmax the first item is the chosen one,
 // and the others are randomly drawn.
 func Factorisation(users, items, factors, scored int, loss string) Spec {
-	return Spec(nn.Factorisation(users, items, factors, scored, loss))
+	return Spec(catalogue.Factorisation(users, items, factors, scored, loss))
 }
 
 // CheckMLP returns an error for widths that a job may not ask for. Its limits must never change, as

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/model/internal/catalogue"
 	"choir.example/model/internal/families"
 	"choir.example/model/internal/losses"
 	"choir.example/model/internal/nn"
@@ -33,7 +34,7 @@ func (s Spec) Compile() (*Network, error) {
 }
 
 // Half returns the architecture with all layers but the last half as wide.
-func (s Spec) Half() Spec { return Spec(nn.Spec(s).Half()) }
+func (s Spec) Half() Spec { return Spec(catalogue.Half(nn.Spec(s))) }
 
 // Kinds lists the kinds of layers, each with the fields that it takes beside name, kind and from,
 // as in "dense (units, activation)".

@@ -80,6 +80,13 @@ func (a activation) backward(p *pass) {
 	p.give(0, p.dout[:size])
 }
 
+// onnx keeps the value's order of axes.
+func (a activation) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
+	v := in[0]
+	v.Name = g.Activate(v.Name, a.act)
+	return v
+}
+
 // curved applies a curve to each value.
 type curved struct {
 	activation

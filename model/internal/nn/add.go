@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"choir.example/model/internal/flat"
+	"choir.example/model/internal/onnx"
 	"choir.example/model/kernel"
 )
 
@@ -50,4 +51,13 @@ func (p *pass) give(i int, gradient []float32) {
 	default:
 		copy(din, gradient)
 	}
+}
+
+func (a add) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
+	names, v := g.Aligned(in)
+	v.Name = names[0]
+	for _, name := range names[1:] {
+		v.Name = g.Binary("Add", v.Name, name)
+	}
+	return v
 }

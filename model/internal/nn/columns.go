@@ -4,48 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/leaf/setting"
 	"choir.example/model/internal/data"
 )
-
-// CheckNamed returns an error if a named architecture cannot read the schema's columns.
-func CheckNamed(name string, s *data.Schema) error {
-	named, ok := architectures[name]
-	if !ok || name == WideDeep || named.reads(s) {
-		return nil // Spec reports an unknown name, and CheckColumns of a Network what layers cannot read
-	}
-	ids, plain := s.IDColumn()
-	unread := max(ids, 0)
-	if len(named.ids) > 0 && plain >= 0 {
-		unread = plain
-	}
-	return setting.Errorf("architecture.name", " is %s, which does not read column %s of kind %s; %s",
-		name, s.Columns[unread].Name, s.Columns[unread].Kind, readerOf(s))
-}
-
-// reads reports whether the architecture reads all columns: only plain ones, or as many of ids and
-// texts as it has tables.
-func (a architecture) reads(s *data.Schema) bool {
-	ids, plain := s.IDColumn()
-	if len(a.ids) == 0 {
-		return ids < 0
-	}
-	return plain < 0 && len(a.ids) == len(s.Tables())
-}
-
-// readerOf says which architecture reads a schema's columns.
-func readerOf(s *data.Schema) string {
-	ids, _ := s.IDColumn()
-	for _, name := range []string{"mlp", "next-item", "text", "recommend-mlp"} {
-		if name == "next-item" && s.Columns[max(ids, 0)].Kind != data.Sequence {
-			continue // it reads a history
-		}
-		if architectures[name].reads(s) {
-			return "want " + name
-		}
-	}
-	return "want " + WideDeep
-}
 
 func (n *Network) CheckColumns(s *data.Schema) error {
 	if err := n.CheckTables(s); err != nil || s.Image != nil { // pixels are no ids
@@ -63,7 +23,7 @@ func (n *Network) CheckColumns(s *data.Schema) error {
 			read = l.spans
 		}
 		for _, place := range places(read) {
-			if place < len(columns) && holdsIDs(&columns[place]) {
+			if place < len(columns) && HoldsIDs(&columns[place]) {
 				return fmt.Errorf("layer %s reads column %s as numbers, which are ids; want an embedding",
 					at.name, columns[place].Name)
 			}
@@ -72,7 +32,8 @@ func (n *Network) CheckColumns(s *data.Schema) error {
 	return nil
 }
 
-func holdsIDs(c *data.Column) bool {
+// HoldsIDs reports whether a column's features are ids.
+func HoldsIDs(c *data.Column) bool {
 	return c.Kind == data.ID || c.Kind == data.Text || c.Kind == data.Sequence
 }
 
@@ -90,7 +51,7 @@ func (n *Network) CheckTables(s *data.Schema) (err error) {
 		}
 		l.reads(func(column, rows int) {
 			c := columns[column]
-			switch greatest, ids := greatestID(&c); {
+			switch greatest, ids := GreatestID(&c); {
 			case err != nil:
 			case !ids:
 				err = fmt.Errorf("layer %s reads column %s, which is %s and holds no ids",
@@ -104,8 +65,8 @@ func (n *Network) CheckTables(s *data.Schema) (err error) {
 	return err
 }
 
-// greatestID is the largest id among a column's features; ok is false if these are not ids.
-func greatestID(c *data.Column) (greatest int, ok bool) {
+// GreatestID is the largest id among a column's features; ok is false if these are not ids.
+func GreatestID(c *data.Column) (greatest int, ok bool) {
 	switch c.Kind {
 	case data.ID, data.Sequence:
 		return int(c.Max), true

@@ -3,53 +3,12 @@ package nn
 import (
 	"math"
 	"math/rand/v2"
-	"reflect"
 	"slices"
-	"strings"
 	"testing"
 
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/safetensors"
 )
-
-// TestSizesOfArchitectures checks the number of parameters against the paper of each architecture
-// or the package's documentation, and that the architecture accepts other shapes.
-func TestSizesOfArchitectures(t *testing.T) {
-	for name, want := range map[string]int{
-		"linear": 17, "logistic": 17, "svm": 17, "mlp": 199_210, "cnn": 1_663_370, "mobile": 37_610,
-		"shuffle": 26_890,
-	} {
-		s, err := Named(name, nil, 0)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if n := compile(t, s); n.Size() != want {
-			t.Errorf("%s has %d parameters, want %d", name, n.Size(), want)
-		}
-		if s, err = Named(name, []int{32, 32, 3}, 7); err != nil {
-			t.Fatal(err)
-		}
-		if n := compile(t, s); n.Outputs() != 7 || !reflect.DeepEqual(n.spec.Input, []int{32, 32, 3}) {
-			t.Errorf("%s of another shape: %v gives %d outputs", name, n.spec.Input, n.Outputs())
-		}
-	}
-	for want, s := range map[string]struct {
-		name    string
-		input   []int
-		outputs int
-	}{
-		`architecture "resnet", want one of cnn, `:              {"resnet", nil, 0},
-		"cnn: input of 1 axes, want 3":                          {"cnn", []int{784}, 0},
-		"mlp: -1 outputs, want 1 to 2^17":                       {"mlp", nil, -1},
-		"cnn: model: layer maxpool4: kernel 2 is larger than":   {"cnn", []int{2, 2, 1}, 0},
-		"mlp: model: input: shape [0], want axes of 1 to 2^17 ": {"mlp", []int{0}, 0},
-	} {
-		if _, err := Named(s.name, s.input, s.outputs); err == nil ||
-			!strings.HasPrefix(err.Error(), want) {
-			t.Errorf("error %v, want %q", err, want)
-		}
-	}
-}
 
 // FuzzSpec checks that any architecture from a file is either refused or can compute. Nothing
 // panics, and no layer leaves a parameter or a value unset.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"choir.example/model/internal/flat"
+	"choir.example/model/internal/onnx"
 )
 
 // concat joins its inputs along the last axis; the other axes must be equal.
@@ -52,4 +53,14 @@ func (c concat) backward(p *pass) {
 			at = at[width:]
 		}
 	}
+}
+
+func (c concat) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
+	names, v := g.Aligned(in)
+	axis := len(c.shape)
+	if v.ChannelsFirst {
+		axis = 1
+	}
+	v.Name, v.Shape = g.Op("Concat", names, onnx.IntAttribute("axis", axis)), c.shape
+	return v
 }

@@ -6,6 +6,7 @@ import (
 
 	"choir.example/internal/leaf/setting"
 	"choir.example/model/internal/flat"
+	"choir.example/model/internal/onnx"
 	"choir.example/model/kernel"
 )
 
@@ -236,4 +237,21 @@ func (c *conv) backwardWeights(dst, image, dout, work []float32, group int, alph
 		kernel.Products(kernel.Repeat{Times: 1}, w, v.values(t, k, c.columns/c.perRow), from, v.block(),
 			filters, positions, alpha, kernel.Epilogue{Beta: 1})
 	}
+}
+
+// onnx rounds the image of an example as a whole, as convInt8 does.
+func (c *conv) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
+	v := in[0]
+	v.Name = g.Rounded(v.Name, flat.Values(v.Shape))
+	return c.convolve(g, v)
+}
+
+// convolve changes the weights from filters × kernel columns × rows × channels to ONNX's filters ×
+// channels × rows × columns.
+func (c *conv) convolve(g *onnx.Graph, v onnx.Value) onnx.Value {
+	weights := g.Put(g.Own[0].Moved(0, 3, 2, 1))
+	y := g.Op("Conv", []string{g.First(v), weights, g.Put(g.Own[1])}, append(slide(c.kernel, c.stride),
+		onnx.IntAttribute("group", c.groups),
+		onnx.IntsAttribute("pads", c.padding, c.padding, c.padding, c.padding))...)
+	return imageValue(g.Activate(y, c.act), c.output())
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"choir.example/model/internal/flat"
+	"choir.example/model/internal/onnx"
 	"choir.example/model/kernel"
 )
 
@@ -75,4 +76,44 @@ func (d *dense) backward(p *pass) {
 	kernel.TN(matrix(dst, d.outputs), matrix(p.in[0], d.inputs), dout, d.inputs, d.outputs, rows,
 		alpha, beta)
 	p.bias(w, d.outputs, p.dout, rows)
+}
+
+// onnx adds a product and a sum. MatMul accepts any number of axes before the last. An int8 product
+// must read its rows directly from DequantizeLinear; otherwise onnxruntime would round them a
+// second time.
+func (d *dense) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
+	x := g.Last(in[0])
+	if g.Quantised {
+		x = g.Rows(x, d.inputs)
+	}
+	y := g.Binary("Add", g.Binary("MatMul", x, g.Put(g.Own[0].Moved(1, 0))), g.Put(g.Own[1]))
+	y = g.Activate(y, d.act)
+	if g.Quantised && len(d.shape) > 1 {
+		y = g.Reshape(y, d.shape...)
+	}
+	return onnx.Value{Name: y, Shape: d.shape}
+}
+
+// denseInt8 is dense with int8 weights.
+type denseInt8 struct {
+	*dense
+	weights int8Matrix
+	bias    []float32
+}
+
+func (d *dense) int8(ts []flat.Int8Tensor) int8Layer {
+	return &denseInt8{d, newInt8Matrix(ts[0], d.inputs, d.outputs), ts[1].Floats}
+}
+
+func (d *denseInt8) work(batch int) int { return batch * d.positions } // one scale for each row
+
+func (d *denseInt8) integers(batch int) (bytes, words int) {
+	rows := batch * d.positions
+	return rows * d.weights.stride(), d.weights.words(rows)
+}
+
+func (d *denseInt8) forward(p *pass) {
+	rows := p.n * d.positions
+	quantiseRows(p.bytes, d.weights.stride(), p.work[:rows], p.in[0], d.inputs)
+	d.weights.multiply(p.out, d.outputs, p.bytes, p.work[:rows], d.bias, d.act, p.words)
 }

@@ -2,6 +2,7 @@ package nn
 
 import (
 	"choir.example/model/internal/flat"
+	"choir.example/model/internal/onnx"
 	"choir.example/model/kernel"
 )
 
@@ -136,3 +137,6 @@ func (d *depthwise) backwardWeights(p *pass) {
 
 // int8 returns nil: a filter has too few weights to gain from int8 products.
 func (d *depthwise) int8([]flat.Int8Tensor) int8Layer { return nil }
+
+// onnx rounds nothing, as a depthwise convolution computes in float32 even with int8 weights.
+func (d *depthwise) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value { return d.convolve(g, in[0]) }

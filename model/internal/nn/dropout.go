@@ -3,6 +3,7 @@ package nn
 import (
 	"choir.example/internal/leaf/setting"
 	"choir.example/model/internal/flat"
+	"choir.example/model/internal/onnx"
 	"choir.example/model/kernel"
 )
 
@@ -48,3 +49,6 @@ func (d dropout) backward(p *pass) {
 	}
 	p.give(0, p.dout[:size])
 }
+
+// onnx adds nothing, because predictions drop nothing out.
+func (d dropout) onnx(_ *onnx.Graph, in []onnx.Value) onnx.Value { return in[0] }

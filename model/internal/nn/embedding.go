@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"choir.example/model/internal/flat"
+	"choir.example/model/internal/onnx"
 	"choir.example/model/kernel"
 )
 
@@ -223,4 +224,20 @@ func (p *pass) addToRow(row int, d []float32, scale float32) {
 		clear(g)
 	}
 	kernel.Axpy(g, scale, d)
+}
+
+func (e *embedding) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
+	ids, last := g.IDs(in[0]), len(in[0].Shape)
+	before := in[0].Shape[: last-1 : last-1] // appending copies
+	if len(e.tables) == 1 {
+		picked := g.Gather(ids, g.Ints(e.columns...), last)
+		return onnx.Value{Name: g.LookUp(g.Table(g.Own[0]), picked, append(before, len(e.columns))...),
+			Shape: e.shape}
+	}
+	var parts []string
+	for j, c := range e.columns {
+		picked := g.Reshape(g.Gather(ids, g.Ints(c), last), before...)
+		parts = append(parts, g.LookUp(g.Table(g.Own[j]), picked, before...))
+	}
+	return onnx.Value{Name: g.Op("Concat", parts, onnx.IntAttribute("axis", last)), Shape: e.shape}
 }

@@ -9,6 +9,7 @@ import (
 
 	"choir.example/internal/leaf/setting"
 	"choir.example/model/internal/flat"
+	"choir.example/model/internal/onnx"
 	"choir.example/model/kernel"
 )
 
@@ -173,4 +174,30 @@ func (b *embeddingBag) backward(p *pass) {
 			}
 		}
 	}
+}
+
+// onnx sums the rows of a bag by a product with a vector of votes that is 0 for padding.
+func (b *embeddingBag) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
+	ids := g.IDs(in[0])
+	if b.bag < b.width {
+		ids = g.Gather(ids, g.Ints(places([][]int{{b.first, b.first + b.bag}})...), len(in[0].Shape))
+	}
+	ids = g.Reshape(ids, b.bag)
+	rows := g.LookUp(g.Table(g.Own[0]), ids, b.bag)
+	counts := g.Op("Cast",
+		[]string{g.Binary("Greater", ids, g.Constant(g.Inner("zero"), onnx.Int64, nil, make([]byte, 8)))},
+		onnx.IntAttribute("to", int(onnx.Float)))
+	counts = g.Binary("Mul", g.Reshape(counts, 1, b.bag), g.Floats("votes", []int{b.bag}, b.votes))
+	sum := g.Binary("MatMul", counts, rows)
+	if b.pool != "sum" {
+		n := g.Op("ReduceSum", []string{counts, g.Ints(2)}, onnx.IntAttribute("keepdims", 1))
+		if n = g.Binary("Max", n, g.Scalar(b.least)); b.pool == "sqrt" {
+			n = g.Unary("Sqrt", n)
+		}
+		sum = g.Binary("Div", sum, n)
+	}
+	if b.gain != 1 {
+		sum = g.Binary("Mul", sum, g.Scalar(b.gain))
+	}
+	return onnx.Value{Name: g.Reshape(sum, b.shape...), Shape: b.shape}
 }

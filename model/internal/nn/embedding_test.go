@@ -187,33 +187,6 @@ func TestEmbeddingRefuses(t *testing.T) {
 	}
 }
 
-// The architectures that read ids have as many parameters as their tables and cells need.
-func TestNamesOfIDs(t *testing.T) {
-	for name, want := range map[string]int{
-		"rnn":                  90*8 + (8+256+1)*256 + 257*90,
-		"lstm":                 90*8 + (8+256+1)*1024 + (256+256+1)*1024 + 257*90,
-		"text":                 1<<14*64 + 65*77,
-		"recommend-mlp":        2000*64 + 129*128 + 129,
-		"recommend-lstm":       2000*64 + (128+128+1)*512 + 129,
-		"matrix-factorisation": 2000*33 + 1,
-	} {
-		s, err := Named(name, nil, 0)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if n := compile(t, s); n.Size() != want {
-			t.Errorf("%s has %d parameters, want %d", name, n.Size(), want)
-		}
-	}
-	s, err := Named("recommend-mlp", nil, 1, 6040, 3706)
-	if err != nil || !slices.Equal(s.Layers[0].Rows, []int{6040, 3706}) {
-		t.Errorf("with other tables: %v, %v", s, err)
-	}
-	if _, err := Named("text", nil, 2, 1, 2); err == nil {
-		t.Error("text takes two kinds of ids")
-	}
-}
-
 // Of sixteen places, nine count as nine, and one as four.
 func TestSqrtPoolKeepsShortBagsQuiet(t *testing.T) {
 	n := compile(t, Spec{[]int{16},

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 
 	"choir.example/model/internal/flat"
+	"choir.example/model/internal/onnx"
 	"choir.example/model/kernel"
 )
 
@@ -81,4 +82,13 @@ func (f factorisation) back(p *pass, e, i int, d float32, user, item []float32) 
 		kernel.Axpy(di[:last], d, user[:last])
 		di[last] += d
 	}
+}
+
+func (f factorisation) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
+	p, ofUser := g.Split(g.Reshape(in[0].Name, 1, f.dim), f.dim-1, 1)
+	q, ofItem := g.Split(g.Reshape(in[1].Name, f.items, f.dim), f.dim-1, 1)
+	score := g.Binary("MatMul", q, g.Transpose(p, 0, 2, 1))
+	score = g.Binary("Add", g.Binary("Add", score, ofItem), ofUser)
+	score = g.Binary("Add", score, g.Put(g.Own[0]))
+	return onnx.Value{Name: g.Reshape(score, f.items), Shape: f.output()}
 }

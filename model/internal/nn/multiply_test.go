@@ -52,12 +52,12 @@ func TestMobileLayersNeedProtocol3(t *testing.T) {
 		{Kind: "maxpool", Padding: 1}, {Kind: "avgpool", Padding: 1},
 		{Kind: "conv", Activation: "relu6"}, {Kind: "activation", Activation: "gelu"},
 	} {
-		if v := Protocol("", []LayerSpec{l}); v != protocol.V3 {
+		if v := Protocol([]LayerSpec{l}); v != protocol.V3 {
 			t.Errorf("%+v needs version %d", l, v)
 		}
 	}
 	old := []LayerSpec{{Kind: "conv", Padding: 1, Activation: "tanh"}, {Kind: "maxpool", Kernel: 2}}
-	if v := Protocol("", old); v != protocol.V1 {
+	if v := Protocol(old); v != protocol.V1 {
 		t.Errorf("old layers need version %d", v)
 	}
 }

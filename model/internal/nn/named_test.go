@@ -15,6 +15,14 @@ import (
 	"choir.example/model/internal/flat"
 )
 
+// The functions of package catalogue. It imports this package, so catalogue_test.go sets them.
+var (
+	Architectures func() []string
+	Named         func(name string, input []int, outputs int, ids ...int) (Spec, error)
+	CharLM        func(kind string, steps, classes, units, depth int) Spec
+	Factorisation func(users, items, factors, scored int, loss string) Spec
+)
+
 // smallShapes are small inputs for architectures whose usual ones would make a test slow.
 var smallShapes = map[string]struct {
 	input   []int

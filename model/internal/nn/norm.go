@@ -6,6 +6,7 @@ import (
 
 	"choir.example/internal/leaf/setting"
 	"choir.example/model/internal/flat"
+	"choir.example/model/internal/onnx"
 	"choir.example/model/kernel"
 )
 
@@ -200,4 +201,33 @@ func (n *norm) backwardInput(p *pass, part int, sums, inverse []float32) {
 		kernel.AddProduct(din, hat, fromHat)
 		kernel.Add(din, din, constant)
 	}
+}
+
+// onnx uses InstanceNormalization over everything behind an axis of groups, as opset 13 has neither
+// group nor layer norm.
+func (n *norm) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
+	switch v := in[0]; {
+	case n.positions == 1: // only over the channels of each position
+		hat := g.Reshape(n.groupsAlone(g, g.Reshape(g.Last(v), n.groups, n.channels/n.groups)),
+			n.shape...)
+		return onnx.Value{Name: affine(g, hat, n.channels), Shape: n.shape}
+	case len(n.shape) == 3:
+		hat := n.groupsAlone(g, g.Reshape(g.First(v), n.groups, flat.Values(n.shape)/n.groups))
+		hat = g.Reshape(hat, n.channels, n.shape[0], n.shape[1])
+		return imageValue(affine(g, hat, n.channels, 1, 1), n.shape)
+	default: // a sequence
+		hat := n.groupsAlone(g,
+			g.Reshape(g.Transpose(v.Name, 0, 2, 1), n.groups, flat.Values(n.shape)/n.groups))
+		hat = g.Transpose(g.Reshape(hat, n.channels, n.positions), 0, 2, 1)
+		return onnx.Value{Name: affine(g, hat, n.channels), Shape: n.shape}
+	}
+}
+
+func (n *norm) groupsAlone(g *onnx.Graph, x string) string {
+	ones, zeros := make([]float32, n.groups), make([]float32, n.groups)
+	for i := range ones {
+		ones[i] = 1
+	}
+	in := []string{x, g.Floats("one", []int{n.groups}, ones), g.Floats("zero", []int{n.groups}, zeros)}
+	return g.Op("InstanceNormalization", in, onnx.FloatAttribute("epsilon", normEpsilon))
 }

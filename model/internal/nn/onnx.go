@@ -31,3 +31,25 @@ func (n *Network) ReadsIDs() bool {
 		return at.table == nil && slices.ContainsFunc(at.from, func(from int) bool { return from < 0 })
 	})
 }
+
+// affine scales and shifts each channel. shape says where the channels are.
+func affine(g *onnx.Graph, x string, shape ...int) string {
+	gain, bias := g.Own[0], g.Own[1]
+	gain.Shape, bias.Shape = shape, shape
+	return g.Binary("Add", g.Binary("Mul", x, g.Put(gain)), g.Put(bias))
+}
+
+// ONNX's image operators need channels before height and width, while our images have channels
+// last. A value is only transposed if an operator needs the other order, so nothing is transposed
+// between convolutions.
+
+// imageValue returns a value with channels first.
+func imageValue(name string, shape []int) onnx.Value {
+	return onnx.Value{Name: name, Shape: shape, ChannelsFirst: true}
+}
+
+// slide returns the attributes of a window.
+func slide(kernel, stride int) []onnx.Attribute {
+	return []onnx.Attribute{onnx.IntsAttribute("kernel_shape", kernel, kernel),
+		onnx.IntsAttribute("strides", stride, stride)}
+}

@@ -6,6 +6,7 @@ import (
 
 	"choir.example/internal/leaf/setting"
 	"choir.example/model/internal/flat"
+	"choir.example/model/internal/onnx"
 	"choir.example/model/kernel"
 )
 
@@ -213,4 +214,35 @@ func (g globalPool) backward(p *pass) {
 	for i := range p.n * g.positions {
 		p.passBack(0, i*c, 1/float32(g.positions), p.dout[i/g.positions*c:][:c])
 	}
+}
+
+func (p maxPool) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
+	return imageValue(g.Op("MaxPool", []string{g.First(in[0])}, p.slide()...), p.output())
+}
+
+func (p avgPool) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
+	window := p.slide()
+	if p.padding > 0 {
+		window = append(window, onnx.IntAttribute("count_include_pad", 1))
+	}
+	return imageValue(g.Op("AveragePool", []string{g.First(in[0])}, window...), p.output())
+}
+
+// slide returns the attributes of the pool's window.
+func (p pool) slide() []onnx.Attribute {
+	window := slide(p.kernel, p.stride)
+	if n := p.padding; n > 0 {
+		window = append(window, onnx.IntsAttribute("pads", n, n, n, n))
+	}
+	return window
+}
+
+func (p globalPool) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
+	axes := []int{1, 2}[:len(in[0].Shape)-1]
+	if in[0].ChannelsFirst {
+		axes = []int{2, 3}
+	}
+	y := g.Op("ReduceMean", []string{in[0].Name}, onnx.IntsAttribute("axes", axes...),
+		onnx.IntAttribute("keepdims", 0))
+	return onnx.Value{Name: y, Shape: p.output()}
 }

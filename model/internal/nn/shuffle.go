@@ -3,6 +3,7 @@ package nn
 import (
 	"choir.example/internal/leaf/setting"
 	"choir.example/model/internal/flat"
+	"choir.example/model/internal/onnx"
 )
 
 // shuffle mixes channels so that the next grouped convolution reads some from each group (Zhang et
@@ -51,4 +52,16 @@ func (s shuffle) backward(p *pass) {
 			din[from] = dout[i]
 		}
 	}
+}
+
+// onnx splits the channels into two axes and swaps them.
+func (s shuffle) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
+	v, per := in[0], s.from[1]
+	groups, positions := s.channels/per, flat.Values(s.shape)/s.channels
+	if v.ChannelsFirst {
+		x := g.Transpose(g.Reshape(v.Name, groups, per, positions), 0, 2, 1, 3)
+		return imageValue(g.Reshape(x, s.channels, s.shape[0], s.shape[1]), s.shape)
+	}
+	x := g.Transpose(g.Reshape(v.Name, positions, groups, per), 0, 1, 3, 2)
+	return onnx.Value{Name: g.Reshape(x, s.shape...), Shape: s.shape}
 }

@@ -85,9 +85,9 @@ type LayerSpec struct {
 	Frozen bool `json:"frozen,omitempty" yaml:"frozen"`
 }
 
-// Protocol returns the oldest protocol version that has a named architecture, or these layers.
-func Protocol(name string, layers []LayerSpec) uint32 {
-	if name == WideDeep || slices.ContainsFunc(layers, func(l LayerSpec) bool {
+// Protocol returns the oldest protocol version that has these layers.
+func Protocol(layers []LayerSpec) uint32 {
+	if slices.ContainsFunc(layers, func(l LayerSpec) bool {
 		return l.Spans != nil || l.Gain != 0 || l.Zeros || l.Pool == "sqrt" ||
 			l.Kind == "multiply" || l.Kind == "scale" || l.Kind != "conv" && l.Padding != 0 ||
 			!slices.Contains([]string{"", "relu", "sigmoid", "tanh"}, l.Activation) || l.Frozen
@@ -237,12 +237,12 @@ func checkShape(shape []int) error {
 	return nil
 }
 
-// Half returns the architecture with all layers but the last half as wide.
-func (s Spec) Half() Spec {
-	s.Layers = slices.Clone(s.Layers)
-	for i := range s.Layers[:max(len(s.Layers)-1, 0)] {
-		l := &s.Layers[i]
-		l.Units, l.Filters, l.Dim = (l.Units+1)/2, (l.Filters+1)/2, (l.Dim+1)/2
+// Output returns the shape that a layer of a known kind makes of inputs of these shapes, of which
+// there must be as many as it reads.
+func (l LayerSpec) Output(in [][]int) ([]int, error) {
+	built, err := kinds[l.Kind].build(l, in)
+	if err != nil {
+		return nil, err
 	}
-	return s
+	return built.output(), nil
 }

@@ -1,4 +1,4 @@
-package nn
+package catalogue
 
 import (
 	"fmt"
@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"choir.example/model/internal/data"
+	"choir.example/model/internal/nn"
 )
 
 // WideDeep is the name of the architecture that reads columns of all kinds (Cheng et al. 2016,
@@ -19,6 +20,7 @@ const WideDeep = "wide-deep"
 
 const (
 	wideDeepHidden = 64
+	idTables       = 256 // tables in one embedding layer
 	// Embeddings get shorter as their tables get longer, to keep models within so many values.
 	idValues, textValues = 1 << 19, 1 << 21
 )
@@ -28,8 +30,8 @@ func wideDeep(b *builder, outputs int) { b.wideDeep(nil, nil, outputs) }
 
 // WideDeepFor returns the architecture for rows of a schema, which may be nil. hidden is nil for
 // the usual layer.
-func WideDeepFor(s *data.Schema, input, hidden []int, outputs int) Spec {
-	b := &builder{spec: Spec{Input: slices.Clone(input)}}
+func WideDeepFor(s *data.Schema, input, hidden []int, outputs int) nn.Spec {
+	b := &builder{spec: nn.Spec{Input: slices.Clone(input)}}
 	b.wideDeep(s, hidden, outputs)
 	return b.spec
 }
@@ -50,7 +52,7 @@ func (b *builder) wideDeep(s *data.Schema, hidden []int, outputs int) {
 		from := b.join("columns", wide)
 		for i, units := range hidden {
 			name := fmt.Sprint("hidden", i+1)
-			b.add(LayerSpec{Name: name, Kind: "dense", From: from, Units: units, Activation: "relu"})
+			b.add(nn.LayerSpec{Name: name, Kind: "dense", From: from, Units: units, Activation: "relu"})
 			from = []string{name}
 		}
 		// The squared error curves more than cross entropy. SGD would overshoot along a linear path from
@@ -71,7 +73,7 @@ func (b *builder) join(name string, layers []string) []string {
 	if len(layers) == 1 {
 		return layers
 	}
-	b.add(LayerSpec{Name: name, Kind: "concat", From: layers})
+	b.add(nn.LayerSpec{Name: name, Kind: "concat", From: layers})
 	return []string{name}
 }
 
@@ -84,7 +86,7 @@ func (b *builder) readColumns(columns []data.Column, classes int) (tables, plain
 		switch c, last := &columns[at], len(spans)-1; {
 		case c.Kind == data.ID:
 			ids = append(ids, at)
-		case holdsIDs(c):
+		case nn.HoldsIDs(c):
 			tables = append(tables, b.readBag(c, at, classes))
 			at += c.Length - 1
 		case last >= 0 && spans[last][1] == at:
@@ -93,11 +95,11 @@ func (b *builder) readColumns(columns []data.Column, classes int) (tables, plain
 			spans = append(spans, []int{at, at + 1})
 		}
 	}
-	for some := range slices.Chunk(ids, maxLayers) {
+	for some := range slices.Chunk(ids, idTables) {
 		tables = append(tables, b.readIDs(columns, some))
 	}
 	if spans != nil {
-		b.add(LayerSpec{Kind: "select", From: []string{"input"}, Spans: spans})
+		b.add(nn.LayerSpec{Kind: "select", From: []string{"input"}, Spans: spans})
 		plain = []string{b.mark("plain")}
 	}
 	return tables, plain
@@ -107,8 +109,8 @@ func (b *builder) readColumns(columns []data.Column, classes int) (tables, plain
 // and a smaller one among many classes. The gain makes up for that, so that one learning rate suits
 // texts and numbers.
 func (b *builder) readBag(c *data.Column, at, classes int) string {
-	greatest, _ := greatestID(c)
-	l := LayerSpec{Name: fmt.Sprint(c.Kind, len(b.spec.Layers)+1), Kind: "embedding-bag",
+	greatest, _ := nn.GreatestID(c)
+	l := nn.LayerSpec{Name: fmt.Sprint(c.Kind, len(b.spec.Layers)+1), Kind: "embedding-bag",
 		From: []string{"input"}, Spans: [][]int{{at, at + c.Length}}, Rows: []int{greatest + 1},
 		Dim: min(max(classes, 8), 48, max(textValues/greatest, 4)), Pool: "sqrt", Zeros: true,
 		Gain: min(math.Round(3*math.Sqrt(float64(classes))), 16)}
@@ -116,14 +118,14 @@ func (b *builder) readBag(c *data.Column, at, classes int) string {
 		l.Recency = UsualRecency
 	}
 	b.add(l)
-	b.add(LayerSpec{Kind: "dropout", Rate: .3})
+	b.add(nn.LayerSpec{Kind: "dropout", Rate: .3})
 	return b.mark(l.Name + ".kept")
 }
 
 // readIDs adds the embeddings of the id columns at these places. They start as zeros and have no
 // gain, so an id says only as much as its rows have taught, and a rare one nearly nothing.
 func (b *builder) readIDs(columns []data.Column, at []int) string {
-	l := LayerSpec{Name: fmt.Sprint("ids", len(b.spec.Layers)+1), Kind: "embedding",
+	l := nn.LayerSpec{Name: fmt.Sprint("ids", len(b.spec.Layers)+1), Kind: "embedding",
 		From: []string{"input"}, Columns: at, Zeros: true}
 	rows := int64(0)
 	for _, place := range at {
@@ -132,6 +134,6 @@ func (b *builder) readIDs(columns []data.Column, at []int) string {
 	}
 	l.Dim = int(min(max(idValues/rows, 1), 8))
 	b.add(l)
-	b.add(LayerSpec{Kind: "flatten"})
+	b.add(nn.LayerSpec{Kind: "flatten"})
 	return b.mark(l.Name + ".flat")
 }

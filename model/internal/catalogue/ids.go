@@ -1,4 +1,6 @@
-package nn
+package catalogue
+
+import "choir.example/model/internal/nn"
 
 // charRNN and charLSTM are language models of characters; the LSTM is that of McMahan et al. 2017,
 // §3.
@@ -6,7 +8,7 @@ func charRNN(b *builder, outputs int)  { b.take(CharLM("rnn", 0, outputs, 256, 1
 func charLSTM(b *builder, outputs int) { b.take(CharLM("lstm", 0, outputs, 256, 2)) }
 
 // take uses the layers and the loss of s, but keeps the input.
-func (b *builder) take(s Spec) { b.spec.Layers, b.spec.Loss = s.Layers, s.Loss }
+func (b *builder) take(s nn.Spec) { b.spec.Layers, b.spec.Loss = s.Layers, s.Loss }
 
 func textBag(b *builder, outputs int) { b.take(Text(0, b.ids[0], 64, nil, outputs)) }
 
@@ -31,65 +33,66 @@ func factors(b *builder, outputs int) {
 	b.take(Factorisation(b.ids[0], b.ids[1], 32, outputs, loss))
 }
 
-func CharLM(kind string, steps, classes, units, depth int) Spec {
-	return Spec{[]int{steps}, []LayerSpec{
+func CharLM(kind string, steps, classes, units, depth int) nn.Spec {
+	return nn.Spec{Input: []int{steps}, Layers: []nn.LayerSpec{
 		{Name: "embedding", Kind: "embedding", Rows: []int{classes}, Dim: 8},
 		{Name: kind, Kind: kind, Units: units, Depth: depth, Sequence: true},
 		{Name: "out", Kind: "dense", Units: classes},
-	}, "softmax"}
+	}, Loss: "softmax"}
 }
 
-func Text(bag, rows, dim int, hidden []int, classes int) Spec {
-	s := Spec{[]int{bag},
-		[]LayerSpec{{Name: "embedding", Kind: "embedding-bag", Rows: []int{rows}, Dim: dim}}, "softmax"}
+func Text(bag, rows, dim int, hidden []int, classes int) nn.Spec {
+	s := nn.Spec{Input: []int{bag}, Layers: []nn.LayerSpec{
+		{Name: "embedding", Kind: "embedding-bag", Rows: []int{rows}, Dim: dim},
+	}, Loss: "softmax"}
 	for _, h := range hidden {
-		s.Layers = append(s.Layers, LayerSpec{Kind: "dense", Units: h, Activation: "relu"})
+		s.Layers = append(s.Layers, nn.LayerSpec{Kind: "dense", Units: h, Activation: "relu"})
 	}
-	s.Layers = append(s.Layers, LayerSpec{Name: "out", Kind: "dense", Units: classes})
+	s.Layers = append(s.Layers, nn.LayerSpec{Name: "out", Kind: "dense", Units: classes})
 	if classes == 1 {
 		s.Loss = "logistic"
 	}
 	return s
 }
 
-// UsualRecency is the recency of histories, see LayerSpec.
+// UsualRecency is the recency of histories, see nn.LayerSpec.
 const UsualRecency = 1.5
 
-func NextItem(history, rows, dim, items int) Spec {
-	return Spec{[]int{history}, []LayerSpec{
+func NextItem(history, rows, dim, items int) nn.Spec {
+	return nn.Spec{Input: []int{history}, Layers: []nn.LayerSpec{
 		{Name: "history", Kind: "embedding-bag", Rows: []int{rows}, Dim: dim, Recency: UsualRecency},
 		{Kind: "dropout", Rate: .3},
 		{Name: "out", Kind: "dense", Units: items},
-	}, "softmax"}
+	}, Loss: "softmax"}
 }
 
-func RecommendMLP(users, items, dim, hidden, answers int) Spec {
-	return Spec{[]int{2}, []LayerSpec{
+func RecommendMLP(users, items, dim, hidden, answers int) nn.Spec {
+	return nn.Spec{Input: []int{2}, Layers: []nn.LayerSpec{
 		{Name: "embedding", Kind: "embedding", Rows: []int{users, items}, Dim: dim},
 		{Name: "hidden", Kind: "dense", Units: hidden, Activation: "relu"},
 		{Name: "out", Kind: "dense", Units: answers},
-	}, "logistic"}
+	}, Loss: "logistic"}
 }
 
 // RecommendLSTM predicts the same from a sequence of users and items.
-func RecommendLSTM(steps, users, items, dim, units, answers int) Spec {
-	return Spec{[]int{steps, 2}, []LayerSpec{
+func RecommendLSTM(steps, users, items, dim, units, answers int) nn.Spec {
+	return nn.Spec{Input: []int{steps, 2}, Layers: []nn.LayerSpec{
 		{Name: "embedding", Kind: "embedding", Rows: []int{users, items}, Dim: dim},
 		{Name: "lstm", Kind: "lstm", Units: units},
 		{Name: "out", Kind: "dense", Units: answers},
-	}, "logistic"}
+	}, Loss: "logistic"}
 }
 
-func Factorisation(users, items, factors, scored int, loss string) Spec {
+func Factorisation(users, items, factors, scored int, loss string) nn.Spec {
 	columns := make([]int, scored)
 	for i := range columns {
 		columns[i] = 1 + i
 	}
-	return Spec{[]int{1 + scored}, []LayerSpec{
+	return nn.Spec{Input: []int{1 + scored}, Layers: []nn.LayerSpec{
 		{Name: "user", Kind: "embedding", From: []string{"input"}, Rows: []int{users}, Columns: []int{0},
 			Dim: factors + 1},
 		{Name: "item", Kind: "embedding", From: []string{"input"}, Rows: []int{items}, Columns: columns,
 			Dim: factors + 1},
 		{Name: "score", Kind: "factorisation", From: []string{"user", "item"}},
-	}, loss}
+	}, Loss: loss}
 }

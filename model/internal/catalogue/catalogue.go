@@ -1,10 +1,17 @@
-package nn
+// Package catalogue has the architectures that have a name, such as cnn or wide-deep, and derives
+// students from architectures. It only writes specs; package nn compiles and runs them.
+//
+// A function that package model offers under the same name has its comment there.
+package catalogue
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"choir.example/internal/leaf/nearest"
+	"choir.example/internal/leaf/protocol"
+	"choir.example/model/internal/nn"
 )
 
 // architecture is a row of the table of named architectures: its usual shapes, and a function that
@@ -37,12 +44,20 @@ var architectures = map[string]architecture{
 }
 
 // Architectures lists the names of all architectures.
-func Architectures() []string { return sortedNames(architectures) }
+func Architectures() []string { return slices.Sorted(maps.Keys(architectures)) }
 
-func Named(name string, input []int, outputs int, ids ...int) (Spec, error) {
+// Protocol returns the oldest protocol version that has a named architecture, or these layers.
+func Protocol(name string, layers []nn.LayerSpec) uint32 {
+	if name == WideDeep {
+		return protocol.V3
+	}
+	return nn.Protocol(layers)
+}
+
+func Named(name string, input []int, outputs int, ids ...int) (nn.Spec, error) {
 	a, ok := architectures[name]
 	if !ok {
-		return Spec{}, fmt.Errorf("architecture %w", &nearest.Unknown{Word: name, Known: Architectures()})
+		return nn.Spec{}, fmt.Errorf("architecture %w", &nearest.Unknown{Word: name, Known: Architectures()})
 	}
 	if input == nil {
 		input = a.input
@@ -50,34 +65,34 @@ func Named(name string, input []int, outputs int, ids ...int) (Spec, error) {
 	if outputs == 0 {
 		outputs = a.outputs
 	}
-	if outputs < 1 || outputs > MaxWidth {
-		return Spec{}, fmt.Errorf("%s: %d outputs, want 1 to 2^17", name, outputs)
+	if outputs < 1 || outputs > nn.MaxWidth {
+		return nn.Spec{}, fmt.Errorf("%s: %d outputs, want 1 to 2^17", name, outputs)
 	}
 	if want := len(a.input); want > 1 && len(input) != want {
-		return Spec{}, fmt.Errorf("%s: input of %d axes, want %d, such as %v",
+		return nn.Spec{}, fmt.Errorf("%s: input of %d axes, want %d, such as %v",
 			name, len(input), want, a.input)
 	}
 	if ids == nil {
 		ids = a.ids
 	}
 	if len(ids) != len(a.ids) {
-		return Spec{}, fmt.Errorf("%s: %d kinds of ids, want %d", name, len(ids), len(a.ids))
+		return nn.Spec{}, fmt.Errorf("%s: %d kinds of ids, want %d", name, len(ids), len(a.ids))
 	}
-	b := &builder{Spec{Input: slices.Clone(input)}, ids}
+	b := &builder{nn.Spec{Input: slices.Clone(input)}, ids}
 	a.build(b, outputs)
 	if _, err := b.spec.Compile(); err != nil {
-		return Spec{}, fmt.Errorf("%s: model: %w", name, err)
+		return nn.Spec{}, fmt.Errorf("%s: model: %w", name, err)
 	}
 	return b.spec, nil
 }
 
 // builder adds layers one after the other.
 type builder struct {
-	spec Spec
+	spec nn.Spec
 	ids  []int
 }
 
-func (b *builder) add(l LayerSpec) { b.spec.Layers = append(b.spec.Layers, l) }
+func (b *builder) add(l nn.LayerSpec) { b.spec.Layers = append(b.spec.Layers, l) }
 
 // mark names the last layer, so that others can read it.
 func (b *builder) mark(name string) string {
@@ -86,23 +101,23 @@ func (b *builder) mark(name string) string {
 }
 
 func (b *builder) dense(units int, activation string) {
-	b.add(LayerSpec{Kind: "dense", Units: units, Activation: activation})
+	b.add(nn.LayerSpec{Kind: "dense", Units: units, Activation: activation})
 }
 
 // flat flattens an input with several axes.
 func (b *builder) flat() {
 	if len(b.spec.Input) > 1 {
-		b.add(LayerSpec{Kind: "flatten"})
+		b.add(nn.LayerSpec{Kind: "flatten"})
 	}
 }
 
 // conv adds a convolution with group norm, which deep networks need, and optionally ReLU.
 func (b *builder) conv(filters, kernel, stride, groups, norms int, relu bool) {
-	b.add(LayerSpec{Kind: "conv", Filters: filters, Kernel: kernel, Stride: stride,
+	b.add(nn.LayerSpec{Kind: "conv", Filters: filters, Kernel: kernel, Stride: stride,
 		Padding: kernel / 2, Groups: groups})
-	b.add(LayerSpec{Kind: "groupnorm", Groups: norms})
+	b.add(nn.LayerSpec{Kind: "groupnorm", Groups: norms})
 	if relu {
-		b.add(LayerSpec{Kind: "activation", Activation: "relu"})
+		b.add(nn.LayerSpec{Kind: "activation", Activation: "relu"})
 	}
 }
 
@@ -145,10 +160,10 @@ func twoHidden(b *builder, outputs int) {
 // mcMahanCNN is the CNN of McMahan et al. 2017, §3.
 func mcMahanCNN(b *builder, outputs int) {
 	for _, filters := range []int{32, 64} {
-		b.add(LayerSpec{Kind: "conv", Filters: filters, Kernel: 5, Padding: 2, Activation: "relu"})
-		b.add(LayerSpec{Kind: "maxpool", Kernel: 2})
+		b.add(nn.LayerSpec{Kind: "conv", Filters: filters, Kernel: 5, Padding: 2, Activation: "relu"})
+		b.add(nn.LayerSpec{Kind: "maxpool", Kernel: 2})
 	}
-	b.add(LayerSpec{Kind: "flatten"})
+	b.add(nn.LayerSpec{Kind: "flatten"})
 	b.dense(512, "relu")
 	b.classify(outputs)
 }
@@ -164,7 +179,7 @@ func mobileNet(b *builder, outputs int) {
 		b.conv(block[0], 1, 1, 1, norms, true)
 		from = block[0]
 	}
-	b.add(LayerSpec{Kind: "globalpool"})
+	b.add(nn.LayerSpec{Kind: "globalpool"})
 	b.classify(outputs)
 }
 
@@ -180,7 +195,7 @@ func shuffleNet(b *builder, outputs int) {
 			channels = width
 		}
 	}
-	b.add(LayerSpec{Kind: "globalpool"})
+	b.add(nn.LayerSpec{Kind: "globalpool"})
 	b.classify(outputs)
 }
 
@@ -192,15 +207,15 @@ func (b *builder) shuffleUnit(name string, from, to, groups int) {
 		stride, made = 2, to-from
 	}
 	b.conv(to/4, 1, 1, groups, groups, true)
-	b.add(LayerSpec{Kind: "shuffle", Groups: groups})
+	b.add(nn.LayerSpec{Kind: "shuffle", Groups: groups})
 	b.conv(to/4, 3, stride, to/4, groups, false)
 	b.conv(made, 1, 1, groups, groups, false)
 	output := b.mark(name + ".out")
 	if stride == 1 {
-		b.add(LayerSpec{Kind: "add", From: []string{input, output}})
+		b.add(nn.LayerSpec{Kind: "add", From: []string{input, output}})
 	} else {
-		b.add(LayerSpec{Name: name + ".pool", Kind: "avgpool", Kernel: 2, From: []string{input}})
-		b.add(LayerSpec{Kind: "concat", From: []string{name + ".pool", output}})
+		b.add(nn.LayerSpec{Name: name + ".pool", Kind: "avgpool", Kernel: 2, From: []string{input}})
+		b.add(nn.LayerSpec{Kind: "concat", From: []string{name + ".pool", output}})
 	}
-	b.add(LayerSpec{Kind: "activation", Activation: "relu"})
+	b.add(nn.LayerSpec{Kind: "activation", Activation: "relu"})
 }

@@ -1,0 +1,45 @@
+package catalogue
+
+import (
+	"choir.example/internal/leaf/setting"
+	"choir.example/model/internal/data"
+)
+
+// CheckNamed returns an error if a named architecture cannot read the schema's columns.
+func CheckNamed(name string, s *data.Schema) error {
+	named, ok := architectures[name]
+	if !ok || name == WideDeep || named.reads(s) {
+		return nil // Spec reports an unknown name, and CheckColumns of a Network what layers cannot read
+	}
+	ids, plain := s.IDColumn()
+	unread := max(ids, 0)
+	if len(named.ids) > 0 && plain >= 0 {
+		unread = plain
+	}
+	return setting.Errorf("architecture.name", " is %s, which does not read column %s of kind %s; %s",
+		name, s.Columns[unread].Name, s.Columns[unread].Kind, readerOf(s))
+}
+
+// reads reports whether the architecture reads all columns: only plain ones, or as many of ids and
+// texts as it has tables.
+func (a architecture) reads(s *data.Schema) bool {
+	ids, plain := s.IDColumn()
+	if len(a.ids) == 0 {
+		return ids < 0
+	}
+	return plain < 0 && len(a.ids) == len(s.Tables())
+}
+
+// readerOf says which architecture reads a schema's columns.
+func readerOf(s *data.Schema) string {
+	ids, _ := s.IDColumn()
+	for _, name := range []string{"mlp", "next-item", "text", "recommend-mlp"} {
+		if name == "next-item" && s.Columns[max(ids, 0)].Kind != data.Sequence {
+			continue // it reads a history
+		}
+		if architectures[name].reads(s) {
+			return "want " + name
+		}
+	}
+	return "want " + WideDeep
+}

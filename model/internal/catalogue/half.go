@@ -1,0 +1,112 @@
+package catalogue
+
+import (
+	"slices"
+
+	"choir.example/internal/leaf/protocol"
+	"choir.example/model/internal/nn"
+)
+
+// Half returns the architecture with all layers but the last half as wide, and none frozen.
+//
+// Groups and spans follow the narrower layers, and layers that decide the outputs' shape keep their
+// width. Architectures that older versions run get neither, because those versions derive a job's
+// student themselves.
+func Half(s nn.Spec) nn.Spec {
+	half := s
+	half.Layers = slices.Clone(s.Layers)
+	if n, err := s.Compile(); err == nil && nn.Protocol(s.Layers) >= protocol.V3 {
+		newHalving(n.Layers(), half).narrow()
+		return half
+	}
+	for i := range half.Layers[:max(len(half.Layers)-1, 0)] {
+		halve(&half.Layers[i])
+	}
+	return half
+}
+
+func halve(l *nn.LayerSpec) {
+	l.Units, l.Filters, l.Dim, l.Frozen = (l.Units+1)/2, (l.Filters+1)/2, (l.Dim+1)/2, false
+}
+
+// halving narrows the layers of spec in place. Its maps are by a layer's name, or "input".
+type halving struct {
+	spec   nn.Spec
+	layers []nn.LayerInfo  // before narrowing
+	before map[string]int  // length of the last axis before narrowing
+	kept   map[string]bool // whether that length must stay
+}
+
+func newHalving(layers []nn.LayerInfo, s nn.Spec) halving {
+	h := halving{s, layers, map[string]int{"input": s.Input[len(s.Input)-1]}, map[string]bool{}}
+	given := map[string]bool{"input": true} // whether the input alone decides the width
+	for i, l := range layers {
+		h.before[l.Name] = l.Output[len(l.Output)-1]
+		given[l.Name] = !h.setsWidth(i) &&
+			!slices.ContainsFunc(l.From, func(from string) bool { return !given[from] })
+	}
+	h.kept[layers[len(layers)-1].Name] = true
+	for i, l := range slices.Backward(layers) {
+		besideInput := (l.Kind == "add" || l.Kind == "multiply") &&
+			slices.ContainsFunc(l.From, func(from string) bool { return given[from] })
+		for _, from := range l.From {
+			h.kept[from] = h.kept[from] || besideInput || h.kept[l.Name] && !h.setsWidth(i)
+		}
+	}
+	return h
+}
+
+// setsWidth reports whether the width of layer i is independent of what it reads.
+func (h halving) setsWidth(i int) bool {
+	l := h.spec.Layers[i]
+	return (l.Units+l.Filters+l.Dim > 0 || l.Kind == "factorisation") && !h.depthwise(i)
+}
+
+func (h halving) depthwise(i int) bool {
+	l := h.spec.Layers[i]
+	return l.Kind == "conv" && l.Groups > 1 && l.Groups == h.before[h.layers[i].From[0]]
+}
+
+// narrow changes layer after layer. It stops at one that does not fit, which Compile then names.
+func (h halving) narrow() {
+	shapes := map[string][]int{"input": h.spec.Input}
+	for i, info := range h.layers {
+		var in [][]int
+		for _, from := range info.From {
+			in = append(in, shapes[from])
+		}
+		h.narrowLayer(i, in[0][len(in[0])-1])
+		var err error
+		if shapes[info.Name], err = h.spec.Layers[i].Output(in); err != nil {
+			return
+		}
+	}
+}
+
+// narrowLayer changes layer i, whose first input now has so many channels.
+func (h halving) narrowLayer(i, channels int) {
+	l, info := &h.spec.Layers[i], h.layers[i]
+	l.Frozen = false
+	if h.depthwise(i) {
+		l.Filters, l.Groups = l.Filters/l.Groups*channels, channels
+		return
+	}
+	if !h.kept[info.Name] {
+		halve(l)
+	}
+	for l.Groups > 1 && (channels%l.Groups != 0 || l.Filters%l.Groups != 0) {
+		l.Groups--
+	}
+	if l.Kind == "shuffle" && l.Groups == 1 {
+		l.Groups = channels // leaves the order as it is
+	}
+	if before := h.before[info.From[0]]; l.Spans != nil {
+		var spans [][]int
+		for _, s := range l.Spans {
+			first := int(int64(s[0]) * int64(channels) / int64(before))
+			end := int(int64(s[1]) * int64(channels) / int64(before))
+			spans = append(spans, []int{first, max(end, first+1)})
+		}
+		l.Spans = spans
+	}
+}
