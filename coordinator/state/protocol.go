@@ -133,6 +133,7 @@ var fieldVersions = map[protoreflect.FullName]uint32{
 
 	"choir.v1.JobSpec.schema_blob":  protocol.V3,
 	"choir.v1.JobSpec.min_gain_ppm": protocol.V3,
+	"choir.v1.JobSpec.imported":     protocol.V3,
 
 	"choir.v1.RemoveCoordinator.resignation": protocol.V3,
 	"choir.v1.Command.sign_roster":           protocol.V3,
@@ -190,7 +191,7 @@ func Needs(c *choirv1.Command) uint32 {
 // SpecNeeds returns the oldest protocol version that nodes must speak for a job. V1 has releases of
 // boolean labels only, and no pruned ones.
 func SpecNeeds(s *choirv1.JobSpec) uint32 {
-	if s.GetMinGainPpm() > 0 {
+	if s.GetMinGainPpm() > 0 || s.GetImported() {
 		return protocol.V3
 	}
 	label := task.LabelKind(s.GetSchema())

@@ -3113,7 +3113,9 @@ type JobSpec struct {
 	SchemaBlob []byte `protobuf:"bytes,66,opt,name=schema_blob,json=schemaBlob,proto3" json:"schema_blob,omitempty"`
 	// with patience: the smallest gain that counts, in millionths of a figure. Rounds are then compared
 	// with an allowance for noise. 0: they are compared exactly.
-	MinGainPpm    uint32 `protobuf:"varint,67,opt,name=min_gain_ppm,json=minGainPpm,proto3" json:"min_gain_ppm,omitempty"`
+	MinGainPpm uint32 `protobuf:"varint,67,opt,name=min_gain_ppm,json=minGainPpm,proto3" json:"min_gain_ppm,omitempty"`
+	// whether choir runs the job's external model in its own layers, so that releases have variants
+	Imported      bool `protobuf:"varint,75,opt,name=imported,proto3" json:"imported,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3538,6 +3540,13 @@ func (x *JobSpec) GetMinGainPpm() uint32 {
 		return x.MinGainPpm
 	}
 	return 0
+}
+
+func (x *JobSpec) GetImported() bool {
+	if x != nil {
+		return x.Imported
+	}
+	return false
 }
 
 // Examples describes training data that are tensors instead of rows of a schema.
@@ -15062,7 +15071,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x123\n" +
 	"\arequest\x18\x02 \x01(\v2\x19.choir.v1.ExchangeRequestR\arequest\"\f\n" +
 	"\n" +
-	"RelayReply\"\x8f\x0e\n" +
+	"RelayReply\"\xab\x0e\n" +
 	"\aJobSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05model\x18\x02 \x01(\tR\x05model\x12\x16\n" +
@@ -15130,7 +15139,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\vschema_blob\x18B \x01(\fR\n" +
 	"schemaBlob\x12 \n" +
 	"\fmin_gain_ppm\x18C \x01(\rR\n" +
-	"minGainPpm\"L\n" +
+	"minGainPpm\x12\x1a\n" +
+	"\bimported\x18K \x01(\bR\bimported\"L\n" +
 	"\bExamples\x12\x14\n" +
 	"\x05input\x18\x01 \x03(\rR\x05input\x12\x18\n" +
 	"\aoutputs\x18\x02 \x01(\rR\aoutputs\x12\x10\n" +
