@@ -18,8 +18,8 @@ import (
 const (
 	MaxNodes = 1 << 24
 	maxTrees = 1 << 17
-	maxSums  = 1 << 10
-	maxDepth = 1 << 12
+	MaxSums  = 1 << 10
+	MaxDepth = 1 << 12
 	maxSteps = 1 << 24 // of one prediction: splits on the longest paths, or values added
 )
 
@@ -81,7 +81,7 @@ func (s Shape) Check() error {
 		return fmt.Errorf("a forest has no activation %.40q", s.Link)
 	}
 	width := max(s.Width, 1)
-	return cmp.Or(within("sums", s.Sums, maxSums), within("outputs", s.Outputs, maxSums),
+	return cmp.Or(within("sums", s.Sums, MaxSums), within("outputs", s.Outputs, MaxSums),
 		within("values in a leaf", s.Width, s.Sums), within("nodes", s.Nodes, MaxNodes),
 		within("trees", s.Trees, min(maxTrees, maxSteps/width)),
 		within("leaves", s.Leaves, min(MaxNodes, 4*MaxNodes/width)))
@@ -123,9 +123,9 @@ func (f *Forest) Depths() ([]int32, error) {
 			return nil, fmt.Errorf("tree %d names a node or a sum that does not exist", t)
 		}
 		depths[t] = below[int(root)]
-		if steps += int(depths[t]); depths[t] > maxDepth || steps > maxSteps {
+		if steps += int(depths[t]); depths[t] > MaxDepth || steps > maxSteps {
 			return nil, fmt.Errorf("the trees are too deep, want at most %d levels each and %d in all",
-				maxDepth, maxSteps)
+				MaxDepth, maxSteps)
 		}
 	}
 	return depths, nil

@@ -12,6 +12,7 @@ const (
 	Log        = "log"         // the sums are probabilities of classes
 	LogSigmoid = "log-sigmoid" // each sum is the logit of one class against the rest
 	Exp        = "exp"         // the sum is the logarithm of a number
+	Sigmoid    = "sigmoid"     // the sum is the logit of a number from 0 to 1
 )
 
 const (
@@ -32,6 +33,8 @@ var links = map[string]link{
 			return g.Binary("Sub", onnxLog(g, p), onnxLog(g, g.Binary("Sub", g.Scalar(1), p)))
 		}},
 	Log: {logShare, onnxLog},
+	Sigmoid: {func(x float64) float64 { return 1 / (1 + math.Exp(-x)) },
+		func(g *onnx.Graph, x string) string { return g.Unary("Sigmoid", x) }},
 	LogSigmoid: {func(x float64) float64 { return -softplus(-x) },
 		func(g *onnx.Graph, x string) string {
 			return g.Unary("Neg", g.Unary("Softplus", g.Unary("Neg", x)))
