@@ -83,6 +83,7 @@ func onnxCases(t *testing.T) []onnxCase {
 		{Kind: "activation", Activation: "silu"},
 		{Kind: "activation", Activation: "gelu"},
 		{Kind: "activation", Activation: "leaky-relu"},
+		{Kind: "activation", Activation: "log-sigmoid"},
 		{Kind: "scale", Activation: "relu6"},
 		{Kind: "channels", Spans: [][]int{{0, 1}, {3, 5}}},
 		{Kind: "globalpool"},

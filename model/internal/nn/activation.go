@@ -28,9 +28,10 @@ type curve struct {
 var curves = map[string]curve{
 	"hardswish": {kernel.HardSwish, func(grad, x, _ []float32) { kernel.HardSwishGrad(grad, x) },
 		gatedONNX(kernel.HardSigmoid)},
-	"silu":       {silu, siluGrad, gatedONNX(kernel.Sigmoid)},
-	"gelu":       {gelu, geluGrad, geluONNX},
-	"leaky-relu": {leakyReLU, leakyReLUGrad, leakyReLUONNX},
+	"silu":        {silu, siluGrad, gatedONNX(kernel.Sigmoid)},
+	"gelu":        {gelu, geluGrad, geluONNX},
+	"leaky-relu":  {leakyReLU, leakyReLUGrad, leakyReLUONNX},
+	"log-sigmoid": {logSigmoid, logSigmoidGrad, logSigmoidONNX},
 }
 
 // Fusable reports whether a dense, conv or scale layer takes the activation. Others need a layer of
@@ -176,4 +177,21 @@ func leakyReLUGrad(grad, x, _ []float32) {
 
 func leakyReLUONNX(g *onnx.Graph, x string) string {
 	return g.Op("LeakyRelu", []string{x}, onnx.FloatAttribute("alpha", LeakySlope))
+}
+
+// logSigmoid makes logits of classes from those of each class against the rest.
+func logSigmoid(dst, x []float32) {
+	for i, v := range x {
+		dst[i] = min(v, 0) - float32(math.Log1p(math.Exp(-math.Abs(float64(v)))))
+	}
+}
+
+func logSigmoidGrad(grad, x, _ []float32) {
+	for i, v := range x {
+		grad[i] *= float32(1 / (1 + math.Exp(float64(v))))
+	}
+}
+
+func logSigmoidONNX(g *onnx.Graph, x string) string {
+	return g.Unary("Neg", g.Unary("Softplus", g.Unary("Neg", x)))
 }

@@ -49,7 +49,7 @@ type LayerSpec struct {
 	Padding int `json:"padding,omitempty" yaml:"padding"`
 	Groups  int `json:"groups,omitempty" yaml:"groups"` // groups of channels; default 1
 	// relu, relu6, sigmoid, hardsigmoid or tanh; in a layer of kind activation also hardswish, silu,
-	// gelu or leaky-relu; default none
+	// gelu, leaky-relu or log-sigmoid; default none
 	Activation string `json:"activation,omitempty" yaml:"activation"`
 	// share of values that dropout sets to zero
 	Rate float64 `json:"rate,omitempty" yaml:"rate"`

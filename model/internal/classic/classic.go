@@ -1,0 +1,227 @@
+// Package classic imports the graphs that scikit-learn, XGBoost and LightGBM are converted to, which
+// have operators of the domain ai.onnx.ml. Tree ensembles become a forest, and linear models layers.
+//
+// Such a graph has three parts. The first makes features, each of one column. The second is one
+// model. The third turns its scores into probabilities, and is recognised as a whole.
+package classic
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"choir.example/model/internal/nn"
+	"choir.example/model/internal/onnxfile"
+)
+
+const domain = "ai.onnx.ml"
+
+// Limits against graphs that multiply their values.
+const (
+	maxFeatures = 1 << 21 // of all values together
+	maxSteps    = 16      // from a column to a feature
+	maxForm     = 1000    // characters that describe a graph's ending
+)
+
+// Column is a place in a row of raw inputs.
+type Column struct {
+	Name       string
+	Categories []string // if the value is an index among them
+}
+
+// Model is an imported graph. It gives logits or numbers. With two classes and one output, that is
+// the logit of the second class.
+type Model struct {
+	Spec    nn.Spec // without a loss
+	Params  []float32
+	Classes []string // the graph's own labels, if it has any
+}
+
+// Reads reports whether a graph is for this package.
+func Reads(g *onnxfile.Graph) bool {
+	return slices.ContainsFunc(g.Nodes, func(n onnxfile.Node) bool { return n.Domain == domain })
+}
+
+// value is what a node computes for one row: features, or else a function of the model's scores.
+type value struct {
+	features []feature
+	rank     int // axes, with that of the rows; all but the first and the last have length 1
+
+	form   string    // such as Sigmoid(z), where z are the scores
+	scorer scorer    // computes z
+	bias   []float32 // is part of z
+}
+
+// scorer is the model within a graph.
+type scorer interface {
+	// build returns the model, whose scores get a bias and then go through a link of package forest.
+	build(bias []float32, link string) (Model, error)
+}
+
+// reader follows a graph from its inputs to its answer.
+type reader struct {
+	graph    *onnxfile.Graph
+	columns  []Column
+	values   map[string]value
+	features int // made so far
+}
+
+// operator computes a node's value from that of its first input that is no constant.
+type operator func(r *reader, n *onnxfile.Node, x value) (value, error)
+
+// operators has what may come before a model, and the models. Endings have a table of their own.
+var operators = map[string]operator{
+	"Identity": (*reader).same, "Cast": (*reader).cast, "Reshape": (*reader).reshape,
+	"Concat": (*reader).concat, "Gather": (*reader).gather, "ArrayFeatureExtractor": (*reader).gather,
+	"Add": (*reader).arithmetic, "Sub": (*reader).arithmetic, "Mul": (*reader).arithmetic,
+	"Div": (*reader).arithmetic, "Scaler": (*reader).scaler, "Imputer": (*reader).imputer,
+	"OneHotEncoder": (*reader).oneHot,
+
+	"MatMul": (*reader).matMul, "LinearClassifier": (*reader).linearClassifier,
+	"LinearRegressor": (*reader).linearRegressor, "TreeEnsemble": (*reader).treeEnsemble,
+	"TreeEnsembleClassifier": (*reader).treeClassifier,
+	"TreeEnsembleRegressor":  (*reader).treeRegressor,
+}
+
+// Import converts a graph that reads the columns, by name or else in order. If numbers is true, its
+// answers are no probabilities, and a final sigmoid stays.
+func Import(g *onnxfile.Graph, columns []Column, numbers bool) (Model, error) {
+	answer, err := answerOf(g)
+	if err != nil {
+		return Model{}, err
+	}
+	r, nodes := &reader{graph: g, columns: columns, values: map[string]value{}}, needed(g, answer)
+	if err := cmp.Or(checkOperators(nodes), r.bind()); err != nil {
+		return Model{}, err
+	}
+	for _, n := range nodes {
+		if err := r.follow(n); err != nil {
+			return Model{}, fmt.Errorf("%s %.80q: %w", n.Op, cmp.Or(n.Name, n.Outputs[0]), err)
+		}
+	}
+	v := r.values[answer]
+	link, err := v.link(numbers)
+	if err != nil {
+		return Model{}, err
+	}
+	m, err := v.scorer.build(v.bias, link)
+	if m.Classes = classesOf(g); m.Classes != nil && len(m.Classes) != max(len(v.bias), 2) {
+		err = cmp.Or(err, fmt.Errorf("%d scores for %d classes", len(v.bias), len(m.Classes)))
+	}
+	return m, err
+}
+
+// answerOf names the output with probabilities or numbers. A classifier's label comes before it.
+func answerOf(g *onnxfile.Graph) (string, error) {
+	for _, out := range g.Outputs {
+		if out.Type == 0 || out.Type.IsFloat() { // ZipMap's is no tensor
+			return out.Name, nil
+		}
+	}
+	return "", errors.New("the graph gives only labels; convert the model with its probabilities")
+}
+
+// needed returns the nodes that a value depends on, in order.
+func needed(g *onnxfile.Graph, name string) (nodes []*onnxfile.Node) {
+	wanted := map[string]bool{name: true}
+	for i, n := range slices.Backward(g.Nodes) {
+		if slices.ContainsFunc(n.Outputs, func(out string) bool { return wanted[out] }) {
+			nodes = append(nodes, &g.Nodes[i])
+			for _, in := range n.Inputs {
+				wanted[in] = true
+			}
+		}
+	}
+	slices.Reverse(nodes)
+	return nodes
+}
+
+// checkOperators names all operators that are in neither table.
+func checkOperators(nodes []*onnxfile.Node) error {
+	counts := map[string]int{}
+	for _, n := range nodes {
+		if n.Domain != "" && n.Domain != domain {
+			counts[n.Domain+"."+n.Op]++
+		} else if operators[n.Op] == nil && !slices.Contains(endingOperators, n.Op) {
+			counts[n.Op]++
+		}
+	}
+	var names []string
+	for _, op := range slices.Sorted(maps.Keys(counts)) {
+		names = append(names, fmt.Sprintf("%.60s (%d)", op, counts[op]))
+	}
+	if names == nil {
+		return nil
+	}
+	return fmt.Errorf("unsupported operators: %s; %s", strings.Join(names[:min(len(names), 60)], ", "),
+		cure)
+}
+
+const cure = "leave them out of the pipeline, or distil a student from the model's answers with " +
+	"--teacher-outputs"
+
+// follow computes a node's value. A classifier's scores are its last output.
+func (r *reader) follow(n *onnxfile.Node) (err error) {
+	i := slices.IndexFunc(n.Inputs, func(name string) bool { return r.graph.Constants[name] == nil })
+	if i < 0 {
+		return errors.New("it reads no input; fold the graph's constants")
+	}
+	x, ok := r.values[n.Inputs[i]]
+	switch {
+	case !ok:
+		return fmt.Errorf("%.80q is no feature and no score", n.Inputs[i])
+	case x.scorer != nil:
+		x, err = r.ending(n, x)
+	case operators[n.Op] == nil || i > 0 && n.Op != "Add" && n.Op != "Mul":
+		return errors.New("such steps before the model are not supported; " + cure)
+	default:
+		x, err = operators[n.Op](r, n, x)
+	}
+	if r.features += len(x.features); r.features > maxFeatures {
+		return errTooWide
+	}
+	r.values[n.Outputs[len(n.Outputs)-1]] = x
+	return err
+}
+
+var errTooWide = errors.New("the graph has too many features; convert a smaller model")
+
+// constant returns the node's input i if it is a constant, and otherwise an empty tensor.
+func (r *reader) constant(n *onnxfile.Node, i int) *onnxfile.Tensor {
+	if i < len(n.Inputs) && r.graph.Constants[n.Inputs[i]] != nil {
+		return r.graph.Constants[n.Inputs[i]]
+	}
+	return &onnxfile.Tensor{}
+}
+
+// classesOf returns a classifier's labels: an attribute, or the constant that a label is taken from.
+func classesOf(g *onnxfile.Graph) []string {
+	for _, n := range g.Nodes {
+		labels := labelsOf(&n)
+		if n.Op == "ArrayFeatureExtractor" && len(n.Inputs) > 0 && g.Constants[n.Inputs[0]] != nil {
+			t := g.Constants[n.Inputs[0]]
+			labels = spelled(t.Strings, t.Ints)
+		}
+		if labels != nil {
+			return labels
+		}
+	}
+	return nil
+}
+
+func labelsOf(n *onnxfile.Node) []string {
+	return spelled(n.Strings("classlabels_strings"),
+		slices.Concat(n.Ints("classlabels_int64s"), n.Ints("classlabels_ints")))
+}
+
+func spelled(texts []string, numbers []int64) []string {
+	texts = slices.Clone(texts)
+	for _, v := range numbers {
+		texts = append(texts, strconv.FormatInt(v, 10))
+	}
+	return texts
+}

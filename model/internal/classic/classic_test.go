@@ -1,0 +1,258 @@
+package classic
+
+import (
+	"encoding/json"
+	"flag"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"choir.example/internal/seam/family"
+	"choir.example/model/internal/families"
+	"choir.example/model/internal/onnxfile"
+)
+
+var models = flag.String("models", "testdata", "folder that testdata/make.py has written")
+
+// sample is a graph with rows, and onnxruntime's answers for them.
+type sample struct {
+	name    string
+	file    []byte
+	Rows    [][]*float32
+	Answers [][]float64
+	Classes []string
+}
+
+func load(t testing.TB, dir, name string) sample {
+	s := sample{name: name}
+	text, err := os.ReadFile(filepath.Join(dir, name+".json"))
+	if err == nil {
+		err = json.Unmarshal(text, &s)
+	}
+	if err == nil {
+		s.file, err = os.ReadFile(filepath.Join(dir, name+".onnx"))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+// samples returns those that can be imported.
+func samples(t testing.TB, dir string) (all []sample) {
+	paths, _ := filepath.Glob(filepath.Join(dir, "*.onnx"))
+	for _, path := range paths {
+		if name := strings.TrimSuffix(filepath.Base(path), ".onnx"); !strings.HasPrefix(name, "refused") {
+			all = append(all, load(t, dir, name))
+		}
+	}
+	if len(all) < 30 {
+		t.Fatalf("%d graphs in %s; write them with testdata/make.py", len(all), dir)
+	}
+	return all
+}
+
+func (s sample) graph(t testing.TB) *onnxfile.Graph {
+	g, err := onnxfile.Read(s.file, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return g
+}
+
+func (s sample) numbers() bool { return strings.HasSuffix(s.name, "number") }
+
+func (s sample) inputs() (x []float32) {
+	for _, v := range slices.Concat(s.Rows...) {
+		if x = append(x, missing); v != nil {
+			x[len(x)-1] = *v
+		}
+	}
+	return x
+}
+
+func columnsOf(width int) []Column {
+	columns := make([]Column, width)
+	for i := range columns {
+		columns[i].Name = fmt.Sprint("x", i)
+	}
+	columns[3].Categories = []string{"ulm", "bonn", "jena", "kiel"}
+	return columns
+}
+
+func predictor(m Model) (p family.Predictor, outputs int, err error) {
+	m.Spec.Loss = "squared"
+	c, err := families.Compile(m.Spec)
+	switch {
+	case err != nil:
+		return nil, 0, err
+	case c.Size != len(m.Params):
+		panic(fmt.Sprintf("%d parameters, want %d", len(m.Params), c.Size))
+	}
+	return c.Predictor(m.Params), c.Output[0], nil
+}
+
+// like converts a row of outputs to what the graph answers.
+func (s sample) like(out []float32) (answers []float64) {
+	z := float64(out[0])
+	switch {
+	case s.numbers() || len(s.Answers[0]) == 1:
+		return []float64{z}
+	case strings.HasSuffix(s.name, "scores"):
+		return []float64{-z, z}
+	case len(out) == 1:
+		out = []float32{0, out[0]}
+	}
+	var sum float64
+	for _, v := range out {
+		sum += math.Exp(float64(v))
+	}
+	for _, v := range out {
+		answers = append(answers, math.Exp(float64(v))/sum)
+	}
+	return answers
+}
+
+func TestAgreesWithOnnxruntime(t *testing.T) {
+	for _, s := range samples(t, *models) {
+		t.Run(s.name, func(t *testing.T) {
+			m, err := Import(s.graph(t), columnsOf(len(s.Rows[0])), s.numbers())
+			if err != nil {
+				t.Fatal(err)
+			}
+			if len(s.Classes) > 0 && !slices.Equal(m.Classes, s.Classes) {
+				t.Errorf("classes %q, want %q", m.Classes, s.Classes)
+			}
+			p, outputs, err := predictor(m)
+			if err != nil {
+				t.Fatal(err)
+			}
+			out := make([]float32, len(s.Rows)*outputs)
+			p.Predict(s.inputs(), out)
+			var worst, size float64
+			for i, want := range s.Answers {
+				for k, got := range s.like(out[i*outputs:][:outputs]) {
+					worst, size = max(worst, math.Abs(got-want[k])), max(size, math.Abs(want[k]))
+				}
+			}
+			if t.Logf("%.1e of the largest answer", worst/size); !(worst <= 1e-4*size) {
+				t.Error("want at most 1e-4")
+			}
+		})
+	}
+}
+
+func TestRefusals(t *testing.T) {
+	set := func(name string, a onnxfile.Attribute) func(*onnxfile.Graph, []Column) {
+		return func(g *onnxfile.Graph, _ []Column) { g.Nodes[0].Attributes[name] = a }
+	}
+	text := func(s string) onnxfile.Attribute {
+		return onnxfile.Attribute{Kind: onnxfile.AString, Strings: []string{s}}
+	}
+	first := func(name string, v int64) func(*onnxfile.Graph, []Column) {
+		return func(g *onnxfile.Graph, _ []Column) { g.Nodes[0].Ints(name)[0] = v }
+	}
+	for _, c := range []struct {
+		name, want string
+		edit       func(*onnxfile.Graph, []Column)
+	}{
+		{"refused-bagged", "no logits or probabilities", nil},
+		{"refused-imputer", "an Imputer before a linear model", nil},
+		{"refused-steps", "Pow (", nil},
+		{"refused-steps", "Less (", nil},
+		{"xgboost-number", "post_transform PROBIT", set("post_transform", text("PROBIT"))},
+		{"xgboost-number", "aggregate_function MAX", set("aggregate_function", text("MAX"))},
+		{"xgboost-number", "the label is a number", set("post_transform", text("SOFTMAX"))},
+		{"xgboost-two", "too deep", first("nodes_truenodeids", 0)},
+		{"xgboost-two", "damaged", first("nodes_falsenodeids", 999)},
+		{"xgboost-two", "reads feature 4 of 4", first("nodes_featureids", 4)},
+		{"xgboost-two", "runtimes disagree", first("class_ids", 1)},
+		{"xgboost-two", "reads 5 values, and the schema has 4",
+			func(g *onnxfile.Graph, _ []Column) { g.Inputs[0].Shape[1]++ }},
+		{"columns-forest", `"x1" is no column`, func(_ *onnxfile.Graph, c []Column) { c[1].Name = "y" }},
+		{"columns-forest", "make column x3 a category",
+			func(_ *onnxfile.Graph, c []Column) { c[3].Categories = nil }},
+		{"columns-forest", "knows no category of column x3",
+			func(_ *onnxfile.Graph, c []Column) { c[3].Categories = []string{"Ulm"} }},
+	} {
+		s, columns := load(t, "testdata", c.name), columnsOf(4)
+		g := s.graph(t)
+		if c.edit != nil {
+			c.edit(g, columns)
+		}
+		if _, err := Import(g, columns, s.numbers()); !strings.Contains(fmt.Sprint(err), c.want) {
+			t.Errorf("%s: %v, want %q", c.name, err, c.want)
+		}
+	}
+}
+
+// A split on a scaled feature takes the same side as the graph, also right beside its threshold.
+func TestCutsAreExact(t *testing.T) {
+	rng := rand.New(rand.NewPCG(1, 2))
+	random := func() float32 { return float32(rng.NormFloat64() * math.Pow(10, 8*rng.Float64()-4)) }
+	for range 500 {
+		f := feature{steps: []step{{"Sub", random()}, {"Mul", random()}}}
+		v := f.of(random())
+		below, upTo := f.cuts(v)
+		after := func(x float32) float32 { return math.Nextafter32(x, math.MaxFloat32) }
+		if f.of(below) == v || f.of(after(below)) != v || f.of(upTo) != v || f.of(after(upTo)) == v {
+			t.Fatalf("%v is %v between %v and %v", f.steps, v, below, upTo)
+		}
+	}
+}
+
+// exercise imports any file, and predicts if that works.
+func exercise(file []byte, numbers bool) {
+	g, err := onnxfile.Read(file, nil)
+	if err != nil {
+		return
+	}
+	m, err := Import(g, columnsOf(4), numbers)
+	if err != nil {
+		return
+	}
+	if p, outputs, err := predictor(m); err == nil {
+		p.Predict([]float32{1, missing, -3, 2}, make([]float32, outputs))
+	}
+}
+
+func FuzzImport(f *testing.F) {
+	for _, s := range samples(f, "testdata") {
+		f.Add(s.file, s.numbers())
+	}
+	f.Fuzz(func(_ *testing.T, file []byte, numbers bool) { exercise(file, numbers) })
+}
+
+func TestDamagedFilesDoNotPanic(t *testing.T) {
+	rng := rand.New(rand.NewPCG(3, 4))
+	for _, s := range samples(t, "testdata") {
+		for range 200 {
+			file := slices.Clone(s.file)
+			file[rng.IntN(len(file))] = byte(rng.IntN(1 << (1 + rng.IntN(8))))
+			exercise(file, s.numbers())
+		}
+	}
+}
+
+// BenchmarkOneRow times each model of -models on single rows.
+func BenchmarkOneRow(b *testing.B) {
+	for _, s := range samples(b, *models) {
+		b.Run(s.name, func(b *testing.B) {
+			width, x := len(s.Rows[0]), s.inputs()
+			m, err := Import(s.graph(b), columnsOf(width), s.numbers())
+			if err != nil {
+				b.Fatal(err)
+			}
+			p, outputs, _ := predictor(m)
+			out := make([]float32, outputs)
+			for i := 0; b.Loop(); i++ {
+				p.Predict(x[i%len(s.Rows)*width:][:width], out)
+			}
+		})
+	}
+}

@@ -1,0 +1,137 @@
+package classic
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"choir.example/model/internal/forest"
+	"choir.example/model/internal/onnxfile"
+)
+
+// Forms of a graph's ending. The pairs are for two classes, and have a single score z.
+const (
+	scores      = "z"
+	shares      = "Shares(z)" // the scores are probabilities already
+	softmax     = "Softmax(z)"
+	sigmoid     = "Sigmoid(z)"
+	pairScores  = "Concat(Mul(z,-1),z)"
+	pairShares  = "Concat(Sub(1,z),z)"
+	pairSigmoid = "Concat(Sub(1,Sigmoid(z)),Sigmoid(z))"
+	// SGDClassifier's sigmoid, which is then divided by its sum unless that is 0
+	spelledOut = "Reciprocal(Add(Exp(Mul(z,-1)),1))"
+	sumIsZero  = "Not(Cast(ReduceSum(" + spelledOut + ")))"
+	overSum    = "Div(Add(" + spelledOut + "," + sumIsZero + "),Add(ReduceSum(" + spelledOut +
+		"),Mul(" + sumIsZero + ",%d)))"
+)
+
+// endingOperators occur only behind a model.
+var endingOperators = []string{"ZipMap", "Normalizer", "Sigmoid", "Softmax", "Exp", "Reciprocal",
+	"ReduceSum", "Not"}
+
+// transformed returns a model's scores behind its attribute post_transform.
+func transformed(s scorer, bias []float32, transform string) (value, error) {
+	form, ok := map[string]string{"NONE": scores, "SOFTMAX": softmax, "LOGISTIC": sigmoid}[transform]
+	if !ok {
+		return value{}, fmt.Errorf("post_transform %.40s, want NONE, SOFTMAX or LOGISTIC", transform)
+	}
+	return value{scorer: s, bias: bias, form: form, rank: 2}, nil
+}
+
+// ending adds a node behind the model to the form of x.
+func (r *reader) ending(n *onnxfile.Node, x value) (value, error) {
+	by := r.constant(n, 1)
+	switch {
+	case r.changesNothing(n, x):
+		return x, nil
+	case n.Op == "Add" && x.form == scores && len(by.Floats) == len(x.bias):
+		x.bias = slices.Clone(x.bias)
+		for i, b := range by.Floats {
+			x.bias[i] += b
+		}
+		return x, nil
+	case !r.withinRows(n):
+		return x, errAxis
+	}
+	var forms []string
+	for _, name := range n.Inputs {
+		v, t := r.values[name], r.graph.Constants[name]
+		switch {
+		case t != nil && n.Op == "ReduceSum": // its axis
+		case t != nil && t.Len() == 1:
+			forms = append(forms, strings.Trim(fmt.Sprint(t.Floats, t.Ints), "[ ]"))
+		case v.scorer != x.scorer || !slices.Equal(v.bias, x.bias) || len(forms) > 2:
+			return x, errors.New("the graph has more than one model or layer; " + cure)
+		default:
+			forms = append(forms, v.form)
+		}
+	}
+	if x.form = n.Op + "(" + strings.Join(forms, ",") + ")"; len(x.form) > maxForm {
+		return x, x.errEnding()
+	}
+	return x, nil
+}
+
+func (r *reader) changesNothing(n *onnxfile.Node, x value) bool {
+	switch n.Op {
+	case "Cast":
+		to := onnxfile.Type(n.Int("to", 0))
+		return to == onnxfile.Float || to == onnxfile.Double
+	case "Reshape":
+		return keepsRows(r.constant(n, 1).Ints, len(x.bias)) && !strings.HasPrefix(x.form, "Concat")
+	case "Mul":
+		return slices.Equal(r.constant(n, 1).Floats, []float32{1})
+	case "Normalizer":
+		return n.Text("norm", "") == "L1" &&
+			slices.Contains([]string{shares, softmax, pairShares, pairSigmoid}, x.form)
+	}
+	return n.Op == "Identity" || n.Op == "ZipMap"
+}
+
+// withinRows reports whether a node's settings are those that the forms assume.
+func (r *reader) withinRows(n *onnxfile.Node) bool {
+	last := func(axes ...int64) bool { return len(axes) == 1 && (axes[0] == 1 || axes[0] == -1) }
+	switch n.Op {
+	case "Concat", "Softmax":
+		return last(n.Int("axis", -1))
+	case "ReduceSum":
+		return last(slices.Concat(n.Ints("axes"), r.constant(n, 1).Ints)...) && n.Int("keepdims", 1) == 1
+	case "Normalizer":
+		return n.Text("norm", "") == "L1"
+	case "Cast":
+		return onnxfile.Type(n.Int("to", 0)) == onnxfile.Bool
+	}
+	return true
+}
+
+// link returns the link of package forest that makes logits or numbers of the scores.
+func (x value) link(numbers bool) (string, error) {
+	if x.scorer == nil {
+		return "", errors.New("the graph has no trees and no linear model; convert the whole pipeline")
+	}
+	links := map[string]string{scores: "", softmax: "", shares: forest.Log,
+		"Normalizer(" + sigmoid + ")":     forest.LogSigmoid,
+		fmt.Sprintf(overSum, len(x.bias)): forest.LogSigmoid}
+	switch {
+	case numbers:
+		links = map[string]string{scores: "", sigmoid: forest.Sigmoid, "Exp(z)": forest.Exp}
+	case len(x.bias) == 1:
+		links = map[string]string{scores: "", sigmoid: "", pairScores: "", pairSigmoid: "",
+			pairShares: forest.Logit, "ArrayFeatureExtractor(" + pairScores + ",1)": ""}
+	}
+	link, ok := links[x.form]
+	switch {
+	case !ok && numbers:
+		return "", fmt.Errorf("the label is a number, and the graph answers %.200s for its scores z; "+
+			"push a regressor, or make the label a category", x.form)
+	case !ok:
+		return "", x.errEnding()
+	}
+	return link, nil
+}
+
+func (x value) errEnding() error {
+	return fmt.Errorf("the graph answers %.200s for its scores z, which are no logits or "+
+		"probabilities of classes; distil a student from its answers with --teacher-outputs", x.form)
+}

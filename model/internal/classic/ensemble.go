@@ -1,0 +1,286 @@
+package classic
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"choir.example/model/internal/forest"
+	"choir.example/model/internal/onnxfile"
+)
+
+// ensemble is the trees of any of the three operators.
+type ensemble struct {
+	inputs   int
+	features []feature
+	nodes    []treeNode
+	roots    []int
+	average  bool // whether a score is the mean of the trees' votes, and not their sum
+}
+
+// treeNode is a split on a feature, or a leaf.
+type treeNode struct {
+	mode    mode
+	feature int
+	values  []float32 // the threshold, or the members of a set
+	missing bool      // whether a missing value passes the test
+	yes, no int
+	votes   []vote // of a leaf
+}
+
+type vote struct {
+	score  int
+	weight float32
+}
+
+// mode is the test of a split, numbered as by TreeEnsemble.
+type mode int
+
+const (
+	atMost mode = iota
+	less
+	atLeast
+	greater
+	equal
+	unequal
+	member
+	leaf
+)
+
+var modeNames = []string{"BRANCH_LEQ", "BRANCH_LT", "BRANCH_GTE", "BRANCH_GT", "BRANCH_EQ",
+	"BRANCH_NEQ", "BRANCH_MEMBER", "LEAF"}
+
+var errTrees = errors.New("its trees are damaged; convert the model again")
+
+// passes applies the test to a feature's value. A set's members are sorted.
+func (n *treeNode) passes(x float32) bool {
+	if x != x {
+		return n.missing || n.mode == unequal
+	}
+	if n.mode == member {
+		_, found := slices.BinarySearch(n.values, x)
+		return found
+	}
+	v := n.values[0]
+	return [...]bool{x <= v, x < v, x >= v, x > v, x == v, x != v}[n.mode]
+}
+
+func (r *reader) treeRegressor(n *onnxfile.Node, x value) (value, error) {
+	count := n.Int("n_targets", 1)
+	e, err := r.listed(n, x, "target", count)
+	if err != nil {
+		return x, err
+	}
+	return e.scores(int(count), floats(n, "base_values"), n.Text("aggregate_function", "SUM"),
+		n.Text("post_transform", "NONE"))
+}
+
+// treeClassifier reads two classes as onnxruntime does, where the standard says nothing: if all
+// votes are for class 0, their sum is the score of class 1. Without a transform it is a probability
+// if no vote is negative.
+func (r *reader) treeClassifier(n *onnxfile.Node, x value) (value, error) {
+	count, ids, base := len(labelsOf(n)), n.Ints("class_ids"), floats(n, "base_values")
+	e, err := r.listed(n, x, "class", int64(count))
+	if err != nil {
+		return x, err
+	}
+	transform, two := n.Text("post_transform", "NONE"), count == 2
+	switch {
+	case !two || slices.Contains(ids, 0) && slices.Contains(ids, 1) && base == nil:
+		return e.scores(count, base, "SUM", transform)
+	case slices.Contains(ids, 1) || len(base) > 1 || transform == "SOFTMAX":
+		return x, errors.New("runtimes disagree on its votes for two classes; convert a model with a " +
+			"binary objective, with a current converter")
+	}
+	v, err := e.scores(1, base, "SUM", transform)
+	switch {
+	case v.form == sigmoid:
+		v.form = pairSigmoid
+	case slices.ContainsFunc(floats(n, "class_weights"), func(w float32) bool { return w < 0 }):
+		v.form = pairScores
+	default:
+		v.form = pairShares
+	}
+	return v, err
+}
+
+// floats returns an attribute that may also be a tensor.
+func floats(n *onnxfile.Node, name string) []float32 {
+	if t := cmp.Or(n.Tensor(name), n.Tensor(name+"_as_tensor")); t != nil {
+		return t.Floats
+	}
+	return n.Floats(name)
+}
+
+// splitsOf reads what the operators have in common. modes and values have an entry for each node.
+func (r *reader) splitsOf(n *onnxfile.Node, x value, modes []int64, values []float32) (
+	*ensemble, error,
+) {
+	e := &ensemble{inputs: len(r.columns), features: x.features}
+	features, tracks := n.Ints("nodes_featureids"), n.Ints("nodes_missing_value_tracks_true")
+	if !allLong(len(modes), features, n.Ints("nodes_truenodeids"), n.Ints("nodes_falsenodeids")) ||
+		len(values) != len(modes) || len(tracks) > 0 && len(tracks) != len(modes) {
+		return nil, errTrees
+	}
+	e.nodes = make([]treeNode, len(modes))
+	for i, m := range modes {
+		if m < 0 || m > int64(leaf) || m < int64(member) && values[i] != values[i] {
+			return nil, errTrees
+		}
+		if mode(m) != leaf && (features[i] < 0 || features[i] >= int64(len(x.features))) {
+			return nil, fmt.Errorf("a tree reads feature %d of %d; list all the model's columns in the "+
+				"schema", features[i], len(x.features))
+		}
+		e.nodes[i] = treeNode{mode: mode(m), feature: int(features[i]), values: values[i : i+1],
+			missing: len(tracks) > 0 && tracks[i] != 0}
+	}
+	return e, x.checkNumbers()
+}
+
+func allLong(n int, lists ...[]int64) bool {
+	return !slices.ContainsFunc(lists, func(list []int64) bool { return len(list) != n })
+}
+
+// listed reads the older operators, whose nodes are named by a tree's id and their own. A tree's
+// first node is its root. The attributes of votes begin with prefix.
+func (r *reader) listed(n *onnxfile.Node, x value, prefix string, count int64) (*ensemble, error) {
+	var modes []int64
+	for _, name := range n.Strings("nodes_modes") {
+		modes = append(modes, int64(slices.Index(modeNames, name)))
+	}
+	e, err := r.splitsOf(n, x, modes, floats(n, "nodes_values"))
+	trees, ids := n.Ints("nodes_treeids"), n.Ints("nodes_nodeids")
+	if err != nil || !allLong(len(modes), trees, ids) || slices.Contains(modes, int64(member)) {
+		return nil, cmp.Or(err, errTrees)
+	}
+	places := make(map[[2]int64]int, len(ids)) // from 1
+	for i, tree := range trees {
+		if places[[2]int64{tree, ids[i]}] = i + 1; i == 0 || tree != trees[i-1] {
+			e.roots = append(e.roots, i)
+		}
+	}
+	place := func(tree, id int64) int { return places[[2]int64{tree, id}] - 1 }
+	yes, no := n.Ints("nodes_truenodeids"), n.Ints("nodes_falsenodeids")
+	for i, tree := range trees {
+		e.nodes[i].yes, e.nodes[i].no = place(tree, yes[i]), place(tree, no[i])
+	}
+	weights, scores := floats(n, prefix+"_weights"), n.Ints(prefix+"_ids")
+	trees, ids = n.Ints(prefix+"_treeids"), n.Ints(prefix+"_nodeids")
+	if len(places) < len(modes) || !allLong(len(weights), scores, trees, ids) {
+		return nil, errTrees
+	}
+	for i, w := range weights {
+		at := place(trees[i], ids[i])
+		if at < 0 || scores[i] < 0 || scores[i] >= count {
+			return nil, errTrees
+		}
+		e.nodes[at].votes = append(e.nodes[at].votes, vote{int(scores[i]), w})
+	}
+	return e, checkCount(count)
+}
+
+func checkCount(scores int64) error {
+	if scores < 1 || scores > forest.MaxSums {
+		return fmt.Errorf("%d classes or targets, want 1 to %d", scores, forest.MaxSums)
+	}
+	return nil
+}
+
+// treeEnsemble reads the operator of version 5, which lists splits and leaves apart.
+func (r *reader) treeEnsemble(n *onnxfile.Node, x value) (value, error) {
+	modes, count := cmp.Or(n.Tensor("nodes_modes"), &onnxfile.Tensor{}).Ints, n.Int("n_targets", 1)
+	e, err := r.splitsOf(n, x, modes, floats(n, "nodes_splits"))
+	if err := cmp.Or(err, checkCount(count)); err != nil {
+		return x, err
+	}
+	weights, targets := floats(n, "leaf_weights"), n.Ints("leaf_targetids")
+	yesLeaf, noLeaf := n.Ints("nodes_trueleafs"), n.Ints("nodes_falseleafs")
+	if !allLong(len(modes), yesLeaf, noLeaf) || len(targets) != len(weights) ||
+		slices.ContainsFunc(targets, func(t int64) bool { return t < 0 || t >= count }) ||
+		!e.readSets(floats(n, "membership_values")) {
+		return x, errTrees
+	}
+	place := func(id, isLeaf int64) int {
+		switch {
+		case isLeaf == 0 && id >= 0 && id < int64(len(modes)):
+			return int(id)
+		case isLeaf != 0 && id >= 0 && id < int64(len(weights)):
+			return len(modes) + int(id)
+		}
+		return -1
+	}
+	for i, yes := range n.Ints("nodes_truenodeids") {
+		e.nodes[i].yes = place(yes, yesLeaf[i])
+		e.nodes[i].no = place(n.Ints("nodes_falsenodeids")[i], noLeaf[i])
+	}
+	for i, w := range weights {
+		e.nodes = append(e.nodes, treeNode{mode: leaf, votes: []vote{{int(targets[i]), w}}})
+	}
+	for _, root := range n.Ints("tree_roots") {
+		e.roots = append(e.roots, place(root, 0))
+	}
+	aggregates := map[int64]string{0: "AVERAGE", 1: "SUM", 2: "MIN", 3: "MAX"}
+	transforms := map[int64]string{0: "NONE", 1: "SOFTMAX", 2: "LOGISTIC", 3: "SOFTMAX_ZERO",
+		4: "PROBIT"}
+	return e.scores(int(count), nil, aggregates[n.Int("aggregate_function", 1)],
+		transforms[n.Int("post_transform", 0)])
+}
+
+// readSets gives each test of membership its set. A NaN ends a set.
+func (e *ensemble) readSets(sets []float32) (ok bool) {
+	for i := range e.nodes {
+		if n := &e.nodes[i]; n.mode == member {
+			end := slices.IndexFunc(sets, func(v float32) bool { return v != v })
+			if end < 0 {
+				return false
+			}
+			n.values, sets = slices.Sorted(slices.Values(sets[:end])), sets[end+1:]
+		}
+	}
+	return true
+}
+
+// scores returns the value of the ensemble.
+func (e *ensemble) scores(count int, base []float32, aggregate, transform string) (value, error) {
+	if e.average = aggregate == "AVERAGE"; !e.average && aggregate != "SUM" {
+		return value{}, fmt.Errorf("aggregate_function %.40s, want SUM or AVERAGE", aggregate)
+	}
+	if base == nil {
+		base = make([]float32, count)
+	}
+	if len(base) != count || len(e.roots) == 0 {
+		return value{}, errTrees
+	}
+	v, err := transformed(e, base, transform)
+	if v.form == scores && count > 1 && e.sharesOne() && slices.Max(base) == 0 && slices.Min(base) == 0 {
+		v.form = shares
+	}
+	return v, err
+}
+
+// share is the factor of each vote.
+func (e *ensemble) share() float64 {
+	if e.average {
+		return 1 / float64(len(e.roots))
+	}
+	return 1
+}
+
+// sharesOne reports whether the scores are probabilities, as those of a random forest are: no vote
+// is negative, and the votes of each leaf add up to an equal share of 1.
+func (e *ensemble) sharesOne() bool {
+	for _, n := range e.nodes {
+		var sum float64
+		for _, v := range n.votes {
+			if sum += float64(v.weight); v.weight < 0 {
+				return false
+			}
+		}
+		if n.mode == leaf && !(math.Abs(sum*e.share()*float64(len(e.roots))-1) < 1e-4) {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,115 @@
+package classic
+
+import (
+	"math"
+	"slices"
+	"sort"
+
+	"choir.example/model/internal/forest"
+)
+
+// feature is a function of one column. It is monotonic, up to a step of one-hot encoding.
+type feature struct {
+	at    int  // of the column
+	text  bool // whether it is still the string of a category
+	steps []step
+}
+
+// step is an operation with a constant.
+type step struct {
+	op string
+	by float32
+}
+
+// Operations beside ONNX's Add, Sub, Mul and Div.
+const (
+	truncate = "truncate" // to an integer
+	impute   = "impute"   // replaces a missing value
+	equals   = "equals"   // gives 1 or 0
+)
+
+var missing = float32(math.NaN())
+
+// of computes the feature from the column's value, rounded as the graph rounds it.
+func (f feature) of(x float32) float32 {
+	for _, s := range f.steps {
+		switch s.op {
+		case "Add":
+			x += s.by
+		case "Sub":
+			x -= s.by
+		case "Mul":
+			x = float32(x * s.by)
+		case "Div":
+			x /= s.by
+		case truncate:
+			x = float32(math.Trunc(float64(x)))
+		case impute:
+			if x != x {
+				x = s.by
+			}
+		case equals:
+			same := x == s.by || x != x && s.by != s.by
+			if x = 0; same {
+				x = 1
+			}
+		}
+	}
+	return x
+}
+
+func (f feature) find(op string) int {
+	return slices.IndexFunc(f.steps, func(s step) bool { return s.op == op })
+}
+
+// cuts returns two values of the column. The feature compares alike with v for all values up to the
+// first, for those up to the second, and for the others. So a split on a scaled feature becomes one
+// on its column, without any error of rounding.
+func (f feature) cuts(v float32) (below, upTo float32) {
+	if i := f.find(equals); i >= 0 {
+		f.steps, v = f.steps[:i], f.steps[i].by
+	}
+	if v != v {
+		return math.MaxFloat32, math.MaxFloat32
+	}
+	if len(f.steps) == 0 {
+		return finite(math.Nextafter32(v, -math.MaxFloat32)), finite(v)
+	}
+	if f.of(-math.MaxFloat32) > f.of(math.MaxFloat32) {
+		f.steps, v = append(slices.Clip(f.steps), step{"Mul", -1}), -v
+	}
+	return last(func(x float32) bool { return f.of(x) < v }),
+		last(func(x float32) bool { return f.of(x) <= v })
+}
+
+func finite(x float32) float32 { return min(max(x, -math.MaxFloat32), math.MaxFloat32) }
+
+// last returns the greatest number for which holds is true. It is true for all below that one.
+func last(holds func(float32) bool) float32 {
+	top, from := forest.Key(math.MaxFloat32), int32(0)
+	if !holds(0) {
+		from = -top
+	}
+	n := sort.Search(int(top), func(i int) bool { return !holds(forest.Number(from + int32(i) + 1)) })
+	return forest.Number(from + int32(n))
+}
+
+// affine returns the feature as gain·x + shift, if it has that form.
+func (f feature) affine() (gain, shift float64, ok bool) {
+	gain = 1
+	for _, s := range f.steps {
+		switch by := float64(s.by); s.op {
+		case "Add":
+			shift += by
+		case "Sub":
+			shift -= by
+		case "Mul":
+			gain, shift = gain*by, shift*by
+		case "Div":
+			gain, shift = gain/by, shift/by
+		default:
+			return 0, 0, false
+		}
+	}
+	return gain, shift, true
+}

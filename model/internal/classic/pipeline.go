@@ -1,0 +1,179 @@
+package classic
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"choir.example/model/internal/flat"
+	"choir.example/model/internal/onnxfile"
+)
+
+// The operators that come before a model.
+
+var (
+	errAxis    = errors.New("only columns can be picked, joined and reshaped; " + cure)
+	errStrings = errors.New("it reads strings as numbers; put a OneHotEncoder before it")
+)
+
+func (*reader) same(_ *onnxfile.Node, x value) (value, error) { return x, nil }
+
+func (*reader) cast(n *onnxfile.Node, x value) (value, error) {
+	switch to := onnxfile.Type(n.Int("to", 0)); to {
+	case onnxfile.Float, onnxfile.Double:
+		return x, x.checkNumbers()
+	case onnxfile.Int32, onnxfile.Int64:
+		return x.then(truncate, []float32{0})
+	default:
+		return x, fmt.Errorf("it converts to type %d; convert the model for float32 inputs", to)
+	}
+}
+
+func (r *reader) reshape(n *onnxfile.Node, x value) (value, error) {
+	shape := r.constant(n, 1).Ints
+	if !keepsRows(shape, len(x.features)) {
+		return x, errAxis
+	}
+	x.rank = len(shape)
+	return x, nil
+}
+
+// keepsRows reports whether a shape has rows of so many values, all on its last axis.
+func keepsRows(shape []int64, width int) bool {
+	if len(shape) < 2 {
+		return width == 1 && slices.Equal(shape, []int64{-1})
+	}
+	last := shape[len(shape)-1]
+	return (shape[0] <= 0 && last == int64(width) || shape[0] == 0 && last == -1) &&
+		!slices.ContainsFunc(shape[1:len(shape)-1], func(n int64) bool { return n != 1 })
+}
+
+// alongColumns reports whether an axis is the last, and not that of the rows.
+func (x value) alongColumns(axis int64) bool {
+	return x.rank > 1 && (axis == -1 || axis == int64(x.rank-1))
+}
+
+func (r *reader) concat(n *onnxfile.Node, x value) (value, error) {
+	all := value{rank: x.rank}
+	for _, name := range n.Inputs {
+		part := r.values[name]
+		if part.features == nil || !part.alongColumns(n.Int("axis", 0)) {
+			return x, errAxis
+		}
+		if all.features = append(all.features, part.features...); len(all.features) > maxFeatures {
+			return x, errTooWide
+		}
+	}
+	return all, nil
+}
+
+func (r *reader) gather(n *onnxfile.Node, x value) (value, error) {
+	picked, indices := value{rank: x.rank}, r.constant(n, 1)
+	if len(indices.Ints) == 0 ||
+		n.Op == "Gather" && (len(indices.Shape) > 1 || !x.alongColumns(n.Int("axis", 0))) {
+		return x, errAxis
+	}
+	if n.Op == "Gather" && len(indices.Shape) == 0 {
+		picked.rank--
+	}
+	if len(indices.Ints) > maxFeatures {
+		return x, errTooWide
+	}
+	for _, i := range indices.Ints {
+		if i < 0 || i >= int64(len(x.features)) {
+			return x, fmt.Errorf("it picks column %d of %d", i, len(x.features))
+		}
+		picked.features = append(picked.features, x.features[i])
+	}
+	return picked, nil
+}
+
+func (r *reader) arithmetic(n *onnxfile.Node, x value) (value, error) {
+	by := r.constant(n, 1)
+	if by.Floats == nil {
+		by = r.constant(n, 0)
+	}
+	if by.Floats == nil || len(by.Shape) > 0 && by.Shape[len(by.Shape)-1] != by.Len() {
+		return x, errors.New("it combines columns with each other; " + cure)
+	}
+	return x.then(n.Op, by.Floats)
+}
+
+func (*reader) scaler(n *onnxfile.Node, x value) (value, error) {
+	x, err := x.then("Sub", n.Floats("offset"))
+	if err != nil {
+		return x, err
+	}
+	return x.then("Mul", n.Floats("scale"))
+}
+
+func (*reader) imputer(n *onnxfile.Node, x value) (value, error) {
+	if old := n.Float("replaced_value_float", 0); old == old {
+		return x, errors.New("it replaces other values than NaN; impute with missing_values=nan")
+	}
+	return x.then(impute, n.Floats("imputed_value_floats"))
+}
+
+// then adds a step to each feature, with one constant for all or one for each.
+func (x value) then(op string, by []float32) (value, error) {
+	if len(by) != 1 && len(by) != len(x.features) || !flat.Finite(by) {
+		return x, fmt.Errorf("it has %d constants for %d features, or some are not finite", len(by),
+			len(x.features))
+	}
+	x.features = slices.Clone(x.features)
+	for i := range x.features {
+		f := &x.features[i]
+		if f.steps = append(slices.Clip(f.steps), step{op, by[i%len(by)]}); len(f.steps) > maxSteps {
+			return x, fmt.Errorf("a feature takes more than %d steps; %s", maxSteps, cure)
+		}
+	}
+	return x, x.checkNumbers()
+}
+
+func (x value) checkNumbers() error {
+	if slices.ContainsFunc(x.features, func(f feature) bool { return f.text }) {
+		return errStrings
+	}
+	return nil
+}
+
+// oneHot gives zeros for a category that the graph does not know.
+func (r *reader) oneHot(n *onnxfile.Node, x value) (_ value, err error) {
+	if len(x.features) != 1 {
+		return x, errors.New("it encodes several columns at once; convert the model with skl2onnx")
+	}
+	f, hot := x.features[0], value{rank: x.rank + 1}
+	var codes []float32
+	if f.text {
+		codes, err = codesOf(n.Strings("cats_strings"), r.columns[f.at])
+	} else {
+		for _, v := range n.Ints("cats_int64s") {
+			codes = append(codes, float32(v))
+		}
+		x, err = x.then(truncate, []float32{0})
+	}
+	if len(codes) == 0 || len(codes) > maxFeatures {
+		return x, errors.Join(err, fmt.Errorf("it has %d categories of its input's type", len(codes)))
+	}
+	for _, code := range codes {
+		hot.features = append(hot.features,
+			feature{at: f.at, steps: append(slices.Clip(x.features[0].steps), step{equals, code})})
+	}
+	return hot, err
+}
+
+// codesOf returns the raw value of each text: its index among the column's categories, missing for
+// the empty text, and -1, which no row has, for others.
+func codesOf(texts []string, c Column) (codes []float32, err error) {
+	places := map[string]float32{"": missing}
+	for i, name := range c.Categories {
+		places[name] = float32(i + 1)
+	}
+	for _, text := range texts {
+		codes = append(codes, places[text]-1)
+	}
+	if !slices.ContainsFunc(codes, func(code float32) bool { return code >= 0 }) {
+		err = fmt.Errorf("it knows no category of column %s; spell them as the model does", c.Name)
+	}
+	return codes, err
+}
