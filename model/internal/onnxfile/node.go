@@ -11,6 +11,7 @@ type Node struct {
 	Op, Domain, Name string
 	Inputs, Outputs  []string
 	Attributes       map[string]Attribute
+	Metadata         map[string]string // the exporter's notes
 }
 
 // A Kind is the type of an attribute, numbered as in the file.
@@ -100,7 +101,7 @@ func (n *Node) constant() *Tensor {
 }
 
 func (r *reader) node(b []byte) Node {
-	n := Node{Attributes: map[string]Attribute{}}
+	n := Node{Attributes: map[string]Attribute{}, Metadata: map[string]string{}}
 	for f := range r.fields(b) {
 		switch f.number {
 		case 1:
@@ -119,8 +120,11 @@ func (r *reader) node(b []byte) Node {
 			n.Attributes[name] = a
 		case 7:
 			n.Domain = r.domain(f)
+		case 9:
+			key, value := r.entry(r.bytes(f))
+			n.Metadata[key] = value
 		}
-		r.few(len(n.Inputs)+len(n.Outputs)+len(n.Attributes), "inputs and attributes of a node")
+		r.few(len(n.Inputs)+len(n.Outputs)+len(n.Attributes)+len(n.Metadata), "parts of a node")
 	}
 	if n.Op == "" || len(n.Outputs) == 0 {
 		r.fail(errDamaged)

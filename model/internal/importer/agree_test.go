@@ -1,0 +1,150 @@
+package importer
+
+import (
+	"encoding/json"
+	"flag"
+	"math"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"choir.example/internal/leaf/raw"
+	"choir.example/model/internal/nn"
+	"choir.example/model/internal/onnxfile"
+)
+
+var (
+	python = flag.String("python", "", "a Python with torch, torchvision, onnxscript and onnxruntime")
+	models = flag.String("models", "", "directory that keeps the full-size exports between runs")
+)
+
+// answers is the JSON file beside a graph.
+type answers struct {
+	Input   Input
+	Rows    []byte    // float32, little-endian
+	Outputs []float64 // of onnxruntime
+}
+
+func readGraph(t testing.TB, path string) (*onnxfile.Graph, answers) {
+	t.Helper()
+	var want answers
+	text, err := os.ReadFile(strings.TrimSuffix(path, ".onnx") + ".json")
+	if err == nil {
+		err = json.Unmarshal(text, &want)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	file, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	g, err := onnxfile.Read(file, os.DirFS(filepath.Dir(path)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return g, want
+}
+
+// predict returns what the graph would: the network's outputs, after what Import removed.
+func predict(t testing.TB, r Result, rows []float32) (outputs []float64) {
+	t.Helper()
+	r.Spec.Loss = "squared"
+	network, err := r.Spec.Compile()
+	if err != nil {
+		t.Fatal(err)
+	}
+	predictor, out := nn.NewPredictor(network, r.Params), make([]float32, network.Outputs())
+	for ; len(rows) > 0; rows = rows[network.Inputs():] {
+		predictor.Predict(rows[:network.Inputs()], out)
+		sum := 0.
+		for _, x := range out {
+			sum += math.Exp(float64(x))
+		}
+		for _, logit := range out {
+			x := float64(logit)
+			outputs = append(outputs, map[string]float64{"": x, "sigmoid": 1 / (1 + math.Exp(-x)),
+				"softmax": math.Exp(x) / sum, "logsoftmax": x - math.Log(sum)}[r.Removed])
+		}
+	}
+	return outputs
+}
+
+// distance is the largest difference, relative to the largest of want.
+func distance(got, want []float64) float64 {
+	if len(got) != len(want) {
+		return math.Inf(1)
+	}
+	worst, largest := 0., 0.
+	for i := range want {
+		worst, largest = max(worst, math.Abs(got[i]-want[i])), max(largest, math.Abs(want[i]))
+	}
+	return worst / largest
+}
+
+// agree imports each graph of a directory, and compares its answers with onnxruntime's.
+func agree(t *testing.T, dir string, names ...string) {
+	for _, name := range names {
+		t.Run(name, func(t *testing.T) {
+			g, want := readGraph(t, filepath.Join(dir, name+".onnx"))
+			r, err := Import(g, want.Input)
+			if err != nil {
+				t.Fatal(err)
+			}
+			got := predict(t, r, raw.Floats(want.Rows))
+			d, half := distance(got, want.Outputs), len(got)/2
+			spread := distance(want.Outputs[:half], want.Outputs[half:])
+			t.Logf("error %.1e; rows differ by %.1e; %d layers, %d parameters", d, spread,
+				len(r.Spec.Layers), len(r.Params))
+			if !(d <= 1e-4) {
+				t.Errorf("relative error %.1e, want at most 1e-4", d)
+			}
+			if !(spread > 1e-3) {
+				t.Error("the answers hardly depend on the rows, so they prove nothing")
+			}
+		})
+	}
+}
+
+// exports returns the names of networks by both exporters, for any number of rows and a fixed one.
+func exports(networks ...string) (names []string) {
+	for _, network := range networks {
+		for _, way := range []string{"legacy", "legacy-fixed", "dynamo", "dynamo-fixed"} {
+			if !strings.HasPrefix(way, "dynamo") || network == "perceptron" || network == "cnn" {
+				names = append(names, network+"-"+way)
+			}
+		}
+	}
+	return names
+}
+
+func TestPyTorchExportsAgreeWithOnnxruntime(t *testing.T) {
+	agree(t, "testdata/networks", exports("perceptron", "cnn", "blocks", "recommender", "lstm", "gru")...)
+}
+
+// fullSize runs a script of testdata, which exports the models that are not yet in the directory
+// that it returns. With -models alone, they must all be there.
+func fullSize(t *testing.T, script string) (dir string) {
+	if *python == "" && *models == "" {
+		t.Skip("needs -python PATH")
+	}
+	if dir = *models; dir == "" {
+		dir = t.TempDir()
+	}
+	if *python != "" {
+		out, err := exec.CommandContext(t.Context(), *python, filepath.Join("testdata", script),
+			"--full", dir).CombinedOutput()
+		if err != nil {
+			t.Fatalf("%s: %v\n%s", script, err, out)
+		}
+	}
+	return dir
+}
+
+// go test ./model/internal/importer -run FullSize -v -timeout 30m -python python3 [-models DIR]
+func TestFullSizeNetworks(t *testing.T) {
+	agree(t, fullSize(t, "networks.py"), exports("perceptron", "cnn", "recommender", "resnet18",
+		"mobilenet_v2", "mobilenet_v3_small", "mobilenet_v3_large", "shufflenet_v2")...)
+}

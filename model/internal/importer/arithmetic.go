@@ -1,0 +1,157 @@
+package importer
+
+import (
+	"slices"
+
+	"choir.example/model/internal/nn"
+)
+
+// arithmetic is Add, Sub, Mul or Div.
+func arithmetic(c *call) (value, error) {
+	a, b := c.args[0], c.args[1]
+	if a.layer == nil && b.layer == nil {
+		return fold(c)
+	}
+	if !a.float || !b.float {
+		return value{}, unsupported("arithmetic on ids or other integers")
+	}
+	if c.Op == "Div" && b.layer != nil {
+		return value{}, unsupported("dividing by a computed value")
+	}
+	shape, rows, err := common(a, b)
+	if err != nil {
+		return value{}, err
+	}
+	swapped := a.layer == nil || b.layer != nil && len(a.places) < len(b.places) && c.Op != "Sub"
+	if swapped {
+		a, b = b, a
+	}
+	if !slices.Equal(a.withRank(len(shape)).shape, shape) {
+		return value{}, unsupported("broadcasting the shape %v to %v", a.shape, shape)
+	}
+	if a.shape, a.rows = shape, rows; b.layer != nil {
+		return c.combined(a, b)
+	}
+	return c.withConstant(a, b, swapped)
+}
+
+// withConstant computes x with a constant k, or k with x if they are swapped.
+func (c *call) withConstant(x, k value, swapped bool) (value, error) {
+	if err := c.spendLike(k, k.shape); err != nil {
+		return value{}, err
+	}
+	factor, shift := slices.Repeat([]float32{1}, len(k.floats)), make([]float32, len(k.floats))
+	switch {
+	case c.Op == "Add":
+		shift = k.floats
+	case c.Op == "Sub" && swapped:
+		factor, shift = times(factor, -1), k.floats
+	case c.Op == "Sub":
+		shift = times(k.floats, -1)
+	case c.Op == "Mul":
+		factor = k.floats
+	default:
+		for i, divisor := range k.floats {
+			factor[i] /= divisor
+		}
+	}
+	return c.scaled(x, k.shape, factor, shift)
+}
+
+// combined adds, subtracts or multiplies two views. The result has the shape of a.
+func (c *call) combined(a, b value) (value, error) {
+	a, err := c.whole(a)
+	if err != nil {
+		return value{}, err
+	}
+	perElement := len(b.places) == len(a.places)
+	if b, err = c.broadcast(b, a.shape); err != nil {
+		return value{}, err
+	}
+	if perElement && !slices.Equal(a.layer.positions(), b.layer.positions()) {
+		a.layer = a.layer.flat()
+	}
+	places, shape := make([]int32, len(a.places)), a.layer.shape
+	for i, place := range a.places {
+		places[place] = b.places[i]
+	}
+	if !perElement {
+		places, shape = perChannel(a, b.places), []int{a.layer.channels()}
+		if c.Op != "Mul" || places == nil {
+			return value{}, unsupported("broadcasting a computed value, but for a factor per channel,")
+		}
+	}
+	second, err := c.lay(b.layer, places, shape)
+	if err != nil {
+		return value{}, err
+	}
+	kind := "add"
+	switch n := second.channels(); c.Op {
+	case "Mul":
+		kind = "multiply"
+	case "Sub":
+		second = newLayer(nn.LayerSpec{Kind: "scale", Frozen: true}, shape, second)
+		second.tensors = [][]float32{slices.Repeat([]float32{-1}, n), make([]float32, n)}
+	}
+	a.layer = newLayer(nn.LayerSpec{Kind: kind}, a.layer.shape, a.layer, second)
+	return a, nil
+}
+
+// withRank returns v with axes of length 1 in front, up to a rank.
+func (v value) withRank(rank int) value {
+	more := max(0, rank-len(v.shape))
+	if v.shape = append(slices.Repeat([]int{1}, more), v.shape...); v.rows != noAxis {
+		v.rows += more
+	}
+	return v
+}
+
+// common returns the shape that values broadcast to, and its axis of rows.
+func common(values ...value) (shape []int, rows int, err error) {
+	rank, rows := 0, noAxis
+	for _, v := range values {
+		rank = max(rank, len(v.shape))
+	}
+	shape = slices.Repeat([]int{1}, rank)
+	for _, v := range values {
+		v = v.withRank(rank)
+		for axis, length := range v.shape {
+			if shape[axis] == 1 {
+				shape[axis] = length
+			} else if length != 1 && length != shape[axis] {
+				return nil, 0, damaged("the shapes %v and %v do not broadcast", shape, v.shape)
+			}
+		}
+		if v.rows != noAxis && rows != noAxis && v.rows != rows {
+			return nil, 0, errAcrossRows
+		}
+		rows = max(rows, v.rows)
+	}
+	if rows != noAxis && shape[rows] != 1 {
+		return nil, 0, errAcrossRows
+	}
+	return shape, rows, nil
+}
+
+// broadcast repeats v along its axes of length 1, so that it has a shape.
+func (b *builder) broadcast(v value, shape []int) (value, error) {
+	if v = v.withRank(len(shape)); slices.Equal(v.shape, shape) {
+		return v, nil
+	}
+	w, err := b.walkThrough(v)
+	if err == nil {
+		err = b.spendLike(v, shape)
+	}
+	if err != nil {
+		return value{}, err
+	}
+	for axis, length := range v.shape {
+		if len(v.shape) != len(shape) || length != 1 && length != shape[axis] {
+			return value{}, unsupported("broadcasting the shape %v to %v", v.shape, shape)
+		}
+		if length == 1 {
+			w[axis] = make([]int, shape[axis])
+		}
+	}
+	return b.take(v, w)
+}

@@ -1,0 +1,187 @@
+package importer
+
+import (
+	"math"
+	"slices"
+
+	"choir.example/model/internal/onnxfile"
+)
+
+var errRowsAsNumber = unsupported("computing with the number of rows")
+
+func shapeOf(c *call) (value, error) {
+	v := c.args[0]
+	lengths := make([]int64, len(v.shape))
+	for axis, length := range v.shape {
+		if lengths[axis] = int64(length); axis == v.rows {
+			lengths[axis] = c.batch
+		}
+	}
+	first, end := within(c.Int("start", 0), len(lengths)), within(c.Int("end", maxRank), len(lengths))
+	lengths = lengths[first:max(first, end)]
+	return integers([]int{len(lengths)}, lengths...), nil
+}
+
+// within returns a bound of a slice of n elements. Negative ones count from the end.
+func within(bound int64, n int) int {
+	if bound < 0 {
+		bound += int64(n)
+	}
+	return int(min(max(bound, 0), int64(n)))
+}
+
+// shapeIn returns the shape that input i lists, in a value without elements.
+func (c *call) shapeIn(i int) (value, error) {
+	list, err := c.list(i, "")
+	if err != nil {
+		return value{}, err
+	}
+	v := value{known: true, rows: noAxis}
+	for axis, length := range list {
+		if length == anyRows && v.rows == noAxis {
+			v.rows, length = axis, 1
+		}
+		if length < 0 || length > maxPlaces || axis >= maxRank {
+			return value{}, unsupported("a length of %d for axis %d", length, axis)
+		}
+		v.shape = append(v.shape, int(length))
+	}
+	return v, nil
+}
+
+func constantOfShape(c *call) (value, error) {
+	v, err := c.shapeIn(0)
+	if err == nil {
+		err = c.spendLike(v, v.shape)
+	}
+	if err != nil {
+		return value{}, err
+	}
+	t := c.Tensor("value")
+	if t == nil {
+		t = &onnxfile.Tensor{Type: onnxfile.Float, Floats: []float32{0}}
+	}
+	if t.Len() != 1 || t.Type == onnxfile.String {
+		return value{}, damaged("its value is not one number")
+	}
+	n := size(v.shape)
+	v.float, v.floats, v.ints = t.Type.IsFloat(), slices.Repeat(t.Floats, n), slices.Repeat(t.Ints, n)
+	return v, nil
+}
+
+// together broadcasts all inputs, which are constants, to one shape.
+func (c *call) together() ([]value, error) {
+	shape, rows, err := common(c.args...)
+	if err == nil {
+		err = spend(&c.constantRoom, shape...)
+	}
+	all := make([]value, len(c.args))
+	for i := 0; i < len(all) && err == nil; i++ {
+		all[i], err = c.broadcast(c.args[i], shape)
+		all[i].rows = rows
+	}
+	if n := len(all); err == nil && all[n-1].float != all[n-2].float {
+		err = damaged("it mixes integers and floats")
+	}
+	return all, err
+}
+
+// fold computes Add, Sub, Mul, Div or Equal of constants.
+func fold(c *call) (value, error) {
+	all, err := c.together()
+	if err != nil {
+		return value{}, err
+	}
+	a, b := all[0], all[1]
+	if a.float && c.Op == "Equal" {
+		return value{}, unsupported("comparing floats")
+	}
+	a.floats, a.ints = slices.Clone(a.floats), slices.Clone(a.ints)
+	for i, y := range b.floats {
+		a.floats[i] = compute(c.Op, a.floats[i], y)
+	}
+	for i, y := range b.ints {
+		if a.ints[i], err = computeLength(c.Op, a.ints[i], y); err != nil {
+			return value{}, err
+		}
+	}
+	return a, nil
+}
+
+func compute[T float32 | int64](op string, x, y T) T {
+	switch {
+	case op == "Add":
+		return x + y
+	case op == "Sub":
+		return x - y
+	case op == "Mul":
+		return x * y
+	case op == "Div":
+		return x / y
+	case x == y:
+		return 1
+	}
+	return 0
+}
+
+// computeLength is compute for integers, of which one may be anyRows.
+func computeLength(op string, x, y int64) (int64, error) {
+	switch {
+	case op == "Div" && y == 0:
+		return 0, damaged("it divides by zero")
+	case x != anyRows && y != anyRows,
+		op == "Mul" && (x == 1 || y == 1), op == "Div" && y == 1,
+		op == "Equal" && x <= 0 && y <= 0:
+		return compute(op, x, y), nil
+	}
+	return 0, errRowsAsNumber
+}
+
+func where(c *call) (value, error) {
+	all, err := c.together()
+	if err != nil {
+		return value{}, err
+	}
+	condition, yes, v := all[0], all[1], all[2]
+	if condition.float {
+		return value{}, damaged("its condition is no boolean")
+	}
+	v.floats, v.ints = slices.Clone(v.floats), slices.Clone(v.ints)
+	for i, holds := range condition.ints {
+		if holds != 0 && v.float {
+			v.floats[i] = yes.floats[i]
+		} else if holds != 0 {
+			v.ints[i] = yes.ints[i]
+		}
+	}
+	return v, nil
+}
+
+func (b *builder) castConstant(v value, to onnxfile.Type) (value, error) {
+	if err := b.spendLike(v, v.shape); err != nil {
+		return value{}, err
+	}
+	cast := value{known: true, shape: v.shape, rows: v.rows, float: to.IsFloat()}
+	if v.float && cast.float {
+		return v, nil
+	}
+	for _, x := range v.floats {
+		if !(math.Abs(float64(x)) < math.MaxInt32) {
+			return value{}, unsupported("casting %g to an integer", x)
+		}
+		cast.ints = append(cast.ints, int64(x))
+	}
+	for _, n := range v.ints {
+		switch {
+		case cast.float && n == anyRows:
+			return value{}, errRowsAsNumber
+		case cast.float:
+			cast.floats = append(cast.floats, float32(n))
+		case to == onnxfile.Int32 && n != anyRows:
+			cast.ints = append(cast.ints, int64(int32(n)))
+		default:
+			cast.ints = append(cast.ints, n)
+		}
+	}
+	return cast, nil
+}

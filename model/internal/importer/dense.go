@@ -1,0 +1,106 @@
+package importer
+
+import (
+	"slices"
+
+	"choir.example/model/internal/nn"
+)
+
+func gemm(c *call) (value, error) {
+	x, w, err := c.product()
+	if err == nil && len(x.shape) != 2 {
+		err = damaged("it reads the shape %v, want a matrix", x.shape)
+	}
+	if err == nil && c.Int("transB", 0) == 1 {
+		w, err = c.transposed(w, 1, 0)
+	}
+	if err != nil {
+		return value{}, err
+	}
+	bias := make([]float32, w.shape[1])
+	if given := c.args[2]; given.known {
+		if given.layer != nil || !given.float {
+			return value{}, unsupported("a computed bias")
+		}
+		if given, err = c.broadcast(given, []int{1, len(bias)}); err != nil {
+			return value{}, err
+		}
+		bias = times(given.floats, c.Float("beta", 1))
+	}
+	w.floats = times(w.floats, c.Float("alpha", 1))
+	return c.dense(x, w, bias)
+}
+
+func matMul(c *call) (value, error) {
+	x, w, err := c.product()
+	if err != nil {
+		return value{}, err
+	}
+	return c.dense(x, w, make([]float32, w.shape[1]))
+}
+
+// product returns the factors of a product with a constant matrix.
+func (c *call) product() (x, w value, err error) {
+	if x, err = c.numbers(0); err == nil {
+		w, err = c.weights(1, 2)
+	}
+	return x, w, err
+}
+
+func times(list []float32, factor float32) []float32 {
+	product := make([]float32, len(list))
+	for i, x := range list {
+		product[i] = x * factor
+	}
+	return product
+}
+
+// dense returns x·w + bias over the last axis of x, for w of inputs × outputs. It keeps bias.
+func (c *call) dense(x, w value, bias []float32) (value, error) {
+	last, inputs, units := len(x.shape)-1, w.shape[0], w.shape[1]
+	if last < 0 || x.shape[last] != inputs {
+		return value{}, damaged("it multiplies the shapes %v and %v", x.shape, w.shape)
+	}
+	if x.rows == last {
+		return value{}, errAcrossRows
+	}
+	var err error
+	if len(x.places) == inputs {
+		if x, err = c.whole(x); err == nil {
+			x.layer = x.layer.flat()
+		}
+	} else {
+		x, err = c.channelsAt(x, last)
+	}
+	if err != nil {
+		return value{}, err
+	}
+	// The graph flattens an image channel by channel, and choir pixel by pixel.
+	weights := make([]float32, len(w.floats))
+	for i, place := range x.places[:inputs] {
+		copy(weights[int(place)*units:], w.floats[i*units:][:units])
+	}
+	l := newLayer(nn.LayerSpec{Name: c.module(), Kind: "dense", Units: units},
+		x.layer.withChannels(units), x.layer)
+	l.tensors = [][]float32{weights, bias}
+	return c.viewOf(l, slices.Concat(x.shape[:last], []int{units}), x.rows)
+}
+
+// embed looks up ids of the input in a constant table.
+func (c *call) embed(ids value) (value, error) {
+	table, err := c.weights(0, 2)
+	if err != nil {
+		return value{}, err
+	}
+	if ids.layer != c.input || len(c.in.Shape) != 1 || ids.float {
+		return value{}, unsupported("an embedding of anything but the ids in a table's columns")
+	}
+	spec := nn.LayerSpec{Name: c.module(), Kind: "embedding", Rows: []int{table.shape[0]},
+		Dim: table.shape[1]}
+	for _, place := range ids.places {
+		spec.Columns = append(spec.Columns, int(place))
+	}
+	l := newLayer(spec, []int{len(ids.places), spec.Dim}, c.input)
+	l.tensors = [][]float32{table.floats}
+	return c.viewOf(l, slices.Concat(ids.shape, []int{spec.Dim}), ids.rows)
+}

@@ -1,0 +1,220 @@
+package importer
+
+import (
+	"errors"
+	"slices"
+	"strings"
+
+	"choir.example/model/internal/nn"
+	"choir.example/model/internal/onnxfile"
+)
+
+var errNoImage = errors.New("it reads an image, but the schema has none; add image to the schema")
+
+var windowAttributes = attributes{"kernel_shape": ints, "strides": ints, "pads": ints,
+	"dilations": only(onnxfile.AnInts, "1"),
+	"auto_pad":  only(onnxfile.AString, "NOTSET", "VALID", "SAME_UPPER", "SAME_LOWER")}
+
+// image returns the first input, of rows × channels × height × width, with its channels last.
+func (c *call) image() (value, error) {
+	x, err := c.numbers(0)
+	if err != nil {
+		return value{}, err
+	}
+	if len(x.shape) != 4 || x.shape[0] != 1 || x.rows > 0 {
+		return value{}, unsupported("a window over the shape %v, which is no image,", x.shape)
+	}
+	return c.moved(x, 1, 3)
+}
+
+// slide adds a layer that slides a window over an image, and returns its output with the channels
+// first.
+func (c *call) slide(x value, spec nn.LayerSpec, channels int, tensors ...[]float32) (value, error) {
+	from, err := c.lay(x.layer, x.places, x.shape[1:])
+	if err != nil {
+		return value{}, err
+	}
+	shape := []int{0, 0, channels}
+	for i, length := range x.shape[1:3] {
+		rest := length + 2*spec.Padding - spec.Kernel
+		if rest < 0 {
+			return value{}, unsupported("a window larger than its image, %v,", x.shape[1:3])
+		}
+		if c.Int("ceil_mode", 0) == 1 && rest%spec.Stride != 0 {
+			return value{}, unsupported("ceil_mode with a partial window")
+		}
+		shape[i] = rest/spec.Stride + 1
+	}
+	l := newLayer(spec, shape, from)
+	l.tensors = tensors
+	y, err := c.viewOf(l, append([]int{1}, shape...), x.rows)
+	if err != nil {
+		return value{}, err
+	}
+	return c.moved(y, 3, 1)
+}
+
+// window reads the kernel, stride and padding for an image with its channels last.
+func (c *call) window(x value, kernel []int64) (spec nn.LayerSpec, err error) {
+	if spec.Kernel, err = square("kernel_shape", kernel, 2, 0); err != nil {
+		return spec, err
+	}
+	if spec.Stride, err = square("strides", c.Ints("strides"), 2, 1); err != nil {
+		return spec, err
+	}
+	if spec.Kernel < 1 || spec.Stride < 1 {
+		return spec, damaged("it has the kernel %d and the stride %d", spec.Kernel, spec.Stride)
+	}
+	pads := c.Ints("pads")
+	switch mode := c.Text("auto_pad", "NOTSET"); {
+	case mode != "NOTSET" && slices.ContainsFunc(pads, func(n int64) bool { return n != 0 }):
+		return spec, damaged("it has both pads and auto_pad")
+	case strings.HasPrefix(mode, "SAME"):
+		pads = make([]int64, 4)
+		for i, length := range x.shape[1:3] {
+			total := max(0, (length-1)/spec.Stride*spec.Stride+spec.Kernel-length)
+			pads[i], pads[i+2] = int64(total/2), int64(total-total/2)
+		}
+	}
+	spec.Padding, err = square("pads", pads, 4, 0)
+	return spec, err
+}
+
+// square returns the value that an attribute has for each of n sides.
+func square(attribute string, list []int64, n, absent int) (int, error) {
+	if list == nil {
+		return absent, nil
+	}
+	if len(list) != n || slices.Min(list) != slices.Max(list) || list[0] < 0 || list[0] > 1<<16 {
+		return 0, unsupported("%s %v, which is not the same for all sides of an image,", attribute,
+			list[:min(len(list), maxRank)])
+	}
+	return int(list[0]), nil
+}
+
+func conv(c *call) (value, error) {
+	x, err := c.image()
+	if err != nil {
+		return value{}, err
+	}
+	w, err := c.weights(1, 4)
+	if err != nil {
+		return value{}, err
+	}
+	filters, groups := w.shape[0], x.shape[3]/w.shape[1]
+	kernel := []int64{int64(w.shape[2]), int64(w.shape[3])}
+	if groups*w.shape[1] != x.shape[3] || int64(groups) != c.Int("group", 1) ||
+		c.Has("kernel_shape") && !slices.Equal(c.Ints("kernel_shape"), kernel) {
+		return value{}, damaged("weights %v do not fit it or its %d channels", w.shape, x.shape[3])
+	}
+	spec, err := c.window(x, kernel)
+	if err != nil {
+		return value{}, err
+	}
+	bias, err := c.vector(2, filters)
+	if err != nil {
+		return value{}, err
+	}
+	if w, err = c.transposed(w, 3, 2, 1, 0); err != nil { // choir's filters go column by column
+		return value{}, err
+	}
+	if len(x.layer.shape) != 3 && size(x.shape[:3])*spec.Kernel*groups == 1 && spec.Padding == 0 {
+		return c.convOfMeans(x, w, bias)
+	}
+	spec.Name, spec.Kind, spec.Filters = c.module(), "conv", filters
+	if groups > 1 {
+		spec.Groups = groups
+	}
+	return c.slide(x, spec, filters, w.floats, bias)
+}
+
+// convOfMeans is a 1 × 1 convolution after a global pool, whose output is no image in choir.
+func (c *call) convOfMeans(x, w value, bias []float32) (value, error) {
+	w.shape = w.shape[2:]
+	y, err := c.dense(x, w, bias)
+	if err != nil {
+		return value{}, err
+	}
+	return c.moved(y, 3, 1)
+}
+
+func pool(c *call) (value, error) {
+	x, err := c.image()
+	if err != nil {
+		return value{}, err
+	}
+	kernel := c.Ints("kernel_shape")
+	if c.Op == "AveragePool" && c.Text("auto_pad", "NOTSET") == "NOTSET" &&
+		slices.Equal(kernel, []int64{int64(x.shape[1]), int64(x.shape[2])}) &&
+		!slices.ContainsFunc(c.Ints("pads"), func(n int64) bool { return n != 0 }) {
+		return globalAveragePool(c)
+	}
+	spec, err := c.window(x, kernel)
+	if err != nil {
+		return value{}, err
+	}
+	if spec.Kind = "maxpool"; c.Op == "AveragePool" {
+		if spec.Kind = "avgpool"; spec.Padding > 0 && c.Int("count_include_pad", 0) == 0 {
+			return value{}, unsupported("padding without count_include_pad")
+		}
+	}
+	return c.slide(x, spec, x.shape[3])
+}
+
+func globalAveragePool(c *call) (value, error) {
+	rank := len(c.args[0].shape)
+	if rank < 3 {
+		return value{}, damaged("it reads the shape %v", c.args[0].shape)
+	}
+	return c.mean(upTo(rank)[2:])
+}
+
+func reduceMean(c *call) (value, error) {
+	list, err := c.list(1, "axes")
+	if err != nil {
+		return value{}, err
+	}
+	rank := len(c.args[0].shape)
+	axes, err := axesOf(list, rank)
+	if err != nil {
+		return value{}, err
+	}
+	if axes == nil {
+		axes = upTo(rank)
+	}
+	y, err := c.mean(axes)
+	if err == nil && c.Int("keepdims", 1) == 0 {
+		y = y.without(axes)
+	}
+	return y, err
+}
+
+// mean averages the first input over axes, which must be all positions of an image or a sequence.
+func (c *call) mean(axes []int) (value, error) {
+	x, err := c.numbers(0)
+	if err != nil {
+		return value{}, err
+	}
+	if slices.Contains(axes, x.rows) {
+		return value{}, errAcrossRows
+	}
+	shape := slices.Clone(x.shape)
+	for _, axis := range axes {
+		shape[axis] = 1
+	}
+	if size(shape) == len(x.places) {
+		return x, nil
+	}
+	axis := slices.Index(shape, size(shape))
+	if size(shape) == 1 {
+		axis = slices.Index(x.shape, 1)
+	}
+	if axis < 0 {
+		return value{}, unsupported("a mean that leaves more than the channels")
+	}
+	if x, err = c.channelsAt(x, axis); err != nil {
+		return value{}, err
+	}
+	l := newLayer(nn.LayerSpec{Kind: "globalpool"}, []int{size(shape)}, x.layer)
+	return c.viewOf(l, shape, x.rows)
+}

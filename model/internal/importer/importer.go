@@ -1,0 +1,186 @@
+// Package importer turns an ONNX graph into choir's own layers and parameters. What it does not
+// understand exactly, it refuses. model/DESIGN.md explains how it works.
+package importer
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"choir.example/model/internal/nn"
+	"choir.example/model/internal/onnxfile"
+)
+
+// Input says where the graph's inputs lie in a row of features.
+type Input struct {
+	Shape   []int    // of the network's input: [features] or [height, width, channels]
+	Columns []Column // nil for plain numbers
+	Numbers bool     // whether the outputs are wanted as they are, with a final sigmoid
+}
+
+// A Column is a part of a row of features.
+type Column struct {
+	Name       string
+	At, Width  int
+	IDs        bool     // whether it holds ids
+	Categories []string // of a category, whose feature is its index here
+}
+
+// Result is an imported model. Its outputs have one axis, and are logits or numbers.
+type Result struct {
+	Spec    nn.Spec // without a loss
+	Params  []float32
+	Classes []string // the graph's own labels, if it has any
+	Removed string   // "sigmoid", "softmax" or "logsoftmax" if the graph ended in it
+}
+
+// A builder runs through a graph once, and computes with values instead of numbers.
+type builder struct {
+	graph  *onnxfile.Graph
+	in     Input
+	input  *layer
+	values map[string]value // by the graph's names
+	batch  int64            // number of rows that the graph takes, or anyRows
+	// Numbers that may still be computed: of constants, and places of layers' outputs.
+	constantRoom, placeRoom int
+}
+
+// Limits on memory and time. MobileNet v2 for 224 × 224 pixels takes a tenth of the places.
+const (
+	maxPlaces     = 1 << 27
+	freeConstants = 1 << 20 // beside constantUses times those of the file
+	constantUses  = 8
+)
+
+// Import converts a graph. It leaves the graph unchanged.
+func Import(g *onnxfile.Graph, in Input) (Result, error) {
+	output, err := chooseOutput(g)
+	if err != nil {
+		return Result{}, err
+	}
+	nodes := neededFor(g, output)
+	if err := checkOperators(g, nodes); err != nil {
+		return Result{}, err
+	}
+	b := newBuilder(g, in)
+	if err := b.bindInputs(); err != nil {
+		return Result{}, err
+	}
+	for _, n := range nodes {
+		if err := b.run(n); err != nil {
+			return Result{}, fmt.Errorf("%s node %.80q: %w", n.Op, nodeName(n), err)
+		}
+	}
+	return b.finish(b.values[output])
+}
+
+func newBuilder(g *onnxfile.Graph, in Input) *builder {
+	b := &builder{graph: g, in: in, input: &layer{shape: in.Shape}, values: map[string]value{},
+		placeRoom: maxPlaces}
+	room := int64(freeConstants)
+	for name, t := range g.Constants {
+		if t.Type != onnxfile.String {
+			b.values[name] = value{shape: t.Shape, rows: noAxis, float: t.Type.IsFloat(),
+				floats: t.Floats, ints: t.Ints, known: true}
+			room += constantUses * int64(t.Len())
+		}
+	}
+	b.constantRoom = int(min(room, 1<<30))
+	return b
+}
+
+// chooseOutput returns the graph's only output, or else its only one of floats.
+func chooseOutput(g *onnxfile.Graph) (string, error) {
+	outputs := g.Outputs
+	if len(outputs) > 1 {
+		outputs = slices.DeleteFunc(slices.Clone(outputs), func(v onnxfile.Value) bool {
+			return v.Type != 0 && !v.Type.IsFloat()
+		})
+	}
+	if len(outputs) != 1 {
+		return "", fmt.Errorf("the graph has %d outputs; export it with one, the logits or numbers",
+			len(g.Outputs))
+	}
+	return outputs[0].Name, nil
+}
+
+// neededFor returns the nodes that an output depends on, in the graph's order.
+func neededFor(g *onnxfile.Graph, output string) (nodes []*onnxfile.Node) {
+	needed := map[string]bool{output: true}
+	for i := range slices.Backward(g.Nodes) {
+		n := &g.Nodes[i]
+		if slices.ContainsFunc(n.Outputs, func(s string) bool { return s != "" && needed[s] }) {
+			nodes = append(nodes, n)
+			for _, name := range n.Inputs {
+				needed[name] = true
+			}
+		}
+	}
+	slices.Reverse(nodes)
+	return nodes
+}
+
+// run applies a node's operator, and keeps the values of its outputs.
+func (b *builder) run(n *onnxfile.Node) error {
+	op := operators[qualified(n)]
+	if len(n.Inputs) < op.least || len(n.Inputs) > max(op.most, op.least) && op.most != many {
+		return damaged("it has %d inputs", len(n.Inputs))
+	}
+	c := &call{builder: b, Node: n, args: make([]value, max(len(n.Inputs), op.most))}
+	for i, name := range n.Inputs {
+		c.args[i] = b.values[name]
+		if !c.args[i].known && (name != "" || i < op.least || op.most == many) {
+			return fmt.Errorf("it reads %.80q, which is text, a recurrent cell's state, or "+
+				"missing in the file; export the model without it", name)
+		}
+	}
+	results, err := op.apply(c)
+	if err != nil {
+		return err
+	}
+	for i, v := range results[:min(len(results), len(n.Outputs))] {
+		if name := n.Outputs[i]; b.values[name].known {
+			return damaged("%.80q is computed twice", name)
+		} else if name != "" {
+			b.values[name] = v
+		}
+	}
+	return nil
+}
+
+// finish removes a final sigmoid or softmax, and builds the network of the output.
+func (b *builder) finish(out value) (Result, error) {
+	if out.layer == nil {
+		return Result{}, damaged("its output does not depend on its inputs")
+	}
+	if out.rows > 0 && size(out.shape[:out.rows]) > 1 {
+		return Result{}, errors.New("the output's first axis must be the rows; transpose it")
+	}
+	var removed string
+	switch l := out.layer; {
+	case b.in.Numbers:
+	case l.Activation == "sigmoid":
+		removed, out.layer = l.Activation, l.from[0]
+	case l.isSoftmax() && out.isWhole():
+		removed, out.layer = l.Kind, l.from[0]
+	}
+	last, err := b.lay(out.layer, out.places, []int{len(out.places)})
+	if err != nil {
+		return Result{}, err
+	}
+	r, err := b.network(last)
+	r.Removed = removed
+	return r, err
+}
+
+// damaged is the error for a graph that breaks the rules of ONNX.
+func damaged(format string, args ...any) error {
+	return fmt.Errorf("the graph is not valid: "+format+"; export the model again", args...)
+}
+
+// unsupported is the error for a valid use of an operator that no layer can express.
+func unsupported(format string, args ...any) error {
+	return fmt.Errorf(format+" is not supported; "+cure, args...)
+}
+
+const cure = "change the model, or distil a student from its answers with --teacher-outputs"

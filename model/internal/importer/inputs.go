@@ -1,0 +1,144 @@
+package importer
+
+import (
+	"fmt"
+	"slices"
+
+	"choir.example/model/internal/nn"
+	"choir.example/model/internal/onnxfile"
+)
+
+// bindInputs gives each input of the graph its place in a row: that of the column with its name,
+// or else the next one.
+func (b *builder) bindInputs() error {
+	if err := (nn.Spec{Input: b.in.Shape, Layers: make([]nn.LayerSpec, 1)}).CheckOutline(); err != nil {
+		return err
+	}
+	inputs, width := b.graph.Inputs, size(b.in.Shape)
+	byName := map[string]Column{}
+	for _, c := range b.in.Columns {
+		byName[c.Name] = c
+	}
+	named := !slices.ContainsFunc(inputs, func(v onnxfile.Value) bool {
+		return byName[v.Name].Width == 0
+	})
+	next := 0
+	for _, in := range inputs {
+		c := byName[in.Name]
+		if !named {
+			own := c
+			c = Column{At: next, Width: b.widthAt(next, in)}
+			if next += c.Width; len(inputs) > 1 && own.Width > 0 && own.At != c.At {
+				return fmt.Errorf("input %.80q is named after a column, but others are not; "+
+					"name all of the graph's inputs after columns", in.Name)
+			}
+		}
+		if err := b.bind(in, c); err != nil {
+			return fmt.Errorf("input %.80q: %w", in.Name, err)
+		}
+	}
+	if !named && next != width {
+		return fmt.Errorf("the graph takes %d values, but the schema has %d; list the columns that "+
+			"the model does not read under ignore, or name its inputs after columns", next, width)
+	}
+	return nil
+}
+
+// widthAt returns the number of values that an input takes from a place in the row on.
+func (b *builder) widthAt(at int, in onnxfile.Value) int {
+	if len(in.Shape) > 0 && !slices.Contains(in.Shape[1:], onnxfile.Unknown) {
+		room := maxPlaces
+		if spend(&room, in.Shape[1:]...) == nil {
+			return size(in.Shape[1:])
+		}
+	}
+	for _, c := range b.in.Columns {
+		if c.At == at && len(b.graph.Inputs) > 1 {
+			return c.Width
+		}
+	}
+	return size(b.in.Shape) - at
+}
+
+// bind makes an input a view of a part of the row.
+func (b *builder) bind(in onnxfile.Value, c Column) error {
+	if len(in.Shape) == 0 || in.Shape[0] == 0 || in.Type == 0 || in.Type == onnxfile.String {
+		return unsupported("an input that is text, or has no axis of rows,")
+	}
+	rows, err := b.rowsOf(in)
+	if err != nil {
+		return err
+	}
+	shape, channelsFirst := b.shapeOf(in.Shape[1:], c.Width)
+	if shape == nil || c.At+c.Width > size(b.in.Shape) {
+		return fmt.Errorf("its shape %v does not fit the schema's features, %v; check the "+
+			"schema's columns, or its image", in.Shape[1:], b.in.Shape)
+	}
+	v, err := b.viewOf(b.input, append([]int{1}, shape...), rows)
+	if err != nil {
+		return err
+	}
+	for i := range v.places {
+		v.places[i] += int32(c.At)
+	}
+	if v.float = in.Type.IsFloat(); channelsFirst {
+		v, err = b.moved(v, 3, 1)
+	}
+	b.values[in.Name] = v
+	return err
+}
+
+// rowsOf notes how many rows the graph takes, and returns their axis.
+func (b *builder) rowsOf(in onnxfile.Value) (axis int, err error) {
+	batch := int64(in.Shape[0])
+	if batch == onnxfile.Unknown {
+		batch = anyRows
+	}
+	if b.batch != 0 && b.batch != batch {
+		return 0, unsupported("a first axis that differs from that of other inputs")
+	}
+	if b.batch = batch; batch == 1 {
+		return noAxis, nil
+	}
+	return 0, nil
+}
+
+// shapeOf returns the shape of width values in the order of the row, given the shape that the
+// graph declares for one row; nil if they do not fit.
+func (b *builder) shapeOf(declared []int, width int) (shape []int, channelsFirst bool) {
+	fits := func(shape ...int) bool {
+		return size(shape) == width && slices.EqualFunc(declared, shape, func(want, have int) bool {
+			return want == have || want == onnxfile.Unknown
+		})
+	}
+	own := b.in.Shape
+	switch image := len(own) == 3; {
+	case image && fits(own[2], own[0], own[1]):
+		return own, true
+	case fits(own...):
+		return own, false
+	case image && fits(own[:2]...):
+		return own[:2], false
+	case fits(width):
+		return []int{width}, false
+	}
+	room := width
+	if len(own) == 1 && spend(&room, declared...) == nil && size(declared) == width {
+		return append([]int{}, declared...), false
+	}
+	return nil, false
+}
+
+// holdsIntegers reports whether a value is a view of ids and categories of the input.
+func (b *builder) holdsIntegers(v value) bool {
+	if v.layer != b.input || spend(&b.placeRoom, size(b.in.Shape)+len(v.places)) != nil {
+		return false
+	}
+	integer := make([]bool, size(b.in.Shape))
+	for _, c := range b.in.Columns {
+		for i := range c.Width {
+			integer[c.At+i] = c.IDs || c.Categories != nil
+		}
+	}
+	return !slices.ContainsFunc(v.places, func(place int32) bool { return !integer[place] })
+}

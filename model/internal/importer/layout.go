@@ -1,0 +1,190 @@
+package importer
+
+import (
+	"slices"
+
+	"choir.example/model/internal/nn"
+)
+
+// A layer is a layer of the network under construction. The network's input has no kind.
+type layer struct {
+	nn.LayerSpec
+	from    []*layer
+	shape   []int       // of its output, channels last
+	tensors [][]float32 // its own, in the order of the flat parameters
+}
+
+func newLayer(spec nn.LayerSpec, shape []int, from ...*layer) *layer {
+	return &layer{LayerSpec: spec, from: from, shape: shape}
+}
+
+func (l *layer) channels() int    { return l.shape[len(l.shape)-1] }
+func (l *layer) positions() []int { return l.shape[:len(l.shape)-1] }
+
+// withChannels returns the layer's shape with another last axis.
+func (l *layer) withChannels(n int) []int { return slices.Concat(l.positions(), []int{n}) }
+
+// flat returns a layer with l's output on one axis.
+func (l *layer) flat() *layer {
+	if len(l.shape) == 1 {
+		return l
+	}
+	return newLayer(nn.LayerSpec{Kind: "flatten"}, []int{size(l.shape)}, l)
+}
+
+// lay returns a layer of a shape whose output has the values at these places of l's. Layers can
+// flatten, and they can choose and reorder channels. They cannot transpose.
+func (b *builder) lay(l *layer, places []int32, shape []int) (*layer, error) {
+	if err := spend(&b.placeRoom, len(places)); err != nil {
+		return nil, err
+	}
+	if len(shape) == 1 {
+		return l.flat().pick(places)
+	}
+	channels := shape[len(shape)-1]
+	if !slices.Equal(l.withChannels(channels), shape) || !l.sameEverywhere(places, channels) {
+		if len(shape) == 3 && len(b.in.Shape) != 3 {
+			return nil, errNoImage
+		}
+		return nil, unsupported("reshaping or transposing %v to %v", l.shape, shape)
+	}
+	return l.pick(places[:channels])
+}
+
+// sameEverywhere reports whether places has the same n channels of each position of l, in order.
+func (l *layer) sameEverywhere(places []int32, n int) bool {
+	if len(places) != size(l.positions())*n || int(slices.Max(places[:n])) >= l.channels() {
+		return false
+	}
+	step := int32(l.channels())
+	for i, place := range places[n:] {
+		if place != places[i]+step {
+			return false
+		}
+	}
+	return true
+}
+
+// maxRuns bounds the layers that one reordering of channels may take.
+const maxRuns = 64
+
+// pick returns a layer with these channels of l.
+func (l *layer) pick(channels []int32) (*layer, error) {
+	if groups := l.shuffledBy(channels); groups > 1 {
+		return newLayer(nn.LayerSpec{Kind: "shuffle", Groups: groups}, l.shape, l), nil
+	}
+	var runs []*layer
+	for first, i := 0, 1; i <= len(channels); i++ {
+		if i == len(channels) || channels[i] <= channels[i-1] {
+			if runs, first = append(runs, l.rising(channels[first:i])), i; len(runs) > maxRuns {
+				return nil, unsupported("this order of %d values", len(channels))
+			}
+		}
+	}
+	if len(runs) == 1 {
+		return runs[0], nil
+	}
+	return newLayer(nn.LayerSpec{Kind: "concat"}, l.withChannels(len(channels)), runs...), nil
+}
+
+// rising is pick for channels in rising order.
+func (l *layer) rising(channels []int32) *layer {
+	if len(channels) == l.channels() {
+		return l
+	}
+	spec := nn.LayerSpec{Kind: "channels"}
+	if len(l.shape) == 1 {
+		spec.Kind = "select"
+	}
+	for i, c := range channels {
+		if i == 0 || c != channels[i-1]+1 {
+			spec.Spans = append(spec.Spans, []int{int(c), int(c)})
+		}
+		spec.Spans[len(spec.Spans)-1][1]++
+	}
+	return newLayer(spec, l.withChannels(len(channels)), l)
+}
+
+// shuffledBy returns the groups of the shuffle layer that gives these channels of l, or 0.
+func (l *layer) shuffledBy(channels []int32) int {
+	n := len(channels)
+	if n != l.channels() || n < 4 || channels[1] < 2 || n%int(channels[1]) != 0 {
+		return 0
+	}
+	each := int(channels[1])
+	groups := n / each
+	for i, c := range channels {
+		if int(c) != i%groups*each+i/groups {
+			return 0
+		}
+	}
+	return groups
+}
+
+// isWhole reports whether a view shows each value of its layer once.
+func (v value) isWhole() bool {
+	if len(v.places) != size(v.layer.shape) {
+		return false
+	}
+	seen := make([]bool, len(v.places))
+	for _, place := range v.places {
+		if seen[place] {
+			return false
+		}
+		seen[place] = true
+	}
+	return true
+}
+
+// whole returns v as a view that shows each value of its layer once, so that a layer on top of
+// that one computes nothing else.
+func (b *builder) whole(v value) (value, error) {
+	if err := spend(&b.placeRoom, len(v.places)); err != nil || v.isWhole() {
+		return v, err
+	}
+	for axis, length := range v.shape {
+		if size(v.layer.positions())*length == len(v.places) {
+			if laid, err := b.channelsAt(v, axis); err == nil {
+				return laid, nil
+			}
+		}
+	}
+	l, err := b.lay(v.layer, v.places, []int{len(v.places)})
+	if err != nil {
+		return value{}, err
+	}
+	laid, err := b.viewOf(l, v.shape, v.rows)
+	laid.float = v.float
+	return laid, err
+}
+
+// channelsAt returns v as a view of a layer whose channels are one axis of v, in order, and whose
+// positions are the other axes.
+func (b *builder) channelsAt(v value, axis int) (value, error) {
+	last := len(v.shape) - 1
+	turned, err := b.moved(v, axis, last)
+	if err != nil {
+		return value{}, err
+	}
+	shape := v.layer.withChannels(v.shape[axis])
+	if v.shape[axis] == len(v.places) && size(shape) != len(v.places) {
+		shape = []int{len(v.places)}
+	}
+	l, err := b.lay(v.layer, turned.places, shape)
+	if err != nil {
+		return value{}, err
+	}
+	laid, err := b.viewOf(l, turned.shape, turned.rows)
+	if err != nil {
+		return value{}, err
+	}
+	laid.float = v.float
+	return b.moved(laid, last, axis)
+}
+
+// on returns v, which is whole, as a view of a new layer of the same shape that reads v's.
+func (v value) on(spec nn.LayerSpec, tensors ...[]float32) value {
+	v.layer = newLayer(spec, v.layer.shape, v.layer)
+	v.layer.tensors = tensors
+	return v
+}

@@ -1,0 +1,60 @@
+package importer
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"strings"
+
+	"choir.example/model/internal/onnxfile"
+)
+
+// nodeName returns what an error calls a node.
+func nodeName(n *onnxfile.Node) string { return cmp.Or(n.Name, n.Outputs[0]) }
+
+var (
+	parameterName = regexp.MustCompile(`^(.+)\.(?:weight|bias)\w*$`)
+	// The dynamo exporter lists the modules around a node, and then the node.
+	innermostScope = regexp.MustCompile(`'([^']+)', '[^']*'\]$`)
+	notInNames     = regexp.MustCompile(`[^a-z0-9._-]+`)
+)
+
+// module returns the name that PyTorch had for the node's module, such as features.3.conv.0, or "".
+func (c *call) module() string {
+	for _, input := range c.Inputs {
+		if m := parameterName.FindStringSubmatch(input); m != nil {
+			return m[1]
+		}
+	}
+	if m := innermostScope.FindStringSubmatch(c.Metadata["pkg.torch.onnx.name_scopes"]); m != nil {
+		return m[1]
+	}
+	return modulePath(c.Name)
+}
+
+// modulePath reads a node's name of the older exporter: /layer1/layer1.0/conv1/Conv is in
+// layer1.0.conv1.
+func modulePath(node string) string {
+	parts := strings.Split(node, "/")
+	var path []string
+	for i, part := range parts[:len(parts)-1] {
+		if part != "" && (i+2 == len(parts) || !strings.HasPrefix(parts[i+1], part+".")) {
+			path = append(path, part)
+		}
+	}
+	return strings.Join(path, ".")
+}
+
+// name gives every layer a name of its own that nn accepts.
+func name(layers []*layer) {
+	const longest = 34 // leaves room for a number
+	taken, next := map[string]bool{"input": true}, map[string]int{}
+	for i, l := range layers {
+		base := strings.TrimLeft(notInNames.ReplaceAllString(strings.ToLower(l.Name), "_"), "._-")
+		base = cmp.Or(base[:min(len(base), longest)], fmt.Sprint(l.Kind, i+1))
+		for l.Name = base; taken[l.Name]; next[base]++ {
+			l.Name = fmt.Sprint(base, "-", next[base]+2)
+		}
+		taken[l.Name] = true
+	}
+}

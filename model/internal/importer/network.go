@@ -1,0 +1,134 @@
+package importer
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"choir.example/model/internal/flat"
+	"choir.example/model/internal/nn"
+)
+
+// network fuses and names the layers that the last one depends on, and checks the result.
+func (b *builder) network(last *layer) (Result, error) {
+	layers := fuse(last)
+	if slices.ContainsFunc(layers, (*layer).isSoftmax) {
+		return Result{}, unsupported("a softmax that is not the last step of a classifier")
+	}
+	if len(layers) == 0 {
+		return Result{}, errors.New("the graph only passes its input on; export a trained model")
+	}
+	name(layers)
+	b.input.Name = "input"
+	r := Result{Spec: nn.Spec{Input: slices.Clone(b.in.Shape)}}
+	var tensors [][]float32
+	before := b.input
+	for _, l := range layers {
+		if len(l.from) > 1 || l.from[0] != before {
+			for _, from := range l.from {
+				l.From = append(l.From, from.Name)
+			}
+		}
+		r.Spec.Layers, before = append(r.Spec.Layers, l.LayerSpec), l
+		tensors = append(tensors, l.tensors...)
+	}
+	if err := checkLayers(r.Spec, layers); err != nil {
+		return Result{}, err
+	}
+	if r.Params = slices.Concat(tensors...); !flat.Finite(r.Params) {
+		return Result{}, errors.New("the graph has weights that are not finite, or divides by zero; " +
+			"export a model whose training has not diverged")
+	}
+	return r, nil
+}
+
+// checkLayers compiles the architecture, and compares it with what the operators expected of it.
+func checkLayers(spec nn.Spec, layers []*layer) error {
+	spec.Loss = "squared" // which fits any output
+	network, err := spec.Compile()
+	if err != nil {
+		return fmt.Errorf("the graph does not fit choir's layers: %w; %s", err, cure)
+	}
+	for i, info := range network.Layers() {
+		parameters := 0
+		for _, t := range layers[i].tensors {
+			parameters += len(t)
+		}
+		if !slices.Equal(info.Output, layers[i].shape) || info.Parameters != parameters {
+			return fmt.Errorf("layer %s: %w", info.Name, errMismatch)
+		}
+	}
+	return nil
+}
+
+var errMismatch = errors.New("it has another shape than the graph's; please report this as a bug")
+
+// below returns the layers that last depends on, and last, each after those that it reads. It
+// leaves out the input.
+func below(last *layer) (layers []*layer, readers map[*layer]int) {
+	readers = map[*layer]int{}
+	var visit func(l *layer)
+	visit = func(l *layer) {
+		if readers[l]++; readers[l] > 1 || l.Kind == "" {
+			return
+		}
+		for _, from := range l.from {
+			visit(from)
+		}
+		layers = append(layers, l)
+	}
+	visit(last)
+	return layers, readers
+}
+
+// fuse merges layers into those before them, where nothing else reads these. It returns the rest.
+func fuse(last *layer) []*layer {
+	layers, readers := below(last)
+	for _, l := range layers {
+		from := l.from[0]
+		switch {
+		case readers[from] > 1:
+		case from.absorb(l):
+			*l = *from
+		case l.isLastStep() && readers[from.from[0]] == 1:
+			*l = *from.from[0]
+			l.Sequence, l.shape = false, []int{l.Units}
+		}
+	}
+	layers, _ = below(last)
+	return layers
+}
+
+// absorb makes l do the work of the next layer too, if it can.
+func (l *layer) absorb(next *layer) bool {
+	if l.Activation != "" || !slices.Contains([]string{"dense", "conv", "scale"}, l.Kind) {
+		return false
+	}
+	switch {
+	case next.Kind == "activation" && nn.Fusable(next.Activation):
+		l.Activation = next.Activation
+	case next.Kind == "scale" && next.Frozen == l.Frozen:
+		factor, shift := next.tensors[0], next.tensors[1]
+		for outputs := range slices.Chunk(l.tensors[0], len(factor)) {
+			for i := range outputs {
+				outputs[i] *= factor[i]
+			}
+		}
+		for i, bias := range l.tensors[1] {
+			l.tensors[1][i] = float32(bias*factor[i]) + shift[i]
+		}
+	default:
+		return false
+	}
+	return true
+}
+
+// isLastStep reports whether l selects the last step of a recurrent layer's flattened sequence.
+func (l *layer) isLastStep() bool {
+	if l.Kind != "select" || l.from[0].Kind != "flatten" || len(l.Spans) != 1 {
+		return false
+	}
+	steps := l.from[0].from[0]
+	end := size(steps.shape)
+	return steps.Sequence && slices.Equal(l.Spans[0], []int{end - steps.Units, end})
+}

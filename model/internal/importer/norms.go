@@ -1,0 +1,128 @@
+package importer
+
+import (
+	"errors"
+	"math"
+	"slices"
+
+	"choir.example/model/internal/nn"
+)
+
+var errTraining = errors.New("it is in training mode; call model.eval() before exporting")
+
+func batchNorm(c *call) (value, error) {
+	x, err := c.numbers(0)
+	if err != nil {
+		return value{}, err
+	}
+	if len(c.Outputs) > 1 {
+		return value{}, errTraining
+	}
+	if len(x.shape) < 2 || x.rows == 1 {
+		return value{}, errAcrossRows
+	}
+	var vectors [4][]float32
+	for i := range vectors {
+		if vectors[i], err = c.vector(i+1, x.shape[1]); err != nil {
+			return value{}, err
+		}
+	}
+	gain, bias, mean, variance := vectors[0], vectors[1], vectors[2], vectors[3]
+	for i := range gain {
+		factor := float64(gain[i]) / math.Sqrt(float64(variance[i])+float64(c.Float("epsilon", 1e-5)))
+		gain[i], bias[i] = float32(factor), float32(float64(bias[i])-float64(float64(mean[i])*factor))
+	}
+	shape := slices.Repeat([]int{1}, len(x.shape))
+	shape[1] = len(gain)
+	return c.scaled(x, shape, gain, bias)
+}
+
+// layerEpsilon is what choir's layer norm adds to the variance.
+const layerEpsilon = 1e-5
+
+func layerNorm(c *call) (value, error) {
+	x, err := c.numbers(0)
+	if err != nil {
+		return value{}, err
+	}
+	axis, err := axisOf(c.Int("axis", -1), len(x.shape))
+	if err != nil {
+		return value{}, err
+	}
+	if axis != len(x.shape)-1 || axis == x.rows {
+		return value{}, unsupported("normalising more than the last axis")
+	}
+	gain, errGain := c.vector(1, x.shape[axis])
+	bias, errBias := c.vector(2, x.shape[axis])
+	x, err = c.channelsAt(x, axis)
+	if err := errors.Join(errGain, errBias, err); err != nil {
+		return value{}, err
+	}
+	if epsilon := c.Float("epsilon", layerEpsilon); !near(epsilon, layerEpsilon) {
+		// Scaling the input has the same effect as scaling epsilon the other way.
+		factor := float32(math.Sqrt(layerEpsilon / float64(epsilon)))
+		x = x.on(nn.LayerSpec{Kind: "scale", Frozen: true},
+			slices.Repeat([]float32{factor}, len(gain)), make([]float32, len(gain)))
+	}
+	return x.on(nn.LayerSpec{Name: c.module(), Kind: "layernorm"}, gain, bias), nil
+}
+
+// scaled returns x·factor + shift, for constants of a shape that broadcasts to that of x. The layer
+// is frozen if it normalises inputs.
+func (c *call) scaled(x value, shape []int, factor, shift []float32) (value, error) {
+	x, err := c.whole(x)
+	if err != nil {
+		return value{}, err
+	}
+	// As a view, the constants' indices are charged like the places of x.
+	index, err := c.viewOf(x.layer, shape, noAxis)
+	if err == nil {
+		index, err = c.broadcast(index, x.shape)
+	}
+	if err != nil {
+		return value{}, err
+	}
+	own := perChannel(x, index.places)
+	if own == nil {
+		x.layer = x.layer.flat()
+		own = perChannel(x, index.places)
+	}
+	if err := spend(&c.placeRoom, 2, len(own)); err != nil {
+		return value{}, err
+	}
+	weight, bias := make([]float32, len(own)), make([]float32, len(own))
+	for channel, i := range own {
+		weight[channel], bias[channel] = factor[i], shift[i]
+	}
+	spec := nn.LayerSpec{Name: c.module(), Kind: "scale", Frozen: x.layer.isInput(maxRuns)}
+	return x.on(spec, weight, bias), nil
+}
+
+// perChannel takes a number for each element of x, which is whole. It returns the number of each
+// channel of x's layer, or nil if a channel has several.
+func perChannel(x value, numbers []int32) []int32 {
+	own := slices.Repeat([]int32{-1}, x.layer.channels())
+	for i, place := range x.places {
+		channel := int(place) % len(own)
+		if own[channel] >= 0 && own[channel] != numbers[i] {
+			return nil
+		}
+		own[channel] = numbers[i]
+	}
+	return own
+}
+
+// isInput reports whether l's output is the input, after at most so many steps that only move or
+// scale it.
+func (l *layer) isInput(steps int) bool {
+	if l.Kind == "" {
+		return true
+	}
+	moves := []string{"flatten", "select", "channels", "shuffle", "concat"}
+	if steps <= 0 || !(l.Frozen || slices.Contains(moves, l.Kind)) {
+		return false
+	}
+	return !slices.ContainsFunc(l.from, func(from *layer) bool {
+		return !from.isInput(steps/len(l.from) - 1)
+	})
+}

@@ -1,0 +1,137 @@
+package importer
+
+import (
+	"slices"
+	"strings"
+
+	"choir.example/model/internal/nn"
+	"choir.example/model/internal/onnxfile"
+)
+
+var recurrentAttributes = attributes{"hidden_size": anInt, "layout": off,
+	"direction": only(onnxfile.AString, "forward"), "activations": {kind: onnxfile.AStrings}}
+
+// cells has the number of gates of each recurrent operator, and its default activations.
+var cells = map[string]struct {
+	gates       int
+	activations []string
+}{
+	"LSTM": {4, []string{"Sigmoid", "Tanh", "Tanh"}},
+	"GRU":  {3, []string{"Sigmoid", "Tanh"}},
+	"RNN":  {1, []string{"Tanh"}},
+}
+
+// recurrent returns the outputs of all steps, and that of the last. An LSTM's third output, the
+// cell's state, has no value.
+func recurrent(c *call) ([]value, error) {
+	x, err := c.numbers(0)
+	if err != nil {
+		return nil, err
+	}
+	if len(x.shape) != 3 || x.shape[1] != 1 || x.rows != 1 && x.rows != noAxis {
+		return nil, unsupported("a sequence with other axes than steps, rows and features")
+	}
+	if err := c.checkCell(); err != nil {
+		return nil, err
+	}
+	steps, shape := x.shape[0], []int{x.shape[0], x.shape[2]}
+	if steps == 1 && !slices.Equal(x.layer.shape, shape) {
+		shape = shape[1:]
+	}
+	from, err := c.lay(x.layer, x.places, shape)
+	if err != nil {
+		return nil, err
+	}
+	tensors, units, err := c.cellTensors(x.shape[2])
+	if err != nil {
+		return nil, err
+	}
+	l := newLayer(nn.LayerSpec{Name: c.module(), Kind: strings.ToLower(c.Op), Units: units},
+		[]int{units}, from)
+	if l.tensors = tensors; steps > 1 {
+		l.Sequence, l.shape = true, []int{steps, units}
+	}
+	all, err := c.viewOf(l, []int{steps, 1, 1, units}, noAxis)
+	if err != nil {
+		return nil, err
+	}
+	last := all
+	last.shape, last.places = all.shape[1:], all.places[(steps-1)*units:]
+	if x.rows != noAxis {
+		all.rows, last.rows = 2, 1
+	}
+	return []value{all, last}, nil
+}
+
+// checkCell refuses what choir's recurrent layers lack.
+func (c *call) checkCell() error {
+	if c.Has("activations") && !slices.Equal(c.Strings("activations"), cells[c.Op].activations) {
+		return unsupported("a cell with other activations than %v", cells[c.Op].activations)
+	}
+	if c.Op == "GRU" && c.Int("linear_before_reset", 0) == 0 {
+		return unsupported("a GRU without linear_before_reset")
+	}
+	if c.args[4].known {
+		return unsupported("a length for each sequence")
+	}
+	for _, v := range c.args[5:] {
+		if err := spend(&c.constantRoom, len(v.floats)); err != nil {
+			return err
+		}
+		if v.known && (v.layer != nil || !v.float ||
+			slices.ContainsFunc(v.floats, func(x float32) bool { return x != 0 })) {
+			return unsupported("an initial state or a peephole that is not zero")
+		}
+	}
+	return nil
+}
+
+// cellTensors returns the weights for the input, those for the last step, and the bias. choir has
+// the gates in ONNX's order, except in a GRU, and one bias in place of two.
+func (c *call) cellTensors(inputs int) (tensors [][]float32, units int, err error) {
+	var both [2]value
+	for i := range both {
+		if both[i], err = c.weights(i+1, 3); err != nil {
+			return nil, 0, err
+		}
+	}
+	w, r := both[0], both[1]
+	units = r.shape[2]
+	sums := cells[c.Op].gates * units
+	bias := value{shape: []int{1, 2 * sums}}
+	if c.args[3].known {
+		if bias, err = c.weights(3, 2); err != nil {
+			return nil, 0, err
+		}
+	}
+	if !slices.Equal(w.shape, []int{1, sums, inputs}) || !slices.Equal(r.shape, []int{1, sums, units}) ||
+		!slices.Equal(bias.shape, []int{1, 2 * sums}) ||
+		c.Int("hidden_size", int64(units)) != int64(units) {
+		return nil, 0, damaged("weights %v, %v and %v for %d inputs", w.shape, r.shape, bias.shape, inputs)
+	}
+	sum := make([]float32, sums)
+	for i, x := range bias.floats {
+		sum[i%sums] += x
+	}
+	if c.Op == "GRU" {
+		w.floats, sum = gruOrder(w.floats, bias.floats, sum)
+	}
+	for _, v := range []value{w, r} {
+		if v, err = c.transposed(v, 0, 2, 1); err != nil {
+			return nil, 0, err
+		}
+		tensors = append(tensors, v.floats)
+	}
+	return append(tensors, sum), units, nil
+}
+
+// gruOrder turns ONNX's gates z, r, n into choir's n, z, r. The candidate's two biases stay apart,
+// because the reset gate multiplies only the second.
+func gruOrder(weights, biases, sum []float32) (ordered, bias []float32) {
+	units, candidate := len(sum)/3, len(weights)/3*2
+	ordered = slices.Concat(weights[candidate:], weights[:candidate])
+	if biases == nil {
+		return ordered, make([]float32, 4*units)
+	}
+	return ordered, slices.Concat(biases[2*units:3*units], sum[:2*units], biases[5*units:])
+}

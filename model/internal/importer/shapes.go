@@ -1,0 +1,200 @@
+package importer
+
+import (
+	"slices"
+)
+
+func reshape(c *call) (value, error) {
+	v := c.args[0]
+	list, err := c.list(1, "")
+	if err != nil {
+		return value{}, err
+	}
+	if len(list) > maxRank {
+		return value{}, damaged("a shape has %d axes", len(list))
+	}
+	list = slices.Clone(list)
+	for axis, length := range list {
+		if length == 0 && c.Int("allowzero", 0) == 0 && axis < len(v.shape) {
+			if list[axis] = int64(v.shape[axis]); axis == v.rows {
+				list[axis] = c.batch
+			}
+		}
+	}
+	if v, err = c.reshaped(v, list); err != nil || v.layer == nil {
+		return v, err
+	}
+	return c.shuffled(v)
+}
+
+// reshaped gives v the listed shape, in which one length may be -1. Rows must stay apart.
+func (c *call) reshaped(v value, list []int64) (value, error) {
+	shape, rows := make([]int, len(list)), c.rowsIn(v, list)
+	rest, open := int64(size(v.shape)), noAxis
+	for axis, length := range list {
+		switch {
+		case axis == rows:
+			shape[axis] = 1
+		case length == -1 && open == noAxis:
+			open = axis
+		case length > 0 && length <= rest && rest%length == 0:
+			shape[axis], rest = int(length), rest/length
+		default:
+			rest = -1
+		}
+	}
+	if open != noAxis && rest >= 0 {
+		shape[open], rest = int(rest), 1
+	}
+	if rest != 1 || v.rows != noAxis && (rows == noAxis || size(shape[:rows]) != size(v.shape[:v.rows])) {
+		return value{}, unsupported("a reshape of %v that mixes rows, or changes their size,", v.shape)
+	}
+	v.shape, v.rows = shape, rows
+	return v, nil
+}
+
+// rowsIn returns the axis of a listed shape that takes the rows of v.
+func (c *call) rowsIn(v value, list []int64) int {
+	if v.rows == noAxis {
+		return noAxis
+	}
+	if c.batch == anyRows && slices.Contains(list, anyRows) {
+		return slices.Index(list, anyRows)
+	}
+	before := int64(1)
+	for axis, length := range list {
+		if length == c.batch && before == int64(size(v.shape[:v.rows])) {
+			return axis
+		}
+		before *= length
+	}
+	return slices.Index(list, -1)
+}
+
+// shuffled adds a shuffle layer if v has shuffled the channels of an image. Left to the layers that
+// read v, half of the shuffled channels would take several layers.
+func (b *builder) shuffled(v value) (value, error) {
+	l := v.layer
+	if len(v.shape) != 4 || len(l.shape) != 3 || v.shape[1] != l.channels() ||
+		!slices.Equal(v.shape[2:], l.positions()) {
+		return v, nil
+	}
+	turned, err := b.moved(v, 1, 3)
+	if err != nil || !l.sameEverywhere(turned.places, l.channels()) ||
+		l.shuffledBy(turned.places[:l.channels()]) < 2 {
+		return v, err
+	}
+	return b.channelsAt(v, 1)
+}
+
+func flatten(c *call) (value, error) {
+	v, axis := c.args[0], len(c.args[0].shape)
+	if given := c.Int("axis", 1); given != int64(axis) {
+		var err error
+		if axis, err = axisOf(given, axis); err != nil {
+			return value{}, err
+		}
+	}
+	v.shape = []int{size(v.shape[:axis]), size(v.shape[axis:])}
+	if v.rows != noAxis {
+		if v.rows = min(1, max(0, v.rows-axis+1)); v.shape[v.rows] != 1 {
+			return value{}, errAcrossRows
+		}
+	}
+	return v, nil
+}
+
+func squeeze(c *call) (value, error) {
+	v := c.args[0]
+	list, err := c.list(1, "axes")
+	if err != nil {
+		return value{}, err
+	}
+	axes, err := axesOf(list, len(v.shape))
+	if err != nil {
+		return value{}, err
+	}
+	for axis, length := range v.shape {
+		single := length == 1 && axis != v.rows
+		if len(list) == 0 && single {
+			axes = append(axes, axis)
+		} else if !single && slices.Contains(axes, axis) {
+			return value{}, damaged("it squeezes axis %d, which is longer than 1", axis)
+		}
+	}
+	return v.without(axes), nil
+}
+
+// without removes axes of length 1.
+func (v value) without(axes []int) value {
+	old := v
+	v.shape = nil
+	for axis, length := range old.shape {
+		if axis == old.rows {
+			v.rows = len(v.shape)
+		}
+		if !slices.Contains(axes, axis) {
+			v.shape = append(v.shape, length)
+		}
+	}
+	return v
+}
+
+func unsqueeze(c *call) (value, error) {
+	v := c.args[0]
+	list, err := c.list(1, "axes")
+	if err != nil {
+		return value{}, err
+	}
+	rank := len(v.shape) + len(list)
+	if rank > maxRank {
+		return value{}, damaged("a shape has %d axes", rank)
+	}
+	axes, err := axesOf(list, rank)
+	if err != nil {
+		return value{}, err
+	}
+	slices.Sort(axes)
+	v.shape = slices.Clone(v.shape)
+	for _, axis := range axes {
+		if v.shape = slices.Insert(v.shape, axis, 1); axis <= v.rows {
+			v.rows++
+		}
+	}
+	return v, nil
+}
+
+func transpose(c *call) (value, error) {
+	v := c.args[0]
+	order, err := axesOf(c.Ints("perm"), len(v.shape))
+	if err != nil {
+		return value{}, err
+	}
+	if !c.Has("perm") {
+		order = upTo(len(v.shape))
+		slices.Reverse(order)
+	}
+	if len(order) != len(v.shape) {
+		return value{}, damaged("it orders %d of %d axes", len(order), len(v.shape))
+	}
+	return c.transposed(v, order...)
+}
+
+func expand(c *call) (value, error) {
+	v := c.args[0]
+	to, err := c.shapeIn(1)
+	if err != nil {
+		return value{}, err
+	}
+	if at := len(to.shape) - len(v.shape) + v.rows; v.rows != noAxis && at >= 0 &&
+		int64(to.shape[at]) == c.batch {
+		to.shape[at] = 1
+	}
+	shape, rows, err := common(v, to)
+	if err != nil {
+		return value{}, err
+	}
+	v, err = c.broadcast(v, shape)
+	v.rows = rows
+	return v, err
+}
