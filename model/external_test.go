@@ -76,7 +76,7 @@ func TestBadExternalModels(t *testing.T) {
 // layers do.
 func TestONNXOfTrainer(t *testing.T) {
 	slow.Proof(t)
-	_, start := python.Trainer(t, t.TempDir(), "torch", `
+	_, start := python.Trainer(t, t.TempDir(), python.ForGraphs(), `
 import choir, torch
 from torch.nn import *
 choir.serve(Sequential(Conv2d(3, 4, 3, padding=1), ReLU(), MaxPool2d(2), Conv2d(4, 5, 2), Flatten(),
@@ -150,5 +150,18 @@ func TestAMaskPointsToFrozen(t *testing.T) {
 func TestOwnModelHasNoExternalFile(t *testing.T) {
 	if _, err := small(t, "float32").ExternalFile(); err == nil {
 		t.Error("no error")
+	}
+}
+
+func TestUntrainedTensorsMustExist(t *testing.T) {
+	w := safetensors.Tensor{Name: "w", DType: "F32", Shape: []int{1}, Body: make([]byte, 4)}
+	for list, want := range map[string]string{
+		`["v"]`: "no tensor of the file", `w`: "want a JSON list", `["w"]`: "leaves no tensor",
+	} {
+		parts, _ := safetensors.Parts(map[string]string{"choir.frozen": list}, []safetensors.Tensor{w})
+		_, _, err := external.Import(bytes.Join(parts, nil), nil, nil)
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v, want %q", list, err, want)
+		}
 	}
 }

@@ -1,4 +1,4 @@
-"""Lets a choir node train your model. Copy this file beside your script.
+"""Lets a choir node train your model. Install choir's wheel, or copy this file beside your script.
 
     import choir
 
@@ -12,12 +12,14 @@
 `python3 train.py --save start.safetensors` writes the file that a job starts from. A node starts
 the script by itself, or connects to `python3 train.py --socket PATH`. docs/trainer.md has the rest.
 This file needs only the standard library. It uses numpy and torch if the script has imported them.
+The wheel has it as choir/__init__.py, and adds Flower's apps and scikit-learn's estimators.
 """
 
 import argparse
 import array
 import base64
 import hashlib
+import inspect
 import io
 import json
 import math
@@ -32,8 +34,10 @@ import struct
 import sys
 import threading
 import traceback
+import warnings
 
 PROTOCOL = 1
+_METRICS = 32  # most metrics of a reply
 _given = {}  # the script's functions, by what they do
 
 
@@ -55,28 +59,30 @@ def predictor(function):
 def evaluator(function):
     """Marks function(model, task), which measures on data of the script's own.
 
-    It returns the number of examples, how many were correct, and their mean loss.
+    It returns the number of examples, how many were correct or None, and their mean loss.
     """
     _given["evaluate"] = function
     return function
 
 
-def serve(model=None, example=None):
+def serve(model=None, example=None, *, start=None, freeze=True):
     """Answers a node until it hangs up, or does what the command line says.
 
     Without a model it takes the script's only PyTorch module, or else the tensors of the job's file.
-    A function in place of a Flower client is called with a node's name, and returns its client.
+    A function in place of a Flower client is called with a node's name, and returns its client;
+    Flower's client_fn(context) gets a context. start has the first arrays of Flower's apps and clients.
     With an example of a module's input, --save adds an ONNX graph, which releases then have.
+    Parameters that require no gradient are frozen, unless freeze is False.
     """
     flags = argparse.ArgumentParser(add_help=False, allow_abbrev=False)
     flags.add_argument("--save")
     flags.add_argument("--socket")
     said = flags.parse_known_args()[0]
-    adapter = _adapter(model)
+    adapter = _adapter(model, start, freeze)
+    if start is not None and not isinstance(adapter, _Flower):
+        sys.exit("start is for Flower's apps and clients; other models start from their own tensors")
     if said.save:
-        body = _encode(adapter.tensors(), adapter.describe(example), _ties(adapter.tensors()))
-        with open(said.save, "wb") as file:
-            file.write(body)
+        adapter.save(said.save, example)
     elif said.socket:
         _listen(said.socket, adapter)
     elif "CHOIR_FD" in os.environ:
@@ -86,7 +92,10 @@ def serve(model=None, example=None):
 
 
 class Task:
-    """What a node asks for: node, job, round, seed, epochs, batch, learning_rate, mu, deadline."""
+    """What a node asks for: node, job, round, seed, epochs, batch, learning_rate, mu, deadline.
+
+    settings are the job's own, and node_settings the node's. Numbers in metrics go back.
+    """
 
     node = job = loss = ""
     round = seed = epochs = batch = rows = outputs = 0
@@ -97,6 +106,7 @@ class Task:
     corrected = False  # set it if the loop adds FedProx's term by itself
 
     def __init__(self, request):
+        self.settings, self.node_settings, self.metrics = {}, {}, {}
         self.__dict__.update(request)
         self._start = {}
         self._shift = _File.open(self.shift) if self.shift else None
@@ -125,19 +135,22 @@ class Task:
 class Rows:
     """A node's rows. Each loop over them gives batches (x, y) in a new order, as a DataLoader does."""
 
+    drop_last = False  # set it to leave out a short last batch, unless that is the only one
+
     def __init__(self, wire, task, adapter):
         self._wire, self._task, self._adapter, self._epoch = wire, task, adapter, 0
         self.dataset = range(task.rows)  # for len(rows.dataset)
 
     def __len__(self):
-        return -(-self._task.rows // self._task.batch)
+        whole, rest = divmod(self._task.rows, self._task.batch)
+        return whole if self.drop_last and whole else whole + (rest > 0)
 
     def __iter__(self):
         self._epoch += 1
-        return self._batches(self._epoch, self._task.batch)
+        return self._batches(self._epoch, self._task.batch, len(self))
 
-    def _batches(self, epoch, size):
-        for at in range(0, self._task.rows, size):
+    def _batches(self, epoch, size, most=None):
+        for at in range(0, self._task.rows, size)[:most]:
             count = min(size, self._task.rows - at)
             self._wire.send({"read": {"epoch": epoch, "from": at, "count": count}})
             values = memoryview(self._wire.receive()[1]).cast("f")
@@ -162,6 +175,7 @@ class _File:
         self.heads = json.loads(bytes(memory[8:8 + size]))
         about = json.loads(self.heads.pop("__metadata__", {}).get("choir.external", "{}"))
         self.personal, self.frozen = about.get("personal", []), about.get("frozen", {})
+        self.types = about.get("types", {})  # of tensors that were not float32 at first
         self.trained = [name for name, head in self.heads.items()
                         if head["dtype"] == "F32" and name not in self.personal]
         self._body = memoryview(memory)[8 + size:]
@@ -247,8 +261,10 @@ def _stored(tensor):
     return kind, shape, tensor.tobytes()
 
 
-def _encode(tensors, about=None, ties=()):
+def _encode(tensors, about=None, ties=(), frozen=()):
     heads, bodies, at = {"__metadata__": dict(ties)}, [], 0  # as safetensors' save_model notes ties
+    if frozen:
+        heads["__metadata__"]["choir.frozen"] = json.dumps(frozen)
     if about:
         heads["__metadata__"]["choir.external"] = json.dumps(about)
     for name, tensor in tensors.items():
@@ -264,7 +280,7 @@ def _encode(tensors, about=None, ties=()):
 # Kinds of models
 
 
-def _adapter(model):
+def _adapter(model, start=None, freeze=True):
     module = sys.modules["torch"].nn.Module if "torch" in sys.modules else ()
     if model is None:
         found = {m for m in vars(sys.modules["__main__"]).values()
@@ -276,11 +292,45 @@ def _adapter(model):
         return _Tensors(model)
     if hasattr(model, "get_weights") and hasattr(model, "compile"):
         return _Keras(model)
-    return _Torch(model) if isinstance(model, module) else _Flower(model)
+    if freeze and "peft" in sys.modules and isinstance(model, sys.modules["peft"].PeftModel):
+        return _Peft(model)
+    if isinstance(model, module):
+        return _Torch(model, freeze)
+    if hasattr(model, "get_params") and not hasattr(model, "evaluate"):
+        _need_wheel("an estimator of scikit-learn")
+        from ._sklearn import Estimator
+        return Estimator(model)
+    if _needs_flower(model):
+        _need_wheel("a ClientApp, client_fn or Client of Flower")
+        from ._flower import adapter
+        return adapter(model, start)
+    if not callable(model) and not hasattr(model, "fit"):
+        sys.exit(f"choir.serve does not know a {type(model).__name__}; give it a dict of its tensors")
+    return _Flower(model, start)
+
+
+def _need_wheel(what):
+    if not __package__:
+        sys.exit(f"{what} needs choir's wheel: pip install it, and remove {__file__}")
+
+
+def _needs_flower(model):
+    """Reports whether only Flower's own classes can talk to a model."""
+    client = sys.modules.get("flwr.client")
+    if client is None or hasattr(model, "numpy_client"):
+        return False
+    if isinstance(model, client.Client) or hasattr(model, "train") and hasattr(model, "query"):
+        return True
+    if hasattr(model, "fit") or not callable(model):
+        return False
+    return any(p.name in ("context", "ctx") or "Context" in str(p.annotation)
+               for p in list(inspect.signature(model).parameters.values())[:1])
 
 
 class _Tensors:
     """A model that is a dict: of numpy arrays, or without numpy of flat views of numbers."""
+
+    state = b""  # what the node keeps for the job beside personal tensors
 
     def __init__(self, model):
         self.model = model
@@ -293,6 +343,16 @@ class _Tensors:
 
     def describe(self, example):
         return None
+
+    def untrained(self):
+        """Returns the names of the tensors that are frozen without a pattern in the job."""
+        return []
+
+    def save(self, path, example):
+        tensors = self.tensors()
+        body = _encode(tensors, self.describe(example), _ties(tensors), self.untrained())
+        with open(path, "wb") as file:
+            file.write(body)
 
     def load(self, file, task):
         view = file.numpy if "numpy" in sys.modules else file.flat
@@ -331,7 +391,8 @@ class _Tensors:
             for name, digest in file.frozen.items():
                 if name not in tensors or hashlib.sha256(_stored(tensors[name])[2]).hexdigest() != digest:
                     raise ValueError(f"frozen tensor {name} is not that of the job's file; "
-                                     "load it from there, and do not train it")
+                                     "load it from there, and do not train it. If only requires_grad "
+                                     "froze it, choir.serve(net, freeze=False) lets it travel")
             self._verified = file.frozen
 
     def batch(self, values, count, task):
@@ -368,15 +429,32 @@ class _Tensors:
 class _Torch(_Tensors):
     """A PyTorch module, on any device and in any type."""
 
+    def __init__(self, model, freeze=True):
+        super().__init__(model)
+        self._freeze = freeze
+
     def tensors(self):
         return self.model.state_dict()
+
+    def _parameters(self):
+        """Returns the parameters by their names in the job's file."""
+        return self.model.named_parameters()
+
+    def _frozen(self, name, file):
+        return name in file.frozen
+
+    def untrained(self):
+        if not self._freeze or not any(p.requires_grad for p in self.model.parameters()):
+            return []  # a loop without gradients changes parameters by itself
+        return [name for name, t in self.model.state_dict(keep_vars=True).items()
+                if isinstance(t, sys.modules["torch"].nn.Parameter) and not t.requires_grad]
 
     def load(self, file, task):
         tensors = self.tensors()
         file.check(tensors)
         for name in file.heads:
             tensors[name].copy_(file.torch(name))
-        for name, parameter in self.model.named_parameters():
+        for name, parameter in self._parameters():
             if name in file.frozen:
                 parameter.requires_grad_(False)
 
@@ -403,11 +481,11 @@ class _Torch(_Tensors):
         def correct(name, parameter):
             return parameter.register_hook(lambda g: g + task.correction(name, parameter.detach()))
 
-        hooks = [correct(name, p) for name, p in self.model.named_parameters()
+        hooks = [correct(name, p) for name, p in self._parameters()
                  if (task.mu or task.shift) and p.requires_grad and name in file.trained]
         hooks += [m.register_forward_pre_hook(_keep_statistics)
                   for name, m in self.model.named_modules()
-                  if f"{name}.running_var" in file.frozen]
+                  if hasattr(m, "running_var") and self._frozen(f"{name}.running_var", file)]
         self.model.train()
         self.model.zero_grad(set_to_none=True)
         examples = super().train(file, rows, task)
@@ -427,26 +505,117 @@ class _Torch(_Tensors):
     def describe(self, example):
         import torch
         about = {}
-        if type(self.model) is torch.nn.Sequential and "predict" not in _given:
+        plain = "predict" not in _given and not any(map(_altered, self.model.modules()))
+        if type(self.model) is torch.nn.Sequential and plain:
             layers = [_layer(name, m) for name, m in self.model._modules.items()]
-            if None not in layers and not any(map(_altered, self.model.modules())):
+            if None not in layers:
                 about["layers"] = [layer for layer in layers if layer]
-        if example is None:
-            return about
+        graph = None
+        if example is not None:
+            graph = self._graph_of_example(example, plain)
+        elif plain and not about and not self.untrained():
+            graph = self._guessed_graph()
+        if graph:
+            about["onnx"] = base64.b64encode(graph).decode()
+        return about
+
+    def _graph_of_example(self, example, plain):
         try:
-            graph = io.BytesIO()
-            torch.onnx.export(
-                self.model, example, graph, export_params=False, keep_initializers_as_inputs=True,
-                do_constant_folding=False, input_names=["input"], output_names=["output"],
-                dynamic_axes={"input": {0: "rows"}, "output": {0: "rows"}},
-                **({"dynamo": False} if torch.__version__ >= "2.5" else {}))
-            about["onnx"] = base64.b64encode(graph.getvalue()).decode()
+            graph, doubts = _trace(self.model, example)
         except Exception as error:
             if not any(isinstance(e, ImportError) for e in (error, error.__context__)):
                 raise
-            print(f"choir: warning: saved without an ONNX graph ({error}); pip install onnx",
-                  file=sys.stderr)
-        return about
+            _warn(f"saved without an ONNX graph ({error}); pip install onnx")
+            return None
+        if plain and not doubts:
+            return graph + _ANSWERS
+        why = doubts[0] if doubts else "a @choir.predictor or a hook may change the answers"
+        _warn(f"nodes will ask the trainer for predictions, not its graph: {why}")
+        return graph
+
+    def _guessed_graph(self):
+        """Returns the graph of a module whose first layer tells the width of a row, or None."""
+        import torch
+        first = next((m for m in self.model.modules() if list(m.parameters(recurse=False))), None)
+        width = getattr(first, "in_features", None) or getattr(first, "num_features", None)
+        try:
+            graph, doubts = _trace(self.model, torch.zeros(2, width).to(first.weight.device))
+        except Exception:  # its input is something else, or the package onnx is missing
+            return None
+        return None if doubts else graph + _ANSWERS
+
+
+# ONNX's metadata_props {"choir.answers": "true"}: the graph answers as the trainer does.
+_ANSWERS = b"\x72\x15\x0a\x0dchoir.answers\x12\x04true"
+
+
+def _trace(model, example):
+    """Returns a module's ONNX graph, and the reasons why it may hold only for the example."""
+    import torch
+    inputs = example if isinstance(example, tuple) else [example]
+    names = ["input"] + [f"input{i + 1}" for i in range(1, sum(map(torch.is_tensor, inputs)))]
+    graph = io.BytesIO()
+    with warnings.catch_warnings(record=True) as caught:
+        warnings.simplefilter("always", torch.jit.TracerWarning)
+        torch.jit.TracerWarning.ignore_lib_warnings()  # torch's own checks of shapes
+        torch.onnx.export(
+            model, example, graph, export_params=False, keep_initializers_as_inputs=True,
+            do_constant_folding=False, input_names=names, output_names=["output"],
+            dynamic_axes={name: {0: "rows"} for name in [*names, "output"]},
+            **({"dynamo": False} if torch.__version__ >= "2.5" else {}))
+    return graph.getvalue(), [f"{w.filename}:{w.lineno}: {w.message}" for w in caught
+                              if issubclass(w.category, torch.jit.TracerWarning)]
+
+
+def _warn(text):
+    print(f"choir: warning: {text}", file=sys.stderr)
+
+
+class _Peft(_Torch):
+    """A model of peft. Its adapter's tensors have the names that they have in peft's own files."""
+
+    def __init__(self, model):
+        super().__init__(model)
+        state = model.state_dict()
+        adapter = sys.modules["peft"].get_peft_model_state_dict(
+            model, dict(state), model.active_adapter, save_embedding_layers=False)
+        saved_as = {id(t): name for name, t in adapter.items()}
+        self._adapter = {name: saved_as[id(t)] for name, t in state.items() if id(t) in saved_as}
+        self._whole = len(self._adapter) == len(adapter)  # peft computes some of what it saves
+        self._names = {name: self._adapter.get(name, name) for name in state}
+
+    def tensors(self):
+        return {self._names[name]: t for name, t in super().tensors().items() if name in self._names}
+
+    def _parameters(self):
+        return [(self._names[name], p) for name, p in super()._parameters() if name in self._names]
+
+    def _frozen(self, name, file):
+        return name not in self._names or self._names[name] in file.frozen
+
+    def untrained(self):
+        # the base's buffers are frozen, too: an adapter's file has no place for them
+        return [self._names[name] for name, t in self.model.state_dict(keep_vars=True).items()
+                if not t.requires_grad and name not in self._adapter]
+
+    def describe(self, example):
+        if example is not None:
+            _warn("an adapter is saved without an ONNX graph; choir.serve(net, x, freeze=False) has one")
+
+    def save(self, path, example):
+        super().save(path, example)
+        if not self._whole:
+            _warn("peft cannot load this kind of adapter from choir's export")
+        self.model.peft_config[self.model.active_adapter].save_pretrained(os.path.dirname(path) or ".")
+
+    def load(self, file, task):
+        known = {*file.heads, *file.frozen}
+        if known == set(self._adapter.values()):  # peft's own file, which lacks the base
+            self._names = self._adapter
+        else:  # a file that was saved with freeze=False has the module's names
+            self._names = {name: name if name in known else self._adapter.get(name, name)
+                           for name in self.model.state_dict()}
+        super().load(file, task)
 
 
 def _keep_statistics(module, inputs):
@@ -506,38 +675,79 @@ class _Keras(_Tensors):
         self.model.set_weights(_listed(file, self.tensors()))
 
 
-class _Flower(_Tensors):
-    """An object with Flower's get_parameters, fit and evaluate. Its tensors are named 0, 1, …."""
+def _arrays(start):
+    """Returns numpy arrays by name: of a function, a module, a dict, an ArrayRecord or a list."""
+    if inspect.isroutine(start):
+        start = start()
+    if hasattr(start, "state_dict"):
+        start = start.state_dict()
+    elif hasattr(start, "get_weights"):
+        start = start.get_weights()
+    named = start if hasattr(start, "items") else _numbered(start)
+    named = {name: t.detach().cpu() if hasattr(t, "detach") else t for name, t in named.items()}
+    import numpy
+    return {name: numpy.array(t.numpy() if hasattr(t, "numpy") else t) for name, t in named.items()}
 
-    def __init__(self, client):
+
+def _arrays_in(file):
+    """Returns a file's arrays, numbered ones in the order of their numbers."""
+    names = sorted(file.heads, key=int if all(map(str.isdecimal, file.heads)) else str)
+    return {name: file.numpy(name).astype(_TYPES[file.types.get(name, file.heads[name]["dtype"])][0])
+            for name in names}
+
+
+_NO_START = ("nothing says what the first model is; give its arrays, as in "
+             "choir.serve(app, start=net) or start=[weights, bias]")
+
+
+class _Flower(_Tensors):
+    """An object with Flower's fit and evaluate. Its tensors are named 0, 1, …."""
+
+    def __init__(self, client, start=None):
         super().__init__(None)  # the model is the list of arrays
         self._make = (lambda node: client) if hasattr(client, "fit") else client
-        self._clients = {}
+        self._clients, self._start, self._first = {}, start, None
 
-    def _client(self, node):
+    def _client(self, task):
+        node = task.node or "node-01"
         if node not in self._clients:
             self._clients[node] = self._make(node)
-        return self._clients[node]
+        return getattr(self._clients[node], "numpy_client", self._clients[node])  # of to_client()
 
-    def tensors(self, node="node-01"):
-        if self.model is None:
-            self.model = self._client(node).get_parameters({})
+    def _declare(self, task):
+        """Returns the script's own first arrays. Without any, the job's file says what they are."""
+        if self._first is None and self._start is not None:
+            self._first = _numbered(_arrays(self._start).values())
+        elif self._first is None:
+            client = self._client(task)
+            self._first = _numbered(client.get_parameters({}) if hasattr(client, "get_parameters") else [])
+        return self._first
+
+    def tensors(self):
         return _numbered(self.model)
 
+    def save(self, path, example):
+        self.model = list(self._declare(Task({})).values())
+        if not self.model:
+            sys.exit(_NO_START)
+        super().save(path, example)
+
     def load(self, file, task):
-        self.model = _listed(file, self.tensors(task.node or "node-01"))
+        self.model = _listed(file, self._declare(task) or _numbered(_arrays_in(file).values()))
 
     def train(self, file, rows, task):
         config = _Config(server_round=task.round, local_epochs=task.epochs, batch_size=task.batch,
                          lr=task.learning_rate, proximal_mu=task.mu, seed=task.seed)
-        self.model, examples, _ = self._client(task.node).fit(self.model, config)
+        config.update(task.settings)
+        self.model, examples, task.metrics = self._client(task).fit(self.model, config)
         task.corrected = config.mu_read and not task.shift
         return examples
 
     def evaluate(self, task):
-        loss, examples, metrics = self._client(task.node).evaluate(
-            self.model, {"server_round": task.round})
-        return examples, round(float(metrics.get("accuracy", 0)) * examples), loss
+        loss, examples, task.metrics = self._client(task).evaluate(
+            self.model, {"server_round": task.round, **task.settings})
+        accuracy = task.metrics.get("accuracy")
+        return examples, None if accuracy is None else round(float(accuracy) * examples), loss
 
 
 class _Config(dict):
@@ -633,6 +843,7 @@ def _load(adapter, task, personal):
     for name in file.personal if personal else []:
         view = file.bytes(name)
         view[:], at = personal[at:at + len(view)], at + len(view)
+    adapter.state = bytes(personal[at:])
     adapter.load(file, task)
     adapter.verify_frozen(file)
     return file
@@ -647,16 +858,34 @@ def _train(adapter, file, rows, task):
     examples = adapter.train(file, rows, task)
     adapter.store(file)
     own = rows is None or isinstance(adapter, _Flower)
-    reply = {"examples": int(examples or 0) if own else task.rows, "steps": task.steps,
-             "corrected": task.corrected}
-    return reply, b"".join(file.bytes(name) for name in file.personal)
+    steps = task.steps or (task.epochs * len(rows) if not own and rows.drop_last else 0)
+    reply = {"examples": int(examples or 0) if own else task.rows, "steps": steps,
+             "corrected": task.corrected, "metrics": _numbers(task.metrics)}
+    return reply, b"".join([*map(file.bytes, file.personal), adapter.state])
 
 
 def _evaluate(adapter, file, rows, task):
     examples, correct, loss = adapter.evaluate(task)
     if not math.isfinite(loss):
         raise ValueError(f"the loss is {loss}")
-    return {"examples": int(examples), "correct": int(correct), "loss": float(loss)}, b""
+    return {"examples": int(examples), "correct": int(correct or 0), "loss": float(loss),
+            "metrics": _numbers(task.metrics)}, b""
+
+
+def _numbers(metrics):
+    """Returns the metrics that are finite numbers. A list's are named NAME.0, NAME.1, …."""
+    numbers = {}
+    for name, value in (metrics or {}).items():
+        value = value.tolist() if hasattr(value, "tolist") else value
+        if isinstance(value, (list, tuple)):
+            numbers.update(_numbers({f"{name}.{i}": v for i, v in enumerate(value[:_METRICS])}))
+        elif isinstance(value, (int, float)) and math.isfinite(value):
+            numbers[str(name)[:200]] = float(value)
+        else:
+            _warn(f"metric {name} is left out: {value!r:.40} is not a finite number")
+    if len(numbers) > _METRICS:
+        _warn(f"only the first {_METRICS} metrics are sent")
+    return dict(list(numbers.items())[:_METRICS])
 
 
 def _predict(adapter, file, rows, task):

@@ -87,7 +87,7 @@ func (f file) mode() fs.FileMode {
 
 // cleared makes a directory, or removes the files of an earlier release from it.
 func cleared(dir string) error {
-	old, err := filepath.Glob(filepath.Join(dir, "choir_*"))
+	old, err := releaseFiles(dir)
 	if err != nil {
 		return err
 	}

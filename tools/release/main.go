@@ -6,8 +6,8 @@
 //	go -C tools run ./release --platform linux_arm64
 //
 // These are archives with the binary for each platform, Debian packages, an OCI image for three of
-// them, lists of the modules in each binary, and SHA256SUMS. The same commit and the same version
-// of Go give the same bytes.
+// them, lists of the modules in each binary, a wheel for Python, and SHA256SUMS. The same commit and
+// the same version of Go give the same bytes.
 package main
 
 import (
@@ -72,6 +72,7 @@ func release(root, out, version, only string) error {
 		}
 	}
 	g.Go(func() error { return writeImage(out, work, id, binaries, shared) })
+	g.Go(func() error { return writeWheel(root, out, id) })
 	if err := g.Wait(); err != nil {
 		return err
 	}

@@ -9,9 +9,19 @@ import (
 	"path/filepath"
 )
 
+// releaseFiles returns the files of a release in a directory, but for SHA256SUMS.
+func releaseFiles(dir string) ([]string, error) {
+	wheels, err := filepath.Glob(filepath.Join(dir, "choir-*.whl"))
+	if err != nil {
+		return nil, err
+	}
+	others, err := filepath.Glob(filepath.Join(dir, "choir_*"))
+	return append(wheels, others...), err
+}
+
 // writeSums writes SHA256SUMS, which sha256sum -c reads.
 func writeSums(out string) error {
-	paths, err := filepath.Glob(filepath.Join(out, "choir_*"))
+	paths, err := releaseFiles(out)
 	if err != nil {
 		return err
 	}

@@ -36,9 +36,10 @@ type External struct {
 	fixed   []safetensors.Tensor // first values of personal tensors, and integers
 }
 
-// divide sorts tensors into frozen, personal and trained ones, and returns the parameters.
+// divide sorts tensors into frozen, personal and trained ones, and returns the parameters. The
+// tensors in untrained are frozen without a pattern, unless they are personal.
 func (e *External) divide(
-	all []safetensors.Tensor, tied ties, personal, frozen []string,
+	all []safetensors.Tensor, tied ties, untrained map[string]bool, personal, frozen []string,
 ) (params []float32, err error) {
 	if err := cmp.Or(checkPatterns("personal", personal, all, tied),
 		checkPatterns("frozen", frozen, all, tied)); err != nil {
@@ -50,7 +51,7 @@ func (e *External) divide(
 		switch own := tied.matches(personal, t.Name); {
 		case own && tied.matches(frozen, t.Name):
 			return nil, setting.Errorf("architecture.personal", " and frozen both name tensor %s", t.Name)
-		case tied.matches(frozen, t.Name):
+		case tied.matches(frozen, t.Name), untrained[t.Name] && !own:
 			e.Frozen[t.Name] = fmt.Sprintf("%x", sha256.Sum256(t.Body))
 		case own:
 			e.Personal, e.fixed = append(e.Personal, t.Name), append(e.fixed, t)

@@ -37,8 +37,32 @@ func Import(file []byte, personal, frozen []string) (e *External, params []float
 	if err != nil {
 		return nil, nil, setting.Errorf("architecture.model", ": not a safetensors file: %w", err)
 	}
-	params, err = e.divide(f.Tensors, tiesOf(f), personal, frozen)
+	untrained, err := untrainedIn(f)
+	if err != nil {
+		return nil, nil, setting.In("architecture.model", err)
+	}
+	params, err = e.divide(f.Tensors, tiesOf(f), untrained, personal, frozen)
 	return e, params, err
+}
+
+// untrainedKey is where a first file's metadata list the tensors that its trainer never changes,
+// such as PyTorch's parameters without requires_grad.
+const untrainedKey = "choir.frozen"
+
+func untrainedIn(f *safetensors.File) (map[string]bool, error) {
+	var names []string
+	if err := json.Unmarshal([]byte(cmp.Or(f.Metadata[untrainedKey], "[]")), &names); err != nil {
+		return nil, fmt.Errorf("metadata %s: want a JSON list of tensors' names: %w", untrainedKey, err)
+	}
+	untrained, tensors := map[string]bool{}, safetensors.ByName(f.Tensors)
+	for _, name := range names {
+		if _, ok := tensors[name]; !ok {
+			return nil, fmt.Errorf("metadata %s has %.60q, which is no tensor of the file",
+				untrainedKey, name)
+		}
+		untrained[name] = true
+	}
+	return untrained, nil
 }
 
 // Decode reads what Encode wrote. The parameters share the file's memory.

@@ -76,7 +76,7 @@ for name, options in ("report.xlsx", {}), ("report-1904.xlsx", {"date_1904": Tru
     lists.write(0, 0, "Ulm")
     lists.hide()
 
-    def style(code: object) -> object:
+    def style(code: object, book: xlsxwriter.Workbook = book) -> object:
         return book.add_format({"num_format": code})
 
     sheet.write_row(0, 0, ["Sales", "March"])

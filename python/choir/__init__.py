@@ -1,0 +1,1 @@
+../../examples/trainer/choir.py

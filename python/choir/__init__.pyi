@@ -1,0 +1,80 @@
+"""The types of __init__.py, which is the single file examples/trainer/choir.py."""
+
+from collections.abc import Callable, Iterator, Mapping
+from typing import Any, TypeVar
+
+from typing_extensions import TypeAlias
+
+_Settings: TypeAlias = dict[str, Any]  # strings, numbers and booleans
+_Train = TypeVar("_Train", bound=Callable[[Any, Any, Task], object])
+_Predict = TypeVar("_Predict", bound=Callable[[Any, Any], object])
+_Evaluate = TypeVar("_Evaluate", bound=Callable[[Any, Task], tuple[int, int | None, float]])
+
+PROTOCOL: int
+
+def trainer(function: _Train) -> _Train: ...
+def predictor(function: _Predict) -> _Predict: ...
+def evaluator(function: _Evaluate) -> _Evaluate: ...
+def serve(model: object = None, example: object = None, *, start: object = None, freeze: bool = True) -> None: ...
+
+class Task:
+    node: str
+    job: str
+    loss: str
+    round: int
+    seed: int
+    epochs: int
+    batch: int
+    rows: int
+    input: list[int]
+    outputs: int
+    learning_rate: float
+    mu: float
+    deadline: float
+    shift: str | None
+    steps: int
+    corrected: bool
+    settings: _Settings
+    node_settings: _Settings
+    metrics: dict[str, Any]
+    def __init__(self, request: Mapping[str, object]) -> None: ...
+    def correction(self, name: str, values: Any) -> Any: ...
+
+class Rows:
+    dataset: range
+    drop_last: bool
+    def __len__(self) -> int: ...
+    def __iter__(self) -> Iterator[tuple[Any, Any]]: ...
+
+# The rest is for the package's own modules.
+
+_Arrays: TypeAlias = dict[str, Any]
+_Measured: TypeAlias = tuple[int, int | None, float]
+
+_given: dict[str, Callable[..., Any]]
+_NO_START: str
+
+class _File:
+    def numpy(self, name: str) -> Any: ...
+    def check(self, tensors: _Arrays) -> None: ...
+
+class _Tensors:
+    model: Any
+    state: bytes
+    def __init__(self, model: object) -> None: ...
+    def tensors(self) -> _Arrays: ...
+    def describe(self, example: object) -> dict[str, Any] | None: ...
+    def save(self, path: str, example: object) -> None: ...
+    def load(self, file: _File, task: Task) -> None: ...
+    def train(self, file: _File, rows: Rows | None, task: Task) -> int | None: ...
+    def evaluate(self, task: Task) -> _Measured: ...
+    def predict(self, x: Any) -> bytes: ...
+
+class _Flower(_Tensors):
+    _start: object
+    def __init__(self, client: object, start: object = None) -> None: ...
+    def _client(self, task: Task) -> Any: ...
+
+def _arrays(start: object) -> _Arrays: ...
+def _arrays_in(file: _File) -> _Arrays: ...
+def _listed(file: _File, tensors: _Arrays) -> list[Any]: ...
