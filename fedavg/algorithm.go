@@ -192,6 +192,6 @@ func (a *Algorithm) trained() *model.Network {
 	return cmp.Or(a.Network.Trained(), a.Network)
 }
 
-// Size is the length of a delta, and of the vectors that a strategy keeps. They cover the model's
-// first parameters; training does not change the others.
-func (a *Algorithm) Size() int { return a.trained().Size() }
+// Size is the length of a delta, and of the vectors that a strategy keeps. They cover the
+// parameters that learn by gradients, in order: not those of frozen layers, and no counts.
+func (a *Algorithm) Size() int { return a.trained().Size() - a.trained().Frozen() }

@@ -79,11 +79,12 @@ type Buffered struct {
 // FirstState, in place. ErrServerDiverged is returned if a result is not finite.
 func (a *Algorithm) Arrived(global []float32, state [][]float32, b Buffered) ([]float32, error) {
 	strategy, ok := a.Strategy.(Asynchronous)
-	s := b.Sum
+	s, selected := b.Sum, a.selection(len(global))
+	vector := selected.of(global)
 	switch {
 	case !ok:
 		return nil, errors.New("combine: the strategy is not asynchronous")
-	case len(s.Vectors) != 1 || len(s.Vectors[0]) != len(global) || len(b.Begun) != len(global) ||
+	case len(s.Vectors) != 1 || len(s.Vectors[0]) != len(vector) || len(b.Begun) != len(global) ||
 		len(state) != a.stateVectors():
 		return nil, fmt.Errorf("combine: the sum does not fit a model of %d parameters", len(global))
 	case s.Count < 1 || s.Weight < 1:
@@ -93,7 +94,7 @@ func (a *Algorithm) Arrived(global []float32, state [][]float32, b Buffered) ([]
 			len(b.Each), s.Count)
 	}
 	arrival := &Arrival{
-		Global: global, Next: append([]float32(nil), global...), Begun: b.Begun,
+		Global: vector, Next: append([]float32(nil), vector...), Begun: selected.of(b.Begun),
 		Discount: float64(s.Weight) / float64(s.Count*discountUnit), Count: int(s.Count), Fleet: b.Fleet,
 	}
 	each := b.Each
@@ -111,10 +112,11 @@ func (a *Algorithm) Arrived(global []float32, state [][]float32, b Buffered) ([]
 	if err := strategy.Arrive(arrival); err != nil {
 		return nil, serverError(err)
 	}
-	if err := a.checkStep(arrival.Next, state); err != nil {
+	next := selected.with(global, arrival.Next)
+	if err := a.checkStep(next, state); err != nil {
 		return nil, err
 	}
-	return arrival.Next, nil
+	return next, nil
 }
 
 // applyDiscounts multiplies each delta by its discount, rounded to the grid, for robust rules: they

@@ -19,6 +19,7 @@ import (
 type Client struct {
 	a         *Algorithm
 	round     *Algorithm // a at the steps of the last update
+	selection selection
 	engine    engine
 	learner   learner // of the last update
 	local     Local
@@ -37,6 +38,7 @@ func NewClient(a *Algorithm) (*Client, error) {
 	needs := a.Strategy.Needs()
 	c := &Client{a: a, learner: gradients{a}, scalars: make([]int64, a.scalarsLen()),
 		running: make([]float64, a.scalarCount()-needs.Scalars)}
+	c.selection = a.selection(a.Network.Size())
 	c.local = Local{
 		Network: a.trained(), Memory: a.FirstMemory(), Vectors: a.zeros(needs.Vectors),
 		Scalars: make([]float64, needs.Scalars), client: c,
@@ -126,7 +128,7 @@ func (c *Client) Personal(ctx context.Context, w Work, epochs int) ([]float32, e
 		return nil, err
 	}
 	l := &c.local
-	copy(l.Params, w.Global)
+	copy(l.Params, l.Global)
 	if own, ok := c.a.Strategy.(Personal); ok {
 		if err := own.Personal(l); err != nil {
 			return nil, err
@@ -139,7 +141,7 @@ func (c *Client) Personal(ctx context.Context, w Work, epochs int) ([]float32, e
 			return nil, err
 		}
 	}
-	return append(l.Params, w.Global[len(l.Params):]...), nil
+	return c.selection.with(w.Global, l.Params), nil
 }
 
 // begin checks a node's input and prepares the strategy's view of it.
@@ -170,7 +172,7 @@ func (c *Client) begin(ctx context.Context, w *Work) error {
 		clear(v)
 	}
 	clear(l.Scalars)
-	l.Global, l.Shared, l.work = w.Global[:len(l.Params)], w.Shared, w
+	l.Global, l.Shared, l.work = c.selection.of(w.Global), w.Shared, w
 	l.Scale, l.Examples, l.Epochs, l.Config = 1, len(w.X)/c.a.Network.Inputs(), c.a.Local.Epochs,
 		c.a.Local
 	if w.Source != nil {

@@ -32,13 +32,17 @@ type native struct {
 	spends  bool // see begin
 }
 
-func newNative(c *Client, trainer *model.Trainer) *native {
+func newNative(c *Client, trainer *model.Trainer) engine {
 	c.local.Params = make([]float32, c.a.Size())
 	c.q = [][]int32{nil}
 	for range c.local.Vectors {
 		c.q = append(c.q, make([]int32, c.a.Size()))
 	}
-	return &native{Client: c, trainer: trainer}
+	n := &native{Client: c, trainer: trainer}
+	if c.a.Network.Frozen() > 0 {
+		return &partial{native: n}
+	}
+	return n
 }
 
 // begin finds memory for the delta's integers. If the work allows it, they take the place of the
@@ -57,20 +61,30 @@ func (c *native) touched() []model.Range       { return c.trainer.Touched() }
 func (*native) apart(part []float32) []float32 { return part }
 
 func (c *native) train(ctx context.Context, cfg model.TrainConfig) (model.Training, error) {
+	return c.trainParams(ctx, c.local.Params, cfg, c.local.work.Private)
+}
+
+// global returns the received parameters of the network that the trainer runs.
+func (c *native) global() []float32 { return c.local.work.Global[:c.local.Network.Size()] }
+
+// trainParams trains that network's parameters.
+func (c *native) trainParams(
+	ctx context.Context, params []float32, cfg model.TrainConfig, private *model.Private,
+) (model.Training, error) {
 	w := c.local.work
-	cfg.Private = w.Private // no strategy can leave it out
-	cfg.Start = c.local.Global
+	cfg.Private = private // no strategy can leave it out
+	cfg.Start = c.global()
 	if w.Source != nil {
-		return c.trainer.TrainFrom(ctx, c.local.Params, w.Source, cfg)
+		return c.trainer.TrainFrom(ctx, params, w.Source, cfg)
 	}
-	return c.trainer.Train(ctx, c.local.Params, w.X, w.Y, cfg)
+	return c.trainer.Train(ctx, params, w.X, w.Y, cfg)
 }
 
 func (c *native) loss(context.Context) (float64, error) {
 	if from := c.local.work.Source; from != nil {
-		return c.trainer.LossFrom(c.local.Global, from)
+		return c.trainer.LossFrom(c.global(), from)
 	}
-	return c.trainer.Loss(c.local.Global, c.local.work.X, c.local.work.Y)
+	return c.trainer.Loss(c.global(), c.local.work.X, c.local.work.Y)
 }
 
 func (c *native) subtract() {

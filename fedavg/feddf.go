@@ -41,10 +41,12 @@ func (f FedDF) Server(r *Round) error {
 	if err != nil {
 		return err
 	}
-	_, err = student.Train(context.Background(), r.Next, r.Public, r.teacher(), model.TrainConfig{
+	params := r.withFrozen(r.Next)
+	_, err = student.Train(context.Background(), params, r.Public, r.teacher(), model.TrainConfig{
 		Epochs: f.Epochs, Rate: f.LearningRate, Optimiser: model.Optimiser{Kind: "adam"},
 		Schedule: model.Schedule{Kind: "cosine"},
 	})
+	r.selection.gather(r.Next[:0], params)
 	return err
 }
 
@@ -53,13 +55,12 @@ func (f FedDF) Server(r *Round) error {
 func (r *Round) teacher() []float32 {
 	n := r.Network
 	sum := make([]float64, len(r.Public)/n.Inputs()*n.Outputs())
-	params, out := make([]float32, n.Size()), make([]float32, len(sum))
-	predictor := model.NewPredictor(n, params)
+	params, out := make([]float32, len(r.Global)), make([]float32, len(sum))
 	for _, u := range r.Each {
 		for i, d := range u.Delta {
 			params[i] = r.Global[i] + d
 		}
-		predictor.Predict(r.Public, out)
+		model.NewPredictor(n, r.withFrozen(params)).Predict(r.Public, out)
 		for i, z := range out {
 			sum[i] += float64(z)
 		}

@@ -23,7 +23,7 @@ type Personal interface {
 type FedPer struct {
 	FedAvg
 	Layers []string // names of layers that are personal
-	Last   int      // number of last layers that are personal, counting those with parameters
+	Last   int      // number of last layers that are personal, counting those that are trained
 }
 
 // Needs implements Strategy.
@@ -71,7 +71,8 @@ func (f FedPer) Check(a *Algorithm) error {
 
 // layers returns the parameter ranges of the personal layers.
 func (f FedPer) layers(n *model.Network) ([]model.Range, error) {
-	all := slices.DeleteFunc(n.Layers(), func(l model.LayerInfo) bool { return l.Parameters == 0 })
+	all := slices.DeleteFunc(n.Layers(),
+		func(l model.LayerInfo) bool { return l.Parameters == 0 || l.Frozen })
 	var known []string
 	for _, l := range all {
 		known = append(known, l.Name)

@@ -56,7 +56,7 @@ func (g gradients) shape() Shape                  { return g.Shape() }
 func (gradients) changed(c *Client) []model.Range { return c.changed }
 
 func (g gradients) contribute(c *Client, w *Work) (*Update, error) {
-	copy(c.local.Params, w.Global)
+	copy(c.local.Params, c.local.Global)
 	if err := g.Strategy.Local(&c.local); err != nil {
 		return nil, err
 	}
@@ -64,15 +64,7 @@ func (g gradients) contribute(c *Client, w *Work) (*Update, error) {
 }
 
 func (g gradients) advance(global []float32, state [][]float32, c Counted) ([]float32, error) {
-	size := len(global)
-	if g.Network != nil {
-		size = min(g.Size(), size)
-	}
-	next, err := g.step(global[:size], state, c, func(i int) float64 { return g.GridOf(i).Step() })
-	if err != nil {
-		return nil, err
-	}
-	return append(next, global[size:]...), nil
+	return g.step(global, state, c, func(i int) float64 { return g.GridOf(i).Step() })
 }
 
 // tally learns from the plain sum of one vector of each node.

@@ -25,12 +25,13 @@ func (a *Algorithm) Combine(global []float32, state [][]float32, c Counted) ([]f
 	return a.learner(c.Round).advance(global, state, c)
 }
 
-// step is Combine for the parameters that are trained. An integer of the mean update's i-th vector
-// stands for step(i).
+// step is Combine for a round of gradients. An integer of the mean update's i-th vector stands for
+// step(i).
 func (a *Algorithm) step(
-	global []float32, state [][]float32, c Counted, step func(i int) float64,
+	params []float32, state [][]float32, c Counted, step func(i int) float64,
 ) ([]float32, error) {
-	needs, s := a.Strategy.Needs(), c.Sum
+	needs, s, selected := a.Strategy.Needs(), c.Sum, a.selection(len(params))
+	global := selected.of(params)
 	if err := a.checkRound(global, state, &c); err != nil {
 		return nil, fmt.Errorf("combine: %w", err)
 	}
@@ -39,7 +40,7 @@ func (a *Algorithm) step(
 	r := &Round{
 		Network: a.trained(), Global: global, Next: append([]float32(nil), global...),
 		State: state[:needs.State],
-		Count: int(s.Count), Fleet: c.Fleet, Public: a.Public,
+		Count: int(s.Count), Fleet: c.Fleet, Public: a.Public, params: params, selection: selected,
 	}
 	for i := range needs.Scalars {
 		r.scalars = append(r.scalars, a.scalar(i, s, each))
@@ -51,10 +52,11 @@ func (a *Algorithm) step(
 		return nil, err
 	}
 	a.combineRunning(r.Next, s, each)
-	if err := a.checkStep(r.Next, state); err != nil {
+	next := selected.with(params, r.Next)
+	if err := a.checkStep(next, state); err != nil {
 		return nil, err
 	}
-	return r.Next, nil
+	return next, nil
 }
 
 // checkRound returns an error if the input does not belong to a round of this algorithm.

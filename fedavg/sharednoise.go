@@ -30,7 +30,7 @@ func (n noisedSum) contribute(c *Client, w *Work) (*Update, error) {
 		clear(sum) // so the trainer's own step cannot diverge
 	}
 	w.Private = &private
-	copy(l.Params, w.Global)
+	copy(l.Params, l.Global)
 	if _, err := l.Train(); err != nil {
 		return nil, err
 	}
@@ -40,7 +40,7 @@ func (n noisedSum) contribute(c *Client, w *Work) (*Update, error) {
 
 func (n noisedSum) advance(global []float32, state [][]float32, c Counted) ([]float32, error) {
 	p := n.Privacy
-	grid, err := mechanism.SharedGrid(p, n.Network.Size())
+	grid, err := mechanism.SharedGrid(p, n.Size())
 	if err != nil {
 		return nil, err
 	}
@@ -51,7 +51,7 @@ func (n noisedSum) advance(global []float32, state [][]float32, c Counted) ([]fl
 // checkSharedNoise refuses a model and a noise that no grid holds.
 func (a *Algorithm) checkSharedNoise() (err error) {
 	if mechanism.SharesNoise(a.Privacy) {
-		_, err = mechanism.SharedGrid(a.Privacy, a.Network.Size())
+		_, err = mechanism.SharedGrid(a.Privacy, a.Size())
 	}
 	return err
 }

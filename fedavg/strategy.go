@@ -40,8 +40,9 @@ type Needs struct {
 
 // Local is one node's work in one round, as the strategy's method Local sees it.
 type Local struct {
-	Network *model.Network // the model that Global and Params are parameters of
-	Global  []float32      // the model that the node received; read only
+	// the model that Global and Params are parameters of; they leave out its frozen tensors
+	Network *model.Network
+	Global  []float32 // the model that the node received; read only
 	// starts equal to Global and is trained in place; the difference at the end is the delta
 	Params []float32
 	Shared [][]float32 // of the server's state, Needs.Shared; read only
@@ -82,9 +83,10 @@ func (l *Local) Touched() []model.Range { return l.client.engine.touched() }
 
 // Round is a cohort's combined updates, as the strategy's method Server sees them.
 type Round struct {
-	Network *model.Network // the model that Global and Next are parameters of
-	Global  []float32      // the model that the nodes received; read only
-	Next    []float32      // the next model: starts equal to Global and is changed in place
+	// the model that Global and Next are parameters of; they leave out its frozen tensors
+	Network *model.Network
+	Global  []float32 // the model that the nodes received; read only
+	Next    []float32 // the next model: starts equal to Global and is changed in place
 	// the server's Needs.State vectors; zeros in the first round. Changed in place
 	State [][]float32
 	Count int      // updates
@@ -95,6 +97,9 @@ type Round struct {
 
 	means   [][]float64 // combined vectors, the delta first
 	scalars []float64
+
+	params    []float32 // the received model with its frozen tensors; read only
+	selection selection // of Global in params
 }
 
 // Single is one node's update.

@@ -40,7 +40,8 @@ type Architecture struct {
 	Model string `json:"model,omitempty" yaml:"model"`
 	// for external: patterns, such as head.*, of tensors that each node trains for itself
 	Personal []string `json:"personal,omitempty" yaml:"personal"`
-	// for external: patterns of tensors that nobody trains or sends
+	// patterns, such as features.*, of layers that nobody trains or sends; for external, of tensors.
+	// With start they replace the release's, so [] trains all again
 	Frozen []string `json:"frozen,omitempty" yaml:"frozen"`
 
 	rows *data.Schema // that wide-deep reads, see For
@@ -51,7 +52,10 @@ type Architecture struct {
 const WideDeepName = catalogue.WideDeep
 
 // Protocol returns the oldest protocol version whose nodes know a network's name and layers.
-func (a Architecture) Protocol() uint32 { return catalogue.Protocol(a.Name, a.Layers) }
+func (a Architecture) Protocol() uint32 {
+	return max(catalogue.Protocol(a.Name, a.Layers),
+		catalogue.Protocol("", []LayerSpec{{Frozen: len(a.Frozen) > 0}}))
+}
 
 // UsualOptimiser returns the optimiser that suits the architecture, with its learning rate, or ""
 // and 0 if any does. Text models average many embeddings. Each of them gets a small part of the
@@ -102,9 +106,9 @@ func (a Architecture) CheckColumns(s *data.Schema) error { return catalogue.Chec
 func (a Architecture) Spec(input []int, outputs int, ids ...int) (Spec, error) {
 	spec := Spec{Input: input, Layers: a.Layers}
 	switch {
-	case a.Model != "" || a.Personal != nil || a.Frozen != nil:
+	case a.Model != "" || a.Personal != nil:
 		return spec, setting.Errorf("architecture",
-			": model, personal and frozen are for name: external, which only jobs and experiments train")
+			": model and personal are for name: external, which only jobs and experiments train")
 	case a.Name != "" && a.Layers != nil:
 		return spec, setting.At("architecture.name",
 			errors.New("architecture: both a name and layers, want one"))
@@ -114,6 +118,9 @@ func (a Architecture) Spec(input []int, outputs int, ids ...int) (Spec, error) {
 		(a.Name == "" || slices.Contains(Architectures(), a.Name)):
 		return spec, setting.Errorf("architecture.hidden", " is for mlp and wide-deep, not for %q",
 			a.Name)
+	case a.Name == "" && a.Layers == nil && a.Frozen != nil:
+		return spec, setting.Errorf("architecture.frozen",
+			" names layers, but there are none; name a release in start, or add a name or layers")
 	case a.Name == "" && a.Layers == nil:
 		return spec, setting.Errorf("architecture", ": want a name or layers")
 	}
@@ -140,6 +147,23 @@ func (a Architecture) Spec(input []int, outputs int, ids ...int) (Spec, error) {
 	if got := network.Outputs(); outputs > 0 && got%outputs != 0 {
 		return spec, setting.Errorf("architecture",
 			": %d outputs, want %d: one for each class", got, outputs)
+	}
+	return a.freeze(spec, network)
+}
+
+// freeze marks the layers of spec that the architecture's patterns name.
+func (a Architecture) freeze(spec Spec, compiled *Network) (Spec, error) {
+	switch net := compiled.c.Net; {
+	case len(a.Frozen) == 0:
+	case net == nil:
+		return spec, setting.Errorf("architecture.frozen",
+			" is for the layers of a neural network, not for %s; leave it out", compiled.c.Part.Name)
+	default:
+		layers, err := net.Freeze(a.Frozen)
+		if err != nil {
+			return spec, setting.Errorf("architecture.frozen", " %w", err)
+		}
+		spec.Layers = append(layers, spec.Layers[len(layers):]...) // counts may follow
 	}
 	return spec, nil
 }

@@ -82,7 +82,10 @@ func decode(b []byte) (*Model, error) {
 		return decodeExternal(f)
 	}
 	m, err := describedBy(f.Metadata[safetensors.Key])
-	if err := cmp.Or(f.CheckCanonical(), err); err != nil {
+	if err != nil {
+		return nil, cmp.Or(f.CheckCanonical(), err)
+	}
+	if err := f.CheckCanonical(m.Network.c.Tensors.Frozen().Names()...); err != nil {
 		return nil, err
 	}
 	if err := m.Network.offers(ownFile); err != nil {
@@ -108,7 +111,7 @@ func CheckFile(b []byte) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrFormat, err)
 	}
-	if f.CheckCanonical() != nil { // a trainer's tensors have another order
+	if f.CheckCanonical() != nil { // a trainer's tensors and frozen ones have another order
 		_, err = DecodeAny(b)
 	}
 	return err

@@ -33,7 +33,8 @@ func (f ownFormat) carryOver(schema *data.Schema, network *Network) (*Model, err
 		return &same, err
 	}
 	if ids == nil ||
-		schema.Digest() == m.Schema.Digest() && reflect.DeepEqual(network.Spec(), m.Network.Spec()) {
+		schema.Digest() == m.Schema.Digest() &&
+			reflect.DeepEqual(network.c.Spec.Unfrozen(), m.Network.c.Spec.Unfrozen()) {
 		return m, nil
 	}
 	grown := *m

@@ -17,10 +17,11 @@ import (
 type Network struct {
 	c       *families.Compiled
 	trained *Network // see Trained
+	frozen  int      // see Frozen
 }
 
 func newNetwork(c *families.Compiled) *Network {
-	n := &Network{c: c}
+	n := &Network{c: c, frozen: c.Tensors.Frozen().Size()}
 	if c.Trained == c {
 		n.trained = n
 	} else if c.Trained != nil {
@@ -55,6 +56,9 @@ func (n *Network) Architecture() Architecture {
 
 // Size is the number of parameters.
 func (n *Network) Size() int { return n.c.Size }
+
+// Frozen is the number of these parameters that lie in frozen layers.
+func (n *Network) Frozen() int { return n.frozen }
 
 // Inputs is the number of values of one example.
 func (n *Network) Inputs() int { return flat.Values(n.c.Spec.Input) }

@@ -188,7 +188,8 @@ var errNoLoss = errors.New(
 	"loss: counts and trees take no steps on batches; use a trainer of Network.Trained")
 
 // Touched returns the ranges of the parameters that the last Train may have changed, in order:
-// everything except the embedding rows that no example read. It is valid until the next call.
+// everything except frozen layers and the embedding rows that no example read. It is valid until
+// the next call.
 func (t *Trainer) Touched() []Range {
 	if t.gradients == nil {
 		return nil

@@ -251,8 +251,8 @@ func (w *trainer) beginPrivate(
 	}
 	if work.Global = m.Params; s.Schema == nil {
 		work.X, work.Y = w.slot.X, w.slot.Y
-		e.Train(work, s.Privacy, nil, w.chance)
-	} else if err := rows.Train(e, m.Statistics, work, w.chance); err != nil {
+		e.Train(work, s.Algorithm, nil, w.chance)
+	} else if err := rows.Train(e, s.Algorithm, m.Statistics, work, w.chance); err != nil {
 		return err
 	}
 	return w.handOver(t, s, m)

@@ -57,8 +57,8 @@ type private struct {
 }
 
 func (t *private) protect(node int, work *fedavg.Work) {
-	p := t.x.Privacy
-	t.entries[node].Train(work, p, t.data.Schema.Users(t.rowsOf(node), p.User), t.chance(node))
+	users := t.data.Schema.Users(t.rowsOf(node), t.x.Privacy.User)
+	t.entries[node].Train(work, t.algorithm, users, t.chance(node))
 }
 
 func (t *private) spent() (s *PrivacySpent, err error) {

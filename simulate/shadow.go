@@ -86,18 +86,23 @@ func (c *sampler) noteDrawn(m *participation) {
 // the differences since then or the whole model, whichever is smaller, and the strategy's state.
 func (c *sampler) download(before, round int, difference func(round int) (int64, bool)) int64 {
 	a := c.trial.algorithm
-	if before == 0 || !a.Adaptive {
+	if before == 0 {
 		return c.payload.down
 	}
-	whole, sum, links := 4*int64(a.Network.Size()), int64(0), 0
+	frozen := 4 * int64(a.Network.Frozen()) // it has these bytes
+	down, whole := c.payload.down-frozen, 4*int64(a.Network.Size())-frozen
+	if !a.Adaptive {
+		return down
+	}
+	sum, links := int64(0), 0
 	for r := before; r < round; r++ {
 		if bytes, changed := difference(r); changed {
 			if sum, links = sum+bytes, links+1; bytes == 0 || sum >= whole || links > shadow.MaxChain {
-				return c.payload.down
+				return down
 			}
 		}
 	}
-	return sum + max(c.payload.down-whole, 0)
+	return sum + max(down-whole, 0)
 }
 
 // expectedPayload is the payload that decides when a node's update arrives. Cohorts are drawn
@@ -108,7 +113,7 @@ func (c *sampler) expectedPayload(before, round int) payload {
 		if !shadow.Follows(a, uint64(r)) {
 			return 0, true
 		}
-		return int64(shadow.Budget(a.Network.Size())), true
+		return int64(shadow.Budget(a.Network.Size() - a.Network.Frozen())), true
 	})
 	return p
 }

@@ -194,13 +194,16 @@ func otherSchema(a, b *data.Schema) string {
 		len(b.Columns))
 }
 
-// sameParameters reports whether two architectures are equal, except in the least size of new
-// leaves. So a masked job can continue the trees of a plain one.
+// sameParameters reports whether two architectures are equal, except in what is frozen, and in
+// the least size of new leaves. So a masked job can continue the trees of a plain one.
 func sameParameters(a, b *model.Network) bool {
 	shape := func(n *model.Network) string {
 		s := n.Spec()
 		s.Layers = slices.Clone(s.Layers)
 		s.Layers[len(s.Layers)-1].LeafRows = 0
+		for i := range s.Layers {
+			s.Layers[i].Frozen = false
+		}
 		return encoded(s)
 	}
 	return shape(a) == shape(b)

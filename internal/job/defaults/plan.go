@@ -3,6 +3,7 @@ package defaults
 import (
 	"cmp"
 	"reflect"
+	"slices"
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/stopping"
@@ -48,13 +49,19 @@ type Plan struct {
 
 // Apply reports whether the settings name none of architecture, local and strategy.
 func Apply(s *fedavg.Settings) bool {
-	return reflect.DeepEqual(s.Architecture, model.Architecture{}) &&
+	return Unnamed(s.Architecture) &&
 		reflect.ValueOf(s.Local).IsZero() && reflect.ValueOf(s.Strategy).IsZero()
+}
+
+// Unnamed reports whether an architecture says nothing, or only which layers are frozen.
+func Unnamed(a model.Architecture) bool {
+	a.Frozen = nil
+	return reflect.DeepEqual(a, model.Architecture{})
 }
 
 // Complete fills in what a plan leaves out. schema is nil if examples are not rows.
 func (p Plan) Complete(schema *data.Schema) Plan {
-	if schema == nil || !Apply(&p.Settings) {
+	if schema == nil || !Apply(&p.Settings) || p.Start == nil && p.Architecture.Frozen != nil {
 		return p.CompleteAsBefore(schema)
 	}
 	if p.Start == nil {
@@ -78,10 +85,10 @@ func (p *Plan) inherit() {
 		return
 	}
 	p.Inputs = cmp.Or(p.Inputs, p.Start.Inputs)
-	if !reflect.DeepEqual(p.Architecture, model.Architecture{}) {
+	if !Unnamed(p.Architecture) {
 		return
 	}
-	p.Architecture, p.Running = p.Start.Architecture, p.Start.Running
+	p.Architecture, p.Running = refrozen(p.Start.Architecture, p.Architecture.Frozen), p.Start.Running
 	own, theirs := reflect.ValueOf(&p.Head).Elem(), reflect.ValueOf(p.Start.Head)
 	for i := range own.NumField() {
 		if own.Field(i).IsZero() {
@@ -89,6 +96,21 @@ func (p *Plan) inherit() {
 		}
 	}
 }
+
+// refrozen returns an architecture in which patterns say what is frozen, unless they are nil. Scale
+// layers keep their mark, because those of an imported model hold the units of inputs and label.
+func refrozen(a model.Architecture, patterns []string) model.Architecture {
+	if patterns == nil {
+		return a
+	}
+	a.Frozen, a.Layers = patterns, slices.Clone(a.Layers)
+	for i, l := range a.Layers {
+		a.Layers[i].Frozen = isFrozenScale(l)
+	}
+	return a
+}
+
+func isFrozenScale(l model.LayerSpec) bool { return l.Frozen && l.Kind == "scale" }
 
 // maskedLeafRows is the default of leaf_rows for masked trees, and LightGBM's for all.
 const maskedLeafRows = 20

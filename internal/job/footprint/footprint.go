@@ -58,16 +58,19 @@ func training(a *fedavg.Algorithm, s sizes) int64 {
 	needs, native := a.Strategy.Needs(), offers(a, parts.Native)
 	// A further vector has its integers. Memory is read, changed, encoded and sealed.
 	copies := 2*needs.Vectors + 5*needs.Memory
-	bytes := s.model
+	bytes, frozen := s.model, 4*int64(a.Network.Frozen())
 	switch {
 	case native && s.trained > 0: // the trained parameters and their gradient
 		copies += 2 + optimiserState(a)
 		bytes += activations(a)
+		if frozen > 0 { // the trainer's copies are those of the whole network, beside two vectors
+			bytes += int64(2+optimiserState(a))*frozen + 2*s.trained
+		}
 	case copies+needs.Scalars > 0: // a trainer's parameters, and the correction of its gradients
 		copies += 2
 	}
 	if a.Privacy.Protect != "" { // one unit's gradient, the sum in float64, noise in int64, integers
-		copies += 6
+		copies, bytes = copies+6, bytes+3*frozen
 	}
 	if needs.Shared > 0 { // the server's state and its file
 		bytes += 2 * s.state

@@ -153,15 +153,15 @@ const (
 // Train makes the work that of DP-SGD (Abadi et al. 2016, "Deep Learning with Differential
 // Privacy", Algorithm 1). Unlike there the noise is a discrete Gaussian, which floating-point
 // numbers cannot betray (Canonne, Kamath and Steinke 2020), and the divisor is noised, too. users
-// is nil if each row is a unit. The settings must be those of a checked algorithm.
-func (e Entry) Train(w *fedavg.Work, p fedavg.Privacy, users [][]int32, chance Chance) {
-	noiseOf := wholeNoise
+// is nil if each row is a unit. The algorithm must have been checked.
+func (e Entry) Train(w *fedavg.Work, a *fedavg.Algorithm, users [][]int32, chance Chance) {
+	p, noiseOf := a.Privacy, wholeNoise
 	if mechanism.SharesNoise(p) {
 		noiseOf = shareOfNoise
 	}
-	noise, steps := noiseOf(p, len(w.Global), chance.source("noise", w.Round))
+	noise, steps := noiseOf(p, a.Size(), chance.source("noise", w.Round))
 	// rounding moves two sums apart by up to one step in each coordinate
-	rounding := math.Sqrt(float64(len(w.Global))) / steps
+	rounding := math.Sqrt(float64(a.Size())) / steps
 	batches := chance.source("batches", w.Round)
 	var drawn []int32
 	w.Examples = int(min(e.Units, math.MaxInt32))

@@ -96,7 +96,7 @@ func TestUnreadRowsAreNoised(t *testing.T) {
 	}
 	for _, rows := range []int{0, 1} {
 		w := fedavg.Work{Global: a.Network.Initial(1), X: []float32{1, 2}[:2*rows], Y: make([]float32, rows)}
-		Entry{Units: 50}.Train(&w, p, nil, Seeded(1, "n"))
+		Entry{Units: 50}.Train(&w, a, nil, Seeded(1, "n"))
 		u, err := client.Update(t.Context(), w)
 		if err != nil {
 			t.Fatal(err)
@@ -126,7 +126,7 @@ func BenchmarkWholeStep(b *testing.B) {
 			client, err := fedavg.NewClient(a)
 			w := fedavg.Work{Global: a.Network.Initial(1), X: set.X, Y: set.Y}
 			if s.Privacy.Protects() {
-				Entry{Units: 1000}.Train(&w, p, nil, Chance{})
+				Entry{Units: 1000}.Train(&w, a, nil, Chance{})
 			}
 			for err == nil && b.Loop() {
 				_, err = client.Update(b.Context(), w)

@@ -40,7 +40,7 @@ func newSite(t *testing.T, s fedavg.Settings, inputs int) site {
 func (s site) update(seed uint64, units int64, x []float32) *fedavg.Update {
 	w := fedavg.Work{Global: make([]float32, s.Size()), Round: 1, X: x,
 		Y: slices.Repeat([]float32{1}, len(x)/s.Network.Inputs())}
-	Entry{Units: units}.Train(&w, s.Privacy, nil, Seeded(seed, "node"))
+	Entry{Units: units}.Train(&w, s.Algorithm, nil, Seeded(seed, "node"))
 	client, err := fedavg.NewClient(s.Algorithm)
 	if err != nil {
 		s.t.Fatal(err)

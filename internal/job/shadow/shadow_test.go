@@ -203,3 +203,23 @@ func BenchmarkFollow(b *testing.B) {
 		Follow(file, exact, m.Network)
 	}
 }
+
+// Frozen layers lie at the end of a file, whatever their names, and cost a difference nothing.
+func TestFrozenLayersDoNotTravel(t *testing.T) {
+	spec := model.MLP(700, 100, 3)
+	spec.Layers[0].Frozen, spec.Layers[2].Frozen = true, true
+	network := must(spec.Compile())
+	m := &model.Model{Network: network, Params: network.Initial(1)}
+	file, trained := must(m.Encode()), m.Params[701*100:][:101*3]
+	tail := slices.Clone(file[len(file)-Frozen(file, network):])
+	for i := range trained {
+		trained[i] += float32(i%7) * 1e-3
+	}
+	if d := follow(t, file, m); len(d) > len(trained)+16 || lag(file, m) > 1e-5 {
+		t.Errorf("a difference of %d bytes leaves a lag of %v", len(d), lag(file, m))
+	}
+	if len(tail) != 4*(701*100+4) || !bytes.HasSuffix(file, tail) ||
+		!bytes.HasSuffix(must(m.Encode()), tail) || model.CheckFile(file) != nil {
+		t.Errorf("the shadow or the model does not end with the %d frozen bytes", len(tail))
+	}
+}

@@ -24,6 +24,8 @@ func Of(j jobspec.Job) Cost {
 	c := Cost{First: j.ModelBytes(), Down: j.ModelBytes(), Up: j.UpdateBytes(), AtMost: j.Sparse}
 	if shadow.Follows(j.Algorithm, 2) {
 		c.Down += int64(shadow.Budget(j.Size())) - 4*int64(j.Network.Size())
+	} else {
+		c.Down -= 4 * int64(j.Network.Frozen())
 	}
 	if j.Masks().On {
 		c.Up, c.AtMost = j.Round(choirv1.RoundKind_ROUND_KIND_TRAIN, 2, 0).UsualBytes(), false

@@ -3,7 +3,6 @@ package families
 import (
 	"errors"
 	"reflect"
-	"slices"
 
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/nn"
@@ -55,10 +54,9 @@ func (c *Compiled) Inherit(old *Compiled, oldParams []float32, ids []int) ([]flo
 }
 
 // withoutItems returns the architecture without what depends on the number of items, and without
-// repeats, which need no parameters.
+// repeats and freezing, which need no parameters.
 func (c *Compiled) withoutItems() nn.Spec {
-	s := c.Spec
-	s.Layers = slices.Clone(s.Layers)
+	s := c.Spec.Unfrozen()
 	scores := 0 // the first layer with an output for each item
 	if c.Trained != nil {
 		scores = len(c.Trained.Spec.Layers) - 1

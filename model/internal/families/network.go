@@ -34,7 +34,8 @@ func withLayers(p parts.Part, net *nn.Network) parts.Part {
 	if l := net.Unclippable(); l != nil && p.Has(parts.ExampleGradients) {
 		p.Offers &^= parts.ExampleGradients
 		p.Name = fmt.Sprintf("layer %s of kind %s", l.Name, l.Kind)
-		p.Instead = "use dense, conv, embedding, embedding-bag and layers without parameters"
+		p.Instead = "freeze it with architecture.frozen, or use dense, conv, scale, embedding, " +
+			"embedding-bag and layers without parameters"
 	}
 	return p
 }

@@ -21,7 +21,7 @@ func (l Layout) Encode(
 	description string, params []float32, quantised []Int8Tensor,
 ) ([]byte, error) {
 	ts := l.unturned(params, quantised)
-	file, err := safetensors.Encode(description, ts)
+	file, err := safetensors.Encode(description, ts, l.Frozen().Names()...)
 	if err != nil || quantised != nil {
 		return file, err
 	}

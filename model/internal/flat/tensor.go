@@ -22,6 +22,8 @@ type Tensor struct {
 	Table bool
 	// Grows marks a vector that fills up from its start. Files leave out the zeros at its end.
 	Grows bool
+	// Frozen marks a tensor that training leaves as it is. Files store it behind the others.
+	Frozen bool
 }
 
 // Len is the number of values.
@@ -76,6 +78,19 @@ func (l Layout) Size() (n int) {
 		n += t.Len()
 	}
 	return n
+}
+
+// Frozen returns the frozen tensors.
+func (l Layout) Frozen() Layout {
+	return slices.DeleteFunc(slices.Clone(l), func(t Tensor) bool { return !t.Frozen })
+}
+
+// Names returns the tensors' names.
+func (l Layout) Names() (names []string) {
+	for _, t := range l {
+		names = append(names, t.Name)
+	}
+	return names
 }
 
 // Bytes returns the size of the parameters as float32, and with int8 weights.

@@ -4,8 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"path"
 	"regexp"
 	"slices"
+	"strings"
 
 	"choir.example/internal/leaf/nearest"
 	"choir.example/internal/leaf/setting"
@@ -19,7 +21,9 @@ type Network struct {
 	spec  Spec
 	nodes []node
 	size  int
-	loss  losses.Loss
+	// trained has the parameters of the layers that are not frozen.
+	trained []flat.Range
+	loss    losses.Loss
 }
 
 // node is a layer in its network.
@@ -34,7 +38,8 @@ type node struct {
 	// node that owns the output's memory: itself, the node that a view shows, or -1 for the input
 	root   int
 	table  lookup // the layer if it is a lookup, or nil
-	learns bool   // whether it or a layer below it has parameters, so that it needs a gradient
+	frozen bool   // whether training leaves its parameters as they are
+	learns bool   // whether it or a layer below it is trained, so that it needs a gradient
 	add    []bool // for each input: whether another reader has already written its gradient
 }
 
@@ -80,6 +85,10 @@ func (s Spec) Compile() (*Network, error) {
 	if n.size == 0 {
 		return nil, specError("layers", "no layer has parameters to learn")
 	}
+	if len(n.trained) == 0 {
+		return nil, specError("layers", "all layers with parameters are frozen: %s; leave one to train",
+			n.describeFreezable())
+	}
 	n.loss, err = s.NewLoss(n.OutputShape())
 	return n, err
 }
@@ -104,7 +113,7 @@ func (c *compiler) layer(l LayerSpec) error {
 	if err := n.spec.CheckLayer(len(n.nodes), k.fields); err != nil {
 		return err
 	}
-	at := node{name: l.Name, kind: l.Kind, at: n.size}
+	at := node{name: l.Name, kind: l.Kind, at: n.size, frozen: l.Frozen}
 	shapes, err := c.inputs(l, &at)
 	if err != nil {
 		return err
@@ -126,7 +135,10 @@ func (c *compiler) layer(l LayerSpec) error {
 	if c.values += at.width; c.values > maxValues {
 		return fmt.Errorf("%d values an example up to here, at most 2^26", c.values)
 	}
-	at.learns, at.root = at.learns || at.size() > 0, len(n.nodes)
+	at.learns, at.root = at.learns || at.trains(), len(n.nodes)
+	if at.trains() {
+		n.trained = appendRange(n.trained, flat.Range{From: at.at, To: at.at + at.size()})
+	}
 	if _, ok := at.layer.(view); ok {
 		at.root = n.root(at.from[0])
 	}
@@ -193,6 +205,46 @@ func (c *compiler) markAdds() {
 	}
 }
 
+// Freeze returns the network's layers, of which those are frozen, too, whose names match a pattern.
+// A pattern that names no layer with parameters is an error, and so is freezing all.
+func (n *Network) Freeze(patterns []string) ([]LayerSpec, error) {
+	s := n.spec
+	s.Layers = slices.Clone(s.Layers)
+	for _, pattern := range patterns {
+		found := false
+		for i := range n.nodes {
+			if ok, _ := path.Match(pattern, n.nodes[i].name); ok && n.nodes[i].size() > 0 {
+				s.Layers[i].Frozen, found = true, true
+			}
+		}
+		if !found {
+			return nil, fmt.Errorf("has %.60q, which names no layer with parameters; there are %s",
+				pattern, n.describeFreezable())
+		}
+	}
+	for i := range n.nodes {
+		if n.nodes[i].size() > 0 && !s.Layers[i].Frozen {
+			return s.Layers, nil
+		}
+	}
+	return nil, fmt.Errorf("leaves nothing to train; leave out one of %s", n.describeFreezable())
+}
+
+// describeFreezable lists the layers with parameters for an error: of many, the first and the last.
+func (n *Network) describeFreezable() string {
+	const each = 8
+	var names []string
+	for i := range n.nodes {
+		if n.nodes[i].size() > 0 {
+			names = append(names, n.nodes[i].name)
+		}
+	}
+	if more := len(names) - 2*each; more > 1 {
+		names = slices.Replace(names, each, each+more, fmt.Sprintf("%d more", more))
+	}
+	return strings.Join(names, ", ")
+}
+
 // root is the node that owns the memory of node i's output.
 func (n *Network) root(i int) int {
 	if i < 0 {
@@ -231,6 +283,7 @@ func (n *node) named() []flat.Tensor {
 	ts := slices.Clone(n.tensors())
 	for i := range ts {
 		ts[i].Name, ts[i].Offset = n.name+"."+ts[i].Name, n.at+ts[i].Offset
+		ts[i].Frozen = n.frozen
 	}
 	return ts
 }
@@ -241,6 +294,9 @@ func (n *Network) Init(params []float32, seed uint64) {
 		n.nodes[i].init(n.nodes[i].of(params), rng)
 	}
 }
+
+// trains reports whether the node has parameters that training changes.
+func (n *node) trains() bool { return n.size() > 0 && !n.frozen }
 
 // of returns the node's part of the flat parameters, or of a gradient.
 func (n *node) of(params []float32) []float32 {
@@ -256,7 +312,8 @@ type LayerInfo struct {
 	Output     []int    `json:"output"`
 	Parameters int      `json:"parameters"`
 	// for one example forward; a multiplication with an addition counts as two
-	FLOPs int64 `json:"flops"`
+	FLOPs  int64 `json:"flops"`
+	Frozen bool  `json:"frozen,omitempty"`
 }
 
 // Layers describes the layers in order.
@@ -264,7 +321,7 @@ func (n *Network) Layers() []LayerInfo {
 	var infos []LayerInfo
 	for i := range n.nodes {
 		at := &n.nodes[i]
-		info := LayerInfo{at.name, at.kind, nil, at.output(), at.size(), at.flops()}
+		info := LayerInfo{at.name, at.kind, nil, at.output(), at.size(), at.flops(), at.frozen}
 		for _, from := range at.from {
 			if from < 0 {
 				info.From = append(info.From, "input")

@@ -172,6 +172,10 @@ func (c *conv) backward(p *pass) {
 	if p.din[0] != nil {
 		kernel.Transpose(matrix(transposed, c.depth()), matrix(p.params, c.filters), c.depth(), c.filters)
 	}
+	if p.frozen {
+		c.backwardInputs(p, transposed, work)
+		return
+	}
 	weights, alpha, beta := p.target(0, c.size())
 	if beta == 0 {
 		clear(weights)
@@ -195,6 +199,18 @@ func (c *conv) backward(p *pass) {
 	}
 	if c.perRow > 1 {
 		c.addWide(weights, wide)
+	}
+}
+
+// backwardInputs is the backward pass without the gradient of the parameters.
+func (c *conv) backwardInputs(p *pass, transposed, work []float32) {
+	in, out := c.height*c.width*c.channels, c.rows*c.columns*c.filters
+	for i := range p.n {
+		dout := p.dout[i*out:][:out]
+		kernel.ActivationGrad(dout, p.out[i*out:][:out], c.act)
+		for g := 0; g < c.groups && p.din[0] != nil; g++ {
+			c.backwardInput(p.din[0][i*in:][:in], dout, transposed, work, g, p.add[0])
+		}
 	}
 }
 

@@ -72,6 +72,9 @@ func (d *dense) backward(p *pass) {
 		kernel.NT(matrix(p.din[0], d.inputs), dout, matrix(p.params[:w], d.outputs), rows, d.inputs,
 			d.outputs, p.beta(0), p.work)
 	}
+	if p.frozen {
+		return
+	}
 	dst, alpha, beta := p.target(0, w)
 	kernel.TN(matrix(dst, d.outputs), matrix(p.in[0], d.inputs), dout, d.inputs, d.outputs, rows,
 		alpha, beta)

@@ -97,6 +97,9 @@ func (d *depthwise) backward(p *pass) {
 	if p.din[0] != nil { // from the weights before the step changes them
 		d.backwardInput(p)
 	}
+	if p.frozen {
+		return
+	}
 	d.backwardWeights(p)
 	p.bias(d.weights(), d.channels, p.dout, p.n*d.rows*d.columns)
 }

@@ -39,7 +39,9 @@ type pass struct {
 	// whether din[i] already holds the gradient from another reader of this input: add to it
 	add []bool
 	// gradient of the parameters, written by backward; if nil, backward takes the step itself
-	grad    []float32
+	grad []float32
+	// whether nobody reads that gradient, so that backward may stop once it has din
+	frozen  bool
 	rate    float32    // learning rate of that step: params += -rate · gradient
 	scratch []float32  // saved by forward for backward; nil unless train
 	rows    *rowSet    // for lookups: the rows that backward wrote to grad

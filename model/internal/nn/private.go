@@ -7,7 +7,6 @@ import (
 	"math"
 
 	"choir.example/internal/leaf/setting"
-	"choir.example/model/internal/flat"
 	"choir.example/model/kernel"
 )
 
@@ -60,13 +59,13 @@ func (p *Private) validate(cfg *TrainConfig) error {
 	return nil
 }
 
-// Unclippable returns the first layer whose gradients private training cannot clip, or nil.
+// Unclippable returns the first trained layer whose gradients private training cannot clip, or nil.
 func (n *Network) Unclippable() *LayerInfo {
 	for i := range n.nodes {
 		switch at := &n.nodes[i]; at.layer.(type) {
-		case *dense, *conv, *depthwise, *embedding, *embeddingBag:
+		case *dense, *conv, *depthwise, *scale, *embedding, *embeddingBag:
 		default:
-			if at.size() > 0 {
+			if at.trains() {
 				return &n.Layers()[i]
 			}
 		}
@@ -79,7 +78,8 @@ func (t *Trainer) trainPrivately(
 	ctx context.Context, params, x, y []float32, cfg *TrainConfig,
 ) (done Training, err error) {
 	if l := t.network.Unclippable(); l != nil {
-		return done, fmt.Errorf("layer %s: private training does not support %s", l.Name, l.Kind)
+		return done, fmt.Errorf("layer %s: private training does not support %s; freeze the layer",
+			l.Name, l.Kind)
 	}
 	examples, err := t.checkShapes(params, x, y)
 	if err != nil {
@@ -94,7 +94,7 @@ func (t *Trainer) trainPrivately(
 	if err := t.clipper.begin(params, examples, cfg.Private); err != nil {
 		return done, err
 	}
-	t.touched = append(t.touched[:0], flat.Range{From: 0, To: len(params)})
+	t.touched = append(t.touched[:0], t.network.trained...)
 	t.stepped = append(t.stepped[:0], t.touched...)
 	t.state.begin(len(params), t.touched, cfg.Optimiser)
 	t.remember(params, cfg.Start)

@@ -11,11 +11,12 @@ type clippedLayer struct {
 	*node
 	all        *pass       // over the whole chunk
 	part       pass        // see examples
-	linear     layer       // the layer without its activation; nil if it has no parameters
+	linear     layer       // the layer without its activation; nil unless it can be clipped
 	dense      *dense      // the layer if it is dense
 	transposed []float32   // its weights as outputs × inputs, if deltas needs them
 	reads      *tableReads // of the present unit, if the layer is an embedding
 	windows    []float32   // of the present unit, if the layer is a convolution
+	saved      []float32   // scratch of each example, if the layer is frozen and cannot be clipped
 	ghost      bool        // whether the present unit's norm was found without its gradient
 	scaled     flat.Range  // examples whose deltas are clipped, and not yet in the sum
 }
@@ -23,7 +24,7 @@ type clippedLayer struct {
 func newClippedLayer(n *node, all *pass) clippedLayer {
 	all.train = false
 	l := clippedLayer{node: n, all: all, part: *all}
-	l.part.in, l.part.din = make([][]float32, 1), make([][]float32, 1)
+	l.part.in, l.part.din = make([][]float32, len(all.in)), make([][]float32, len(all.in))
 	weights := 0
 	switch v := n.layer.(type) {
 	case *dense:
@@ -38,9 +39,17 @@ func newClippedLayer(n *node, all *pass) clippedLayer {
 		linear := *v
 		linear.act = kernel.Identity
 		l.linear = &linear
+	case *scale:
+		linear := *v
+		linear.act = kernel.Identity
+		l.linear = &linear
 	case embedder:
 		l.linear, l.reads = v, newTableReads(v)
 		all.rows.clear()
+	default:
+		if l.part.train = n.frozen && n.learns; l.part.train { // its backward pass reads what it saved
+			l.saved = make([]float32, len(all.out)/n.width*n.scratch(1))
+		}
 	}
 	if weights > 0 && all.din[0] != nil {
 		l.transposed = make([]float32, weights)
@@ -60,11 +69,20 @@ func (l *clippedLayer) transpose() {
 // examples returns the pass over a part of the chunk, for a layer with parameters. It is valid
 // until the next call.
 func (l *clippedLayer) examples(from, to int) *pass {
-	p, all, in := &l.part, l.all, l.widths[0]
-	p.n, p.params, p.in[0] = to-from, all.params, all.in[0][from*in:to*in]
-	p.out, p.dout = all.out[from*l.width:to*l.width], all.dout[from*l.width:to*l.width]
-	if all.din[0] != nil {
-		p.din[0] = all.din[0][from*in : to*in]
+	p, all := &l.part, l.all
+	part := func(of []float32, width int) []float32 {
+		if of == nil {
+			return nil
+		}
+		return of[from*width : to*width]
+	}
+	p.n, p.params = to-from, all.params
+	p.out, p.dout = part(all.out, l.width), part(all.dout, l.width)
+	for i, width := range l.widths {
+		p.in[i], p.din[i] = part(all.in[i], width), part(all.din[i], width)
+	}
+	if l.saved != nil {
+		p.scratch = part(l.saved, l.scratch(1))
 	}
 	return p
 }
@@ -73,7 +91,7 @@ func (l *clippedLayer) examples(from, to int) *pass {
 // for each example takes padded rows, see kernel.EvenRows; other products take one example.
 func (l *clippedLayer) each(n, padded int, f func(*pass)) {
 	switch {
-	case l.linear == nil || l.table != nil:
+	case l.size() == 0 || l.table != nil:
 		l.all.n = n
 		f(l.all)
 	case l.dense != nil && l.dense.positions == 1:
@@ -101,12 +119,12 @@ func (l *clippedLayer) passDeltas(p *pass) {
 				kernel.Epilogue{Beta: p.beta(0)})
 		}
 	case *conv:
-		if kernel.ActivationGrad(p.dout, p.out, v.act); p.din[0] != nil {
-			for g := range v.groups {
-				v.backwardInput(p.din[0], p.dout, l.transposed, p.work, g, p.add[0])
-			}
-		}
+		v.backwardInputs(p, l.transposed, p.work)
 	case *depthwise:
+		if kernel.ActivationGrad(p.dout, p.out, v.act); p.din[0] != nil {
+			v.backwardInput(p)
+		}
+	case *scale:
 		if kernel.ActivationGrad(p.dout, p.out, v.act); p.din[0] != nil {
 			v.backwardInput(p)
 		}
@@ -118,7 +136,7 @@ func (l *clippedLayer) passDeltas(p *pass) {
 // addGradient adds the gradient of some examples to dst, which is laid out like all parameters. It
 // does so by a step of SGD with rate -1.
 func (l *clippedLayer) addGradient(dst []float32, from, to int) {
-	if l.linear == nil || from == to {
+	if from == to {
 		return
 	}
 	p := l.examples(from, to)

@@ -15,11 +15,12 @@ import (
 // Not a bit of an example's deltas depends on its neighbours or its place in the chunk. At the kink
 // of a ReLU, a last bit would decide about the whole gradient.
 type clipper struct {
-	chunk  *Trainer       // holds the buffers of a chunk
-	layers []clippedLayer // one for each node that owns its output
-	clip   float64
-	units  int    // number of units in the training
-	seen   rowSet // for distinct
+	chunk   *Trainer        // holds the buffers of a chunk
+	layers  []clippedLayer  // one for each node that owns its output
+	trained []*clippedLayer // those of them whose gradients are summed
+	clip    float64
+	units   int    // number of units in the training
+	seen    rowSet // for distinct
 
 	rows   []int32   // examples that wait for the next chunk
 	ends   []int     // where each unit ends in rows
@@ -43,6 +44,11 @@ func newClipper(n *Network) *clipper {
 	for i := range n.nodes {
 		if n.nodes[i].root == i {
 			c.layers = append(c.layers, newClippedLayer(&n.nodes[i], &c.chunk.passes[i]))
+		}
+	}
+	for i := range c.layers {
+		if c.layers[i].trains() {
+			c.trained = append(c.trained, &c.layers[i])
 		}
 	}
 	return c
@@ -203,8 +209,8 @@ func (c *clipper) addWaiting(sum, x, y []float32) {
 		}
 		from = to
 	}
-	for i := range c.layers {
-		c.layers[i].addScaled(sum)
+	for _, l := range c.trained {
+		l.addScaled(sum)
 	}
 	c.rows, c.ends = c.rows[:0], c.ends[:0]
 }
@@ -212,8 +218,7 @@ func (c *clipper) addWaiting(sum, x, y []float32) {
 // addUnit adds the unit that has the given examples of the chunk.
 func (c *clipper) addUnit(sum []float32, from, to int) {
 	squares := 0.0
-	for i := range c.layers {
-		l := &c.layers[i]
+	for _, l := range c.trained {
 		var ghost float64
 		if ghost, l.ghost = l.ghostNorm(from, to); !l.ghost {
 			l.addGradient(c.unit, from, to)
@@ -221,8 +226,8 @@ func (c *clipper) addUnit(sum []float32, from, to int) {
 		squares += ghost
 	}
 	factor := c.addFormed(sum, squares, true)
-	for i := range c.layers {
-		if l := &c.layers[i]; l.ghost && factor > 0 {
+	for _, l := range c.trained {
+		if l.ghost && factor > 0 {
 			l.scale(sum, from, to, factor)
 		}
 	}
@@ -234,9 +239,9 @@ func (c *clipper) addLarge(sum, x, y []float32, rows []int32) {
 	for part := range slices.Chunk(rows, c.chunk.batch) {
 		c.propagate(c.chunk.load(x, y, part))
 		ok = ok && !slices.Contains(c.failed[:len(part)], true)
-		for i := range c.layers {
-			c.layers[i].ghost = false
-			c.layers[i].addGradient(c.unit, 0, len(part))
+		for _, l := range c.trained {
+			l.ghost = false
+			l.addGradient(c.unit, 0, len(part))
 		}
 	}
 	c.addFormed(sum, 0, ok)
@@ -246,8 +251,8 @@ func (c *clipper) addLarge(sum, x, y []float32, rows []int32) {
 // of the unit's gradient in the ghost layers, which must be scaled by the same factor.
 func (c *clipper) addFormed(sum []float32, squares float64, ok bool) (factor float32) {
 	c.formed = c.formed[:0]
-	for i := range c.layers {
-		c.formed = c.layers[i].takeFormed(c.formed)
+	for _, l := range c.trained {
+		c.formed = l.takeFormed(c.formed)
 	}
 	for _, r := range c.formed {
 		squares += squaredNorm(c.unit[r.From:r.To])

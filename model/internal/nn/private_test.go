@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -45,6 +46,20 @@ func privateSpecs() map[string]Spec {
 			LayerSpec{Kind: "conv", Filters: 128, Kernel: 3, Padding: 1, Stride: 2, Groups: 2},
 			LayerSpec{Kind: "conv", Filters: 64, Kernel: 1, Groups: 2, Activation: "tanh"},
 			LayerSpec{Kind: "conv", Filters: 5, Kernel: 2}),
+		"mobile": spec([]int{5, 5, 3}, LayerSpec{Kind: "scale"},
+			LayerSpec{Kind: "conv", Filters: 6, Kernel: 3, Padding: 1, Activation: "relu6"},
+			LayerSpec{Kind: "maxpool", Kernel: 3, Stride: 2, Padding: 1},
+			LayerSpec{Kind: "conv", Filters: 6, Kernel: 3, Padding: 1, Groups: 6},
+			LayerSpec{Kind: "scale", Activation: "tanh"},
+			LayerSpec{Name: "image", Kind: "activation", Activation: "hardswish"},
+			LayerSpec{Kind: "globalpool"},
+			LayerSpec{Name: "gate", Kind: "dense", Units: 6, Activation: "hardsigmoid"},
+			LayerSpec{Kind: "multiply", From: []string{"image", "gate"}},
+			LayerSpec{Kind: "activation", Activation: "silu"},
+			LayerSpec{Kind: "channels", Spans: [][]int{{1, 4}}},
+			LayerSpec{Kind: "activation", Activation: "gelu"},
+			LayerSpec{Kind: "avgpool", Kernel: 3, Stride: 1, Padding: 1},
+			LayerSpec{Kind: "activation", Activation: "leaky-relu"}),
 		"graph": {[]int{5}, []LayerSpec{
 			{Name: "a", Kind: "dense", Units: 7}, {Name: "b", Kind: "dense", Units: 7},
 			{Kind: "add", From: []string{"a", "b"}},
@@ -150,7 +165,9 @@ func TestPrivateClipHoldsInTables(t *testing.T) {
 
 func TestPrivateDeltasIgnoreNeighbours(t *testing.T) {
 	const examples = kernel.MaxEvenRows
-	for name, spec := range privateSpecs() {
+	specs := privateSpecs()
+	maps.Copy(specs, unclippableSpecs(true))
+	for name, spec := range specs {
 		n := compile(t, spec)
 		x, y, c := n.someInputs(examples), indices(examples, 3), newClipper(n)
 		if err := c.begin(n.Initial(1), examples, noiseless(1)); err != nil {

@@ -97,8 +97,8 @@ func (t *Trainer) checkIDs(first int, x []float32) error {
 	return nil
 }
 
-// touch finds the parts of the parameters that training on x may change: all except the embedding
-// rows that x does not read, or everything if every is set.
+// touch finds the parts of the parameters that training on x may change: all except frozen layers,
+// and except the embedding rows that x does not read, unless every is set.
 func (t *Trainer) touch(x []float32, every bool) {
 	for i := range t.network.nodes {
 		if l := t.network.nodes[i].table; l != nil {
@@ -121,10 +121,13 @@ func trainingRows(of *tables) []int32 { return of.training.list }
 func batchRows(of *tables) []int32    { return of.batch.list }
 
 // ranges appends the ranges of the given rows of lookups, and of all parameters of other layers.
-// Adjacent ranges are joined.
+// It leaves out frozen layers, and joins adjacent ranges.
 func (t *Trainer) ranges(to []flat.Range, rows func(*tables) []int32) []flat.Range {
 	for i := range t.network.nodes {
 		n := &t.network.nodes[i]
+		if n.frozen {
+			continue
+		}
 		if n.table == nil {
 			to = appendRange(to, flat.Range{From: n.at, To: n.at + n.size()})
 			continue

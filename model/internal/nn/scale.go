@@ -66,6 +66,9 @@ func (s *scale) backward(p *pass) {
 	if p.din[0] != nil { // from the weights before the step changes them
 		s.backwardInput(p)
 	}
+	if p.frozen {
+		return
+	}
 	sums := p.work[:s.row]
 	clear(sums)
 	for at := 0; at < all; at += s.row {

@@ -246,3 +246,13 @@ func (l LayerSpec) Output(in [][]int) ([]int, error) {
 	}
 	return built.output(), nil
 }
+
+// Unfrozen returns a copy of the architecture in which no layer is frozen. Its parameters are the
+// same.
+func (s Spec) Unfrozen() Spec {
+	s.Layers = slices.Clone(s.Layers)
+	for i := range s.Layers {
+		s.Layers[i].Frozen = false
+	}
+	return s
+}

@@ -147,6 +147,9 @@ func (t *Trainer) connect(i int) {
 	if n.learns {
 		p.dout = make([]float32, t.batch*n.width)
 	}
+	if p.frozen = n.frozen; n.frozen && n.learns {
+		p.grad = make([]float32, n.size()) // for layers that compute it on the way to din
+	}
 	for _, from := range n.from {
 		in, din := t.x, []float32(nil)
 		if from >= 0 {
@@ -280,8 +283,10 @@ func (t *Trainer) begin(params []float32, examples int, counts []int, cfg *Train
 	}
 	for i := range t.passes {
 		n := &t.network.nodes[i]
-		t.passes[i].params, t.passes[i].grad = n.of(params), nil
-		if !cfg.fused() {
+		if t.passes[i].params = n.of(params); n.frozen {
+			continue
+		}
+		if t.passes[i].grad = nil; !cfg.fused() {
 			t.passes[i].grad = n.of(t.grad)
 		}
 	}

@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"choir.example/internal/seam/family"
-	"choir.example/model/internal/flat"
 	"choir.example/model/internal/losses"
 )
 
@@ -32,7 +31,7 @@ func (t *Trainer) TrainFrom(
 		}
 	}
 	t.touch(nil, false)
-	t.touched, checked.touching = append(t.touched[:0], flat.Range{To: len(params)}), true
+	t.touched, checked.touching = append(t.touched[:0], t.network.trained...), true
 	t.begin(params, from.Len(), counts, &cfg)
 	return t.run(ctx, params, checked, nil, &cfg)
 }

@@ -2,6 +2,7 @@ package safetensors
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,25 +12,33 @@ import (
 )
 
 // A model of choir's own has exactly one file: floats come before bytes, each in order of names, and
-// the metadata are the model's description under Key, and a format for PyTorch.
+// the metadata are the model's description under Key, and a format for PyTorch. Frozen tensors are
+// the last of their type, so that a node can leave them out of a download.
 
 // Key is the key of a model's description in the metadata.
 const Key = "choir"
 
 // Encode returns the canonical file of a description and tensors. It sorts the tensors.
-func Encode(description string, all []Tensor) ([]byte, error) {
-	parts, err := canonical(description, all)
+// frozen has the names of the frozen ones.
+func Encode(description string, all []Tensor, frozen ...string) ([]byte, error) {
+	parts, err := canonical(description, all, frozen)
 	return bytes.Join(parts, nil), err
 }
 
-func canonical(description string, all []Tensor) ([][]byte, error) {
-	slices.SortFunc(all, func(a, b Tensor) int { return strings.Compare(a.Name, b.Name) })
+func canonical(description string, all []Tensor, frozen []string) ([][]byte, error) {
+	behind := map[string]int{}
+	for _, name := range frozen {
+		behind[name] = 1
+	}
+	slices.SortFunc(all, func(a, b Tensor) int {
+		return cmp.Or(behind[a.Name]-behind[b.Name], strings.Compare(a.Name, b.Name))
+	})
 	Align(all)
 	return Parts(map[string]string{Key: description, "format": "pt"}, all)
 }
 
 // CheckCanonical returns an error unless Encode wrote the file.
-func (f *File) CheckCanonical() error {
+func (f *File) CheckCanonical(frozen ...string) error {
 	if f.Metadata == nil {
 		return errors.New("header: it has no metadata; another program wrote it")
 	}
@@ -42,7 +51,7 @@ func (f *File) CheckCanonical() error {
 		}
 	}
 	// The header places each tensor, and they fill the file, so this header allows only one file.
-	again, err := canonical(f.Metadata[Key], slices.Clone(f.Tensors))
+	again, err := canonical(f.Metadata[Key], slices.Clone(f.Tensors), frozen)
 	if err != nil || !bytes.Equal(again[0][8:], f.Header) {
 		return errors.New("it is not in canonical form: each tensor aligned and in order of names, " +
 			"floats first, the header without spaces")

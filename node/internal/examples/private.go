@@ -90,7 +90,8 @@ func (p *Private) Count(round uint64, chance protect.Chance) (_ protect.Entry, e
 
 // Train makes the work that of DP-SGD on these rows.
 func (p *Private) Train(
-	e protect.Entry, stats *data.Statistics, work *fedavg.Work, chance protect.Chance,
+	e protect.Entry, a *fedavg.Algorithm, stats *data.Statistics, work *fedavg.Work,
+	chance protect.Chance,
 ) error {
 	user := p.privacy.User
 	if p.n <= p.most {
@@ -102,10 +103,10 @@ func (p *Private) Train(
 			err = p.inOrder(p.n, func(rows []data.Row) error { all = rows; return nil })
 		}
 		work.X, work.Y = stats.Matrix(all)
-		e.Train(work, p.privacy, p.schema.Users(all, user), chance)
+		e.Train(work, a, p.schema.Users(all, user), chance)
 		return err
 	}
-	e.Train(work, p.privacy, nil, chance)
+	e.Train(work, a, nil, chance)
 	if user != "" {
 		work.Private.Draw = p.drawUsers(stats, protect.SampleUsers(p.privacy, work.Round, chance))
 	} else {

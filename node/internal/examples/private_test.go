@@ -31,7 +31,7 @@ func (l *lesson) privateWork(room int64, e protect.Entry) (*Private, fedavg.Work
 	rows, err := l.reader(poolOf(room)).Private(l.Privacy, nil)
 	check(l.t, err)
 	w := fedavg.Work{Global: l.params, Round: 1}
-	check(l.t, rows.Train(e, l.stats, &w, chance))
+	check(l.t, rows.Train(e, l.Algorithm, l.stats, &w, chance))
 	return rows, w
 }
 
@@ -41,7 +41,7 @@ func TestPrivateRowsStream(t *testing.T) {
 	for _, user := range []string{"", "user"} {
 		l, entry := privateLesson(t, table, user)
 		whole := l.work(nil, 1)
-		entry.Train(&whole, l.Privacy, l.Schema.Users(l.rows(store.Train), user), chance)
+		entry.Train(&whole, l.Algorithm, l.Schema.Users(l.rows(store.Train), user), chance)
 		want := l.update(whole).Vectors[0]
 		for _, room := range []int64{plenty, 30_000} {
 			rows, w := l.privateWork(room, entry)

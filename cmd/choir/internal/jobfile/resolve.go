@@ -58,6 +58,9 @@ func (s *source) resolve(complete completion) (*choirv1.JobSpec, error) {
 // completed returns the file with defaults. A key that the file sets to 0 stays so.
 func (s *source) completed(complete completion) (File, error) {
 	j := s.file
+	if j.Start != "" && s.start == nil && defaults.Unnamed(j.Architecture) {
+		j.Architecture.Frozen = nil // until Fit knows the release's layers
+	}
 	gain, err := defaults.MinGain(j.StopEarly.MinGain)
 	p := defaults.Plan{Settings: j.Settings, Rounds: j.Rounds, Release: j.Release, Start: s.start,
 		Stop: stopping.Rule{Patience: j.StopEarly.Patience, MinGain: gain}, Recurs: j.Every != 0}
@@ -115,6 +118,11 @@ func (s *Submission) inherit(ctx context.Context, from Federation) (uint64, erro
 		return 0, nil
 	}
 	rel, err := from.Settings(ctx, ref)
+	if err == nil && rel != nil && len(rel.Algorithm) == 0 && !rel.Deleted &&
+		len(s.file.Architecture.Frozen) > 0 {
+		return 0, cli.WithHint(errors.New("architecture.frozen: the coordinators cannot freeze layers"),
+			"upgrade all of them")
+	}
 	if err != nil || len(rel.GetAlgorithm()) == 0 {
 		return 0, err // if nil, the coordinator is older, or will say what is wrong with the release
 	}
