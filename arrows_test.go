@@ -82,7 +82,7 @@ var arrows = map[string][]string{
 		"model/internal/forest", "model/internal/nn", "model/internal/onnxfile"},
 	"model/internal/forest": {"model/internal/flat", "model/internal/onnx"},
 	"model/internal/families": {"model/kernel", "model/internal/data", "model/internal/flat",
-		"model/internal/forest",
+		"model/internal/forest", "model/internal/onnxfile",
 		"model/internal/losses", "model/internal/nn", "model/internal/onnx", "model/internal/trees"},
 	"model": {"model/kernel", "model/internal"},
 	"model/data": {"model/internal/data", "model/internal/grid", "model/internal/parquet",

@@ -17,8 +17,8 @@ import (
 // label, with the shape [batch], or of each class. A numeric label has "value", in its own unit.
 // The metadata property "choir" is that of Encode.
 //
-// The graph of a model of images, or without a schema, is that of its Network. Pixels are shares of
-// their range.
+// The graph of a model of images, or without a schema, is that of its Network with that property.
+// Pixels are shares of their range.
 func (m *Model) ONNX() ([]byte, error) { return m.format().onnx() }
 
 // ONNX returns the network with these parameters as an ONNX file.
@@ -32,7 +32,7 @@ func (n *Network) ONNXInt8(tensors []Int8Tensor) ([]byte, error) {
 func (n *Network) onnx(params []float32, tensors []Int8Tensor) (file []byte, err error) {
 	e, err := n.c.Export(params, tensors)
 	if err == nil {
-		file, err = e.Network()
+		file, err = e.Network("")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("export to ONNX: %w", err)
@@ -41,16 +41,20 @@ func (n *Network) onnx(params []float32, tensors []Int8Tensor) (file []byte, err
 }
 
 func (m ownFormat) onnx() ([]byte, error) {
-	if m.Schema == nil || m.Schema.Image != nil {
-		return m.Network.onnx(m.Params, m.Quantised)
+	check := m.check
+	if m.Schema == nil {
+		check = m.checkParameters
 	}
-	if err := m.check(); err != nil {
+	if err := check(); err != nil {
 		return nil, fmt.Errorf("export model %s to ONNX: %w", m.Name, err)
 	}
 	description, err := m.description()
 	e, unable := m.Network.c.Export(m.Params, m.Quantised)
 	if err := cmp.Or(err, unable); err != nil {
 		return nil, fmt.Errorf("export model %s to ONNX: %w", m.Name, err)
+	}
+	if m.Schema == nil || m.Schema.Image != nil {
+		return e.Network(description)
 	}
 	return e.Columns(m.Schema, m.Statistics, description)
 }

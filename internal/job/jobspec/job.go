@@ -59,6 +59,7 @@ func Parse(spec *choirv1.JobSpec, build Builder) (j Job, err error) {
 func (j Job) checkParts(spec *choirv1.JobSpec) error {
 	return parts.Check(append(Evaluated(spec),
 		family.Part(j.Network.Family()), mechanism.Of(j.Privacy).Part, j.Masks().Part(),
+		parts.Setting("rounds", spec.Rounds > 0, parts.Learning).Or("serve the release as it is"),
 		parts.Setting("canary", spec.CanaryPercent > 0, parts.SingleReports),
 		parts.Setting("prune", spec.PrunePercent > 0, parts.Compression),
 		parts.Setting("student", len(spec.Student) > 0, parts.Compression),

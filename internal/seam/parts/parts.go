@@ -53,6 +53,7 @@ const (
 	OwnSteps
 	OneGradient
 	Rereading
+	Learning
 	end
 )
 
@@ -61,6 +62,7 @@ var traits = []struct {
 	role    Role
 	meaning string
 }{
+	{Learning, Family, "a model that rounds of training can change"},
 	{Gradients, Family, "parameters that learn by gradients"},
 	{Deltas, Family, "updates that are changes of parameters in every round"},
 	{Native, Family, "a model that choir runs and trains by itself"},

@@ -1,12 +1,14 @@
 package classic
 
 import (
+	"cmp"
 	"encoding/json"
 	"flag"
 	"fmt"
 	"math"
 	"math/rand/v2"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -17,7 +19,26 @@ import (
 	"choir.example/model/internal/onnxfile"
 )
 
-var models = flag.String("models", "testdata", "folder that testdata/make.py has written")
+var (
+	python = flag.String("python", "", "Python that writes full-size graphs with testdata/make.py")
+	models = flag.String("models", "", "folder whose subfolder classic has or gets these graphs")
+)
+
+// fullSize returns the folder of the full-size graphs.
+func fullSize(t testing.TB) string {
+	if *python == "" && *models == "" {
+		t.Skip("needs -python PATH")
+	}
+	dir := filepath.Join(cmp.Or(*models, t.TempDir()), "classic")
+	if *python != "" {
+		out, err := exec.CommandContext(t.Context(), *python, "testdata/make.py", dir, "--full").
+			CombinedOutput()
+		if err != nil {
+			t.Fatalf("%v\n%s", err, out)
+		}
+	}
+	return dir
+}
 
 // sample is a graph with rows, and onnxruntime's answers for them.
 type sample struct {
@@ -118,8 +139,13 @@ func (s sample) like(out []float32) (answers []float64) {
 	return answers
 }
 
-func TestAgreesWithOnnxruntime(t *testing.T) {
-	for _, s := range samples(t, *models) {
+func TestAgreesWithOnnxruntime(t *testing.T) { agree(t, "testdata") }
+
+// go test ./model/internal/classic -run FullSize -v -python python3 [-models DIR]
+func TestFullSize(t *testing.T) { agree(t, fullSize(t)) }
+
+func agree(t *testing.T, dir string) {
+	for _, s := range samples(t, dir) {
 		t.Run(s.name, func(t *testing.T) {
 			m, err := Import(s.graph(t), columnsOf(len(s.Rows[0])), s.numbers())
 			if err != nil {
@@ -239,9 +265,9 @@ func TestDamagedFilesDoNotPanic(t *testing.T) {
 	}
 }
 
-// BenchmarkOneRow times each model of -models on single rows.
+// BenchmarkOneRow times each full-size model on single rows.
 func BenchmarkOneRow(b *testing.B) {
-	for _, s := range samples(b, *models) {
+	for _, s := range samples(b, fullSize(b)) {
 		b.Run(s.name, func(b *testing.B) {
 			width, x := len(s.Rows[0]), s.inputs()
 			m, err := Import(s.graph(b), columnsOf(width), s.numbers())

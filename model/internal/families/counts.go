@@ -43,8 +43,8 @@ type counts struct {
 
 var (
 	countsPart = parts.Part{Role: parts.Family, Key: "recommend", Name: "recommend: counts",
-		Offers: parts.Native | parts.LocalSteps | parts.Compression, Protocol: protocol.V2,
-		Rounds: 1, Instead: "use recommend: neural"}
+		Offers:   parts.Learning | parts.Native | parts.LocalSteps | parts.Compression,
+		Protocol: protocol.V2, Rounds: 1, Instead: "use recommend: neural"}
 	mixedPart = parts.Part{Role: parts.Family, Key: "recommend", Name: "recommend: both",
 		Offers: countsPart.Offers | parts.Gradients, Protocol: protocol.V2, Recounts: true,
 		Instead: countsPart.Instead}

@@ -23,7 +23,7 @@ var ErrExternal = errors.New("only its trainer can run an external model")
 type external struct{}
 
 var externalPart = parts.Part{Role: parts.Family, Key: "architecture", Name: "an external model",
-	Offers:   parts.Gradients | parts.Deltas | parts.Trainer | parts.LocalSteps,
+	Offers:   parts.Learning | parts.Gradients | parts.Deltas | parts.Trainer | parts.LocalSteps,
 	Protocol: protocol.V2, Instead: "use one of choir's own architectures"}
 
 func compileExternal(s nn.Spec) (*Compiled, error) {

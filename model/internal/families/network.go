@@ -15,7 +15,7 @@ import (
 type network struct{ net *nn.Network }
 
 var networkPart = parts.Part{Role: parts.Family, Key: "architecture", Name: "a neural network",
-	Offers: parts.Gradients | parts.Deltas | parts.Native | parts.Compression |
+	Offers: parts.Learning | parts.Gradients | parts.Deltas | parts.Native | parts.Compression |
 		parts.LocalSteps | parts.ExampleGradients, Instead: "use architecture external"}
 
 func compileNetwork(s nn.Spec) (*Compiled, error) {

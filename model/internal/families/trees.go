@@ -22,8 +22,9 @@ import (
 const TreesKind = "trees"
 
 var treesPart = parts.Part{Role: parts.Family, Key: "architecture", Name: "architecture trees",
-	Offers: parts.Native, Protocol: protocol.V3, Inputs: data.InputsBins, Sparse: true,
-	FixedGroups: true, UsualRounds: 400, Patience: 20, Instead: "use a neural network"}
+	Offers: parts.Native | parts.Learning, Protocol: protocol.V3, Inputs: data.InputsBins,
+	Sparse: true, FixedGroups: true, UsualRounds: 400, Patience: 20,
+	Instead: "use a neural network"}
 
 // Defaults and limits of trees. Room for trees costs memory, but nothing in files.
 const (
@@ -220,6 +221,11 @@ func (b boosted) onnx(g *onnx.Graph, weights []onnx.Weight, input onnx.Value) on
 	for _, w := range weights {
 		params = append(params, w.Floats...)
 	}
+	// The graph has tables in place of the splits, so the metadata keep them for an import.
+	state, splits, leaves, sets := weights[0], weights[1], weights[2], weights[3]
+	g.Keep(state.Name, state.Floats)
+	g.Keep(splits.Name, flat.WithoutEnd(splits.Floats))
+	g.Keep(sets.Name, flat.WithoutEnd(sets.Floats))
 	g.Layer = TreesKind
-	return b.ONNX(g, params, input)
+	return b.ONNX(g, params, leaves.Name, input)
 }

@@ -44,7 +44,7 @@ func (l Layout) unturned(params []float32, quantised []Int8Tensor) []safetensors
 	for i, t := range l {
 		switch {
 		case t.Grows:
-			used := withoutEnd(params[t.Offset:][:t.Len()])
+			used := WithoutEnd(params[t.Offset:][:t.Len()])
 			ts = append(ts, stored(t.Name, "F32", []int{len(used)}, raw.Bytes(used)))
 		case quantised == nil:
 			ts = append(ts, stored(t.Name, "F32", FileShape(t), raw.Bytes(params[t.Offset:][:t.Len()])))
@@ -57,8 +57,8 @@ func (l Layout) unturned(params []float32, quantised []Int8Tensor) []safetensors
 	return ts
 }
 
-// withoutEnd cuts off the zeros at the end, but keeps a value: some readers refuse an empty tensor.
-func withoutEnd(x []float32) []float32 {
+// WithoutEnd cuts off the zeros at the end, but keeps a value: some readers refuse an empty tensor.
+func WithoutEnd(x []float32) []float32 {
 	for len(x) > 1 && math.Float32bits(x[len(x)-1]) == 0 {
 		x = x[:len(x)-1]
 	}
@@ -133,7 +133,7 @@ func (t Tensor) checkFile(file map[string]safetensors.Tensor, int8 bool) error {
 	}
 	if t.Grows {
 		body := raw.Floats(file[t.Name].Body)
-		shape = []int{len(withoutEnd(body[:min(len(body), t.Len())]))}
+		shape = []int{len(WithoutEnd(body[:min(len(body), t.Len())]))}
 	}
 	if int8 && t.isSparse(file) {
 		if _, err := safetensors.Take(file, t.besideName("mask"), "U8", maskLen(t.Len())); err != nil {

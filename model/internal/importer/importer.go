@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/model/internal/classic"
 	"choir.example/model/internal/nn"
 	"choir.example/model/internal/onnxfile"
 )
@@ -54,6 +55,9 @@ const (
 
 // Import converts a graph. It leaves the graph unchanged.
 func Import(g *onnxfile.Graph, in Input) (Result, error) {
+	if classic.Reads(g) {
+		return importClassic(g, in)
+	}
 	output, err := chooseOutput(g)
 	if err != nil {
 		return Result{}, err

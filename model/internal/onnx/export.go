@@ -17,8 +17,9 @@ type Export struct {
 	Layers func(g *Graph, input Value) Value
 }
 
-// Network returns the file of a graph with one input and one output.
-func (e Export) Network() ([]byte, error) {
+// Network returns the file of a graph with one input and one output. description becomes the
+// metadata property "choir", unless it is empty.
+func (e Export) Network(description string) ([]byte, error) {
 	g := &Graph{names: map[string]bool{}, Quantised: e.Quantised, Layer: "input"}
 	input, kind := Value{Name: g.unique("input"), Shape: e.Input, IDs: e.IDs}, Float
 	if input.IDs {
@@ -26,7 +27,7 @@ func (e Export) Network() ([]byte, error) {
 	}
 	g.inputs = append(g.inputs, info(input.Name, kind, input.Shape))
 	e.add(g, input, g.unique("output"))
-	return g.file("network")
+	return g.file(description)
 }
 
 // Columns returns the file of a graph that reads a schema's columns, and answers in the label's
@@ -46,7 +47,7 @@ func (e Export) Columns(s *data.Schema, t *data.Statistics, description string) 
 			[]string{probability}, []Attribute{IntAttribute("axis", -1)}))
 		g.outputs = append(g.outputs, info(probability, Float, shape))
 	}
-	return g.file("network", property("choir", description))
+	return g.file(description)
 }
 
 // add adds the layers, and makes their value an output of the graph. It returns its shape.

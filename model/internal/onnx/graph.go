@@ -26,6 +26,7 @@ type Graph struct {
 	Operators, initializers, inputs, outputs []message
 	// of inner values whose types readers cannot infer
 	types []message
+	kept  []message // metadata; see Keep
 
 	names     map[string]bool
 	ml        bool   // whether an operator of ai.onnx.ml is used
@@ -169,7 +170,7 @@ func (g *Graph) Rounded(x string, width int) string {
 }
 
 // file returns the graph as a ModelProto.
-func (g *Graph) file(name string, properties ...message) ([]byte, error) {
+func (g *Graph) file(description string) ([]byte, error) {
 	var graph, m message
 	size := 0
 	for _, t := range g.initializers {
@@ -180,7 +181,7 @@ func (g *Graph) file(name string, properties ...message) ([]byte, error) {
 	}
 	graph = make(message, 0, size+1<<16)
 	graph.all(1, g.Operators)
-	graph.text(2, name)
+	graph.text(2, "network")
 	graph.all(5, g.initializers)
 	graph.all(11, g.inputs)
 	graph.all(12, g.outputs)
@@ -193,7 +194,9 @@ func (g *Graph) file(name string, properties ...message) ([]byte, error) {
 	if g.ml {
 		m.bytes(8, onnxVersion("ai.onnx.ml", 2))
 	}
-	m.all(14, properties)
+	if description != "" {
+		m.all(14, append([]message{property(Description, description)}, g.kept...))
+	}
 	return m, nil
 }
 

@@ -1,6 +1,7 @@
 package onnx
 
 import (
+	"encoding/base64"
 	"slices"
 
 	"choir.example/internal/leaf/raw"
@@ -90,10 +91,34 @@ func (g *Graph) Put(w Weight) string {
 	return g.Op("DequantizeLinear", []string{q, scales}, IntAttribute("axis", w.axis))
 }
 
+// Description is the metadata property that describes a model. Scales ends the name of the scales
+// of int8 weights.
+const (
+	Description = "choir"
+	Scales      = ".scale"
+)
+
+// Keep puts a tensor into the metadata, because the graph has only what follows from it.
+func (g *Graph) Keep(name string, values []float32) {
+	g.kept = append(g.kept,
+		property(Description+":"+name, base64.StdEncoding.EncodeToString(raw.Bytes(values))))
+}
+
+// Kept returns what Keep has put into the metadata, or nothing.
+func Kept(metadata map[string]string, name string) []float32 {
+	b, err := base64.StdEncoding.DecodeString(metadata[Description+":"+name])
+	if err != nil {
+		return nil
+	}
+	values := make([]float32, len(b)/4)
+	copy(raw.Bytes(values), b)
+	return values
+}
+
 // putInt8 adds int8 weights and their scales.
 func (g *Graph) putInt8(w Weight) (q, scales string) {
 	q = g.Constant(g.unique(w.Name), Int8, w.Shape, raw.Bytes(w.int8s))
-	return q, g.Constant(g.unique(w.Name+".scale"), Float, []int{len(w.scales)},
+	return q, g.Constant(g.unique(w.Name+Scales), Float, []int{len(w.scales)},
 		raw.Bytes(w.scales))
 }
 

@@ -4,8 +4,8 @@ import "choir.example/model/internal/onnx"
 
 // ONNX adds the finished trees to a graph. All trees descend at once, level by level: a node looks
 // up its input, and the bin looks up the child in the node's table. The operator
-// TreeEnsembleRegressor has no sets of categories.
-func (e *Ensemble) ONNX(g *onnx.Graph, params []float32, input onnx.Value) onnx.Value {
+// TreeEnsembleRegressor has no sets of categories. name is that of the leaves' tensor.
+func (e *Ensemble) ONNX(g *onnx.Graph, params []float32, name string, input onnx.Value) onnx.Value {
 	m := e.model(params)
 	count, nodes := max(m.finished(), 1), 1<<e.Depth
 	var roots, inputs, starts []int // the last two by tree and node, with an unused node 0
@@ -34,7 +34,8 @@ func (e *Ensemble) ONNX(g *onnx.Graph, params []float32, input onnx.Value) onnx.
 		right := g.Gather(table, g.Binary("Add", g.Gather(startOf, at, 0), bin), 0)
 		node = g.Binary("Add", g.Binary("Add", node, node), g.IDs(onnx.Value{Name: right}))
 	}
-	leaves := g.Floats("leaves", []int{count * nodes, e.outputs}, m.leaves[:count*nodes*e.outputs])
+	leaves := g.Put(onnx.Weight{Name: name, Shape: []int{count * nodes, e.outputs},
+		Floats: m.leaves[:count*nodes*e.outputs]})
 	each := g.Gather(leaves, g.Binary("Sub", g.Binary("Add", node, root), g.Ints(nodes)), 0)
 	sum := g.Op("ReduceSum", []string{each, g.Ints(1)}, onnx.IntAttribute("keepdims", 0))
 	return onnx.Value{Name: sum, Shape: []int{e.outputs}}

@@ -1,7 +1,7 @@
 """Writes trees and linear models as ONNX files, each with rows and onnxruntime's answers.
 
     python make.py .             the tiny ones that `go test` reads
-    python make.py DIR --full    full-size ones, for `go test ./model/internal/classic -models DIR`
+    python make.py DIR --full    full-size ones, for TestFullSize
 
 Needs scikit-learn, xgboost, lightgbm, skl2onnx, onnxmltools and onnxruntime.
 """
