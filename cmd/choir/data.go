@@ -38,7 +38,7 @@ type dataCommand struct {
 type dataImport struct {
 	nodeFlag
 	cli.OutputFlag
-	File   string `arg:"" help:"File of rows, or an IDX file of images with --labels. - is standard input." type:"path"`
+	File   string `arg:"" help:"File of rows, folder of images, or an IDX file of images with --labels. - is standard input." type:"path"`
 	Format string `help:"Format of the file: idx, csv, jsonl or text. Default: idx with --labels, otherwise detected, as Parquet and .xlsx always are." enum:"idx,csv,jsonl,text," default:""`
 	Schema string `help:"The schema: what the columns mean, in YAML or JSON. It names the table, and makes a new one." placeholder:"FILE" type:"path"`
 	tableFlag
@@ -62,6 +62,9 @@ a key all rows count: only the same file is skipped, and an overlap gives a warn
 Formats: csv has a header; jsonl has a JSON object in each line; text has a label, a tab and a
 text in each line; idx is the format of MNIST. Texts are stored only as hashed numbers.
 Parquet and .xlsx are known by their content. docs/data.md says which schema each format needs.
+
+PNG and JPEG files come in a folder with a subfolder for each class, or in a file of rows whose
+column image has their paths. The schema gives their size, such as image: [224, 224, 3].
 
 The rows go to the table that --table or the schema names. With both, the schema takes the
 table's name: a new draft then only adds its categories and ranges to the table's schema.
@@ -136,12 +139,13 @@ func (c *dataImport) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	if err != nil {
 		return err
 	}
-	file, size, err := rowsfile.OpenOrPipe(ctx, c.File)
-	if err != nil {
-		return err
+	var file io.ReadSeekCloser // nil for a folder
+	if c.Labels != "" || !rowsfile.IsFolder(c.File) {
+		if file, src.Size, err = rowsfile.OpenOrPipe(ctx, c.File); err != nil {
+			return err
+		}
+		defer file.Close()
 	}
-	defer file.Close()
-	src.Size = size
 	h, done, err := c.open(ctx, t)
 	if err != nil {
 		return err
@@ -155,7 +159,11 @@ func (c *dataImport) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	if err != nil {
 		return tableHint(err)
 	}
-	err = c.load(ctx, t, h, schema, file, src)
+	if file == nil || schema.ImageInput() != "" && c.Labels == "" && src.Size > 0 && c.File != "-" {
+		err = c.loadImages(ctx, t, h, schema, src)
+	} else {
+		err = c.load(ctx, t, h, schema, file, src)
+	}
 	endTable(ctx, t, h, schema.Name, before, err != nil)
 	return err
 }
@@ -380,6 +388,12 @@ func (c *dataSchema) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	case c.Draft != "" && c.Table != "":
 		return cli.Usage("--draft needs no node, and cannot be used with --table",
 			"give --table to choir data import")
+	case rowsfile.IsFolder(c.Draft):
+		text, err := rowsfile.DraftFolder(c.Draft, cmp.Or(c.Label, "class"))
+		if err == nil {
+			_, err = t.Out.Write(text)
+		}
+		return err
 	case c.Draft != "":
 		d, err := rowsfile.Draft(t, c.Draft, c.Format, &c.Flags,
 			data.DraftOptions{Label: c.Label, NodesBy: c.NodesBy})
@@ -409,11 +423,13 @@ func (c *dataSchema) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	fmt.Fprintf(t.Out, "schema %s: a row is a %s; %s is predicted; digest %x\n", schema.Name,
 		schema.Unit, schema.Label, schema.Digest())
 	tab := cli.NewTable("COLUMN", "KIND", "VALUES", "REQUIRED")
-	if schema.Image != nil {
+	pixels := schema.Image != nil &&
+		!slices.ContainsFunc(schema.Columns, func(c data.Column) bool { return c.Kind == data.Image })
+	if pixels {
 		tab.Add("", "image", fmt.Sprint(schema.Image), "yes")
 	}
 	for _, col := range schema.Columns {
-		if schema.Image != nil && col.Name != schema.Label {
+		if pixels && col.Name != schema.Label {
 			continue // a pixel
 		}
 		tab.Add(col.Name, col.Kind, rowsfile.ColumnValues(&col),

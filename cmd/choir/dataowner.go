@@ -168,6 +168,10 @@ func valueText(value any) string {
 	switch v := value.(type) {
 	case nil:
 		return ""
+	case string:
+		if strings.HasPrefix(v, "data:image/png;") {
+			return "(an image; -o json has it)"
+		}
 	case float64:
 		return strconv.FormatFloat(v, 'f', -1, 64)
 	case []any:

@@ -47,7 +47,8 @@ type predictCommand struct {
 func (predictCommand) Help() string {
 	return `Asks the node on this machine for a prediction, over the Open Inference Protocol. Keep the
 prediction's id for choir feedback. A model file of choir train or choir model pull answers
-without a node: choir predict purchase.safetensors pages=12.
+without a node: choir predict purchase.safetensors pages=12. A model of images takes the path of a
+PNG or JPEG file: choir predict pets cat.jpg.
 
 Example: choir predict purchase pages=12 minutes=7.5 weekend=true`
 }
@@ -297,7 +298,10 @@ func (s *server) inputs(ctx context.Context, path string, values []string) (a as
 	var meta struct {
 		Inputs     []tensorView `json:"inputs"`
 		Outputs    []tensorName `json:"outputs"`
-		Properties struct{ Labels, Identity string }
+		Properties struct {
+			Labels, Identity, Image string
+			ImageShape              string `json:"image_shape"`
+		}
 	}
 	err = s.call(ctx, http.MethodGet, path, nil, &meta)
 	var missing *notFoundError
@@ -324,6 +328,12 @@ func (s *server) inputs(ctx context.Context, path string, values []string) (a as
 	}
 	for _, name := range further {
 		columns = append(columns, tensorView{Name: name, Datatype: "BYTES"})
+	}
+	if name := meta.Properties.Image; name != "" {
+		columns = append(columns, tensorView{Name: name, Datatype: "BYTES"})
+		if values, err = rowsfile.WithResized(values, name, meta.Properties.ImageShape); err != nil {
+			return a, err
+		}
 	}
 	a.columns, err = parseInputs(columns, values)
 	return a, err
@@ -373,7 +383,7 @@ func inputNames(inputs []tensorView) (out []string) {
 	for _, in := range inputs {
 		out = append(out, in.Name)
 	}
-	return out
+	return slices.Compact(out)
 }
 
 // parseInput converts a value to the type of an input.
@@ -410,6 +420,12 @@ func (c *predictCommand) fromFile(t *cli.Terminal) error {
 	var known []tensorView
 	for _, name := range release.Inputs {
 		known = append(known, tensorView{Name: name, Datatype: "BYTES"})
+	}
+	if release.Image != "" {
+		known = append(known, tensorView{Name: release.Image, Datatype: "BYTES"})
+		if c.Values, err = rowsfile.WithImage(c.Values, release.Image, nil); err != nil {
+			return err
+		}
 	}
 	inputs, err := parseInputs(known, c.Values)
 	if err != nil {

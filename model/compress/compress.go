@@ -33,7 +33,7 @@ func Int8(m *model.Model) (*model.Model, error) {
 // nil stands for synthetic rows, or for none if they cannot be drawn.
 func Prune(m *model.Model, share float64, x []float32) (*model.Model, error) {
 	if x == nil && m.Schema != nil && !hasTexts(m.Schema) {
-		x = m.Statistics.Synthetic(pruningRows, 0)
+		x = m.Statistics.Synthetic(min(pruningRows, 1+pruningValues/m.Network.Inputs()), 0)
 	}
 	tensors, err := model.PruneInt8(m.Network, m.Params, share, x)
 	if err != nil {
@@ -44,8 +44,11 @@ func Prune(m *model.Model, share float64, x []float32) (*model.Model, error) {
 	return &q, nil
 }
 
-// pruningRows is the number of synthetic rows that correct biases.
-const pruningRows = 1000
+// So many synthetic rows correct biases, or fewer if they have more than so many features.
+const (
+	pruningRows   = 1000
+	pruningValues = 1 << 24
+)
 
 // Synthesises reports whether synthetic rows of a schema resemble real ones enough to teach a
 // student. Texts, histories and images do not: their words, items and pixels are drawn
@@ -54,6 +57,6 @@ func Synthesises(s *data.Schema) bool { return s.Image == nil && !hasTexts(s) }
 
 // hasTexts reports whether a column holds several words or items.
 func hasTexts(s *data.Schema) bool {
-	return slices.ContainsFunc(s.FeatureColumns(),
+	return slices.ContainsFunc(s.Columns,
 		func(c data.Column) bool { return c.Kind == data.Text || c.Kind == data.Sequence })
 }

@@ -3,8 +3,10 @@ package data
 import (
 	"cmp"
 	"encoding/csv"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"slices"
 	"strings"
 
@@ -42,7 +44,7 @@ type CSV struct {
 	Encoding string `json:",omitempty"`
 	// the name of a workbook's sheet; empty if only one visible sheet has values
 	Sheet string `json:",omitempty"`
-	// limits the memory and the temporary files of Parquet files and workbooks; may be nil
+	// limits the memory and temporary files of Parquet files, workbooks and images; may be nil
 	Room *Room `json:"-"`
 
 	// Bad receives every bad row, with all that is wrong in it. The file is then read to the end
@@ -52,6 +54,7 @@ type CSV struct {
 	texts  *[]string // receives the texts of the present row, by column; may be nil
 	clues  *clues    // receives what shows the file's encoding; may be nil
 	wanted string    // an ignored column whose texts are needed
+	images fs.FS     // has the images that rows name by their paths; may be nil
 }
 
 // Check returns an error that names the first invalid setting.
@@ -122,6 +125,7 @@ type csvFile struct {
 	reading
 	table   *table
 	columns []int // for each field its column in the schema; -1 if ignored
+	image   int   // the field with the row's image; -1 if there is none
 }
 
 func (c CSV) open(r io.Reader, name string, s *Schema) (*csvFile, error) {
@@ -133,7 +137,7 @@ func (c CSV) open(r io.Reader, name string, s *Schema) (*csvFile, error) {
 	// spreadsheets use ; if numbers have a decimal comma, and may then put points between thousands
 	f.fields.doubting = t.comma == ';'
 	respell(t.header, s)
-	if f.columns, err = matchHeader(s, t.header); err != nil {
+	if f.columns, f.image, err = matchImage(s, t.header); err != nil {
 		t.close()
 		for _, name := range t.header {
 			if core.FieldIndex(s, name) < 0 {
@@ -165,6 +169,8 @@ func (f *csvFile) next() (line int, row Row, err error) {
 	for i, text := range texts {
 		if k := f.columns[i]; k >= 0 {
 			err = f.setText(row, k, text)
+		} else if i == f.image {
+			err = f.setImage(row, text)
 		}
 		if err != nil {
 			break
@@ -276,23 +282,24 @@ const (
 	maxRow    = grid.MaxRow
 )
 
-var errLongRow = fmt.Errorf("a row of more than %d bytes; is there a quote that nothing closes?",
-	maxRow)
+var errLongRow = errors.New("is there a quote that nothing closes?")
 
-// limitedReader returns an error if a row takes more than maxRow bytes, so that a quote which is
+// limitedReader returns an error if a row takes more than so many bytes, so that a quote which is
 // never closed does not read the whole file into memory.
 type limitedReader struct {
-	r    io.Reader
-	left int
+	r          io.Reader
+	most, left int
 }
 
-func newLimit(r io.Reader) *limitedReader { return &limitedReader{r, maxRow + readAhead} }
+func newLimit(r io.Reader, most int) *limitedReader {
+	return &limitedReader{r, most, most + readAhead}
+}
 
-func (l *limitedReader) reset() { l.left = maxRow + readAhead }
+func (l *limitedReader) reset() { l.left = l.most + readAhead }
 
 func (l *limitedReader) Read(b []byte) (int, error) {
 	if l.left <= 0 {
-		return 0, errLongRow
+		return 0, fmt.Errorf("a row of more than %d bytes; %w", l.most, errLongRow)
 	}
 	n, err := l.r.Read(b[:min(len(b), l.left)])
 	l.left -= n

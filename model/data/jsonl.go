@@ -70,6 +70,7 @@ type lineFile struct {
 	reading
 	r     *bufio.Reader
 	line  int
+	limit int          // bytes of a line
 	long  []byte       // a line that is longer than the reader's buffer
 	array *jsonArray   // if the file is an array instead of lines
 	flat  []jsonMember // of the present line
@@ -80,7 +81,8 @@ func (c CSV) openLines(r io.Reader, name string, s *Schema) (*lineFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &lineFile{reading: newReading(name, s, c), r: text, array: openArray(text)}, nil
+	return &lineFile{reading: newReading(name, s, c), r: text, limit: rowLimit(s),
+		array: openArray(text)}, nil
 }
 
 var errNotUTF8 = kind.Of(errors.New("the line is not UTF-8"), ErrEncoding)
@@ -119,8 +121,8 @@ func (f *lineFile) read() ([]byte, error) {
 	f.long = f.long[:0]
 	for {
 		part, err := f.r.ReadSlice('\n')
-		if len(f.long)+len(part) > maxRow {
-			return nil, fmt.Errorf("%s:%d: a line of more than %d bytes", f.name, f.line, maxRow)
+		if len(f.long)+len(part) > f.limit {
+			return nil, fmt.Errorf("%s:%d: a line of more than %d bytes", f.name, f.line, f.limit)
 		}
 		switch {
 		case errors.Is(err, bufio.ErrBufferFull):
@@ -204,6 +206,8 @@ func (f *lineFile) setMember(name string, v any, row Row, given []bool) error {
 	name = core.Composed(name)
 	k := core.FieldIndex(f.schema, name)
 	switch {
+	case isImage(f.schema, name):
+		return f.imageMember(v, row, given)
 	case k < 0 && slices.Contains(f.schema.Ignore, name):
 		return nil
 	case k < 0:

@@ -24,6 +24,8 @@ func CheckMemory(s *Schema, rows int) error {
 	cure := "ignore some columns"
 	switch {
 	case width == 1:
+	case widest.Kind == Image:
+		cure = "make image smaller in the schema"
 	case widest.Kind == Category:
 		cure = "give columns with many categories kind: id, which is one feature"
 	case widest.Kind == Numeric:

@@ -157,14 +157,19 @@ func (f *reading) set(row Row, k int, read func(c *Column, into []float64) error
 	if k == f.label && c.Kind == Boolean {
 		err = f.answer(into[0], err)
 	}
+	return f.fault(c.Name, err)
+}
+
+// fault adds its column to an error, or keeps the error for how.Bad.
+func (f *reading) fault(column string, err error) error {
 	if err == nil {
 		return nil
 	}
 	if f.fields.how.Bad != nil {
-		f.faults = append(f.faults, Fault{c.Name, err})
+		f.faults = append(f.faults, Fault{column, err})
 		return nil
 	}
-	return fmt.Errorf("column %s: %w", c.Name, err)
+	return fmt.Errorf("column %s: %w", column, err)
 }
 
 // answer notes the value of a boolean label.

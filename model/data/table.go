@@ -76,7 +76,7 @@ func (c CSV) openText(text *bufio.Reader, name string, s *Schema) (*table, error
 		head = head[:bytes.LastIndexByte(head, '\n')+1]
 	}
 	t.head = bytes.Clone(head)
-	t.limit = newLimit(text)
+	t.limit = newLimit(text, rowLimit(s))
 	t.quotes = newBareQuotes(t.limit, t.comma)
 	t.csv = newRecords(t.quotes, t.comma)
 	header, err := t.csv.Read()

@@ -28,6 +28,7 @@ type Release struct {
 	Variant string   // such as float32 or int8
 	Inputs  []string // names of the columns other than the label, in the schema's order
 	Labels  []string // the label's categories, in the order of the output "probabilities"
+	Image   string   // name of the input that takes a PNG or JPEG file; empty if there is none
 
 	model   *model.Model
 	answers *answering.Release
@@ -46,7 +47,7 @@ func Load(file []byte) (*Release, error) {
 		return nil, err
 	}
 	r := &Release{Name: m.Name, Variant: m.Variant, model: m, nobody: data.NewHoldings(m.Schema, nil),
-		Labels: slices.Clone(m.Schema.LabelColumn().Categories)}
+		Labels: slices.Clone(m.Schema.LabelColumn().Categories), Image: m.Schema.ImageInput()}
 	if r.answers, err = answering.New(m); err != nil {
 		return nil, err
 	}
@@ -88,7 +89,8 @@ type Answer struct {
 // Predict answers for one row of values by column name. A value is a string, a bool, an integer, a
 // float64 or a json.Number; a history is a slice of these, the oldest first. A string may spell a
 // value of any column. An input that is absent, nil or NaN is missing. Integers keep all their
-// digits, so they may be 64-bit ids.
+// digits, so they may be 64-bit ids. An image is a []byte with a PNG or JPEG file of any size, or a
+// string with its base64.
 //
 // An unknown category or id counts as missing, and a number out of range as the nearest bound. Both
 // give a warning, or an error if the release's job said "unseen: refuse".
@@ -127,7 +129,9 @@ func (r *Release) read(values map[string]any, w *answering.Warnings) ([]data.Row
 	names, column := slices.Sorted(maps.Keys(values)), make([]any, len(values))
 	for i, name := range names {
 		var err error
-		if column[i], err = asJSON(values[name]); err != nil {
+		if file, ok := values[name].([]byte); ok && name == r.Image {
+			column[i] = string(file)
+		} else if column[i], err = asJSON(values[name]); err != nil {
 			return nil, fmt.Errorf("input %s: %w", name, err)
 		}
 	}

@@ -212,6 +212,9 @@ func EvaluateRows(m *model.Model, rows []data.Row, owned *data.Holdings) (model.
 	if err != nil {
 		return model.Evaluation{}, err
 	}
+	if m.Schema.Image != nil { // the features of all would take three times the rows' memory
+		return EvaluateByBatch(t, m.Predictor(), m.Network.Outputs(), m.Statistics, rows), nil
+	}
 	x, y := m.Statistics.Matrix(rows)
 	return Evaluate(t, m.Predictor(), m.Network.Outputs(), x, y, owned.Before(rows)...), nil
 }

@@ -39,7 +39,7 @@ func readBody(w http.ResponseWriter, r *http.Request, use func(body []byte) erro
 	switch {
 	case errors.As(err, new(*http.MaxBytesError)) || body.Len() > MaxBody:
 		return failed(failedSize,
-			fmt.Errorf("body: more than %d bytes; send fewer rows", MaxBody))
+			fmt.Errorf("body: more than %d bytes; send fewer rows or smaller images", MaxBody))
 	case err != nil:
 		return failed(failedBody, fmt.Errorf("body: %w", err))
 	}

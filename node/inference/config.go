@@ -37,7 +37,7 @@ type Deps struct {
 	Tables   *store.Tables // stores feedback and rows; may be nil
 	// number of a table's newest rows from which it completes histories; 0: all
 	HistoryRows int
-	// memory for the predictions that feedback may name; 0: for 100,000 rows of any size
+	// memory for the predictions that feedback may name; 0: for 100,000 rows, or 128 MiB of images
 	RememberedBytes int64
 }
 

@@ -157,6 +157,11 @@ func (s *Server) predicted(f Feedback, id [16]byte, now time.Time) (*prediction,
 	}
 	all, odd := inputs{tensors: f.Inputs}, &answering.Warnings{}
 	in := s.forRelease(m, all)
+	done, err := s.images.reserve(m.model.Schema, in)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
 	rows, err := m.rows(in, odd, new(scratch))
 	if err != nil {
 		return nil, err

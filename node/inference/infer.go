@@ -160,6 +160,11 @@ func (s *Server) answer(m *release, req *inferRequest) (*inferReply, error) {
 	defer space.free()
 	all := inputs{req.Inputs, req.packed}
 	in := s.forRelease(m, all)
+	done, err := s.images.reserve(m.model.Schema, in)
+	if err != nil {
+		return nil, failed(failedInputs, err)
+	}
+	defer done()
 	x, rows, n, err := m.features(in, p.at, &odd, space)
 	if err != nil {
 		return nil, failed(failedInputs, err)

@@ -13,6 +13,8 @@ import (
 const (
 	recentRows = 100_000
 	recentTime = 24 * time.Hour
+	// bytes for all predictions while some are of large images, unless the server has another limit
+	recentImages = 128 << 20
 )
 
 // prediction is one remembered request.
@@ -45,6 +47,7 @@ type recentPredictions struct {
 	rows   int
 	models []knownModel // an unused element has no model
 	blocks []*block     // values of rows, oldest first
+	held   int64        // capacity of all blocks, in values
 	gone   uint32       // number of blocks dropped so far
 	spare  *block       // the last dropped block, for reuse; may be nil
 }
@@ -128,6 +131,7 @@ func (m *recentPredictions) keep(rows []data.Row) (number, offset uint32) {
 	if last < 0 || cap(m.blocks[last].values)-len(m.blocks[last].values) < need {
 		m.blocks = append(m.blocks, m.newBlock(need))
 		last++
+		m.held += int64(cap(m.blocks[last].values))
 	}
 	b := m.blocks[last]
 	offset = uint32(len(b.values))
@@ -173,8 +177,19 @@ func (m *recentPredictions) forget(now time.Time) {
 // fit reports whether the predictions are within their room. The newest always is.
 func (m *recentPredictions) fit() bool {
 	const entry = 160 // bytes in ring and order, which both grow by doubling
-	n := int64(m.next - m.first)
-	return m.room == 0 || n <= 1 || n*entry+int64(len(m.blocks)-1)*8*blockValues <= m.room
+	n, room := int64(m.next-m.first), m.room
+	if room == 0 && slices.ContainsFunc(m.models, knownModel.hasImageColumn) {
+		room = recentImages
+	}
+	return room == 0 || n <= 1 || n*entry+8*(m.held-blockValues) <= room
+}
+
+func (k knownModel) hasImageColumn() bool {
+	if k.model == nil || k.model.Schema == nil {
+		return false
+	}
+	name := k.model.Schema.ImageInput()
+	return name != "" && hasColumn(k.model.Schema, name)
 }
 
 // drop forgets one prediction.
@@ -191,6 +206,7 @@ func (m *recentPredictions) drop(r *remembered) {
 	}
 	m.blocks[r.block-m.gone].live--
 	for len(m.blocks) > 1 && m.blocks[0].live == 0 { // the last block is still in use
+		m.held -= int64(cap(m.blocks[0].values))
 		m.spare, m.blocks, m.gone = m.blocks[0], m.blocks[1:], m.gone+1
 	}
 }

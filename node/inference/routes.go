@@ -175,7 +175,7 @@ const platform = "choir_mlp"
 var datatypes = map[data.Kind]string{
 	data.Numeric: "FP64", data.Category: "BYTES", data.Boolean: "BOOL",
 	data.ID: "INT64", data.Text: "BYTES", data.Sequence: "BYTES", data.Time: "FP64",
-	data.Key: "BYTES",
+	data.Key: "BYTES", data.Image: "BYTES",
 }
 
 // inputs returns the model's inputs, one for each column. Together they make a valid request. If
@@ -199,7 +199,8 @@ func (m *release) inputs() (inputs []Tensor) {
 
 // properties returns what the protocol has no field for: the required inputs as a JSON array, and
 // the labels that probabilities belong to, and the shape of the tensor that can replace all inputs.
-// "identity" lists further inputs that a request may have: the table's keys and owners.
+// "identity" lists further inputs that a request may have: the table's keys and owners. "image"
+// names the input that takes PNG or JPEG files, which are resized to "image_shape".
 func (s *Server) properties(m *release) map[string]string {
 	required := []string{}
 	for _, c := range m.model.Schema.Columns {
@@ -216,6 +217,10 @@ func (s *Server) properties(m *release) map[string]string {
 	if further := s.furtherInputs(m); further != nil {
 		names, _ = json.Marshal(further)
 		p["identity"] = string(names)
+	}
+	if name := m.model.Schema.ImageInput(); name != "" {
+		shape, _ := json.Marshal(m.model.Schema.Input())
+		p["image"], p["image_shape"] = name, string(shape)
 	}
 	if !hasColumn(m.model.Schema, featuresInput) {
 		p[featuresInput] = fmt.Sprintf("FP32 [-1,%d]", m.model.Network.Inputs())

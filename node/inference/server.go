@@ -25,6 +25,7 @@ import (
 
 	"choir.example/internal/answering"
 	"choir.example/model"
+	"choir.example/model/data"
 	"choir.example/model/task"
 	"choir.example/privacy/audit"
 
@@ -43,6 +44,7 @@ type Server struct {
 	origins  []string // of allowed web pages
 	token    token
 	recent   *recentPredictions
+	images   imageRoom
 	servings servings
 	current  atomic.Pointer[map[string]*release] // by model name; maps are replaced, not changed
 	inFlight atomic.Int64                        // running predictions
@@ -85,7 +87,7 @@ func New(cfg Config, deps Deps) (*Server, error) {
 	}
 	s := &Server{deps: deps, recent: newRecentPredictions(),
 		skipped: map[string]uint64{}}
-	s.recent.room = deps.RememberedBytes
+	s.recent.room, s.images = deps.RememberedBytes, newImageRoom(data.Room{}.Bytes())
 	s.current.Store(&map[string]*release{})
 	loopback, err := IsLoopbackAddress(cfg.HTTP)
 	if err != nil {

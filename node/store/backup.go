@@ -141,7 +141,7 @@ func (sn *Snapshot) writeImports(
 				return err
 			}
 			if b.shape != sn.state.shape.id {
-				rows.encode()
+				rows.encode(sn.state.shape)
 			}
 			var head canon.Writer
 			head.Uint(b.place)

@@ -204,7 +204,7 @@ func (c *change) drop(place uint64) {
 
 // write makes rows the block at their place.
 func (c *change) write(owner string, rows *Batch) error {
-	body, err := c.stage(rows.encode())
+	body, err := c.stage(rows.encode(c.shape))
 	if err != nil {
 		return err
 	}

@@ -385,7 +385,7 @@ func TestColumnsKeepEveryBit(t *testing.T) {
 			in := Batch{width: 2}
 			in.add(data.Row{x, 3}, Meta{Part: Held, Arrived: -62135596800, FirstSeen: 1<<32 + 1})
 			in.add(data.Row{y, x}, Meta{Part: Train, answer: digest{2}})
-			must(t, out.decode(in.encode(), 2, nil))
+			must(t, out.decode(in.encode(&shape{}), 2, nil))
 			if !slices.Equal(in.Meta, out.Meta) || !slices.EqualFunc(in.values, out.values,
 				func(a, b float64) bool { return math.Float64bits(orMissing(a)) == math.Float64bits(b) }) {
 				t.Fatalf("%v became %v, %+v", in.values, out.values, out.Meta)

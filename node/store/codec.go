@@ -11,7 +11,7 @@ import (
 // The plaintext of a block is the number of its rows and then its columns: part, arrival, first
 // seen, answers and one for each value of a row. A column of numbers starts with its form,
 // the narrowest that keeps every bit. Each form is also the number of bytes that it takes for a
-// row.
+// row. An image has a form of its own, formPixels.
 const (
 	formConstant = 0 // one float64 for all rows
 	formByte     = 1 // whole numbers; the largest stands for a missing value
@@ -37,7 +37,7 @@ var partCodes = [...]Part{Train, Validation, Held, ""}
 func (p Part) code() int { return slices.Index(partCodes[:], p) }
 
 // encode returns the plaintext of a block with the rows, which is valid until b is used again.
-func (b *Batch) encode() []byte {
+func (b *Batch) encode(sh *shape) []byte {
 	out := binary.AppendUvarint(b.plain[:0], uint64(b.Len()))
 	b.column = slices.Grow(b.column[:0], b.Len())[:b.Len()]
 	for _, of := range []func(*Meta) float64{
@@ -51,7 +51,11 @@ func (b *Batch) encode() []byte {
 		out = appendColumn(out, b.column)
 	}
 	out = appendAnswers(out, b.Meta)
-	for k := range b.width {
+	for k := 0; k < b.width; k++ {
+		if from, to := sh.image[0], sh.image[1]; k == from && to > from {
+			out, k = b.appendPixels(out, from, to), to-1
+			continue
+		}
 		for i := range b.column {
 			if b.column[i] = b.values[i*b.width+k]; math.IsNaN(b.column[i]) {
 				b.column[i] = math.NaN() // one bit pattern for all
@@ -132,25 +136,36 @@ func (b *Batch) decode(plain []byte, width int, w *widening) error {
 	b.resize(int(rows), width)
 	b.decodeMeta(r)
 	if w == nil {
-		for k := range width {
-			readColumn(r, b.values[k:], b.Len(), width)
+		for k := 0; k < width; {
+			k += b.readValues(r, k, width-k)
 		}
 		return r.Close()
 	}
 	for i := range b.Meta {
 		copy(b.Row(i), w.blank)
 	}
-	for _, k := range w.places {
-		readColumn(r, b.values[k:], b.Len(), width)
+	for k := 0; k < len(w.places); {
+		k += b.readValues(r, w.places[k], len(w.places)-k)
 	}
 	return r.Close()
+}
+
+// readValues reads the next column or image into the rows at a place. It returns the number of
+// values that each row got, 1 to most.
+func (b *Batch) readValues(r *canon.Reader, place, most int) int {
+	form := r.Uint()
+	if form == formPixels {
+		return b.readPixels(r, place, most)
+	}
+	readColumn(r, form, b.values[place:], b.Len(), b.width)
+	return 1
 }
 
 func (b *Batch) decodeMeta(r *canon.Reader) {
 	n := b.Len()
 	b.column = slices.Grow(b.column[:0], 3*n)[:3*n]
 	for k := range 3 {
-		readColumn(r, b.column[k*n:], n, 1)
+		readColumn(r, r.Uint(), b.column[k*n:], n, 1)
 	}
 	for i := range b.Meta {
 		code := b.column[i]
@@ -168,9 +183,8 @@ func (b *Batch) decodeMeta(r *canon.Reader) {
 	}
 }
 
-// readColumn reads n numbers into every step-th place of into.
-func readColumn(r *canon.Reader, into []float64, n, step int) {
-	form := r.Uint()
+// readColumn reads n numbers of a form into every step-th place of into.
+func readColumn(r *canon.Reader, form uint64, into []float64, n, step int) {
 	if !slices.Contains([]uint64{formConstant, formByte, formShort, formFloat32, formFloat64}, form) {
 		r.Fail("an unknown form of a column")
 	}

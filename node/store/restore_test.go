@@ -29,7 +29,7 @@ func streamOf(t testing.TB, frames ...any) []byte {
 func blockFrame(place byte, row data.Row, m Meta) []byte {
 	rows := Batch{width: len(row)}
 	rows.add(row, m)
-	return append([]byte{place, 0}, rows.encode()...)
+	return append([]byte{place, 0}, rows.encode(&shape{})...)
 }
 
 func restoreStream(s *Store, magic string, stream []byte) error {

@@ -18,6 +18,7 @@ type shape struct {
 	encoded []byte            // name and width of each column
 	columns map[string][2]int // start and width, by name
 	blank   data.Row          // a row whose values are all missing
+	image   [2]int            // start and end of the packed pixels; zero if there are none
 }
 
 // shapePrefix starts the names of the values that hold shapes.
@@ -36,6 +37,7 @@ func shapeOf(schema *data.Schema) *shape {
 		case data.Image:
 			from, to := schema.Place(c.Name)
 			sh.blank = append(sh.blank, make(data.Row, to-from)...)
+			sh.image = [2]int{from, to}
 		case data.Key:
 			sh.blank = append(sh.blank, math.NaN(), math.NaN())
 		default:

@@ -457,7 +457,7 @@ func TestErrorsOfRowsHoldNoValue(t *testing.T) {
 	box, err := s.box.Under(b.body.key[:])
 	must(t, err)
 	must(t, s.update(func(tx *bbolt.Tx) error {
-		return blobOf(tx, b).Put(blobKey, box.Seal(blobPlace(b.body.id), rows.encode()))
+		return blobOf(tx, b).Put(blobKey, box.Seal(blobPlace(b.body.id), rows.encode(&shape{})))
 	}))
 	_, err = s.Rows(Train)
 	nodetest.WantError(t, err, "row 1 of import "+b.owner+": the data do not fit the schema")

@@ -3,7 +3,7 @@ package dataset
 import (
 	"errors"
 	"fmt"
-	"os"
+	"io"
 	"slices"
 
 	"choir.example/internal/leaf/setting"
@@ -47,21 +47,22 @@ type rowReader struct {
 	how    data.CSV
 }
 
-// opened opens the file that an option names, and reads it.
-func opened(key, path string, read func(f *os.File) error) error {
-	f, err := os.Open(path)
+// opened opens the file or the folder of images that an option names, and reads it.
+func (o *rowReader) opened(key, path string, read func(io.Reader, data.CSV) error) error {
+	how := o.how
+	f, err := how.Open(path, o.schema)
 	if err != nil {
 		return setting.In(key, err)
 	}
 	defer f.Close()
-	return setting.At(key, read(f))
+	return setting.At(key, read(f, how))
 }
 
 // read returns the rows of a file with their line numbers, and reports doubtful ones.
 func (o *rowReader) read(l *Loader, key, path string) (all []data.Row, lines []int, err error) {
 	all = []data.Row{} // an empty file has rows, too: none
-	err = opened(key, path, func(f *os.File) error {
-		skipped, err := o.format.Read(f, path, o.schema, o.how, func(line int, row data.Row) error {
+	err = o.opened(key, path, func(f io.Reader, how data.CSV) error {
+		skipped, err := o.format.Read(f, path, o.schema, how, func(line int, row data.Row) error {
 			all, lines = append(all, row), append(lines, line)
 			return nil
 		})
@@ -80,8 +81,8 @@ func (o *rowReader) owners(
 	path, by string, lines []int,
 ) (owners []int32, names []string, err error) {
 	byLine := map[int]string{}
-	err = opened("path", path, func(f *os.File) error {
-		return o.format.ColumnOf(f, path, o.schema, o.how, by, func(line int, text string) error {
+	err = o.opened("path", path, func(f io.Reader, how data.CSV) error {
+		return o.format.ColumnOf(f, path, o.schema, how, by, func(line int, text string) error {
 			byLine[line] = text
 			return nil
 		})

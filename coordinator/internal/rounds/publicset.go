@@ -70,7 +70,11 @@ func (rs *Rounds) CheckPublicSets(spec *choirv1.JobSpec, sets []PublicSet) error
 func (s PublicSet) rows(schema *data.Schema) (rows []data.Row, err error) {
 	// numbers in a set have a decimal point, whatever format the original file used
 	how := data.CSV{Numbers: data.NumbersPoint}
+	most := jobspec.MostPublicRows(schema)
 	_, err = how.Read(bytes.NewReader(s.CSV), s.field, schema, func(_ int, row data.Row) error {
+		if len(rows) == most {
+			return fmt.Errorf("coordinators take at most %d images of this size; give fewer", most)
+		}
 		rows = append(rows, row)
 		return nil
 	})

@@ -92,8 +92,12 @@ func optimiserState(a *fedavg.Algorithm) int {
 	return 1
 }
 
-// activations are the outputs of all layers for a batch, and their gradients.
+// activations are the outputs of all layers for a batch, and their gradients. The batch itself
+// counts if it has images, which are large.
 func activations(a *fedavg.Algorithm) (bytes int64) {
+	if len(a.Network.Spec().Input) == 3 {
+		bytes = 4 * int64(a.Batch) * int64(a.Network.Inputs())
+	}
 	for _, l := range a.Network.Layers() {
 		values := int64(a.Batch)
 		for _, n := range l.Output {

@@ -52,7 +52,7 @@ func View(s *fedavg.Settings, schema *data.Schema) (*data.Schema, error) {
 // Unread returns a note that names the columns without bins if the inputs of a view are bins, and
 // otherwise "". The view may be nil.
 func Unread(view *data.Schema) string {
-	if view == nil {
+	if view == nil || view.Bins() == nil {
 		return ""
 	}
 	var names []string

@@ -27,6 +27,17 @@ const (
 // Size is the size of decoded images. Channels is 1 for grey, or 3 for red, green and blue.
 type Size struct{ Height, Width, Channels int }
 
+// SizeOf returns the size for a height, a width and perhaps channels.
+func SizeOf(shape []int) Size {
+	if len(shape) == 2 {
+		return Size{shape[0], shape[1], 1}
+	}
+	return Size{shape[0], shape[1], shape[2]}
+}
+
+// Values is the number of bytes in an image.
+func (s Size) Values() int { return s.Height * s.Width * s.Channels }
+
 // File is a PNG or JPEG file whose header is within the limits.
 type File struct {
 	bytes       []byte
@@ -114,8 +125,17 @@ func (f *File) Memory(to Size) int64 {
 	const block, tables = 32, 1 << 20 // JPEG rounds sides up to its blocks
 	w, h := int64(f.config.Width+block), int64(f.config.Height+block)
 	narrowed := h * int64(max(to.Width, to.Height)*to.Channels)
-	return w*h*f.pixelBytes() + narrowed + 2*int64(to.Height*to.Width*to.Channels) +
-		64*(w+h) + tables
+	return w*h*f.pixelBytes() + narrowed + 2*int64(to.Values()) + 64*(w+h) + tables
+}
+
+// Fits returns an error if Decode may need more than so many bytes.
+func (f *File) Fits(to Size, room int64) error {
+	if need := f.Memory(to); need > room {
+		return fmt.Errorf("an image of %d × %d pixels needs %d MiB to decode, and there are %d MiB; "+
+			"scale it down to %d × %d, or raise the node's memory", f.config.Width, f.config.Height,
+			need>>20+1, room>>20, to.Width, to.Height)
+	}
+	return nil
 }
 
 // pixelBytes is the most that the standard library allocates for a pixel.

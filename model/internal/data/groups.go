@@ -3,6 +3,8 @@ package data
 import (
 	"cmp"
 	"strconv"
+
+	"choir.example/internal/leaf/imagefile"
 )
 
 // Groups returns the rows' groups for each column with few distinct values, by column name. A group
@@ -47,7 +49,7 @@ func (c *Column) text(values []float64) string {
 	case Sequence:
 		return sequenceText(values)
 	case Image:
-		return c.imageText(values)
+		return imagefile.PackedText(values, imagefile.SizeOf(c.Shape))
 	}
 	x := values[0]
 	switch {

@@ -1,55 +1,92 @@
 package data
 
 import (
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"math"
-	"strings"
+	"slices"
 
 	"choir.example/internal/leaf/imagefile"
 )
 
-// A column of kind Image holds all pixels of an image, as bytes. Each of its values in a row is a
-// whole number with PackedPixels of them, the first in the lowest bits. So code that copies, hashes
-// or compares rows needs to know nothing of images. The column has no statistics.
+// A column of kind Image holds all pixels of an image, as imagefile.Pack writes them. So code that
+// copies, hashes or compares rows needs to know nothing of images. The column has no statistics.
 
-// PackedPixels is the number of bytes in a value of an image column.
-const PackedPixels = 6
+// imageName is the name of an image in files and requests, unless its column has another.
+const imageName = "image"
 
-// ImageName is the name of an image in files and requests, unless its column has another.
-const ImageName = "image"
-
-// pack writes pixels into the column's values in a row.
-func pack(pixels []byte, into []float64) {
-	for i := range into {
-		var bits uint64
-		for k, p := range pixels[i*PackedPixels : min((i+1)*PackedPixels, len(pixels))] {
-			bits |= uint64(p) << (8 * k)
-		}
-		into[i] = float64(bits)
+// ImageInput returns the name under which files and requests give a row's image as PNG or JPEG: that
+// of the image column, or "image", which then fills the numeric columns of all pixels. It is empty
+// if rows are no images, or no such file can fill them.
+func (s *Schema) ImageInput() string {
+	if s.Image == nil {
+		return ""
 	}
+	if c := s.imageColumn(); c != nil {
+		return c.Name
+	}
+	if n := imagefile.SizeOf(s.Image).Channels; n != 1 && n != 3 || s.column(imageName) >= 0 ||
+		slices.Contains(s.Ignore, imageName) {
+		return ""
+	}
+	return imageName
 }
 
-// unpack reverses pack, and multiplies each pixel by a factor.
-func unpack[T byte | float32](values []float64, into []T, factor T) {
-	for i, x := range values {
-		bits, part := uint64(x), into[i*PackedPixels:min((i+1)*PackedPixels, len(into))]
-		for k := range part {
-			part[k] = T(byte(bits>>(8*k))) * factor
-		}
+// SetImage decodes a file into a row of a schema that has an ImageInput. Numeric columns get their
+// Min for black and their Max for white.
+func SetImage(s *Schema, row Row, f *imagefile.File) error {
+	pixels, err := f.Decode(imagefile.SizeOf(s.Image))
+	if err != nil {
+		return err
 	}
+	for i := range s.Columns {
+		c := &s.Columns[i]
+		switch {
+		case c.Kind == Image:
+			imagefile.Pack(pixels, row[:c.values()])
+		case c.Name != s.Label && c.Feature():
+			row[0], pixels = min(c.Min+float64(pixels[0])*(c.Max-c.Min)/255, c.Max), pixels[1:]
+		}
+		row = row[c.values():]
+	}
+	return nil
 }
 
-// checkPixels returns an error unless pack can have written the values.
+// readImages reads the input ImageInput of a request, and marks the columns that it fills as given.
+func (s *Schema) readImages(v *Values, rows []Row, given []bool) error {
+	name := s.ImageInput()
+	for i := range s.Columns {
+		if c := &s.Columns[i]; c.Name != s.Label && c.Feature() {
+			if given[i] {
+				return fmt.Errorf("input %s: given twice, or beside single pixels", name)
+			}
+			given[i] = true
+		}
+	}
+	for k := range min(len(rows), v.Len()) {
+		f, err := imagefile.OpenText(v.text(k))
+		if err == nil {
+			err = SetImage(s, rows[k], f)
+		}
+		if err != nil {
+			return fmt.Errorf("row %d: input %s: %w", k+1, name, err)
+		}
+	}
+	return nil
+}
+
+// errImage is the error for a value of an image column that reaches the readers of other columns.
+var errImage = errors.New("the image is missing; want a PNG or JPEG file, or its base64")
+
+// checkPixels returns an error unless the values are packed pixels.
 func (c *Column) checkPixels(values []float64) error {
 	left := pixelsOf(c.Shape)
 	for _, x := range values {
-		limit := float64(uint64(1) << (8 * min(left, PackedPixels)))
+		limit := float64(uint64(1) << (8 * min(left, imagefile.Packed)))
 		if math.Signbit(x) || !(x < limit) || x != math.Trunc(x) {
 			return errors.New("its values are not the pixels of an image")
 		}
-		left -= PackedPixels
+		left -= imagefile.Packed
 	}
 	return nil
 }
@@ -58,61 +95,6 @@ func (c *Column) checkPixels(values []float64) error {
 // would give. The arguments are those of columnStats.features.
 func (c *Column) imageFeatures(rows []Row, from int, x []float32, width int) {
 	for k, row := range rows {
-		unpack(row[from:from+c.values()], x[k*width:][:pixelsOf(c.Shape)], 1./255)
+		imagefile.Unpack(row[from:from+c.values()], x[k*width:][:pixelsOf(c.Shape)], 1./255)
 	}
-}
-
-// readImage reads a PNG or JPEG file, or its base64, into the column's values in a row.
-func (c *Column) readImage(text string, into []float64) error {
-	pixels, err := decodeImage(text, c.Shape)
-	if err == nil {
-		pack(pixels, into)
-	}
-	return err
-}
-
-func decodeImage(text string, shape []int) ([]byte, error) {
-	f, err := OpenImage(text)
-	if err != nil {
-		return nil, err
-	}
-	return f.Decode(ImageSize(shape))
-}
-
-// ImageSize returns the size for a valid Schema.Image.
-func ImageSize(shape []int) imagefile.Size {
-	return imagefile.Size{Height: shape[0], Width: shape[1], Channels: pixelsOf(shape[2:])}
-}
-
-// OpenImage reads the header of an image that is given as its file, as the file's base64 in either
-// alphabet, or as a data URL.
-func OpenImage(text string) (*imagefile.File, error) {
-	if strings.TrimSpace(text) == "" {
-		return nil, errors.New("the value is missing")
-	}
-	f, err := imagefile.Open([]byte(text))
-	if !errors.Is(err, imagefile.ErrFormat) {
-		return f, err
-	}
-	if text = strings.TrimSpace(text); strings.HasPrefix(text, "data:") {
-		_, text, _ = strings.Cut(text, ";base64,")
-	}
-	alphabet := base64.RawStdEncoding
-	if strings.ContainsAny(text, "-_") {
-		alphabet = base64.RawURLEncoding
-	}
-	if file, bad := alphabet.DecodeString(strings.TrimRight(text, "=")); bad == nil {
-		f, err = imagefile.Open(file)
-	}
-	if errors.Is(err, imagefile.ErrFormat) {
-		return nil, fmt.Errorf("%w, nor the base64 of one", err)
-	}
-	return f, err
-}
-
-// imageText returns the column's values as the base64 of a PNG file.
-func (c *Column) imageText(values []float64) string {
-	pixels := make([]byte, pixelsOf(c.Shape))
-	unpack(values, pixels, 1)
-	return base64.StdEncoding.EncodeToString(imagefile.PNG(pixels, ImageSize(c.Shape)))
 }

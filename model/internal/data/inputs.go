@@ -80,13 +80,20 @@ func (s *Schema) RowsFromInputs(n int, inputs iter.Seq2[string, []any]) ([]Row, 
 // ReadInputs is RowsFromInputs for values of any form. If unseen is nil, a value that its column
 // does not know is an error. Otherwise it is replaced, as in the model's ONNX file: a category or
 // an id counts as missing, even in a required column; a number becomes the nearest end of its
-// range; a sequence loses the id. The rows are valid until the buffer is used again.
+// range; a sequence loses the id. The input ImageInput takes strings with PNG or JPEG files, or
+// with their base64. The rows are valid until the buffer is used again.
 func (s *Schema) ReadInputs(
 	n int, inputs iter.Seq2[string, *Values], unseen Unseen, into *RowBuffer,
 ) ([]Row, error) {
 	places := s.places()
 	rows, given := into.make(n, places[len(s.Columns)]), make([]bool, len(s.Columns))
 	for name, column := range inputs {
+		if name != "" && name == s.ImageInput() {
+			if err := s.readImages(column, rows, given); err != nil {
+				return nil, err
+			}
+			continue
+		}
 		i := s.column(name)
 		if i < 0 {
 			return nil, fmt.Errorf("input %s: the schema has no such column", name)

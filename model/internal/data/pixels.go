@@ -36,7 +36,7 @@ func (s *Schema) completeImage() {
 	}
 	valid := s.checkImageShape() == nil
 	if s.ownColumns() == 1 && (!valid || pixelsOf(s.Image) > MaxPixels) {
-		s.Columns = slices.Insert(s.Columns, 0, Column{Name: ImageName, Kind: Image})
+		s.Columns = slices.Insert(s.Columns, 0, Column{Name: imageName, Kind: Image})
 	}
 	if c := s.imageColumn(); c != nil && c.Shape == nil {
 		c.Shape, c.Required = slices.Clone(s.Image), true
@@ -126,7 +126,7 @@ func (s *Schema) checkImage() error {
 }
 
 func (s *Schema) checkImageColumn(c *Column) error {
-	switch channels := ImageSize(s.Image).Channels; {
+	switch channels := pixelsOf(s.Image[2:]); {
 	case s.ownColumns() != 2:
 		return fmt.Errorf("beside image column %s, want only the label, keys and owners; "+
 			"list other columns under ignore", c.Name)

@@ -20,6 +20,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"choir.example/internal/leaf/imagefile"
 	"choir.example/internal/leaf/kind"
 	"choir.example/internal/leaf/setting"
 )
@@ -375,7 +376,7 @@ func (c *Column) values() int {
 	case Key:
 		return keyValues
 	case Image:
-		return (pixelsOf(c.Shape) + PackedPixels - 1) / PackedPixels
+		return (pixelsOf(c.Shape) + imagefile.Packed - 1) / imagefile.Packed
 	}
 	return 1
 }
@@ -511,7 +512,7 @@ func (c *Column) scale(x float64) float64 {
 // read reads a field of a file into the column's values in a row. An empty text is a missing value.
 func (c *Column) read(text string, into []float64) (err error) {
 	if c.Kind == Image {
-		return c.readImage(text, into)
+		return errImage
 	}
 	text = Composed(strings.TrimSpace(text))
 	switch {

@@ -2,7 +2,6 @@ package central
 
 import (
 	"fmt"
-	"os"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/rowsfile"
@@ -54,15 +53,15 @@ func (l *loader) readBoth(schema *data.Schema) (rows, test []data.Row, err error
 
 // read reads one file of rows with the settings in the flags.
 func (l *loader) read(path string, schema *data.Schema) (rows []data.Row, err error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
 	format, how, err := l.Rows.How(l.Format)
 	if err != nil {
 		return nil, err
 	}
+	f, err := how.Open(path, schema)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
 	if l.bad != nil {
 		how.Bad = l.bad.Of(path)
 	}

@@ -72,6 +72,9 @@ func (j *File) readSets(
 func readSet(
 	path string, schema *data.Schema, format data.Format, how data.CSV, room int,
 ) ([]byte, error) {
+	if schema.ImageInput() != "" {
+		return readImageSet(path, schema, format, how, room)
+	}
 	set, err := readSmall(path, int64(room))
 	if err != nil {
 		return nil, err

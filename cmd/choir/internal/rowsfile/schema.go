@@ -65,6 +65,8 @@ func ColumnValues(c *data.Column) string {
 		return fmt.Sprintf("%d ids: %s", len(c.Categories), joinFirst(c.Categories))
 	case c.Kind == data.Numeric, c.Kind == data.ID:
 		return fmt.Sprintf("%v to %v", c.Min, c.Max)
+	case c.Kind == data.Image:
+		return fmt.Sprint(c.Shape)
 	case c.Kind == data.Text:
 		return fmt.Sprintf("%d ids of 1 to %d", c.Length, c.Buckets)
 	case c.Kind == data.Sequence:

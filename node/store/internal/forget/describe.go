@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"choir.example/internal/leaf/imagefile"
 	"choir.example/model/data"
 )
 
@@ -50,6 +51,9 @@ func (d *Describer) Values(row data.Row) map[string]any {
 				}
 			}
 			values[c.Name] = list
+		case c.Kind == data.Image:
+			values[c.Name] = "data:image/png;base64," +
+				imagefile.PackedText(row[c.from:c.to], imagefile.SizeOf(c.Shape))
 		case c.Kind == data.Key && !math.IsNaN(x):
 			values[c.Name] = fmt.Sprintf("%013x%013x", uint64(x), uint64(row[c.from+1]))
 		default:

@@ -1,0 +1,56 @@
+package jobfile
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"choir.example/internal/leaf/imagefile"
+	"choir.example/model/data"
+)
+
+// A set of images keeps its pixels if it can, becomes JPEG if it must, and else says how many fit.
+func TestImageSetsFitTheirRoom(t *testing.T) {
+	s := &data.Schema{Name: "pets", Unit: "image", Label: "cat", Image: []int{80, 80},
+		Columns: []data.Column{{Name: "cat", Kind: data.Boolean}}}
+	s.Complete()
+	pixels, rng := make([]byte, 80*80), rand.New(rand.NewPCG(1, 2))
+	text := "image,cat\n"
+	for range 10 {
+		for i := range pixels {
+			pixels[i] = byte(i/80 + i%80 + rng.IntN(8))
+		}
+		text += imagefile.Text(pixels, imagefile.SizeOf(s.Image)) + ",yes\n"
+	}
+	path := filepath.Join(t.TempDir(), "pets.csv")
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for room, off := range map[int]int{100_000: 0, 20_000: 12} {
+		set, err := readSet(path, s, "", data.CSV{}, room)
+		if err != nil || len(set) > room {
+			t.Fatalf("room %d: %d bytes, %v", room, len(set), err)
+		}
+		last, rows := make([]byte, len(pixels)), 0
+		err = data.ReadCSV(bytes.NewReader(set), "set", s, func(_ int, row data.Row) error {
+			imagefile.Unpack(row[:len(row)-1], last, 1)
+			rows++
+			return nil
+		})
+		for i, p := range pixels {
+			if d := int(p) - int(last[i]); err != nil || rows != 10 || max(d, -d) > off {
+				t.Fatalf("room %d: %d rows, pixel %d is off by %d: %v", room, rows, i, d, err)
+			}
+		}
+	}
+	if _, err := readSet(path, s, "", data.CSV{}, 2000); err == nil ||
+		!strings.Contains(err.Error(), "of its 10 images fit") {
+		t.Errorf("too little room: %v", err)
+	}
+	if _, err := (&fewLines{most: 9}).Write([]byte(text)); err == nil {
+		t.Error("10 rows count as 9")
+	}
+}

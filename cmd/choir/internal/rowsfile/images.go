@@ -1,0 +1,158 @@
+package rowsfile
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/leaf/imagefile"
+	"choir.example/model/data"
+)
+
+// IsFolder reports whether a path is a directory.
+func IsFolder(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.IsDir()
+}
+
+// NamesImages reports whether a file from CSV.Open has a field with whole images, and not one for
+// each pixel. It leaves the file at its start.
+func NamesImages(file io.ReadSeeker, s *data.Schema) (bool, error) {
+	if _, err := file.Seek(0, io.SeekStart); err != nil {
+		return false, err
+	}
+	name := s.ImageInput()
+	if from, to := s.Place(name); name == "" || to > from {
+		return name != "", nil
+	}
+	text, err := data.Decompress(file)
+	if err != nil {
+		return false, err
+	}
+	head, _ := io.ReadAll(io.LimitReader(text, 4096)) // an error recurs in the import
+	_, err = file.Seek(0, io.SeekStart)
+	return regexp.MustCompile(`(?i)\b` + name + `\b`).Match(head), err
+}
+
+// Embedded is a file of rows with its images inside it, at the schema's size. A node can import it
+// without access to their files. It is made while it is read.
+type Embedded struct {
+	*pipe
+	done    chan struct{}
+	skipped data.Skipped
+	err     error
+}
+
+// Embed starts to convert a file to CSV with decimal points. The caller must call End.
+func Embed(
+	file io.Reader, name string, s *data.Schema, format data.Format, how data.CSV,
+) *Embedded {
+	out, in := io.Pipe()
+	e := &Embedded{pipe: &pipe{PipeReader: out}, done: make(chan struct{})}
+	go func() {
+		defer close(e.done)
+		rows, skipped, err := format.Plain(file, name, s, how, in)
+		if e.skipped = skipped; err == nil && rows == 0 && skipped.Rows > 0 {
+			err = fmt.Errorf("all rows of %s are bad, the first because %s", name, skipped.First[0])
+		}
+		e.err = err
+		in.CloseWithError(err)
+	}()
+	return e
+}
+
+// End stops the conversion. It returns the rows that were left out, and the error about the file.
+func (e *Embedded) End() (data.Skipped, error) {
+	e.Close()
+	if <-e.done; errors.Is(e.err, io.ErrClosedPipe) { // the reader has its own error
+		return e.skipped, nil
+	}
+	return e.skipped, e.err
+}
+
+// WithImage replaces the path of an image among KEY=VALUE by the image: the value of the input that
+// takes it, or a word without a key. A shape that is not nil resizes it, to keep a request small.
+func WithImage(values []string, input string, shape []int) ([]string, error) {
+	values = slices.Clone(values)
+	for i, text := range values {
+		path, named := strings.CutPrefix(text, input+"=")
+		if !named && strings.Contains(text, "=") {
+			continue
+		}
+		image, err := imageText(path, shape)
+		if err != nil {
+			return nil, cli.FileError("image", err)
+		}
+		values[i] = input + "=" + image
+	}
+	return values, nil
+}
+
+// WithResized is WithImage for a shape from a server, as JSON.
+func WithResized(values []string, input, shape string) ([]string, error) {
+	s := &data.Schema{Name: "s", Unit: "u", Label: "l",
+		Columns: []data.Column{{Name: "l", Kind: data.Boolean}}}
+	err := json.Unmarshal([]byte(shape), &s.Image)
+	if s.Complete(); err != nil || s.Validate() != nil {
+		return nil, fmt.Errorf("the model's images have the shape %.40q, which is not valid", shape)
+	}
+	return WithImage(values, input, s.Image)
+}
+
+// imageText reads an image as a text that a request can have.
+func imageText(path string, shape []int) (string, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return "", err
+	}
+	defer file.Close()
+	b, err := io.ReadAll(io.LimitReader(file, imagefile.MaxBytes+1))
+	if err != nil {
+		return "", err
+	}
+	f, err := imagefile.Open(b)
+	if err == nil && shape != nil {
+		b, err = f.Decode(imagefile.SizeOf(shape))
+	}
+	switch {
+	case err != nil:
+		return "", fmt.Errorf("%s: %w", path, err)
+	case shape == nil:
+		return string(b), nil
+	}
+	return imagefile.Text(b, imagefile.SizeOf(shape)), nil
+}
+
+// DraftFolder returns a schema file for a folder with a subfolder of images for each class.
+func DraftFolder(path, label string) ([]byte, error) {
+	entries, err := os.ReadDir(path)
+	if err != nil {
+		return nil, cli.FileError("data", err)
+	}
+	class := data.Column{Name: label, Kind: data.Category}
+	for _, e := range entries {
+		if !strings.HasPrefix(e.Name(), ".") && IsFolder(filepath.Join(path, e.Name())) {
+			class.Categories = append(class.Categories, e.Name())
+		}
+	}
+	if len(class.Categories) < 2 {
+		return nil, fmt.Errorf("%s has %d subfolders, want one for each of two or more classes",
+			path, len(class.Categories))
+	}
+	w := &draftWriter{}
+	w.line("name: ", filepath.Base(path), "")
+	w.line("unit: ", "image", "")
+	w.line("image: ", []int{224, 224, 3}, "height, width, channels; all images are resized to this")
+	w.line("label: ", label, "")
+	w.line("columns:", nil, "")
+	w.line("  - ", class, "the subfolders, in the order of torchvision's ImageFolder")
+	w.line("  # - ", data.Column{Name: "file", Key: true}, "then later imports add only new files")
+	return w.text.Bytes(), w.err
+}

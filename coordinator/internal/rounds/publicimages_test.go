@@ -1,0 +1,23 @@
+package rounds
+
+import (
+	"strings"
+	"testing"
+
+	"choir.example/internal/leaf/imagefile"
+	"choir.example/internal/leaf/slow"
+	"choir.example/model/data"
+)
+
+// A few kilobytes of tiny files must not become gigabytes of rows.
+func TestPublicImagesAreCounted(t *testing.T) {
+	slow.Proof(t)
+	s := &data.Schema{Name: "pets", Unit: "image", Label: "cat", Image: []int{1024, 1024},
+		Columns: []data.Column{{Name: "cat", Kind: data.Boolean}}}
+	s.Complete()
+	dot := imagefile.Text([]byte{7}, imagefile.SizeOf([]int{1, 1})) + ",yes\n"
+	rows, err := PublicSet{"validation", []byte("image,cat\n" + strings.Repeat(dot, 200))}.rows(s)
+	if len(rows) != 95 || err == nil || !strings.Contains(err.Error(), "at most 95 images") {
+		t.Errorf("%d rows: %v", len(rows), err)
+	}
+}

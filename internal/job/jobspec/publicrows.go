@@ -1,0 +1,19 @@
+package jobspec
+
+import (
+	"math"
+
+	"choir.example/model/data"
+)
+
+// MostPublicRows is the largest number of rows in a public set. Its bytes do not bound the memory
+// of images, because a small file is resized to the schema's size.
+func MostPublicRows(s *data.Schema) int {
+	switch from, to := s.Place(s.ImageInput()); {
+	case s.ImageInput() == "":
+		return math.MaxInt
+	case from == to: // a column for each pixel: more than a set of numbers can unpack to
+		return 1 << 29 / s.Values()
+	}
+	return 1 << 24 / s.Values() // 128 MiB
+}

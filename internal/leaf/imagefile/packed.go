@@ -1,0 +1,25 @@
+package imagefile
+
+// Packed is the number of bytes that Pack puts into one number. A float64 holds them exactly.
+const Packed = 6
+
+// Pack writes pixels as whole numbers, with the first in the lowest bits. Rows hold images so.
+func Pack(pixels []byte, into []float64) {
+	for i := range into {
+		var bits uint64
+		for k, p := range pixels[i*Packed : min((i+1)*Packed, len(pixels))] {
+			bits |= uint64(p) << (8 * k)
+		}
+		into[i] = float64(bits)
+	}
+}
+
+// Unpack reverses Pack, and multiplies each pixel by a factor.
+func Unpack[T byte | float32](values []float64, into []T, factor T) {
+	for i, x := range values {
+		bits, part := uint64(x), into[i*Packed:min((i+1)*Packed, len(into))]
+		for k := range part {
+			part[k] = T(byte(bits>>(8*k))) * factor
+		}
+	}
+}

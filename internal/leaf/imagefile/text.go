@@ -1,0 +1,62 @@
+package imagefile
+
+import (
+	"bytes"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"image"
+	"image/png"
+	"strings"
+)
+
+// OpenText is Open for a text that holds a file, its base64 in either alphabet, or a data URL.
+func OpenText(text string) (*File, error) {
+	if strings.TrimSpace(text) == "" {
+		return nil, errors.New("the image is missing")
+	}
+	f, err := Open([]byte(text))
+	if !errors.Is(err, ErrFormat) {
+		return f, err
+	}
+	if text = strings.TrimSpace(text); strings.HasPrefix(text, "data:") {
+		_, text, _ = strings.Cut(text, ";base64,")
+	}
+	alphabet := base64.RawStdEncoding
+	if strings.ContainsAny(text, "-_") {
+		alphabet = base64.RawURLEncoding
+	}
+	if file, bad := alphabet.DecodeString(strings.TrimRight(text, "=")); bad == nil {
+		f, err = Open(file)
+	}
+	if errors.Is(err, ErrFormat) {
+		return nil, fmt.Errorf("%w, nor the base64 of one", err)
+	}
+	return f, err
+}
+
+// Text returns the base64 of a PNG file from which Decode gets the same pixels.
+func Text(pixels []byte, size Size) string {
+	bounds := image.Rect(0, 0, size.Width, size.Height)
+	var m image.Image = &image.Gray{Pix: pixels, Stride: size.Width, Rect: bounds}
+	if size.Channels == 3 {
+		rgba := image.NewRGBA(bounds)
+		for i := range size.Width * size.Height {
+			copy(rgba.Pix[4*i:], pixels[3*i:3*i+3])
+			rgba.Pix[4*i+3] = 255
+		}
+		m = rgba
+	}
+	var file bytes.Buffer
+	if err := (&png.Encoder{CompressionLevel: png.BestSpeed}).Encode(&file, m); err != nil {
+		panic(err) // an image with pixels always encodes
+	}
+	return base64.StdEncoding.EncodeToString(file.Bytes())
+}
+
+// PackedText is Text for packed pixels.
+func PackedText(values []float64, size Size) string {
+	pixels := make([]byte, size.Values())
+	Unpack(values, pixels, 1)
+	return Text(pixels, size)
+}

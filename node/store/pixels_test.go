@@ -1,0 +1,67 @@
+package store
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"choir.example/internal/leaf/imagefile"
+	"choir.example/model/data"
+	"choir.example/node/internal/nodetest"
+)
+
+func imageSchema(side int, more ...data.Column) *data.Schema {
+	s := &data.Schema{Name: "pets", Unit: "image", Label: "cat", Image: []int{side, side, 3},
+		Columns: append(more, data.Column{Name: "cat", Kind: data.Boolean})}
+	s.Complete()
+	return s
+}
+
+// Images take a byte a value, and survive a schema that grows, and a backup.
+func TestImagesAreStoredAsBytes(t *testing.T) {
+	for _, side := range []int{41, 224} { // several rows in a block, and one
+		schema, s := imageSchema(side), openTestStore(t, t.TempDir())
+		must(t, s.SetSchema(schema))
+		size, text := imagefile.SizeOf(schema.Image), strings.Builder{}
+		text.WriteString("image,cat\n")
+		var want []data.Row
+		for i := range 3 {
+			pixels, row := make([]byte, size.Values()), make(data.Row, schema.Values()-1)
+			_, _ = rand.NewChaCha8([32]byte{byte(i)}).Read(pixels)
+			imagefile.Pack(pixels, row)
+			want = append(want, append(row, 1))
+			text.WriteString(imagefile.Text(pixels, size) + ",yes\n")
+		}
+		importCSV(t, s, Train, text.String())
+		stored := 0
+		for _, b := range s.state.Load().blocks {
+			stored += len(sealedBlock(t, s, b))
+		}
+		if stored > 3*(size.Values()+150) {
+			t.Errorf("3 images of %d values take %d bytes", size.Values(), stored)
+		}
+		must(t, s.SetSchema(imageSchema(side, data.Column{Name: "file", Key: true})))
+		lock, unlock := nodetest.LockPair(t)
+		file, to := backup(t, s, lock), openTestStore(t, t.TempDir())
+		_, err := to.Restore(t.Context(), bytes.NewReader(file), unlock, int64(len(file)), nil)
+		must(t, err)
+		for _, s := range []*Store{s, to} {
+			got, err := s.Rows(Train)
+			if !slices.EqualFunc(got, want, func(a, b data.Row) bool { return slices.Equal(a[:len(b)], b) }) {
+				t.Errorf("side %d: other rows came back: %v", side, err)
+			}
+		}
+	}
+}
+
+func FuzzBlockOfImages(f *testing.F) {
+	b := Batch{width: 4}
+	b.add(data.Row{1, 1 << 40, 7, 0}, Meta{Part: Train})
+	f.Add(b.encode(&shape{image: [2]int{1, 3}}))
+	f.Fuzz(func(_ *testing.T, plain []byte) {
+		_ = new(Batch).decode(plain, 4, nil)
+		_ = new(Batch).decode(plain, 5, &widening{places: []int{0, 3, 4, 1}, blank: make(data.Row, 5)})
+	})
+}
