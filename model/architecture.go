@@ -68,9 +68,13 @@ func (a Architecture) UsualOptimiser() (kind string, rate float64) {
 }
 
 // UsualFor returns the architecture for rows of a schema whose job names none, but local or
-// strategy: text for a text column, next-item for a history, cnn for images, otherwise a small
-// perceptron. docs/defaults.md has the default of a job that names none of the three.
+// strategy: text for a text column, next-item for a history, cnn for small images, strided for an
+// image column, otherwise a small perceptron. docs/defaults.md has the default of a job that names
+// none of the three.
 func UsualFor(s *data.Schema) Architecture {
+	if slices.ContainsFunc(s.Columns, func(c data.Column) bool { return c.Kind == data.Image }) {
+		return Architecture{Name: catalogue.Strided}
+	}
 	if s.Image != nil {
 		return Architecture{Name: "cnn"}
 	}

@@ -24,8 +24,8 @@ func (c *CSV) Open(name string, s *Schema) (io.ReadSeekCloser, error) {
 	info, err := os.Stat(name)
 	switch {
 	case err == nil && info.IsDir() && s.ImageInput() == "":
-		return nil, fmt.Errorf("%s is a directory; for a folder of images, the schema needs their size, "+
-			"such as image: [224, 224, 3]", name)
+		return nil, fmt.Errorf("%s is a directory; for a folder of images, the schema needs "+
+			"their size, such as image: [224, 224, 3]", name)
 	case err == nil && info.IsDir():
 		c.images, c.Separator, c.Encoding = os.DirFS(name), ',', EncodingUTF8
 		list, err := listImages(c.images, s)

@@ -64,7 +64,8 @@ func TestLargeImagesHaveOneColumnAndNoStatistics(t *testing.T) {
 	if err != nil || len(s.Encode()) > 300 || s.StatLen() != 1 || s.Features() != 224*224*3 {
 		t.Fatalf("%v: %+v", err, s)
 	}
-	const small = `{"name":"pets","columns":[{"name":"p0","kind":"numeric","max":255,"required":true},` +
+	const small = `{"name":"pets","columns":[` +
+		`{"name":"p0","kind":"numeric","max":255,"required":true},` +
 		`{"name":"pet","kind":"category","categories":["cat","dog"]}],"label":"pet","unit":"image",` +
 		`"image":[1,1]}`
 	if got := string(petSchema([]int{1, 1}).Encode()); got != small {
@@ -126,7 +127,8 @@ func TestImagesInAllForms(t *testing.T) {
 func TestTheLargestImageFitsALine(t *testing.T) {
 	s := petSchema([]int{1024, 1024})
 	_, text := noise(s.Image, 1)
-	if _, err := FormatCSV.Check(strings.NewReader("image,pet\n"+text+",cat\n"), "", s, CSV{}); err != nil {
+	file := strings.NewReader("image,pet\n" + text + ",cat\n")
+	if _, err := FormatCSV.Check(file, "", s, CSV{}); err != nil {
 		t.Error(err)
 	}
 }
@@ -144,7 +146,8 @@ func TestBadImagesAreBadRows(t *testing.T) {
 	}
 	list := filepath.Join(dir, "in/list.csv")
 	for path, say := range cases {
-		if err := os.WriteFile(list, []byte("image,pet\ngood.png,cat\n"+path+",dog\n"), 0o600); err != nil {
+		text := "image,pet\ngood.png,cat\n" + path + ",dog\n"
+		if err := os.WriteFile(list, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		rows, skipped, err := rowsAt(list, s, CSV{SkipBad: 1})
@@ -156,11 +159,13 @@ func TestBadImagesAreBadRows(t *testing.T) {
 		!strings.Contains(err.Error(), "scale it down") {
 		t.Errorf("without memory: %v", err)
 	}
-	if _, _, err := rowsAt(dir, s, CSV{}); err == nil || !strings.Contains(err.Error(), "has no label") {
+	if _, _, err := rowsAt(dir, s, CSV{}); err == nil ||
+		!strings.Contains(err.Error(), "has no label") {
 		t.Errorf("an image beside the subfolders: %v", err)
 	}
 	t.Chdir(dir) // rows from others name no files of this machine
-	if _, err := FormatCSV.Check(strings.NewReader("image,pet\noutside.png,cat\n"), "", s, CSV{}); err == nil {
+	stream := strings.NewReader("image,pet\noutside.png,cat\n")
+	if _, err := FormatCSV.Check(stream, "", s, CSV{}); err == nil {
 		t.Error("a stream has read a file")
 	}
 }

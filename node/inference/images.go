@@ -38,7 +38,8 @@ func (r imageRoom) reserve(s *data.Schema, in inputs) (release func(), err error
 	}
 	each := 4*int64(s.Features()) + 8*int64(s.Values())
 	if most := min(maxImages, max(r.bytes/2/each, 1)); int64(v.Len()) > most && v.Numbers == nil {
-		return nil, fmt.Errorf("input %s: %d images, and this node takes %d at once", name, v.Len(), most)
+		return nil, fmt.Errorf("input %s: %d images, and this node takes %d at once",
+			name, v.Len(), most)
 	}
 	rows := int64(v.Len()) * each
 	decoding, err := largestImage(&v, imagefile.SizeOf(s.Image), r.bytes-min(rows, r.bytes/2))

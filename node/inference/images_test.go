@@ -26,7 +26,8 @@ func imageServer(t *testing.T, side int) (*Server, *model.Model) {
 	schema := &data.Schema{Name: "pets", Unit: "image", Label: "cat", Image: []int{side, side, 3},
 		Columns: []data.Column{{Name: "cat", Kind: data.Boolean}}}
 	schema.Complete()
-	stats, err := data.NewStatistics(schema, data.Collect(schema, []data.Row{make(data.Row, schema.Values())}))
+	sums := data.Collect(schema, []data.Row{make(data.Row, schema.Values())})
+	stats, err := data.NewStatistics(schema, sums)
 	if err != nil {
 		t.Fatal(err)
 	}

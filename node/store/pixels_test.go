@@ -49,7 +49,8 @@ func TestImagesAreStoredAsBytes(t *testing.T) {
 		must(t, err)
 		for _, s := range []*Store{s, to} {
 			got, err := s.Rows(Train)
-			if !slices.EqualFunc(got, want, func(a, b data.Row) bool { return slices.Equal(a[:len(b)], b) }) {
+			begins := func(a, b data.Row) bool { return slices.Equal(a[:len(b)], b) }
+			if !slices.EqualFunc(got, want, begins) {
 				t.Errorf("side %d: other rows came back: %v", side, err)
 			}
 		}

@@ -33,6 +33,7 @@ var architectures = map[string]architecture{
 	"cnn":      {[]int{28, 28, 1}, 10, nil, mcMahanCNN},
 	"mobile":   {[]int{28, 28, 1}, 10, nil, mobileNet},
 	"shuffle":  {[]int{28, 28, 1}, 10, nil, shuffleNet},
+	Strided:    {[]int{28, 28, 1}, 10, nil, stridedCNN},
 
 	"rnn":                  {[]int{80}, 90, nil, charRNN},
 	"lstm":                 {[]int{80}, 90, nil, charLSTM},
@@ -48,7 +49,7 @@ func Architectures() []string { return slices.Sorted(maps.Keys(architectures)) }
 
 // Protocol returns the oldest protocol version that has a named architecture, or these layers.
 func Protocol(name string, layers []nn.LayerSpec) uint32 {
-	if name == WideDeep {
+	if name == WideDeep || name == Strided {
 		return protocol.V3
 	}
 	return nn.Protocol(layers)
@@ -165,6 +166,26 @@ func mcMahanCNN(b *builder, outputs int) {
 	}
 	b.add(nn.LayerSpec{Kind: "flatten"})
 	b.dense(512, "relu")
+	b.classify(outputs)
+}
+
+// Strided names the network for images of any size.
+const Strided = "strided"
+
+// stridedCNN shrinks an image by strided convolutions in place of pools (Springenberg et al. 2015,
+// The All Convolutional Net), until its sides are at most 7. Its size hardly follows the image's.
+func stridedCNN(b *builder, outputs int) {
+	const norms = 4
+	side, stride := max(b.spec.Input[0], b.spec.Input[1]), 2
+	if side >= 128 {
+		stride = 4
+	}
+	b.conv(16, 5, stride, 1, norms, true)
+	side = (side-1)/stride + 1
+	for filters := 32; side > 7; filters, side = 64, (side+1)/2 {
+		b.conv(filters, 3, 2, 1, norms, true)
+	}
+	b.add(nn.LayerSpec{Kind: "flatten"})
 	b.classify(outputs)
 }
 

@@ -24,6 +24,7 @@ func TestSizesOfArchitectures(t *testing.T) {
 	for name, want := range map[string]int{
 		"linear": 17, "logistic": 17, "svm": 17, "mlp": 199_210, "cnn": 1_663_370, "mobile": 37_610,
 		"shuffle": 26_890,
+		"strided": (25*16 + 16) + 32 + (9*16*32 + 32) + 64 + (7*7*32*10 + 10),
 	} {
 		s, err := Named(name, nil, 0)
 		if err != nil {

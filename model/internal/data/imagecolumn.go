@@ -15,9 +15,9 @@ import (
 // imageName is the name of an image in files and requests, unless its column has another.
 const imageName = "image"
 
-// ImageInput returns the name under which files and requests give a row's image as PNG or JPEG: that
-// of the image column, or "image", which then fills the numeric columns of all pixels. It is empty
-// if rows are no images, or no such file can fill them.
+// ImageInput returns the name under which files and requests give a row's image as PNG or JPEG:
+// that of the image column, or "image", which then fills the numeric columns of all pixels. It is
+// empty if rows are no images, or no such file can fill them.
 func (s *Schema) ImageInput() string {
 	if s.Image == nil {
 		return ""

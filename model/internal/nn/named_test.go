@@ -30,6 +30,7 @@ var smallShapes = map[string]struct {
 }{
 	"mlp": {[]int{20}, 3}, "cnn": {[]int{4, 5, 1}, 3}, "mobile": {[]int{8, 8, 2}, 3},
 	"shuffle": {[]int{8, 8, 3}, 3},
+	"strided": {[]int{16, 15, 3}, 3},
 	"rnn":     {[]int{6}, 11}, "lstm": {[]int{6}, 11}, "recommend-lstm": {[]int{5, 2}, 1},
 }
 

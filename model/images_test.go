@@ -1,0 +1,24 @@
+package model
+
+import (
+	"testing"
+
+	"choir.example/internal/leaf/protocol"
+	"choir.example/model/internal/data"
+)
+
+func TestTheUsualNetworkForLargeImagesIsSmall(t *testing.T) {
+	for _, shape := range [][]int{{224, 224, 3}, {512, 512, 3}, {1024, 1024}, {2, 4000}} {
+		s := &data.Schema{Name: "pets", Unit: "image", Label: "cat", Image: shape,
+			Columns: []data.Column{{Name: "cat", Kind: data.Boolean}}}
+		s.Complete()
+		a := UsualFor(s)
+		spec, err := a.Spec(s.Input(), 1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if n, _ := spec.Compile(); n.Size() > 300_000 || a.Protocol() != protocol.V3 {
+			t.Errorf("%v: %d parameters, protocol %d", shape, n.Size(), a.Protocol())
+		}
+	}
+}
