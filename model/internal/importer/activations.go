@@ -2,11 +2,9 @@ package importer
 
 import (
 	"math"
-	"slices"
 	"strings"
 
 	"choir.example/model/internal/nn"
-	"choir.example/model/internal/onnxfile"
 )
 
 // activate returns the operator for one of choir's activations.
@@ -92,23 +90,8 @@ func softmax(c *call) (value, error) {
 func (l *layer) isSoftmax() bool { return l.Kind == "softmax" || l.Kind == "logsoftmax" }
 
 func dropout(c *call) (value, error) {
-	if mode := c.args[2]; mode.known && !slices.Equal(mode.ints, []int64{0}) {
+	if mode := c.args[2]; mode.known && (len(mode.ints) != 1 || mode.ints[0] != 0) {
 		return value{}, errTraining
 	}
 	return c.args[0], nil
-}
-
-func cast(c *call) (value, error) {
-	v, to := c.args[0], onnxfile.Type(c.Int("to", 0))
-	if !to.IsFloat() && to != onnxfile.Int64 && to != onnxfile.Int32 {
-		return value{}, unsupported("a cast to type %d", to)
-	}
-	if v.layer == nil {
-		return c.castConstant(v, to)
-	}
-	if v.float && !to.IsFloat() && !c.holdsIntegers(v) {
-		return value{}, unsupported("rounding to integers, outside of id and category columns,")
-	}
-	v.float = to.IsFloat()
-	return v, nil
 }

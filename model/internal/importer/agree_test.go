@@ -2,6 +2,7 @@ package importer
 
 import (
 	"encoding/json"
+	"errors"
 	"flag"
 	"math"
 	"os"
@@ -81,7 +82,7 @@ func distance(got, want []float64) float64 {
 	for i := range want {
 		worst, largest = max(worst, math.Abs(got[i]-want[i])), max(largest, math.Abs(want[i]))
 	}
-	return worst / largest
+	return worst / max(largest, math.SmallestNonzeroFloat32)
 }
 
 // agree imports each graph of a directory, and compares its answers with onnxruntime's.
@@ -112,16 +113,22 @@ func agree(t *testing.T, dir string, names ...string) {
 func exports(networks ...string) (names []string) {
 	for _, network := range networks {
 		for _, way := range []string{"legacy", "legacy-fixed", "dynamo", "dynamo-fixed"} {
-			if !strings.HasPrefix(way, "dynamo") || network == "perceptron" || network == "cnn" {
-				names = append(names, network+"-"+way)
-			}
+			names = append(names, network+"-"+way)
 		}
 	}
 	return names
 }
 
 func TestPyTorchExportsAgreeWithOnnxruntime(t *testing.T) {
-	agree(t, "testdata/networks", exports("perceptron", "cnn", "blocks", "recommender", "lstm", "gru")...)
+	agree(t, "testdata/networks",
+		exports("perceptron", "cnn", "blocks", "recommender", "lstm", "gru")...)
+	// networks.py made those with onnxscript 0.5.6, which unrolls recurrent layers; these with 0.7.2.
+	agree(t, "testdata/newer", "recommender-dynamo", "lstm-dynamo", "gru-dynamo-fixed")
+}
+
+func TestOperatorsAgreeWithOnnxruntime(t *testing.T) {
+	agree(t, "testdata/operators", "channels_last", "other_floats", "old_opset", "arithmetic",
+		"one_probability", "sequence")
 }
 
 // fullSize runs a script of testdata, which exports the models that are not yet in the directory
@@ -147,4 +154,28 @@ func fullSize(t *testing.T, script string) (dir string) {
 func TestFullSizeNetworks(t *testing.T) {
 	agree(t, fullSize(t, "networks.py"), exports("perceptron", "cnn", "recommender", "resnet18",
 		"mobilenet_v2", "mobilenet_v3_small", "mobilenet_v3_large", "shufflenet_v2")...)
+}
+
+// Random chains of operators mix rows, transpose images and broadcast. Each must be refused, or
+// give onnxruntime's answers.
+func TestFullSizeRandomGraphsAreNeverMisread(t *testing.T) {
+	paths, _ := filepath.Glob(filepath.Join(fullSize(t, "operators.py"), "random", "*.onnx"))
+	imported := 0
+	for _, path := range paths {
+		g, want := readGraph(t, path)
+		r, err := Import(g, want.Input)
+		if errors.Is(err, errMismatch) {
+			t.Errorf("%s: %v", path, err)
+		}
+		if err != nil {
+			continue
+		}
+		imported++
+		if d := distance(predict(t, r, raw.Floats(want.Rows)), want.Outputs); !(d <= 1e-4) {
+			t.Errorf("%s: relative error %.1e", path, d)
+		}
+	}
+	if t.Logf("%d of %d graphs imported", imported, len(paths)); imported <= len(paths)/4 {
+		t.Error("too few to prove anything")
+	}
 }

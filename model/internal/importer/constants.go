@@ -1,7 +1,6 @@
 package importer
 
 import (
-	"math"
 	"slices"
 
 	"choir.example/model/internal/onnxfile"
@@ -67,6 +66,14 @@ func constantOfShape(c *call) (value, error) {
 	n := size(v.shape)
 	v.float, v.floats, v.ints = t.Type.IsFloat(), slices.Repeat(t.Floats, n), slices.Repeat(t.Ints, n)
 	return v, nil
+}
+
+// isZero reports whether v is a constant of floats that are all zero.
+func (b *builder) isZero(v value) (bool, error) {
+	if err := spend(&b.constantRoom, len(v.floats)); err != nil || v.layer != nil || !v.float {
+		return false, err
+	}
+	return !slices.ContainsFunc(v.floats, func(x float32) bool { return x != 0 }), nil
 }
 
 // together broadcasts all inputs, which are constants, to one shape.
@@ -155,33 +162,4 @@ func where(c *call) (value, error) {
 		}
 	}
 	return v, nil
-}
-
-func (b *builder) castConstant(v value, to onnxfile.Type) (value, error) {
-	if err := b.spendLike(v, v.shape); err != nil {
-		return value{}, err
-	}
-	cast := value{known: true, shape: v.shape, rows: v.rows, float: to.IsFloat()}
-	if v.float && cast.float {
-		return v, nil
-	}
-	for _, x := range v.floats {
-		if !(math.Abs(float64(x)) < math.MaxInt32) {
-			return value{}, unsupported("casting %g to an integer", x)
-		}
-		cast.ints = append(cast.ints, int64(x))
-	}
-	for _, n := range v.ints {
-		switch {
-		case cast.float && n == anyRows:
-			return value{}, errRowsAsNumber
-		case cast.float:
-			cast.floats = append(cast.floats, float32(n))
-		case to == onnxfile.Int32 && n != anyRows:
-			cast.ints = append(cast.ints, int64(int32(n)))
-		default:
-			cast.ints = append(cast.ints, n)
-		}
-	}
-	return cast, nil
 }

@@ -1,6 +1,7 @@
 package importer
 
 import (
+	"cmp"
 	"slices"
 
 	"choir.example/model/internal/nn"
@@ -32,11 +33,32 @@ func gemm(c *call) (value, error) {
 }
 
 func matMul(c *call) (value, error) {
+	if c.args[0].layer == nil {
+		return c.productOfZeros()
+	}
 	x, w, err := c.product()
 	if err != nil {
 		return value{}, err
 	}
 	return c.dense(x, w, make([]float32, w.shape[1]))
+}
+
+// productOfZeros folds the product with the initial state in an unrolled recurrent layer.
+func (c *call) productOfZeros() (value, error) {
+	w, err := c.weights(1, 2)
+	if err != nil {
+		return value{}, err
+	}
+	x, last := c.args[0], len(c.args[0].shape)-1
+	if zero, err := c.isZero(x); !zero || last < 0 || x.rows == last || x.shape[last] != w.shape[0] {
+		return value{}, cmp.Or(err, unsupported("a product of constants"))
+	}
+	x.shape = slices.Concat(x.shape[:last], w.shape[1:])
+	if err := c.spendLike(x, x.shape); err != nil {
+		return value{}, err
+	}
+	x.floats = make([]float32, size(x.shape))
+	return x, nil
 }
 
 // product returns the factors of a product with a constant matrix.
@@ -69,6 +91,8 @@ func (c *call) dense(x, w value, bias []float32) (value, error) {
 		if x, err = c.whole(x); err == nil {
 			x.layer = x.layer.flat()
 		}
+	} else if len(x.layer.shape) == 1 && x.layer.Kind == "concat" && last > 0 && x.shape[0] > 1 {
+		return c.denseByStep(x, w, bias)
 	} else {
 		x, err = c.channelsAt(x, last)
 	}
@@ -84,6 +108,25 @@ func (c *call) dense(x, w value, bias []float32) (value, error) {
 		x.layer.withChannels(units), x.layer)
 	l.tensors = [][]float32{weights, bias}
 	return c.viewOf(l, slices.Concat(x.shape[:last], []int{units}), x.rows)
+}
+
+// denseByStep is dense for the steps of an unrolled recurrent layer. No layer can stack them, so
+// each gets a dense layer of its own.
+func (c *call) denseByStep(x, w value, bias []float32) (value, error) {
+	steps := make([]value, x.shape[0])
+	for i := range steps {
+		step, err := c.along(x, 0, []int{i})
+		if err == nil {
+			err = c.spendLike(w, w.shape)
+		}
+		if err == nil {
+			steps[i], err = c.dense(step, w, slices.Clone(bias))
+		}
+		if err != nil {
+			return value{}, err
+		}
+	}
+	return c.joined(steps, 0)
 }
 
 // embed looks up ids of the input in a constant table.

@@ -29,7 +29,7 @@ func (c *call) image() (value, error) {
 
 // slide adds a layer that slides a window over an image, and returns its output with the channels
 // first.
-func (c *call) slide(x value, spec nn.LayerSpec, channels int, tensors ...[]float32) (value, error) {
+func (c *call) slide(x value, spec nn.LayerSpec, channels int, own ...[]float32) (value, error) {
 	from, err := c.lay(x.layer, x.places, x.shape[1:])
 	if err != nil {
 		return value{}, err
@@ -46,7 +46,7 @@ func (c *call) slide(x value, spec nn.LayerSpec, channels int, tensors ...[]floa
 		shape[i] = rest/spec.Stride + 1
 	}
 	l := newLayer(spec, shape, from)
-	l.tensors = tensors
+	l.tensors = own
 	y, err := c.viewOf(l, append([]int{1}, shape...), x.rows)
 	if err != nil {
 		return value{}, err
@@ -111,7 +111,7 @@ func conv(c *call) (value, error) {
 	if err != nil {
 		return value{}, err
 	}
-	bias, err := c.vector(2, filters)
+	bias, err := c.convBias(filters)
 	if err != nil {
 		return value{}, err
 	}
@@ -126,6 +126,26 @@ func conv(c *call) (value, error) {
 		spec.Groups = groups
 	}
 	return c.slide(x, spec, filters, w.floats, bias)
+}
+
+var errSharedBias = errors.New("the exporter gave it the bias of another convolution, so the " +
+	"graph differs from the PyTorch model (a bug of onnxscript 0.5.6); export the model with " +
+	"optimize=False or dynamo=False")
+
+// convBias returns a convolution's bias. When onnxscript folds a BatchNorm, it may name the bias
+// after the convolution's input, so that one of two such biases is lost. That is harmless only
+// before training, when both are zero.
+func (c *call) convBias(filters int) ([]float32, error) {
+	if len(c.Inputs) == 3 && c.Inputs[2] == c.Inputs[0]+"_bias" {
+		if zero, err := c.isZero(c.args[2]); zero || err != nil {
+			return make([]float32, filters), err
+		}
+		if c.folded[c.Inputs[2]] || len(c.args[2].floats) != filters {
+			return nil, errSharedBias
+		}
+		c.folded[c.Inputs[2]] = true
+	}
+	return c.vector(2, filters)
 }
 
 // convOfMeans is a 1 × 1 convolution after a global pool, whose output is no image in choir.

@@ -41,6 +41,7 @@ type builder struct {
 	in     Input
 	input  *layer
 	values map[string]value // by the graph's names
+	folded map[string]bool  // biases that the exporter made of BatchNorms; see convBias
 	batch  int64            // number of rows that the graph takes, or anyRows
 	// Numbers that may still be computed: of constants, and places of layers' outputs.
 	constantRoom, placeRoom int
@@ -80,7 +81,7 @@ func Import(g *onnxfile.Graph, in Input) (Result, error) {
 
 func newBuilder(g *onnxfile.Graph, in Input) *builder {
 	b := &builder{graph: g, in: in, input: &layer{shape: in.Shape}, values: map[string]value{},
-		placeRoom: maxPlaces}
+		folded: map[string]bool{}, placeRoom: maxPlaces}
 	room := int64(freeConstants)
 	for name, t := range g.Constants {
 		if t.Type != onnxfile.String {
@@ -136,6 +137,9 @@ func (b *builder) run(n *onnxfile.Node) error {
 		if !c.args[i].known && (name != "" || i < op.least || op.most == many) {
 			return fmt.Errorf("it reads %.80q, which is text, a recurrent cell's state, or "+
 				"missing in the file; export the model without it", name)
+		}
+		if (c.args[i].parts != nil) != (n.Op == "SequenceAt" && i == 0) {
+			return damaged("it takes a sequence for a tensor, or the reverse")
 		}
 	}
 	results, err := op.apply(c)

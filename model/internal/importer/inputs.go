@@ -11,7 +11,8 @@ import (
 // bindInputs gives each input of the graph its place in a row: that of the column with its name,
 // or else the next one.
 func (b *builder) bindInputs() error {
-	if err := (nn.Spec{Input: b.in.Shape, Layers: make([]nn.LayerSpec, 1)}).CheckOutline(); err != nil {
+	outline := nn.Spec{Input: b.in.Shape, Layers: make([]nn.LayerSpec, 1)}
+	if err := outline.CheckOutline(); err != nil {
 		return err
 	}
 	inputs, width := b.graph.Inputs, size(b.in.Shape)
@@ -22,6 +23,9 @@ func (b *builder) bindInputs() error {
 	named := !slices.ContainsFunc(inputs, func(v onnxfile.Value) bool {
 		return byName[v.Name].Width == 0
 	})
+	if named && len(inputs) == 1 && b.widthAt(0, inputs[0]) == width {
+		named = false // it takes all columns, and only happens to have the name of one
+	}
 	next := 0
 	for _, in := range inputs {
 		c := byName[in.Name]

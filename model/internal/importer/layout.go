@@ -38,7 +38,7 @@ func (b *builder) lay(l *layer, places []int32, shape []int) (*layer, error) {
 	if err := spend(&b.placeRoom, len(places)); err != nil {
 		return nil, err
 	}
-	if len(shape) == 1 {
+	if len(shape) == 1 && shape[0] == len(places) {
 		return l.flat().pick(places)
 	}
 	channels := shape[len(shape)-1]

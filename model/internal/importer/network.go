@@ -11,13 +11,14 @@ import (
 
 // network fuses and names the layers that the last one depends on, and checks the result.
 func (b *builder) network(last *layer) (Result, error) {
-	layers := fuse(last)
+	layers := b.fuse(last)
 	if slices.ContainsFunc(layers, (*layer).isSoftmax) {
 		return Result{}, unsupported("a softmax that is not the last step of a classifier")
 	}
 	if len(layers) == 0 {
 		return Result{}, errors.New("the graph only passes its input on; export a trained model")
 	}
+	leaveOneToTrain(layers)
 	name(layers)
 	b.input.Name = "input"
 	r := Result{Spec: nn.Spec{Input: slices.Clone(b.in.Shape)}}
@@ -40,6 +41,19 @@ func (b *builder) network(last *layer) (Result, error) {
 			"export a model whose training has not diverged")
 	}
 	return r, nil
+}
+
+// leaveOneToTrain thaws the last frozen layer if no other has parameters, since nn needs one.
+func leaveOneToTrain(layers []*layer) {
+	if slices.ContainsFunc(layers, func(l *layer) bool { return l.tensors != nil && !l.Frozen }) {
+		return
+	}
+	for _, l := range slices.Backward(layers) {
+		if l.Frozen {
+			l.Frozen = false
+			return
+		}
+	}
 }
 
 // checkLayers compiles the architecture, and compares it with what the operators expected of it.
@@ -82,13 +96,13 @@ func below(last *layer) (layers []*layer, readers map[*layer]int) {
 }
 
 // fuse merges layers into those before them, where nothing else reads these. It returns the rest.
-func fuse(last *layer) []*layer {
+func (b *builder) fuse(last *layer) []*layer {
 	layers, readers := below(last)
 	for _, l := range layers {
 		from := l.from[0]
 		switch {
 		case readers[from] > 1:
-		case from.absorb(l):
+		case from.absorb(l, &b.constantRoom):
 			*l = *from
 		case l.isLastStep() && readers[from.from[0]] == 1:
 			*l = *from.from[0]
@@ -99,15 +113,15 @@ func fuse(last *layer) []*layer {
 	return layers
 }
 
-// absorb makes l do the work of the next layer too, if it can.
-func (l *layer) absorb(next *layer) bool {
+// absorb makes l do the work of the next layer too, if it can, and if there is room to compute.
+func (l *layer) absorb(next *layer, room *int) bool {
 	if l.Activation != "" || !slices.Contains([]string{"dense", "conv", "scale"}, l.Kind) {
 		return false
 	}
 	switch {
 	case next.Kind == "activation" && nn.Fusable(next.Activation):
 		l.Activation = next.Activation
-	case next.Kind == "scale" && next.Frozen == l.Frozen:
+	case next.Kind == "scale" && next.Frozen == l.Frozen && spend(room, len(l.tensors[0])) == nil:
 		factor, shift := next.tensors[0], next.tensors[1]
 		for outputs := range slices.Chunk(l.tensors[0], len(factor)) {
 			for i := range outputs {

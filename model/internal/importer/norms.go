@@ -67,8 +67,8 @@ func layerNorm(c *call) (value, error) {
 	return x.on(nn.LayerSpec{Name: c.module(), Kind: "layernorm"}, gain, bias), nil
 }
 
-// scaled returns x·factor + shift, for constants of a shape that broadcasts to that of x. The layer
-// is frozen if it normalises inputs.
+// scaled returns x·factor + shift, for constants of a shape that broadcasts to that of x. The
+// layer is frozen if it normalises inputs.
 func (c *call) scaled(x value, shape []int, factor, shift []float32) (value, error) {
 	x, err := c.whole(x)
 	if err != nil {

@@ -90,10 +90,11 @@ var operators = map[string]operator{
 	"HardSwish":   {1, 0, nil, one(activate("hardswish"))},
 	"HardSigmoid": {1, 0, attributes{"alpha": aFloat, "beta": aFloat}, one(hardSigmoid)},
 	"LeakyRelu":   {1, 0, attributes{"alpha": aFloat}, one(leakyReLU)},
-	"Gelu":        {1, 0, attributes{"approximate": only(onnxfile.AString, "none")}, one(activate("gelu"))},
-	"Clip":        {1, 3, attributes{"min": aFloat, "max": aFloat}, one(clip)},
-	"Softmax":     {1, 0, anAxis, one(softmax)},
-	"LogSoftmax":  {1, 0, anAxis, one(softmax)},
+	"Gelu": {1, 0, attributes{"approximate": only(onnxfile.AString, "none")},
+		one(activate("gelu"))},
+	"Clip":       {1, 3, attributes{"min": aFloat, "max": aFloat}, one(clip)},
+	"Softmax":    {1, 0, anAxis, one(softmax)},
+	"LogSoftmax": {1, 0, anAxis, one(softmax)},
 
 	"Add": {2, 0, nil, one(arithmetic)},
 	"Sub": {2, 0, nil, one(arithmetic)},
@@ -103,6 +104,7 @@ var operators = map[string]operator{
 	"Identity":  {1, 0, nil, one(func(c *call) (value, error) { return c.args[0], nil })},
 	"Dropout":   {1, 3, attributes{"ratio": aFloat, "seed": anInt}, one(dropout)},
 	"Cast":      {1, 0, attributes{"to": anInt, "saturate": aFlag}, one(cast)},
+	"CastLike":  {2, 0, attributes{"saturate": aFlag}, one(castLike)},
 	"Reshape":   {2, 0, attributes{"allowzero": aFlag}, one(reshape)},
 	"Flatten":   {1, 0, anAxis, one(flatten)},
 	"Squeeze":   {1, 2, attributes{"axes": ints}, one(squeeze)},
@@ -113,6 +115,9 @@ var operators = map[string]operator{
 	"Gather":    {2, 0, anAxis, one(gather)},
 	"Slice":     {3, 5, nil, one(slice)},
 	"Split":     {1, 2, attributes{"axis": anInt, "split": ints, "num_outputs": anInt}, split},
+
+	"SplitToSequence": {2, 0, attributes{"axis": anInt, "keepdims": aFlag}, one(splitToSequence)},
+	"SequenceAt":      {2, 0, nil, one(sequenceAt)},
 
 	"Shape":           {1, 0, attributes{"start": anInt, "end": anInt}, one(shapeOf)},
 	"ConstantOfShape": {1, 0, attributes{"value": {kind: onnxfile.ATensor}}, one(constantOfShape)},
@@ -141,8 +146,12 @@ func checkOperators(g *onnxfile.Graph, nodes []*onnxfile.Node) error {
 		computed[in.Name] = true
 	}
 	for _, n := range nodes {
+		inputs := n.Inputs
+		if n.Op == "CastLike" {
+			inputs = inputs[:min(1, len(inputs))]
+		}
 		constant := n.Op == "Shape" ||
-			!slices.ContainsFunc(n.Inputs, func(name string) bool { return computed[name] })
+			!slices.ContainsFunc(inputs, func(name string) bool { return computed[name] })
 		for _, name := range n.Outputs {
 			computed[name] = !constant && name != ""
 		}

@@ -3,8 +3,6 @@ package importer
 import (
 	"cmp"
 	"slices"
-
-	"choir.example/model/internal/nn"
 )
 
 // along returns the elements of v at these indices of an axis.
@@ -35,6 +33,9 @@ func gather(c *call) (value, error) {
 	}
 	if at.layer != nil || at.float || at.rows != noAxis {
 		return value{}, unsupported("gathering at computed indices")
+	}
+	if axis == v.rows {
+		return value{}, errAcrossRows
 	}
 	shape := slices.Concat(v.shape[:axis], at.shape, v.shape[axis+1:])
 	if err := c.spendLike(v, shape); err != nil {
@@ -93,6 +94,9 @@ func (b *builder) sliced(v value, axis int, start, end, step int64) (value, erro
 	}
 	var indices []int
 	n := v.shape[axis]
+	if err := b.spendLike(v, []int{n}); err != nil {
+		return value{}, err
+	}
 	for i, stop := within(start, n), within(end, n); i < stop; i += int(min(step, int64(n))) {
 		indices = append(indices, i)
 	}
@@ -114,93 +118,63 @@ func split(c *call) (parts []value, err error) {
 		each := (n + count - 1) / count
 		lengths = append(slices.Repeat([]int64{each}, int(count-1)), n-each*(count-1))
 	}
-	at := int64(0)
+	if int64(len(lengths)) != count || c.Int("num_outputs", count) != count {
+		return nil, damaged("it has %d parts for %d outputs", len(lengths), count)
+	}
+	return c.cut(v, axis, lengths)
+}
+
+// cut divides an axis of v into parts of these lengths.
+func (b *builder) cut(v value, axis int, lengths []int64) (parts []value, err error) {
+	if axis == v.rows {
+		return nil, errAcrossRows
+	}
+	at, n := int64(0), int64(v.shape[axis])
 	for _, length := range lengths {
 		if length < 0 || length > n-at {
 			break
 		}
-		part, err := c.sliced(v, axis, at, at+length, 1)
+		part, err := b.sliced(v, axis, at, at+length, 1)
 		if err != nil {
 			return nil, err
 		}
 		parts, at = append(parts, part), at+length
 	}
-	if at != n || len(parts) != len(c.Outputs) || c.Int("num_outputs", count) != count {
+	if at != n || len(parts) != len(lengths) || len(parts) == 0 {
 		return nil, damaged("its parts do not add up to %d", n)
 	}
 	return parts, nil
 }
 
-func concat(c *call) (value, error) {
-	parts, v := c.args, c.args[0]
-	axis, err := axisOf(c.Int("axis", maxRank), len(v.shape))
+// splitToSequence takes the lengths of the parts, or one length for all but the last.
+func splitToSequence(c *call) (value, error) {
+	v := c.args[0]
+	axis, err := axisOf(c.Int("axis", 0), len(v.shape))
 	if err != nil {
 		return value{}, err
 	}
-	shape := slices.Clone(v.shape)
-	shape[axis] = 0
-	for _, p := range parts {
-		switch {
-		case (p.layer == nil) != (v.layer == nil):
-			return value{}, unsupported("joining constants and computed values")
-		case p.rows != v.rows || axis == v.rows:
-			return value{}, errAcrossRows
-		case p.float != v.float || len(p.shape) != len(shape) ||
-			!slices.Equal(p.shape[:axis], shape[:axis]) || !slices.Equal(p.shape[axis+1:], shape[axis+1:]):
-			return value{}, damaged("it joins the shapes %v and %v, or two types", v.shape, p.shape)
-		}
-		if err := c.spendLike(p, p.shape); err != nil {
-			return value{}, err
-		}
-		shape[axis] += p.shape[axis]
+	lengths, err := c.list(1, "")
+	if err != nil {
+		return value{}, err
 	}
-	if slices.ContainsFunc(parts, func(p value) bool { return p.layer != v.layer }) ||
-		v.layer != nil && v.layer != c.input {
-		if parts, err = c.joinLayers(parts); err != nil {
-			return value{}, err
+	if n := int64(v.shape[axis]); len(c.args[1].shape) == 0 && lengths[0] > 0 {
+		each := lengths[0]
+		if n/each > maxRuns {
+			return value{}, unsupported("a sequence of %d tensors", n/each)
+		}
+		if lengths = slices.Repeat(lengths, int(n/each)); n%each != 0 {
+			lengths = append(lengths, n%each)
 		}
 	}
-	v = value{known: true, shape: shape, rows: v.rows, float: v.float, layer: parts[0].layer}
-	for i, blocks := 0, size(shape[:axis]); i < blocks; i++ {
-		for _, p := range parts {
-			v.floats = append(v.floats, block(p.floats, i, blocks)...)
-			v.ints = append(v.ints, block(p.ints, i, blocks)...)
-			v.places = append(v.places, block(p.places, i, blocks)...)
-		}
-	}
-	return v, nil
+	parts, err := c.cut(v, axis, lengths)
+	return value{known: true, parts: parts}, err
 }
 
-// block returns the i-th of n equal parts of a list.
-func block[T any](list []T, i, n int) []T { return list[len(list)/n*i:][:len(list)/n] }
-
-// joinLayers returns the views as views of one concat layer.
-func (b *builder) joinLayers(parts []value) (joined []value, err error) {
-	if len(parts) == 1 {
-		return parts, nil
+func sequenceAt(c *call) (value, error) {
+	at, parts := c.args[1].ints, c.args[0].parts
+	if len(at) != 1 {
+		return value{}, unsupported("a computed position")
 	}
-	joined, alike := make([]value, len(parts)), true
-	for i, p := range parts {
-		if joined[i], err = b.whole(p); err != nil {
-			return nil, err
-		}
-		alike = alike && slices.Equal(joined[i].layer.positions(), joined[0].layer.positions())
-	}
-	l, channels := newLayer(nn.LayerSpec{Kind: "concat"}, nil), 0
-	for _, p := range joined {
-		if !alike {
-			p.layer = p.layer.flat()
-		}
-		l.from, channels = append(l.from, p.layer), channels+p.layer.channels()
-	}
-	l.shape = l.from[0].withChannels(channels)
-	first := int32(0)
-	for i, p := range joined {
-		own, places := int32(l.from[i].channels()), make([]int32, len(p.places))
-		for k, place := range p.places {
-			places[k] = place/own*int32(channels) + first + place%own
-		}
-		joined[i].layer, joined[i].places, first = l, places, first+own
-	}
-	return joined, nil
+	i, err := axisOf(at[0], len(parts))
+	return parts[i], err
 }

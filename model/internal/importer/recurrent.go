@@ -1,6 +1,7 @@
 package importer
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -75,12 +76,8 @@ func (c *call) checkCell() error {
 		return unsupported("a length for each sequence")
 	}
 	for _, v := range c.args[5:] {
-		if err := spend(&c.constantRoom, len(v.floats)); err != nil {
-			return err
-		}
-		if v.known && (v.layer != nil || !v.float ||
-			slices.ContainsFunc(v.floats, func(x float32) bool { return x != 0 })) {
-			return unsupported("an initial state or a peephole that is not zero")
+		if zero, err := c.isZero(v); v.known && !zero {
+			return cmp.Or(err, unsupported("an initial state or a peephole that is not zero"))
 		}
 	}
 	return nil
@@ -104,10 +101,11 @@ func (c *call) cellTensors(inputs int) (tensors [][]float32, units int, err erro
 			return nil, 0, err
 		}
 	}
-	if !slices.Equal(w.shape, []int{1, sums, inputs}) || !slices.Equal(r.shape, []int{1, sums, units}) ||
-		!slices.Equal(bias.shape, []int{1, 2 * sums}) ||
+	if !slices.Equal(w.shape, []int{1, sums, inputs}) ||
+		!slices.Equal(r.shape, []int{1, sums, units}) || !slices.Equal(bias.shape, []int{1, 2 * sums}) ||
 		c.Int("hidden_size", int64(units)) != int64(units) {
-		return nil, 0, damaged("weights %v, %v and %v for %d inputs", w.shape, r.shape, bias.shape, inputs)
+		return nil, 0, damaged("weights %v, %v and %v for %d inputs",
+			w.shape, r.shape, bias.shape, inputs)
 	}
 	sum := make([]float32, sums)
 	for i, x := range bias.floats {

@@ -46,7 +46,8 @@ func (c *call) reshaped(v value, list []int64) (value, error) {
 	if open != noAxis && rest >= 0 {
 		shape[open], rest = int(rest), 1
 	}
-	if rest != 1 || v.rows != noAxis && (rows == noAxis || size(shape[:rows]) != size(v.shape[:v.rows])) {
+	if rest != 1 ||
+		v.rows != noAxis && (rows == noAxis || size(shape[:rows]) != size(v.shape[:v.rows])) {
 		return value{}, unsupported("a reshape of %v that mixes rows, or changes their size,", v.shape)
 	}
 	v.shape, v.rows = shape, rows

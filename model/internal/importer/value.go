@@ -19,6 +19,8 @@ type value struct {
 
 	layer  *layer // of a view
 	places []int32
+
+	parts []value // of a sequence of tensors, which has nothing else
 }
 
 const (
@@ -166,7 +168,8 @@ func (b *builder) moved(v value, from, to int) (value, error) {
 	if from == to {
 		return v, nil
 	}
-	return b.transposed(v, slices.Insert(slices.Delete(upTo(len(v.shape)), from, from+1), to, from)...)
+	others := slices.Delete(upTo(len(v.shape)), from, from+1)
+	return b.transposed(v, slices.Insert(others, to, from)...)
 }
 
 func upTo(n int) []int {

@@ -8,7 +8,7 @@ import argparse
 import base64
 import json
 import warnings
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -18,6 +18,8 @@ import onnx
 import onnxruntime
 import torch
 import torchvision
+from onnxscript import FLOAT
+from onnxscript import opset18 as op
 from torch import Tensor, nn
 from torchvision.models import mobilenetv2, resnet, shufflenetv2
 from torchvision.ops import SqueezeExcitation
@@ -174,16 +176,25 @@ def randomised(case: Case) -> nn.Module:
     return net.eval()
 
 
-def export(net: nn.Module, case: Case, way: str, path: Path) -> None:
+def unbind(self: FLOAT, dim: int = 0) -> Sequence[FLOAT]:
+    """Replaces that of onnxscript 0.5.6, which fails for one step or one recurrent layer."""
+    shape: Any = self.shape
+    return [op.Gather(self, i, axis=dim) for i in range(shape[dim])]
+
+
+def export(net: nn.Module, case: Case, way: str, path: Path, optimize: bool = True) -> None:
     dynamo, batch = WAYS[way]
     example = graph_inputs(case, random_rows(case, batch or 2))
-    axes: dict[str, Any] = {}
+    more: dict[str, Any] = {"dynamo": dynamo, "input_names": list(example), "verbose": False}
+    if dynamo:
+        more["optimize"] = optimize
+    if dynamo and any(isinstance(m, nn.RNNBase) and m.num_layers == 1 for m in net.modules()):
+        more["custom_translation_table"] = {torch.ops.aten.unbind.int: unbind}
     if not batch and dynamo:
-        axes["dynamic_shapes"] = [{0: torch.export.Dim.DYNAMIC} for _ in example]
+        more["dynamic_shapes"] = [{0: torch.export.Dim.DYNAMIC} for _ in example]
     elif not batch:
-        axes["dynamic_axes"] = {name: {0: "rows"} for name in example}
-    arguments, names = tuple(example.values()), list(example)
-    torch.onnx.export(net, arguments, path, dynamo=dynamo, input_names=names, verbose=False, **axes)
+        more["dynamic_axes"] = {name: {0: "rows"} for name in example}
+    torch.onnx.export(net, tuple(example.values()), path, **more)
 
 
 def strip(path: Path) -> None:
@@ -201,7 +212,9 @@ def strip(path: Path) -> None:
         data.unlink()
 
 
-def answer(case: Case, way: str, path: Path, count: int) -> None:
+def answer(net: nn.Module, case: Case, way: str, path: Path) -> float:
+    """Writes onnxruntime's answers, and returns their relative distance from PyTorch's."""
+    count = 4 if case.ids else 2
     options = onnxruntime.SessionOptions()
     options.intra_op_num_threads = 1
     session = onnxruntime.InferenceSession(path, options)
@@ -220,6 +233,8 @@ def answer(case: Case, way: str, path: Path, count: int) -> None:
         "Outputs": np.concatenate(outputs).ravel().tolist(),
     }
     path.with_suffix(".json").write_text(json.dumps(facts) + "\n")
+    own = net(*graph_inputs(case, rows).values()).detach().numpy()
+    return float(np.abs(np.concatenate(outputs) - own).max() / np.abs(own).max())
 
 
 def main() -> None:
@@ -236,14 +251,17 @@ def main() -> None:
             path = args.dir / f"{name}-{way}.onnx"
             if path.with_suffix(".json").exists() or (args.names and name not in args.names):
                 continue
-            try:
-                export(randomised(case), case, way, path)
-            except torch.onnx.OnnxExporterError as error:
-                print(f"{path.stem}: PyTorch cannot export it: {str(error)[-600:]}", flush=True)
-                continue
+            net = randomised(case)
+            export(net, case, way, path)
+            if (distance := answer(net, case, way, path)) > 1e-4:
+                # onnxscript 0.5.6 gives convolutions with the same input the same folded bias.
+                print(f"{path.stem} differs from PyTorch by {distance:.1e}; trying optimize=False")
+                export(net, case, way, path, optimize=False)
+                if answer(net, case, way, path) > 1e-4:
+                    path.with_suffix(".json").unlink()
+                    raise SystemExit(f"{path.stem} still differs from PyTorch")
             if not args.full:
                 strip(path)
-            answer(case, way, path, 4 if case.ids else 2)
             print(path.stem, flush=True)
 
 

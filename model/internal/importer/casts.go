@@ -1,0 +1,60 @@
+package importer
+
+import (
+	"math"
+
+	"choir.example/model/internal/onnxfile"
+)
+
+func cast(c *call) (value, error) { return c.converted(c.args[0], onnxfile.Type(c.Int("to", 0))) }
+
+func castLike(c *call) (value, error) {
+	if !c.args[1].float { // values do not say which integers they are
+		return value{}, unsupported("a cast to the type of integers")
+	}
+	return c.converted(c.args[0], onnxfile.Float)
+}
+
+// converted casts a value. All floats are float32 here.
+func (b *builder) converted(v value, to onnxfile.Type) (value, error) {
+	if !to.IsFloat() && to != onnxfile.Int64 && to != onnxfile.Int32 {
+		return value{}, unsupported("a cast to type %d", to)
+	}
+	if v.layer == nil {
+		return b.castConstant(v, to)
+	}
+	if v.float && !to.IsFloat() && !b.holdsIntegers(v) {
+		return value{}, unsupported("rounding to integers, outside of id and category columns,")
+	}
+	v.float = to.IsFloat()
+	return v, nil
+}
+
+func (b *builder) castConstant(v value, to onnxfile.Type) (value, error) {
+	if err := b.spendLike(v, v.shape); err != nil {
+		return value{}, err
+	}
+	cast := value{known: true, shape: v.shape, rows: v.rows, float: to.IsFloat()}
+	if v.float && cast.float {
+		return v, nil
+	}
+	for _, x := range v.floats {
+		if !(math.Abs(float64(x)) < math.MaxInt32) {
+			return value{}, unsupported("casting %g to an integer", x)
+		}
+		cast.ints = append(cast.ints, int64(x))
+	}
+	for _, n := range v.ints {
+		switch {
+		case cast.float && n == anyRows:
+			return value{}, errRowsAsNumber
+		case cast.float:
+			cast.floats = append(cast.floats, float32(n))
+		case to == onnxfile.Int32 && n != anyRows:
+			cast.ints = append(cast.ints, int64(int32(n)))
+		default:
+			cast.ints = append(cast.ints, n)
+		}
+	}
+	return cast, nil
+}

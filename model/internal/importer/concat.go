@@ -1,0 +1,87 @@
+package importer
+
+import (
+	"slices"
+
+	"choir.example/model/internal/nn"
+)
+
+func concat(c *call) (value, error) {
+	axis, err := axisOf(c.Int("axis", maxRank), len(c.args[0].shape))
+	if err != nil {
+		return value{}, err
+	}
+	return c.joined(c.args, axis)
+}
+
+// joined concatenates values along an axis.
+func (c *call) joined(parts []value, axis int) (v value, err error) {
+	v = parts[0]
+	shape := slices.Clone(v.shape)
+	shape[axis] = 0
+	for _, p := range parts {
+		switch {
+		case (p.layer == nil) != (v.layer == nil):
+			return value{}, unsupported("joining constants and computed values")
+		case p.rows != v.rows || axis == v.rows:
+			return value{}, errAcrossRows
+		case p.float != v.float || len(p.shape) != len(shape) ||
+			!slices.Equal(p.shape[:axis], shape[:axis]) ||
+			!slices.Equal(p.shape[axis+1:], shape[axis+1:]):
+			return value{}, damaged("it joins the shapes %v and %v, or two types", v.shape, p.shape)
+		}
+		if err := c.spendLike(p, p.shape); err != nil {
+			return value{}, err
+		}
+		shape[axis] += p.shape[axis]
+	}
+	if slices.ContainsFunc(parts, func(p value) bool { return p.layer != v.layer }) ||
+		v.layer != nil && v.layer != c.input {
+		if parts, err = c.joinLayers(parts); err != nil {
+			return value{}, err
+		}
+	}
+	v = value{known: true, shape: shape, rows: v.rows, float: v.float, layer: parts[0].layer}
+	for i, blocks := 0, size(shape[:axis]); i < blocks; i++ {
+		for _, p := range parts {
+			v.floats = append(v.floats, block(p.floats, i, blocks)...)
+			v.ints = append(v.ints, block(p.ints, i, blocks)...)
+			v.places = append(v.places, block(p.places, i, blocks)...)
+		}
+	}
+	return v, nil
+}
+
+// block returns the i-th of n equal parts of a list.
+func block[T any](list []T, i, n int) []T { return list[len(list)/n*i:][:len(list)/n] }
+
+// joinLayers returns the views as views of one concat layer.
+func (b *builder) joinLayers(parts []value) (joined []value, err error) {
+	if len(parts) == 1 {
+		return parts, nil
+	}
+	joined, alike := make([]value, len(parts)), true
+	for i, p := range parts {
+		if joined[i], err = b.whole(p); err != nil {
+			return nil, err
+		}
+		alike = alike && slices.Equal(joined[i].layer.positions(), joined[0].layer.positions())
+	}
+	l, channels := newLayer(nn.LayerSpec{Kind: "concat"}, nil), 0
+	for _, p := range joined {
+		if !alike {
+			p.layer = p.layer.flat()
+		}
+		l.from, channels = append(l.from, p.layer), channels+p.layer.channels()
+	}
+	l.shape = l.from[0].withChannels(channels)
+	first := int32(0)
+	for i, p := range joined {
+		own, places := int32(l.from[i].channels()), make([]int32, len(p.places))
+		for k, place := range p.places {
+			places[k] = place/own*int32(channels) + first + place%own
+		}
+		joined[i].layer, joined[i].places, first = l, places, first+own
+	}
+	return joined, nil
+}
