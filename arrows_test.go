@@ -77,6 +77,8 @@ var arrows = map[string][]string{
 	"model/internal/catalogue": {"model/internal/data", "model/internal/nn"},
 	"model/internal/external": {"model/internal/flat", "model/internal/nn",
 		"model/internal/safetensors"},
+	"model/internal/importer": {"model/internal/data", "model/internal/families",
+		"model/internal/flat", "model/internal/nn", "model/internal/onnxfile"},
 	"model/internal/trees": {"model/internal/onnx"},
 	"model/internal/classic": {"model/internal/families", "model/internal/flat",
 		"model/internal/forest", "model/internal/nn", "model/internal/onnxfile"},

@@ -12,7 +12,9 @@ import (
 	"choir.example/model/internal/data"
 	"choir.example/model/internal/external"
 	"choir.example/model/internal/families"
+	"choir.example/model/internal/importer"
 	"choir.example/model/internal/onnx"
+	"choir.example/model/internal/onnxfile"
 	"choir.example/model/internal/safetensors"
 )
 
@@ -134,27 +136,89 @@ func (m trainerFormat) export() ([]byte, error) {
 	return bytes.Join(parts, nil), err
 }
 
-func (m trainerFormat) native() (*Model, error) {
-	e, spec := m.External, m.Network.Spec()
-	if spec.Layers = e.Layers; e.Layers == nil || len(e.Frozen)+len(e.Personal) > 0 {
-		return nil, ErrExternal
+// native prefers the trainer's layers to its graph. Its errors say why there is no such model.
+func (m trainerFormat) native() (_ *Model, err error) {
+	e, native := m.External, *m.Model
+	switch {
+	case len(e.Personal) > 0:
+		err = errors.New("each node has personal tensors")
+	case len(e.Frozen) > 0:
+		err = errors.New("only trainers have the values of its frozen tensors")
+	case e.Layers != nil:
+		native.Network, native.Params, err = m.fromLayers()
+	default:
+		err = errors.New("it has no graph; save it with choir.serve(net, example=x)")
+	}
+	if err != nil && e.Graph != nil && len(e.Personal)+len(e.Frozen) == 0 {
+		native.Network, native.Params, err = m.fromGraph()
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrExternal, err)
+	}
+	native.External = nil
+	return &native, nil
+}
+
+// compile returns the network of these layers, which must fit the model's examples and outputs.
+func (m trainerFormat) compile(layers []LayerSpec) (*Network, error) {
+	spec := m.Network.Spec()
+	spec.Layers = slices.Clone(layers)
+	if len(layers) > 0 {
+		spec.Layers[len(layers)-1].Repeats = m.Network.Repeats()
 	}
 	n, err := spec.Compile()
+	switch {
+	case err != nil:
+		return nil, err
+	case n.c.Net == nil || !slices.Equal(n.OutputShape(), m.Network.OutputShape()):
+		return nil, fmt.Errorf("its layers have outputs of shape %v", n.OutputShape())
+	case m.Schema != nil:
+		err = n.c.CheckTables(m.Schema)
+	}
+	return n, err
+}
+
+func (m trainerFormat) fromLayers() (*Network, []float32, error) {
+	n, err := m.compile(m.External.Layers)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrExternal, err)
+		return nil, nil, err
 	}
-	if n.c.Net == nil || !slices.Equal(n.OutputShape(), m.Network.OutputShape()) {
-		return nil, fmt.Errorf("%w: its layers have outputs of shape %v", ErrExternal, n.OutputShape())
+	file := safetensors.ByName(external.Trained(m.External, m.Params))
+	if err := n.c.Net.ChannelsLast(file); err != nil {
+		return nil, nil, err
 	}
-	file, native := safetensors.ByName(external.Trained(e, m.Params)), *m.Model
-	native.External, native.Network = nil, n
-	if err = n.c.Net.ChannelsLast(file); err == nil {
-		native.Params, _, err = n.c.Tensors.FromFile(file)
+	params, _, err := n.c.Tensors.FromFile(file)
+	return n, params, err
+}
+
+// graphAnswers is the property by which a trainer says that its graph gives the same answers as it
+// does itself. A graph knows nothing of a predictor function, for example.
+const graphAnswers = "choir.answers"
+
+// fromGraph imports the trainer's graph. It reads the job's features and gives the job's outputs.
+func (m trainerFormat) fromGraph() (*Network, []float32, error) {
+	if m.Schema == nil {
+		return nil, nil, errors.New("it has no schema")
 	}
+	g, err := onnxfile.Read(onnx.Fill(m.External.Graph, external.All(m.External, m.Params)), nil)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrExternal, err)
+		return nil, nil, err
 	}
-	return &native, nil
+	if g.Metadata[graphAnswers] != "true" {
+		return nil, nil, errors.New("its graph may not give the trainer's answers: it has a predictor, " +
+			"hooks or branches, or an earlier choir.py saved it")
+	}
+	in := importer.InputOf(m.Schema)
+	in.Numbers = true
+	r, err := importer.Import(g, in)
+	if err != nil {
+		return nil, nil, err
+	}
+	n, err := m.compile(r.Spec.Layers)
+	if err == nil {
+		err = (&Model{Network: n, Params: r.Params}).checkParameters()
+	}
+	return n, r.Params, err
 }
 
 // onnx returns the trainer's graph with the model's tensors, or else choir's own graph.
@@ -164,7 +228,7 @@ func (m trainerFormat) onnx() ([]byte, error) {
 	}
 	native, err := m.native()
 	if err != nil {
-		return nil, fmt.Errorf("export to ONNX: %w, and the trainer saved no graph", err)
+		return nil, fmt.Errorf("export to ONNX: the trainer saved no graph, and %w", err)
 	}
 	return native.ONNX()
 }

@@ -118,6 +118,9 @@ func (byTrainer) bound(ctx context.Context, t *choirv1.Task) (context.Context, c
 }
 
 func (byTrainer) open(w *trainer, t *choirv1.Task, s *parsedJob, m *model.Model) (runner, error) {
+	if len(t.Candidates) > 0 && t.Job.Imported && family.Part(m.Network.Family()).Has(parts.Native) {
+		return byChoir{m}, nil // a variant of the trainer's model
+	}
 	if err := s.fits(t.Model, m.Network); err != nil {
 		return nil, err
 	}

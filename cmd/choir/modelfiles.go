@@ -10,6 +10,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/modelfile"
+	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/model"
 )
 
@@ -94,13 +95,17 @@ func shape(axes []int) string {
 type modelExport struct {
 	client.ContextFlag
 	cli.OutputFlag
-	Name    string      `arg:"" help:"The name of a released model, or a .safetensors file of choir train or choir model pull." placeholder:"NAME|FILE"`
+	Name    string      `arg:"" help:"The name of a released model, a .safetensors file of choir train or choir model pull, or an .onnx file." placeholder:"NAME|FILE"`
 	Version uint64      `help:"The release's version; 0 is the newest." default:"0"`
 	Variant string      `help:"The variant: float32, int8, pruned-int8, student or student-int8. Default: float32 for a release, and the file's own for a file. int8 rounds a file's float32 weights, and pruned-int8 drops some of them, too." enum:"float32,int8,pruned-int8,student,student-int8," default:""`
 	Prune   cli.Percent `help:"Share of a file's weights that pruned-int8 drops." default:"50%"`
 	Format  string      `help:"File format: safetensors or onnx. Default: onnx if --to ends in .onnx, else safetensors." enum:"safetensors,onnx," default:""`
 	To      string      `help:"File to write." placeholder:"FILE" type:"path" required:""`
 	Force   bool        `help:"Overwrite an existing file."`
+
+	Schema     string `help:"For an .onnx file: the schema of the rows that the graph reads. Needs --validation." placeholder:"FILE" type:"path"`
+	Validation string `help:"With --schema: public rows, which give the model's statistics." placeholder:"FILE" type:"path"`
+	rowsfile.Flags
 }
 
 // Help is the text of --help.
@@ -120,7 +125,8 @@ an unknown category as missing. It has the same metadata as safetensors. Any oth
 examples; ids are int64.
 
 You can export a file that choir train wrote, too: choir model export cnn.safetensors --format
-onnx --to cnn.onnx
+onnx --to cnn.onnx. With --schema and --validation, another program's .onnx file becomes a file
+that choir predict and choir model push read.
 
 Example: choir model export purchase --variant int8 --format onnx --to purchase.onnx`
 }
@@ -186,17 +192,29 @@ func warnNotONNX(t *cli.Terminal, path string) {
 
 // model reads the file or fetches the release. It returns the release's version.
 func (c *modelExport) model(ctx context.Context, t *cli.Terminal) (*model.Model, uint64, error) {
-	if !modelfile.IsFile(c.Name) {
+	if c.Schema == "" && c.Validation != "" {
+		return nil, 0, cli.Usage("--validation needs --schema", "")
+	}
+	if !modelfile.IsFile(c.Name) && c.Schema == "" {
 		return c.release(ctx, t)
 	}
 	if c.Version != 0 {
 		return nil, 0, cli.Usage("--version is for a release, not for a file", "")
 	}
-	m, err := modelfile.Read(c.Name)
+	m, err := c.file(t)
 	if err == nil {
 		m, err = modelfile.As(m, c.Variant, c.Prune)
 	}
 	return m, 0, err
+}
+
+func (c *modelExport) file(t *cli.Terminal) (*model.Model, error) {
+	if c.Schema == "" {
+		return modelfile.Read(c.Name)
+	}
+	m, _, err := modelfile.Source{Schema: c.Schema, Validation: c.Validation, Flags: c.Flags}.
+		Load(t, c.Name)
+	return m, err
 }
 
 func (c *modelExport) release(

@@ -23,9 +23,10 @@ import (
 type modelPush struct {
 	client.ContextFlag
 	cli.OutputFlag
-	File       string       `arg:"" help:"A float32 model: a .safetensors file of choir train --out, or of another program with --like." type:"path"`
+	File       string       `arg:"" help:"A float32 model: an .onnx file with --schema, or a .safetensors file of choir train --out, or of another program with --like." type:"path"`
 	Name       string       `help:"Name to release it under. Default: that of --like, or of the file's schema." placeholder:"MODEL"`
 	Like       string       `help:"The release that says what the file's tensors are: its architecture, schema and statistics." placeholder:"RELEASE"`
+	Schema     string       `help:"For an .onnx file: the schema of the rows that the graph reads. Needs --validation." placeholder:"FILE" type:"path"`
 	Validation string       `help:"Public rows to measure the variants on. Default: nodes measure them on their own rows." placeholder:"FILE" type:"path"`
 	Canary     cli.Percent  `help:"Give it to this share of the nodes first, such as 10%. Default: all nodes." placeholder:"SHARE"`
 	Alert      *float64     `help:"Probability from which an answer is an alert; 0 for none. Default: that of the file, or of the served release." placeholder:"P"`
@@ -42,11 +43,15 @@ A model that measures worse than the served release is published too, with a war
 If the policy asks for an approval, the job waits for an officer's choir job approve. If it
 requires masks, nodes mask their measurements.
 
+An .onnx file is imported into choir's own layers or trees; see docs/import.md. The graph gets the
+schema's raw values, by name or in column order, and pixels from 0 to 255. Its outputs are logits
+unless it ends in a sigmoid or softmax.
+
 PyTorch and others write their tensors with safetensors. Such a file needs --like purchase, or
 purchase@3 for a version. It has that model's tensors in float32, with their names or in shapes that
 tell them apart. The model must have learnt from features standardised like the release's.
 
-Example: choir model push shop.safetensors --name purchase --validation public.csv`
+Example: choir model push shop.onnx --name purchase --schema shop.yaml --validation public.csv`
 }
 
 // Run pushes the model and waits for its release.
@@ -195,8 +200,29 @@ func fetchFloat32(
 	return m, nil
 }
 
+// imported reads an ONNX file.
+func (c *modelPush) imported(t *cli.Terminal) (*model.Model, error) {
+	if c.Like != "" {
+		return nil, cli.Usage("--like is for a .safetensors file, and --schema for an .onnx file", "")
+	}
+	m, _, err := modelfile.Source{Schema: c.Schema, Validation: c.Validation, Flags: c.Flags}.
+		Load(t, c.File)
+	if err == nil && m.Quantised != nil {
+		return nil, c.errInt8()
+	}
+	return m, err
+}
+
+func (c *modelPush) errInt8() error {
+	return cli.WithHint(fmt.Errorf("%s has int8 weights, want float32", c.File),
+		"push the file that they were made from; coordinators make int8 themselves")
+}
+
 // model reads the file. With --like it takes everything but the parameters from a release.
 func (c *modelPush) model(ctx context.Context, t *cli.Terminal) (*model.Model, error) {
+	if modelfile.IsONNX(c.File) || c.Schema != "" {
+		return c.imported(t)
+	}
 	body, err := os.ReadFile(c.File)
 	if err != nil {
 		return nil, cli.FileError("model", err)
@@ -204,8 +230,7 @@ func (c *modelPush) model(ctx context.Context, t *cli.Terminal) (*model.Model, e
 	m, err := model.DecodeAny(body)
 	switch {
 	case err == nil && m.Quantised != nil:
-		return nil, cli.WithHint(fmt.Errorf("%s has int8 weights, want float32", c.File),
-			"push the file that they were made from; coordinators make int8 themselves")
+		return nil, c.errInt8()
 	case err == nil && m.Schema != nil && c.Like != "":
 		return nil, cli.Usage(fmt.Sprintf("--like is for a file without a schema, and %s has one",
 			c.File), "")

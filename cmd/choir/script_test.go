@@ -53,6 +53,10 @@ func TestScripts(t *testing.T) {
 			env.Setenv("HOME", env.WorkDir)
 			env.Setenv("USER", "ada")
 			env.Setenv("SAMPLES", samples)
+			graphs, err := filepath.Abs("testdata/onnx")
+			if env.Setenv("ONNX", graphs); err != nil {
+				return err
+			}
 			examples, err := filepath.Abs("../../examples")
 			if env.Setenv("EXAMPLES", examples); err != nil {
 				return err
@@ -71,7 +75,7 @@ func TestScripts(t *testing.T) {
 		Cmds: map[string]func(ts *testscript.TestScript, neg bool, args []string){
 			"ports": ports(t), "fill": fill, "until": until, "capture": capture,
 			"photos":  photos,
-			"foreign": foreign, "post": post,
+			"foreign": foreign, "post": post, "near": near,
 		},
 	})
 }

@@ -260,8 +260,11 @@ func releaseBounds(s *choirv1.JobSpec) []bound {
 }
 
 // maxAlgorithm is the maximum size of an algorithm's settings in bytes. They are in the log and in
-// every task.
-const maxAlgorithm = 16 << 10
+// every task. From protocol 3 they may list the many layers of an imported network.
+const (
+	maxAlgorithm   = 16 << 10
+	maxAlgorithmV3 = 40 << 10
+)
 
 // checkTraining checks the fields about examples and training. Of the algorithm it only checks that
 // it is JSON of a limited size.
@@ -269,9 +272,13 @@ func checkTraining(s *choirv1.JobSpec, inside bool) ([]bound, error) {
 	if len(s.Algorithm) == 0 && s.Examples == nil && s.Publish == "" {
 		return nil, jobspec.CheckOldForm(s, inside)
 	}
+	most := maxAlgorithm
+	if s.Protocol >= protocol.V3 {
+		most = maxAlgorithmV3
+	}
 	switch {
-	case len(s.Algorithm) == 0 || len(s.Algorithm) > maxAlgorithm || !json.Valid(s.Algorithm):
-		return nil, fmt.Errorf("job %s: algorithm is not JSON of 1 to %d bytes", s.Name, maxAlgorithm)
+	case len(s.Algorithm) == 0 || len(s.Algorithm) > most || !json.Valid(s.Algorithm):
+		return nil, fmt.Errorf("job %s: algorithm is not JSON of 1 to %d bytes", s.Name, most)
 	case len(s.Hidden) > 0 || s.LocalEpochs != 0 || s.Batch != 0 || s.LearningRate != 0 ||
 		s.Range != 0 || s.Clip != 0 || s.ServerRate != 0:
 		return nil, fmt.Errorf("job %s: algorithm says what hidden, local_epochs, batch, learning_rate, range, clip and server_rate said; want either", s.Name)

@@ -191,7 +191,7 @@ func Needs(c *choirv1.Command) uint32 {
 // SpecNeeds returns the oldest protocol version that nodes must speak for a job. V1 has releases of
 // boolean labels only, and no pruned ones.
 func SpecNeeds(s *choirv1.JobSpec) uint32 {
-	if s.GetMinGainPpm() > 0 || s.GetImported() {
+	if s.GetMinGainPpm() > 0 || s.GetImported() || len(s.GetAlgorithm()) > maxAlgorithm {
 		return protocol.V3
 	}
 	label := task.LabelKind(s.GetSchema())

@@ -53,7 +53,7 @@ func (rs *Rounds) baseline(ctx context.Context, p *ParsedJob) (*choirv1.Baseline
 	}
 	if grown, err := m.CarryOver(p.Schema, p.Network); err == nil && grown != m {
 		m = grown
-	} else if !sameSchema || !sameNetwork ||
+	} else if !sameSchema || !sameNetwork || p.checkImported(m) != nil ||
 		p.Schema != nil && p.Schema.Inputs() != m.Schema.Inputs() {
 		return b, nil
 	}

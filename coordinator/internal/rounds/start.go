@@ -111,6 +111,9 @@ func (rs *Rounds) startExternal(ctx context.Context, spec *choirv1.JobSpec, m *m
 	if encoded(p.Network.Spec()) != encoded(m.Network.Spec()) {
 		return errors.New("the model file has another architecture than the job")
 	}
+	if err := p.checkImported(m); err != nil {
+		return fmt.Errorf("the model file: %w", err)
+	}
 	m.External.Job = spec.Name
 	start, err := rs.storeModel(ctx, m)
 	spec.StartModel = start[:]
@@ -138,6 +141,9 @@ func (rs *Rounds) startFrom(
 	if !sameParameters(p.Network, m.Network) {
 		return fmt.Errorf("%s has another architecture than the job%s", named, architecture)
 	}
+	if err := p.checkImported(m); err != nil {
+		return fmt.Errorf("%s: %w", named, err)
+	}
 	start, err := rs.storeModel(ctx, p.firstModel(m.Statistics, m))
 	if err != nil {
 		return err
@@ -147,6 +153,20 @@ func (rs *Rounds) startFrom(
 		return err
 	}
 	spec.StartModel, spec.StartStatistics = start[:], statistics[:]
+	return nil
+}
+
+// checkImported refuses a first model that could not give the variants of an imported job.
+func (p *ParsedJob) checkImported(first *model.Model) error {
+	if !p.spec.Imported {
+		return nil
+	}
+	m := *first
+	m.Schema = p.Schema
+	if _, err := m.Native(); err != nil {
+		return fmt.Errorf("the job wants variants, but %w; submit it with the coordinators' version "+
+			"of choir", err)
+	}
 	return nil
 }
 

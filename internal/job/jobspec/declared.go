@@ -51,7 +51,7 @@ func Declare(spec *choirv1.JobSpec) Declared {
 	_ = json.Unmarshal(sections.Privacy, &privacy)
 	p := fedavg.Privacy{Protect: privacy.Protect, Window: privacy.Window}
 	unvalidated := len(spec.GetValidation()) == 0
-	d := Declared{Family: family.Part(model.Head{Recommend: sections.Recommend}.Family(a)),
+	d := Declared{Family: familyOf(spec, model.Head{Recommend: sections.Recommend}.Family(a)),
 		Protection: mechanism.Of(p), Privacy: p, Terms: mechanism.None,
 		LeastEvaluated: int64(spec.GetMinimumCohort()), NodesEvaluate: unvalidated}
 	d.Masks, d.period = mechanism.MasksOf(privacy), spec.GetEveryRounds()
@@ -63,6 +63,15 @@ func Declare(spec *choirv1.JobSpec) Declared {
 		d.NodesEvaluate, d.Synthetic, d.PaysAttempts = false, unvalidated, true
 	}
 	return d
+}
+
+// familyOf returns what a family offers in a job. An imported model has weights that choir knows.
+func familyOf(spec *choirv1.JobSpec, f model.Family) parts.Part {
+	p := family.Part(f)
+	if spec.GetImported() {
+		p.Offers |= parts.Compression
+	}
+	return p
 }
 
 // Repeats reports whether nodes would send the same numbers if a round were done again under

@@ -8,7 +8,6 @@ import (
 	"choir.example/internal/job/encoding"
 	"choir.example/internal/job/protect"
 	"choir.example/internal/leaf/setting"
-	"choir.example/internal/seam/family"
 	"choir.example/internal/seam/mechanism"
 	"choir.example/internal/seam/parts"
 	"choir.example/model/data"
@@ -58,13 +57,14 @@ func Parse(spec *choirv1.JobSpec, build Builder) (j Job, err error) {
 // checkParts compares the job's settings with the parts of its algorithm.
 func (j Job) checkParts(spec *choirv1.JobSpec) error {
 	return parts.Check(append(Evaluated(spec),
-		family.Part(j.Network.Family()), mechanism.Of(j.Privacy).Part, j.Masks().Part(),
+		familyOf(spec, j.Network.Family()), mechanism.Of(j.Privacy).Part, j.Masks().Part(),
+		parts.Setting("imported", spec.Imported, parts.Trainer),
 		parts.Setting("rounds", spec.Rounds > 0, parts.Learning).Or("serve the release as it is"),
 		parts.Setting("canary", spec.CanaryPercent > 0, parts.SingleReports),
 		parts.Setting("prune", spec.PrunePercent > 0, parts.Compression),
 		parts.Setting("student", len(spec.Student) > 0, parts.Compression),
 		parts.Setting("validation", len(spec.Validation) > 0, parts.Native),
-		parts.Setting("public", len(spec.Public) > 0, parts.Native))...)
+		parts.Setting("public", len(spec.Public) > 0 && !spec.Imported, parts.Native))...)
 }
 
 // At returns the job for a round with the given steps of the adaptive codec.

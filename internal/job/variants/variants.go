@@ -24,11 +24,15 @@ type Maker struct {
 	student *model.Model // nil until it is made
 }
 
-// Make makes a variant. A student comes before its int8 form.
+// Make makes a variant. Float32 comes first, and a student before its int8 form.
 func (c *Maker) Make(ctx context.Context, name string) (m *model.Model, err error) {
-	switch name {
-	case model.VariantFloat32:
+	if name == model.VariantFloat32 {
 		return c.Float, nil
+	}
+	if c.Float, err = c.Float.Native(); err != nil { // a trainer's model in choir's layers
+		return nil, err
+	}
+	switch name {
 	case model.VariantInt8:
 		return compress.Int8(c.Float)
 	case model.VariantPrunedInt8:

@@ -80,3 +80,31 @@ func (t *Statistics) rawDraw(i int, rng *rand.Rand) float32 {
 	}
 	return float32(max(cs.drawChoice(c, rng), 0))
 }
+
+// TargetOf returns the label's column as models see it. A model of raw inputs gives the number
+// itself, so no logarithm is taken.
+func TargetOf(s *Schema) *Column {
+	c := s.LabelColumn()
+	if !IsRaw(s) || !c.LongTail {
+		return c
+	}
+	linear := *c
+	linear.LongTail = false
+	return &linear
+}
+
+// withoutLogarithm returns a linear scaling for a column with a long tail. Its unit is the step
+// from the mean to one deviation above it.
+func (cs *columnStats) withoutLogarithm(c *Column) columnStats {
+	// rounded to float32, which hides that processors differ in the last bit of exp
+	mean, high := float64(cs.unscaled(c, cs.mean)), float64(cs.unscaled(c, cs.mean+cs.std))
+	span := c.Max - c.Min
+	return columnStats{low: c.Min, span: span, mean: (mean - c.Min) / span,
+		std: max((high-mean)/span, 1./StatGrid)}
+}
+
+// ParseBoolean reads a word for yes or no, as files have it.
+func ParseBoolean(word string) (yes bool, err error) {
+	x, err := parseBoolean(word)
+	return x == 1, err
+}

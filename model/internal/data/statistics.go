@@ -173,6 +173,9 @@ func fromSums(s *Schema, sums []int64) (_ *Statistics, err error) {
 		err = t.setClasses(classes)
 	case Numeric:
 		t.target, err = s.LabelColumn().standard(label, rows)
+		if IsRaw(s) && s.LabelColumn().LongTail {
+			t.target = t.target.withoutLogarithm(s.LabelColumn())
+		}
 	}
 	if err != nil {
 		return nil, fmt.Errorf("statistics of label %s: %w", s.Label, err)
@@ -438,7 +441,7 @@ func (t *Statistics) Matrix(rows []Row) (x, y []float32) {
 
 // RowLabels writes the label of each row to y, as Matrix returns them.
 func (t *Statistics) RowLabels(rows []Row, y []float32) {
-	label, place := t.schema.LabelColumn(), t.schema.labelPlace()
+	label, place := TargetOf(t.schema), t.schema.labelPlace()
 	if label.Kind == Numeric {
 		clear(y)
 		t.target.features(label, rows, place, 1, y, 1)
@@ -450,7 +453,7 @@ func (t *Statistics) RowLabels(rows []Row, y []float32) {
 }
 
 // TargetScale returns how Value scales a standardised label: y·scale + shift, before the inverse of
-// log(1+x) if it has a long tail.
+// log(1+x) if it has a long tail and the inputs are not raw.
 func (t *Statistics) TargetScale() (shift, scale float64) {
 	cs := &t.target
 	return cs.low + float64(cs.mean*cs.span), cs.std * cs.span
@@ -458,7 +461,7 @@ func (t *Statistics) TargetScale() (shift, scale float64) {
 
 // Value turns a standardised numeric label back into a number of the label's range.
 func (t *Statistics) Value(y float32) float64 {
-	c := t.schema.LabelColumn()
+	c := TargetOf(t.schema)
 	shift, scale := t.TargetScale()
 	x := float64(float64(y)*scale) + shift
 	if c.LongTail {

@@ -97,3 +97,6 @@ func Encode(e *External, description string, params []float32) ([][]byte, error)
 func Trained(e *External, params []float32) []safetensors.Tensor {
 	return e.tensors(params)[:len(e.trained)]
 }
+
+// All returns all tensors, the trained ones in float32. They share the parameters' memory.
+func All(e *External, params []float32) []safetensors.Tensor { return e.tensors(params) }

@@ -7,7 +7,7 @@ import (
 
 // value adds the output "value", the label in its own unit, and "window" if the model has one.
 func (g *Graph) value(s *data.Schema, t *data.Statistics, loss, output string) {
-	c, value, window := s.LabelColumn(), g.unique("value"), g.unique("window")
+	c, value, window := data.TargetOf(s), g.unique("value"), g.unique("window")
 	shift, scale := t.TargetScale()
 	x := g.Binary("Add", g.Binary("Mul", output, g.Scalar(float32(scale))), g.Scalar(float32(shift)))
 	if c.LongTail {

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 )
 
 const (
@@ -78,11 +79,9 @@ func Read(file []byte, dir fs.FS) (*Graph, error) {
 func (r *reader) model(b []byte) *Graph {
 	g := &Graph{Metadata: map[string]string{}, Opsets: map[string]int64{},
 		Constants: map[string]*Tensor{}}
-	graphs := 0
 	for f := range r.fields(b) {
 		switch f.number {
-		case 7:
-			graphs++
+		case 7: // a second graph is merged into the first, as protobuf wants it
 			r.graph(g, r.bytes(f))
 		case 8:
 			r.opset(g, r.bytes(f))
@@ -92,7 +91,8 @@ func (r *reader) model(b []byte) *Graph {
 		}
 		r.few(len(g.Opsets)+len(g.Metadata), "properties")
 	}
-	if graphs != 1 || len(g.Opsets) == 0 || len(g.Outputs) == 0 {
+	g.Inputs = slices.DeleteFunc(g.Inputs, func(in Value) bool { return g.Constants[in.Name] != nil })
+	if len(g.Opsets) == 0 || len(g.Outputs) == 0 {
 		r.fail(errDamaged)
 	}
 	return g
@@ -138,7 +138,6 @@ func (r *reader) entry(b []byte) (key, value string) {
 }
 
 func (r *reader) graph(g *Graph, b []byte) {
-	var inputs []Value
 	for f := range r.fields(b) {
 		switch f.number {
 		case 1:
@@ -147,18 +146,13 @@ func (r *reader) graph(g *Graph, b []byte) {
 			name, t := r.tensor(r.bytes(f))
 			r.constant(g, name, t)
 		case 11:
-			inputs = append(inputs, r.value(r.bytes(f)))
+			g.Inputs = append(g.Inputs, r.value(r.bytes(f)))
 		case 12:
 			g.Outputs = append(g.Outputs, r.value(r.bytes(f)))
 		case 15:
 			r.fail(errors.New("it has sparse constants; export the model with dense ones"))
 		}
-		r.few(len(g.Nodes)+len(g.Constants)+len(inputs)+len(g.Outputs), "nodes and tensors")
-	}
-	for _, in := range inputs {
-		if g.Constants[in.Name] == nil {
-			g.Inputs = append(g.Inputs, in)
-		}
+		r.few(len(g.Nodes)+len(g.Constants)+len(g.Inputs)+len(g.Outputs), "nodes and tensors")
 	}
 }
 

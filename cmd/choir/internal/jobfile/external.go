@@ -1,9 +1,15 @@
 package jobfile
 
 import (
+	"context"
+	"fmt"
+	"io"
+
 	"choir.example/cmd/choir/internal/yamlfile"
+	"choir.example/internal/job/defaults"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/protocol"
 	"choir.example/model"
-	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -13,8 +19,9 @@ func ownData() *choirv1.Examples { return &choirv1.Examples{Input: []uint32{1}, 
 
 // readExternal replaces an external architecture by what coordinators need to know of it, and
 // returns the model's file without its frozen tensors. There is no file for other architectures,
-// nor for a job that starts from a release. schema may be nil.
-func (j *File) readExternal(path string, schema *data.Schema) ([]byte, error) {
+// nor for a job that starts from a release.
+func (s *source) readExternal(j *File, talk io.Writer) ([]byte, error) {
+	path, schema := s.path, s.schema
 	if j.Architecture.Name != model.ExternalName {
 		return nil, nil
 	}
@@ -30,8 +37,55 @@ func (j *File) readExternal(path string, schema *data.Schema) ([]byte, error) {
 	if err := j.FitTo(m.External); err != nil {
 		return nil, err
 	}
+	s.decideImport(j, *m, talk)
 	if j.Architecture = m.Network.Architecture(); j.Start != "" {
 		return nil, nil
 	}
 	return m.Encode()
+}
+
+// decideImport gives an external model variants if choir can run it, and otherwise says why not.
+func (s *source) decideImport(j *File, m model.Model, talk io.Writer) {
+	if s.schema == nil || j.Publish == jobspec.PublishNone {
+		return
+	}
+	var err error
+	if m.Schema, err = s.schema.WithInputs(j.Inputs); err != nil {
+		return // resolve reports it
+	}
+	if _, err := m.Native(); err != nil {
+		fmt.Fprintf(talk, "%s: releases get no int8 and no student, and nodes need the trainer to "+
+			"answer: %v\n", s.path, err)
+		return
+	}
+	s.imported = true
+	if j.Protocol > 0 && j.Protocol < protocol.V3 {
+		s.withoutImport(talk, fmt.Sprintf("its file says protocol: %d; remove that key", j.Protocol))
+	}
+}
+
+// withoutImport takes the variants from an external model, for a reason that names the cure.
+func (s *source) withoutImport(talk io.Writer, why string) {
+	s.imported = false
+	fmt.Fprintf(talk, "%s: releases get no int8 and no student, because %s\n", s.path, why)
+}
+
+// fitImport takes the variants from an external model if they need more than the federation has.
+func (s *Submission) fitImport(ctx context.Context, to Federation, talk io.Writer) (err error) {
+	if !s.imported {
+		return nil
+	}
+	why, err := s.whyOlder(ctx, to)
+	if why == "" && err == nil && s.Spec.Start != nil {
+		var rel *choirv1.Release
+		if rel, err = to.Settings(ctx, s.Spec.Start); len(rel.GetVariants()) == 1 {
+			why = "the release that the job starts from has none; leave start out to get them"
+		}
+	}
+	if why == "" || err != nil {
+		return err
+	}
+	s.withoutImport(talk, why)
+	s.Spec, err = s.resolve(defaults.Plan.Complete)
+	return err
 }

@@ -1,6 +1,10 @@
 package jobfile
 
 import (
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -33,7 +37,7 @@ choir.serve({"a": [1], "n.running_mean": [0, 0], "n.running_var": [1, 1], "w": [
 			j := &File{}
 			j.Architecture = model.Architecture{Name: "external", Model: start, Personal: personal}
 			c.change(j)
-			_, err := j.readExternal("job.yaml", nil)
+			_, err := (&source{path: "job.yaml"}).readExternal(j, io.Discard)
 			refused := c.refused != "" && personal == nil
 			if (err != nil) != refused || refused && !strings.Contains(err.Error(), c.refused) {
 				t.Errorf("case %d with personal %v: %v", i, personal, err)
@@ -45,6 +49,51 @@ choir.serve({"a": [1], "n.running_mean": [0, 0], "n.running_var": [1, 1], "w": [
 			if got := jobspec.Needs(&j.Settings); !slices.Equal(j.Running, want) || got != needs {
 				t.Errorf("case %d with personal %v: %v in protocol %d", i, personal, j.Running, got)
 			}
+		}
+	}
+}
+
+// A job gets variants unless somebody could not follow them, and says so then.
+func TestWhenAnExternalJobHasVariants(t *testing.T) {
+	start, err := filepath.Abs("../../../../model/testdata/trainer/line.safetensors")
+	schema, again := filepath.Abs("../../testdata/onnx/bought.yaml")
+	if err != nil || again != nil {
+		t.Fatal(err, again)
+	}
+	for _, c := range []struct {
+		keys string
+		to   federation
+		note string
+	}{
+		{"}", federation{protocol: 3}, ""},
+		{"}\nstart: j", federation{protocol: 3, variants: 4}, ""},
+		{"}\nstart: j", federation{protocol: 3, variants: 1}, "starts from has none"},
+		{"}", federation{protocol: 2}, "upgrade all of them"},
+		{"}", federation{protocol: 3, older: 1}, "upgrade or revoke them"},
+		{"}\nprotocol: 2", federation{protocol: 3}, "its file says protocol: 2"},
+		{", frozen: [fc.bias]}", federation{protocol: 3}, "frozen tensors"},
+	} {
+		path := filepath.Join(t.TempDir(), "job.yaml")
+		text := fmt.Sprintf("name: j\nschema: %q\narchitecture: {name: external, model: %q%s\n",
+			schema, start, c.keys)
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		var talk strings.Builder
+		s, err := Read(path, Overrides{}, &talk)
+		if err == nil {
+			err = s.Fit(t.Context(), c.to, &talk)
+		}
+		if err != nil {
+			t.Fatalf("%q: %v", c.keys, err)
+		}
+		variants, needs := 4, uint32(protocol.V3)
+		if c.note != "" {
+			variants, needs = 1, protocol.V2
+		}
+		if got := jobspec.Variants(s.Spec); len(got) != variants || s.Spec.Protocol != needs ||
+			!strings.Contains(talk.String(), c.note) || (talk.Len() == 0) != (c.note == "") {
+			t.Errorf("%q to %+v: %v in protocol %d; %s", c.keys, c.to, got, s.Spec.Protocol, &talk)
 		}
 	}
 }

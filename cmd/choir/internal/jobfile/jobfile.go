@@ -178,6 +178,8 @@ type source struct {
 	lines  map[string]int // of the keys that it names
 	schema *data.Schema   // nil if the job has none
 	start  *fedavg.Settings
+
+	imported bool // choir runs the job's external model, so its releases have variants
 }
 
 // Read reads a job's file or an experiment's, and the files that it names. Their paths are relative
@@ -225,7 +227,7 @@ func (j *File) submission(
 			return nil, fmt.Errorf("%s: schema: %w", yamlfile.Position(path, "schema"), err)
 		}
 	}
-	if s.Model, err = j.readExternal(path, s.schema); err != nil {
+	if s.Model, err = s.readExternal(j, talk); err != nil {
 		return nil, yamlfile.Locate(path, err)
 	}
 	s.file = *j

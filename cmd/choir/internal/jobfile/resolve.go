@@ -38,7 +38,7 @@ func (s *source) resolve(complete completion) (*choirv1.JobSpec, error) {
 	if s.schema == nil {
 		spec.Examples = ownData()
 	} else {
-		spec.Schema = s.schema.Encode()
+		spec.Schema, spec.Imported = s.schema.Encode(), s.imported
 	}
 	if err := j.variants.into(spec, s.schema); err != nil {
 		return nil, yamlfile.Locate(s.path, err)
@@ -100,6 +100,9 @@ type Federation interface {
 func (s *Submission) Fit(ctx context.Context, to Federation, talk io.Writer) error {
 	version, err := s.inherit(ctx, to)
 	if err != nil {
+		return err
+	}
+	if err := s.fitImport(ctx, to, talk); err != nil {
 		return err
 	}
 	if err := s.fitProtocol(ctx, to, talk); err != nil {

@@ -21,6 +21,7 @@ type federation struct {
 	protocol uint32
 	older    uint32
 	release  *fedavg.Settings // nil: as coordinators of protocol 2 answer
+	variants int              // of the release
 }
 
 func (f federation) Older(context.Context) (*choirv1.StatusReply, error) {
@@ -29,7 +30,8 @@ func (f federation) Older(context.Context) (*choirv1.StatusReply, error) {
 }
 
 func (f federation) Settings(context.Context, *choirv1.ReleaseRef) (r *choirv1.Release, err error) {
-	if r = (&choirv1.Release{Version: 7}); f.release != nil {
+	r = &choirv1.Release{Version: 7, Variants: make([]*choirv1.Variant, f.variants)}
+	if f.release != nil {
 		r.Algorithm, err = jobspec.Encode(f.release)
 	}
 	return r, err

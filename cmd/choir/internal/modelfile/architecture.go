@@ -14,7 +14,7 @@ import (
 
 // ArchitectureFlags name an architecture or its file.
 type ArchitectureFlags struct {
-	Spec    string `arg:"" help:"A name such as cnn, a YAML file of layers, or a .safetensors model file."`
+	Spec    string `arg:"" help:"A name such as cnn, a YAML file of layers, or a .safetensors or .onnx model file."`
 	Input   []int  `help:"With a name: the shape of an example, features or height,width,channels. Default: the architecture's own." placeholder:"N,..."`
 	Outputs int    `help:"With a name: the number of outputs, one for each class, or 1. Default: the architecture's own." placeholder:"N"`
 }

@@ -12,15 +12,18 @@ import (
 	"choir.example/model/compress"
 )
 
-// Suffix is the suffix of model files. Other names are releases or architectures.
+// Suffix is the suffix of choir's model files.
 const Suffix = ".safetensors"
 
-// IsFile reports whether an argument names a model file.
-func IsFile(name string) bool { return strings.HasSuffix(name, Suffix) }
+// IsFile reports whether an argument names a model file, and no release or architecture.
+func IsFile(name string) bool { return strings.HasSuffix(name, Suffix) || IsONNX(name) }
 
-// Read reads what choir train, choir model pull or choir model export wrote. A network without a
-// schema has a variant, too.
+// Read reads what choir train, choir model pull or choir model export wrote, or another program's
+// ONNX graph. A network without a schema has a variant, too.
 func Read(path string) (*model.Model, error) {
+	if IsONNX(path) {
+		return readONNX(path, model.ONNXSource{})
+	}
 	body, err := os.ReadFile(path)
 	if err != nil {
 		return nil, cli.FileError("model", err)

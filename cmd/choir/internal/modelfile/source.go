@@ -1,0 +1,137 @@
+package modelfile
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/model"
+	"choir.example/model/data"
+)
+
+// IsONNX reports whether an argument names an ONNX file.
+func IsONNX(name string) bool { return strings.EqualFold(filepath.Ext(name), ".onnx") }
+
+// Source holds the flags that say which rows a model file is for. Each may be empty.
+type Source struct {
+	Schema     string // file of the schema, for an ONNX file that does not hold one
+	Validation string // file of public rows
+	rowsfile.Flags
+}
+
+// Load reads a model that has a schema from an ONNX or a safetensors file, and the validation rows
+// if there are any. It warns of a model that is no better than chance on them.
+func (s Source) Load(t *cli.Terminal, path string) (m *model.Model, rows []data.Row, err error) {
+	if s.Schema != "" {
+		m, rows, err = s.imported(t, path)
+	} else {
+		m, rows, err = s.complete(t, path)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	return m, rows, warnOfChance(t.Err, m, rows)
+}
+
+// imported reads a graph for the schema that the flags name.
+func (s Source) imported(t *cli.Terminal, path string) (*model.Model, []data.Row, error) {
+	switch {
+	case !IsONNX(path):
+		return nil, nil, cli.Usage("--schema is for a file whose name ends in .onnx", "")
+	case s.Validation == "":
+		return nil, nil, cli.Usage("--schema needs --validation",
+			"name a file of public rows; they give the model's statistics, and measure its variants")
+	}
+	schema, err := rowsfile.ReadSchema(s.Schema)
+	if err != nil {
+		return nil, nil, err
+	}
+	rows, err := s.rows(t, schema)
+	if err != nil {
+		return nil, nil, err
+	}
+	m, err := readONNX(path, model.ONNXSource{Schema: schema, Rows: rows, Positive: s.Positive})
+	return m, rows, err
+}
+
+// complete reads a file that holds its own schema.
+func (s Source) complete(t *cli.Terminal, path string) (*model.Model, []data.Row, error) {
+	m, err := Read(path)
+	if err == nil && m.Schema == nil {
+		err = fmt.Errorf("%s does not say which columns the model reads", path)
+	}
+	switch {
+	case err != nil && IsONNX(path) && !errors.Is(err, os.ErrNotExist):
+		return nil, nil, cli.WithHint(err, "a graph of another program needs --schema FILE and --validation FILE")
+	case err != nil || s.Validation == "":
+		return m, nil, err
+	}
+	rows, err := s.rows(t, m.Schema)
+	return m, rows, err
+}
+
+// rows reads the validation rows.
+func (s Source) rows(t *cli.Terminal, schema *data.Schema) (rows []data.Row, err error) {
+	format, how, err := s.How("")
+	if err != nil {
+		return nil, err
+	}
+	f, _, err := rowsfile.Open(s.Validation)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	skipped, err := format.Read(f, s.Validation, schema, how, func(_ int, row data.Row) error {
+		rows = append(rows, row)
+		if len(rows)&(len(rows)-1) == 0 { // at each doubling: rows take twice what features do
+			return data.CheckMemory(schema, 2*len(rows))
+		}
+		return nil
+	})
+	if cure := rowsfile.Hint(err); cure != "" {
+		return nil, cli.WithHint(err, cure)
+	}
+	if err == nil && len(rows) == 0 {
+		err = fmt.Errorf("%s has no rows", s.Validation)
+	}
+	rowsfile.PrintSkipped(t, skipped)
+	return rows, err
+}
+
+// readONNX imports a file. Its external data must lie in its folder.
+func readONNX(path string, from model.ONNXSource) (*model.Model, error) {
+	file, err := readAtMost(path, model.MaxONNX)
+	if err != nil {
+		return nil, cli.FileError("model", err)
+	}
+	root, err := os.OpenRoot(filepath.Dir(path))
+	if err != nil {
+		return nil, err
+	}
+	defer root.Close()
+	from.Dir = root.FS()
+	m, err := model.ImportONNX(file, from)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return m, nil
+}
+
+// readAtMost reads a file of up to limit bytes. It refuses a larger one without reading it.
+func readAtMost(path string, limit int64) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	if info, err := f.Stat(); err == nil && info.Size() > limit {
+		return nil, fmt.Errorf("%s has more than %d MiB; distil a student from its answers with "+
+			"--teacher-outputs", path, limit>>20)
+	}
+	return io.ReadAll(io.LimitReader(f, limit+1)) // a pipe has no size
+}

@@ -1,0 +1,95 @@
+package model
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"choir.example/model/internal/data"
+	"choir.example/model/internal/importer"
+	"choir.example/model/internal/onnxfile"
+)
+
+// MaxONNX is the largest size in bytes of an ONNX file with its external data.
+const MaxONNX = onnxfile.MaxBytes
+
+// ONNXSource holds what an ONNX file does not say about its model.
+type ONNXSource struct {
+	// Schema describes the rows that the graph reads. Without it the model is a network alone.
+	Schema *data.Schema
+	// Rows of the schema give the model's statistics: the stand-ins for missing values, and the
+	// synthetic rows of self-tests and students. They change no other answer.
+	Rows []data.Row
+	// Positive is the graph's class that means true for a boolean label. Default: a word such as yes
+	// or 1, or else the second class.
+	Positive string
+	// Dir is the file's folder, for external data; nil forbids them. Use the FS of an os.Root, so
+	// that links cannot lead out of the folder.
+	Dir fs.FS
+}
+
+// ImportONNX turns an ONNX graph into a float32 model of choir's own layers or trees.
+//
+// The graph gets the schema's raw values, by name or in column order, and pixels in their own range.
+// Its outputs are logits unless it ends in a sigmoid or softmax; for a numeric label its output is
+// the number itself. docs/import.md lists the operators and limits.
+func ImportONNX(file []byte, from ONNXSource) (*Model, error) {
+	g, err := onnxfile.Read(file, from.Dir)
+	if err != nil {
+		return nil, err
+	}
+	m, err := from.model(g)
+	if err != nil {
+		return nil, fmt.Errorf("import ONNX graph: %w", err)
+	}
+	return m, nil
+}
+
+func (from ONNXSource) model(g *onnxfile.Graph) (*Model, error) {
+	if from.Schema == nil {
+		return imported(importer.Alone(g))
+	}
+	t, err := from.statistics(g)
+	if err != nil {
+		return nil, err
+	}
+	m, err := imported(importer.ForSchema(g, t, from.Positive))
+	if err != nil {
+		return nil, err
+	}
+	m.Name, m.Schema, m.Statistics = t.Schema().Name, t.Schema(), t
+	return m, m.check()
+}
+
+// statistics returns those of the rows, for the inputs that the graph reads.
+func (from ONNXSource) statistics(g *onnxfile.Graph) (*data.Statistics, error) {
+	if err := from.Schema.Validate(); err != nil {
+		return nil, err
+	}
+	if len(from.Rows) == 0 {
+		return nil, errors.New("a model with a schema needs rows for its statistics")
+	}
+	for i, row := range from.Rows {
+		if err := from.Schema.Check(row); err != nil {
+			return nil, fmt.Errorf("row %d: %w", i+1, err)
+		}
+	}
+	view, err := importer.View(g, from.Schema)
+	if err != nil {
+		return nil, err
+	}
+	return data.NewStatistics(view, data.Collect(view, from.Rows))
+}
+
+// imported returns the importer's result as a network alone.
+func imported(r importer.Result, err error) (*Model, error) {
+	if err != nil {
+		return nil, err
+	}
+	network, err := Spec(r.Spec).Compile()
+	if err != nil {
+		return nil, err
+	}
+	m := &Model{Variant: VariantFloat32, Network: network, Params: r.Params}
+	return m, m.checkParameters()
+}

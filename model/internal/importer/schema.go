@@ -1,0 +1,172 @@
+package importer
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"choir.example/model/internal/data"
+	"choir.example/model/internal/nn"
+	"choir.example/model/internal/onnxfile"
+)
+
+// View returns the schema with the inputs that a foreign graph reads.
+func View(g *onnxfile.Graph, s *data.Schema) (*data.Schema, error) {
+	trees := slices.ContainsFunc(g.Nodes,
+		func(n onnxfile.Node) bool { return strings.HasPrefix(n.Op, "TreeEnsemble") })
+	switch {
+	case trees && s.Image != nil:
+		return nil, errors.New("trees read columns, not images; take image out of the schema")
+	case trees:
+		return s.WithInputs(data.InputsRawNaN)
+	case s.Image != nil:
+		return s.WithInputs(data.InputsStandard)
+	}
+	return s.WithInputs(data.InputsRaw)
+}
+
+// ForSchema imports a graph that reads a schema's raw values and predicts its label. The statistics
+// are those of View. positive names the graph's class that means true, and may be empty.
+func ForSchema(g *onnxfile.Graph, t *data.Statistics, positive string) (Result, error) {
+	s := t.Schema()
+	in := InputOf(s)
+	in.Numbers = s.LabelColumn().Kind == data.Numeric
+	r, err := Import(g, in)
+	if err == nil && s.Image != nil {
+		r, err = r.withPixels(s)
+	}
+	if err != nil {
+		return r, err
+	}
+	return r.withLabel(t, positive)
+}
+
+// InputOf says where the columns of a view lie among its features.
+func InputOf(s *data.Schema) Input {
+	in, at := Input{Shape: s.Input()}, 0
+	for i := range s.Columns {
+		c := &s.Columns[i]
+		if s.Image != nil || c.Name == s.Label || !c.Feature() {
+			continue
+		}
+		column := Column{Name: c.Name, At: at, Width: data.WidthOf(s, c),
+			IDs: c.Kind == data.ID || c.Kind == data.Text || c.Kind == data.Sequence}
+		if c.Kind == data.Category && data.IsRaw(s) {
+			column.Categories = c.Categories
+		}
+		in.Columns, at = append(in.Columns, column), at+column.Width
+	}
+	return in
+}
+
+// withPixels makes a network that reads pixels in their own range read them as shares of it.
+func (r Result) withPixels(s *data.Schema) (Result, error) {
+	low, span, err := pixelRange(s)
+	if err != nil {
+		return r, err
+	}
+	channels := r.Spec.Input[len(r.Spec.Input)-1]
+	if !r.beginsWithScale() {
+		r = r.withFirstScale(channels)
+	}
+	weight, bias := r.Params[:channels], r.Params[channels:]
+	for c, w := range weight {
+		weight[c], bias[c] = w*span, bias[c]+w*low
+	}
+	return r, nil
+}
+
+// pixelRange returns the range that all pixels have.
+func pixelRange(s *data.Schema) (low, span float32, err error) {
+	var first *data.Column
+	for i := range s.Columns {
+		c := &s.Columns[i]
+		if c.Kind != data.Numeric || c.Name == s.Label {
+			continue
+		}
+		if first = cmp.Or(first, c); c.Min != first.Min || c.Max != first.Max {
+			return 0, 0, fmt.Errorf("pixels %s and %s have different ranges; give all the same min and max",
+				first.Name, c.Name)
+		}
+	}
+	if first == nil { // one column holds the image
+		return 0, 255, nil
+	}
+	return float32(first.Min), float32(first.Max - first.Min), nil
+}
+
+// beginsWithScale reports whether a frozen scale is the only layer that reads the input.
+func (r Result) beginsWithScale() bool {
+	first := r.Spec.Layers[0]
+	return first.Kind == "scale" && first.Frozen && !slices.ContainsFunc(r.Spec.Layers[1:],
+		func(l nn.LayerSpec) bool { return slices.Contains(l.From, "input") })
+}
+
+// withFirstScale puts a frozen scale that changes nothing between the input and its readers.
+func (r Result) withFirstScale(channels int) Result {
+	layers := []nn.LayerSpec{{Name: r.freeName("pixels"), Kind: "scale", Frozen: true}}
+	for i, l := range r.Spec.Layers {
+		l.Name, l.From = r.Spec.LayerName(i), slices.Clone(l.From)
+		for k, from := range l.From {
+			if from == "input" {
+				l.From[k] = layers[0].Name
+			}
+		}
+		layers = append(layers, l)
+	}
+	r.Spec.Layers = layers
+	r.Params = slices.Concat(slices.Repeat([]float32{1}, channels), make([]float32, channels), r.Params)
+	return r
+}
+
+// freeName returns a name that no layer has.
+func (r Result) freeName(name string) string {
+	for slices.ContainsFunc(r.Spec.Layers, func(l nn.LayerSpec) bool { return l.Name == name }) {
+		name += "_"
+	}
+	return name
+}
+
+// Alone imports a graph without a schema. The shape of an example follows from the graph's inputs.
+func Alone(g *onnxfile.Graph) (Result, error) {
+	in, err := ownInput(g)
+	if err != nil {
+		return Result{}, err
+	}
+	r, err := Import(g, in)
+	if err != nil {
+		return r, err
+	}
+	n, err := r.outputs()
+	r.Spec.Loss = lossFor(n)
+	return r, err
+}
+
+func ownInput(g *onnxfile.Graph) (in Input, err error) {
+	width := 0
+	for _, v := range g.Inputs {
+		axes := v.Shape[min(1, len(v.Shape)):]
+		switch {
+		case v.Shape == nil || slices.Contains(axes, onnxfile.Unknown):
+			return in, fmt.Errorf("the graph leaves the shape of input %.80q open; name a schema", v.Name)
+		case len(axes) == 3 && len(g.Inputs) == 1 && axes[0] <= axes[2]: // the channels are first
+			return Input{Shape: []int{axes[1], axes[2], axes[0]}}, nil
+		case len(axes) == 3 && len(g.Inputs) == 1:
+			return Input{Shape: axes}, nil
+		case len(axes) > 1 || v.Type == onnxfile.String:
+			return in, fmt.Errorf("input %.80q is no row of numbers and no image; name a schema", v.Name)
+		}
+		c := Column{Name: v.Name, At: width, Width: 1,
+			IDs: v.Type == onnxfile.Int64 || v.Type == onnxfile.Int32}
+		if len(axes) == 1 {
+			c.Width = min(axes[0], nn.MaxWidth+1)
+		}
+		if in.Columns, width = append(in.Columns, c), width+c.Width; width > nn.MaxWidth {
+			return in, fmt.Errorf("the graph reads more than %d values; export a smaller model", nn.MaxWidth)
+		}
+	}
+	in.Shape = []int{width}
+	return in, nil
+}
