@@ -173,12 +173,16 @@ func addRounds(out *choirv1.JobStatus, j *state.Job, part span) {
 
 // evaluationStatus has the figures instead of the sums that they follow from.
 func evaluationStatus(judge task.Task, e state.Evaluation) *choirv1.EvaluationSum {
+	var own []*choirv1.Figure
+	for _, name := range slices.Sorted(maps.Keys(e.Reported)) {
+		own = append(own, &choirv1.Figure{Key: name, Millionths: e.Reported[name]})
+	}
 	if e.Examples == 0 {
-		return &choirv1.EvaluationSum{} // an AUC of no examples would mislead
+		return &choirv1.EvaluationSum{Reported: own} // an AUC of no examples would mislead
 	}
 	out := &choirv1.EvaluationSum{
 		Nodes: uint64(e.Nodes), Examples: e.Examples, Correct: e.Correct, Loss: e.Loss,
-		AucMillionths: e.AUC,
+		AucMillionths: e.AUC, Reported: own,
 	}
 	figures := judge.Figures()
 	for i, value := range e.Figures(judge) {

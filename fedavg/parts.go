@@ -13,6 +13,7 @@ import (
 type written struct {
 	strategy, rule                    string // names
 	epochs, batch, local, compression bool   // whether they were set, apart from a codec
+	settings                          bool
 }
 
 // checkParts refuses parts of the algorithm that do not go together.
@@ -24,6 +25,7 @@ func (a *Algorithm) checkParts() error {
 		parts.Setting("compression.sparse", a.Sparse, parts.OwnLengths),
 		parts.Setting("privacy.clip", a.Clip > 0, parts.Deltas),
 		parts.Setting("running", len(a.running) > 0, parts.Trainer|parts.Rounds),
+		parts.Setting("settings", a.written.settings, parts.Trainer),
 		parts.Setting("local", a.written.local, parts.LocalSteps),
 		parts.Setting("local.clip", l.Clip > 0, parts.Native|parts.OwnSteps),
 		parts.Setting("local.schedule", l.Schedule != model.Schedule{}, parts.Native|parts.OwnSteps),

@@ -31,6 +31,9 @@ type Settings struct {
 	// clipping and differential privacy; see docs/privacy.md
 	Privacy Privacy `json:"privacy" yaml:"privacy"`
 	model.Head
+	// texts, numbers and booleans by name, which the trainers of an external model get; see
+	// docs/trainer.md
+	ForTrainer map[string]any `json:"settings,omitempty" yaml:"settings"`
 	// parameters that are averaged plainly, whatever the strategy and the grid; FitTo finds them
 	Running []model.Range `json:"running,omitempty" yaml:"-"`
 }
@@ -150,13 +153,17 @@ func (s *Settings) Algorithm(input []int, outputs int, ids ...int) (*Algorithm, 
 	if err != nil {
 		return nil, err
 	}
+	if err := setting.CheckFree("settings", s.ForTrainer); err != nil {
+		return nil, err
+	}
 	local := s.Local.Usual()
 	a := &Algorithm{
 		Batch: local.Batch, Stochastic: s.Compression.Rounding == "stochastic",
 		Adaptive:  s.Compression.Codec == CodecAdaptive,
 		WeightCap: MaxWeight, Sparse: s.Compression.Sparse, running: s.Running,
 		written: written{s.Strategy.Name, s.Robust.Rule, s.Local.Epochs != 0, s.Local.Batch != 0,
-			s.Local != LocalSettings{}, s.Compression != Compression{Codec: s.Compression.Codec}},
+			s.Local != LocalSettings{}, s.Compression != Compression{Codec: s.Compression.Codec},
+			len(s.ForTrainer) > 0},
 		head: s.Head,
 		Local: model.TrainConfig{
 			Epochs: local.Epochs, Rate: local.LearningRate, Optimiser: local.Optimiser,

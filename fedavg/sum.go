@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"choir.example/internal/leaf/canon"
+	"choir.example/internal/leaf/reported"
 	"choir.example/model"
 	"choir.example/model/codec"
 	"choir.example/model/kernel"
@@ -208,6 +209,7 @@ func foldEvaluation(dst, src *model.Evaluation, sign int64) {
 	dst.Examples += sign * src.Examples
 	dst.Correct += sign * src.Correct
 	dst.Loss += sign * src.Loss
+	dst.Reported = reported.Fold(dst.Reported, src.Reported, sign)
 	positives, negatives := foldCounts(&dst.Positives, src.Positives, sign),
 		foldCounts(&dst.Negatives, src.Negatives, sign)
 	if !positives && !negatives {
@@ -317,7 +319,8 @@ func (s *Sum) check(coordinates int64) error {
 		if histograms {
 			counts = task.ForClasses(1).Check
 		}
-		if err := cmp.Or(checkSums(e, nodes*MaxExamples), counts(e, nodes*MaxExamples)); err != nil {
+		if err := cmp.Or(checkSums(e, nodes*MaxExamples), counts(e, nodes*MaxExamples),
+			reported.Check(e.Reported, s.Count)); err != nil {
 			return fmt.Errorf("evaluation %d: %w", i, err)
 		}
 	}

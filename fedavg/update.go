@@ -28,6 +28,7 @@ import (
 	"choir.example/internal/leaf/canon"
 	"choir.example/internal/leaf/entropy"
 	"choir.example/internal/leaf/head"
+	"choir.example/internal/leaf/reported"
 	"choir.example/model"
 	"choir.example/model/codec"
 	"choir.example/model/task"
@@ -132,6 +133,8 @@ type Shape struct {
 	Summed bool
 	Bits   int  // of the vectors' grid, which bounds them, if fewer than 24; otherwise 0
 	Coded  bool // whether updates may be entropy-coded
+
+	Reported bool // whether evaluations may have a trainer's own metrics
 }
 
 // coordinates is the length of all vectors together.
@@ -192,7 +195,11 @@ func (u *Update) checkTail(s Shape) error {
 	}
 	for i := range u.Evaluations {
 		e := &u.Evaluations[i]
-		if err := cmp.Or(checkSums(e, MaxExamples), judge.Check(e, MaxExamples)); err != nil {
+		if len(e.Reported) > 0 && !s.Reported {
+			return errors.New("a trainer's metrics, which the job does not ask for")
+		}
+		if err := cmp.Or(checkSums(e, MaxExamples), judge.Check(e, MaxExamples),
+			reported.Check(e.Reported, 1)); err != nil {
 			return fmt.Errorf("evaluation %d: %w", i, err)
 		}
 	}
@@ -273,6 +280,8 @@ const (
 	versionPlain = 3
 	versionCut   = 4 // ends with Cut
 	versionSums  = 5 // ends with Cut, which may be zero, and with the further sums of each evaluation
+	// ends as versionSums does, and then with the trainer's metrics of each evaluation
+	versionReported = 10
 
 	// In payloads these may come before one of the versions above; see format. 7 is for masks.
 	versionSparse = 6
@@ -282,6 +291,8 @@ const (
 
 func versionFor(c Cut, es []model.Evaluation) uint64 {
 	switch {
+	case slices.ContainsFunc(es, func(e model.Evaluation) bool { return len(e.Reported) > 0 }):
+		return versionReported
 	case slices.ContainsFunc(es, func(e model.Evaluation) bool { return len(e.Sums) > 0 }):
 		return versionSums
 	case c.Updates == 0:
@@ -302,6 +313,11 @@ func (f format) writeEnd(w *canon.Writer, c Cut, es []model.Evaluation) {
 			f.writeCounts(w, es[i].Sums)
 		}
 	}
+	if version >= versionReported {
+		for i := range es {
+			reported.Write(w, es[i].Reported)
+		}
+	}
 }
 
 // readEnd reads what writeEnd wrote into an encoding of the version.
@@ -314,6 +330,11 @@ func (f format) readEnd(r *canon.Reader, version uint64, es []model.Evaluation) 
 			es[i].Sums = f.counts(maxSums)(r)
 		}
 	}
+	if version >= versionReported {
+		for i := range es {
+			es[i].Reported = reported.Read(r)
+		}
+	}
 	if versionFor(c, es) != version {
 		r.Fail("version %d without what it adds", version)
 	}
@@ -323,7 +344,7 @@ func (f format) readEnd(r *canon.Reader, version uint64, es []model.Evaluation) 
 // readVersion reads the version and rejects unknown ones.
 func readVersion(r *canon.Reader) (uint64, error) {
 	v := r.Uint()
-	if r.Err() == nil && (v < versionPlain || v > versionSums) {
+	if r.Err() == nil && (v < versionPlain || v > versionSums) && v != versionReported {
 		return 0, fmt.Errorf("version %d is not known", v)
 	}
 	return v, nil

@@ -10,6 +10,8 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
 	outside "choir.example/internal/job/trainer"
+	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/leaf/reported"
 	"choir.example/internal/seam/family"
 	"choir.example/internal/seam/parts"
 	"choir.example/model"
@@ -34,6 +36,8 @@ type runner interface {
 	// evaluateOwn measures the model on the runner's own examples, in a job without a schema.
 	evaluateOwn(ctx context.Context) (model.Evaluation, error)
 	update(ctx context.Context, client *fedavg.Client, work fedavg.Work) (*fedavg.Update, error)
+	// trained returns the runner's own metrics of that update.
+	trained() []reported.Metric
 	close()
 }
 
@@ -74,8 +78,9 @@ func (byChoir) bound(ctx context.Context, _ *choirv1.Task) (context.Context, con
 	return ctx, func() {}
 }
 
-func (byChoir) stage() choirv1.Stage { return choirv1.Stage_STAGE_COMPUTING }
-func (byChoir) close()               {}
+func (byChoir) stage() choirv1.Stage       { return choirv1.Stage_STAGE_COMPUTING }
+func (byChoir) trained() []reported.Metric { return nil }
+func (byChoir) close()                     {}
 
 func (byChoir) open(_ *trainer, _ *choirv1.Task, _ *parsedJob, m *model.Model) (runner, error) {
 	return byChoir{m}, parts.Check(family.Part(m.Network.Family()),
@@ -129,8 +134,12 @@ func (byTrainer) open(w *trainer, t *choirv1.Task, s *parsedJob, m *model.Model)
 	if err != nil {
 		return nil, err
 	}
+	session.Settings = []byte(jobspec.Declare(t.Job).Settings)
+	session.Reports = s.Reports() && t.Protocol >= protocol.V3 // older coordinators cannot read them
 	return byTrainer{w, session}, nil
 }
+
+func (r byTrainer) trained() []reported.Metric { return r.session.Trained }
 
 func (byTrainer) stage() choirv1.Stage { return choirv1.Stage_STAGE_TRAINER }
 

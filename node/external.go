@@ -70,9 +70,23 @@ func (p programs) close() error {
 
 // describe tells the owner what the trainer can reach.
 func (p programs) describe() string {
-	text := p.describeUser()
+	text := p.describeUser() + p.describeMetrics()
 	for _, name := range slices.Sorted(maps.Keys(p.models)) {
-		text += fmt.Sprintf("; that of model %s %s", name, p.models[name].describeUser())
+		text += fmt.Sprintf("; that of model %s %s", name, p.models[name].describe())
+	}
+	return text
+}
+
+// describeMetrics tells the owner what leaves the node on the trainer's word.
+func (p programs) describeMetrics() (text string) {
+	if p.rounds == nil {
+		return ""
+	}
+	if names := p.rounds.Metrics(); names != "" {
+		text += "; its metrics " + names + " go to the coordinators"
+	}
+	if dropped := p.rounds.Dropped(); dropped != "" {
+		text += "; " + dropped
 	}
 	return text
 }

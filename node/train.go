@@ -325,6 +325,7 @@ func (w *trainer) train(
 			return nil, err
 		}
 	}
+	before.Add(model.Evaluation{Reported: w.runner.trained()})
 	u.Evaluations = []model.Evaluation{before}
 	return u, nil
 }

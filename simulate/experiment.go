@@ -31,6 +31,8 @@ type Experiment struct {
 	Privacy      fedavg.Privacy          `json:"privacy" yaml:"privacy"`
 	model.Head
 	Trainer TrainerSettings `json:"trainer,omitzero" yaml:"trainer"`
+	// texts, numbers and booleans by name, which the trainer gets as it does from a job
+	Settings map[string]any `json:"settings,omitempty" yaml:"settings"`
 
 	// the most rounds to run; usually 20, or as in a job with default settings
 	Rounds    int       `json:"rounds,omitempty" yaml:"rounds" usual:"20"`
@@ -89,7 +91,7 @@ func (x *Experiment) settings() *fedavg.Settings {
 	return new(defaults.WithOptimiser(fedavg.Settings{
 		Architecture: x.Architecture, Local: x.Local,
 		Strategy: x.Strategy, Robust: x.Robust, Compression: x.Compression, Privacy: x.Privacy,
-		Head: x.Head, Inputs: x.Inputs,
+		Head: x.Head, Inputs: x.Inputs, ForTrainer: x.Settings,
 	}))
 }
 

@@ -2,6 +2,7 @@ package simulate
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"sync"
 	"sync/atomic"
@@ -9,6 +10,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/trainer"
+	"choir.example/internal/leaf/reported"
 	"choir.example/internal/leaf/setting"
 	"choir.example/internal/seam/family"
 	"choir.example/internal/seam/parts"
@@ -29,6 +31,45 @@ type trainers struct {
 	running  []model.Range // see fedavg.Settings
 	programs []*trainer.Program
 	personal sync.Map // each node's personal tensors, by index
+	settings []byte   // the experiment's, as JSON; nil if it has none
+
+	evaluated []reported.Metric // of the last measurement
+	mu        sync.Mutex        // guards round and trained
+	round     uint64
+	trained   map[string][]reported.Metric // in that round, by node
+}
+
+// note keeps the metrics of the latest round's trainings.
+func (p *trainers) note(who trainer.Who, metrics []reported.Metric) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if who.Round > p.round || p.trained == nil {
+		p.round, p.trained = who.Round, map[string][]reported.Metric{}
+	}
+	if who.Round == p.round {
+		p.trained[who.Node] = metrics
+	}
+}
+
+// report puts the trainer's own metrics into a result, after the last round.
+func (p *trainers) report(r *Result) {
+	if p == nil {
+		return
+	}
+	sum := p.evaluated
+	for _, metrics := range p.trained {
+		sum = reported.Fold(sum, metrics, 1)
+	}
+	r.Metrics = map[string]float64{}
+	for _, m := range sum {
+		r.Metrics[m.Name] = float64(m.Millionths()) / 1e6
+	}
+	for _, program := range p.programs {
+		if note := program.Dropped(); note != "" {
+			r.Notes = append(r.Notes, note)
+			break
+		}
+	}
 }
 
 // ownData reports whether the trainer has the data, because the experiment names none.
@@ -79,10 +120,15 @@ func (t *trial) setUpTrainers() error {
 		return err
 	}
 	t.trainers = &trainers{first: first, running: s.Running}
+	if len(t.x.Settings) > 0 {
+		t.trainers.settings, _ = json.Marshal(t.x.Settings) // the algorithm refuses what is not JSON
+	}
 	// the pool fills the cores, so libraries must not do that, too
 	cfg.Env = append([]string{"OMP_NUM_THREADS=1", "OPENBLAS_NUM_THREADS=1"}, cfg.Env...)
 	for range t.cfg.Workers {
-		t.trainers.programs = append(t.trainers.programs, trainer.New(cfg))
+		p := trainer.New(cfg)
+		p.Nodes, p.Trained = t.names, t.trainers.note
+		t.trainers.programs = append(t.trainers.programs, p)
 	}
 	return cfg.Check()
 }
@@ -127,6 +173,7 @@ func (t *trial) withSession(
 		return err
 	}
 	defer s.Close()
+	s.Settings, s.Reports = t.trainers.settings, true
 	if own, ok := t.trainers.personal.Load(node); ok {
 		s.Personal = own.([]byte)
 	}
@@ -182,6 +229,7 @@ func (t *trial) measureOwnData(ctx context.Context, params []float32) (Measured,
 			return Measured{}, err
 		}
 	}
+	t.trainers.evaluated = sum.Reported
 	return Measured{Accuracy: sum.Accuracy(), Loss: sum.MeanLoss()}, nil
 }
 

@@ -2,6 +2,7 @@ package simulate
 
 import (
 	"encoding/json"
+	"maps"
 	"math"
 	"strings"
 	"testing"
@@ -102,5 +103,20 @@ func TestTrainerWithOwnData(t *testing.T) {
 	if _, err := Run(t.Context(), x, RunConfig{}); err == nil ||
 		!strings.Contains(err.Error(), "did not apply") {
 		t.Errorf("a client that ignores μ: %v", err)
+	}
+}
+
+// Nodes of 1, 2 and 3 examples report 3, 6 and 9, so the mean is 42/6.
+func TestTrainerSettingsAndMetrics(t *testing.T) {
+	slow.Test(t)
+	x := withTrainer(t, Experiment{Partition: partition.Settings{Nodes: 3}, Rounds: 2,
+		Settings: map[string]any{"factor": 3, "on": true, "off": false, "text": "3"}}, "json",
+		python.Reporter)
+	want := map[string]float64{"f1": 7, "alone": 7, "nodes of": 3, "train.round": -2}
+	for _, f := range []Fidelity{Math, System} {
+		r := resultOf(t, x, RunConfig{Workers: 1, Fidelity: f})
+		if !maps.Equal(r.Metrics, want) || !strings.Contains(strings.Join(r.Notes, ""), "were dropped") {
+			t.Errorf("%s: metrics %v, notes %q", f, r.Metrics, r.Notes)
+		}
 	}
 }

@@ -120,6 +120,10 @@ type Result struct {
 	Figures map[string]float64 `json:"figures,omitempty"`
 	Decides string             `json:"-"` // name of the figure that gates compare
 
+	// a trainer's own metrics as means weighted by examples: those of the last evaluation, and as
+	// train.NAME those of all trainings of the last round
+	Metrics map[string]float64 `json:"metrics,omitempty"`
+
 	Privacy *PrivacySpent `json:"privacy,omitempty"` // nil unless the experiment is private
 
 	// the server's step diverged; missing in results of earlier versions
@@ -217,6 +221,7 @@ func Run(ctx context.Context, x Experiment, cfg RunConfig) (*Result, error) {
 		return t.timedResult(), fmt.Errorf("experiment %s: %w", x.Name, err)
 	}
 	r := t.timedResult()
+	t.trainers.report(r)
 	if !x.ownData() {
 		r.Figures, err = t.figures(ctx)
 		r.Chance = t.guesses(r.Figures)

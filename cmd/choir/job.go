@@ -348,12 +348,17 @@ func termsOf(s *choirv1.JobStatus) (*oversight.Terms, error) {
 	return oversight.TermsOf(records, s.Name), nil
 }
 
-// printRounds prints a line for each attempt. Only a masked job has a column of groups.
+// printRounds prints a line for each attempt. Only a masked job has a column of groups, and only
+// one whose trainers report metrics has a column of those.
 func (v *jobView) printRounds(out io.Writer) error {
 	head := []string{"ROUND", "ATTEMPT", "KIND", "STATE", "INVITED", "ACCEPTED", "REJECTED", "BEFORE"}
 	masked := slices.ContainsFunc(v.Rounds, func(r roundView) bool { return r.Masking != nil })
 	if masked {
 		head = append(head, "GROUPS")
+	}
+	own := slices.ContainsFunc(v.Rounds, func(r roundView) bool { return r.Metrics.Reported != nil })
+	if own {
+		head = append(head, "TRAINERS")
 	}
 	tab := cli.NewTable(append(head, "REASON")...)
 	for _, r := range v.Rounds {
@@ -365,6 +370,9 @@ func (v *jobView) printRounds(out io.Writer) error {
 			r.Rejected, before}
 		if masked {
 			row = append(row, r.Masking.Summary())
+		}
+		if own {
+			row = append(row, r.Metrics.OfTrainers())
 		}
 		tab.Add(append(row, r.Reason)...)
 	}

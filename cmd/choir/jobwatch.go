@@ -112,6 +112,9 @@ func (w *jobNews) print(v jobView) error {
 		if f := r.Metrics.First(); f != nil {
 			line += fmt.Sprintf(", %s before %s", f.Title, quality.Text(f))
 		}
+		if text := r.Metrics.OfTrainers(); text != "" {
+			line += "; trainers: " + text
+		}
 		if text := r.Masking.Summary(); text != "" {
 			line += "; " + text
 		}
@@ -281,6 +284,9 @@ func (v *jobView) qualityText() (lines []string) {
 	lines = append(lines, first.Title+" on validation rows: "+strings.Join(each, ", "))
 	if others := v.Variants[0].Metrics.Others(); others != "" {
 		lines = append(lines, v.Variants[0].Name+": "+others)
+	}
+	if own := v.Variants[0].Metrics.OfTrainers(); own != "" {
+		lines = append(lines, v.Variants[0].Name+", by the trainers: "+own)
 	}
 	for _, f := range v.Variants[0].Metrics.Figures {
 		if f.Key == "r2" && f.Millionths < 0 {

@@ -136,6 +136,8 @@ func (r *reference) typeName(t reflect.Type) string {
 		return "list of " + r.typeName(t.Elem())
 	case t.Kind() == reflect.Map:
 		return "map of " + r.typeName(t.Elem())
+	case t.Kind() == reflect.Interface:
+		return "string, number or boolean"
 	case t.Kind() == reflect.Bool:
 		return "boolean"
 	case v.CanInt() || v.CanUint():

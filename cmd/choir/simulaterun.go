@@ -242,6 +242,13 @@ func printNotes(w io.Writer, r *simulate.Result) {
 		fmt.Fprintf(w, "\nthe result is the model of round %d, the best on the nodes' validation rows\n",
 			r.ReleasedRound)
 	}
+	if len(r.Metrics) > 0 {
+		var each []string
+		for _, name := range slices.Sorted(maps.Keys(r.Metrics)) {
+			each = append(each, fmt.Sprintf("%s %.4f", name, r.Metrics[name]))
+		}
+		fmt.Fprintln(w, "\ntrainers: "+strings.Join(each, ", "))
+	}
 	for _, note := range r.Notes {
 		fmt.Fprintln(w, "\n"+note)
 	}

@@ -2,12 +2,14 @@ package state
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/seam/parts"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -47,6 +49,9 @@ func scopeOf(c *choirv1.SubmitJob) audit.Scope {
 	s := audit.Scope{Model: spec.Model, Table: reads.Table, Columns: reads.Columns,
 		MoreColumns: reads.MoreColumns, Label: reads.Label, Goal: spec.Goal,
 		EveryMS: spec.EveryMs, EveryRounds: spec.EveryRounds}
+	if d := jobspec.Declare(spec); d.Family.Has(parts.Trainer) {
+		s.Trainer = cmp.Or(d.Settings, "{}")
+	}
 	for _, m := range spec.Where {
 		s.Where = append(s.Where, audit.Condition{Label: m.Label, Values: m.Values})
 	}

@@ -6,6 +6,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/leaf/reported"
 	"choir.example/model"
 	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"
@@ -21,6 +22,8 @@ type Evaluation struct {
 	Sums                           []int64 `json:",omitempty"` // see model.Evaluation
 	// figures of the label's task in millionths; nil in rounds of protocol V1
 	Values []int64 `json:",omitempty"`
+	// means of the trainers' own metrics in millionths, by name. They decide nothing.
+	Reported map[string]int64 `json:",omitempty"`
 }
 
 // counts returns the sums as a task reads them.
@@ -93,7 +96,24 @@ func (t *transition) readEvaluation(
 		return e, fmt.Errorf("%w: evaluation with an AUC; it follows from the histograms", ErrFormat)
 	}
 	t.addFigures(judge, &e)
-	return e, nil
+	e.Reported, err = readReported(s.Reported)
+	return e, err
+}
+
+// readReported reads the trainers' metrics, which must be sorted by name.
+func readReported(means []*choirv1.Figure) (map[string]int64, error) {
+	if len(means) == 0 {
+		return nil, nil
+	}
+	all := map[string]int64{}
+	for i, m := range means {
+		if i == reported.MostInUpdate || !reported.Named(m.Key) || i > 0 && means[i-1].Key >= m.Key {
+			return nil, fmt.Errorf("%w: metric %.50q is badly named, out of order, or one too many",
+				ErrFormat, m.Key)
+		}
+		all[m.Key] = m.Millionths
+	}
+	return all, nil
 }
 
 // checkNodes refuses a sum over nodes that hides too few of them behind each other.

@@ -99,6 +99,8 @@ var fieldVersions = map[protoreflect.FullName]uint32{
 
 	"choir.v1.JobSpec.longest_ms": protocol.V3,
 
+	"choir.v1.EvaluationSum.reported": protocol.V3,
+
 	"choir.v1.Command.withdraw_node": protocol.V3,
 	"choir.v1.WithdrawNode.record":   protocol.V3,
 	"choir.v1.WithdrawNode.time_ms":  protocol.V3,

@@ -212,7 +212,8 @@ func (t *transition) evaluations(
 	}
 	judge, out := jobspec.Task(spec), make([]Evaluation, len(sums))
 	for i, s := range sums {
-		err := checkNeeds(spec, parts.Setting("examples", s.Examples != 0, parts.Evaluations))
+		err := checkNeeds(spec, parts.Setting("examples", s.Examples != 0 || len(s.Reported) > 0,
+			parts.Evaluations))
 		if err != nil {
 			return nil, fmt.Errorf("%w: an evaluation by nodes, which the job's protection hides", ErrFormat)
 		}

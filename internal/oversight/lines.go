@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"choir.example/internal/leaf/plaintext"
+	"choir.example/internal/leaf/reported"
 	"choir.example/internal/seam/mechanism"
 	"choir.example/privacy/audit"
 )
@@ -34,6 +35,9 @@ func (t *Terms) Lines() []Line {
 		{"Recurrence", scoped(t.recurrence())},
 		{"Protection", t.protection()},
 		{"End date", t.end()},
+	}
+	if t.Trainer != "" {
+		lines = append(lines, Line{"Trainer", t.trainer()})
 	}
 	if t.Start != "" {
 		lines = append(lines, Line{"First model", t.Start})
@@ -132,6 +136,19 @@ func (t *Terms) protection() string {
 		text += fmt.Sprintf(", over all runs; each run reads a window of %dd", t.WindowDays)
 	}
 	return text + "; " + audit.Masks{HideAmong: t.HideAmong, Colluders: t.Colluders}.String()
+}
+
+func (t *Terms) trainer() string {
+	text := "gets the settings " + t.Trainer
+	if t.Trainer == "{}" {
+		text = "gets no settings"
+	}
+	if t.HideAmong > 0 {
+		return text + "; its own metrics stay on the nodes, because masks would not hide one that a " +
+			"single node reports"
+	}
+	return fmt.Sprintf("%s; may send up to %d metrics of its own choice with each update", text,
+		reported.MostInUpdate)
 }
 
 func (t *Terms) end() string {

@@ -47,6 +47,9 @@ type Terms struct {
 	HideAmong    uint32  `json:"hide_among,omitempty"` // absent with plain updates
 	Colluders    uint32  `json:"colluders,omitempty"`
 
+	// if trainers do the job: its settings for them, as JSON
+	Trainer string `json:"trainer,omitempty"`
+
 	Start string `json:"start,omitempty"` // where its first model comes from, if it is not new
 
 	Until string `json:"until,omitempty"` // last day of the latest approval; absent without an end
@@ -103,7 +106,7 @@ func (t *Terms) state(r *audit.JobTerms) {
 	s := r.Scope
 	t.record, t.Purpose, t.Complete = r, r.Purpose, !s.IsZero()
 	t.Model, t.Table, t.Label = s.Model, s.Table, s.Label
-	t.Columns, t.MoreColumns = s.Columns, s.MoreColumns
+	t.Columns, t.MoreColumns, t.Trainer = s.Columns, s.MoreColumns, s.Trainer
 	t.Where, t.Goal, t.MinimumCohort = s.Where, s.Goal, r.MinimumCohort
 	t.Rounds, t.EverySeconds, t.EveryRounds = r.Rounds, s.EveryMS/1000, s.EveryRounds
 	t.HideAmong, t.Colluders = r.Masks.HideAmong, r.Masks.Colluders

@@ -19,6 +19,8 @@ type Scope struct {
 	Goal        uint32      // updates wanted per round; 0: one from every node
 	// pause after each release, and training rounds after each pause; 0 if the job runs once
 	EveryMS, EveryRounds uint64
+	// if trainers do the job: the JSON object of its settings for them, which may have no keys
+	Trainer string
 }
 
 // Condition holds for nodes whose label has one of the values.
@@ -44,6 +46,11 @@ func (s *Scope) visit(v visitor) {
 	v.uint(&s.EveryMS)
 	if v.uint(&s.EveryRounds); s.IsZero() {
 		v.fail("an empty scope")
+	}
+	if v.more(s.Trainer != "") {
+		if v.str(&s.Trainer); s.Trainer == "" {
+			v.fail("empty settings")
+		}
 	}
 }
 

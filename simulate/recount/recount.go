@@ -221,7 +221,7 @@ func add(held []Held) (*fedavg.Sum, error) {
 }
 
 func shapeOf(p *fedavg.Payload) fedavg.Shape {
-	s := fedavg.Shape{Scalars: len(p.Scalars), Evaluations: len(p.Evaluations)}
+	s := fedavg.Shape{Scalars: len(p.Scalars), Evaluations: len(p.Evaluations), Reported: true}
 	for _, v := range p.Vectors {
 		s.Vectors = append(s.Vectors, len(v))
 	}

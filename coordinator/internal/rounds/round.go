@@ -13,6 +13,8 @@ import (
 	"choir.example/internal/job/encoding"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/leaf/memory"
+	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/leaf/reported"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -230,7 +232,11 @@ func (rs *Rounds) close(
 		cmd.StrategyState = m.strategy[:]
 	}
 	for i := range sum.Evaluations {
-		cmd.Evaluations = append(cmd.Evaluations, published(sum, i, spec))
+		e := published(sum, i, spec)
+		if rs.Replica.State().Speaks() >= protocol.V3 {
+			e.Reported = publishedMetrics(sum.Evaluations[i].Reported, spec)
+		}
+		cmd.Evaluations = append(cmd.Evaluations, e)
 	}
 	if r.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN && sum.Cut.Updates >= int64(spec.MinimumCohort) {
 		// fewer updates would not hide each other
@@ -249,6 +255,17 @@ func published(sum *fedavg.Sum, i int, spec *choirv1.JobSpec) *choirv1.Evaluatio
 	}
 	out.Updates = uint64(sum.Count)
 	return out
+}
+
+// publishedMetrics returns the means of the trainers' own metrics, each under the same condition.
+func publishedMetrics(sums []reported.Metric, spec *choirv1.JobSpec) (means []*choirv1.Figure) {
+	least := jobspec.Declare(spec).LeastEvaluated
+	for _, m := range sums {
+		if m.Nodes >= least && len(means) < reported.MostInUpdate {
+			means = append(means, &choirv1.Figure{Key: m.Name, Millionths: m.Millionths()})
+		}
+	}
+	return means
 }
 
 func evaluationSum(nodes int64, e model.Evaluation) *choirv1.EvaluationSum {

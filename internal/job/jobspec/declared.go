@@ -29,6 +29,7 @@ type Declared struct {
 	FixedGroups bool
 	// whether each attempt spends privacy budget, even if it fails
 	PaysAttempts bool
+	Settings     string // for trainers, as JSON; empty if there are none
 
 	exact  bool   // a node's gradients follow from the model and its rows alone
 	period uint64 // training rounds of each run of a recurring job
@@ -37,10 +38,10 @@ type Declared struct {
 // Declare reads a specification. What it cannot read counts as a network without protection.
 func Declare(spec *choirv1.JobSpec) Declared {
 	var sections struct {
-		Architecture, Privacy json.RawMessage
-		Recommend             string
-		Strategy              struct{ Name string }
-		Local                 struct{ Optimiser struct{ Kind string } }
+		Architecture, Privacy, Settings json.RawMessage
+		Recommend                       string
+		Strategy                        struct{ Name string }
+		Local                           struct{ Optimiser struct{ Kind string } }
 	}
 	var a model.Architecture
 	var privacy mechanism.Privacy
@@ -55,6 +56,7 @@ func Declare(spec *choirv1.JobSpec) Declared {
 		Protection: mechanism.Of(p), Privacy: p, Terms: mechanism.None,
 		LeastEvaluated: int64(spec.GetMinimumCohort()), NodesEvaluate: unvalidated}
 	d.Masks, d.period = mechanism.MasksOf(privacy), spec.GetEveryRounds()
+	d.Settings = string(sections.Settings)
 	d.FixedGroups = d.Masks.On && d.Family.FixedGroups
 	d.exact = !p.Protects() &&
 		(sections.Strategy.Name == "fedsgd" || sections.Local.Optimiser.Kind == "gd")

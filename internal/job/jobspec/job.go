@@ -76,6 +76,12 @@ func (j Job) At(steps []int32) Job {
 // Masks returns the job's settings of secure aggregation.
 func (j Job) Masks() mechanism.Masks { return mechanism.MasksOf(j.Privacy) }
 
+// Reports says whether updates may have a trainer's own metrics. Masks would not hide a metric that
+// one node alone reports, and noise does not cover any.
+func (j Job) Reports() bool {
+	return family.Part(j.Network.Family()).Has(parts.Trainer) && !j.Masks().On && !j.Privacy.Protects()
+}
+
 // CheckCohort refuses a minimum cohort or a goal with which masks cannot hide a node.
 func CheckCohort(spec *choirv1.JobSpec) error {
 	m := Declare(spec).Masks
@@ -99,11 +105,11 @@ func (j Job) ShapeOf(kind choirv1.RoundKind, round uint64, candidates int) fedav
 			Sparse: j.Schema.Inputs() != data.InputsStandard && j.Masks().Part().Has(parts.OwnLengths)}
 	case choirv1.RoundKind_ROUND_KIND_TRAIN:
 		shape := j.ShapeIn(round)
-		shape.Evaluations, shape.Task = 1, j.Task
+		shape.Evaluations, shape.Task, shape.Reported = 1, j.Task, j.Reports()
 		return shape
 	}
 	return fedavg.Shape{WeightCap: j.WeightCap, Evaluations: candidates, Task: j.Task,
-		Coded: j.Adaptive}
+		Coded: j.Adaptive, Reported: j.Reports()}
 }
 
 // Round is ShapeOf with all that masks need to know beside it.

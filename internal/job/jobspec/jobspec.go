@@ -41,7 +41,7 @@ func Needs(s *fedavg.Settings) uint32 {
 	}
 	if len(s.Running) > 0 || s.Inputs != "" || s.Init != "" || s.Compression.Codec != "" ||
 		mechanism.OnlyMasks(s.Privacy) != (fedavg.Privacy{}) || s.Privacy.Noise != "" ||
-		s.Privacy.Window != 0 {
+		s.Privacy.Window != 0 || len(s.ForTrainer) > 0 {
 		return protocol.V3
 	}
 	if s.Local.LogitAdjustment || s.Local.Negatives != 0 || s.Compression.Sparse ||

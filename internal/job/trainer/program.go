@@ -18,13 +18,16 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"choir.example/internal/leaf/reported"
 	"choir.example/internal/leaf/setting"
 )
 
@@ -39,6 +42,9 @@ type Config struct {
 	// node's
 	Files string   `json:"files,omitempty" yaml:"files"`
 	Env   []string `json:"env,omitempty" yaml:"env"` // further variables of the command, as NAME=VALUE
+	// texts, numbers and booleans by name, which the trainer gets as node_settings; they stay on this
+	// machine
+	Settings map[string]any `json:"settings,omitempty" yaml:"settings"`
 	// on a node: trainers for single models, by the model's name
 	Models map[string]Config `json:"models,omitempty" yaml:"models"`
 }
@@ -48,23 +54,34 @@ func (c Config) IsSet() bool { return len(c.Command) > 0 || c.Socket != "" }
 
 // Check returns an error for keys that do not go together.
 func (c Config) Check() error {
-	if len(c.Command) > 0 && c.Socket != "" || !c.IsSet() && c.Dir+c.Files != "" {
+	if len(c.Command) > 0 && c.Socket != "" || !c.IsSet() && (c.Dir+c.Files != "" ||
+		c.Settings != nil) {
 		return setting.Errorf("trainer", ": want either a command or a socket")
 	}
 	for name, own := range c.Models {
+		if err := setting.CheckFree("trainer.models."+name+".settings", own.Settings); err != nil {
+			return err
+		}
 		if !c.IsSet() || !own.IsSet() || own.Check() != nil || own.Models != nil || own.Files != "" {
 			return setting.Errorf("trainer.models."+name,
 				": want a command or a socket both here and in trainer, and files and models only there")
 		}
 	}
-	return nil
+	return setting.CheckFree("trainer.settings", c.Settings)
 }
 
 // Program is one process of a trainer. It is safe for concurrent use; requests take turns.
 type Program struct {
+	// An experiment sets these before the first request: its nodes in order, and a function that gets
+	// the metrics of each training.
+	Nodes   []string
+	Trained func(Who, []reported.Metric)
+
 	cfg  Config
 	dir  string       // for its files; made with the first one
 	user atomic.Int64 // as which it said that it runs; -1 before
+
+	taken, dropped names // of metrics
 
 	turn    chan struct{} // holds a value during a request, which owns process
 	process *process      // nil while none runs
@@ -82,6 +99,18 @@ func New(cfg Config) *Program {
 	p.dir = filepath.Join(cmp.Or(cfg.Files, os.TempDir()), dirPrefix+rand.Text())
 	p.user.Store(-1)
 	return p
+}
+
+// nodeSettings returns what the trainer gets for a node. In an experiment that includes which part
+// of the data is the node's, under Flower's names.
+func (p *Program) nodeSettings(node string) map[string]any {
+	i := slices.Index(p.Nodes, node)
+	if i < 0 {
+		return p.cfg.Settings
+	}
+	all := map[string]any{"partition-id": i, "num-partitions": len(p.Nodes)}
+	maps.Copy(all, p.cfg.Settings)
+	return all
 }
 
 // Sweep removes the files that programs left in a directory when their node was killed.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
@@ -11,6 +12,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/leaf/raw"
+	"choir.example/internal/leaf/reported"
 	"choir.example/internal/seam/family"
 	"choir.example/model"
 )
@@ -21,6 +23,10 @@ type Session struct {
 	X, Y     []float32    // rows to train on; nil if the trainer has data of its own
 	Source   model.Source // in place of X and Y; may be nil
 	Personal []byte       // the node's personal tensors, which Train replaces; nil before the first
+
+	Settings json.RawMessage   // the job's own; may be nil
+	Reports  bool              // whether the trainer's own metrics are wanted
+	Trained  []reported.Metric // those of the last Train
 
 	program *Program
 	who     Who
@@ -73,7 +79,8 @@ func (s *Session) Job() string { return s.who.Job }
 
 // request returns a request about the model and so many rows.
 func (s *Session) request(do string, rows int) *request {
-	q := &request{Do: do, Who: s.who, Model: s.file.Name(), body: s.Personal}
+	q := &request{Do: do, Who: s.who, Model: s.file.Name(), body: s.Personal,
+		Settings: s.Settings, NodeSettings: s.program.nodeSettings(s.who.Node)}
 	if n := s.model.Network; rows > 0 {
 		q.Rows, q.Input, q.Outputs, q.Loss = rows, n.Spec().Input, n.Outputs(), n.Spec().Loss
 	}
@@ -121,6 +128,7 @@ func (s *Session) Evaluate(ctx context.Context) (e model.Evaluation, err error) 
 				r.Correct, r.Examples, r.Loss, fedavg.MaxExamples)
 		}
 		e = model.Reported(r.Examples, r.Correct, r.Loss)
+		e.Reported = s.metricsOf(r, "", r.Examples)
 		return nil
 	})
 	return e, err
@@ -201,7 +209,10 @@ func (s *Session) Train(
 		if err := s.checkUntied(before); err != nil {
 			return err
 		}
-		s.Personal = r.body
+		s.Personal, s.Trained = r.body, s.metricsOf(r, reported.Training, examples)
+		if s.program.Trained != nil {
+			s.program.Trained(s.who, s.Trained)
+		}
 		return s.readTrained(take)
 	})
 	return steps, examples, err

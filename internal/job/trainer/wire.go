@@ -38,6 +38,9 @@ type request struct {
 	Outputs int    `json:"outputs,omitempty"`
 	Loss    string `json:"loss,omitempty"`
 
+	Settings     json.RawMessage `json:"settings,omitempty"`
+	NodeSettings map[string]any  `json:"node_settings,omitempty"`
+
 	Seed   uint32  `json:"seed,omitempty"` // 32 bits, which every library takes
 	Epochs int     `json:"epochs,omitempty"`
 	Batch  int     `json:"batch,omitempty"`
@@ -62,6 +65,7 @@ type reply struct {
 	Corrected bool    `json:"corrected"`
 	Correct   int     `json:"correct"`
 	Loss      float64 `json:"loss"`
+	Metrics   any     `json:"metrics"` // what is not an object of numbers is dropped, and fails no round
 
 	Bytes int `json:"bytes"`
 	body  []byte

@@ -9,6 +9,8 @@ import (
 	"math"
 	"math/big"
 	"slices"
+
+	"choir.example/internal/leaf/reported"
 )
 
 // Bins is the number of bins of a score histogram.
@@ -34,6 +36,8 @@ type Evaluation struct {
 	// what else the label's task counts, see model/task; or nil. Each example adds at most 2^26 to a
 	// sum.
 	Sums []int64
+	// metrics that a trainer reports under names of its own; or nil
+	Reported []reported.Metric
 }
 
 // Bin is the bin of a logit in a score histogram. There are Bins equal bins for z/(1+|z|), which
@@ -107,6 +111,7 @@ func (e *Evaluation) Add(o Evaluation) {
 	e.Positives = added(e.Positives, o.Positives)
 	e.Negatives = added(e.Negatives, o.Negatives)
 	e.Sums = added(e.Sums, o.Sums)
+	e.Reported = reported.Fold(e.Reported, o.Reported, 1)
 }
 
 // added adds counts to a sum that may still be nil. It may change the sum.

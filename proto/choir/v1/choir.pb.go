@@ -4907,9 +4907,12 @@ type EvaluationSum struct {
 	Negatives     []int64                `protobuf:"varint,6,rep,packed,name=negatives,proto3" json:"negatives,omitempty"`                       // histogram of the scores of negative examples
 	AucMillionths int64                  `protobuf:"varint,7,opt,name=auc_millionths,json=aucMillionths,proto3" json:"auc_millionths,omitempty"` // from the histograms; it stays when they are dropped
 	// when a round closes: number of all its updates. 0 in older logs, where nodes is that number.
-	Updates       uint64    `protobuf:"varint,8,opt,name=updates,proto3" json:"updates,omitempty"`
-	Sums          []int64   `protobuf:"varint,9,rep,packed,name=sums,proto3" json:"sums,omitempty"` // what the label's task counts besides, see model/task
-	Figures       []*Figure `protobuf:"bytes,10,rep,name=figures,proto3" json:"figures,omitempty"`  // in answers to people: what follows from the sums
+	Updates uint64    `protobuf:"varint,8,opt,name=updates,proto3" json:"updates,omitempty"`
+	Sums    []int64   `protobuf:"varint,9,rep,packed,name=sums,proto3" json:"sums,omitempty"` // what the label's task counts besides, see model/task
+	Figures []*Figure `protobuf:"bytes,10,rep,name=figures,proto3" json:"figures,omitempty"`  // in answers to people: what follows from the sums
+	// means of the trainers' own metrics that at least the minimum cohort reported, by key alone. They
+	// may be there without examples, and decide nothing.
+	Reported      []*Figure `protobuf:"bytes,11,rep,name=reported,proto3" json:"reported,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5010,6 +5013,13 @@ func (x *EvaluationSum) GetSums() []int64 {
 func (x *EvaluationSum) GetFigures() []*Figure {
 	if x != nil {
 		return x.Figures
+	}
+	return nil
+}
+
+func (x *EvaluationSum) GetReported() []*Figure {
+	if x != nil {
+		return x.Reported
 	}
 	return nil
 }
@@ -15246,7 +15256,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
 	"evaluation\x18\x06 \x01(\v2\x17.choir.v1.EvaluationSumR\n" +
 	"evaluation\x12\x17\n" +
-	"\amade_up\x18\a \x01(\bR\x06madeUp\"\xac\x02\n" +
+	"\amade_up\x18\a \x01(\bR\x06madeUp\"\xda\x02\n" +
 	"\rEvaluationSum\x12\x14\n" +
 	"\x05nodes\x18\x01 \x01(\x04R\x05nodes\x12\x1a\n" +
 	"\bexamples\x18\x02 \x01(\x03R\bexamples\x12\x18\n" +
@@ -15258,7 +15268,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\aupdates\x18\b \x01(\x04R\aupdates\x12\x12\n" +
 	"\x04sums\x18\t \x03(\x03R\x04sums\x12*\n" +
 	"\afigures\x18\n" +
-	" \x03(\v2\x10.choir.v1.FigureR\afigures\"f\n" +
+	" \x03(\v2\x10.choir.v1.FigureR\afigures\x12,\n" +
+	"\breported\x18\v \x03(\v2\x10.choir.v1.FigureR\breported\"f\n" +
 	"\x06Figure\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x12\x1e\n" +
@@ -16433,243 +16444,244 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	58,  // 53: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
 	60,  // 54: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
 	61,  // 55: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
-	202, // 56: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
-	66,  // 57: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
-	203, // 58: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
-	71,  // 59: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
-	204, // 60: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
-	75,  // 61: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
-	25,  // 62: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
-	73,  // 63: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
-	72,  // 64: choir.v1.NodeStatus.periods:type_name -> choir.v1.SpentPeriod
-	73,  // 65: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
-	82,  // 66: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
-	89,  // 67: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
-	175, // 68: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	90,  // 69: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
-	175, // 70: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	175, // 71: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	113, // 72: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
-	110, // 73: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
-	53,  // 74: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
-	56,  // 75: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
-	42,  // 76: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
-	115, // 77: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
-	133, // 78: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
-	59,  // 79: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
-	114, // 80: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
-	24,  // 81: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
-	0,   // 82: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
-	60,  // 83: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
-	116, // 84: choir.v1.RoundStatus.masking:type_name -> choir.v1.MaskingStatus
-	2,   // 85: choir.v1.MaskingStatus.step:type_name -> choir.v1.Step
-	117, // 86: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
-	120, // 87: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
-	22,  // 88: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
-	36,  // 89: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
-	22,  // 90: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
-	2,   // 91: choir.v1.MaskingReport.step:type_name -> choir.v1.Step
-	133, // 92: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
-	133, // 93: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
-	132, // 94: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
-	131, // 95: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
-	129, // 96: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
-	27,  // 97: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
-	24,  // 98: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
-	25,  // 99: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
-	20,  // 100: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
-	141, // 101: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
-	143, // 102: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
-	144, // 103: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
-	145, // 104: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
-	146, // 105: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
-	149, // 106: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
-	153, // 107: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
-	155, // 108: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
-	156, // 109: choir.v1.Command.charge:type_name -> choir.v1.Charge
-	157, // 110: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
-	159, // 111: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
-	160, // 112: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
-	161, // 113: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
-	173, // 114: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
-	162, // 115: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
-	163, // 116: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
-	167, // 117: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
-	168, // 118: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
-	169, // 119: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
-	170, // 120: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
-	172, // 121: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
-	174, // 122: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
-	176, // 123: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
-	177, // 124: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
-	184, // 125: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
-	178, // 126: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
-	179, // 127: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
-	140, // 128: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
-	180, // 129: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
-	181, // 130: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
-	182, // 131: choir.v1.Command.decide:type_name -> choir.v1.Decide
-	183, // 132: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
-	9,   // 133: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
-	171, // 134: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
-	150, // 135: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
-	152, // 136: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
-	185, // 137: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
-	186, // 138: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
-	164, // 139: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
-	139, // 140: choir.v1.Command.act:type_name -> choir.v1.Act
-	142, // 141: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
-	21,  // 142: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
-	205, // 143: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
-	42,  // 144: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
-	148, // 145: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
-	200, // 146: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
-	147, // 147: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
-	22,  // 148: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
-	0,   // 149: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
-	150, // 150: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
-	22,  // 151: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
-	151, // 152: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
-	22,  // 153: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
-	22,  // 154: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
-	154, // 155: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
-	22,  // 156: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
-	22,  // 157: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
-	22,  // 158: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
-	60,  // 159: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
-	158, // 160: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
-	22,  // 161: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
-	22,  // 162: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
-	59,  // 163: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
-	60,  // 164: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
-	22,  // 165: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
-	200, // 166: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
-	175, // 167: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	175, // 168: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	191, // 169: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
-	192, // 170: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
-	13,  // 171: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
-	196, // 172: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
-	193, // 173: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
-	10,  // 174: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
-	12,  // 175: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
-	18,  // 176: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
-	13,  // 177: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
-	23,  // 178: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
-	45,  // 179: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
-	48,  // 180: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
-	52,  // 181: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
-	55,  // 182: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
-	38,  // 183: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
-	62,  // 184: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
-	64,  // 185: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
-	67,  // 186: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
-	69,  // 187: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
-	76,  // 188: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
-	78,  // 189: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
-	80,  // 190: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
-	83,  // 191: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
-	87,  // 192: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
-	91,  // 193: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
-	93,  // 194: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
-	95,  // 195: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
-	85,  // 196: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
-	97,  // 197: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
-	99,  // 198: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
-	108, // 199: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
-	110, // 200: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
-	112, // 201: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
-	112, // 202: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
-	55,  // 203: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
-	52,  // 204: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
-	118, // 205: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
-	121, // 206: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
-	101, // 207: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
-	103, // 208: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
-	197, // 209: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
-	107, // 210: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
-	106, // 211: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
-	105, // 212: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
-	122, // 213: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
-	124, // 214: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
-	187, // 215: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
-	189, // 216: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
-	194, // 217: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
-	3,   // 218: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
-	165, // 219: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
-	198, // 220: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
-	15,  // 221: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
-	7,   // 222: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
-	31,  // 223: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
-	126, // 224: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
-	53,  // 225: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
-	52,  // 226: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
-	128, // 227: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
-	134, // 228: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
-	136, // 229: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
-	40,  // 230: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
-	11,  // 231: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
-	11,  // 232: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
-	19,  // 233: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
-	14,  // 234: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
-	30,  // 235: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
-	47,  // 236: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
-	49,  // 237: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
-	53,  // 238: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
-	56,  // 239: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
-	39,  // 240: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
-	63,  // 241: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
-	65,  // 242: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
-	68,  // 243: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
-	70,  // 244: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
-	77,  // 245: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
-	79,  // 246: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
-	81,  // 247: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
-	84,  // 248: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
-	88,  // 249: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
-	92,  // 250: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
-	94,  // 251: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
-	96,  // 252: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
-	86,  // 253: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
-	98,  // 254: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
-	100, // 255: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
-	109, // 256: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
-	111, // 257: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
-	113, // 258: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
-	113, // 259: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
-	56,  // 260: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
-	53,  // 261: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
-	119, // 262: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
-	53,  // 263: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
-	102, // 264: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
-	104, // 265: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
-	53,  // 266: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
-	56,  // 267: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
-	56,  // 268: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
-	111, // 269: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
-	123, // 270: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
-	125, // 271: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
-	188, // 272: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
-	190, // 273: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
-	195, // 274: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
-	4,   // 275: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
-	166, // 276: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
-	199, // 277: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
-	16,  // 278: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
-	8,   // 279: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
-	32,  // 280: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
-	127, // 281: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
-	54,  // 282: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
-	53,  // 283: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
-	130, // 284: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
-	135, // 285: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
-	137, // 286: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
-	41,  // 287: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
-	231, // [231:288] is the sub-list for method output_type
-	174, // [174:231] is the sub-list for method input_type
-	174, // [174:174] is the sub-list for extension type_name
-	174, // [174:174] is the sub-list for extension extendee
-	0,   // [0:174] is the sub-list for field type_name
+	61,  // 56: choir.v1.EvaluationSum.reported:type_name -> choir.v1.Figure
+	202, // 57: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
+	66,  // 58: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
+	203, // 59: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
+	71,  // 60: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
+	204, // 61: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
+	75,  // 62: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
+	25,  // 63: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
+	73,  // 64: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
+	72,  // 65: choir.v1.NodeStatus.periods:type_name -> choir.v1.SpentPeriod
+	73,  // 66: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
+	82,  // 67: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
+	89,  // 68: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
+	175, // 69: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	90,  // 70: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
+	175, // 71: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	175, // 72: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	113, // 73: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
+	110, // 74: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
+	53,  // 75: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
+	56,  // 76: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
+	42,  // 77: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
+	115, // 78: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
+	133, // 79: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
+	59,  // 80: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
+	114, // 81: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
+	24,  // 82: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
+	0,   // 83: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
+	60,  // 84: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
+	116, // 85: choir.v1.RoundStatus.masking:type_name -> choir.v1.MaskingStatus
+	2,   // 86: choir.v1.MaskingStatus.step:type_name -> choir.v1.Step
+	117, // 87: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
+	120, // 88: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
+	22,  // 89: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
+	36,  // 90: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
+	22,  // 91: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
+	2,   // 92: choir.v1.MaskingReport.step:type_name -> choir.v1.Step
+	133, // 93: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
+	133, // 94: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
+	132, // 95: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
+	131, // 96: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
+	129, // 97: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
+	27,  // 98: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
+	24,  // 99: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
+	25,  // 100: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
+	20,  // 101: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
+	141, // 102: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
+	143, // 103: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
+	144, // 104: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
+	145, // 105: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
+	146, // 106: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
+	149, // 107: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
+	153, // 108: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
+	155, // 109: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
+	156, // 110: choir.v1.Command.charge:type_name -> choir.v1.Charge
+	157, // 111: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
+	159, // 112: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
+	160, // 113: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
+	161, // 114: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
+	173, // 115: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
+	162, // 116: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
+	163, // 117: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
+	167, // 118: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
+	168, // 119: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
+	169, // 120: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
+	170, // 121: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
+	172, // 122: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
+	174, // 123: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
+	176, // 124: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
+	177, // 125: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
+	184, // 126: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
+	178, // 127: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
+	179, // 128: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
+	140, // 129: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
+	180, // 130: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
+	181, // 131: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
+	182, // 132: choir.v1.Command.decide:type_name -> choir.v1.Decide
+	183, // 133: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
+	9,   // 134: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
+	171, // 135: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
+	150, // 136: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
+	152, // 137: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
+	185, // 138: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
+	186, // 139: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
+	164, // 140: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
+	139, // 141: choir.v1.Command.act:type_name -> choir.v1.Act
+	142, // 142: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
+	21,  // 143: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
+	205, // 144: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
+	42,  // 145: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
+	148, // 146: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
+	200, // 147: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
+	147, // 148: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
+	22,  // 149: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
+	0,   // 150: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
+	150, // 151: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
+	22,  // 152: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
+	151, // 153: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
+	22,  // 154: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
+	22,  // 155: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
+	154, // 156: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
+	22,  // 157: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
+	22,  // 158: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
+	22,  // 159: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
+	60,  // 160: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
+	158, // 161: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
+	22,  // 162: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
+	22,  // 163: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
+	59,  // 164: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
+	60,  // 165: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
+	22,  // 166: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
+	200, // 167: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
+	175, // 168: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	175, // 169: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	191, // 170: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
+	192, // 171: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
+	13,  // 172: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
+	196, // 173: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
+	193, // 174: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
+	10,  // 175: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
+	12,  // 176: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
+	18,  // 177: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
+	13,  // 178: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
+	23,  // 179: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
+	45,  // 180: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
+	48,  // 181: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
+	52,  // 182: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
+	55,  // 183: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
+	38,  // 184: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
+	62,  // 185: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
+	64,  // 186: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
+	67,  // 187: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
+	69,  // 188: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
+	76,  // 189: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
+	78,  // 190: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
+	80,  // 191: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
+	83,  // 192: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
+	87,  // 193: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
+	91,  // 194: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
+	93,  // 195: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
+	95,  // 196: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
+	85,  // 197: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
+	97,  // 198: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
+	99,  // 199: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
+	108, // 200: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
+	110, // 201: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
+	112, // 202: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
+	112, // 203: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
+	55,  // 204: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
+	52,  // 205: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
+	118, // 206: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
+	121, // 207: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
+	101, // 208: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
+	103, // 209: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
+	197, // 210: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
+	107, // 211: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
+	106, // 212: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
+	105, // 213: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
+	122, // 214: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
+	124, // 215: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
+	187, // 216: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
+	189, // 217: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
+	194, // 218: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
+	3,   // 219: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
+	165, // 220: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
+	198, // 221: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
+	15,  // 222: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
+	7,   // 223: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
+	31,  // 224: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
+	126, // 225: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
+	53,  // 226: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
+	52,  // 227: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
+	128, // 228: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
+	134, // 229: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
+	136, // 230: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
+	40,  // 231: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
+	11,  // 232: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
+	11,  // 233: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
+	19,  // 234: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
+	14,  // 235: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
+	30,  // 236: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
+	47,  // 237: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
+	49,  // 238: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
+	53,  // 239: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
+	56,  // 240: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
+	39,  // 241: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
+	63,  // 242: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
+	65,  // 243: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
+	68,  // 244: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
+	70,  // 245: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
+	77,  // 246: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
+	79,  // 247: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
+	81,  // 248: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
+	84,  // 249: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
+	88,  // 250: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
+	92,  // 251: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
+	94,  // 252: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
+	96,  // 253: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
+	86,  // 254: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
+	98,  // 255: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
+	100, // 256: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
+	109, // 257: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
+	111, // 258: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
+	113, // 259: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
+	113, // 260: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
+	56,  // 261: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
+	53,  // 262: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
+	119, // 263: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
+	53,  // 264: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
+	102, // 265: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
+	104, // 266: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
+	53,  // 267: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
+	56,  // 268: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
+	56,  // 269: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
+	111, // 270: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
+	123, // 271: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
+	125, // 272: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
+	188, // 273: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
+	190, // 274: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
+	195, // 275: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
+	4,   // 276: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
+	166, // 277: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
+	199, // 278: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
+	16,  // 279: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
+	8,   // 280: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
+	32,  // 281: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
+	127, // 282: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
+	54,  // 283: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
+	53,  // 284: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
+	130, // 285: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
+	135, // 286: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
+	137, // 287: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
+	41,  // 288: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
+	232, // [232:289] is the sub-list for method output_type
+	175, // [175:232] is the sub-list for method input_type
+	175, // [175:175] is the sub-list for extension type_name
+	175, // [175:175] is the sub-list for extension extendee
+	0,   // [0:175] is the sub-list for field type_name
 }
 
 func init() { file_choir_v1_choir_proto_init() }

@@ -61,7 +61,8 @@ func experimentToJob(x *simulate.Experiment) (File, error) {
 	j := Defaults()
 	j.Name, j.Schema = x.Name, x.Data.Schema
 	j.Settings = fedavg.Settings{Architecture: x.Architecture, Local: x.Local, Strategy: x.Strategy,
-		Robust: x.Robust, Compression: x.Compression, Privacy: x.Privacy, Head: x.Head, Inputs: x.Inputs}
+		Robust: x.Robust, Compression: x.Compression, Privacy: x.Privacy, Head: x.Head, Inputs: x.Inputs,
+		ForTrainer: x.Settings}
 	if err := cmp.Or(setting.Within("rounds", float64(x.Rounds), 0, 1e6),
 		setting.Within("stop_early.patience", float64(x.StopEarly.Patience), 0, 1e6)); err != nil {
 		return j, err

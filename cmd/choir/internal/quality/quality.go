@@ -16,16 +16,23 @@ import (
 type Quality struct {
 	Examples, Nodes float64 // how many there were; no nodes if the examples were a public set
 	Figures         []*choirv1.Figure
+	Reported        []*choirv1.Figure // by trainers, under names of their own
 }
 
 // Of reads an evaluation of a coordinator. It is empty if there was none.
 func Of(e *choirv1.EvaluationSum) Quality {
 	if e.GetExamples() == 0 {
-		return Quality{}
+		return Quality{Reported: e.GetReported()}
 	}
-	q := Quality{Examples: float64(e.Examples), Nodes: float64(e.Nodes), Figures: e.Figures}
+	q := Quality{Examples: float64(e.Examples), Nodes: float64(e.Nodes), Figures: e.Figures,
+		Reported: e.Reported}
 	if len(q.Figures) == 0 { // an older coordinator
 		q.Figures = olderFigures(e)
+	}
+	// A trainer with data of its own gives only these two, and no correct answers if it counts none.
+	if f := q.Figures; e.Correct == 0 && len(f) == 2 && f[0].Key == "accuracy" {
+		q.Figures = []*choirv1.Figure{{Key: "loss", Title: "loss", Millionths: f[1].Millionths,
+			Lower: true}}
 	}
 	return q
 }
@@ -50,9 +57,13 @@ func olderFigures(e *choirv1.EvaluationSum) (out []*choirv1.Figure) {
 	return out
 }
 
-// MarshalJSON writes the figures by their names for programs.
+// MarshalJSON writes the figures by their names for programs. They replace a trainer's metrics of
+// the same names.
 func (q Quality) MarshalJSON() ([]byte, error) {
 	all := map[string]float64{}
+	for _, f := range q.Reported {
+		all[f.Key] = float64(f.Millionths) / 1e6
+	}
 	if q.Examples > 0 {
 		all["examples"], all["nodes"] = q.Examples, q.Nodes
 	}
@@ -75,6 +86,15 @@ func (q Quality) Others() string {
 	var each []string
 	for _, f := range q.Figures[min(1, len(q.Figures)):] {
 		each = append(each, f.Title+" "+Text(f))
+	}
+	return strings.Join(each, ", ")
+}
+
+// OfTrainers describes the trainers' own metrics, such as "f1 0.8712, train.loss 0.5121".
+func (q Quality) OfTrainers() string {
+	var each []string
+	for _, f := range q.Reported {
+		each = append(each, f.Key+" "+Text(f))
 	}
 	return strings.Join(each, ", ")
 }

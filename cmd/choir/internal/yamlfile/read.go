@@ -111,8 +111,27 @@ func (w decoder) value(key string, n *yaml.Node, v reflect.Value) error {
 		return w.stringMap(key, n, v)
 	case v.Kind() == reflect.Slice:
 		return w.list(key, n, v)
+	case v.Kind() == reflect.Interface:
+		return w.anyScalar(key, n, v)
 	}
 	return w.scalar(key, n, v)
+}
+
+// anyScalar fills an interface with a string, a float64 or a bool, as JSON would.
+func (w decoder) anyScalar(key string, n *yaml.Node, v reflect.Value) error {
+	zero, ok := map[string]any{"!!str": "", "!!int": 0.0, "!!float": 0.0, "!!bool": false}[n.Tag]
+	if !ok || n.Kind != yaml.ScalarNode {
+		return w.fail(n, key, "want a text, a number, true or false, not %s", describeNode(n))
+	}
+	value := reflect.New(reflect.TypeOf(zero)).Elem()
+	if err := w.scalar(key, n, value); err != nil {
+		return err
+	}
+	if n.Tag == "!!int" && math.Abs(value.Float()) >= 1<<53 {
+		return w.fail(n, key, "%s would lose digits; put it in quotes", n.Value)
+	}
+	v.Set(value)
+	return nil
 }
 
 func (w decoder) mapping(key string, n *yaml.Node, v reflect.Value) error {

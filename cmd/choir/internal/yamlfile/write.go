@@ -1,9 +1,11 @@
 package yamlfile
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -55,6 +57,10 @@ func nodeOf(v reflect.Value) *yaml.Node {
 			n.Content = append(n.Content, itemNode(v.Index(i)))
 		}
 		return n
+	case v.Kind() == reflect.Map:
+		return nodeOfMap(v)
+	case v.Kind() == reflect.Interface:
+		return itemNode(v.Elem())
 	case v.Type() == DurationType:
 		return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: time.Duration(v.Int()).String()}
 	case v.Kind() == reflect.String:
@@ -91,6 +97,15 @@ func itemNode(v reflect.Value) *yaml.Node {
 		return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Style: yaml.DoubleQuotedStyle}
 	}
 	return &yaml.Node{Kind: yaml.ScalarNode, Value: fmt.Sprint(v.Interface())}
+}
+
+func nodeOfMap(v reflect.Value) *yaml.Node {
+	n, keys := &yaml.Node{Kind: yaml.MappingNode}, v.MapKeys()
+	slices.SortFunc(keys, func(a, b reflect.Value) int { return cmp.Compare(a.String(), b.String()) })
+	for _, k := range keys {
+		n.Content = append(n.Content, itemNode(k), itemNode(v.MapIndex(k)))
+	}
+	return n
 }
 
 func nodeOfFields(v reflect.Value) *yaml.Node {

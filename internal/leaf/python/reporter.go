@@ -1,0 +1,26 @@
+package python
+
+// Reporter is a trainer that speaks the protocol itself, and has data of its own. Node number n,
+// which is its setting partition-id + 1, has n examples. It counts no correct answers, and reports
+// n times the job's setting factor. Only the first node reports "alone".
+const Reporter = `
+import choir, json, socket, sys
+if "--save" in sys.argv:
+    choir.serve({"w": [1]})
+    sys.exit()
+node = socket.socket(fileno=3).makefile("rwb")
+for line in node:
+    q = json.loads(line)
+    reply = {"protocol": 1}
+    if q["do"] != "hello":
+        n, s = q["node_settings"]["partition-id"] + 1, q["settings"]
+        assert s["on"] is True and s["off"] is False and s["text"] == "3", s
+        metrics = {"f1": n * s["factor"], "bad\nname": 1, "nodes of": q["node_settings"]["num-partitions"]}
+        if n == 1:
+            metrics["alone"] = 7
+        if q["do"] == "train":
+            metrics = {"round": -q["round"]}
+        reply = {"examples": n, "loss": .25, "metrics": metrics}
+    node.write(json.dumps(reply).encode() + b"\n")
+    node.flush()
+`

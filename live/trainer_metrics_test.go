@@ -1,0 +1,54 @@
+//go:build linux
+
+package live_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"choir.example/internal/leaf/freeport"
+	"choir.example/internal/leaf/python"
+	"choir.example/internal/leaf/slow"
+)
+
+// Nodes of 1, 2 and 3 examples report 3, 6 and 9, so the mean is 42/6. Masks keep that on the nodes.
+func TestTrainerSettingsAndMetrics(t *testing.T) {
+	slow.Proof(t)
+	t.Parallel()
+	s := newSite(t)
+	command, _ := python.Trainer(t, s.dir, "json", python.Reporter)
+	s.bootstrap()
+	for i := range 3 {
+		name := fmt.Sprint("n", i+1)
+		write(t, s.path(name+".yaml"), fmt.Sprintf("name: %[1]s\ndir: %[1]s\nhttp: 127.0.0.1:%s\n"+
+			"health: 127.0.0.1:%s\ntrainer: {command: [%s, train.py], "+
+			"settings: {partition-id: %d, num-partitions: 3}}\n",
+			name, freeport.Port(t), freeport.Port(t), command[0], i))
+		s.enrol(name)
+	}
+	lacks := func(out string, texts ...string) {
+		t.Helper()
+		for _, text := range texts {
+			if strings.Contains(out, text) {
+				t.Errorf("%q is in:\n%s", text, out)
+			}
+		}
+	}
+	job := external + "rounds: 2\ngoal: 3\nsettings: {factor: 3, on: true, off: false, text: \"3\"}\n"
+	s.submitText("masked", job+"privacy: {updates: masked, hide_among: 2, colluders: 0}\n")
+	lacks(s.prints("job watch masked", "loss before 0.2500", "release 1"), "f1", "accuracy")
+	s.prints("job show masked", "its own metrics stay on the nodes")
+	lacks(s.prints("node status --config n1.yaml"), "f1")
+
+	s.submitText("plain", job)
+	lacks(s.prints("job watch plain", "release 1", "by the trainers: f1 7.0000",
+		"loss before 0.2500; trainers: f1 7.0000, nodes of 3.0000, train.round -2.0000"),
+		"accuracy", "alone")
+	s.prints("job show plain", `{"factor":3,"off":false,"on":true,"text":"3"}`, "up to 64 metrics",
+		"train.round -1.0000")
+	s.prints("job show plain -o json", `"f1":7`, `"train.round":-2`)
+	s.prints("node status --config n1.yaml", "metrics alone, f1, nodes of, train.round go to",
+		`"bad\nname" were dropped`)
+	s.exact("plain")
+}
