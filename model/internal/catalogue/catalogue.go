@@ -180,7 +180,11 @@ func stridedCNN(b *builder, outputs int) {
 	if side >= 128 {
 		stride = 4
 	}
-	b.conv(16, 5, stride, 1, norms, true)
+	first := 16
+	if b.spec.Input[0]*b.spec.Input[1] > 1<<19 { // or the layer would be too large
+		first = 8
+	}
+	b.conv(first, 5, stride, 1, norms, true)
 	side = (side-1)/stride + 1
 	for filters := 32; side > 7; filters, side = 64, (side+1)/2 {
 		b.conv(filters, 3, 2, 1, norms, true)

@@ -81,9 +81,9 @@ func (s Source) rows(t *cli.Terminal, schema *data.Schema) (rows []data.Row, err
 	if err != nil {
 		return nil, err
 	}
-	f, _, err := rowsfile.Open(s.Validation)
+	f, err := how.Open(s.Validation, schema)
 	if err != nil {
-		return nil, err
+		return nil, cli.FileError("data", err)
 	}
 	defer f.Close()
 	skipped, err := format.Read(f, s.Validation, schema, how, func(_ int, row data.Row) error {
