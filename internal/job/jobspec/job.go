@@ -8,6 +8,7 @@ import (
 	"choir.example/internal/job/encoding"
 	"choir.example/internal/job/protect"
 	"choir.example/internal/leaf/setting"
+	"choir.example/internal/seam/family"
 	"choir.example/internal/seam/mechanism"
 	"choir.example/internal/seam/parts"
 	"choir.example/model/data"
