@@ -20,7 +20,7 @@ type Settings struct {
 	// the model; default: one that suits the schema
 	Architecture model.Architecture `json:"architecture" yaml:"architecture"`
 	// what the model reads of a number: standard (one standardised input), piecewise (ramps between
-	// quantiles), or for trees bins; see docs/data.md
+	// quantiles), raw (its value), or for trees bins; see docs/data.md
 	Inputs string        `json:"inputs,omitempty" yaml:"inputs"`
 	Local  LocalSettings `json:"local" yaml:"local"` // how a node trains
 	// how updates become the next model; see docs/strategies.md
