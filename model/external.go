@@ -12,9 +12,7 @@ import (
 	"choir.example/model/internal/data"
 	"choir.example/model/internal/external"
 	"choir.example/model/internal/families"
-	"choir.example/model/internal/importer"
 	"choir.example/model/internal/onnx"
-	"choir.example/model/internal/onnxfile"
 	"choir.example/model/internal/safetensors"
 )
 
@@ -189,36 +187,6 @@ func (m trainerFormat) fromLayers() (*Network, []float32, error) {
 	}
 	params, _, err := n.c.Tensors.FromFile(file)
 	return n, params, err
-}
-
-// graphAnswers is the property by which a trainer says that its graph gives the same answers as it
-// does itself. A graph knows nothing of a predictor function, for example.
-const graphAnswers = "choir.answers"
-
-// fromGraph imports the trainer's graph. It reads the job's features and gives the job's outputs.
-func (m trainerFormat) fromGraph() (*Network, []float32, error) {
-	if m.Schema == nil {
-		return nil, nil, errors.New("it has no schema")
-	}
-	g, err := onnxfile.Read(onnx.Fill(m.External.Graph, external.All(m.External, m.Params)), nil)
-	if err != nil {
-		return nil, nil, err
-	}
-	if g.Metadata[graphAnswers] != "true" {
-		return nil, nil, errors.New("its graph may not give the trainer's answers: it has a predictor, " +
-			"hooks or branches, or an earlier choir.py saved it")
-	}
-	in := importer.InputOf(m.Schema)
-	in.Numbers = true
-	r, err := importer.Import(g, in)
-	if err != nil {
-		return nil, nil, err
-	}
-	n, err := m.compile(r.Spec.Layers)
-	if err == nil {
-		err = (&Model{Network: n, Params: r.Params}).checkParameters()
-	}
-	return n, r.Params, err
 }
 
 // onnx returns the trainer's graph with the model's tensors, or else choir's own graph.
