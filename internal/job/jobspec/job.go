@@ -80,7 +80,8 @@ func (j Job) Masks() mechanism.Masks { return mechanism.MasksOf(j.Privacy) }
 // Reports says whether updates may have a trainer's own metrics. Masks would not hide a metric that
 // one node alone reports, and noise does not cover any.
 func (j Job) Reports() bool {
-	return family.Part(j.Network.Family()).Has(parts.Trainer) && !j.Masks().On && !j.Privacy.Protects()
+	return family.Part(j.Network.Family()).Has(parts.Trainer) && !j.Masks().On &&
+		mechanism.Of(j.Privacy).Part.Has(parts.ExactMetrics)
 }
 
 // CheckCohort refuses a minimum cohort or a goal with which masks cannot hide a node.

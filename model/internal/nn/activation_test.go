@@ -24,7 +24,7 @@ func TestActivationValues(t *testing.T) {
 		"silu":        {-.071945, -.273638, 0, 1.226362, 6.993623},
 		"gelu":        {-.000127, -.100211, 0, 1.399789, 7},
 		"leaky-relu":  {-.04, -.015, 0, 1.5, 7},
-		"log-sigmoid": {-4.01815, -1.70141, -.693147, -.201413, -.000911},
+		"log-sigmoid": {-4.01815, -1.701413, -.693147, -.201413, -.000911},
 	} {
 		l := LayerSpec{Kind: "activation", Activation: name}
 		got := after(t, []int{5}, x, l)
