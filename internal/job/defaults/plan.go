@@ -61,6 +61,9 @@ func Unnamed(a model.Architecture) bool {
 
 // Complete fills in what a plan leaves out. schema is nil if examples are not rows.
 func (p Plan) Complete(schema *data.Schema) Plan {
+	if schema != nil && p.Start != nil && isImported(p.Start) {
+		return p.completeImported(schema)
+	}
 	if schema == nil || !Apply(&p.Settings) || p.Start == nil && p.Architecture.Frozen != nil {
 		return p.CompleteAsBefore(schema)
 	}

@@ -108,3 +108,35 @@ func ParseBoolean(word string) (yes bool, err error) {
 	x, err := parseBoolean(word)
 	return x == 1, err
 }
+
+// Spread says where the values of a raw input lie. It is zero for ids.
+type Spread struct{ Mean, Deviation float64 }
+
+// Spreads returns about the mean and the deviation of each raw input.
+func Spreads(t *Statistics) (all []Spread) {
+	s := t.schema
+	for i := range s.Columns {
+		switch c := &s.Columns[i]; {
+		case c.Name == s.Label || !c.Feature():
+		case !s.isRaw(c):
+			all = append(all, make([]Spread, s.width(c))...)
+		case c.Kind == Numeric:
+			all = append(all, t.columns[i].spread(c))
+		default: // an index
+			half := float64(max(c.choices()-1, 1)) / 2
+			all = append(all, Spread{half, half})
+		}
+	}
+	return all
+}
+
+// spread is that of a number. With a long tail, the upper side counts.
+func (cs *columnStats) spread(c *Column) Spread {
+	mean := float64(cs.unscaled(c, cs.mean))
+	deviation := max(float64(cs.unscaled(c, cs.mean+2*cs.std))-mean,
+		mean-float64(cs.unscaled(c, cs.mean-2*cs.std))) / 2
+	if deviation < 1e-30 { // its inverse would be no float32
+		return Spread{}
+	}
+	return Spread{mean, deviation}
+}

@@ -40,7 +40,10 @@ func ForSchema(g *onnxfile.Graph, t *data.Statistics, positive string) (Result, 
 	if err != nil {
 		return r, err
 	}
-	return r.withLabel(t, positive)
+	if r, err = r.withLabel(t, positive); err != nil || s.Inputs() != data.InputsRaw {
+		return r, err
+	}
+	return r.standardised(t)
 }
 
 // InputOf says where the columns of a view lie among its features.

@@ -1,0 +1,66 @@
+package defaults
+
+import (
+	"cmp"
+	"reflect"
+	"slices"
+
+	"choir.example/fedavg"
+	"choir.example/internal/seam/mechanism"
+	"choir.example/internal/seam/parts"
+	"choir.example/model"
+	"choir.example/model/data"
+)
+
+// An imported network is already trained, and has lost its batch norms, which kept large steps from
+// doing harm. So it trains on with Adam, whose steps do not grow with the gradients, at the rates
+// that are usual for fine-tuning.
+const (
+	tableRate = 1e-3
+	imageRate = 1e-4
+)
+
+// isImported reports whether the settings are those of a network that came from another program.
+// It reads raw values, or begins with the frozen scale that turns shares into pixels.
+func isImported(s *fedavg.Settings) bool {
+	layers := s.Architecture.Layers
+	return len(layers) > 0 && (s.Inputs == data.InputsRaw || isFrozenScale(layers[0]))
+}
+
+// completeImported is Complete for a plan that starts from an imported network.
+func (p Plan) completeImported(schema *data.Schema) Plan {
+	length := Job{Rounds: Rounds(p.Privacy)}
+	if Apply(&p.Settings) {
+		length = For(schema, p.Settings)
+	}
+	p.inherit()
+	rate := tableRate
+	if schema.Image != nil {
+		rate = imageRate
+	}
+	if p.Local.LearningRate == 0 {
+		p.Settings = fineTuning(p.Settings, rate)
+	}
+	return p.withLength(length.Rounds, length.Patience)
+}
+
+// fineTuning chooses the steps for settings without a learning rate. rate is that of Adam.
+func fineTuning(s fedavg.Settings, rate float64) fedavg.Settings {
+	l := &s.Local
+	switch kind := l.Optimiser.Kind; {
+	case !mechanism.Of(s.Privacy).Part.Has(parts.OwnSteps): // the server takes them, one a round
+		if reflect.ValueOf(s.Strategy).IsZero() {
+			s.Strategy = fedavg.StrategySettings{Name: "fedadagrad", ServerRate: 10 * rate, Tau: .025}
+		}
+	case slices.Contains([]string{"adam", "adamw", "rmsprop", "adagrad"}, kind):
+		l.LearningRate = rate
+	case l.Optimiser == model.Optimiser{} && !slices.Contains(needPlainSteps, s.Strategy.Name):
+		l.Optimiser.Kind, l.LearningRate = "adam", rate
+	default:
+		l.LearningRate, l.Clip = 30*rate, cmp.Or(l.Clip, 1)
+	}
+	return s
+}
+
+// needPlainSteps lists the strategies whose nodes cannot use Adam.
+var needPlainSteps = []string{"fedsgd", "fednova", "scaffold"}

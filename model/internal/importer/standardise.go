@@ -1,0 +1,117 @@
+package importer
+
+import (
+	"math"
+	"slices"
+
+	"choir.example/model/internal/data"
+	"choir.example/model/internal/nn"
+)
+
+// standardised returns the same function, in which no dense layer reads raw values, or the large
+// sums of a layer that does. A frozen scale standardises them, and the dense layer's weights make up
+// for it. Raw values may differ in size by a factor of millions. No learning rate suits all their
+// weights, and int8 loses the small ones.
+func (r Result) standardised(t *data.Statistics) (Result, error) {
+	net, err := r.Spec.Compile()
+	if err != nil {
+		return r, err
+	}
+	out := r
+	out.Spec.Layers, out.Params = nil, nil
+	raw, params := map[string][]data.Spread{"input": data.Spreads(t)}, r.Params
+	for i, info := range net.Layers() {
+		l, own := r.Spec.Layers[i], slices.Clone(params[:info.Parameters])
+		l.Name, params = info.Name, params[info.Parameters:]
+		raw[l.Name] = passedOn(l, info, raw)
+		if in := raw[info.From[0]]; l.Kind == "dense" && slices.ContainsFunc(in, isRaw) {
+			if unbounded(l.Activation) {
+				raw[l.Name] = largeSums(in, own)
+			}
+			name := out.freeNameBeside(r, "standardise")
+			out.Spec.Layers = append(out.Spec.Layers,
+				nn.LayerSpec{Name: name, Kind: "scale", From: l.From, Frozen: true})
+			out.Params, l.From = append(out.Params, standardise(in, own)...), nil
+		}
+		out.Spec.Layers, out.Params = append(out.Spec.Layers, l), append(out.Params, own...)
+	}
+	return out, nil
+}
+
+func isRaw(s data.Spread) bool { return s.Deviation > 0 }
+
+// freeNameBeside returns a name that no layer of either network has.
+func (r Result) freeNameBeside(other Result, name string) string {
+	r.Spec.Layers = slices.Concat(r.Spec.Layers, other.Spec.Layers)
+	return r.freeName(name)
+}
+
+// passedOn returns the spread of each output of a layer that is a raw value, and zero for the
+// others. It is nil unless the output has one axis. raw has the same for the layers before.
+func passedOn(l nn.LayerSpec, info nn.LayerInfo, raw map[string][]data.Spread) (out []data.Spread) {
+	if len(info.Output) != 1 {
+		return nil
+	}
+	for _, from := range info.From {
+		switch in := raw[from]; l.Kind {
+		case "concat", "flatten", "dropout", "activation":
+			if unbounded(l.Activation) {
+				out = append(out, in...)
+			}
+		case "select", "channels":
+			for _, span := range l.Spans {
+				out = append(out, in[min(span[0], len(in)):min(span[1], len(in))]...)
+			}
+		}
+	}
+	if len(out) != info.Output[0] {
+		return make([]data.Spread, info.Output[0])
+	}
+	return out
+}
+
+// unbounded reports whether an activation lets large values pass.
+func unbounded(activation string) bool {
+	return !slices.Contains([]string{"sigmoid", "tanh", "relu6", "hardsigmoid"}, activation)
+}
+
+// largeSums estimates the size of a dense layer's outputs, as if its inputs were independent. It is
+// zero for outputs of an ordinary size.
+func largeSums(in []data.Spread, dense []float32) []data.Spread {
+	const ordinary = 4
+	out := make([]data.Spread, len(dense)/(len(in)+1))
+	for u := range out {
+		mean, variance := 0.0, 0.0
+		for i, s := range in {
+			w := float64(dense[i*len(out)+u])
+			mean += float64(w * s.Mean)
+			variance += float64(w * w * s.Deviation * s.Deviation)
+		}
+		mean += float64(dense[len(in)*len(out)+u])
+		if size := math.Sqrt(float64(mean*mean) + variance); size > ordinary {
+			out[u].Deviation = size
+		}
+	}
+	return out
+}
+
+// standardise returns the parameters of a scale that standardises some inputs, and changes those of
+// the dense layer behind it.
+func standardise(in []data.Spread, dense []float32) (scale []float32) {
+	units := len(dense) / (len(in) + 1)
+	scale, shift := make([]float32, 2*len(in)), make([]float64, units)
+	for i, s := range in {
+		if scale[i] = 1; !isRaw(s) {
+			continue
+		}
+		scale[i], scale[len(in)+i] = float32(1/s.Deviation), float32(-s.Mean/s.Deviation)
+		for u, w := range dense[i*units:][:units] {
+			dense[i*units+u] = float32(float64(w) / float64(scale[i]))
+			shift[u] -= float64(float64(dense[i*units+u]) * float64(scale[len(in)+i]))
+		}
+	}
+	for u, b := range dense[len(in)*units:] {
+		dense[len(in)*units+u] = float32(float64(b) + shift[u])
+	}
+	return scale
+}
