@@ -44,6 +44,8 @@ var lifeOperations = []lifeOperation{
 	{"let rows expire", 1, (*life).letRowsExpire},
 	{"grow the schema", 3, (*life).grow},
 	{"push", 3, (*life).push},
+	{"push an ONNX file", 2, (*life).pushONNX},
+	{"train on with frozen layers", 2, (*life).submitFrozen},
 	{"promote", 2, (*life).promote},
 	{"roll back", 4, (*life).rollBack},
 	{"delete a release", 1, (*life).deleteRelease},
@@ -90,10 +92,16 @@ func (l *life) someVersion() uint64 { return max(pick(l, l.releases...).Version,
 
 // submit submits a good or a weak job, mostly for the newest schema. Mostly the officer approves it.
 func (l *life) submit(keys string) bool {
-	name := fmt.Sprint("j", l.taken[len(l.taken)-1].number)
 	growth := pick(l, l.growth(), l.growth(), max(l.growth()-1, 0))
-	keys = fmt.Sprintf("schema: schema-%d.yaml\n%s\n%s", growth,
-		pick(l, pick(l, l.kind.good, l.kind.weak)...), keys)
+	return l.submitAs(l.jobName(), growth, pick(l, pick(l, l.kind.good, l.kind.weak)...)+"\n"+keys)
+}
+
+// jobName names the job of this step.
+func (l *life) jobName() string { return fmt.Sprint("j", l.taken[len(l.taken)-1].number) }
+
+// submitAs submits a job with these keys for one of the schemas.
+func (l *life) submitAs(name string, growth int, keys string) bool {
+	keys = fmt.Sprintf("schema: schema-%d.yaml\n%s", growth, keys)
 	l.tell("   %s", strings.ReplaceAll(keys, "\n", "; "))
 	l.write("job.yaml", "name: %s\nmodel: m\nseed: %d\nstudent_rows: 64\nstudent_epochs: 1\n%s\n", name,
 		l.rng.Uint32(), keys)
@@ -187,7 +195,12 @@ func (l *life) push() bool {
 		job.public, text = l.drawRows(100, job.growth, false)
 		flags += " --validation " + l.write("public.csv", "%s", text)
 	}
-	out, ok := l.try("model push ./model.safetensors --name m -o json %s", flags)
+	return l.pushAs(job, "./model.safetensors "+flags)
+}
+
+// pushAs pushes a file with flags, and notes its job.
+func (l *life) pushAs(job lifeJob, arguments string) bool {
+	out, ok := l.try("model push %s --name m -o json", arguments)
 	l.listJobs()
 	pushed := ""
 	for name := range l.states {

@@ -161,3 +161,32 @@ func TestInitIsRefusedWithACure(t *testing.T) {
 		}
 	}
 }
+
+func TestImportedNetworksTakeGentleSteps(t *testing.T) {
+	type local = fedavg.LocalSettings
+	table, _ := data.ShopSchema()
+	images := &data.Schema{Image: []int{2, 2, 1}, Label: "y",
+		Columns: []data.Column{{Name: "y", Kind: data.Boolean}}}
+	layers := []model.LayerSpec{{Kind: "scale", Frozen: true}, {Kind: "dense", Units: 1}}
+	imported, adam := &fedavg.Settings{Architecture: model.Architecture{Layers: layers}},
+		model.Optimiser{Kind: "adam"}
+	own := &fedavg.Settings{Architecture: model.Architecture{Layers: layers[1:]}}
+	for i, c := range []struct {
+		start  *fedavg.Settings
+		schema *data.Schema
+		named  fedavg.Settings
+		want   local
+	}{
+		{imported, table, fedavg.Settings{}, local{Optimiser: adam, LearningRate: 1e-3}},
+		{imported, images, fedavg.Settings{Local: local{Epochs: 2}},
+			local{Epochs: 2, Optimiser: adam, LearningRate: 1e-4}},
+		{imported, table, fedavg.Settings{Strategy: fedavg.StrategySettings{Name: "scaffold"}},
+			local{LearningRate: .03, Clip: 1}},
+		{imported, table, fedavg.Settings{Local: local{LearningRate: .5}}, local{LearningRate: .5}},
+		{own, table, fedavg.Settings{}, For(table, fedavg.Settings{}).Local},
+	} {
+		if got := (Plan{Settings: c.named, Start: c.start}).Complete(c.schema).Local; got != c.want {
+			t.Errorf("case %d: %+v, want %+v", i, got, c.want)
+		}
+	}
+}

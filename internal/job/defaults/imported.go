@@ -57,7 +57,7 @@ func fineTuning(s fedavg.Settings, rate float64) fedavg.Settings {
 	case l.Optimiser == model.Optimiser{} && !slices.Contains(needPlainSteps, s.Strategy.Name):
 		l.Optimiser.Kind, l.LearningRate = "adam", rate
 	default:
-		l.LearningRate, l.Clip = 30*rate, cmp.Or(l.Clip, 1)
+		l.LearningRate, l.Clip = 30*rate, cmp.Or(l.Clip, 1) // plain steps need a bound
 	}
 	return s
 }

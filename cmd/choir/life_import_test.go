@@ -1,0 +1,177 @@
+package main
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"choir.example/internal/leaf/raw"
+	"choir.example/internal/wire/slowline"
+	"choir.example/model"
+)
+
+// pushONNX pushes a graph of PyTorch. It has one output, so it suits a yes or no and a number.
+func (l *life) pushONNX() bool {
+	if l.kind.metric != "auc" && l.kind.metric != "rmse" {
+		return false
+	}
+	job, text := lifeJob{growth: l.growth()}, ""
+	job.public, text = l.drawRows(100, job.growth, false)
+	return l.pushAs(job, fmt.Sprintf("testdata/onnx/orders.onnx --schema ./schema-%d.yaml --validation %s",
+		job.growth, l.write("public.csv", "%s", text)))
+}
+
+// submitFrozen trains on from the newest release without its first trained layer, which must keep
+// every bit.
+func (l *life) submitFrozen() bool {
+	r := l.last(lifeRelease.isLive)
+	first := l.modelOf("model pull m --version %d", r.Version)
+	if first == nil {
+		return false
+	}
+	layers := first.Network.Layers()
+	i := slices.IndexFunc(layers, func(l model.LayerInfo) bool { return l.Parameters > 0 && l.Kind != "scale" })
+	if !l.submitAs(l.jobName(), l.jobs[r.Job].growth,
+		fmt.Sprintf("start: m@%d\nrounds: 2\narchitecture: {frozen: [%s]}%s", r.Version, layers[i].Name,
+			pick(l, "", "\ncompression: {codec: adaptive}", "\nprivacy: {updates: masked}"))) {
+		return false
+	}
+	l.settle()
+	if last := l.modelOf("job model %s", l.jobName()); last != nil {
+		if same, _ := compareLayers(first, last); !slices.Contains(same, layers[i].Name) {
+			l.failf(ruleWorks, "frozen layer %s has changed", layers[i].Name)
+		}
+	}
+	return true
+}
+
+// modelOf returns the model that a command writes, or nil if the command is refused.
+func (l *life) modelOf(command string, of any) *model.Model {
+	if _, ok := l.try(command+" --to ./seen.safetensors --force", of); !ok {
+		return nil
+	}
+	file, err := os.ReadFile(l.path("seen.safetensors"))
+	l.must(err)
+	m, err := model.DecodeAny(file)
+	l.must(err)
+	return m
+}
+
+// compareLayers returns the layers whose parameters have the same bits in two models, and the others.
+func compareLayers(a, b *model.Model) (same, changed []string) {
+	x, y := raw.Bytes(a.Params), raw.Bytes(b.Params)
+	for _, l := range a.Network.Layers() {
+		n := 4 * l.Parameters
+		if n > 0 && bytes.Equal(x[:n], y[:n]) {
+			same = append(same, l.Name)
+		} else if n > 0 {
+			changed = append(changed, l.Name)
+		}
+		x, y = x[n:], y[n:]
+	}
+	return same, changed
+}
+
+// withImportedModel calls f with a federation whose release 1 is an imported graph.
+func withImportedModel(t *testing.T, f func(l *life)) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLife(t, 0)
+		defer l.end()
+		if fault := faultOf(func() {
+			if l.found(); !l.pushONNX() {
+				l.failf(ruleWorks, "the push is refused")
+			}
+			l.settle()
+			f(l)
+			l.checkLog()
+		}); fault != nil {
+			t.Fatalf("%s\n%s", fault.text, strings.Join(l.story, "\n"))
+		}
+	})
+}
+
+// trainOn runs a job to its release. It returns the layers that differ from the release before, and
+// the gain in AUC over the imported model, on new rows.
+func (l *life) trainOn(name string, from int, keys string) (changed string, gain float64) {
+	releases := len(l.releases)
+	if !l.submitAs(name, 0, fmt.Sprintf("start: m@%d\n%s", from, keys)) {
+		l.failf(ruleWorks, "job %s is refused", name)
+	}
+	if l.settle(); len(l.releases) == releases || !l.releases[releases].isPublished() {
+		l.failf(ruleWorks, "job %s has released nothing: %v", name, l.states[name])
+	}
+	const pull = "model pull m --version %d"
+	last := l.modelOf(pull, releases+1)
+	_, layers := compareLayers(l.modelOf(pull, from), last)
+	rows, _ := l.drawRows(400, 0, false)
+	return strings.Join(layers, " "), aucOf(last, rows) - aucOf(l.modelOf(pull, 1), rows)
+}
+
+// aucOf measures a model that reads the raw values of orders.
+func aucOf(m *model.Model, rows []*rawRow) float64 {
+	var answers []servedAnswer
+	for _, r := range rows {
+		out := []float32{0}
+		m.Predictor().Predict([]float32{float32(r.x), float32(r.z), float32(r.way[1] - '0')}, out)
+		answers = append(answers, servedAnswer{"probability": {float64(out[0])}})
+	}
+	return pairsInOrder(rows, answers)
+}
+
+func TestImportedModelTrainsOn(t *testing.T) {
+	const (
+		all, body = "body.0 body.3 head", "architecture: {frozen: [body.*]}\n"
+		private   = "protect: example, epsilon: 8, sample_rate: 0.1"
+	)
+	withImportedModel(t, func(l *life) {
+		for i, c := range []struct {
+			from          int
+			keys, changed string
+			gain          float64 // at least
+		}{
+			{1, "rounds: 4", all, .05},
+			{1, body + "rounds: 4", "head", .01},
+			{3, "rounds: 1", "head", .01}, // it inherits what is frozen
+			{3, "architecture: {frozen: []}\nrounds: 3", all, .05},
+			{1, "architecture: {frozen: [body.3]}\nrounds: 3\nprivacy: {updates: masked}\n" +
+				"compression: {codec: adaptive}", "body.0 head", .01},
+			{1, "rounds: 2\nprivacy: {" + private + "}", all, 0},
+			{1, body + "rounds: 3\nprivacy: {updates: masked, noise: shared, " + private + "}", "head", -.01},
+		} {
+			changed, gain := l.trainOn(fmt.Sprint("j", i), c.from, c.keys)
+			if t.Logf("%q gains %.3f", c.keys, gain); changed != c.changed || !(gain >= c.gain) {
+				t.Errorf("%q changes %s, want %s and a gain of %v", c.keys, changed, c.changed, c.gain)
+			}
+		}
+		for pattern, want := range map[string]string{"'*'": "leaves nothing to train",
+			"features.*": "names no layer with parameters; there are standardise, body.0, body.3, head"} {
+			l.write("job.yaml", "name: no\nschema: schema-0.yaml\nstart: m\narchitecture: {frozen: [%s]}\n", pattern)
+			if _, talk, ok := l.command("job submit ./job.yaml"); ok || !strings.Contains(talk, want) {
+				t.Errorf("frozen %s: %s, want %s", pattern, talk, want)
+			}
+		}
+	})
+}
+
+// A job of defaults ends by itself. Its frozen body crosses a slow line once, and not in each round.
+func TestFrozenLayersSpareASlowLine(t *testing.T) {
+	withImportedModel(t, func(l *life) {
+		line := &l.shops[0].line
+		line.Set(slowline.Shape{Up: 256, Down: 1024, RoundTrip: 300 * time.Millisecond})
+		changed, gain := l.trainOn("j", 1, "architecture: {frozen: [body.*]}")
+		var job struct{ Round int }
+		l.must(json.Unmarshal([]byte(l.choir("job show j -o json")), &job))
+		body, traffic := 4*l.modelOf("model pull m --version %d", 2).Network.Frozen(), line.Traffic()
+		t.Logf("%d rounds gain %.3f with %+v; the body has %d bytes", job.Round, gain, traffic, body)
+		if changed != "head" || gain < .01 || job.Round < 10 ||
+			max(traffic.Up, traffic.Down-2*body) > job.Round*body/8 { // and once as an int8 candidate
+			t.Errorf("layers %s have changed; want a better head, for a small part of the bytes", changed)
+		}
+	})
+}
