@@ -31,7 +31,7 @@ func (l *life) pushONNX() bool {
 // every bit.
 func (l *life) submitFrozen() bool {
 	r := l.last(lifeRelease.isLive)
-	first := l.modelOf("model pull m --version %d", r.Version)
+	first := l.modelOf("model pull m --variant float32 --version %d", r.Version)
 	if first == nil {
 		return false
 	}
@@ -106,7 +106,7 @@ func (l *life) trainOn(name string, from int, keys string) (changed string, gain
 	if l.settle(); len(l.releases) == releases || !l.releases[releases].isPublished() {
 		l.failf(ruleWorks, "job %s has released nothing: %v", name, l.states[name])
 	}
-	const pull = "model pull m --version %d"
+	const pull = "model pull m --variant float32 --version %d"
 	last := l.modelOf(pull, releases+1)
 	_, layers := compareLayers(l.modelOf(pull, from), last)
 	rows, _ := l.drawRows(400, 0, false)
@@ -167,7 +167,7 @@ func TestFrozenLayersSpareASlowLine(t *testing.T) {
 		changed, gain := l.trainOn("j", 1, "architecture: {frozen: [body.*]}")
 		var job struct{ Round int }
 		l.must(json.Unmarshal([]byte(l.choir("job show j -o json")), &job))
-		body, traffic := 4*l.modelOf("model pull m --version %d", 2).Network.Frozen(), line.Traffic()
+		body, traffic := 4*l.modelOf("model pull m --variant float32 --version %d", 2).Network.Frozen(), line.Traffic()
 		t.Logf("%d rounds gain %.3f with %+v; the body has %d bytes", job.Round, gain, traffic, body)
 		if changed != "head" || gain < .01 || job.Round < 10 ||
 			max(traffic.Up, traffic.Down-2*body) > job.Round*body/8 { // and once as an int8 candidate
