@@ -67,7 +67,11 @@ func (c *Coordinator) streamPublic(
 	var total, sent uint64
 	err := c.blobs.Serve(ctx, [32]byte(req.Id), req.Offset, publicChunk,
 		func(m *choirv1.BlobChunk) error {
-			total, sent = max(total, m.Total), sent+uint64(len(m.Data))
+			total = max(total, m.Total)
+			if left := total - req.Offset - sent; left > req.Omit { // so the chunk is not left empty
+				m.Data = m.Data[:min(uint64(len(m.Data)), left-req.Omit)]
+			}
+			sent += uint64(len(m.Data))
 			if sending = send(m); sending == nil && total-req.Offset-sent <= req.Omit {
 				return errEnough
 			}
