@@ -17,7 +17,7 @@ import (
 // that are usual for fine-tuning.
 const (
 	tableRate = 1e-3
-	imageRate = 1e-4
+	smallRate = 1e-4 // for images, and for noised gradients, which Adam follows as fast as true ones
 )
 
 // isImported reports whether the settings are those of a network that came from another program.
@@ -35,8 +35,8 @@ func (p Plan) completeImported(schema *data.Schema) Plan {
 	}
 	p.inherit()
 	rate := tableRate
-	if schema.Image != nil {
-		rate = imageRate
+	if schema.Image != nil || !mechanism.Of(p.Privacy).Part.Has(parts.ExactMetrics) {
+		rate = smallRate
 	}
 	if p.Local.LearningRate == 0 {
 		p.Settings = fineTuning(p.Settings, rate)

@@ -1,6 +1,7 @@
 package importer
 
 import (
+	"fmt"
 	"math"
 	"slices"
 
@@ -28,7 +29,7 @@ func (r Result) standardised(t *data.Statistics) (Result, error) {
 			if unbounded(l.Activation) {
 				raw[l.Name] = largeSums(in, own)
 			}
-			name := out.freeNameBeside(r, "standardise")
+			name := r.freeName(fmt.Sprint("standardise", i+1))
 			out.Spec.Layers = append(out.Spec.Layers,
 				nn.LayerSpec{Name: name, Kind: "scale", From: l.From, Frozen: true})
 			out.Params, l.From = append(out.Params, standardise(in, own)...), nil
@@ -39,12 +40,6 @@ func (r Result) standardised(t *data.Statistics) (Result, error) {
 }
 
 func isRaw(s data.Spread) bool { return s.Deviation > 0 }
-
-// freeNameBeside returns a name that no layer of either network has.
-func (r Result) freeNameBeside(other Result, name string) string {
-	r.Spec.Layers = slices.Concat(r.Spec.Layers, other.Spec.Layers)
-	return r.freeName(name)
-}
 
 // passedOn returns the spread of each output of a layer that is a raw value, and zero for the
 // others. It is nil unless the output has one axis. raw has the same for the layers before.
