@@ -60,6 +60,8 @@ A number in the table names what is missing.
 `
 
 const tableFoot = `
+Frozen layers go with every setting, so a recurrent network is private if its recurrent layers are frozen.
+
 Some settings also rule each other out, whatever the model:
 
 - ` + "`privacy.clip`" + ` does not go with scaffold, feddyn and fednova, whose updates lose their meaning when clipped.

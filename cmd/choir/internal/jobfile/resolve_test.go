@@ -2,6 +2,7 @@ package jobfile
 
 import (
 	"context"
+	"io"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -149,5 +150,16 @@ func TestStartInheritsArchitectureAndInputs(t *testing.T) {
 	_, got, _ := submitted(t, "start: toy\n", federation{protocol: 2})
 	if !reflect.DeepEqual(got.Architecture.Hidden, []int{32}) || got.Inputs != "" {
 		t.Errorf("with older coordinators: %+v", got)
+	}
+}
+
+func TestStartFromAForestIsRefused(t *testing.T) {
+	s, _, _ := submitted(t, "start: m\n", federation{protocol: protocol.Current})
+	forest := &fedavg.Settings{Inputs: "raw-nan", Architecture: model.Architecture{Loss: "logistic",
+		Layers: []model.LayerSpec{{Kind: "forest", Units: 1, Trees: 1, Rows: []int{1, 2}, Dim: 1,
+			Groups: 1}}}}
+	err := s.Fit(t.Context(), federation{protocol: protocol.Current, release: forest}, io.Discard)
+	if err == nil || !strings.Contains(err.Error(), "serve the release as it is") {
+		t.Errorf("%v, want a refusal with a cure", err)
 	}
 }
