@@ -3,6 +3,7 @@
 package trainer
 
 import (
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -29,12 +30,21 @@ def stepped(arrays, context):
     seen["n"] += 1
     return [a + i + context.run_config["my.step"] + seen["n"] - 1 for i, a in enumerate(arrays)]
 
+def told(config, context):
+    if context is own:
+        return {"sum": [config["job"], 1]}
+    assert config["job"] == context.run_config["job"]
+    return {"sum": [config["job"], float(context.node_config["node"])]}
+
+def scalars(metrics):
+    return {f"sum.{i}": v for i, v in enumerate(metrics["sum"])}
+
 app = ClientApp()
 @app.train()
 def train(msg, context):
     msg.content["config"]["proximal-mu"]
     arrays = c.ArrayRecord(stepped(msg.content["arrays"].to_numpy_ndarrays(), context))
-    metrics = c.MetricRecord({"num-examples": 4})
+    metrics = c.MetricRecord({"num-examples": 4, **told(msg.content["config"], context)})
     return c.Message(c.RecordDict({"arrays": arrays, "metrics": metrics}), reply_to=msg)
 @app.evaluate()
 def evaluate(msg, context):
@@ -46,7 +56,7 @@ class Plain(NumPyClient):
         self.mine = context
     def fit(self, arrays, config):
         config["proximal_mu"]
-        return stepped(arrays, self.mine), 4, {"note": "a text"}
+        return stepped(arrays, self.mine), 4, {"note": "a text", **scalars(told(config, self.mine))}
     def evaluate(self, arrays, config):
         return .5, 4, {"accuracy": .75}
 
@@ -68,6 +78,7 @@ save = dict(start=first) if "--save" in __import__("sys").argv else {}
 
 func TestTrainersOfFlower(t *testing.T) {
 	slow.Proof(t)
+	python.With(t, "flwr")
 	for _, c := range []struct {
 		serve    string
 		restarts bool // its state is the node's
@@ -91,10 +102,11 @@ func TestTrainersOfFlower(t *testing.T) {
 			}
 			command, start := python.Packaged(t, dir, "flwr", flowers+"choir.serve("+c.serve+")")
 			a := model.Architecture{Model: start}
-			p, m := opened(t, Config{Command: command}, a)
+			cfg := Config{Command: command, Settings: map[string]any{"node": 1}}
+			p, m := opened(t, cfg, a)
 			_, state := flowerRound(t, p, m, nil, c.mu)
 			if c.restarts {
-				p, _ = opened(t, Config{Command: command}, a)
+				p, _ = opened(t, cfg, a)
 			}
 			got, _ := flowerRound(t, p, m, state, c.mu)
 			want := []float32{101, 102, 111, 112, 103, 104, 105, 106, 107, 108, 109, 110}
@@ -117,7 +129,7 @@ func flowerRound(
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.Personal = state
+	s.Personal, s.Settings, s.Reports = state, []byte(`{"job": 2.5}`), true
 	if e, err := s.Evaluate(t.Context()); err != nil || e.Correct != 3 || e.MeanLoss() != .5 {
 		t.Fatalf("%+v, %v", e, err)
 	}
@@ -125,6 +137,13 @@ func flowerRound(
 		func(_ int, part []float32) { params = append(params, part...) })
 	if err != nil || examples != 4 {
 		t.Fatalf("%d examples, %v", examples, err)
+	}
+	metrics := map[string]int64{}
+	for _, m := range s.Trained {
+		metrics[m.Name] = m.Millionths()
+	}
+	if !maps.Equal(metrics, map[string]int64{"train.sum.0": 2.5e6, "train.sum.1": 1e6}) {
+		t.Errorf("its metrics are %v", metrics)
 	}
 	return params, s.Personal
 }

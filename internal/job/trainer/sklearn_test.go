@@ -23,6 +23,7 @@ choir.serve(`
 // Estimators learn as they are, and choir's own layers then answer as they do.
 func TestTrainerOfScikitLearn(t *testing.T) {
 	slow.Proof(t)
+	python.With(t, "sklearn")
 	const mlp = "[8], learning_rate_init=.02, random_state=0"
 	const sgd = "SGDClassifier('log_loss', alpha=.01, random_state=0)"
 	for _, c := range []struct {
