@@ -14,25 +14,25 @@ from torch import nn
 class Residual(nn.Module):
     """A network for images whose last sigmoid is part of its answer."""
 
-    def __init__(self):
+    def __init__(self) -> None:
         super().__init__()
         self.conv, self.norm = nn.Conv2d(3, 3, 3, padding=1), nn.BatchNorm2d(3)
         self.fc = nn.Linear(3 * 4 * 6, 1)
 
-    def forward(self, x):
+    def forward(self, x: torch.Tensor) -> torch.Tensor:
         return torch.sigmoid(self.fc(torch.relu(x + self.norm(self.conv(x))).flatten(1)))
 
 
 class Line(nn.Module):
-    def __init__(self):
+    def __init__(self) -> None:
         super().__init__()
         self.fc = nn.Linear(6, 1)
 
-    def forward(self, x):
+    def forward(self, x: torch.Tensor) -> torch.Tensor:
         return self.fc(x)
 
 
-def save(net, example, name):
+def save(net: nn.Module, example: torch.Tensor, name: str) -> None:
     sys.argv[1:] = ["--save", name + ".safetensors"]
     try:
         choir.serve(net, example=example)

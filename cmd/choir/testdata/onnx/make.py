@@ -20,26 +20,26 @@ DEVICES, PLANS = ["phone", "tablet", "desk"], ["none", "basic", "gold"]
 
 
 class Normalised(nn.Module):
-    def __init__(self, x, *layers):
+    def __init__(self, x: np.ndarray, *layers: nn.Module) -> None:
         super().__init__()
         self.register_buffer("mean", torch.tensor(x.mean(0)))
         self.register_buffer("std", torch.tensor(x.std(0)))
         self.body = nn.Sequential(*layers)
 
-    def forward(self, x):
+    def forward(self, x: torch.Tensor) -> torch.Tensor:
         return self.body((x - self.mean) / self.std)
 
 
 class Pixels(nn.Module):
-    def __init__(self):
+    def __init__(self) -> None:
         super().__init__()
         self.conv, self.fc = nn.Conv2d(3, 4, 3, padding=1), nn.Linear(4 * 2 * 3, 3)
 
-    def forward(self, x):
+    def forward(self, x: torch.Tensor) -> torch.Tensor:
         return self.fc(torch.max_pool2d(torch.relu(self.conv(x / 255 - 0.5)), 2).flatten(1))
 
 
-def train(net, x, y, loss):
+def train(net: nn.Module, x: np.ndarray, y: np.ndarray, loss: nn.Module) -> nn.Module:
     optimiser = torch.optim.Adam(net.parameters(), 0.02)
     for _ in range(300):
         optimiser.zero_grad()
@@ -48,27 +48,27 @@ def train(net, x, y, loss):
     return net.eval()
 
 
-def export(net, x, name):
+def export(net: nn.Module, x: np.ndarray, name: str) -> None:
     torch.onnx.export(net, torch.tensor(x[:2]), name + ".onnx", dynamo=False, input_names=["x"],
                       dynamic_axes={"x": {0: "rows"}})
 
 
-def run(name, x):
+def run(name: str, x: np.ndarray) -> list:
     return onnxruntime.InferenceSession(name + ".onnx").run(None, {"x": x[:ASKED]})
 
 
-def save(name, value):
+def save(name: str, value: object) -> None:
     with open(name + ".json", "w") as f:
         print(json.dumps(value), file=f)
 
 
-def write(name, columns):
+def write(name: str, columns: dict[str, list]) -> None:
     with open(name + ".csv", "w", newline="") as f:
         rows = list(zip(*columns.values()))[:ROWS]
         csv.writer(f, lineterminator="\n").writerows([list(columns), *rows])
 
 
-def request(columns):
+def request(columns: dict[str, list]) -> dict[str, list]:
     types = {float: "FP64", str: "BYTES", bool: "BOOL", int: "FP64"}
     return {"inputs": [{"name": name, "shape": [ASKED], "datatype": types[type(v[0])],
                         "data": v[:ASKED]} for name, v in columns.items()]}
