@@ -49,6 +49,10 @@ func (n *Network) Soften(out []float32) {
 // x is any number of examples, such as public or made-up ones, or nil. With them, the biases of
 // dense layers and convolutions make up for what the missing weights added on average, so that more
 // weights can go for the same accuracy.
+//
+// Magnitudes do not compare between layers into which a batch norm is folded. So those relative to
+// each output's weights decide if they change a convolutional network's outputs for x far less;
+// without x, if the network has frozen layers, as imported ones do.
 func PruneInt8(n *Network, params []float32, share float64, x []float32) ([]Int8Tensor, error) {
 	if !(share > 0 && share < 1) {
 		return nil, fmt.Errorf("prune a share of %v of the weights, want more than 0 and less than 1",
@@ -57,17 +61,50 @@ func PruneInt8(n *Network, params []float32, share float64, x []float32) ([]Int8
 	if len(params) != n.Size() || !Finite(params) {
 		return nil, flat.ErrNoFloats
 	}
-	pruned := slices.Clone(params)
-	// counts beside a network stay: their magnitudes do not compare with its weights
-	cmp.Or(n.trained, n).c.Tensors.Prune(pruned, share)
-	if net := n.c.Net; net != nil && len(x) > 0 {
-		net.CorrectBiases(params, pruned, x)
-	}
-	out, err := Quantise(n, pruned)
+	out, err := Quantise(n, n.pruned(params, share, x))
 	for i := range out {
 		out[i].Sparse = out[i].Weights != nil
 	}
 	return out, err
+}
+
+// pruned returns the parameters without a share of the weights.
+func (n *Network) pruned(params []float32, share float64, x []float32) []float32 {
+	by := func(rule func(flat.Layout, []float32, float64)) []float32 {
+		pruned := slices.Clone(params)
+		// counts beside a network stay: their magnitudes do not compare with its weights
+		rule(cmp.Or(n.trained, n).c.Tensors, pruned, share)
+		if net := n.c.Net; net != nil && len(x) > 0 {
+			net.CorrectBiases(params, pruned, x)
+		}
+		return pruned
+	}
+	if len(x) == 0 && slices.ContainsFunc(n.c.Tensors, func(t Tensor) bool { return t.Frozen }) {
+		return by(flat.Layout.PruneRelative)
+	}
+	absolute := by(flat.Layout.Prune)
+	if len(x) == 0 || !slices.ContainsFunc(n.c.Layers, isConvolution) {
+		return absolute
+	}
+	relative, some := by(flat.Layout.PruneRelative), x[:min(len(x), 200*n.Inputs())]
+	if 2*n.squaredChange(params, relative, some) < n.squaredChange(params, absolute, some) {
+		return relative
+	}
+	return absolute
+}
+
+func isConvolution(l LayerInfo) bool { return l.Kind == "conv" }
+
+// squaredChange sums the squared differences between the outputs of two sets of parameters.
+func (n *Network) squaredChange(a, b, x []float32) (sum float64) {
+	before := make([]float32, len(x)/n.Inputs()*n.Outputs())
+	after := slices.Clone(before)
+	NewPredictor(n, a).Predict(x, before)
+	NewPredictor(n, b).Predict(x, after)
+	for i, v := range before {
+		sum += float64(v-after[i]) * float64(v-after[i])
+	}
+	return sum
 }
 
 // Int8Tensor is a tensor of a quantised model. Weights are symmetric int8 with one scale for each

@@ -9,6 +9,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
+	"choir.example/cmd/choir/internal/compression"
 	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/cmd/choir/internal/rowsfile"
@@ -23,15 +24,16 @@ import (
 type modelPush struct {
 	client.ContextFlag
 	cli.OutputFlag
-	File       string       `arg:"" help:"A float32 model: an .onnx file with --schema, or a .safetensors file of choir train --out, or of another program with --like." type:"path"`
+	File       string       `arg:"" optional:"" help:"A float32 model: an .onnx file with --schema, or a .safetensors file of choir train --out, or of another program with --like. None with --teacher-outputs." type:"path"`
 	Name       string       `help:"Name to release it under. Default: that of --like, or of the file's schema." placeholder:"MODEL"`
 	Like       string       `help:"The release that says what the file's tensors are: its architecture, schema and statistics." placeholder:"RELEASE"`
-	Schema     string       `help:"For an .onnx file: the schema of the rows that the graph reads. Needs --validation." placeholder:"FILE" type:"path"`
+	Schema     string       `help:"For an .onnx file or --teacher-outputs: the schema of the rows that the model reads. A graph needs --validation." placeholder:"FILE" type:"path"`
 	Validation string       `help:"Public rows to measure the variants on. Default: nodes measure them on their own rows." placeholder:"FILE" type:"path"`
 	Canary     cli.Percent  `help:"Give it to this share of the nodes first, such as 10%. Default: all nodes." placeholder:"SHARE"`
 	Alert      *float64     `help:"Probability from which an answer is an alert; 0 for none. Default: that of the file, or of the served release." placeholder:"P"`
 	Unsure     *float64     `help:"Probability below which an answer names no class; 0 for none. Default: that of the file, or of the served release." placeholder:"P"`
-	Prune      *cli.Percent `help:"Also release pruned-int8, without this share of the weights; 0% for none. Default: as in the served release." placeholder:"SHARE"`
+	Prune      *cli.Percent `help:"Also release pruned-int8, without this share of the weights; 0% for none. Default: as in the served release; 50% for a first .onnx file." placeholder:"SHARE"`
+	compression.StudentFlags
 	rowsfile.Flags
 }
 
@@ -47,6 +49,10 @@ An .onnx file is imported into choir's own layers or trees; see docs/import.md. 
 schema's raw values, by name or in column order, and pixels from 0 to 255. Its outputs are logits
 unless it ends in a sigmoid or softmax.
 
+The student learns from --public rows; see choir model compress --help, which makes the same
+variants here, and from any number of rows. With --teacher-outputs, the student is made here and
+released as the model.
+
 PyTorch and others write their tensors with safetensors. Such a file needs --like purchase, or
 purchase@3 for a version. It has that model's tensors in float32, with their names or in shapes that
 tell them apart. The model must have learnt from features standardised like the release's.
@@ -56,15 +62,21 @@ Example: choir model push shop.onnx --name purchase --schema shop.yaml --validat
 
 // Run pushes the model and waits for its release.
 func (c *modelPush) Run(ctx context.Context, t *cli.Terminal) error {
+	if err := c.Check(c.File); err != nil {
+		return err
+	}
 	f, err := c.Open(t)
 	if err != nil {
 		return err
 	}
-	p := jobfile.Pushed{Canary: c.Canary, Validation: c.Validation}
+	p := jobfile.Pushed{Canary: c.Canary, Validation: c.Validation, Talk: t.Err}
 	if p.Format, p.How, err = c.How(""); err != nil {
 		return err
 	}
 	if p.Model, err = c.model(ctx, t); err != nil {
+		return err
+	}
+	if err := c.ForPush(&p, modelfile.IsONNX(c.File)); err != nil {
 		return err
 	}
 	p.Name = cmp.Or(c.Name, p.Model.Name)
@@ -87,7 +99,8 @@ func (c *modelPush) Run(ctx context.Context, t *cli.Terminal) error {
 	reply, err := pushJob(ctx, f, req, file)
 	switch {
 	case status.Code(err) == codes.AlreadyExists:
-		return cli.WithHint(fmt.Errorf("%s was pushed before, by job %s", c.File, req.Spec.Name),
+		return cli.WithHint(fmt.Errorf("%s was pushed before, by job %s",
+			cmp.Or(c.File, c.TeacherOutputs), req.Spec.Name),
 			pushedHint(ctx, f, req.Spec, served))
 	case err != nil:
 		return client.Explain(err)
@@ -178,6 +191,12 @@ func (c *modelPush) settings(
 		m.Unseen = cmp.Or(m.Unseen, old.Unseen)
 	}
 	prune := cli.Percent(served.GetPrunePercent())
+	if served == nil && modelfile.IsONNX(c.File) {
+		prune = compression.UsualPrune
+	}
+	if !jobfile.HasWeights(m) {
+		prune = 0
+	}
 	m.Alert, m.Unsure = *cmp.Or(c.Alert, &m.Alert), *cmp.Or(c.Unsure, &m.Unsure)
 	p.Prune = *cmp.Or(c.Prune, &prune)
 	if err := m.Thresholds.Check(); err != nil {
@@ -200,13 +219,16 @@ func fetchFloat32(
 	return m, nil
 }
 
+func (c *modelPush) source() modelfile.Source {
+	return modelfile.Source{Schema: c.Schema, Validation: c.Validation, Flags: c.Flags}
+}
+
 // imported reads an ONNX file.
 func (c *modelPush) imported(t *cli.Terminal) (*model.Model, error) {
 	if c.Like != "" {
 		return nil, cli.Usage("--like is for a .safetensors file, and --schema for an .onnx file", "")
 	}
-	m, _, err := modelfile.Source{Schema: c.Schema, Validation: c.Validation, Flags: c.Flags}.
-		Load(t, c.File)
+	m, _, err := c.source().Load(t, c.File)
 	if err == nil && m.Quantised != nil {
 		return nil, c.errInt8()
 	}
@@ -220,6 +242,11 @@ func (c *modelPush) errInt8() error {
 
 // model reads the file. With --like it takes everything but the parameters from a release.
 func (c *modelPush) model(ctx context.Context, t *cli.Terminal) (*model.Model, error) {
+	if c.TeacherOutputs != "" && c.Like != "" {
+		return nil, cli.Usage("--like is for a .safetensors file; --teacher-outputs needs --schema", "")
+	} else if c.TeacherOutputs != "" {
+		return c.Distil(ctx, t, c.source())
+	}
 	if modelfile.IsONNX(c.File) || c.Schema != "" {
 		return c.imported(t)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
+	"choir.example/cmd/choir/internal/compression"
 	"choir.example/cmd/choir/internal/quality"
 	choirv1 "choir.example/proto/choir/v1"
 	"google.golang.org/grpc/codes"
@@ -17,16 +18,17 @@ import (
 
 // modelCommand is `choir model`.
 type modelCommand struct {
-	List     modelList     `cmd:"" help:"List releases."`
-	Show     modelShow     `cmd:"" help:"Show a release, its variants, and what nodes serve."`
-	Pull     modelPull     `cmd:"" help:"Fetch a variant of a release."`
-	Export   modelExport   `cmd:"" help:"Write a model as safetensors or ONNX, for other programs."`
-	Push     modelPush     `cmd:"" help:"Release a model that was trained elsewhere."`
-	Promote  modelPromote  `cmd:"" help:"Give a release to all nodes that some of them got first."`
-	Rollback modelRollback `cmd:"" help:"Give nodes an earlier release's model again."`
-	Recall   modelRecall   `cmd:"" help:"Make all nodes stop serving a release and destroy it."`
-	Delete   modelDelete   `cmd:"" help:"Delete the files of a release."`
-	Describe modelDescribe `cmd:"" help:"Show an architecture's layers, parameters, operations and size."`
+	List     modelList           `cmd:"" help:"List releases."`
+	Show     modelShow           `cmd:"" help:"Show a release, its variants, and what nodes serve."`
+	Pull     modelPull           `cmd:"" help:"Fetch a variant of a release."`
+	Export   modelExport         `cmd:"" help:"Write a model as safetensors or ONNX, for other programs."`
+	Push     modelPush           `cmd:"" help:"Release a model that was trained elsewhere."`
+	Compress compression.Command `cmd:"" help:"Make and measure a model's small variants, without a cluster."`
+	Promote  modelPromote        `cmd:"" help:"Give a release to all nodes that some of them got first."`
+	Rollback modelRollback       `cmd:"" help:"Give nodes an earlier release's model again."`
+	Recall   modelRecall         `cmd:"" help:"Make all nodes stop serving a release and destroy it."`
+	Delete   modelDelete         `cmd:"" help:"Delete the files of a release."`
+	Describe modelDescribe       `cmd:"" help:"Show an architecture's layers, parameters, operations and size."`
 }
 
 // modelList is `choir model list`.

@@ -14,14 +14,19 @@ import (
 
 // Int8 quantises a float model's weights to symmetric int8 with one scale for each output channel
 // (Jacob et al. 2018, §2.1; Krishnamoorthi 2018, §3.1). Biases stay float32; activations are
-// quantised row by row during predictions. The result shares the model's schema and statistics.
+// quantised row by row during predictions. The result shares the model's schema and statistics. If
+// its inputs are raw, it has further layers that standardise them before they are rounded.
 func Int8(m *model.Model) (*model.Model, error) {
-	tensors, err := model.Quantise(m.Network, m.Params)
+	network, params, err := balanced(m)
+	var tensors []model.Int8Tensor
+	if err == nil {
+		tensors, err = model.Quantise(network, params)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("quantise model %s: %w", m.Name, err)
 	}
 	q := *m
-	q.Params, q.Quantised, q.Variant = nil, tensors, model.VariantInt8
+	q.Network, q.Params, q.Quantised, q.Variant = network, nil, tensors, model.VariantInt8
 	if m.Variant == model.VariantStudent {
 		q.Variant = model.VariantStudentInt8
 	}
@@ -35,12 +40,16 @@ func Prune(m *model.Model, share float64, x []float32) (*model.Model, error) {
 	if x == nil && m.Schema != nil && !hasTexts(m.Schema) {
 		x = m.Statistics.Synthetic(min(pruningRows, 1+pruningValues/m.Network.Inputs()), 0)
 	}
-	tensors, err := model.PruneInt8(m.Network, m.Params, share, x)
+	network, params, err := balanced(m)
+	var tensors []model.Int8Tensor
+	if err == nil {
+		tensors, err = model.PruneInt8(network, params, share, x)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("prune model %s: %w", m.Name, err)
 	}
 	q := *m
-	q.Params, q.Quantised, q.Variant = nil, tensors, model.VariantPrunedInt8
+	q.Network, q.Params, q.Quantised, q.Variant = network, nil, tensors, model.VariantPrunedInt8
 	return &q, nil
 }
 

@@ -28,8 +28,18 @@ type DistilConfig struct {
 	Student   *model.Spec
 	Optimiser model.Optimiser // starts anew in each epoch
 	Clip      float64         // largest L2 norm of a batch's gradient; 0 for no clipping
+	Progress  Progress        // may be nil
 
 	numeric bool // the label is a number, so an output is no logit
+}
+
+// Progress is told each stage of a distillation, in words for people.
+type Progress interface{ Begin(stage string) }
+
+func (cfg DistilConfig) begin(format string, args ...any) {
+	if cfg.Progress != nil {
+		cfg.Progress.Begin(fmt.Sprintf(format, args...))
+	}
 }
 
 // maxValues is the largest number of values in the rows, or in the answers to them: 1 GiB.
@@ -51,9 +61,9 @@ func (cfg DistilConfig) check(width int) error {
 // Distil trains a student on the teacher's softened answers to synthetic rows (Hinton, Vinyals and
 // Dean 2015, §2: both targets and the student's logits are divided by the temperature during
 // training). The student shares the teacher's schema and statistics, and learns from nothing else
-// beside the teacher.
+// beside the teacher. Where the teacher has raw inputs, the student has standard ones.
 func Distil(ctx context.Context, teacher *model.Model, cfg DistilConfig) (*model.Model, error) {
-	return distilledFrom(ctx, teacher, cfg, nil)
+	return distilledFrom(ctx, teacher, cfg, nil, nil)
 }
 
 // DistilRows is Distil with given rows of features x, such as public ones, instead of synthetic
@@ -63,37 +73,57 @@ func DistilRows(
 ) (*model.Model, error) {
 	inputs := teacher.Network.Inputs()
 	cfg.Rows = len(x) / inputs
-	return distilledFrom(ctx, teacher, cfg, x[:cfg.Rows*inputs])
+	return distilledFrom(ctx, teacher, cfg, x[:cfg.Rows*inputs], nil)
+}
+
+// DistilAnswers is DistilRows for a teacher of which only the outputs for x are known: logits, or
+// standardised numbers. like gives the student its name, schema, statistics and loss; its
+// parameters are not read.
+func DistilAnswers(
+	ctx context.Context, like *model.Model, cfg DistilConfig, x, answers []float32,
+) (*model.Model, error) {
+	inputs := like.Network.Inputs()
+	cfg.Rows = len(x) / inputs
+	if want := cfg.Rows * like.Network.Outputs(); len(answers) != want {
+		return nil, fmt.Errorf("distil model %s: %d outputs for %d rows, want %d", like.Name,
+			len(answers), cfg.Rows, want)
+	}
+	return distilledFrom(ctx, like, cfg, x[:cfg.Rows*inputs], slices.Clone(answers))
 }
 
 func distilledFrom(
-	ctx context.Context, teacher *model.Model, cfg DistilConfig, x []float32,
+	ctx context.Context, teacher *model.Model, cfg DistilConfig, x, y []float32,
 ) (*model.Model, error) {
-	student, err := distil(ctx, teacher, cfg, x)
+	student, err := distil(ctx, teacher, cfg, x, y)
 	if err != nil {
 		return nil, fmt.Errorf("distil model %s: %w", teacher.Name, err)
 	}
 	return student, nil
 }
 
+// distil draws the rows x if they are nil, and likewise asks the teacher for y, which it changes.
 func distil(
-	ctx context.Context, teacher *model.Model, cfg DistilConfig, x []float32,
+	ctx context.Context, teacher *model.Model, cfg DistilConfig, x, y []float32,
 ) (*model.Model, error) {
-	if err := cfg.check(max(teacher.Network.Inputs(), teacher.Network.Outputs())); err != nil {
+	student, input, err := pupilOf(teacher)
+	if err != nil {
 		return nil, err
 	}
 	cfg.numeric = teacher.Schema != nil && teacher.Schema.LabelColumn().Kind == data.Numeric
-	network, learning, err := cfg.student(teacher.Network)
+	if err := cfg.check(max(values(input), teacher.Network.Outputs())); err != nil {
+		return nil, err
+	}
+	network, learning, err := cfg.student(teacher.Network, input)
 	if err != nil {
 		return nil, err
 	}
 	if !sharpens(network) {
 		cfg.Temperature = 1
 	}
-	if x == nil {
-		x = teacher.Statistics.Synthetic(cfg.Rows, cfg.Seed)
+	if x, y, err = cfg.lessons(ctx, teacher, x, y); err != nil {
+		return nil, err
 	}
-	params, err := cfg.teach(ctx, teacher, learning, x)
+	params, err := cfg.teach(ctx, learning, x, y)
 	if err != nil {
 		return nil, err
 	}
@@ -102,24 +132,78 @@ func distil(
 		return nil, fmt.Errorf("the student's parameters are not finite at temperature %v",
 			cfg.Temperature)
 	}
-	student := *teacher
-	student.Network, student.Params, student.Quantised = network, params, nil
-	student.Variant = model.VariantStudent
-	return &student, nil
+	student.Network, student.Params = network, params
+	return student, nil
 }
 
-// teach returns the parameters of a student that has learnt the teacher's softened answers to x.
+// pupilOf returns a teacher's student without network and parameters, and the shape of its input.
+func pupilOf(teacher *model.Model) (_ *model.Model, input []int, err error) {
+	m := *teacher
+	m.Quantised, m.Variant = nil, model.VariantStudent
+	if m.Statistics != nil {
+		if m.Statistics, _, _, err = m.Statistics.Standardised(nil, nil); err != nil {
+			return nil, nil, err
+		}
+	}
+	if m.Statistics == teacher.Statistics {
+		return &m, teacher.Network.Spec().Input, nil
+	}
+	m.Schema = m.Statistics.Schema()
+	return &m, m.Schema.Input(), nil
+}
+
+// values is the number of values in a shape.
+func values(shape []int) int {
+	n := 1
+	for _, axis := range shape {
+		n *= axis
+	}
+	return n
+}
+
+// lessons returns rows as the student reads them, and the teacher's outputs for them.
+func (cfg DistilConfig) lessons(
+	ctx context.Context, teacher *model.Model, x, y []float32,
+) (_, _ []float32, err error) {
+	if x == nil {
+		x = teacher.Statistics.Synthetic(cfg.Rows, cfg.Seed)
+	}
+	if y == nil {
+		if y, err = cfg.ask(ctx, teacher, x); err != nil {
+			return nil, nil, err
+		}
+	}
+	if !model.Finite(y) {
+		return nil, nil, fmt.Errorf("the teacher's answers are not finite")
+	}
+	if teacher.Statistics != nil {
+		_, x, y, err = teacher.Statistics.Standardised(x, y)
+	}
+	return x, y, err
+}
+
+// ask returns the teacher's outputs for the rows x.
+func (cfg DistilConfig) ask(
+	ctx context.Context, teacher *model.Model, x []float32,
+) ([]float32, error) {
+	const atOnce = 3 << 10
+	p, inputs, outputs := teacher.Predictor(), teacher.Network.Inputs(), teacher.Network.Outputs()
+	y := make([]float32, cfg.Rows*outputs)
+	for from := 0; from < cfg.Rows && ctx.Err() == nil; from += atOnce {
+		cfg.begin("the teacher has answered %d of %d rows", from, cfg.Rows)
+		to := min(from+atOnce, cfg.Rows)
+		p.Predict(x[from*inputs:to*inputs], y[from*outputs:to*outputs])
+	}
+	return y, ctx.Err()
+}
+
+// teach returns the parameters of a student that has learnt the softened outputs y for x.
 func (cfg DistilConfig) teach(
-	ctx context.Context, teacher *model.Model, student *model.Network, x []float32,
+	ctx context.Context, student *model.Network, x, y []float32,
 ) ([]float32, error) {
 	trainer, err := model.NewTrainer(student, cfg.Batch)
 	if err != nil {
 		return nil, err
-	}
-	y := make([]float32, cfg.Rows*student.Outputs())
-	teacher.Predictor().Predict(x, y)
-	if !model.Finite(y) {
-		return nil, fmt.Errorf("the teacher's answers are not finite")
 	}
 	for i := range y {
 		y[i] /= float32(cfg.Temperature)
@@ -127,6 +211,7 @@ func (cfg DistilConfig) teach(
 	student.Soften(y)
 	params := student.Initial(cfg.Seed)
 	for epoch := range cfg.Epochs {
+		cfg.begin("student, epoch %d of %d", epoch+1, cfg.Epochs)
 		rate := cfg.Rate * float64(cfg.Epochs-epoch) / float64(cfg.Epochs) // falls linearly to settle
 		if _, err := trainer.Train(ctx, params, x, y, model.TrainConfig{Epochs: 1, Rate: rate,
 			Seed: cfg.Seed + uint64(epoch), Optimiser: cfg.Optimiser, Clip: cfg.Clip}); err != nil {
@@ -138,19 +223,19 @@ func (cfg DistilConfig) teach(
 
 // student returns the student's network, and the same one with the loss for soft targets.
 func (cfg DistilConfig) student(
-	teacher *model.Network,
+	teacher *model.Network, input []int,
 ) (network, learning *model.Network, err error) {
-	spec, err := cfg.architecture(teacher)
+	spec, err := cfg.architecture(teacher, input)
 	if err != nil {
 		return nil, nil, err
 	}
 	if network, err = spec.Compile(); err != nil {
 		return nil, nil, err
 	}
-	if !slices.Equal(spec.Input, teacher.Spec().Input) ||
+	if !slices.Equal(spec.Input, input) ||
 		!slices.Equal(network.OutputShape(), teacher.OutputShape()) {
 		return nil, nil, fmt.Errorf("the student turns %v into %v, and the model %v into %v",
-			spec.Input, network.OutputShape(), teacher.Spec().Input, teacher.OutputShape())
+			spec.Input, network.OutputShape(), input, teacher.OutputShape())
 	}
 	switch spec.Loss {
 	case "logistic":
@@ -164,10 +249,12 @@ func (cfg DistilConfig) student(
 }
 
 // architecture returns the student's architecture, with the loss that it has in the end.
-func (cfg DistilConfig) architecture(teacher *model.Network) (spec model.Spec, err error) {
+func (cfg DistilConfig) architecture(
+	teacher *model.Network, input []int,
+) (spec model.Spec, err error) {
 	if cfg.Student != nil {
 		spec = *cfg.Student
-	} else if spec, err = cfg.perceptron(teacher); err != nil {
+	} else if spec, err = cfg.perceptron(teacher, input); err != nil {
 		return spec, err
 	}
 	spec.Loss = teacher.Spec().Loss
@@ -178,16 +265,17 @@ func (cfg DistilConfig) architecture(teacher *model.Network) (spec model.Spec, e
 }
 
 // perceptron returns the usual student, which has one hidden layer.
-func (cfg DistilConfig) perceptron(teacher *model.Network) (model.Spec, error) {
-	if err := model.CheckMLP(teacher.Inputs(), []int{cfg.Hidden}); err != nil {
+func (cfg DistilConfig) perceptron(teacher *model.Network, input []int) (model.Spec, error) {
+	if err := model.CheckMLP(values(input), []int{cfg.Hidden}); err != nil {
 		return model.Spec{}, err
 	}
 	spec := teacher.Spec()
-	if slices.ContainsFunc(spec.Layers, func(l model.LayerSpec) bool { return l.Rows != nil }) {
+	if slices.ContainsFunc(spec.Layers, func(l model.LayerSpec) bool {
+		return l.Rows != nil && l.Kind != "forest"
+	}) {
 		return spec, fmt.Errorf("the model reads ids, so its student needs an architecture that does, too")
 	}
-	return model.Architecture{Name: "mlp", Hidden: []int{cfg.Hidden}}.Spec(spec.Input,
-		teacher.Outputs())
+	return model.Architecture{Name: "mlp", Hidden: []int{cfg.Hidden}}.Spec(input, teacher.Outputs())
 }
 
 // sharpens reports whether the outputs are a multiple of the last layer's parameters.

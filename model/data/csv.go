@@ -44,6 +44,8 @@ type CSV struct {
 	Encoding string `json:",omitempty"`
 	// the name of a workbook's sheet; empty if only one visible sheet has values
 	Sheet string `json:",omitempty"`
+	// rows may lack their label, which is then NaN, and the file its column
+	Unlabelled bool `json:"-"`
 	// limits the memory and temporary files of Parquet files, workbooks and images; may be nil
 	Room *Room `json:"-"`
 
@@ -137,7 +139,7 @@ func (c CSV) open(r io.Reader, name string, s *Schema) (*csvFile, error) {
 	// spreadsheets use ; if numbers have a decimal comma, and may then put points between thousands
 	f.fields.doubting = t.comma == ';'
 	respell(t.header, s)
-	if f.columns, f.image, err = matchImage(s, t.header); err != nil {
+	if f.columns, f.image, err = matchImage(s, t.header, c.Unlabelled); err != nil {
 		t.close()
 		for _, name := range t.header {
 			if core.FieldIndex(s, name) < 0 {
@@ -218,7 +220,7 @@ func spelt(name string, s *Schema) string {
 
 // matchHeader maps the fields of a header to columns: -1 for ignored ones, and for fields without
 // a name, which must be empty.
-func matchHeader(s *Schema, header []string) ([]int, error) {
+func matchHeader(s *Schema, header []string, unlabelled bool) ([]int, error) {
 	columns := make([]int, len(header))
 	var found []int
 	var unknown []string
@@ -241,7 +243,8 @@ func matchHeader(s *Schema, header []string) ([]int, error) {
 		return nil, unknownColumns(s, unknown, len(found))
 	}
 	for k := range s.Columns {
-		if s.Columns[k].Of == "" && !slices.Contains(found, k) {
+		if s.Columns[k].Of == "" && !slices.Contains(found, k) &&
+			!(unlabelled && s.Columns[k].Name == s.Label) {
 			return nil, fmt.Errorf("column %q of schema %s is missing", s.Columns[k].Name, s.Name)
 		}
 	}

@@ -89,12 +89,14 @@ func withoutPath(err error) error {
 
 // matchImage is matchHeader for a file that may have a field with the whole image, whose index it
 // returns, or -1.
-func matchImage(s *Schema, header []string) (columns []int, image int, err error) {
+func matchImage(
+	s *Schema, header []string, unlabelled bool,
+) (columns []int, image int, err error) {
 	name := s.ImageInput()
 	image = slices.IndexFunc(header,
 		func(h string) bool { return name != "" && strings.EqualFold(h, name) })
 	if image < 0 {
-		columns, err = matchHeader(s, header)
+		columns, err = matchHeader(s, header, unlabelled)
 		return columns, image, err
 	}
 	short := *s
@@ -104,7 +106,7 @@ func matchImage(s *Schema, header []string) (columns []int, image int, err error
 			short.Columns = append(short.Columns, s.Columns[k])
 		}
 	}
-	columns, err = matchHeader(&short, header)
+	columns, err = matchHeader(&short, header, unlabelled)
 	for i, k := range columns {
 		if columns[i] = -1; k > 0 {
 			columns[i] = core.ColumnIndex(s, short.Columns[k].Name)

@@ -141,7 +141,11 @@ func (f *reading) empty() Row {
 	if texts := f.fields.how.texts; texts != nil {
 		clear(*texts)
 	}
-	return make(Row, f.places[len(f.schema.Columns)])
+	row := make(Row, f.places[len(f.schema.Columns)])
+	if f.fields.how.Unlabelled {
+		row[f.places[f.label]] = math.NaN()
+	}
+	return row
 }
 
 // set reads one column of a row. Its errors name the column.
@@ -185,6 +189,9 @@ func (f *reading) answer(value float64, err error) error {
 
 // setText reads one column of a row from the text of a field.
 func (f *reading) setText(row Row, k int, text string) error {
+	if k == f.label && f.fields.how.Unlabelled && strings.TrimSpace(text) == "" {
+		return nil
+	}
 	faults := len(f.faults)
 	err := f.set(row, k,
 		func(_ *Column, into []float64) error { return f.fields.read(f.schema, k, text, into) })

@@ -118,7 +118,7 @@ func (p *ParsedJob) checkSupported(cfg *Config) error {
 		return errors.New("student: it learns from rows, and nobody can make up texts, histories " +
 			"or images; name a file of rows as public, or leave student out")
 	case len(p.spec.Public) > 0 && !p.Strategy.Needs().Public && !p.Trusts() &&
-		(jobspec.MakesUpRows(p.spec) || !jobspec.Publishes(p.spec)):
+		!jobspec.TeachesOnPublic(p.spec):
 		return errors.New("public: neither the strategy nor the rule looks at public rows; " +
 			"want feddf or fltrust, or no public")
 	}

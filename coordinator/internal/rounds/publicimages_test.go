@@ -16,7 +16,7 @@ func TestPublicImagesAreCounted(t *testing.T) {
 		Columns: []data.Column{{Name: "cat", Kind: data.Boolean}}}
 	s.Complete()
 	dot := imagefile.Text([]byte{7}, imagefile.SizeOf([]int{1, 1})) + ",yes\n"
-	rows, err := PublicSet{"validation", []byte("image,cat\n" + strings.Repeat(dot, 200))}.rows(s)
+	rows, err := PublicSet{"validation", []byte("image,cat\n" + strings.Repeat(dot, 200))}.rows(s, nil)
 	if len(rows) != 95 || err == nil || !strings.Contains(err.Error(), "at most 95 images") {
 		t.Errorf("%d rows: %v", len(rows), err)
 	}

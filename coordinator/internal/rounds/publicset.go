@@ -52,7 +52,7 @@ func (rs *Rounds) CheckPublicSets(spec *choirv1.JobSpec, sets []PublicSet) error
 		if p.Schema == nil {
 			return fmt.Errorf("%s: rows are of a schema, and the job has none", s.field)
 		}
-		rows, err := s.rows(p.Schema)
+		rows, err := s.rows(p.Schema, spec)
 		switch {
 		case err != nil:
 			return err
@@ -66,10 +66,11 @@ func (rs *Rounds) CheckPublicSets(spec *choirv1.JobSpec, sets []PublicSet) error
 	return nil
 }
 
-// rows reads the set.
-func (s PublicSet) rows(schema *data.Schema) (rows []data.Row, err error) {
+// rows reads the set. In a job of no rounds only a student reads public rows, without labels.
+func (s PublicSet) rows(schema *data.Schema, spec *choirv1.JobSpec) (rows []data.Row, err error) {
 	// numbers in a set have a decimal point, whatever format the original file used
-	how := data.CSV{Numbers: data.NumbersPoint}
+	how := data.CSV{Numbers: data.NumbersPoint,
+		Unlabelled: s.field == "public" && spec.GetRounds() == 0}
 	most := jobspec.MostPublicRows(schema)
 	_, err = how.Read(bytes.NewReader(s.CSV), s.field, schema, func(_ int, row data.Row) error {
 		if len(rows) == most {
@@ -83,13 +84,13 @@ func (s PublicSet) rows(schema *data.Schema) (rows []data.Row, err error) {
 
 // publicRows fetches a set and returns its rows.
 func (rs *Rounds) publicRows(
-	ctx context.Context, field string, schema *data.Schema, id []byte,
+	ctx context.Context, field string, schema *data.Schema, spec *choirv1.JobSpec, id []byte,
 ) ([]data.Row, error) {
 	csv, err := rs.blobs.Get(ctx, state.Digest(id))
 	if err != nil {
 		return nil, &abandonError{fmt.Sprintf("the %s set is lost: %v", field, err)}
 	}
-	rows, err := PublicSet{field, csv}.rows(schema)
+	rows, err := PublicSet{field, csv}.rows(schema, spec)
 	if err != nil {
 		return nil, &abandonError{err.Error()}
 	}
@@ -103,7 +104,7 @@ func (rs *Rounds) publicExamples(
 	if len(p.spec.Public) == 0 {
 		return nil, nil, nil
 	}
-	rows, err := rs.publicRows(ctx, "public", p.Schema, p.spec.Public)
+	rows, err := rs.publicRows(ctx, "public", p.Schema, p.spec, p.spec.Public)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -157,6 +157,12 @@ func (rs *Rounds) measurer(
 			if err != nil {
 				return model.Evaluation{}, err
 			}
+			x, y := x, y
+			if m.Schema.Inputs() != float.Schema.Inputs() { // the student of a model with raw inputs
+				if _, x, y, err = float.Statistics.Standardised(x, y); err != nil {
+					return model.Evaluation{}, err
+				}
+			}
 			return task.Evaluate(t, m.Predictor(), m.Network.Outputs(), x, y), nil
 		}, nil
 	}
@@ -164,7 +170,7 @@ func (rs *Rounds) measurer(
 	if err != nil {
 		return nil, err
 	}
-	rows, err := rs.publicRows(ctx, "validation", schema, spec.Validation)
+	rows, err := rs.publicRows(ctx, "validation", schema, spec, spec.Validation)
 	if err != nil {
 		return nil, err
 	}

@@ -25,7 +25,7 @@ func (rs *Rounds) compressed(
 	if c.Float, err = rs.LoadModel(ctx, id); err != nil {
 		return nil, err
 	}
-	if !jobspec.MakesUpRows(p.spec) {
+	if jobspec.TeachesOnPublic(p.spec) {
 		if c.Public, _, err = rs.publicExamples(ctx, j, p); err != nil {
 			return nil, err
 		}

@@ -166,7 +166,7 @@ func TestStudentOfManyInputsTakesClippedSteps(t *testing.T) {
 		}
 		made := variants.Maker{Job: p.Job, Spec: p.spec,
 			Float: p.firstModel(stats, nil)}
-		student, err := made.distil(t.Context())
+		student, err := made.Make(t.Context(), model.VariantStudent)
 		if tame := err == nil && max(slices.Max(student.Params), -slices.Min(student.Params)) < 5; tame !=
 			(clip > 0) {
 			t.Errorf("clip %v: the parameters stay small: %v; %v", clip, tame, err)

@@ -63,7 +63,8 @@ func (j Job) checkParts(spec *choirv1.JobSpec) error {
 		parts.Setting("rounds", spec.Rounds > 0, parts.Learning).Or("serve the release as it is"),
 		parts.Setting("canary", spec.CanaryPercent > 0, parts.SingleReports),
 		parts.Setting("prune", spec.PrunePercent > 0, parts.Compression),
-		parts.Setting("student", len(spec.Student) > 0, parts.Compression),
+		parts.Setting("student", len(spec.Student) > 0 && !onlyTeaches(Declare(spec).Family),
+			parts.Compression),
 		parts.Setting("validation", len(spec.Validation) > 0, parts.Native),
 		parts.Setting("public", len(spec.Public) > 0 && !spec.Imported, parts.Native))...)
 }

@@ -18,17 +18,27 @@ import (
 // Variants returns the variants of a job's release, in the order in which they are evaluated and
 // published.
 func Variants(spec *choirv1.JobSpec) []string {
-	if !Declare(spec).Family.Has(parts.Compression) {
-		return []string{model.VariantFloat32}
-	}
-	names := []string{model.VariantFloat32, model.VariantInt8}
-	if spec.PrunePercent > 0 {
-		names = append(names, model.VariantPrunedInt8)
+	names := []string{model.VariantFloat32}
+	if family := Declare(spec).Family; family.Has(parts.Compression) {
+		if names = append(names, model.VariantInt8); spec.PrunePercent > 0 {
+			names = append(names, model.VariantPrunedInt8)
+		}
+	} else if !onlyTeaches(family) {
+		return names
 	}
 	if MakesUpRows(spec) || len(spec.Public) > 0 {
 		names = append(names, model.VariantStudent, model.VariantStudentInt8)
 	}
 	return names
+}
+
+// onlyTeaches reports whether a family has a student, though no weights to round: imported forests.
+func onlyTeaches(family parts.Part) bool { return family.Inputs == data.InputsRawNaN }
+
+// TeachesOnPublic reports whether a job's student learns from its public rows. Beside synthetic
+// rows it does so only in a job of no rounds, where they serve nothing else.
+func TeachesOnPublic(spec *choirv1.JobSpec) bool {
+	return len(spec.Public) > 0 && Publishes(spec) && (spec.Rounds == 0 || !MakesUpRows(spec))
 }
 
 // MakesUpRows reports whether coordinators can make up rows for a student to learn from. They make
@@ -40,7 +50,8 @@ func MakesUpRows(spec *choirv1.JobSpec) bool {
 
 // Student returns the architecture of a job's student, or nil for the usual one, a perceptron with
 // one hidden layer. A model that reads ids, texts or images usually has a student like itself, half
-// as wide. A student offers repeats if its model does, so that a gate compares the same examples.
+// as wide; for others see Imported. A student offers repeats if its model does, so that a gate
+// compares the same examples.
 func (j Job) Student(spec *choirv1.JobSpec) (*model.Spec, error) {
 	s, err := j.student(spec)
 	if s != nil && err == nil && len(s.Layers) > 0 {
@@ -52,8 +63,14 @@ func (j Job) Student(spec *choirv1.JobSpec) (*model.Spec, error) {
 
 func (j Job) student(spec *choirv1.JobSpec) (*model.Spec, error) {
 	if len(spec.Student) > 0 {
-		s, err := j.namedStudent(spec)
-		return &s, asStudent(err)
+		a, err := decodeStudent(spec.Student)
+		if err != nil || j.Schema == nil {
+			return &model.Spec{}, err
+		}
+		return j.studentFor(spec, func(*data.Schema) model.Architecture { return a })
+	}
+	if j.Imported(spec) {
+		return j.studentFor(spec, j.smallerStudent)
 	}
 	if j.Schema == nil || IsPlain(j.Schema) {
 		return nil, nil
@@ -63,9 +80,7 @@ func (j Job) student(spec *choirv1.JobSpec) (*model.Spec, error) {
 			j.Schema.Tables()...)
 		return &s, asStudent(err)
 	}
-	s := j.Network.Trained().Spec().Half()
-	_, err := s.Compile()
-	return &s, setting.In("student", err)
+	return new(j.Network.Trained().Spec().Half()), nil
 }
 
 // IsPlain reports whether rows of a schema are only numbers and categories.
@@ -74,11 +89,18 @@ func IsPlain(s *data.Schema) bool {
 	return ids < 0 && s.Image == nil
 }
 
-func (j Job) namedStudent(spec *choirv1.JobSpec) (s model.Spec, err error) {
-	a, err := decodeStudent(spec.Student)
-	if err != nil || j.Schema == nil {
-		return s, err
+// studentFor builds the architecture that choose gives for the student's view of the schema.
+func (j Job) studentFor(
+	spec *choirv1.JobSpec, choose func(*data.Schema) model.Architecture,
+) (_ *model.Spec, err error) {
+	if j.Schema, err = studentView(j.Schema); err != nil {
+		return nil, setting.In("student", err)
 	}
+	s, err := j.buildStudent(spec, choose(j.Schema))
+	return &s, asStudent(err)
+}
+
+func (j Job) buildStudent(spec *choirv1.JobSpec, a model.Architecture) (s model.Spec, err error) {
 	if a.Layers != nil && a.Loss == "" || j.Network.HasWindow() {
 		a.Loss = j.Network.Spec().Loss // that of the model, whatever the student's is
 	}

@@ -1,10 +1,12 @@
 // Package variants makes the variants of a release: int8, a pruned model and a student.
-// Coordinators and choir model compress both use it, so they make the same ones.
+// Coordinators and choir model compress both use it.
 package variants
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/leaf/seeds"
@@ -20,6 +22,10 @@ type Maker struct {
 	Spec   *choirv1.JobSpec
 	Float  *model.Model
 	Public []float32 // features of the public rows that a student learns from; may be nil
+	// outputs of another teacher for the public rows, as compress.DistilAnswers takes them; may be
+	// nil. The usual student then has the architecture of Float
+	Answers  []float32
+	Progress compress.Progress // may be nil
 
 	student *model.Model // nil until it is made
 }
@@ -36,7 +42,7 @@ func (c *Maker) Make(ctx context.Context, name string) (m *model.Model, err erro
 	case model.VariantInt8:
 		return compress.Int8(c.Float)
 	case model.VariantPrunedInt8:
-		return compress.Prune(c.Float, float64(c.Spec.PrunePercent)/100, c.Public)
+		return compress.Prune(c.Float, float64(c.Spec.PrunePercent)/100, c.correcting())
 	case model.VariantStudent:
 		c.student, err = c.distil(ctx)
 		return c.student, err
@@ -46,15 +52,28 @@ func (c *Maker) Make(ctx context.Context, name string) (m *model.Model, err erro
 	return nil, fmt.Errorf("variant %s is unknown", name)
 }
 
+// correcting returns the rows that correct the biases of a pruned model. A few are enough.
+func (c *Maker) correcting() []float32 {
+	return c.Public[:min(len(c.Public), 1000*c.Float.Network.Inputs())]
+}
+
 func (c *Maker) distil(ctx context.Context) (*model.Model, error) {
 	cfg, err := c.distillation()
 	if err != nil {
 		return nil, err
 	}
-	if c.Public != nil {
-		return compress.DistilRows(ctx, c.Float, cfg, c.Public)
+	switch {
+	case c.Answers != nil:
+		return compress.DistilAnswers(ctx, c.Float, cfg, c.Public, c.Answers)
+	case c.Public == nil:
+		return compress.Distil(ctx, c.Float, cfg)
 	}
-	return compress.Distil(ctx, c.Float, cfg)
+	x := c.Public
+	if lacking := cfg.Rows - len(x)/c.Float.Network.Inputs(); lacking > 0 &&
+		jobspec.MakesUpRows(c.Spec) {
+		x = slices.Concat(x, c.Float.Statistics.Synthetic(lacking, cfg.Seed))
+	}
+	return compress.DistilRows(ctx, c.Float, cfg, x)
 }
 
 // distillation returns the training settings of the student. A student that reads ids, texts or
@@ -64,7 +83,7 @@ func (c *Maker) distillation() (cfg compress.DistilConfig, err error) {
 	cfg = compress.DistilConfig{
 		Hidden: int(spec.StudentHidden), Rows: int(spec.StudentRows), Epochs: int(spec.StudentEpochs),
 		Batch: job.Batch, Rate: spec.StudentRate, Temperature: spec.StudentTemperature,
-		Seed: seeds.Derive("choir/student/v1", spec.Seed, spec.Name, spec.Rounds),
+		Seed: seeds.Derive("choir/student/v1", spec.Seed, spec.Name, spec.Rounds), Progress: c.Progress,
 	}
 	if cfg.Hidden == 0 {
 		cfg.Hidden = max(1, width(job.Network)/2)
@@ -78,8 +97,31 @@ func (c *Maker) distillation() (cfg compress.DistilConfig, err error) {
 	if job.Schema.Inputs() != data.InputsStandard { // among so many inputs, unclipped SGD can diverge
 		cfg.Clip = job.Local.Clip
 	}
+	if c.Answers != nil || job.Imported(spec) {
+		cfg.Optimiser, cfg.Batch, cfg.Clip = model.Optimiser{Kind: "adam"}, importedBatch, 0
+		cfg.Rate = cmp.Or(namedRate(spec), importedRate)
+	}
+	if c.Answers != nil && len(spec.Student) == 0 {
+		cfg.Student = new(c.Float.Network.Spec())
+		return cfg, nil
+	}
 	cfg.Student, err = job.Student(spec)
 	return cfg, err
+}
+
+// The student of an imported model trains with Adam, whatever its job does: the job's settings are
+// for a network that has learnt already.
+const (
+	importedBatch = 32
+	importedRate  = .003
+)
+
+// namedRate returns the student's rate, or 0 if it is the usual one for plain SGD.
+func namedRate(spec *choirv1.JobSpec) float64 {
+	if spec.StudentRate == jobspec.UsualStudentRate {
+		return 0
+	}
+	return spec.StudentRate
 }
 
 // width returns the width of a network's first layer with weights.

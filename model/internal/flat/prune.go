@@ -1,6 +1,9 @@
 package flat
 
-import "slices"
+import (
+	"math"
+	"slices"
+)
 
 // Prune sets the share of weights with the smallest magnitudes to 0. Among equal ones, the first
 // go.
@@ -33,6 +36,30 @@ func (l Layout) Prune(params []float32, share float64) {
 			case size == last && equal > 0:
 				w[i], equal = 0, equal-1
 			}
+		}
+	}
+}
+
+// PruneRelative is Prune by each weight's magnitude relative to all weights of its output. That
+// does not change when an output is scaled, as by a batch norm that is folded into it.
+func (l Layout) PruneRelative(params []float32, share float64) {
+	relative := slices.Clone(params)
+	for _, t := range l {
+		if !t.Weight {
+			continue
+		}
+		w, squares := relative[t.Offset:][:t.Len()], make([]float64, t.Outputs())
+		for i, v := range w {
+			squares[i%len(squares)] += float64(v) * float64(v)
+		}
+		for i, v := range w {
+			w[i] = float32(float64(v) / math.Sqrt(max(squares[i%len(squares)], 1e-300)))
+		}
+	}
+	l.Prune(relative, share)
+	for i, v := range relative {
+		if v == 0 {
+			params[i] = 0
 		}
 	}
 }

@@ -3,7 +3,9 @@ package jobfile
 import (
 	"cmp"
 	"crypto/sha256"
+	"encoding/json"
 	"fmt"
+	"io"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/coordinator/state"
@@ -24,6 +26,13 @@ type Pushed struct {
 	Format     data.Format // of that file
 	How        data.CSV
 	Masks      mechanism.Masks // of the nodes' measurements
+
+	Student       model.Architecture // zero for the usual one
+	StudentEpochs uint32             // 0 for the usual number
+	Public        string             // file of rows that the student learns from; may be empty
+	// without such a file, the student may take some of the validation rows
+	WantsStudent bool
+	Talk         io.Writer // gets notes about the student's rows
 }
 
 // Job returns a job of no rounds that releases the model, and the model's file. The same push
@@ -34,6 +43,7 @@ func (p *Pushed) Job() (req *choirv1.SubmitJobRequest, file []byte, err error) {
 	}
 	j, network := Defaults(), p.Model.Network.Spec()
 	j.Model, j.Rounds, j.Canary, j.Prune = p.Name, 0, p.Canary, p.Prune
+	j.Student, j.StudentEpochs = p.Student, cmp.Or(p.StudentEpochs, j.StudentEpochs)
 	j.Architecture = model.Architecture{Layers: network.Layers, Loss: network.Loss}
 	j.Inputs = omitDefault(p.Model.Schema.Inputs(), data.InputsStandard)
 	j.Unseen, j.Alert, j.Unsure = p.Model.Unseen, p.Model.Alert, p.Model.Unsure
@@ -52,8 +62,11 @@ func (p *Pushed) Job() (req *choirv1.SubmitJobRequest, file []byte, err error) {
 			return nil, nil, err
 		}
 	}
-	j.Name = fmt.Sprintf("push-%.6x",
-		sha256.Sum256(fmt.Appendf(file, "%q %d %s%s", p.Name, p.Prune, req.Validation, masks)))
+	if err := p.readPublic(req); err != nil {
+		return nil, nil, err
+	}
+	j.Name = fmt.Sprintf("push-%.6x", sha256.Sum256(fmt.Appendf(file, "%q %d %s%s%s", p.Name, p.Prune,
+		req.Validation, masks, p.studentTerms(req.Public))))
 	if req.Spec, err = j.spec(); err != nil {
 		return nil, nil, err
 	}
@@ -64,4 +77,13 @@ func (p *Pushed) Job() (req *choirv1.SubmitJobRequest, file []byte, err error) {
 		req.Spec.Protocol = 0
 	}
 	return req, file, err
+}
+
+// studentTerms is the part of a job's name that tells students apart; empty for the usual one.
+func (p *Pushed) studentTerms(public []byte) []byte {
+	student, _ := json.Marshal(p.Student) // plain numbers and texts
+	if string(student) == "{}" && p.StudentEpochs == 0 && public == nil {
+		return nil
+	}
+	return fmt.Appendf(student, " %d %s", p.StudentEpochs, public)
 }

@@ -14,10 +14,17 @@ import (
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/kind"
 	"choir.example/internal/leaf/setting"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
+
+var errTooLarge = errors.New("the file is too large")
+
+func tooLarge(path string, limit int64) error {
+	return kind.Of(fmt.Errorf("%s has more than %d bytes", path, limit), errTooLarge)
+}
 
 // readSmall reads a file that a job names, of at most limit bytes.
 func readSmall(path string, limit int64) ([]byte, error) {
@@ -28,7 +35,7 @@ func readSmall(path string, limit int64) ([]byte, error) {
 	defer f.Close()
 	b, err := io.ReadAll(io.LimitReader(f, limit+1))
 	if err == nil && int64(len(b)) > limit {
-		err = fmt.Errorf("%s has more than %d bytes", path, limit)
+		err = tooLarge(path, limit)
 	}
 	return slices.Clip(b), err
 }
@@ -96,7 +103,7 @@ func compress(set []byte, path string, room int) ([]byte, error) {
 	w := gzip.NewWriter(&out)
 	_, err := w.Write(set)
 	if err = errors.Join(err, w.Close()); err == nil && out.Len() > room {
-		err = fmt.Errorf("%s has more than %d bytes", path, room)
+		err = tooLarge(path, int64(room))
 	}
 	return out.Bytes(), err
 }

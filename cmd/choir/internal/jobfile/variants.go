@@ -38,12 +38,8 @@ type variants struct {
 
 func usualVariants() variants {
 	return variants{GateInt8: 0.002, GatePruned: 0.005, GateStudent: 0.01, StudentRows: 20_000,
-		StudentTemperature: 2, StudentEpochs: 15, StudentRate: usualStudentRate}
+		StudentTemperature: 2, StudentEpochs: 15, StudentRate: jobspec.UsualStudentRate}
 }
-
-// usualStudentRate is for plain SGD. A student that reads ids, texts or images trains with the
-// job's own optimiser, and usually with its rate.
-const usualStudentRate = 0.3
 
 // into writes the keys into a job's specification.
 func (v *variants) into(spec *choirv1.JobSpec, schema *data.Schema) error {
@@ -65,7 +61,7 @@ func (v *variants) into(spec *choirv1.JobSpec, schema *data.Schema) error {
 		v.StudentEpochs
 	spec.StudentTemperature = v.StudentTemperature
 	spec.StudentRate = v.StudentRate
-	if schema != nil && !jobspec.IsPlain(schema) && v.StudentRate == usualStudentRate {
+	if schema != nil && !jobspec.IsPlain(schema) && v.StudentRate == jobspec.UsualStudentRate {
 		spec.StudentRate = 0
 	}
 	if reflect.DeepEqual(v.Student, model.Architecture{}) {

@@ -51,7 +51,7 @@ func (s Source) imported(t *cli.Terminal, path string) (*model.Model, []data.Row
 	if err != nil {
 		return nil, nil, err
 	}
-	rows, err := s.rows(t, schema)
+	rows, err := s.Rows(t, s.Validation, schema, false)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -71,22 +71,25 @@ func (s Source) complete(t *cli.Terminal, path string) (*model.Model, []data.Row
 	case err != nil || s.Validation == "":
 		return m, nil, err
 	}
-	rows, err := s.rows(t, m.Schema)
+	rows, err := s.Rows(t, s.Validation, m.Schema, false)
 	return m, rows, err
 }
 
-// rows reads the validation rows.
-func (s Source) rows(t *cli.Terminal, schema *data.Schema) (rows []data.Row, err error) {
+// Rows reads a file of rows. If they may be unlabelled, a missing label is NaN.
+func (s Source) Rows(
+	t *cli.Terminal, path string, schema *data.Schema, unlabelled bool,
+) (rows []data.Row, err error) {
 	format, how, err := s.How("")
 	if err != nil {
 		return nil, err
 	}
-	f, err := how.Open(s.Validation, schema)
+	f, err := how.Open(path, schema)
 	if err != nil {
 		return nil, cli.FileError("data", err)
 	}
 	defer f.Close()
-	skipped, err := format.Read(f, s.Validation, schema, how, func(_ int, row data.Row) error {
+	how.Unlabelled = unlabelled
+	skipped, err := format.Read(f, path, schema, how, func(_ int, row data.Row) error {
 		rows = append(rows, row)
 		if len(rows)&(len(rows)-1) == 0 { // at each doubling: rows take twice what features do
 			return data.CheckMemory(schema, 2*len(rows))
@@ -97,7 +100,7 @@ func (s Source) rows(t *cli.Terminal, schema *data.Schema) (rows []data.Row, err
 		return nil, cli.WithHint(err, cure)
 	}
 	if err == nil && len(rows) == 0 {
-		err = fmt.Errorf("%s has no rows", s.Validation)
+		err = fmt.Errorf("%s has no rows", path)
 	}
 	rowsfile.PrintSkipped(t, skipped)
 	return rows, err

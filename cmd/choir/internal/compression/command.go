@@ -1,0 +1,119 @@
+// Package compression is choir model compress: it makes and measures the variants of a model
+// without a cluster. It also distils a student from the recorded outputs of any teacher, for choir
+// model push too.
+package compression
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/modelfile"
+	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/model"
+)
+
+// Command is `choir model compress`.
+type Command struct {
+	cli.OutputFlag
+	File       string      `arg:"" optional:"" help:"A float32 model: an .onnx file, or a .safetensors file of choir. None with --teacher-outputs." type:"path"`
+	Schema     string      `help:"The schema of the rows, for an .onnx file of another program and for --teacher-outputs." placeholder:"FILE" type:"path"`
+	Validation string      `help:"Labelled rows to measure the variants on." placeholder:"FILE" type:"path"`
+	Prune      cli.Percent `help:"Share of the weights that pruned-int8 lacks; 0% for no such variant." default:"50%"`
+	Out        string      `help:"Write each variant to DIR/VARIANT.safetensors, whether or not it passes its gate." placeholder:"DIR" type:"path"`
+	Force      bool        `help:"Overwrite existing files."`
+	StudentFlags
+	rowsfile.Flags
+}
+
+// Help is the text of --help.
+func (Command) Help() string {
+	return `Makes int8, pruned-int8, student and student-int8 as coordinators do, and holds them to the usual
+gates. It shows each variant's size, metric, agreement with the model, and median time for one row
+on this machine. Agreement is the share of equal answers; for a numeric label it is R².
+
+A student learns from --public rows, which need no labels, and for tables from synthetic rows too.
+Without --public, a student of images or texts learns from half of the validation rows, and all
+variants are measured on the other half.
+
+--teacher-outputs needs no model. It has a line of logits, probabilities or numbers for each row of
+--public. A fifth of the rows, at most 5000, is held out to compare student and teacher.
+
+To let nodes train the student further, release it: choir model push DIR/student.safetensors
+
+Example: choir model compress cnn.onnx --schema images.yaml --validation val.csv --public all.csv --out small`
+}
+
+// Run makes, measures and shows the variants.
+func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
+	if err := c.check(); err != nil {
+		return err
+	}
+	stages := cli.NewStages(t.Err, "compress")
+	defer stages.End()
+	stages.Begin("reading")
+	w, err := c.plan(t)
+	if err != nil {
+		return err
+	}
+	if err := c.prepareOut(w.names); err != nil {
+		return err
+	}
+	r, err := w.run(ctx, stages, c.keep)
+	if stages.End(); err != nil {
+		return err
+	}
+	if c.JSON() {
+		return cli.PrintJSON(t.Out, r)
+	}
+	return r.print(t.Out)
+}
+
+func (c *Command) check() error {
+	switch {
+	case c.Prune > 99:
+		return cli.Usage("--prune is 100%, want 0% to 99%", "")
+	case c.File != "" && c.Validation == "" && c.TeacherOutputs == "":
+		return cli.Usage("--validation is missing", "name a file of labelled rows to measure on")
+	}
+	return c.StudentFlags.Check(c.File)
+}
+
+func (c *Command) plan(t *cli.Terminal) (*work, error) {
+	source := modelfile.Source{Schema: c.Schema, Validation: c.Validation, Flags: c.Flags}
+	if c.TeacherOutputs != "" {
+		return c.fromOutputs(t, source)
+	}
+	return c.fromModel(t, source, c.File, c.Prune)
+}
+
+// prepareOut makes the directory, and refuses existing files before any work is done.
+func (c *Command) prepareOut(variants []string) error {
+	if c.Out == "" {
+		return nil
+	}
+	for _, name := range variants {
+		if err := cli.CheckNew(c.path(name), c.Force); err != nil {
+			return err
+		}
+	}
+	return os.MkdirAll(c.Out, 0o755)
+}
+
+func (c *Command) path(variant string) string {
+	return filepath.Join(c.Out, variant+modelfile.Suffix)
+}
+
+// keep writes a variant's file if --out asks for it, and returns its path.
+func (c *Command) keep(m *model.Model, file []byte) (string, error) {
+	if c.Out == "" {
+		return "", nil
+	}
+	path := c.path(m.Variant)
+	if err := cli.WriteNew(path, file, c.Force); err != nil {
+		return "", fmt.Errorf("write %s: %w", m.Variant, err)
+	}
+	return path, nil
+}

@@ -1,0 +1,172 @@
+package compression
+
+import (
+	"bytes"
+	"encoding/binary"
+	"encoding/csv"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/model"
+)
+
+// matrix is a file of finite numbers, with the same number of them in each of one or more rows.
+type matrix struct {
+	header []string // nil if there is none
+	first  []string // the first line of a CSV file, which may be a header of numbers
+	rows   [][]float32
+}
+
+// mostBytes bounds a file of outputs.
+const mostBytes = 1 << 30
+
+// readMatrix reads a CSV or .npy file.
+func readMatrix(path string) (*matrix, error) {
+	f, size, err := rowsfile.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	var file []byte
+	if size <= mostBytes {
+		file, err = io.ReadAll(io.LimitReader(f, mostBytes+1))
+	}
+	if size > mostBytes || len(file) > mostBytes {
+		err = errors.New("more than 1 GiB; answer fewer rows")
+	}
+	var m *matrix
+	if err == nil {
+		m, err = parseMatrix(file)
+	}
+	if err != nil {
+		return nil, cli.WithHint(fmt.Errorf("%s: %w", path, err), "write finite numbers with "+
+			`numpy.save(path, outputs.astype("float32")), or as CSV with a line for each row`)
+	}
+	return m, nil
+}
+
+func parseMatrix(file []byte) (m *matrix, err error) {
+	if rest, ok := bytes.CutPrefix(file, []byte("\x93NUMPY")); ok {
+		m, err = parseNumPy(rest)
+	} else {
+		m, err = parseCSV(bytes.TrimPrefix(file, []byte("\ufeff")))
+	}
+	if err != nil {
+		return nil, err
+	}
+	if len(m.rows) == 0 {
+		return nil, errors.New("no rows")
+	}
+	if i := slices.IndexFunc(m.rows, func(row []float32) bool { return !model.Finite(row) }); i >= 0 {
+		return nil, fmt.Errorf("row %d has a value that is not finite", i+1)
+	}
+	return m, nil
+}
+
+// parseCSV reads numbers between commas. The first line is a header if it holds no number.
+func parseCSV(file []byte) (*matrix, error) {
+	m, r := &matrix{}, csv.NewReader(bytes.NewReader(file))
+	r.TrimLeadingSpace = true
+	for line := 1; ; line++ {
+		fields, err := r.Read()
+		if errors.Is(err, io.EOF) {
+			return m, nil
+		} else if err != nil {
+			return nil, err
+		}
+		if line == 1 {
+			m.first = fields
+		}
+		row, bad := numbers(fields)
+		switch {
+		case line == 1 && len(bad) == len(fields):
+			m.header = fields
+		case len(bad) > 0:
+			return nil, fmt.Errorf("line %d: %.20q is not a number", line, bad[0])
+		default:
+			m.rows = append(m.rows, row)
+		}
+	}
+}
+
+// takeHeader takes the first row for a header if it has the classes, in any order, or counts the
+// columns from 0, as pandas does.
+func (m *matrix) takeHeader(classes []string) {
+	counts := m.first != nil
+	for i, text := range m.first {
+		counts = counts && text == strconv.Itoa(i)
+	}
+	if m.header == nil && (counts || m.first != nil &&
+		slices.Equal(slices.Sorted(slices.Values(m.first)), slices.Sorted(slices.Values(classes)))) {
+		m.header, m.rows = m.first, m.rows[1:]
+	}
+}
+
+// numbers reads the fields, and returns those that are no numbers too.
+func numbers(fields []string) (row []float32, bad []string) {
+	for _, text := range fields {
+		v, err := strconv.ParseFloat(strings.TrimSpace(text), 64)
+		if row = append(row, float32(v)); err != nil {
+			bad = append(bad, text)
+		}
+	}
+	return row, bad
+}
+
+// numPyHeader matches the header that numpy.save writes for one or two axes (numpy.lib.format).
+var numPyHeader = regexp.MustCompile(`^\{'descr': '([^']{1,20})', 'fortran_order': (True|False), ` +
+	`'shape': \((\d{1,9}),(?: ([1-9]\d{0,8}))?\),? ?\}`)
+
+// numPyTypes reads a value of each type. The last character is its size.
+var numPyTypes = map[string]func([]byte) float32{
+	"<f4": func(b []byte) float32 { return math.Float32frombits(binary.LittleEndian.Uint32(b)) },
+	"<f8": func(b []byte) float32 {
+		return float32(math.Float64frombits(binary.LittleEndian.Uint64(b)))
+	},
+	"<i8": func(b []byte) float32 { return float32(int64(binary.LittleEndian.Uint64(b))) },
+}
+
+// parseNumPy reads what follows the magic string of a .npy file.
+func parseNumPy(file []byte) (*matrix, error) {
+	if len(file) < 6 {
+		return nil, io.ErrUnexpectedEOF
+	}
+	length, rest := int64(binary.LittleEndian.Uint16(file[2:])), file[4:]
+	if file[0] > 1 {
+		length, rest = int64(binary.LittleEndian.Uint32(file[2:])), file[6:]
+	}
+	if length > int64(len(rest)) {
+		return nil, io.ErrUnexpectedEOF
+	}
+	h, values := numPyHeader.FindStringSubmatch(string(rest[:length])), rest[length:]
+	if h == nil {
+		return nil, errors.New("not an array of numbers with one or two axes")
+	}
+	read, size := numPyTypes[h[1]], int(h[1][len(h[1])-1]-'0')
+	if read == nil {
+		return nil, fmt.Errorf("values of type %q, want float32, float64 or int64", h[1])
+	}
+	n, _ := strconv.Atoi(h[3])
+	width, _ := strconv.Atoi(h[4])
+	if width = max(width, 1); int64(n)*int64(width)*int64(size) != int64(len(values)) {
+		return nil, fmt.Errorf("%d bytes of values do not fit the shape %d × %d", len(values), n,
+			width)
+	}
+	all := make([]float32, n*width)
+	for i := range all {
+		at := i
+		if h[2] == "True" { // column after column
+			at = i%width*n + i/width
+		}
+		all[i] = read(values[at*size:])
+	}
+	return &matrix{rows: slices.Collect(slices.Chunk(all, width))}, nil
+}

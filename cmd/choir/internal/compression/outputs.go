@@ -1,0 +1,193 @@
+package compression
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/model/data"
+)
+
+// readOutputs returns a teacher's outputs for each row: logits as choir's models have them, or a
+// number in the label's unit. gives is the flag --teacher-gives.
+func readOutputs(path, gives string, s *data.Schema, rows []data.Row) ([][]float32, error) {
+	m, err := readMatrix(path)
+	if err != nil {
+		return nil, err
+	}
+	if len(m.rows) == len(rows)+1 {
+		m.takeHeader(s.LabelColumn().Categories)
+	}
+	if len(m.rows) != len(rows) {
+		return nil, cli.WithHint(
+			fmt.Errorf("%s has outputs for %d rows, want %d", path, len(m.rows), len(rows)),
+			"write one line for each public row, in the same order, and skip none")
+	}
+	outputs, err := m.outputs(gives, s)
+	if err == nil {
+		err = checkAligned(s, rows, outputs)
+	}
+	if hinted := (*cli.Hinted)(nil); errors.As(err, &hinted) {
+		return nil, cli.WithHint(fmt.Errorf("%s: %v", path, err), hinted.Hint)
+	}
+	return outputs, err
+}
+
+func (m *matrix) outputs(gives string, s *data.Schema) ([][]float32, error) {
+	if numeric(s) {
+		return m.rows, m.checkNumbers(gives, s.LabelColumn())
+	}
+	classes := s.LabelColumn().Categories
+	if s.LabelColumn().Kind == data.Boolean {
+		classes = []string{"false", "true"}
+	}
+	if width := len(m.rows[0]); width != len(classes) && (width != 1 || len(classes) != 2) {
+		return nil, cli.WithHint(fmt.Errorf("%d outputs in a row, but label %s has %d classes", width,
+			s.Label, len(classes)), "write a column for each class, in the schema's order, and no "+
+			"other; if the teacher only names a class, write 1 for it and 0 for the others")
+	}
+	if err := m.order(classes); err != nil {
+		return nil, err
+	}
+	probabilities, err := m.areProbabilities(gives)
+	if err != nil {
+		return nil, err
+	}
+	for i, row := range m.rows {
+		m.rows[i] = logits(row, probabilities, s.Classes())
+	}
+	return m.rows, nil
+}
+
+// checkNumbers refuses what is not one number in the label's unit for each row.
+func (m *matrix) checkNumbers(gives string, label *data.Column) error {
+	outside := 0
+	for _, row := range m.rows {
+		if v := float64(row[0]); v < label.Min || v > label.Max {
+			outside++
+		}
+	}
+	switch {
+	case gives != "":
+		return cli.Usage("--teacher-gives is for classes, and label "+label.Name+" is a number", "")
+	case len(m.rows[0]) != 1:
+		return cli.WithHint(fmt.Errorf("%d outputs in a row, but label %s is one number",
+			len(m.rows[0]), label.Name), "write only the predicted number, without an index")
+	case outside > len(m.rows)/4:
+		return cli.WithHint(fmt.Errorf("%d of %d outputs are outside the range of label %s, %v to %v",
+			outside, len(m.rows), label.Name, label.Min, label.Max),
+			"write them in the label's own unit, not scaled")
+	}
+	return nil
+}
+
+// order brings the columns into the order of the classes, if the header names them. Other headers,
+// such as p0,p1, say nothing.
+func (m *matrix) order(classes []string) error {
+	var from []int
+	for _, class := range classes {
+		if i := slices.Index(m.header, class); i >= 0 {
+			from = append(from, i)
+		}
+	}
+	switch {
+	case len(from) == 0 || len(m.header) == 1 && m.header[0] == classes[1]:
+		return nil
+	case len(from) < len(classes):
+		return cli.WithHint(fmt.Errorf("the header names %d of the %d classes", len(from),
+			len(classes)), "write a column for each class, and name it as the schema does")
+	}
+	for i, row := range m.rows {
+		m.rows[i] = pick(row, from)
+	}
+	return nil
+}
+
+// areProbabilities tells probabilities from logits, or checks what gives says.
+func (m *matrix) areProbabilities(gives string) (bool, error) {
+	outside := slices.IndexFunc(m.rows,
+		func(row []float32) bool { return slices.Min(row) < 0 || slices.Max(row) > 1 })
+	uneven := slices.IndexFunc(m.rows, func(row []float32) bool {
+		sum := float32(0)
+		for _, p := range row {
+			sum += p
+		}
+		return len(row) > 1 && max(sum-1, 1-sum) > .02
+	})
+	switch {
+	case gives == "logits":
+		return false, nil
+	case gives != "" && outside >= 0:
+		return false, cli.WithHint(fmt.Errorf("row %d has a value outside 0 to 1", outside+1),
+			"write probabilities, or use --teacher-gives logits")
+	case gives == "" && outside < 0 && uneven >= 0:
+		return false, cli.WithHint(
+			fmt.Errorf("all values are from 0 to 1, but those of row %d do not add up to 1", uneven+1),
+			"say what they are: --teacher-gives probabilities, or --teacher-gives logits")
+	}
+	return outside < 0, nil
+}
+
+// leastProbability stands in for 0, which has no logarithm.
+const leastProbability = 1e-6
+
+// logits returns a row of outputs as so many logits. A single output is that of the second class.
+func logits(row []float32, probabilities bool, width int) []float32 {
+	if len(row) == 1 && probabilities {
+		row = []float32{1 - row[0], row[0]}
+	} else if len(row) == 1 {
+		row = []float32{0, row[0]}
+	}
+	if probabilities {
+		for k, p := range row {
+			row[k] = float32(math.Log(max(float64(p), leastProbability)))
+		}
+	}
+	if width == 1 {
+		return []float32{row[1] - row[0]}
+	}
+	return row
+}
+
+// checkAligned refuses outputs that have nothing to do with the labels of their rows: their
+// correlation is within three standard errors of 0, or below. Few labels show nothing.
+func checkAligned(s *data.Schema, rows []data.Row, outputs [][]float32) error {
+	const fewest = 100
+	width, n := len(outputs[0]), 0.0
+	sums := make([]struct{ a, b, ab, aa, bb float64 }, width)
+	for i, row := range rows {
+		label := row[s.LabelPlace()]
+		if math.IsNaN(label) {
+			continue
+		}
+		n++
+		answer := answerOf(s, outputs[i])
+		for k := range sums {
+			a, b, t := label, float64(outputs[i][0]), &sums[k]
+			if width > 1 {
+				a, b = is(label == float64(k)), float64(outputs[i][k]-outputs[i][int(answer)])
+				b = math.Exp(b)
+			}
+			t.a, t.b, t.ab, t.aa, t.bb = t.a+a, t.b+b, t.ab+a*b, t.aa+a*a, t.bb+b*b
+		}
+	}
+	var ab, aa, bb float64
+	for _, t := range sums {
+		ab, aa, bb = ab+t.ab-t.a*t.b/n, aa+t.aa-t.a*t.a/n, bb+t.bb-t.b*t.b/n
+	}
+	if n < fewest || !(aa > 0) || ab*math.Sqrt(n) > 3*math.Sqrt(aa*bb) {
+		return nil
+	}
+	return cli.WithHint(errors.New("the outputs fit the rows' labels no better than chance"),
+		"write them in the order of the rows, and the classes in the schema's order; "+
+			"to teach them anyway, leave the labels out")
+}
+
+func is(b bool) float64 {
+	if b {
+		return 1
+	}
+	return 0
+}

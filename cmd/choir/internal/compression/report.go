@@ -1,0 +1,74 @@
+package compression
+
+import (
+	"fmt"
+	"io"
+	"strings"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/quality"
+)
+
+// report is what choir model compress shows. The first variant is the teacher.
+type report struct {
+	Rows     int       `json:"rows"` // on which agreement and gates are measured
+	Variants []variant `json:"variants"`
+}
+
+// variant is what was measured of one. A teacher without a model has no size and no latency.
+type variant struct {
+	Name       string          `json:"name"`
+	Bytes      int             `json:"bytes,omitempty"`
+	Parameters int             `json:"parameters,omitempty"`
+	Metrics    quality.Quality `json:"metrics"`
+	Agreement  float64         `json:"agreement"`
+	Latency    float64         `json:"latency_seconds,omitempty"`
+	Gate       float64         `json:"gate"`   // how much of the first metric it may lose
+	Passes     *bool           `json:"passes"` // null if the teacher's rows have no labels
+	File       string          `json:"file,omitempty"`
+}
+
+func (r *report) print(w io.Writer) error {
+	metric := "METRIC"
+	if f := r.Variants[len(r.Variants)-1].Metrics.First(); f != nil {
+		metric = strings.ToUpper(f.Title)
+	}
+	tab := cli.NewTable("VARIANT", "SIZE", "SMALLER", metric, "AGREEMENT", "LATENCY",
+		"FASTER", "GATE")
+	teacher := r.Variants[0]
+	for i, v := range r.Variants {
+		size, latency, gate := "", "", ""
+		if v.Bytes > 0 {
+			size, latency = cli.ByteSize(uint64(v.Bytes)), fmt.Sprintf("%.1f µs", v.Latency*1e6)
+		}
+		if i > 0 {
+			gate = v.verdict()
+		}
+		tab.Add(v.Name, size, ratio(float64(teacher.Bytes), float64(v.Bytes)),
+			quality.Text(v.Metrics.First()), fmt.Sprintf("%.4f", v.Agreement), latency,
+			ratio(teacher.Latency, v.Latency), gate)
+	}
+	if err := tab.Print(w, "no variants"); err != nil {
+		return err
+	}
+	_, err := fmt.Fprintf(w, "\ncompared on %s; no student has learnt from them\n",
+		cli.Count(r.Rows, "row"))
+	return err
+}
+
+func (v variant) verdict() string {
+	switch {
+	case v.Passes == nil:
+		return "none: no labels"
+	case *v.Passes:
+		return "passes"
+	}
+	return fmt.Sprintf("fails (%v)", v.Gate)
+}
+
+func ratio(a, b float64) string {
+	if a == 0 || b == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%.1f×", a/b)
+}

@@ -1,0 +1,179 @@
+package compression
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/jobfile"
+	"choir.example/cmd/choir/internal/modelfile"
+	"choir.example/coordinator/state"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/variants"
+	"choir.example/model"
+	"choir.example/model/data"
+)
+
+// work is a teacher, the variants to make of it, and the rows to measure them on.
+type work struct {
+	maker variants.Maker
+	names []string
+	bench bench
+	// outputs of a teacher without a model for the bench's rows; nil if the first variant is the
+	// teacher
+	recorded []float32
+}
+
+// newWork prepares the job that a push of the model would run. The student learns from public,
+// which may be empty.
+func newWork(p *jobfile.Pushed, public []data.Row) (*work, error) {
+	p.Name = "compress"
+	req, _, err := p.Job()
+	if err != nil {
+		return nil, err
+	}
+	w := &work{maker: variants.Maker{Spec: req.Spec, Float: p.Model}}
+	if len(public) > 0 {
+		req.Spec.Public = []byte("given") // in place of the id that a coordinator gives the rows
+		w.maker.Public = features(p.Model, public)
+	}
+	if w.maker.Job, err = jobspec.Parse(req.Spec, nil); err != nil {
+		return nil, err
+	}
+	if w.names = jobspec.Variants(req.Spec); slices.Contains(w.names, model.VariantStudent) {
+		_, err = w.maker.Job.Student(req.Spec)
+	}
+	return w, err
+}
+
+// fromModel prepares the variants of a model file.
+func (f *StudentFlags) fromModel(
+	t *cli.Terminal, source modelfile.Source, path string, prune cli.Percent,
+) (*work, error) {
+	m, rows, err := source.Load(t, path)
+	if err != nil {
+		return nil, err
+	}
+	p := &jobfile.Pushed{Prune: prune}
+	if p.Model, err = compressible(m, path); err != nil {
+		return nil, err
+	}
+	if err := f.into(p); err != nil {
+		return nil, err
+	}
+	if !jobfile.HasWeights(p.Model) {
+		p.Prune = 0
+	}
+	public, rows, err := f.lessons(t, source, m.Schema, rows)
+	if err != nil {
+		return nil, err
+	}
+	w, err := newWork(p, public)
+	if err != nil {
+		return nil, err
+	}
+	if len(w.names) == 1 {
+		return nil, fmt.Errorf("%s has no weights to quantise, prune or distil; to teach a student "+
+			"its answers, use --teacher-outputs", path)
+	}
+	if i := slices.Index(w.names, model.VariantStudent); i >= 0 && f.Student == none {
+		w.names = w.names[:i]
+	}
+	w.bench = bench{rows: rows, labelled: true}
+	return w, nil
+}
+
+// compressible returns a model in choir's own layers as the float32 variant.
+func compressible(m *model.Model, path string) (*model.Model, error) {
+	if m.Quantised != nil {
+		return nil, cli.WithHint(fmt.Errorf("%s has int8 weights, want float32", path),
+			"compress the file that they were made from")
+	}
+	m, err := m.Native()
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	m.Variant = model.VariantFloat32
+	return m, nil
+}
+
+// lessons returns the rows that a student learns from, and the validation rows that remain.
+func (f *StudentFlags) lessons(
+	t *cli.Terminal, source modelfile.Source, schema *data.Schema, validation []data.Row,
+) (public, rest []data.Row, err error) {
+	if f.Student == none {
+		return nil, validation, nil
+	}
+	if f.Public == "" || jobfile.SameFile(f.Public, source.Validation) {
+		teach, gate := jobfile.Divide(t.Err, schema, len(validation), f.Public != "")
+		return pick(validation, teach), pick(validation, gate), nil
+	}
+	if public, err = source.Rows(t, f.Public, schema, true); err != nil {
+		return nil, nil, err
+	}
+	jobfile.WarnOfOverlap(t.Err, schema, public, validation)
+	return public, validation, nil
+}
+
+// run makes and measures the variants. keep gets each with its file, and says where it is kept.
+func (w *work) run(
+	ctx context.Context, stages *cli.Stages, keep func(*model.Model, []byte) (string, error),
+) (*report, error) {
+	w.maker.Progress = stages
+	r := &report{Rows: len(w.bench.rows)}
+	if w.recorded != nil {
+		teacher, err := w.bench.measureRecorded(w.maker.Float, w.recorded)
+		if err != nil {
+			return nil, err
+		}
+		r.Variants = append(r.Variants, teacher)
+	}
+	for _, name := range w.names {
+		stages.Begin("making " + name)
+		m, err := w.maker.Make(ctx, name)
+		if err != nil {
+			return nil, err
+		}
+		stages.Begin("measuring " + name)
+		v, err := w.describe(m, keep)
+		if err != nil {
+			return nil, err
+		}
+		r.Variants = append(r.Variants, v)
+	}
+	return r, ctx.Err()
+}
+
+func (w *work) describe(
+	m *model.Model, keep func(*model.Model, []byte) (string, error),
+) (v variant, err error) {
+	gate, err := state.Gate(w.maker.Spec, m.Variant)
+	if err != nil {
+		return v, err
+	}
+	file, err := m.Encode()
+	if err != nil {
+		return v, err
+	}
+	if v, err = w.bench.measure(m, gate); err != nil {
+		return v, err
+	}
+	v.Bytes = len(file)
+	v.File, err = keep(m, file)
+	return v, err
+}
+
+// features returns the features of rows, which need no labels.
+func features(m *model.Model, rows []data.Row) []float32 {
+	x := make([]float32, len(rows)*m.Schema.Features())
+	m.Statistics.RowFeatures(rows, x)
+	return x
+}
+
+func pick[T any](all []T, indices []int) (some []T) {
+	for _, i := range indices {
+		some = append(some, all[i])
+	}
+	return some
+}

@@ -1,0 +1,95 @@
+package jobspec
+
+import (
+	"choir.example/model"
+	"choir.example/model/data"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// UsualStudentRate is for plain SGD. A student that reads ids, texts or images trains with the
+// job's own optimiser, and usually with its rate.
+const UsualStudentRate = 0.3
+
+// Imported reports whether a job's model is taken to come from another program: it reads raw
+// inputs, a trainer trains it, it is a given network for images, or it cannot be halved. Its usual
+// student is SmallStudent, since half of it would break its groups, or still be large.
+func (j Job) Imported(spec *choirv1.JobSpec) bool {
+	switch {
+	case j.Schema == nil:
+		return false
+	case isRaw(j.Schema) || j.Network.IsExternal():
+		return true
+	case IsPlain(j.Schema) || j.Network.Trained() == nil:
+		return false
+	}
+	if s, err := Settings(spec); err == nil && j.Schema.Image != nil &&
+		s.Architecture.Layers != nil && (spec.Rounds == 0 || spec.Start != nil) {
+		return true
+	}
+	_, err := j.Network.Trained().Spec().Half().Compile()
+	return err != nil
+}
+
+func isRaw(s *data.Schema) bool {
+	return s.Inputs() == data.InputsRaw || s.Inputs() == data.InputsRawNaN
+}
+
+// studentView returns the schema as a student reads it: with standard inputs in place of raw ones.
+func studentView(s *data.Schema) (*data.Schema, error) {
+	if isRaw(s) {
+		return s.WithInputs(data.InputsStandard)
+	}
+	return s, nil
+}
+
+// SmallStudent returns a student that follows from the schema alone.
+func SmallStudent(s *data.Schema) model.Architecture {
+	switch usual := model.UsualFor(s); {
+	case s.Image != nil:
+		return smallCNN(s)
+	case IsPlain(s):
+		return model.Architecture{Name: "mlp", Hidden: []int{32, 32}}
+	case usual.Name == "next-item":
+		return usual
+	}
+	return model.Architecture{Name: model.WideDeepName, Hidden: []int{32}}
+}
+
+// smallerStudent is SmallStudent, but narrows a perceptron that has more than half of the model's
+// parameters, down to 8 units.
+func (j Job) smallerStudent(s *data.Schema) model.Architecture {
+	a := SmallStudent(s)
+	for a.Name == "mlp" && a.Hidden[0] > 8 &&
+		a.Hidden[0]*(s.Features()+a.Hidden[0]+s.Classes()) > j.Network.Size()/2 {
+		a.Hidden = []int{a.Hidden[0] / 2, a.Hidden[0] / 2}
+	}
+	return a
+}
+
+// smallCNN halves an image until its longer side has at most 4 positions: a large one by strides,
+// which cost less, and then by pooling. For 28 × 28 pixels and 10 classes it has 24,000
+// parameters.
+func smallCNN(s *data.Schema) model.Architecture {
+	var layers []model.LayerSpec
+	height, width := s.Input()[0], s.Input()[1]
+	for filters := 16; len(layers) == 0 || max(height, width) > 4; {
+		conv := model.LayerSpec{Kind: "conv", Filters: filters, Kernel: 3, Padding: 1,
+			Activation: "relu"}
+		if max(height, width) > 48 || min(height, width) < 2 {
+			conv.Stride, height, width = 2, (height+1)/2, (width+1)/2
+			layers = append(layers, conv)
+		} else {
+			height, width, filters = height/2, width/2, 32
+			layers = append(layers, conv, model.LayerSpec{Kind: "maxpool", Kernel: 2})
+		}
+	}
+	a := model.Architecture{Loss: "softmax", Layers: append(layers, model.LayerSpec{Kind: "flatten"},
+		model.LayerSpec{Kind: "dense", Units: min(max(2*s.Classes(), 32), 128), Activation: "relu"},
+		model.LayerSpec{Kind: "dense", Units: s.Classes()})}
+	if s.LabelColumn().Kind == data.Numeric {
+		a.Loss = "squared"
+	} else if s.Classes() == 1 {
+		a.Loss = "logistic"
+	}
+	return a
+}

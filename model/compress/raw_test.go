@@ -1,0 +1,160 @@
+package compress_test
+
+import (
+	"math"
+	"math/rand/v2"
+	"testing"
+
+	"choir.example/model"
+	"choir.example/model/compress"
+	"choir.example/model/data"
+)
+
+// rawModel returns a network for an income, a share and a region, whose first weights have the
+// scaling in them, and rows for it. The region is read through a select layer.
+func rawModel(t *testing.T) (*model.Model, []data.Row) {
+	t.Helper()
+	s, err := (&data.Schema{Name: "s", Unit: "row", Label: "y", Columns: []data.Column{
+		{Name: "income", Kind: data.Numeric, Max: 200_000}, {Name: "y", Kind: data.Boolean},
+		{Name: "share", Kind: data.Numeric, Max: .01},
+		{Name: "region", Kind: data.Category, Categories: []string{"a", "b", "c"}},
+	}}).WithInputs(data.InputsRaw)
+	if err != nil {
+		t.Fatal(err)
+	}
+	rng, rows := rand.New(rand.NewPCG(1, 2)), make([]data.Row, 500)
+	for i := range rows {
+		rows[i] = data.Row{200_000 * rng.Float64(), float64(i % 2), .01 * rng.Float64(), float64(i % 3)}
+	}
+	m := &model.Model{Name: "s", Variant: model.VariantFloat32, Schema: s}
+	if m.Statistics, err = data.NewStatistics(s, data.Collect(s, rows)); err != nil {
+		t.Fatal(err)
+	}
+	m.Network, err = model.Spec{Input: []int{3}, Loss: "logistic", Layers: []model.LayerSpec{
+		{Kind: "dense", Units: 2, Activation: "tanh"},
+		{Kind: "select", From: []string{"input"}, Spans: [][]int{{0, 1}, {2, 3}}},
+		{Kind: "concat", From: []string{"dense1", "select2"}}, {Kind: "dense", Units: 1}}}.Compile()
+	if err != nil {
+		t.Fatal(err)
+	}
+	m.Params = []float32{2e-5, 1e-9, 1, 400, .001, .002, -2, -2, 2, 2, 1e-5, .5, -1.5}
+	return m, rows
+}
+
+// distance is the root mean square of the difference between two models' outputs.
+func distance(a, b *model.Model, rows []data.Row) float64 {
+	outputs := func(m *model.Model) []float32 {
+		x, out := m.Statistics.Matrix(rows)
+		m.Predictor().Predict(x, out)
+		return out
+	}
+	sum, other := 0.0, outputs(b)
+	for i, v := range outputs(a) {
+		sum += float64((v - other[i]) * (v - other[i]))
+	}
+	return math.Sqrt(sum / float64(len(rows)))
+}
+
+func TestRawInputsSurviveInt8AndPruning(t *testing.T) {
+	m, rows := rawModel(t)
+	naive := *m
+	naive.Quantised, _ = model.Quantise(m.Network, m.Params)
+	if naive.Params = nil; distance(m, &naive, rows) < 1 {
+		t.Fatal("plain rounding does no harm here, so the test shows nothing")
+	}
+	for name, make := range map[string]func() (*model.Model, error){
+		"int8":   func() (*model.Model, error) { return compress.Int8(m) },
+		"pruned": func() (*model.Model, error) { return compress.Prune(m, .4, nil) },
+	} {
+		small, err := make()
+		if err != nil {
+			t.Fatal(err)
+		}
+		file, err := small.Encode()
+		if err == nil {
+			small, err = model.Decode(file)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		if d := distance(m, small, rows); !(d < .05) {
+			t.Errorf("%s is %v from the model", name, d)
+		}
+	}
+}
+
+func TestStudentOfRawInputsHasStandardOnes(t *testing.T) {
+	m, rows := rawModel(t)
+	student, err := compress.Distil(t.Context(), m, compress.DistilConfig{Hidden: 16, Rows: 4000,
+		Epochs: 10, Batch: 32, Rate: .01, Temperature: 2, Optimiser: model.Optimiser{Kind: "adam"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := student.Encode(); err != nil || student.Schema.Inputs() != data.InputsStandard {
+		t.Errorf("inputs %s: %v", student.Schema.Inputs(), err)
+	}
+	if d := distance(m, student, rows); !(d < .3) {
+		t.Errorf("the student is %v from its teacher", d)
+	}
+}
+
+// Standard inputs take the logarithm of such a label, and raw ones do not.
+func TestStudentOfALongTailGivesTheSameNumbers(t *testing.T) {
+	s, _ := (&data.Schema{Name: "s", Unit: "row", Label: "y", Columns: []data.Column{
+		{Name: "x", Kind: data.Numeric, Max: 100},
+		{Name: "y", Kind: data.Numeric, Max: 2000, LongTail: true}}}).WithInputs(data.InputsRaw)
+	rows := []data.Row{{20, 300}, {40, 500}, {60, 700}, {80, 900}}
+	m := &model.Model{Name: "s", Variant: model.VariantFloat32, Schema: s}
+	m.Statistics, _ = data.NewStatistics(s, data.Collect(s, rows))
+	m.Network, _ = model.Spec{Input: []int{1}, Loss: "squared",
+		Layers: []model.LayerSpec{{Kind: "dense", Units: 1}}}.Compile()
+	shift, scale := m.Statistics.TargetScale()
+	m.Params = []float32{float32(10 / scale), float32((100 - shift) / scale)}
+	student, err := compress.Distil(t.Context(), m, compress.DistilConfig{Hidden: 16, Rows: 2000,
+		Epochs: 10, Batch: 32, Rate: .01, Temperature: 1, Optimiser: model.Optimiser{Kind: "adam"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	x, out := student.Statistics.Matrix(rows)
+	student.Predictor().Predict(x, out)
+	for i, row := range rows {
+		if got := student.Statistics.Value(out[i]); math.Abs(got-row[1]) > 25 {
+			t.Errorf("the student says %v, want %v", got, row[1])
+		}
+	}
+}
+
+// A folded batch norm makes one layer's weights small and the next one's large.
+func TestPruningSparesAScaledLayer(t *testing.T) {
+	n, err := model.Spec{Input: []int{4, 4, 1}, Loss: "squared", Layers: []model.LayerSpec{
+		{Kind: "conv", Filters: 4, Kernel: 3, Padding: 1, Activation: "relu"},
+		{Kind: "flatten"}, {Kind: "dense", Units: 2}}}.Compile()
+	if err != nil {
+		t.Fatal(err)
+	}
+	m := &model.Model{Network: n, Params: n.Initial(1)}
+	for i := range m.Params {
+		if m.Params[i] *= 100; i < n.Layers()[0].Parameters {
+			m.Params[i] /= 10_000
+		}
+	}
+	rng, x := rand.New(rand.NewPCG(1, 2)), make([]float32, 50*16)
+	for i := range x {
+		x[i] = rng.Float32()
+	}
+	small, err := compress.Prune(m, .3, x)
+	if err != nil {
+		t.Fatal(err)
+	}
+	want, got := make([]float32, 100), make([]float32, 100)
+	m.Predictor().Predict(x, want)
+	small.Predictor().Predict(x, got)
+	var changes, spread float32
+	for i := range 98 { // the next row has the same output two places on
+		changes += (got[i] - want[i]) * (got[i] - want[i])
+		spread += (want[i+2] - want[i]) * (want[i+2] - want[i]) / 2
+	}
+	if changes > spread/5 {
+		t.Errorf("outputs change by %v, and vary by %v", changes, spread)
+	}
+}
