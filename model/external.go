@@ -192,7 +192,12 @@ func (m trainerFormat) fromLayers() (*Network, []float32, error) {
 // onnx returns the trainer's graph with the model's tensors, or else choir's own graph.
 func (m trainerFormat) onnx() ([]byte, error) {
 	if m.External.Graph != nil {
-		return onnx.Fill(m.External.Graph, external.InOwnTypes(m.External, m.Params)), nil
+		file := onnx.Fill(m.External.Graph, external.InOwnTypes(m.External, m.Params))
+		if m.Schema == nil || m.Statistics == nil {
+			return file, nil
+		}
+		description, err := m.description()
+		return onnx.Described(file, description), err
 	}
 	native, err := m.native()
 	if err != nil {

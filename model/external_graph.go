@@ -24,6 +24,10 @@ func (m trainerFormat) fromGraph() (*Network, []float32, error) {
 	if err != nil {
 		return nil, nil, err
 	}
+	return m.importGraph(g)
+}
+
+func (m trainerFormat) importGraph(g *onnxfile.Graph) (*Network, []float32, error) {
 	if g.Metadata[graphAnswers] != "true" {
 		return nil, nil, errors.New("its graph may not give the trainer's answers: it has a predictor, " +
 			"hooks or branches, or an earlier choir.py saved it")

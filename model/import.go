@@ -9,6 +9,7 @@ import (
 
 	"choir.example/model/internal/data"
 	"choir.example/model/internal/importer"
+	"choir.example/model/internal/onnx"
 	"choir.example/model/internal/onnxfile"
 )
 
@@ -35,6 +36,9 @@ type ONNXSource struct {
 // The graph gets the schema's raw values, by name or in column order, and pixels in their own range.
 // Its outputs are logits unless it ends in a sigmoid or softmax; for a numeric label its output is
 // the number itself. docs/import.md lists the operators and limits.
+//
+// A file of Model.ONNX holds its schema and statistics, and comes back with the same answers. Its
+// int8 weights become float32.
 func ImportONNX(file []byte, from ONNXSource) (*Model, error) {
 	g, err := onnxfile.Read(file, from.Dir)
 	if err != nil {
@@ -48,6 +52,9 @@ func ImportONNX(file []byte, from ONNXSource) (*Model, error) {
 }
 
 func (from ONNXSource) model(g *onnxfile.Graph) (*Model, error) {
+	if g.Metadata[onnx.Description] != "" {
+		return from.exported(g)
+	}
 	if from.Schema == nil {
 		return imported(importer.Alone(g))
 	}

@@ -15,13 +15,21 @@ import (
 	"choir.example/model/internal/onnxfile"
 )
 
-// exportedModel returns the float32 model behind a graph that Model.ONNX has written. The metadata
+// exported returns the float32 model behind a graph that Model.ONNX has written. The metadata
 // describe it, and the graph has its parameters, which may have changed. Any other change is an
 // error, because the metadata would no longer say what the graph computes.
-func exportedModel(g *onnxfile.Graph) (*Model, error) {
+func (from ONNXSource) exported(g *onnxfile.Graph) (*Model, error) {
 	m, err := describedBy(g.Metadata[onnx.Description])
 	if err != nil {
 		return nil, fmt.Errorf("%w; export the model again", err)
+	}
+	if from.Schema != nil && (m.Schema == nil || m.Schema.Digest() != from.Schema.Digest()) {
+		return nil, errors.New("choir exported the graph for another schema; leave the schema out")
+	}
+	if m.Variant = VariantFloat32; m.Network.offers(trainerFile) == nil && m.Schema != nil {
+		// A trainer's graph is imported as it stands, for its job's features.
+		m.Network, m.Params, err = trainerFormat{m}.importGraph(g)
+		return m, err
 	}
 	if m.Params, err = m.Network.c.ParamsIn(g); err == nil {
 		err = m.checkExport(g)
@@ -30,13 +38,11 @@ func exportedModel(g *onnxfile.Graph) (*Model, error) {
 		return nil, fmt.Errorf("the graph is not as choir exported it: %w; only its weights may "+
 			"change, so export the model again", err)
 	}
-	m.Variant = VariantFloat32
 	return m, nil
 }
 
 // checkExport exports the model again, and compares the graphs.
 func (m Model) checkExport(g *onnxfile.Graph) (err error) {
-	m.Variant = VariantFloat32
 	rounded := func(name string) bool {
 		t := g.Constants[strings.TrimSuffix(name, onnx.Scales)]
 		return t != nil && t.Type == onnxfile.Int8 && !strings.Contains(name, "/")

@@ -14,16 +14,9 @@ import (
 	"choir.example/internal/leaf/raw"
 	"choir.example/model/data"
 	"choir.example/model/internal/flat"
-	"choir.example/model/internal/onnxfile"
 )
 
-func readExport(file []byte) (*Model, error) {
-	g, err := onnxfile.Read(file, nil)
-	if err != nil {
-		return nil, err
-	}
-	return exportedModel(g)
-}
+func readExport(file []byte) (*Model, error) { return ImportONNX(file, ONNXSource{}) }
 
 func exportOf(t testing.TB, m *Model) []byte {
 	file, err := m.ONNX()
@@ -131,6 +124,10 @@ func TestEditedExports(t *testing.T) {
 			t.Errorf("%v, want %q", err, want)
 		}
 	}
+	_, err := ImportONNX(file, ONNXSource{Schema: modelOfVersion2(t, "text").Schema})
+	if !strings.Contains(fmt.Sprint(err), "another schema") {
+		t.Errorf("with another schema: %v", err)
+	}
 	file = edited(number(m.Params[1]), number(7))
 	m.Params[1] = 7
 	checkComesBack(t, "a changed weight", file, m)
@@ -141,8 +138,40 @@ func FuzzExports(f *testing.F) {
 		f.Add(fileOfVersion2(f, name+".onnx"))
 	}
 	f.Fuzz(func(t *testing.T, file []byte) {
-		if m, err := readExport(file); err == nil {
+		if m, err := readExport(file); err == nil && m.Schema != nil {
 			encode(t, m)
 		}
 	})
+}
+
+// Version 2 exported images without metadata, so they need their schema.
+func TestImagesOfVersion2ComeBack(t *testing.T) {
+	m := modelOfVersion2(t, "image")
+	_, dequantised := inInt8(t, m)
+	rows := []data.Row{{1, 20, 30, 40, 250, 60, 70, 80, 9, 1}, {9, 0, 200, 4, 5, 160, 7, 255, 90, 2}}
+	for name, want := range map[string]*Model{"image.onnx": m, "image-int8.onnx": dequantised} {
+		got, err := ImportONNX(fileOfVersion2(t, name), ONNXSource{Schema: m.Schema, Rows: rows})
+		if err != nil {
+			t.Fatal(name, err)
+		}
+		if a, b := answersOf(got, rows), answersOf(want, rows); !slices.EqualFunc(a, b,
+			func(a, b float32) bool { return a-b < 1e-6 && b-a < 1e-6 }) {
+			t.Errorf("%s: %v, want %v", name, a, b)
+		}
+	}
+}
+
+func TestATrainersExportComesBack(t *testing.T) {
+	m := savedResidual(t, Architecture{})
+	row := make(data.Row, len(m.Schema.Columns))
+	statistics, err := data.NewStatistics(m.Schema, data.Collect(m.Schema, []data.Row{row}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	m.Name, m.Variant, m.Statistics = "residual", VariantFloat32, statistics
+	native, err := m.Native()
+	if err != nil {
+		t.Fatal(err)
+	}
+	checkComesBack(t, m.Name, exportOf(t, m), native)
 }

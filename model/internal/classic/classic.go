@@ -1,5 +1,5 @@
-// Package classic imports the graphs that scikit-learn, XGBoost and LightGBM are converted to, which
-// have operators of the domain ai.onnx.ml. Tree ensembles become a forest, and linear models layers.
+// Package classic imports the graphs that scikit-learn, XGBoost and LightGBM are converted to. They
+// use the domain ai.onnx.ml. Tree ensembles become a forest, and linear models become layers.
 //
 // Such a graph has three parts. The first makes features, each of one column. The second is one
 // model. The third turns its scores into probabilities, and is recognised as a whole.
@@ -198,7 +198,7 @@ func (r *reader) constant(n *onnxfile.Node, i int) *onnxfile.Tensor {
 	return &onnxfile.Tensor{}
 }
 
-// classesOf returns a classifier's labels: an attribute, or the constant that a label is taken from.
+// classesOf returns a classifier's labels: an attribute, or the constant that a label comes from.
 func classesOf(g *onnxfile.Graph) []string {
 	for _, n := range g.Nodes {
 		labels := labelsOf(&n)

@@ -254,7 +254,8 @@ func (e *ensemble) scores(count int, base []float32, aggregate, transform string
 		return value{}, errTrees
 	}
 	v, err := transformed(e, base, transform)
-	if v.form == scores && count > 1 && e.sharesOne() && slices.Max(base) == 0 && slices.Min(base) == 0 {
+	unbiased := slices.Max(base) == 0 && slices.Min(base) == 0
+	if v.form == scores && count > 1 && unbiased && e.sharesOne() {
 		v.form = shares
 	}
 	return v, err

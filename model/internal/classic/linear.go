@@ -61,7 +61,8 @@ func (r *reader) linearClassifier(n *onnxfile.Node, x value) (value, error) {
 	}
 	l := v.scorer.(*linear)
 	no, yes := l.weights[:len(x.features)], l.weights[len(x.features):]
-	if v.bias[0] == -v.bias[1] && slices.EqualFunc(no, yes, func(a, b float32) bool { return a == -b }) {
+	opposite := func(a, b float32) bool { return a == -b }
+	if opposite(v.bias[0], v.bias[1]) && slices.EqualFunc(no, yes, opposite) {
 		l.weights, v.bias = yes, v.bias[1:]
 		v.form = map[string]string{scores: pairScores, sigmoid: pairSigmoid}[v.form]
 	}
@@ -69,8 +70,8 @@ func (r *reader) linearClassifier(n *onnxfile.Node, x value) (value, error) {
 }
 
 // layers is a linear model on its way into layers. A frozen scale holds the pipeline's scaling, so
-// that the dense layer behind it can be trained and quantised. An embedding holds what each category
-// adds to the scores.
+// that the dense layer behind it can be trained and quantised. An embedding holds what each
+// category adds to the scores.
 type layers struct {
 	count        int       // of scores
 	gains, shift []float32 // by column

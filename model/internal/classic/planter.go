@@ -59,7 +59,8 @@ func (e *ensemble) build(bias []float32, link string) (Model, error) {
 
 // plant returns the trees of a forest with so many values in a leaf.
 func (e *ensemble) plant(width int) (*forest.Forest, error) {
-	p := &planter{ensemble: e, width: width, done: make([]slot, len(e.nodes)), leaves: map[string]int{}}
+	p := &planter{ensemble: e, width: width, done: make([]slot, len(e.nodes)),
+		leaves: map[string]int{}}
 	f, roots := &forest.Forest{}, make([]int, len(e.roots))
 	for t, root := range slices.Backward(e.roots) {
 		s, err := p.convert(root, 0)
@@ -150,7 +151,8 @@ func (p *planter) branch(n *treeNode, depth int) (slot, error) {
 	before := func(cut float32) { // puts a split in front of the rest
 		passes, split = !passes, true
 		p.slots = append(p.slots, rest, side(passes))
-		rest = slot{left: int32(len(p.slots) - 1), reads: int32(2 * f.at), threshold: cut, score: no.score}
+		rest = slot{left: int32(len(p.slots) - 1), reads: int32(2 * f.at), threshold: cut,
+			score: no.score}
 		if unknown != passes {
 			rest.reads++
 		}

@@ -3,7 +3,6 @@ package families
 import (
 	"fmt"
 	"math"
-	"slices"
 	"strings"
 
 	"choir.example/model/internal/flat"
@@ -38,7 +37,7 @@ func (c *Compiled) ParamsIn(g *onnxfile.Graph) ([]float32, error) {
 	return params, nil
 }
 
-// fitsIn reports whether a graph has room for the tensors, so that a small file claims little memory.
+// fitsIn reports whether a graph has room for the tensors, so that small files stay cheap.
 func (c *Compiled) fitsIn(g *onnxfile.Graph) bool {
 	room := 0
 	for _, t := range g.Constants {
@@ -127,19 +126,12 @@ func dequantisedAxes(g *onnxfile.Graph) map[string]int64 {
 
 // valuesOf returns the values of a constant, or nil if it is missing or its scales do not fit.
 func valuesOf(g *onnxfile.Graph, name string, axis int64) []float32 {
-	t, scales := g.Constants[name], g.Constants[name+onnx.Scales]
-	switch {
+	switch t := g.Constants[name]; {
 	case t == nil:
 		return nil
-	case t.Type != onnxfile.Int8:
+	case t.Type == onnxfile.Int8:
+		return t.Dequantised(g.Constants[name+onnx.Scales], axis)
+	default:
 		return t.Floats
-	case scales == nil || axis < 0 || axis >= int64(len(t.Shape)) ||
-		len(scales.Floats) != t.Shape[axis] || slices.Contains(t.Shape, 0):
-		return nil
 	}
-	values, stride := make([]float32, len(t.Ints)), flat.Values(t.Shape[axis+1:])
-	for i, q := range t.Ints {
-		values[i] = float32(q) * scales.Floats[i/stride%len(scales.Floats)]
-	}
-	return values
 }

@@ -14,7 +14,8 @@ var nan = float32(math.NaN())
 func grown(rng *rand.Rand, trees, depth, width, sums int, stop float64) *Forest {
 	f := &Forest{Shape: Shape{Inputs: 20, Trees: trees, Width: width, Sums: sums, Outputs: sums}}
 	add := func(n int) int {
-		f.Children, f.Reads = append(f.Children, make([]float32, n)...), append(f.Reads, make([]float32, n)...)
+		f.Children = append(f.Children, make([]float32, n)...)
+		f.Reads = append(f.Reads, make([]float32, n)...)
 		f.Thresholds, f.Nodes = append(f.Thresholds, make([]float32, n)...), f.Nodes+n
 		return f.Nodes - n
 	}
@@ -113,15 +114,18 @@ func TestMapIsADenseLayer(t *testing.T) {
 
 func TestBadIndicesAreRefused(t *testing.T) {
 	for name, damage := range map[string]func(f *Forest){
-		"cycle":           func(f *Forest) { f.Children[1] = -1 },
-		"half a child":    func(f *Forest) { f.Children[0] = .5 },
-		"no right child":  func(f *Forest) { f.Children[0] = float32(f.Nodes - 1) },
-		"child is NaN":    func(f *Forest) { f.Children[0] = nan },
-		"input":           func(f *Forest) { f.Reads[0] = float32(2 * f.Inputs) },
-		"leaf":            func(f *Forest) { f.Reads[f.Nodes-1] = float32(f.Leaves) },
-		"root":            func(f *Forest) { f.Roots[0] = float32(f.Nodes) },
-		"sum":             func(f *Forest) { f.Targets[0] = 2 },
-		"a chain of 5000": func(f *Forest) { copy(f.Children, slices.Repeat([]float32{1}, 5000)); clear(f.Reads) },
+		"cycle":          func(f *Forest) { f.Children[1] = -1 },
+		"half a child":   func(f *Forest) { f.Children[0] = .5 },
+		"no right child": func(f *Forest) { f.Children[0] = float32(f.Nodes - 1) },
+		"child is NaN":   func(f *Forest) { f.Children[0] = nan },
+		"input":          func(f *Forest) { f.Reads[0] = float32(2 * f.Inputs) },
+		"leaf":           func(f *Forest) { f.Reads[f.Nodes-1] = float32(f.Leaves) },
+		"root":           func(f *Forest) { f.Roots[0] = float32(f.Nodes) },
+		"sum":            func(f *Forest) { f.Targets[0] = 2 },
+		"a chain of 5000": func(f *Forest) {
+			copy(f.Children, slices.Repeat([]float32{1}, 5000))
+			clear(f.Reads)
+		},
 	} {
 		f := grown(rand.New(rand.NewPCG(5, 6)), 1, 12, 2, 3, 0)
 		damage(f)

@@ -2,8 +2,11 @@ package importer
 
 import (
 	"errors"
+	"fmt"
 
 	"choir.example/model/internal/classic"
+	"choir.example/model/internal/families"
+	"choir.example/model/internal/forest"
 	"choir.example/model/internal/onnxfile"
 )
 
@@ -20,4 +23,25 @@ func importClassic(g *onnxfile.Graph, in Input) (Result, error) {
 	}
 	m, err := classic.Import(g, columns, in.Numbers)
 	return Result{Spec: m.Spec, Params: m.Params, Classes: m.Classes}, err
+}
+
+// mapForest gives a forest other outputs in place of its n.
+func (r Result) mapForest(n int, to []output) (Result, error) {
+	if len(to) > forest.MaxSums {
+		return r, fmt.Errorf("%d classes, and a forest tells at most %d apart; give the label fewer",
+			len(to), forest.MaxSums)
+	}
+	weights, bias := make([]float32, n*len(to)), make([]float32, len(to))
+	for i, o := range to {
+		if bias[i] = o.shift; o.plus >= 0 {
+			weights[o.plus*len(to)+i] += o.scale
+		}
+		if o.minus >= 0 {
+			weights[o.minus*len(to)+i] -= o.scale
+		}
+	}
+	f := families.ForestShape(r.Spec).Of(r.Params)
+	f.Map(weights, bias)
+	r.Spec, r.Params = families.ForestSpec(f.Shape), f.Params()
+	return r, nil
 }

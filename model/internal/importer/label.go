@@ -208,6 +208,8 @@ func (r Result) mapped(n int, to []output) (Result, error) {
 	r.Spec.Layers = slices.Clone(r.Spec.Layers)
 	last := r.Spec.Layers[len(r.Spec.Layers)-1]
 	switch number := len(to) == 1 && n == 1; {
+	case last.Kind == families.ForestKind:
+		return r.mapForest(n, to)
 	case number: // the layer before keeps its weights, and so the size of its steps in training
 		r.Spec.Layers = append(r.Spec.Layers,
 			nn.LayerSpec{Name: r.freeName("label"), Kind: "scale", Frozen: true})

@@ -33,8 +33,12 @@ func ForSchema(g *onnxfile.Graph, t *data.Statistics, positive string) (Result, 
 	s := t.Schema()
 	in := InputOf(s)
 	in.Numbers = s.LabelColumn().Kind == data.Numeric
+	own := g.Producer == "choir" // its graphs of images read shares, as choir does
+	if own && s.Image != nil {
+		g = unrounded(g)
+	}
 	r, err := Import(g, in)
-	if err == nil && s.Image != nil {
+	if err == nil && s.Image != nil && !own {
 		r, err = r.withPixels(s)
 	}
 	if err != nil {

@@ -72,3 +72,10 @@ func Fill(file []byte, all []safetensors.Tensor) []byte {
 	filled.all(7, []message{graph})
 	return filled
 }
+
+// Described appends the metadata property "choir" to a file.
+func Described(file []byte, description string) []byte {
+	m := message(file)
+	m.bytes(14, property(Description, description))
+	return m
+}

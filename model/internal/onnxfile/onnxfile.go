@@ -26,6 +26,7 @@ const Unknown = -1
 
 // A Graph is the content of an ONNX file. Callers must not change it.
 type Graph struct {
+	Producer  string // the program that wrote the file
 	Metadata  map[string]string
 	Opsets    map[string]int64 // versions by domain; "" is the standard one
 	Inputs    []Value          // without those that have a constant
@@ -81,6 +82,8 @@ func (r *reader) model(b []byte) *Graph {
 		Constants: map[string]*Tensor{}}
 	for f := range r.fields(b) {
 		switch f.number {
+		case 2:
+			g.Producer = r.string(f)
 		case 7: // a second graph is merged into the first, as protobuf wants it
 			r.graph(g, r.bytes(f))
 		case 8:

@@ -48,6 +48,23 @@ type Tensor struct {
 // Len returns the number of elements.
 func (t *Tensor) Len() int { return len(t.Floats) + len(t.Ints) + len(t.Strings) }
 
+// Dequantised returns the integers times their scales, which lie along an axis. It returns nil if
+// the scales are nil or do not fit.
+func (t *Tensor) Dequantised(scales *Tensor, axis int64) []float32 {
+	if scales == nil || len(t.Ints) == 0 || axis < 0 || axis >= int64(len(t.Shape)) ||
+		len(scales.Floats) != t.Shape[axis] {
+		return nil
+	}
+	values, stride := make([]float32, len(t.Ints)), 1
+	for _, n := range t.Shape[axis+1:] {
+		stride *= n
+	}
+	for i, q := range t.Ints {
+		values[i] = float32(q) * scales.Floats[i/stride%len(scales.Floats)]
+	}
+	return values
+}
+
 func (r *reader) tensor(b []byte) (name string, t *Tensor) {
 	t = &Tensor{}
 	var dims []int64

@@ -62,6 +62,9 @@ A number in the table names what is missing.
 const tableFoot = `
 Frozen layers go with every setting, so a recurrent network is private if its recurrent layers are frozen.
 
+An [imported forest](import.md#trees-and-linear-models) has no column, because no job trains it. It is served, evaluated and
+exported, and can teach a student.
+
 Some settings also rule each other out, whatever the model:
 
 - ` + "`privacy.clip`" + ` does not go with scaffold, feddyn and fednova, whose updates lose their meaning when clipped.
@@ -110,6 +113,14 @@ func TestCombinations(t *testing.T) {
 	}
 	if have, err := os.ReadFile(path); err != nil || string(have) != page {
 		t.Errorf("docs/combinations.md is stale (%v); run this test with -rewrite", err)
+	}
+}
+
+func TestNoJobTrainsAForest(t *testing.T) {
+	const forest = "architecture: {loss: softmax, layers: [{kind: forest, units: 3, trees: 1, " +
+		"rows: [1, 1], dim: 1, groups: 1}]} # " + trees
+	if r := refusal(t, filesOfJobs(t), forest); r == nil || r.Part.Key != "rounds" {
+		t.Errorf("refusal %v, want one of rounds", r)
 	}
 }
 

@@ -1,0 +1,166 @@
+//go:build !js
+
+package model
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"math"
+	"os"
+	"slices"
+	"testing"
+
+	"choir.example/internal/leaf/raw"
+	"choir.example/internal/leaf/slow"
+	"choir.example/model/data"
+)
+
+var cities = []string{"ulm", "bonn", "jena", "kiel"}
+
+// classicCase is a graph of package classic with a label, and for each of the label's outputs the
+// place of onnxruntime's answer.
+type classicCase struct {
+	graph   string
+	label   data.Column
+	answers []int
+}
+
+func classicCases() []classicCase {
+	category := func(names ...string) data.Column {
+		return data.Column{Kind: data.Category, Categories: names}
+	}
+	number := data.Column{Kind: data.Numeric, Min: -100, Max: 100}
+	return []classicCase{
+		{"xgboost-two", data.Column{Kind: data.Boolean}, []int{1}},
+		{"forest-two", category("no", "yes"), []int{0, 1}},
+		{"columns-forest", category("low", "mid", "high"), []int{1, 2, 0}},
+		{"lightgbm-three", category("a", "b", "c"), []int{0, 1, 2}},
+		{"hist-number", number, []int{0}},
+		{"poisson-number", number, []int{0}},
+		{"rate-number", number, []int{0}},
+		{"logistic-words", category("low", "mid", "high"), []int{1, 2, 0}},
+		{"columns-logistic", category("a", "b", "c"), []int{0, 1, 2}},
+		{"sgd-three", category("a", "b", "c"), []int{0, 1, 2}},
+		{"ridge-number", number, []int{0}},
+	}
+}
+
+// load returns the imported model, its rows, and onnxruntime's answers.
+func (c classicCase) load(t *testing.T) (m *Model, rows []data.Row, answers [][]float64) {
+	t.Helper()
+	var sample struct {
+		Rows    [][]*float64
+		Answers [][]float64
+	}
+	file, err := os.ReadFile("internal/classic/testdata/" + c.graph + ".onnx")
+	text, _ := os.ReadFile("internal/classic/testdata/" + c.graph + ".json")
+	if err := errors.Join(err, json.Unmarshal(text, &sample)); err != nil {
+		t.Fatal(err)
+	}
+	s := &data.Schema{Name: "classic", Label: "y", Unit: "row"}
+	for _, name := range []string{"x0", "x1", "x2"} {
+		s.Columns = append(s.Columns, data.Column{Name: name, Kind: data.Numeric, Min: -20, Max: 20})
+	}
+	c.label.Name = "y"
+	s.Columns = append(s.Columns, data.Column{Name: "x3", Kind: data.Category, Categories: cities},
+		c.label)
+	for i, values := range sample.Rows {
+		row := data.Row{math.NaN(), math.NaN(), math.NaN(), math.NaN(), float64(i % 2)}
+		for k, v := range values {
+			if v != nil {
+				row[k] = *v
+			}
+		}
+		rows = append(rows, row)
+	}
+	if m, err = ImportONNX(file, ONNXSource{Schema: s, Rows: rows}); err == nil {
+		m, err = Decode(encode(t, m))
+	}
+	if err != nil {
+		t.Fatalf("%s: %v", c.graph, err)
+	}
+	return m, rows, sample.Answers
+}
+
+// answersOf returns a model's probabilities or numbers.
+func answersOf(m *Model, rows []data.Row) []float32 {
+	x, _ := m.Statistics.Matrix(rows)
+	out := make([]float32, len(rows)*m.Network.Outputs())
+	m.Predictor().Predict(x, out)
+	if m.Network.Soften(out); m.Schema.LabelColumn().Kind == data.Numeric {
+		shift, scale := m.Statistics.TargetScale()
+		for i, z := range out {
+			out[i] = float32(float64(z)*scale + shift)
+		}
+	}
+	return out
+}
+
+func TestForestsAndLinearModelsFitTheirLabels(t *testing.T) {
+	for _, c := range classicCases() {
+		m, rows, answers := c.load(t)
+		var want []float64
+		for _, row := range answers {
+			for _, at := range c.answers {
+				want = append(want, row[at])
+			}
+		}
+		if off := distance(want, answersOf(m, rows)); !(off <= 1e-4) {
+			t.Errorf("%s: off by %v", c.graph, off)
+		}
+		checkComesBack(t, c.graph, exportOf(t, m), m)
+	}
+}
+
+func TestONNXOfForests(t *testing.T) {
+	slow.Proof(t)
+	var runs []onnxRun
+	var wants [][]float32
+	for _, c := range classicCases() {
+		m, rows, _ := c.load(t)
+		feeds, names := map[string]onnxFeed{}, make([]any, len(rows))
+		for k, column := range m.Schema.Columns[:3] {
+			var x []float32
+			for _, row := range rows {
+				x = append(x, float32(row[k]))
+			}
+			feeds[column.Name] = floatFeed(x, len(rows), 1)
+		}
+		for i, row := range rows {
+			if names[i] = ""; !math.IsNaN(row[3]) {
+				names[i] = cities[int(row[3])]
+			}
+		}
+		feeds["x3"] = onnxFeed{"string", []int{len(rows), 1}, names}
+		runs = append(runs, newRun(t, exportOf(t, m), nil, feeds))
+		wants = append(wants, answersOf(m, rows))
+	}
+	for i, ran := range runONNX(t, runs) {
+		got := slices.Concat(ran.Outputs["probability"].Data, ran.Outputs["value"].Data)
+		if ran.Error != "" || !(distance(got, wants[i]) <= onnxFloatTolerance) {
+			t.Errorf("%s: %s, %v, want %v", classicCases()[i].graph, ran.Error, got, wants[i])
+		}
+	}
+}
+
+func TestDamagedForestsAreRefused(t *testing.T) {
+	m, rows, _ := classicCases()[0].load(t)
+	file, children := encode(t, m), m.Network.Tensors()[2]
+	place := m.Params[children.Offset:][:children.Len()]
+	at := bytes.Index(file, raw.Bytes(place))
+	place[1] = -1 // back to the root
+	copy(file[at:], raw.Bytes(place))
+	if _, err := Decode(file); !errors.Is(err, ErrFormat) {
+		t.Errorf("Decode: %v", err)
+	}
+	if _, err := m.Encode(); err == nil {
+		t.Error("Encode took a cycle")
+	}
+	if _, err := m.Network.ONNX(m.Params); err == nil {
+		t.Error("ONNX took a cycle")
+	}
+	if p := answersOf(m, rows)[0]; p == p {
+		t.Errorf("it predicts %v, want NaN", p)
+	}
+}
