@@ -480,7 +480,8 @@ func fieldsOf(t *testing.T, m []byte) map[uint64][]wireField {
 
 // The cases cover every kind of layer.
 func TestONNXCoversLayers(t *testing.T) {
-	seen := map[string]bool{TreesName: true} // TestONNXOfTrees has them, without int8
+	// TestONNXOfTrees and TestONNXOfForests have these, without int8
+	seen := map[string]bool{TreesName: true, families.ForestKind: true}
 	for _, c := range onnxCases(t) {
 		for _, l := range c.spec.Layers {
 			seen[l.Kind] = true

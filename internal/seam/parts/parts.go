@@ -62,7 +62,6 @@ var traits = []struct {
 	role    Role
 	meaning string
 }{
-	{Learning, Family, "a model that rounds of training can change"},
 	{Gradients, Family, "parameters that learn by gradients"},
 	{Deltas, Family, "updates that are changes of parameters in every round"},
 	{Native, Family, "a model that choir runs and trains by itself"},
@@ -83,6 +82,7 @@ var traits = []struct {
 	{OwnSteps, Protection, "steps that a node takes and rounds by itself"},
 	{OneGradient, Strategy, "updates that are plain gradients, weighted by examples"},
 	{Rereading, Protection, "rows that can be read again without end"},
+	{Learning, Family, "a model that rounds of training can change"},
 }
 
 // Part is a family, protection, strategy or encoding, or a setting of a job.

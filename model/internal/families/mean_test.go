@@ -12,7 +12,7 @@ import (
 // This file and this row are all that a new family takes.
 func init() {
 	table = append(table, row{kind: "mean", compile: compileMean, part: parts.Part{Role: parts.Family,
-		Key: "architecture", Name: "the mean", Offers: parts.Native, Rounds: 1}})
+		Key: "architecture", Name: "the mean", Offers: parts.Native | parts.Learning, Rounds: 1}})
 }
 
 // mean predicts the mean of a yes-or-no label, whatever the row. Its one parameter is a logit.
