@@ -37,7 +37,7 @@ func Int8(m *model.Model) (*model.Model, error) {
 // smallest magnitude; see model.PruneInt8. x are public rows of features that correct the biases;
 // nil stands for synthetic rows, or for none if they cannot be drawn.
 func Prune(m *model.Model, share float64, x []float32) (*model.Model, error) {
-	if x == nil && m.Schema != nil && !hasTexts(m.Schema) {
+	if x == nil && m.Schema != nil && correctsOnSynthetic(m) {
 		x = m.Statistics.Synthetic(min(pruningRows, 1+pruningValues/m.Network.Inputs()), 0)
 	}
 	network, params, err := balanced(m)
@@ -51,6 +51,13 @@ func Prune(m *model.Model, share float64, x []float32) (*model.Model, error) {
 	q := *m
 	q.Network, q.Params, q.Quantised, q.Variant = network, nil, tensors, model.VariantPrunedInt8
 	return &q, nil
+}
+
+// correctsOnSynthetic reports whether synthetic rows may correct a pruned model's biases. Noise
+// says nothing about what an imported network, which has frozen layers, makes of images.
+func correctsOnSynthetic(m *model.Model) bool {
+	imported := slices.ContainsFunc(m.Network.Tensors(), func(t model.Tensor) bool { return t.Frozen })
+	return !hasTexts(m.Schema) && (m.Schema.Image == nil || !imported)
 }
 
 // So many synthetic rows correct biases, or fewer if they have more than so many features.

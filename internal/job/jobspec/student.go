@@ -17,7 +17,7 @@ func (j Job) Imported(spec *choirv1.JobSpec) bool {
 	switch {
 	case j.Schema == nil:
 		return false
-	case isRaw(j.Schema) || j.Network.IsExternal():
+	case isRaw(j.Schema) || spec.Imported:
 		return true
 	case IsPlain(j.Schema) || j.Network.Trained() == nil:
 		return false
@@ -56,10 +56,10 @@ func SmallStudent(s *data.Schema) model.Architecture {
 }
 
 // smallerStudent is SmallStudent, but narrows a perceptron that has more than half of the model's
-// parameters, down to 8 units.
+// parameters, down to 8 units. That of a forest stays wide, because steps are hard to learn.
 func (j Job) smallerStudent(s *data.Schema) model.Architecture {
 	a := SmallStudent(s)
-	for a.Name == "mlp" && a.Hidden[0] > 8 &&
+	for a.Name == "mlp" && a.Hidden[0] > 8 && j.Schema.Inputs() != data.InputsRawNaN &&
 		a.Hidden[0]*(s.Features()+a.Hidden[0]+s.Classes()) > j.Network.Size()/2 {
 		a.Hidden = []int{a.Hidden[0] / 2, a.Hidden[0] / 2}
 	}
