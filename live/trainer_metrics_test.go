@@ -39,7 +39,7 @@ func TestTrainerSettingsAndMetrics(t *testing.T) {
 	s.submitText("masked", job+"privacy: {updates: masked, hide_among: 2, colluders: 0}\n")
 	lacks(s.prints("job watch masked", "loss before 0.2500", "release 1"), "f1", "accuracy")
 	s.prints("job show masked", "its own metrics stay on the nodes")
-	lacks(s.prints("node status --config n1.yaml"), "f1")
+	lacks(s.prints("node status --config n1.yaml"), "f1", "not as it announced")
 
 	s.submitText("plain", job)
 	lacks(s.prints("job watch plain", "release 1", "by the trainers: f1 7.0000",

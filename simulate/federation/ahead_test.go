@@ -225,3 +225,12 @@ func TestMaskedSetupOutlivesItsLeader(t *testing.T) {
 		})
 	}
 }
+
+// All updates round to zero, so round 2 starts from the model of round 1. Nodes then withhold their
+// evaluations, which they have announced ahead.
+func TestMaskedRoundOnAnUnchangedModelTakesFreshKeys(t *testing.T) {
+	withShops(t, 1, 1, 3, func(s *shops) {
+		s.submitMasked("job", 2, func(a *fedavg.Settings, _ *choirv1.JobSpec) { a.Local.LearningRate = 1e-20 })
+		s.wantAttempts("job", "1f3 2f3")
+	})
+}

@@ -1,6 +1,7 @@
 package rounds
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -44,12 +45,12 @@ func (rs *Rounds) Next(s *state.State, job string, r *state.Round) *choirv1.Roun
 
 // nextOf names no attempt if it would hardly adopt the keys. Nor does it in a private job, where an
 // attempt that fails for a stale setup would cost budget, or in an experiment, which draws who
-// leaves in which step.
+// leaves in which step. Without a schema, a trainer tells its weight only after each training.
 func (rs *Rounds) nextOf(s *state.State, j *state.Job, r *state.Round) (next nextAttempt) {
 	spec := j.MustSpec()
 	sampled := r.Fleet > state.MaxMasked || spec.Goal > 0 && spec.Goal < r.Fleet
 	if r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN || r.Number >= spec.Rounds || sampled ||
-		rs.Config.Available != nil || jobspec.Declare(spec).PaysAttempts {
+		rs.Config.Available != nil || len(spec.Schema) == 0 || jobspec.Declare(spec).PaysAttempts {
 		return next
 	}
 	p, err := rs.ParsedJob(j)
@@ -120,6 +121,9 @@ func (rs *Rounds) adopt(ctx context.Context, open *choirv1.OpenRound) {
 	last := j.Preparer(open.Key, open.Kind)
 	if last == nil || rs.sinceAhead(last) > adoptWithin {
 		return
+	}
+	if cmp.Or(j.Shadow.Blob, j.Model) == last.Start() {
+		return // nodes withhold a second evaluation of a model, but they have announced one
 	}
 	ctx, cancel := context.WithTimeout(ctx, cluster.PeerTimeout)
 	defer cancel()
