@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -231,6 +232,12 @@ func (t *trial) measureOwnData(ctx context.Context, params []float32) (Measured,
 	}
 	t.trainers.evaluated = sum.Reported
 	return Measured{Accuracy: sum.Accuracy(), Loss: sum.MeanLoss()}, nil
+}
+
+// countsNoAnswers reports whether a trainer was measured, and never told of a correct answer.
+func countsNoAnswers(series []Measurement) bool {
+	return len(series) > 0 &&
+		!slices.ContainsFunc(series, func(m Measurement) bool { return m.Accuracy > 0 })
 }
 
 // encodeModel returns the file of a model.

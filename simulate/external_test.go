@@ -118,5 +118,8 @@ func TestTrainerSettingsAndMetrics(t *testing.T) {
 		if !maps.Equal(r.Metrics, want) || !strings.Contains(strings.Join(r.Notes, ""), "were dropped") {
 			t.Errorf("%s: metrics %v, notes %q", f, r.Metrics, r.Notes)
 		}
+		if !maps.Equal(r.Figures, map[string]float64{"loss": .25}) || r.Decides != "loss" {
+			t.Errorf("%s: figures %v, of which %q decides", f, r.Figures, r.Decides)
+		}
 	}
 }

@@ -228,6 +228,8 @@ func Run(ctx context.Context, x Experiment, cfg RunConfig) (*Result, error) {
 	}
 	if r.Figures != nil {
 		r.Decides = t.task().Figures()[0].Key
+	} else if x.ownData() && countsNoAnswers(r.Series) {
+		r.Figures, r.Decides = map[string]float64{"loss": r.Final.Loss}, "loss"
 	}
 	if err == nil {
 		r.Privacy, err = t.guard.spent()

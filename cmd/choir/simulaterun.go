@@ -172,7 +172,12 @@ func printResult(w io.Writer, o *sweep.Run, r *simulate.Result) error {
 		cli.Count(r.Rounds, "round"), r.Seconds, r.SecondsPerRound, r.Seed, r.Fidelity)
 	all := report.New([]report.Run{o.ReportRun(r)})
 	table := roundsTable(r.Series)
-	if !all.Classifies() {
+	if all.OnlyLoss() {
+		table = cli.NewTable("ROUND", "LOSS")
+		for _, m := range sampleRounds(r.Series) {
+			table.Add(m.Round, fmt.Sprintf("%.4f", m.Loss))
+		}
+	} else if !all.Classifies() {
 		table = cli.NewTable("FIGURE", "MODEL")
 		for _, name := range slices.Sorted(maps.Keys(r.Figures)) {
 			table.Add(name, fmt.Sprintf("%.4f", r.Figures[name]))

@@ -3,6 +3,7 @@ package web
 import (
 	"fmt"
 	"html/template"
+	"slices"
 	"strings"
 
 	"choir.example/coordinator/state"
@@ -18,7 +19,7 @@ type figure struct {
 
 // figures returns the figures of an evaluation, which may be empty.
 func figures(judge task.Task, e state.Evaluation) (all []figure) {
-	values := e.Figures(judge)
+	values := shownValues(judge, e)
 	for i, f := range judge.Figures() {
 		row := figure{Title: strings.ToUpper(f.Title[:1]) + f.Title[1:]}
 		if values != nil && values[i] != task.Unknown {
@@ -26,7 +27,50 @@ func figures(judge task.Task, e state.Evaluation) (all []figure) {
 		}
 		all = append(all, row)
 	}
+	if onlyLoss(judge, e) {
+		all[len(all)-1].Title = "Loss" // of the trainer's choice
+	}
 	return all
+}
+
+// onlyLoss reports whether an evaluation has just an accuracy and a loss, and no correct answers.
+// That is what a trainer with its own data gives if it counts none.
+func onlyLoss(judge task.Task, e state.Evaluation) bool {
+	var known []string
+	for i, value := range e.Figures(judge) {
+		if value != task.Unknown {
+			known = append(known, judge.Figures()[i].Key)
+		}
+	}
+	return e.Correct == 0 && len(known) == 2 && known[0] == "accuracy"
+}
+
+// shownValues returns an evaluation's figures without an accuracy that nobody has counted.
+func shownValues(judge task.Task, e state.Evaluation) []int64 {
+	values := e.Figures(judge)
+	if onlyLoss(judge, e) {
+		return append(slices.Repeat([]int64{task.Unknown}, len(values)-1), values[len(values)-1])
+	}
+	return values
+}
+
+// headline returns the figure that stands for an evaluation.
+func headline(judge task.Task, e state.Evaluation) figure {
+	all := figures(judge, e)
+	if onlyLoss(judge, e) {
+		return all[len(all)-1]
+	}
+	return all[0]
+}
+
+// latest returns the newest evaluation of some rounds. It is empty if there is none.
+func latest(rounds []*state.Round) state.Evaluation {
+	for _, r := range slices.Backward(rounds) {
+		if e, ok := measured(r); ok {
+			return e
+		}
+	}
+	return state.Evaluation{}
 }
 
 // curves draws two figures of the model from round to round: the first one that is known, and the
@@ -39,13 +83,13 @@ func curves(judge task.Task, rounds []*state.Round) (charts []template.HTML) {
 		if !ok {
 			continue
 		}
-		for i, value := range e.Figures(judge) {
+		for i, value := range shownValues(judge, e) {
 			if l := &lines[i]; value != task.Unknown {
 				l.X, l.Y = append(l.X, float64(r.Number)), append(l.Y, float64(value)/1e6)
 			}
 		}
 	}
-	titles, last := figures(judge, state.Evaluation{}), len(all)-1
+	titles, last := figures(judge, latest(rounds)), len(all)-1
 	for i := range lines {
 		if len(lines[i].X) > 0 && (len(charts) == 0 || i == last) {
 			c := plot.Chart{Title: titles[i].Title + " on the nodes' validation parts", XLabel: "round",

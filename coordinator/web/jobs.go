@@ -59,11 +59,8 @@ func rowOf(s *state.State, j *state.Job) (jobRow, *choirv1.JobSpec, error) {
 	if j.Stopping {
 		row.Doing = orNone(row.Doing, "a round") + "; stops after it"
 	}
-	for _, r := range slices.Backward(j.Rounds) {
-		if e, ok := measured(r); ok {
-			row.Figure = figures(jobspec.Task(spec), e)[0]
-			break
-		}
+	if e := latest(j.Rounds); e.Examples > 0 {
+		row.Figure = headline(jobspec.Task(spec), e)
 	}
 	return row, spec, nil
 }
@@ -85,7 +82,7 @@ type jobBody struct {
 	Terms     []oversight.Line
 	Approved  string // officer whose approval the job has
 	Pager     pager
-	Columns   []figure // what was measured before each attempt, without values
+	Columns   []figure // what was measured before each attempt; only the titles are shown
 	Attempts  []attemptRow
 	Incidents []incidentRow
 	Forgotten uint32 // incidents of old rounds, of which the state keeps only the number
@@ -137,7 +134,7 @@ func jobOf(s *state.State, j *state.Job, p pager) (jobBody, error) {
 	}
 	judge := jobspec.Task(spec)
 	b := jobBody{jobRow: row, Charts: curves(judge, j.Rounds), Facts: factsOf(spec), Pager: p,
-		Columns: figures(judge, state.Evaluation{}), Notes: j.Notes(), Groups: latestGroups(j)}
+		Columns: figures(judge, latest(j.Rounds)), Notes: j.Notes(), Groups: latestGroups(j)}
 	b.Facts = append(b.Facts, fact{"Coordinators get", j.Stated().Masks.String()})
 	if terms := oversight.TermsOf(s.TermRecords(j.Name), j.Name); terms != nil {
 		b.Terms, b.Approved = terms.Lines(), j.Approved

@@ -51,7 +51,8 @@ func (r *Report) panels() (all []panel) {
 // Figures returns the curves of all setups.
 func (r *Report) Figures() (all []Figure) {
 	seen := map[string]int{}
-	if !r.Classifies() {
+	onlyLoss := r.OnlyLoss()
+	if !r.Classifies() && !onlyLoss {
 		return nil
 	}
 	for _, p := range r.panels() {
@@ -60,6 +61,10 @@ func (r *Report) Figures() (all []Figure) {
 			file += fmt.Sprintf("-%d", seen[file])
 		}
 		accuracy, loss := p.chart("accuracy", "round", accuracyOf), p.chart("loss", "round", lossOf)
+		if onlyLoss {
+			all = append(all, Figure{file + "-loss", loss.SVG(), ""})
+			continue
+		}
 		all = append(all, Figure{file + "-accuracy", accuracy.SVG(), ""},
 			Figure{file + "-loss", loss.SVG(), ""})
 		if unit, word, ok := p.traffic(); ok {

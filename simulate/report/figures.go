@@ -41,6 +41,11 @@ func (r *Report) Classifies() bool {
 	return false
 }
 
+// OnlyLoss reports whether the runs are of trainers that tell a loss and count no correct answers.
+func (r *Report) OnlyLoss() bool {
+	return !r.Classifies() && slices.Equal(r.Others(), []string{"loss"})
+}
+
 // Other returns one of these figures. It is NaN if the setup does not have it.
 func (s *Setup) Other(name string) Spread {
 	return s.over(func(r *Run) (float64, bool) {

@@ -200,6 +200,9 @@ func (r *Run) row(s *Setup, keys []string) []string {
 	accuracy, loss, auc := "", "", "" // empty for a run that did not end
 	if f.Ended() {
 		accuracy, loss = number(f.Final.Accuracy), number(f.Final.Loss)
+		if f.Decides == "loss" { // the trainer counts no correct answers
+			accuracy = ""
+		}
 		if f.Final.AUC != nil {
 			auc = number(*f.Final.AUC)
 		}
