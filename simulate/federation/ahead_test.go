@@ -230,7 +230,9 @@ func TestMaskedSetupOutlivesItsLeader(t *testing.T) {
 // evaluations, which they have announced ahead.
 func TestMaskedRoundOnAnUnchangedModelTakesFreshKeys(t *testing.T) {
 	withShops(t, 1, 1, 3, func(s *shops) {
-		s.submitMasked("job", 2, func(a *fedavg.Settings, _ *choirv1.JobSpec) { a.Local.LearningRate = 1e-20 })
+		s.submitMasked("job", 2, func(a *fedavg.Settings, _ *choirv1.JobSpec) {
+			a.Local.LearningRate = 1e-20
+		})
 		s.wantAttempts("job", "1f3 2f3")
 	})
 }
