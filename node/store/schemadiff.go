@@ -63,7 +63,7 @@ func otherColumn(own, want *data.Column, who string) string {
 		key, _, _ := strings.Cut(a.Type().Field(i).Tag.Get("json"), ",")
 		mayGrow := key == "min" || key == "max" || key == "categories" || key == "key" && own.Key ||
 			key == "required" && own.Owner
-		if !mayGrow && a.Field(i).Interface() != b.Field(i).Interface() {
+		if !mayGrow && !reflect.DeepEqual(a.Field(i).Interface(), b.Field(i).Interface()) {
 			return fmt.Sprintf("has %s %v, the %s wants %v", key, a.Field(i), who, b.Field(i))
 		}
 	}
