@@ -19,15 +19,25 @@ func (j Job) Imported(spec *choirv1.JobSpec) bool {
 		return false
 	case isRaw(j.Schema) || spec.Imported:
 		return true
-	case IsPlain(j.Schema) || j.Network.Trained() == nil:
+	}
+	half := j.half()
+	if IsPlain(j.Schema) || half == nil {
 		return false
 	}
 	if s, err := Settings(spec); err == nil && j.Schema.Image != nil &&
 		s.Architecture.Layers != nil && (spec.Rounds == 0 || spec.Start != nil) {
 		return true
 	}
-	_, err := j.Network.Trained().Spec().Half().Compile()
+	_, err := half.Compile()
 	return err != nil
+}
+
+// half returns the job's network at half its width, or nil for a model that has none.
+func (j Job) half() *model.Spec {
+	if j.Network.Trained() == nil {
+		return nil
+	}
+	return new(j.Network.Trained().Spec().Half())
 }
 
 func isRaw(s *data.Schema) bool {

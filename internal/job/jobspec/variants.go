@@ -75,12 +75,12 @@ func (j Job) student(spec *choirv1.JobSpec) (*model.Spec, error) {
 	if j.Schema == nil || IsPlain(j.Schema) {
 		return nil, nil
 	}
-	if j.Network.Trained() == nil { // only counts
-		s, err := model.UsualFor(j.Schema).Spec(j.Schema.Input(), j.Schema.Classes(),
-			j.Schema.Tables()...)
-		return &s, asStudent(err)
+	if half := j.half(); half != nil {
+		return half, nil
 	}
-	return new(j.Network.Trained().Spec().Half()), nil
+	s, err := model.UsualFor(j.Schema).Spec(j.Schema.Input(), j.Schema.Classes(),
+		j.Schema.Tables()...) // for counts alone
+	return &s, asStudent(err)
 }
 
 // IsPlain reports whether rows of a schema are only numbers and categories.
