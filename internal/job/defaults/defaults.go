@@ -38,7 +38,7 @@ func For(schema *data.Schema, named fedavg.Settings) Job {
 	if schema.Image != nil || len(schema.Tables()) > 0 { // large models, whose rounds cost more
 		j.Rounds, j.Patience = 100, 5
 	}
-	usual, private := model.UsualFor(schema), named.Privacy.Protects()
+	usual, private := usualFor(schema, named.Privacy), named.Privacy.Protects()
 	switch {
 	case needsAdam(named.Architecture), schema.Image != nil || named.Recommend != "",
 		usual.CheckColumns(schema) == nil && (private || schema.LabelColumn().Kind == data.ID):
@@ -57,6 +57,19 @@ func For(schema *data.Schema, named fedavg.Settings) Job {
 	}
 	return j
 }
+
+// usualFor is model.UsualFor under a protection. Group norm has no gradients of single examples for
+// its own parameters, so for DP-SGD the network of an image column keeps them as they begin.
+func usualFor(schema *data.Schema, p fedavg.Privacy) model.Architecture {
+	a := model.UsualFor(schema)
+	if mechanism.Of(p).Part.Needs&parts.ExampleGradients != 0 &&
+		slices.ContainsFunc(schema.Columns, isImage) {
+		a.Frozen = []string{"groupnorm*"}
+	}
+	return a
+}
+
+func isImage(c data.Column) bool { return c.Kind == data.Image }
 
 // WithOptimiser fills in the architecture's usual optimiser. If the protection lets nodes take no
 // steps, it chooses the server's.

@@ -130,7 +130,7 @@ func (p Plan) CompleteAsBefore(schema *data.Schema) Plan {
 	p.inherit()
 	p.hideRows()
 	if schema != nil && reflect.DeepEqual(p.Architecture, model.Architecture{}) {
-		p.Architecture = model.UsualFor(schema)
+		p.Architecture = usualFor(schema, p.Privacy)
 	}
 	return p.withLength(Rounds(p.Privacy), 0)
 }
