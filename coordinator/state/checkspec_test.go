@@ -24,6 +24,30 @@ func TestCheckSpecHoldsFieldsTogether(t *testing.T) {
 	})
 }
 
+// An algorithm's settings have at most 16 KiB, and 40 KiB from protocol 3.
+func TestCheckSpecBoundsTheAlgorithm(t *testing.T) {
+	padded := func(size int, version uint32) func(*choirv1.JobSpec) {
+		return func(s *choirv1.JobSpec) {
+			s.Algorithm = append(s.Algorithm, strings.Repeat(" ", size-len(s.Algorithm))...)
+			s.Protocol = version
+		}
+	}
+	const fits = "not in canonical form" // the check after the size minds the padding
+	checkSpecs(t, usual, []checkedSpec{
+		{"16 KiB for older nodes", fits, padded(16<<10, 2)},
+		{"more for older nodes", "algorithm is not JSON of 1 to 16384 bytes", padded(16<<10+1, 2)},
+		{"40 KiB", fits, padded(40<<10, 3)},
+		{"more", "algorithm is not JSON of 1 to 40960 bytes", padded(40<<10+1, 3)},
+	})
+	for size, want := range map[int]bool{16 << 10: false, 16<<10 + 1: true} {
+		s := usual()
+		padded(size, 0)(s)
+		if got := state.SpecNeeds(s); got >= 3 != want {
+			t.Errorf("%d bytes need protocol %d", size, got)
+		}
+	}
+}
+
 // Variants that nobody can make are refused, and a named student that does not fit the columns.
 func TestCheckSpecOfVariants(t *testing.T) {
 	student := func(text string) func(*choirv1.JobSpec) {
