@@ -78,6 +78,7 @@ var arrows = map[string][]string{
 	"model/internal/external": {"model/internal/flat", "model/internal/nn",
 		"model/internal/safetensors"},
 	"model/internal/importer": {"model/internal/classic", "model/internal/data",
+		"model/internal/forest",
 		"model/internal/families", "model/internal/flat", "model/internal/nn", "model/internal/onnxfile"},
 	"model/internal/trees": {"model/internal/onnx"},
 	"model/internal/classic": {"model/internal/families", "model/internal/flat",
