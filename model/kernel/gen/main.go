@@ -1,4 +1,4 @@
-// Command gen writes the assembly of package kernel: one file of AVX2 and one of AVX-512, their Go
+// Command gen writes the assembly of package kernel: AVX2, AVX-512 and NEON, their Go
 // declarations, and the tables of tiles.
 //
 //	go run . DIRECTORY
@@ -21,6 +21,9 @@ func main() {
 	log.SetFlags(0)
 	if len(os.Args) != 2 {
 		log.Fatal("usage: gen DIRECTORY")
+	}
+	if err := writeNEON(os.Args[1]); err != nil {
+		log.Fatal(err)
 	}
 	for _, g := range []*generator{newGenerator("AVX2", 8), newGenerator("AVX512", 16)} {
 		g.tiles()
