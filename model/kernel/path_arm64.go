@@ -9,5 +9,20 @@ var neon = newNEON()
 func newNEON() *path {
 	p := *portable
 	p.name, p.width = "neon", 4
+	p.product = func(p product) { p.tiled(tilesNEON, 4) }
+	p.transpose = transposeInSquares
+	p.move = func(dst, src Grid, rows, cols, n int, add bool) {
+		moveNEON(&dst.Data[0], 4*dst.Row, 4*dst.Column, &src.Data[0], 4*src.Row, 4*src.Column,
+			rows, cols, n, number(add))
+	}
 	return &p
+}
+
+// transposeInSquares leaves to plain Go what is too thin for the assembly's squares of 4 by 4.
+func transposeInSquares(dst []float32, dstStride int, src []float32, srcStride, rows, cols int) {
+	if min(rows, cols) < 4 {
+		transposeGo(dst, dstStride, src, srcStride, rows, cols)
+		return
+	}
+	transposeNEON(&dst[0], 4*dstStride, &src[0], 4*srcStride, rows, cols)
 }

@@ -20,7 +20,9 @@ type neon struct {
 }
 
 // neonFiles lists the files NAME_arm64.s and what fills them.
-var neonFiles = map[string]func(*neon){}
+var neonFiles = map[string]func(*neon){
+	"product": (*neon).products,
+}
 
 // writeNEON prints all files for arm64.
 func writeNEON(dir string) error {

@@ -1,0 +1,309 @@
+package main
+
+import (
+	"fmt"
+	"math/bits"
+	"strings"
+)
+
+// neonTile is a tile of up to 4 rows by 16 columns. Each element is one chain of fused
+// multiplications and additions in the order of k, so its bits do not depend on the tile's shape.
+//
+// NEON has no masks. In a tile of 5 to 15 columns the last vector ends at the last column and
+// overlaps its neighbour; both compute the same values there. Narrower tiles load single lanes.
+//
+//	R0, R1      dst, dstStride      R8 to R11  position in each row of a   V0 to V3    a
+//	R2, R3, R4  a, aRow, aCol       R12, R13   steps and blocks left       V4 to V11   b, twice
+//	R5, R6      b, bStride          R14, R15   position in b and in dst    V12, V13    alpha, 0
+//	R7, R19     k, blocks           R16        offset of the last vector   V16 to V31  the sums
+//	R20 to R23  jump, count, bias, flags       R17 is scratch
+type neonTile struct {
+	*neon
+	rows, vectors int
+	lanes         int  // used in each vector; less than 4 only if there is one vector
+	overlaps      bool // whether the last vector is at R16
+}
+
+const neonTileRows = 4
+
+var (
+	fmlaVectors = encoding{0x4e20cc00, "fmla v%d.4s, v%d.4s, v%d.4s"}
+	fmulVectors = encoding{0x6e20dc00, "fmul v%d.4s, v%d.4s, v%d.4s"}
+	faddVectors = encoding{0x4e20d400, "fadd v%d.4s, v%d.4s, v%d.4s"}
+	fmaxVectors = encoding{0x4e20f400, "fmax v%d.4s, v%d.4s, v%d.4s"} // NaN stays
+
+	loadAtOffset  = encoding{0x3ce06800, "ldr q%d, [x%d, x%d]"}
+	storeAtOffset = encoding{0x3ca06800, "str q%d, [x%d, x%d]"}
+)
+
+// fmlaLane multiplies a vector by one lane of another, and adds.
+func fmlaLane(lane int) encoding {
+	return encoding{uint32(0x4f801000 | lane&1<<21 | lane>>1<<11),
+		fmt.Sprintf("fmla v%%d.4s, v%%d.4s, v%%d.s[%d]", lane)}
+}
+
+// products emits the tiles, their table, and the kernels that rearrange floats.
+func (a *neon) products() {
+	table := "\n// tilesNEON are by rows, from 1. The masked tile takes any count below 16.\n" +
+		"var tilesNEON = [][6]tile{\n"
+	for rows := 1; rows <= neonTileRows; rows++ {
+		table += fmt.Sprintf("{0: %s, 4: %s},\n", a.edgeTile(rows), a.wholeTile(rows))
+	}
+	a.transposeFloats()
+	a.moveFloats()
+	a.declarations.WriteString(table + "}\n")
+}
+
+// beginTile starts a function and loads its arguments.
+func (a *neon) beginTile(name string) {
+	a.function(name, strings.TrimPrefix(tileSignature, "func"))
+	a.loadPairs(0, "dst", "a", "aCol", "bStride")
+	a.loadPairs(19, "blocks")
+	a.op("MOVD %s, R21", a.argument("count"))
+	a.loadPairs(22, "bias")
+	a.op("FMOVS %s, F12", a.argument("alpha"))
+	a.op("VDUP V12.S[0], V12.S4")
+	a.op("VMOVI $0, V13.B16")
+}
+
+// loadPairs loads each named argument and its successor into registers from first on.
+func (a *neon) loadPairs(first int, names ...string) {
+	for i, name := range names {
+		a.op("LDP %s, (R%d, R%d)", a.argument(name), first+2*i, first+2*i+1)
+	}
+}
+
+// wholeTile emits the function for count times 16 columns, and returns its name.
+func (a *neon) wholeTile(rows int) string {
+	name := fmt.Sprintf("tile%dx4NEON", rows)
+	a.beginTile(name)
+	a.label("next")
+	neonTile{a, rows, 4, 4, false}.emit()
+	for _, r := range []int{0, 5, 22} {
+		a.op("ADD $64, R%d", r)
+	}
+	a.op("SUB $1, R21")
+	a.op("CBNZ R21, next")
+	a.op("RET")
+	return name
+}
+
+// edgeTile emits the function for count columns, from 1 to 15, and returns its name.
+func (a *neon) edgeTile(rows int) string {
+	name := fmt.Sprintf("tile%dEdgeNEON", rows)
+	a.beginTile(name)
+	a.op("LSL $2, R21, R16")
+	a.op("SUB $16, R16")
+	for _, above := range []int{12, 8, 4, 3, 2, 1} {
+		narrower := a.newLabel("narrower")
+		a.op("CMP $%d, R21", above)
+		a.op("BLE %s", narrower)
+		neonTile{a, rows, above/4 + 1, min(above+1, 4), above >= 4}.emit()
+		a.op("RET")
+		a.label(narrower)
+	}
+	neonTile{a, rows, 1, 1, false}.emit()
+	a.op("RET")
+	return name
+}
+
+// sum returns the register of vector j in row i.
+func (t neonTile) sum(i, j int) int { return 16 + 4*i + j }
+
+// each calls do for all sums.
+func (t neonTile) each(do func(sum, i, j int)) {
+	for j := range t.vectors {
+		for i := range t.rows {
+			do(t.sum(i, j), i, j)
+		}
+	}
+}
+
+// emit computes the tile once. Within a block, the faster loops take as many steps as they can.
+func (t neonTile) emit() {
+	t.each(func(sum, _, _ int) { t.op("VMOVI $0, V%d.B16", sum) })
+	t.op("MOVD R2, R8")
+	t.op("MOVD R5, R14")
+	t.op("MOVD R19, R13")
+	block, done := t.newLabel("block"), t.newLabel("done")
+	t.label(block)
+	t.op("MOVD R7, R12")
+	if t.rows == 4 {
+		t.adjacent(3, 2, t.twoColumns)
+		t.op("CBZ R12, %s", done)
+	}
+	for i := 1; i < t.rows; i++ {
+		t.op("ADD R3, R%d, R%d", 7+i, 8+i)
+	}
+	t.adjacent(4, 4, t.fourAlongRows)
+	t.op("CBZ R12, %s", done)
+	t.singleSteps()
+	t.label(done)
+	t.op("ADD R20, R8")
+	t.op("SUB $1, R13")
+	t.op("CBNZ R13, %s", block)
+	t.epilogue()
+}
+
+// adjacent repeats a body of several steps, provided that the stride in a register is one float.
+func (t neonTile) adjacent(stride, steps int, body func()) {
+	loop, rest, skip := t.newLabel("loop"), t.newLabel("rest"), t.newLabel("skip")
+	t.op("CMP $4, R%d", stride)
+	t.op("BNE %s", skip)
+	t.op("SUBS $%d, R12", steps)
+	t.op("BLT %s", rest)
+	t.label(loop)
+	body()
+	t.op("SUBS $%d, R12", steps)
+	t.op("BGE %s", loop)
+	t.label(rest)
+	t.op("ADD $%d, R12", steps)
+	t.label(skip)
+}
+
+// twoColumns takes two steps in a transposed a, where one load has a column of all four rows.
+func (t neonTile) twoColumns() {
+	for step := range 2 {
+		t.op("VLD1.P (R8)(R4), [V%d.S4]", step)
+		t.load(4+4*step, 14, 6)
+	}
+	for step := range 2 {
+		t.each(func(sum, i, j int) { t.word(fmlaLane(i), sum, 4+4*step+j, step) })
+	}
+}
+
+// fourAlongRows takes four steps with one load for each row of a. It loads b a step ahead, since
+// small cores execute in order.
+func (t neonTile) fourAlongRows() {
+	t.load(4, 14, 6)
+	for i := range t.rows {
+		t.op("FMOVQ.P 16(R%d), F%d", 8+i, i)
+	}
+	for step := range 4 {
+		if step < 3 {
+			t.load(4+4*((step+1)%2), 14, 6)
+		}
+		t.each(func(sum, i, j int) { t.word(fmlaLane(step), sum, 4+4*(step%2)+j, i) })
+	}
+}
+
+// singleSteps takes the remaining steps, at least one, with any strides.
+func (t neonTile) singleSteps() {
+	loop := t.newLabel("single")
+	t.label(loop)
+	t.load(4, 14, 6)
+	for i := range t.rows {
+		t.op("VLD1R.P (R%d)(R4), [V%d.S4]", 8+i, i)
+	}
+	t.each(func(sum, i, j int) { t.word(fmlaVectors, sum, 4+j, i) })
+	t.op("SUB $1, R12")
+	t.op("CBNZ R12, %s", loop)
+}
+
+// epilogue scales, adds what dst holds, adds the bias, clamps and stores. A step of SGD only adds
+// to dst. Its sums are short, so it has a faster epilogue of its own.
+func (t neonTile) epilogue() {
+	general, end := t.newLabel("general"), t.newLabel("end")
+	t.op("MOVD R0, R15")
+	t.op("AND $%d, R23, R17", flagAdd|flagBias|flagReLU)
+	t.op("CMP $%d, R17", flagAdd)
+	t.op("BNE %s", general)
+	for i := range t.rows {
+		t.load(4, 15, stay)
+		for j := range t.vectors {
+			t.word(fmlaVectors, 4+j, t.sum(i, j), 12)
+		}
+		t.store(4)
+	}
+	t.op("B %s", end)
+	t.label(general)
+	t.when(flagScale, func() { t.each(func(sum, _, _ int) { t.word(fmulVectors, sum, sum, 12) }) })
+	t.when(flagAdd, func() {
+		for i := range t.rows {
+			t.load(4, 15, 1)
+			for j := range t.vectors {
+				t.word(faddVectors, t.sum(i, j), t.sum(i, j), 4+j)
+			}
+		}
+		t.op("MOVD R0, R15")
+	})
+	t.when(flagBias, func() {
+		t.load(4, 22, stay)
+		t.each(func(sum, _, j int) { t.word(faddVectors, sum, sum, 4+j) })
+	})
+	t.when(flagReLU, func() { t.each(func(sum, _, _ int) { t.word(fmaxVectors, sum, sum, 13) }) })
+	for i := range t.rows {
+		t.store(t.sum(i, 0))
+	}
+	t.label(end)
+}
+
+// when emits code that runs if a flag is set.
+func (t neonTile) when(flag uint, body func()) {
+	skip := t.newLabel("unset")
+	t.op("TBZ $%d, R23, %s", bits.TrailingZeros(flag), skip)
+	body()
+	t.label(skip)
+}
+
+// stay is the stride of a load that does not advance.
+const stay = -1
+
+// load reads a row of the tile into vectors from v on. base and stride are numbers of registers.
+func (t neonTile) load(v int, base, stride int) {
+	if t.lanes < 4 {
+		t.op("%s (R%d), F%d", t.scalarMove(), base, v)
+		if t.lanes == 3 {
+			t.op("ADD $8, R%d, R17", base)
+			t.op("VLD1 (R17), V%d.S[2]", v)
+		}
+		if stride != stay {
+			t.op("ADD R%d, R%d", stride, base)
+		}
+		return
+	}
+	if t.overlaps {
+		t.word(loadAtOffset, v+t.vectors-1, base, 16)
+	}
+	if stride == stay {
+		t.op("VLD1 (R%d), %s", base, t.adjoining(v))
+	} else {
+		t.op("VLD1.P (R%d)(R%d), %s", base, stride, t.adjoining(v))
+	}
+}
+
+// store writes vectors from v on to a row of dst, and advances to the next row.
+func (t neonTile) store(v int) {
+	if t.lanes < 4 {
+		t.op("%s F%d, (R15)", t.scalarMove(), v)
+		if t.lanes == 3 {
+			t.op("ADD $8, R15, R17")
+			t.op("VST1 V%d.S[2], (R17)", v)
+		}
+		t.op("ADD R1, R15")
+		return
+	}
+	if t.overlaps {
+		t.word(storeAtOffset, v+t.vectors-1, 15, 16)
+	}
+	t.op("VST1.P %s, (R15)(R1)", t.adjoining(v))
+}
+
+// scalarMove returns the instruction that moves the first one or two lanes.
+func (t neonTile) scalarMove() string {
+	if t.lanes == 1 {
+		return "FMOVS"
+	}
+	return "FMOVD"
+}
+
+// adjoining lists the vectors from v on that follow each other in memory.
+func (t neonTile) adjoining(v int) string {
+	var names []string
+	for j := range t.vectors {
+		if !t.overlaps || j < t.vectors-1 {
+			names = append(names, fmt.Sprintf("V%d.S4", v+j))
+		}
+	}
+	return "[" + strings.Join(names, ", ") + "]"
+}
