@@ -6,11 +6,13 @@
 #   bench/compare.sh [-n TURNS] [-d DRIVERS] [WORD...]
 #
 # Words choose rows that contain one of them, such as train or lstm. TURNS is 3 unless said. DRIVERS is a directory with
-# other numpy_loop.py and torch_loop.py that take the same arguments. It needs Go, two cores, python3 with numpy and PyTorch
-# (Debian: python3-numpy libopenblas0-pthread python3-torch; PYTHON names another interpreter), node and npm.
+# other numpy_loop.py and torch_loop.py that take the same arguments. It needs Go, two cores and micromamba, which installs
+# the newest rivals from conda-forge under build/rivals; delete that directory to update them. TORCH_ENV and ORT_ENV name
+# existing environments instead. One has PyTorch and NumPy with MKL, the other onnxruntime and NumPy with OpenBLAS. NumPy
+# runs in both, and the faster counts.
 set -u
 cd "$(dirname "$0")" || exit 2
-turns=3 drivers=$PWD python=${PYTHON:-/usr/bin/python3}
+turns=3 drivers=$PWD
 while getopts n:d: option; do
   case $option in
   n) turns=$OPTARG ;;
@@ -21,13 +23,13 @@ done
 shift $((OPTIND - 1))
 
 # name, goal of the ratio, and what runs against it: a driver with its arguments, onnxruntime, or the peak.
-rows='train/2nn/b10     1.6   numpy mlp --batch 10 --rounds 8
-train/2nn/b32     1.3   numpy mlp --batch 32 --rounds 8
+rows='train/2nn/b10     2.4   numpy mlp --batch 10 --rounds 8
+train/2nn/b32     1.7   numpy mlp --batch 32 --rounds 8
 train/logreg/b10  1.6   numpy logreg --batch 10 --rounds 16
 train/logreg/b32  1.5   numpy logreg --batch 32 --rounds 16
-train/cnn512/b10  1.25  torch cnn512 --batch 10 --rounds 2 --cohort 10
-train/cnn512/b32  1.25  torch cnn512 --batch 32 --rounds 2 --cohort 10
-train/lstm/b10    1.25  torch lstm --batch 10 --rounds 2 --cohort 2
+train/cnn512/b10  1.6   torch cnn512 --batch 10 --rounds 2 --cohort 10
+train/cnn512/b32  1.5   torch cnn512 --batch 32 --rounds 2 --cohort 10
+train/lstm/b10    1.3   torch lstm --batch 10 --rounds 2 --cohort 2
 train/rec_mlp/b10 6     torch rec_mlp --batch 10 --rounds 3 --cohort 20
 train/rec_lstm/b10 6    torch rec_lstm --batch 10 --rounds 3 --cohort 10
 gemm/NN/32x200x784 .70  peak
@@ -35,7 +37,7 @@ gemm/TN/784x200x10 .50  peak
 gemm/NT/32x200x200 .50  peak
 predict/purchase  1     onnxruntime
 predict/mlp       1     onnxruntime
-predict/cnn       1     onnxruntime
+predict/cnn       1.3   onnxruntime
 predict/lstm20    1     onnxruntime
 simulate/2nn/b10/cohort50     .65 numpy mlp --batch 10 --rounds 16 --cohort 25
 simulate/logreg/b10/cohort50  .7  numpy logreg --batch 10 --rounds 32 --cohort 25
@@ -45,17 +47,15 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 for package in model model/kernel simulate; do go test -c -o "$work/${package#*/}" "../$package" || exit 2; done
 
-# OpenBLAS of Debian 12 does not know newer processors and takes kernels of 2004 for them, unless it is told which to take.
-core() {
-  local flags
-  flags=$(grep -m 1 '^flags' /proc/cpuinfo)
-  case $flags in
-  *avx512_bf16*) echo SapphireRapids ;;
-  *avx512f*) echo SkylakeX ;;
-  *) echo Haswell ;;
-  esac
+# environment DIRECTORY PACKAGE...: installs the packages there, unless it has a Python already.
+environment() {
+  [ -x "$1/bin/python" ] || micromamba create -q -y --override-channels -c conda-forge -p "$@" >&2
 }
-export OPENBLAS_CORETYPE=${OPENBLAS_CORETYPE:-$(core)} OPENBLAS_NUM_THREADS=1 OMP_NUM_THREADS=1 MKL_NUM_THREADS=1
+rivals=$(dirname "$PWD")/build/rivals
+torch_env=${TORCH_ENV:-$rivals/torch} ort_env=${ORT_ENV:-$rivals/onnxruntime}
+environment "$torch_env" pytorch-cpu numpy 'libblas=*=*mkl' || exit 2
+environment "$ort_env" 'onnxruntime=*=*cpu*' numpy 'libblas=*=*openblas' || exit 2
+export CHOIR_BENCH_PYTHON=$ort_env/bin/python OPENBLAS_NUM_THREADS=1 OMP_NUM_THREADS=1 MKL_NUM_THREADS=1
 
 # directory PACKAGE: where its tests expect to run.
 directory() {
@@ -78,10 +78,10 @@ benchmark() {
     }'
 }
 
-# processes DRIVER ARGUMENTS...: samples a second of two processes together; of a round, half of it in each, the seconds.
+# processes ROUND ENVIRONMENT DRIVER ARGUMENTS...: samples a second of two processes together; of a round, half of it in each, the seconds.
 processes() {
-  local round=$1 driver=$2 k
-  shift 2
+  local round=$1 python=$2/bin/python driver=$3 k
+  shift 3
   for k in 1 2; do
     "$python" "$drivers/${driver}_loop.py" "$@" >"$work/process$k" 2>>"$work/errors" &
   done
@@ -103,13 +103,14 @@ ours() { # of a row
 }
 
 theirs() { # name, rival, arguments
-  local name=$1 round=false
+  local name=$1 round=false fastest=tail
   shift
-  [[ $name == simulate/* ]] && round=true
+  [[ $name == simulate/* ]] && round=true fastest=head
   case $1 in
   peak) benchmark kernel Peak 1s 1 GFLOP/s ;;
-  onnxruntime) benchmark model "Onnxruntime/${name#predict/}" 1000x 1 ns/op ;;
-  *) processes $round "$@" ;;
+  onnxruntime) benchmark model "Onnxruntime/${name#predict/}" 1x 1 ns/op ;;
+  torch) processes $round "$torch_env" "$@" ;;
+  numpy) { processes $round "$torch_env" "$@" && processes $round "$ort_env" "$@"; } | sort -g | $fastest -n 1 ;;
   esac
 }
 
@@ -123,8 +124,8 @@ chosen() { # whether a row has one of the words
   return 1
 }
 
-printf '%s, %d turns, kernels of OpenBLAS: %s\n' "$(sed -n 's/^model name[^:]*: //p' /proc/cpuinfo | head -n 1)" "$turns" "$OPENBLAS_CORETYPE"
-for rival in numpy torch; do "$python" -c "import $rival; print('$rival', $rival.__version__)" 2>/dev/null; done
+printf '%s, %d turns\n' "$(sed -n 's/^model name[^:]*: //p' /proc/cpuinfo | head -n 1)" "$turns"
+"$torch_env/bin/python" versions.py torch numpy && "$ort_env/bin/python" versions.py onnxruntime numpy || exit 2
 printf '%-30s %-12s %14s %14s %7s %6s\n' row rival ours theirs ratio goal
 missed=0
 while read -r name goal rival arguments; do

@@ -14,9 +14,8 @@ import (
 
 // onnxRun is a model for onnxruntime, in the form that testdata/onnxruntime/run.js reads.
 type onnxRun struct {
-	File   string              `json:"file"`
-	Feeds  map[string]onnxFeed `json:"feeds"`
-	Repeat int                 `json:"repeat,omitempty"`
+	File  string              `json:"file"`
+	Feeds map[string]onnxFeed `json:"feeds"`
 }
 
 type onnxFeed struct {
@@ -32,7 +31,6 @@ type onnxRan struct {
 		Dims []int
 		Data []float64
 	}
-	Micros float64
 }
 
 // floatFeed is an input of float32s, and ids is one of int64s. JSON has no NaN, so null represents
@@ -174,8 +172,12 @@ func distance(got []float64, want []float32) float64 {
 }
 
 // BenchmarkOnnxruntime is like BenchmarkPredict, but runs the exported models in onnxruntime
-// through its binding for node, on one thread.
+// on one thread. CHOIR_BENCH_PYTHON names a Python that has it; bench/compare.sh sets it.
 func BenchmarkOnnxruntime(b *testing.B) {
+	python := os.Getenv("CHOIR_BENCH_PYTHON")
+	if python == "" {
+		b.Skip("CHOIR_BENCH_PYTHON names no Python with onnxruntime")
+	}
 	for _, c := range predictCases() {
 		b.Run(c.name, func(b *testing.B) {
 			network := compile(b, c.spec)
@@ -185,13 +187,21 @@ func BenchmarkOnnxruntime(b *testing.B) {
 				feed = idFeed(c.x, dims...)
 			}
 			file, err := network.ONNX(network.Initial(1))
-			run := newRun(b, file, err, map[string]onnxFeed{"input": feed})
-			run.Repeat = max(b.N, 200)
-			ran := runONNX(b, []onnxRun{run})[0]
-			if ran.Error != "" {
-				b.Fatal(ran.Error)
+			in, err := json.Marshal(newRun(b, file, err, map[string]onnxFeed{"input": feed}))
+			if err != nil {
+				b.Fatal(err)
 			}
-			b.ReportMetric(ran.Micros*1000, "ns/op")
+			cmd := exec.CommandContext(b.Context(), python, "../bench/onnxruntime_loop.py")
+			cmd.Stdin, cmd.Stderr = bytes.NewReader(in), os.Stderr
+			out, err := cmd.Output()
+			var ns float64
+			if err == nil {
+				err = json.Unmarshal(out, &ns)
+			}
+			if err != nil {
+				b.Fatal(err)
+			}
+			b.ReportMetric(ns, "ns/op")
 		})
 	}
 }

@@ -1,6 +1,6 @@
 // Runs ONNX models with onnxruntime. Standard input has what to run, a JSON array of
-// {file, feeds: {NAME: {type, dims, data}}, repeat}; standard output gets as many of
-// {outputs: {NAME: {dims, data}}, micros} or {error}; micros is the median time of repeat runs on one thread.
+// {file, feeds: {NAME: {type, dims, data}}}; standard output gets as many of
+// {outputs: {NAME: {dims, data}}} or {error}.
 'use strict';
 const ort = require(require.resolve('onnxruntime-node', {paths: [process.argv[2]]}));
 const fs = require('fs');
@@ -13,25 +13,14 @@ function tensor({type, dims, data}) {
   return new ort.Tensor(type, arrays[type].from(data, value), dims);
 }
 
-async function median(session, feeds, repeat) {
-  const times = [];
-  for (let i = 0; i < repeat; i++) {
-    const start = process.hrtime.bigint();
-    await session.run(feeds);
-    times.push(Number(process.hrtime.bigint() - start) / 1e3);
-  }
-  return times.sort((a, b) => a - b)[repeat >> 1];
-}
-
-async function run({file, feeds, repeat}) {
+async function run({file, feeds}) {
   const session = await ort.InferenceSession.create(file, {intraOpNumThreads: 1, interOpNumThreads: 1, logSeverityLevel: 3});
   const tensors = Object.fromEntries(Object.entries(feeds).map(([name, t]) => [name, tensor(t)]));
   const outputs = {};
   for (const [name, t] of Object.entries(await session.run(tensors)))
     outputs[name] = {dims: t.dims, data: Array.from(t.data, Number)};
-  const micros = repeat ? await median(session, tensors, repeat) : 0;
   await session.release();
-  return {outputs, micros};
+  return {outputs};
 }
 
 (async () => {
