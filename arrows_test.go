@@ -153,6 +153,7 @@ var arrows = map[string][]string{
 	"examples/partition": {"simulate", "simulate/partition"},
 	"examples/rule":      {"fedavg", "simulate"},
 	"examples/attack":    {"fedavg", "simulate", "simulate/attack"},
+	"bench/instructions": {"model"},
 
 	"internal/answering": {"internal/leaf/kind", "model", "model/task"},
 	"model/predict": {"internal/answering", "internal/leaf/exact", "model", "model/internal/data",

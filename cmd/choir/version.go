@@ -34,7 +34,7 @@ type versionCommand struct {
 
 // Help is the text of --help.
 func (versionCommand) Help() string {
-	return `Shows the version, the platform, the protocol and the kernels that compute: go, avx2 or avx512.
+	return `Shows the version, the platform, the protocol and the kernels in use: go, avx2, avx512 or neon.
 The environment variable CHOIR_KERNEL chooses other kernels than the fastest, for tests and bug
 reports. The protocol is the newest one that this version speaks; it speaks all older ones, too.
 With -o json it also lists the modules that the binary was built from, with their checksums.

@@ -7,9 +7,10 @@
 //
 // Products is their general form, also for windows of images; MaxPool and Move work on images.
 //
-// Most kernels exist three times: in AVX-512 and AVX2 assembly, which gen generates, and in plain
-// Go, which runs on other processors and is the reference for tests. One path is chosen when the
-// process starts: the fastest that the processor supports, or the one named by CHOIR_KERNEL.
+// Most kernels exist four times: in AVX-512, AVX2 and NEON assembly, which gen generates, and in
+// plain Go, which runs on other processors and is the reference for tests. NEON needs only ARMv8.0,
+// as in a Cortex-A53. One path is chosen when the process starts: the fastest that the processor
+// supports, or the one named by CHOIR_KERNEL.
 //
 // Kernels neither allocate nor start goroutines: programs run one training on each core. Callers
 // own all slices, and only the destination is written. A destination must not overlap a source
@@ -112,10 +113,10 @@ func choose(name string, paths []*path) (*path, error) {
 		strings.Join(names, ", "))
 }
 
-// Path is the name of the path in use: go, avx2 or avx512.
+// Path is the name of the path in use: go, avx2, avx512 or neon.
 func Path() string { return use.name }
 
-// Width is the number of float32s in a vector of the path in use: 1, 8 or 16.
+// Width is the number of float32s in a vector of the path in use: 1, 4, 8 or 16.
 func Width() int { return use.width }
 
 // Check returns an error if CHOIR_KERNEL names a path that this processor does not have. Programs

@@ -1,0 +1,140 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"runtime"
+
+	"choir.example/model"
+	"choir.example/model/kernel"
+)
+
+// workCase is something to count. prepare returns the work, and is not counted.
+type workCase struct {
+	name         string
+	multiplyAdds int // 0 unless it is a single product
+	prepare      func() (work func() error, err error)
+}
+
+func allCases() []workCase {
+	return []workCase{
+		product("NN", 32, 200, 784), product("NN", 10, 200, 784),
+		product("TN", 784, 200, 32), product("TN", 784, 200, 10),
+		product("NT", 32, 200, 200), product("NT", 10, 200, 200),
+		training(32), training(10),
+		prediction("predict/2nn", false), prediction("predict/2nn/int8", true),
+	}
+}
+
+// runAll does the work of each case between the marks, after a first run that makes its buffers.
+func runAll(cases []workCase) error {
+	if err := kernel.Check(); err != nil {
+		return err
+	}
+	runtime.LockOSThread() // only one thread is counted
+	for _, c := range cases {
+		work, err := c.prepare()
+		if err == nil && c.multiplyAdds == 0 { // products have no buffers
+			err = work()
+		}
+		if err == nil {
+			beginCount()
+			err = work()
+			endCount()
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", c.name, err)
+		}
+	}
+	return nil
+}
+
+// beginCount and endCount are found by their names in qemu's log.
+//
+//go:noinline
+func beginCount() {}
+
+//go:noinline
+func endCount() {}
+
+// values returns n numbers from 0 to 1.
+func values(n int) []float32 {
+	x := make([]float32, n)
+	const period = 101
+	for i := range min(n, period) {
+		x[i] = float32(i*37%period+1) / period
+	}
+	for i := period; i < n; i *= 2 { // a loop over all would fill qemu's log
+		copy(x[i:], x[:i])
+	}
+	return x
+}
+
+// product is a product of m×k by k×n with the epilogue that it has in training.
+func product(order string, m, n, k int) workCase {
+	return workCase{fmt.Sprintf("%s/%dx%dx%d", order, m, n, k), m * n * k,
+		func() (func() error, error) {
+			dst := kernel.Matrix{Data: values(m * n), Stride: n}
+			a := kernel.Matrix{Data: values(m * k), Stride: k}
+			b := kernel.Matrix{Data: values(k * n), Stride: n}
+			bias, scratch := values(n), make([]float32, kernel.NTScratch)
+			return func() error {
+				switch order {
+				case "NN":
+					kernel.NN(dst, a, b, m, n, k, kernel.Epilogue{Bias: bias, Activation: kernel.ReLU})
+				case "TN":
+					kernel.TN(dst, kernel.Matrix{Data: a.Data, Stride: m}, b, m, n, k, -.05, 1)
+				case "NT":
+					kernel.NT(dst, a, kernel.Matrix{Data: b.Data, Stride: k}, m, n, k, 0, scratch)
+				}
+				return nil
+			}, nil
+		}}
+}
+
+// twoNN returns the perceptron on which FedAvg was first measured.
+func twoNN() (*model.Network, error) {
+	return model.Spec{Input: []int{784}, Loss: "softmax", Layers: []model.LayerSpec{
+		{Kind: "dense", Units: 200, Activation: "relu"},
+		{Kind: "dense", Units: 200, Activation: "relu"},
+		{Kind: "dense", Units: 10},
+	}}.Compile()
+}
+
+// training is a call of Train for one step of SGD, with its checks of the data and the result.
+func training(batch int) workCase {
+	return workCase{fmt.Sprint("train/2nn/", batch), 0, func() (func() error, error) {
+		network, err := twoNN()
+		if err != nil {
+			return nil, err
+		}
+		trainer, err := model.NewTrainer(network, batch)
+		params, x, y := network.Initial(1), values(batch*network.Inputs()), make([]float32, batch)
+		return func() error {
+			config := model.TrainConfig{Epochs: 1, Rate: .01}
+			_, err := trainer.Train(context.Background(), params, x, y, config)
+			return err
+		}, err
+	}}
+}
+
+// prediction is that of one row.
+func prediction(name string, quantised bool) workCase {
+	return workCase{name, 0, func() (func() error, error) {
+		network, err := twoNN()
+		if err != nil {
+			return nil, err
+		}
+		params := network.Initial(1)
+		predictor := model.NewPredictor(network, params)
+		if quantised {
+			tensors, err := model.Quantise(network, params)
+			if err != nil {
+				return nil, err
+			}
+			predictor = model.NewInt8Predictor(network, tensors)
+		}
+		x, out := values(network.Inputs()), make([]float32, network.Outputs())
+		return func() error { predictor.Predict(x, out); return nil }, nil
+	}}
+}
