@@ -359,6 +359,31 @@ func moveAVX2(dst *float32, dstRow int, dstColumn int, src *float32, srcRow int,
 //go:noescape
 func peakAVX2(n int)
 
+// strip12xAVX2 adds sparse rows times 12 vectors of b.
+//
+//go:noescape
+func strip12xAVX2(dst *float32, b *float32, list *float32, rows int)
+
+// strip8xAVX2 adds sparse rows times 8 vectors of b.
+//
+//go:noescape
+func strip8xAVX2(dst *float32, b *float32, list *float32, rows int)
+
+// strip4xAVX2 adds sparse rows times 4 vectors of b.
+//
+//go:noescape
+func strip4xAVX2(dst *float32, b *float32, list *float32, rows int)
+
+// strip2xAVX2 adds sparse rows times 2 vectors of b.
+//
+//go:noescape
+func strip2xAVX2(dst *float32, b *float32, list *float32, rows int)
+
+// strip1xAVX2 adds sparse rows times 1 vectors of b.
+//
+//go:noescape
+func strip1xAVX2(dst *float32, b *float32, list *float32, rows int)
+
 // tilesAVX2 are by rows, from 1, and 1 masked, 1, 2 of which the last is masked, 2, 4, 8.
 var tilesAVX2 = [][6]tile{
 	{tile1x1MaskAVX2, tile1x1AVX2, tile1x2MaskAVX2, tile1x2AVX2, tile1x4AVX2, tile1x8AVX2},
@@ -379,3 +404,11 @@ var tilesInt8AVX2 = [][]tileInt8{
 
 // dotRowsAVX2 is how many rows of a dotTileAVX2 takes.
 const dotRowsAVX2 = 2
+
+var stripsAVX2 = []strip{
+	{96, strip12xAVX2},
+	{64, strip8xAVX2},
+	{32, strip4xAVX2},
+	{16, strip2xAVX2},
+	{8, strip1xAVX2},
+}

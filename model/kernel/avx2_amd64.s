@@ -7076,3 +7076,234 @@ loop426:
 	JNZ         loop426
 	VZEROUPPER
 	RET
+
+// func strip12xAVX2(dst *float32, b *float32, list *float32, rows int)
+// Requires: AVX, FMA3
+TEXT ·strip12xAVX2(SB), NOSPLIT, $0-32
+	MOVQ dst+0(FP), AX
+	MOVQ b+8(FP), CX
+	MOVQ list+16(FP), DX
+	MOVQ rows+24(FP), BX
+
+row427:
+	MOVL    (DX), SI
+	LEAQ    (AX)(SI*4), SI
+	ADDQ    $+8, DX
+	MOVL    -4(DX), DI
+	TESTL   DI, DI
+	JEQ     done429
+	VMOVUPS (SI), Y0
+	VMOVUPS 32(SI), Y1
+	VMOVUPS 64(SI), Y2
+	VMOVUPS 96(SI), Y3
+	VMOVUPS 128(SI), Y4
+	VMOVUPS 160(SI), Y5
+	VMOVUPS 192(SI), Y6
+	VMOVUPS 224(SI), Y7
+	VMOVUPS 256(SI), Y8
+	VMOVUPS 288(SI), Y9
+	VMOVUPS 320(SI), Y10
+	VMOVUPS 352(SI), Y11
+
+term428:
+	MOVL         (DX), R8
+	LEAQ         (CX)(R8*4), R8
+	ADDQ         $+8, DX
+	VBROADCASTSS -4(DX), Y12
+	VFMADD231PS  (R8), Y12, Y0
+	VFMADD231PS  32(R8), Y12, Y1
+	VFMADD231PS  64(R8), Y12, Y2
+	VFMADD231PS  96(R8), Y12, Y3
+	VFMADD231PS  128(R8), Y12, Y4
+	VFMADD231PS  160(R8), Y12, Y5
+	VFMADD231PS  192(R8), Y12, Y6
+	VFMADD231PS  224(R8), Y12, Y7
+	VFMADD231PS  256(R8), Y12, Y8
+	VFMADD231PS  288(R8), Y12, Y9
+	VFMADD231PS  320(R8), Y12, Y10
+	VFMADD231PS  352(R8), Y12, Y11
+	DECL         DI
+	JNZ          term428
+	VMOVUPS      Y0, (SI)
+	VMOVUPS      Y1, 32(SI)
+	VMOVUPS      Y2, 64(SI)
+	VMOVUPS      Y3, 96(SI)
+	VMOVUPS      Y4, 128(SI)
+	VMOVUPS      Y5, 160(SI)
+	VMOVUPS      Y6, 192(SI)
+	VMOVUPS      Y7, 224(SI)
+	VMOVUPS      Y8, 256(SI)
+	VMOVUPS      Y9, 288(SI)
+	VMOVUPS      Y10, 320(SI)
+	VMOVUPS      Y11, 352(SI)
+
+done429:
+	DECQ BX
+	JNZ  row427
+	VZEROUPPER
+	RET
+
+// func strip8xAVX2(dst *float32, b *float32, list *float32, rows int)
+// Requires: AVX, FMA3
+TEXT ·strip8xAVX2(SB), NOSPLIT, $0-32
+	MOVQ dst+0(FP), AX
+	MOVQ b+8(FP), CX
+	MOVQ list+16(FP), DX
+	MOVQ rows+24(FP), BX
+
+row430:
+	MOVL    (DX), SI
+	LEAQ    (AX)(SI*4), SI
+	ADDQ    $+8, DX
+	MOVL    -4(DX), DI
+	TESTL   DI, DI
+	JEQ     done432
+	VMOVUPS (SI), Y0
+	VMOVUPS 32(SI), Y1
+	VMOVUPS 64(SI), Y2
+	VMOVUPS 96(SI), Y3
+	VMOVUPS 128(SI), Y4
+	VMOVUPS 160(SI), Y5
+	VMOVUPS 192(SI), Y6
+	VMOVUPS 224(SI), Y7
+
+term431:
+	MOVL         (DX), R8
+	LEAQ         (CX)(R8*4), R8
+	ADDQ         $+8, DX
+	VBROADCASTSS -4(DX), Y8
+	VFMADD231PS  (R8), Y8, Y0
+	VFMADD231PS  32(R8), Y8, Y1
+	VFMADD231PS  64(R8), Y8, Y2
+	VFMADD231PS  96(R8), Y8, Y3
+	VFMADD231PS  128(R8), Y8, Y4
+	VFMADD231PS  160(R8), Y8, Y5
+	VFMADD231PS  192(R8), Y8, Y6
+	VFMADD231PS  224(R8), Y8, Y7
+	DECL         DI
+	JNZ          term431
+	VMOVUPS      Y0, (SI)
+	VMOVUPS      Y1, 32(SI)
+	VMOVUPS      Y2, 64(SI)
+	VMOVUPS      Y3, 96(SI)
+	VMOVUPS      Y4, 128(SI)
+	VMOVUPS      Y5, 160(SI)
+	VMOVUPS      Y6, 192(SI)
+	VMOVUPS      Y7, 224(SI)
+
+done432:
+	DECQ BX
+	JNZ  row430
+	VZEROUPPER
+	RET
+
+// func strip4xAVX2(dst *float32, b *float32, list *float32, rows int)
+// Requires: AVX, FMA3
+TEXT ·strip4xAVX2(SB), NOSPLIT, $0-32
+	MOVQ dst+0(FP), AX
+	MOVQ b+8(FP), CX
+	MOVQ list+16(FP), DX
+	MOVQ rows+24(FP), BX
+
+row433:
+	MOVL    (DX), SI
+	LEAQ    (AX)(SI*4), SI
+	ADDQ    $+8, DX
+	MOVL    -4(DX), DI
+	TESTL   DI, DI
+	JEQ     done435
+	VMOVUPS (SI), Y0
+	VMOVUPS 32(SI), Y1
+	VMOVUPS 64(SI), Y2
+	VMOVUPS 96(SI), Y3
+
+term434:
+	MOVL         (DX), R8
+	LEAQ         (CX)(R8*4), R8
+	ADDQ         $+8, DX
+	VBROADCASTSS -4(DX), Y4
+	VFMADD231PS  (R8), Y4, Y0
+	VFMADD231PS  32(R8), Y4, Y1
+	VFMADD231PS  64(R8), Y4, Y2
+	VFMADD231PS  96(R8), Y4, Y3
+	DECL         DI
+	JNZ          term434
+	VMOVUPS      Y0, (SI)
+	VMOVUPS      Y1, 32(SI)
+	VMOVUPS      Y2, 64(SI)
+	VMOVUPS      Y3, 96(SI)
+
+done435:
+	DECQ BX
+	JNZ  row433
+	VZEROUPPER
+	RET
+
+// func strip2xAVX2(dst *float32, b *float32, list *float32, rows int)
+// Requires: AVX, FMA3
+TEXT ·strip2xAVX2(SB), NOSPLIT, $0-32
+	MOVQ dst+0(FP), AX
+	MOVQ b+8(FP), CX
+	MOVQ list+16(FP), DX
+	MOVQ rows+24(FP), BX
+
+row436:
+	MOVL    (DX), SI
+	LEAQ    (AX)(SI*4), SI
+	ADDQ    $+8, DX
+	MOVL    -4(DX), DI
+	TESTL   DI, DI
+	JEQ     done438
+	VMOVUPS (SI), Y0
+	VMOVUPS 32(SI), Y1
+
+term437:
+	MOVL         (DX), R8
+	LEAQ         (CX)(R8*4), R8
+	ADDQ         $+8, DX
+	VBROADCASTSS -4(DX), Y2
+	VFMADD231PS  (R8), Y2, Y0
+	VFMADD231PS  32(R8), Y2, Y1
+	DECL         DI
+	JNZ          term437
+	VMOVUPS      Y0, (SI)
+	VMOVUPS      Y1, 32(SI)
+
+done438:
+	DECQ BX
+	JNZ  row436
+	VZEROUPPER
+	RET
+
+// func strip1xAVX2(dst *float32, b *float32, list *float32, rows int)
+// Requires: AVX, FMA3
+TEXT ·strip1xAVX2(SB), NOSPLIT, $0-32
+	MOVQ dst+0(FP), AX
+	MOVQ b+8(FP), CX
+	MOVQ list+16(FP), DX
+	MOVQ rows+24(FP), BX
+
+row439:
+	MOVL    (DX), SI
+	LEAQ    (AX)(SI*4), SI
+	ADDQ    $+8, DX
+	MOVL    -4(DX), DI
+	TESTL   DI, DI
+	JEQ     done441
+	VMOVUPS (SI), Y0
+
+term440:
+	MOVL         (DX), R8
+	LEAQ         (CX)(R8*4), R8
+	ADDQ         $+8, DX
+	VBROADCASTSS -4(DX), Y1
+	VFMADD231PS  (R8), Y1, Y0
+	DECL         DI
+	JNZ          term440
+	VMOVUPS      Y0, (SI)
+
+done441:
+	DECQ BX
+	JNZ  row439
+	VZEROUPPER
+	RET

@@ -564,6 +564,31 @@ func moveAVX512(dst *float32, dstRow int, dstColumn int, src *float32, srcRow in
 //go:noescape
 func peakAVX512(n int)
 
+// strip12xAVX512 adds sparse rows times 12 vectors of b.
+//
+//go:noescape
+func strip12xAVX512(dst *float32, b *float32, list *float32, rows int)
+
+// strip8xAVX512 adds sparse rows times 8 vectors of b.
+//
+//go:noescape
+func strip8xAVX512(dst *float32, b *float32, list *float32, rows int)
+
+// strip4xAVX512 adds sparse rows times 4 vectors of b.
+//
+//go:noescape
+func strip4xAVX512(dst *float32, b *float32, list *float32, rows int)
+
+// strip2xAVX512 adds sparse rows times 2 vectors of b.
+//
+//go:noescape
+func strip2xAVX512(dst *float32, b *float32, list *float32, rows int)
+
+// strip1xAVX512 adds sparse rows times 1 vectors of b.
+//
+//go:noescape
+func strip1xAVX512(dst *float32, b *float32, list *float32, rows int)
+
 // tilesAVX512 are by rows, from 1, and 1 masked, 1, 2 of which the last is masked, 2, 4, 8.
 var tilesAVX512 = [][6]tile{
 	{tile1x1MaskAVX512, tile1x1AVX512, tile1x2MaskAVX512, tile1x2AVX512, tile1x4AVX512, tile1x8AVX512},
@@ -592,3 +617,11 @@ var tilesInt8AVX512 = [][]tileInt8{
 
 // dotRowsAVX512 is how many rows of a dotTileAVX512 takes.
 const dotRowsAVX512 = 4
+
+var stripsAVX512 = []strip{
+	{192, strip12xAVX512},
+	{128, strip8xAVX512},
+	{64, strip4xAVX512},
+	{32, strip2xAVX512},
+	{16, strip1xAVX512},
+}

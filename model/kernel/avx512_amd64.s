@@ -14511,3 +14511,234 @@ loop771:
 	JNZ         loop771
 	VZEROUPPER
 	RET
+
+// func strip12xAVX512(dst *float32, b *float32, list *float32, rows int)
+// Requires: AVX, AVX512F
+TEXT ·strip12xAVX512(SB), NOSPLIT, $0-32
+	MOVQ dst+0(FP), AX
+	MOVQ b+8(FP), CX
+	MOVQ list+16(FP), DX
+	MOVQ rows+24(FP), BX
+
+row772:
+	MOVL    (DX), SI
+	LEAQ    (AX)(SI*4), SI
+	ADDQ    $+8, DX
+	MOVL    -4(DX), DI
+	TESTL   DI, DI
+	JEQ     done774
+	VMOVUPS (SI), Z0
+	VMOVUPS 64(SI), Z1
+	VMOVUPS 128(SI), Z2
+	VMOVUPS 192(SI), Z3
+	VMOVUPS 256(SI), Z4
+	VMOVUPS 320(SI), Z5
+	VMOVUPS 384(SI), Z6
+	VMOVUPS 448(SI), Z7
+	VMOVUPS 512(SI), Z8
+	VMOVUPS 576(SI), Z9
+	VMOVUPS 640(SI), Z10
+	VMOVUPS 704(SI), Z11
+
+term773:
+	MOVL         (DX), R8
+	LEAQ         (CX)(R8*4), R8
+	ADDQ         $+8, DX
+	VBROADCASTSS -4(DX), Z12
+	VFMADD231PS  (R8), Z12, Z0
+	VFMADD231PS  64(R8), Z12, Z1
+	VFMADD231PS  128(R8), Z12, Z2
+	VFMADD231PS  192(R8), Z12, Z3
+	VFMADD231PS  256(R8), Z12, Z4
+	VFMADD231PS  320(R8), Z12, Z5
+	VFMADD231PS  384(R8), Z12, Z6
+	VFMADD231PS  448(R8), Z12, Z7
+	VFMADD231PS  512(R8), Z12, Z8
+	VFMADD231PS  576(R8), Z12, Z9
+	VFMADD231PS  640(R8), Z12, Z10
+	VFMADD231PS  704(R8), Z12, Z11
+	DECL         DI
+	JNZ          term773
+	VMOVUPS      Z0, (SI)
+	VMOVUPS      Z1, 64(SI)
+	VMOVUPS      Z2, 128(SI)
+	VMOVUPS      Z3, 192(SI)
+	VMOVUPS      Z4, 256(SI)
+	VMOVUPS      Z5, 320(SI)
+	VMOVUPS      Z6, 384(SI)
+	VMOVUPS      Z7, 448(SI)
+	VMOVUPS      Z8, 512(SI)
+	VMOVUPS      Z9, 576(SI)
+	VMOVUPS      Z10, 640(SI)
+	VMOVUPS      Z11, 704(SI)
+
+done774:
+	DECQ BX
+	JNZ  row772
+	VZEROUPPER
+	RET
+
+// func strip8xAVX512(dst *float32, b *float32, list *float32, rows int)
+// Requires: AVX, AVX512F
+TEXT ·strip8xAVX512(SB), NOSPLIT, $0-32
+	MOVQ dst+0(FP), AX
+	MOVQ b+8(FP), CX
+	MOVQ list+16(FP), DX
+	MOVQ rows+24(FP), BX
+
+row775:
+	MOVL    (DX), SI
+	LEAQ    (AX)(SI*4), SI
+	ADDQ    $+8, DX
+	MOVL    -4(DX), DI
+	TESTL   DI, DI
+	JEQ     done777
+	VMOVUPS (SI), Z0
+	VMOVUPS 64(SI), Z1
+	VMOVUPS 128(SI), Z2
+	VMOVUPS 192(SI), Z3
+	VMOVUPS 256(SI), Z4
+	VMOVUPS 320(SI), Z5
+	VMOVUPS 384(SI), Z6
+	VMOVUPS 448(SI), Z7
+
+term776:
+	MOVL         (DX), R8
+	LEAQ         (CX)(R8*4), R8
+	ADDQ         $+8, DX
+	VBROADCASTSS -4(DX), Z8
+	VFMADD231PS  (R8), Z8, Z0
+	VFMADD231PS  64(R8), Z8, Z1
+	VFMADD231PS  128(R8), Z8, Z2
+	VFMADD231PS  192(R8), Z8, Z3
+	VFMADD231PS  256(R8), Z8, Z4
+	VFMADD231PS  320(R8), Z8, Z5
+	VFMADD231PS  384(R8), Z8, Z6
+	VFMADD231PS  448(R8), Z8, Z7
+	DECL         DI
+	JNZ          term776
+	VMOVUPS      Z0, (SI)
+	VMOVUPS      Z1, 64(SI)
+	VMOVUPS      Z2, 128(SI)
+	VMOVUPS      Z3, 192(SI)
+	VMOVUPS      Z4, 256(SI)
+	VMOVUPS      Z5, 320(SI)
+	VMOVUPS      Z6, 384(SI)
+	VMOVUPS      Z7, 448(SI)
+
+done777:
+	DECQ BX
+	JNZ  row775
+	VZEROUPPER
+	RET
+
+// func strip4xAVX512(dst *float32, b *float32, list *float32, rows int)
+// Requires: AVX, AVX512F
+TEXT ·strip4xAVX512(SB), NOSPLIT, $0-32
+	MOVQ dst+0(FP), AX
+	MOVQ b+8(FP), CX
+	MOVQ list+16(FP), DX
+	MOVQ rows+24(FP), BX
+
+row778:
+	MOVL    (DX), SI
+	LEAQ    (AX)(SI*4), SI
+	ADDQ    $+8, DX
+	MOVL    -4(DX), DI
+	TESTL   DI, DI
+	JEQ     done780
+	VMOVUPS (SI), Z0
+	VMOVUPS 64(SI), Z1
+	VMOVUPS 128(SI), Z2
+	VMOVUPS 192(SI), Z3
+
+term779:
+	MOVL         (DX), R8
+	LEAQ         (CX)(R8*4), R8
+	ADDQ         $+8, DX
+	VBROADCASTSS -4(DX), Z4
+	VFMADD231PS  (R8), Z4, Z0
+	VFMADD231PS  64(R8), Z4, Z1
+	VFMADD231PS  128(R8), Z4, Z2
+	VFMADD231PS  192(R8), Z4, Z3
+	DECL         DI
+	JNZ          term779
+	VMOVUPS      Z0, (SI)
+	VMOVUPS      Z1, 64(SI)
+	VMOVUPS      Z2, 128(SI)
+	VMOVUPS      Z3, 192(SI)
+
+done780:
+	DECQ BX
+	JNZ  row778
+	VZEROUPPER
+	RET
+
+// func strip2xAVX512(dst *float32, b *float32, list *float32, rows int)
+// Requires: AVX, AVX512F
+TEXT ·strip2xAVX512(SB), NOSPLIT, $0-32
+	MOVQ dst+0(FP), AX
+	MOVQ b+8(FP), CX
+	MOVQ list+16(FP), DX
+	MOVQ rows+24(FP), BX
+
+row781:
+	MOVL    (DX), SI
+	LEAQ    (AX)(SI*4), SI
+	ADDQ    $+8, DX
+	MOVL    -4(DX), DI
+	TESTL   DI, DI
+	JEQ     done783
+	VMOVUPS (SI), Z0
+	VMOVUPS 64(SI), Z1
+
+term782:
+	MOVL         (DX), R8
+	LEAQ         (CX)(R8*4), R8
+	ADDQ         $+8, DX
+	VBROADCASTSS -4(DX), Z2
+	VFMADD231PS  (R8), Z2, Z0
+	VFMADD231PS  64(R8), Z2, Z1
+	DECL         DI
+	JNZ          term782
+	VMOVUPS      Z0, (SI)
+	VMOVUPS      Z1, 64(SI)
+
+done783:
+	DECQ BX
+	JNZ  row781
+	VZEROUPPER
+	RET
+
+// func strip1xAVX512(dst *float32, b *float32, list *float32, rows int)
+// Requires: AVX, AVX512F
+TEXT ·strip1xAVX512(SB), NOSPLIT, $0-32
+	MOVQ dst+0(FP), AX
+	MOVQ b+8(FP), CX
+	MOVQ list+16(FP), DX
+	MOVQ rows+24(FP), BX
+
+row784:
+	MOVL    (DX), SI
+	LEAQ    (AX)(SI*4), SI
+	ADDQ    $+8, DX
+	MOVL    -4(DX), DI
+	TESTL   DI, DI
+	JEQ     done786
+	VMOVUPS (SI), Z0
+
+term785:
+	MOVL         (DX), R8
+	LEAQ         (CX)(R8*4), R8
+	ADDQ         $+8, DX
+	VBROADCASTSS -4(DX), Z1
+	VFMADD231PS  (R8), Z1, Z0
+	DECL         DI
+	JNZ          term785
+	VMOVUPS      Z0, (SI)
+
+done786:
+	DECQ BX
+	JNZ  row784
+	VZEROUPPER
+	RET

@@ -136,8 +136,19 @@ func (c *conv) lines(n int) (images, lines, positions int) {
 }
 
 // work holds the transposed weights, the weights for several windows a row, and a turned image or
-// its gradient.
-func (c *conv) work(int) int { return c.weights() + c.wideSize() + c.input(0).size() }
+// its gradient. The memory of the sparse products comes last.
+func (c *conv) work(int) int { return c.denseWork() + c.sparseWork() }
+
+func (c *conv) denseWork() int { return c.weights() + c.wideSize() + c.input(0).size() }
+
+// sparseWork holds the transposed gradient of the weights and the scratch of the sparse products;
+// 0 if the layer does not use them.
+func (c *conv) sparseWork() int {
+	if v := c.input(0); c.groups > 1 || c.perRow > 1 || v.pixels() || !kernel.SparseBlock(v.block()) {
+		return 0
+	}
+	return c.weights() + kernel.SparseScratch(c.rows*c.columns, c.filters)
+}
 
 func (c *conv) forward(p *pass) {
 	params, work := p.params, p.work[c.wideSize():]
@@ -186,20 +197,51 @@ func (c *conv) backward(p *pass) {
 		clear(wide)
 	}
 	in, out := c.height*c.width*c.channels, c.rows*c.columns*c.filters
+	var sparse []float32 // transposed gradient of the weights from the images with many zeros
 	for i := range p.n {
 		dout := p.dout[i*out:][:out]
 		kernel.ActivationGrad(dout, p.out[i*out:][:out], c.act)
+		kernel.AddColumnSums(weights[c.weights():], dout, c.rows*c.columns, c.filters, alpha)
+		if c.sparseWork() > 0 && kernel.MostlyZero(dout) {
+			if sparse == nil {
+				sparse = p.work[c.denseWork():][:c.weights()]
+				clear(sparse)
+			}
+			c.backwardSparse(p, i, sparse, transposed, work)
+			continue
+		}
 		for g := range c.groups {
 			if p.din[0] != nil {
 				c.backwardInput(p.din[0][i*in:][:in], dout, transposed, work, g, p.add[0])
 			}
 			c.backwardWeights(wide, p.in[0][i*in:][:in], dout, work, g, alpha)
 		}
-		kernel.AddColumnSums(weights[c.weights():], dout, c.rows*c.columns, c.filters, alpha)
 	}
 	if c.perRow > 1 {
 		c.addWide(weights, wide)
 	}
+	if sparse != nil {
+		grad := transposed // which nobody reads any more
+		kernel.Transpose(matrix(grad, c.filters), matrix(sparse, c.depth()), c.filters, c.depth())
+		kernel.Axpy(weights[:c.weights()], alpha, grad)
+	}
+}
+
+// backwardSparse is the backward pass of an image whose gradient is mostly zero, as behind max
+// pooling. It adds the transposed gradient of the weights to grad.
+func (c *conv) backwardSparse(p *pass, image int, grad, transposed, work []float32) {
+	v, scratch := c.input(0), p.work[c.denseWork()+c.weights():]
+	dout := matrix(p.dout[image*c.rows*c.columns*c.filters:], c.filters)
+	if p.din[0] != nil {
+		t := v.over(work, nil)
+		clear(t.data)
+		kernel.SparseToWindows(v.all(t, c.rows, c.columns), dout, matrix(transposed, c.depth()),
+			c.filters, scratch)
+		v.turnBack(c.image(p.din[0], image), t, p.add[0])
+	}
+	t := v.turn(work, c.image(p.in[0], image))
+	kernel.SparseFromWindows(matrix(grad, c.depth()), dout, v.all(t, c.rows, c.columns), c.filters,
+		scratch)
 }
 
 // backwardInputs is the backward pass without the gradient of the parameters.

@@ -184,9 +184,16 @@ func (r *recurrent) scratch(batch int) int {
 func (r *recurrent) work(batch int) int {
 	h := batch * r.units
 	predict := r.steps*(batch*r.inputs+2*h) + h*(r.chunk(batch)*r.sums+2*r.saved)
-	back := r.steps*batch*max(r.inputs, r.units) + h + r.units*r.sums*r.units + kernel.NTScratch
-	return max(predict, back)
+	rows, widest, wide := r.steps*batch, max(r.inputs, r.units), r.sums*r.units
+	panels := r.units * wide
+	if r.long() {
+		panels = max((widest+r.units)*wide, kernel.DeepTNScratch(widest, wide, rows))
+	}
+	return max(predict, rows*widest+h+max(panels, kernel.NTScratch))
 }
+
+// long reports whether training reads the weights often enough to lay them out as panels first.
+func (r *recurrent) long() bool { return r.steps >= 8 }
 
 // cut takes n values off the front of a buffer.
 func cut(buffer *[]float32, n int) []float32 {
@@ -270,7 +277,33 @@ func (r *recurrent) writeOutput(p *pass, out []float32) {
 	}
 }
 
+// trainForward is layerForward for the training on long sequences.
+func (r *recurrent) trainForward(p *pass, l int, at run) {
+	w, buffer, chunk := r.part(l), p.work, r.chunk(p.n)
+	bias := p.params[w.bias:w.end]
+	ih := kernel.PanelsOf(cut(&buffer, w.hh-w.ih), matrix(p.params[w.ih:], w.fed), w.inputs, w.fed)
+	hh := kernel.PanelsOf(buffer, matrix(p.params[w.hh:], w.back), r.units, w.back)
+	for t := range r.steps {
+		if t%chunk == 0 {
+			rows, sums := min(chunk, r.steps-t)*p.n, at.sums[t*p.n*w.wide:]
+			ih.Product(matrix(sums, w.wide), matrix(at.x[t*p.n*w.inputs:], w.inputs), rows, 1,
+				kernel.Epilogue{Bias: bias})
+			r.addLateBias(sums, bias, rows)
+		}
+		s := r.step(at, t, p.n)
+		if t > 0 {
+			hh.Product(matrix(s.sums[w.from:], w.wide), matrix(s.lastOut, r.units), p.n, 1,
+				kernel.Epilogue{Beta: 1})
+		}
+		r.cell.forward(s)
+	}
+}
+
 func (r *recurrent) layerForward(p *pass, m multiplier, l int, at run) {
+	if at.train && r.long() {
+		r.trainForward(p, l, at)
+		return
+	}
 	in, wide, chunk := r.part(l).inputs, r.part(l).wide, r.chunk(p.n)
 	for t := range r.steps {
 		s := r.step(at, t, p.n)
@@ -340,7 +373,7 @@ func (r *recurrent) backward(p *pass) {
 		at := r.kept(p, l, x)
 		r.layerBackward(p, l, at, douts, buffer)
 		r.inputGradient(p, l, at, douts, buffer)
-		r.weightGradient(p, l, at)
+		r.weightGradient(p, l, at, buffer)
 	}
 }
 
@@ -372,10 +405,11 @@ func (r *recurrent) readGradient(p *pass, douts []float32) {
 // layerBackward goes back through the steps and replaces the sums by their gradients.
 func (r *recurrent) layerBackward(p *pass, l int, at run, douts, buffer []float32) {
 	w, h := r.part(l), p.n*r.units
-	carried, turned := cut(&buffer, h), cut(&buffer, w.back*r.units)
+	carried := cut(&buffer, h)
 	clear(carried)
+	var hh kernel.Panels
 	if r.steps > 1 { // transposed once, because each step multiplies with them
-		kernel.Transpose(matrix(turned, r.units), matrix(p.params[w.hh:w.bias], w.back), r.units, w.back)
+		hh = kernel.PanelsOfTransposed(buffer, matrix(p.params[w.hh:w.bias], w.back), w.back, r.units)
 	}
 	for t := r.steps - 1; t >= 0; t-- {
 		s := r.step(at, t, p.n)
@@ -385,8 +419,7 @@ func (r *recurrent) layerBackward(p *pass, l int, at run, douts, buffer []float3
 		}
 		r.cell.backward(s)
 		if t > 0 {
-			kernel.NN(matrix(s.lastDout, r.units), matrix(s.sums[w.from:], w.wide), matrix(turned, r.units),
-				p.n, r.units, w.back,
+			hh.Product(matrix(s.lastDout, r.units), matrix(s.sums[w.from:], w.wide), p.n, 1,
 				kernel.Epilogue{Beta: 1})
 		}
 	}
@@ -403,9 +436,13 @@ func (r *recurrent) inputGradient(p *pass, l int, at run, douts, buffer []float3
 	if l == 0 && direct {
 		dst, beta = p.din[0], p.beta(0)
 	}
-	kernel.NT(matrix(dst, w.inputs), matrix(at.sums, w.wide), matrix(p.params[w.ih:w.hh], w.fed), rows,
-		w.inputs, w.fed, beta,
-		buffer[len(buffer)-kernel.NTScratch:])
+	to, sums, ih := matrix(dst, w.inputs), matrix(at.sums, w.wide), matrix(p.params[w.ih:w.hh], w.fed)
+	if r.long() {
+		panels := kernel.PanelsOfTransposed(buffer, ih, w.fed, w.inputs)
+		panels.Product(to, sums, rows, 1, kernel.Epilogue{Beta: beta})
+	} else {
+		kernel.NT(to, sums, ih, rows, w.inputs, w.fed, beta, buffer)
+	}
 	if l > 0 || direct {
 		return
 	}
@@ -421,17 +458,21 @@ func (r *recurrent) inputGradient(p *pass, l int, at run, douts, buffer []float3
 	}
 }
 
-func (r *recurrent) weightGradient(p *pass, l int, at run) {
+func (r *recurrent) weightGradient(p *pass, l int, at run, buffer []float32) {
 	w, rows := r.part(l), r.steps*p.n
-	dst, alpha, beta := p.target(w.ih, w.hh)
-	kernel.TN(matrix(dst, w.fed), matrix(at.x, w.inputs), matrix(at.sums, w.wide), w.inputs, w.fed,
-		rows, alpha, beta)
-	dst, alpha, beta = p.target(w.hh, w.bias)
+	product := func(from, to int, x, sums kernel.Matrix, n, rows int) {
+		dst, alpha, beta := p.target(from, to)
+		if r.long() {
+			kernel.DeepTN(matrix(dst, n), x, sums, x.Stride, n, rows, alpha, beta, buffer)
+		} else {
+			kernel.TN(matrix(dst, n), x, sums, x.Stride, n, rows, alpha, beta)
+		}
+	}
+	product(w.ih, w.hh, matrix(at.x, w.inputs), matrix(at.sums, w.wide), w.fed, rows)
 	if r.steps > 1 {
-		kernel.TN(matrix(dst, w.back), matrix(at.out, r.units),
-			matrix(at.sums[p.n*w.wide+w.from:], w.wide), r.units, w.back,
-			rows-p.n, alpha, beta)
-	} else if beta == 0 { // a single step has no last one
+		later := matrix(at.sums[p.n*w.wide+w.from:], w.wide)
+		product(w.hh, w.bias, matrix(at.out, r.units), later, w.back, rows-p.n)
+	} else if dst, _, beta := p.target(w.hh, w.bias); beta == 0 { // a single step has no last one
 		clear(dst)
 	}
 	p.bias(w.bias, w.wide, at.sums, rows)

@@ -88,6 +88,12 @@ func (v window) rows(t turned) kernel.Strided {
 		Block: v.block(), Jump: t.column}
 }
 
+// all returns all windows of an output with the given size.
+func (v window) all(t turned, rows, columns int) kernel.Windows {
+	return kernel.Windows{Data: t.data, Lines: rows, Columns: columns, Down: v.stride * t.row,
+		Right: v.stride * t.column, Blocks: v.kernel, Block: v.block(), Jump: t.column}
+}
+
 // values returns one column of all windows as a matrix, with a row for each value and the windows
 // in order.
 func (v window) values(t turned, column, columns int) kernel.Strided {

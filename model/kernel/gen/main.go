@@ -38,6 +38,7 @@ func main() {
 		g.pools()
 		g.move()
 		g.peak()
+		g.strips()
 		if err := g.write(os.Args[1]); err != nil {
 			build.LogError(log.Default(), err, 0)
 			log.Fatalf("no assembly of %s", g.name)

@@ -1,0 +1,80 @@
+package nn
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"testing"
+)
+
+// TestSparseConvBackward compares the backward pass with plain loops, for a batch in which the
+// gradients of two images are mostly zero and that of the third is not.
+func TestSparseConvBackward(t *testing.T) {
+	for _, l := range []LayerSpec{{Kernel: 3, Padding: 1}, {Kernel: 5, Padding: 2, Stride: 2}} {
+		const examples, height, width, channels = 3, 5, 6, 32
+		l.Filters = 17
+		built, err := newConv(l, [][]int{{height, width, channels}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		c := built.(*conv)
+		size := c.rows * c.columns * c.filters
+		x, dout, params := reals(examples*height*width*channels), reals(examples*size), reals(c.size())
+		for i := range dout {
+			if i/size != 1 && i%5 != 0 {
+				dout[i] = 0
+			}
+		}
+		wantGrad, wantIn := make([]float32, c.size()), make([]float32, len(x))
+		for i, d := range dout {
+			f, column, row := i%c.filters, i/c.filters%c.columns, i/c.filters/c.columns%c.rows
+			wantGrad[c.weights()+f] += d
+			for k := range c.depth() {
+				px := column*c.stride + k/channels/c.kernel - c.padding
+				py := row*c.stride + k/channels%c.kernel - c.padding
+				if px >= 0 && px < width && py >= 0 && py < height {
+					at := ((i/size*height+py)*width+px)*channels + k%channels
+					wantGrad[k*c.filters+f] += d * x[at]
+					wantIn[at] += d * params[k*c.filters+f]
+				}
+			}
+		}
+		nans := func(n int) []float32 { return slices.Repeat([]float32{nan32}, n) }
+		p := pass{n: examples, params: params, in: [][]float32{x}, out: make([]float32, len(dout)),
+			dout: dout, din: [][]float32{nans(len(x))}, add: []bool{false}, grad: nans(c.size()),
+			work: nans(c.work(examples))}
+		c.backward(&p)
+		expectScaled(t, "gradient", p.grad, wantGrad, 1)
+		expectScaled(t, "gradient of the input", p.din[0], wantIn, 1)
+		p.params, p.grad, p.rate, p.add[0] = slices.Clone(params), nil, .5, true
+		c.backward(&p)
+		for i, v := range params {
+			p.params[i] -= v
+		}
+		expectScaled(t, "step", p.params, wantGrad, -.5)
+		expectScaled(t, "added gradient of the input", p.din[0], wantIn, 2)
+	}
+}
+
+func expectScaled(t *testing.T, what string, got, want []float32, factor float32) {
+	t.Helper()
+	for i, v := range got {
+		if !(math.Abs(float64(v-factor*want[i])) < 1e-3) {
+			t.Fatalf("%s: value %d is %v, want %v", what, i, v, factor*want[i])
+		}
+	}
+}
+
+// TestLongSequenceGradient has enough steps and units for panels and deep products.
+func TestLongSequenceGradient(t *testing.T) {
+	for _, kind := range []string{"lstm", "gru", "rnn"} {
+		for _, examples := range []int{1, 2} {
+			t.Run(fmt.Sprint(kind, examples), func(t *testing.T) {
+				checkGradient(t, Spec{[]int{8, 3}, []LayerSpec{
+					{Kind: "dense", Units: 4}, {Kind: kind, Units: 50, Depth: examples},
+					{Kind: "dense", Units: 3},
+				}, "softmax"}, reals(examples*8*3), indices(examples, 3))
+			})
+		}
+	}
+}

@@ -1,0 +1,95 @@
+package kernel
+
+// Panels is a matrix that is laid out for many products: panel after panel of a few columns, each
+// contiguous. Tiles walk down the columns of b. In a wide row-major matrix each step lands in
+// another page, and with rows of 1,024 floats also in the same set of the cache.
+type Panels struct {
+	data []float32
+	k, n int
+}
+
+// panelWidth is the number of columns in a panel: those of the tallest tile. Plain Go has no tiles,
+// and needs long rows.
+func panelWidth() int {
+	if use.width == 1 {
+		return 256
+	}
+	return max(16, 2*use.width)
+}
+
+// PanelsOf lays out b of k×n in buffer, which holds k·n floats.
+func PanelsOf(buffer []float32, b Matrix, k, n int) Panels {
+	b.checkLength("b", k, n)
+	p, width := Panels{buffer[:k*n], k, n}, panelWidth()
+	whole := n / width * width
+	const tall = 8 // rows that are read side by side
+	for l := 0; l < k && whole > 0; l += tall {
+		Move(Grid{p.data[l*width:], k * width, width}, Grid{b.Data[l*b.Stride:], width, b.Stride},
+			n/width, min(tall, k-l), width, false)
+	}
+	for l := 0; l < k && whole < n; l++ {
+		copy(p.data[whole*k+l*(n-whole):][:n-whole], b.Data[l*b.Stride+whole:])
+	}
+	return p
+}
+
+// PanelsOfTransposed lays out bᵀ for b of n×k in buffer, which holds k·n floats.
+func PanelsOfTransposed(buffer []float32, b Matrix, k, n int) Panels {
+	b.checkLength("b", n, k)
+	p, width := Panels{buffer[:k*n], k, n}, panelWidth()
+	for j := 0; j < n && k > 0; j += width {
+		cols := min(width, n-j)
+		Transpose(Matrix{p.data[j*k:], cols}, Matrix{b.Data[j*b.Stride:], b.Stride}, cols, k)
+	}
+	return p
+}
+
+// Product is dst = act(beta·dst + alpha·a·b + bias) for dst of m×n and a of m×k.
+func (b Panels) Product(dst, a Matrix, m int, alpha float32, e Epilogue) {
+	if m == 0 || b.n == 0 {
+		return
+	}
+	dst.checkWritable("dst", m, b.n)
+	a.checkLength("a", m, b.k)
+	p := product{dstStride: dst.Stride, aRow: a.Stride, aCol: 1, k: b.k, alpha: alpha,
+		add: dst.scale(m, b.n, e.Beta), relu: e.Activation == ReLU}
+	const near = 1 << 15 // floats of a that stay in the second-level cache while all panels pass
+	tall, width := max(1, near/max(b.k, 1)/MaxEvenRows)*MaxEvenRows, panelWidth()
+	for i := 0; i < m; i += tall {
+		if p.m = min(tall, m-i); b.k > 0 {
+			p.a = a.Data[i*a.Stride:]
+		}
+		for j := 0; j < b.n; j += width {
+			p.n = min(width, b.n-j)
+			p.dst, p.b, p.bStride = dst.Data[i*dst.Stride+j:], b.data[j*b.k:], p.n
+			if e.Bias != nil {
+				p.bias = e.Bias[j:][:p.n]
+			}
+			use.product(p)
+		}
+	}
+	dst.activate(m, b.n, e.Activation)
+}
+
+// DeepTNScratch is the number of float32s of scratch that DeepTN needs.
+func DeepTNScratch(m, n, k int) int { return min(k, panelDepth) * (m + n) }
+
+// DeepTN is TN for a large k, such as all steps of a batch of sequences. It first copies parts of a
+// and b into the order in which tiles read them.
+func DeepTN(dst, a, b Matrix, m, n, k int, alpha, beta float32, scratch []float32) {
+	if min(m, n) < 4*EvenRows || k == 0 { // too few products for each copied value
+		TN(dst, a, b, m, n, k, alpha, beta)
+		return
+	}
+	a.checkLength("a", k, m)
+	b.checkLength("b", k, n)
+	parts := (k + panelDepth - 1) / panelDepth
+	for l, most := 0, (k+parts-1)/parts; l < k; l += most {
+		depth := min(most, k-l)
+		at := Matrix{scratch[n*depth:][:m*depth], depth}
+		Transpose(at, Matrix{a.Data[l*a.Stride:], a.Stride}, depth, m)
+		panels := PanelsOf(scratch, Matrix{b.Data[l*b.Stride:], b.Stride}, depth, n)
+		panels.Product(dst, at, m, alpha, Epilogue{Beta: beta})
+		beta = 1
+	}
+}
