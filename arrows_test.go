@@ -91,6 +91,7 @@ var arrows = map[string][]string{
 	"model/data": {"model/internal/data", "model/internal/grid", "model/internal/parquet",
 		"model/internal/xlsx"},
 	"model/compress": {"model"},
+	"model/csource":  {"model"},
 	"model/task":     {"model"},
 
 	"proto/choir/v1":               {},

@@ -12,6 +12,7 @@ import (
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/model"
+	"choir.example/model/csource"
 )
 
 // modelDescribe is `choir model describe`.
@@ -99,7 +100,8 @@ type modelExport struct {
 	Version uint64      `help:"The release's version; 0 is the newest." default:"0"`
 	Variant string      `help:"The variant: float32, int8, pruned-int8, student or student-int8. Default: float32 for a release, and the file's own for a file. int8 rounds a file's float32 weights, and pruned-int8 drops some of them, too." enum:"float32,int8,pruned-int8,student,student-int8," default:""`
 	Prune   cli.Percent `help:"Share of a file's weights that pruned-int8 drops." default:"50%"`
-	Format  string      `help:"File format: safetensors or onnx. Default: onnx if --to ends in .onnx, else safetensors." enum:"safetensors,onnx," default:""`
+	Format  string      `help:"File format: safetensors, onnx, c, or h for the declarations of c. Default: the ending of --to if it is one of these, else safetensors." enum:"safetensors,onnx,c,h," default:""`
+	Prefix  string      `help:"For c and h: the beginning of all C names. Default: choir_ and the model's name." placeholder:"NAME"`
 	To      string      `help:"File to write." placeholder:"FILE" type:"path" required:""`
 	Force   bool        `help:"Overwrite an existing file."`
 
@@ -124,6 +126,10 @@ an unknown category as missing. It has the same metadata as safetensors. Any oth
 "input" and gives "output", in the shapes that choir model describe shows, for any number of
 examples; ids are int64.
 
+c: one C99 file for a microcontroller, from raw values to the answer, without a heap or a C
+library. It is for networks and trees that read numbers, booleans, categories and ids. h has only
+its declarations.
+
 You can export a file that choir train wrote, too: choir model export cnn.safetensors --format
 onnx --to cnn.onnx. With --schema and --validation, another program's .onnx file becomes a file
 that choir predict and choir model push read.
@@ -143,23 +149,22 @@ type exported struct {
 
 // Run exports a variant of a release or a file.
 func (c *modelExport) Run(ctx context.Context, t *cli.Terminal) error {
+	c.Format = cmp.Or(c.Format, formatOf(c.To))
+	if c.Prefix != "" && c.Format != "c" && c.Format != "h" {
+		return cli.Usage("--prefix is for the formats c and h", "")
+	}
 	m, version, err := c.model(ctx, t)
 	if err != nil {
 		return err
 	}
-	c.Format = cmp.Or(c.Format, formatOf(c.To))
-	write := m.Export
-	if c.Format == "onnx" {
-		write = m.ONNX
-	}
-	out, err := write()
+	out, err := c.encode(m)
 	if err != nil {
 		return err
 	}
 	if err := cli.WriteNew(c.To, out, c.Force); err != nil {
 		return err
 	}
-	if c.Format != "onnx" {
+	if c.Format == "safetensors" {
 		warnNotONNX(t, c.To)
 	}
 	done := exported{c.To, c.Name, version, m.Variant, len(out), c.Format}
@@ -175,10 +180,26 @@ func (c *modelExport) Run(ctx context.Context, t *cli.Terminal) error {
 	return err
 }
 
+// encode returns the model in the chosen format.
+func (c *modelExport) encode(m *model.Model) ([]byte, error) {
+	switch c.Format {
+	case "safetensors":
+		return m.Export()
+	case "onnx":
+		return m.ONNX()
+	}
+	files, err := csource.Generate(m, c.Prefix)
+	if c.Format == "h" {
+		return files.Header, err
+	}
+	return files.Source, err
+}
+
 // formatOf returns the format that the name of a model file stands for.
 func formatOf(path string) string {
-	if strings.EqualFold(filepath.Ext(path), ".onnx") {
-		return "onnx"
+	switch ending := strings.ToLower(filepath.Ext(path)); ending {
+	case ".onnx", ".c", ".h":
+		return ending[1:]
 	}
 	return "safetensors"
 }

@@ -1,0 +1,48 @@
+package csource
+
+import "slices"
+
+// dense adds a dense layer. It stores no weights for inputs that are always zero.
+func (p *program) dense(l layer) vector {
+	x, w := l.in[0], l.tensors[0]
+	used := make([]byte, x.len)
+	for i := range used {
+		if !x.isZero(i) {
+			used[i] = 1
+		}
+	}
+	y, inputs, bias := p.vector(l.outputs), p.bytes(packed(used)), p.floats(l.tensors[1].Floats)
+	if w.Weights == nil {
+		kept := keep(w.Floats, func(at int) bool { return !x.isZero(at / y.len) })
+		p.do("$dense(%s, %d, %s, %d, %s, %s, %s);", y.name, y.len, x.name, x.len, inputs,
+			p.floats(kept), bias)
+		return y
+	}
+	weights, mask := p.sparse(keep(w.Weights, func(at int) bool { return !x.isZero(at % x.len) }))
+	p.stack += x.len
+	p.do("int8_t %s_rounded[%d];", y.name, x.len)
+	p.do("$dense_int8(%[1]s, %[2]d, %[3]s, %[4]d, %[5]s, %[1]s_rounded, %[6]s, %[7]s, %[8]s, %[9]s);",
+		y.name, y.len, x.name, x.len, inputs, weights, mask, p.floats(w.Scales), bias)
+	return y
+}
+
+// keep returns the values at some places.
+func keep[T any](values []T, wanted func(at int) bool) (kept []T) {
+	for at, v := range values {
+		if wanted(at) {
+			kept = append(kept, v)
+		}
+	}
+	return kept
+}
+
+// sparse adds weights without their zeros, and a bit for each, if that is smaller. Otherwise the
+// mask is a null pointer.
+func (p *program) sparse(all []int8) (weights, mask string) {
+	bits := packed(all)
+	others := slices.DeleteFunc(slices.Clone(all), func(w int8) bool { return w == 0 })
+	if len(others)+len(bits) >= len(all) {
+		return p.int8s(all), "0"
+	}
+	return p.int8s(others), p.bytes(bits)
+}

@@ -1,0 +1,128 @@
+package csource
+
+import (
+	"fmt"
+	"math"
+	"slices"
+
+	"choir.example/model"
+	"choir.example/model/internal/data"
+)
+
+// features begins predict: it reads the struct as Schema.ReadInputs does, and computes features as
+// Statistics.RowFeatures does. It also adds the function clear.
+func (p *program) features(m *model.Model, fields []field) vector {
+	p.functions.WriteString("void $clear($input *in) {\n")
+	p.do("$notes notes;\nnotes.missing = notes.replaced = notes.refused = 0;")
+	x, at := p.zeros(m.Schema.Features()), 0
+	x.zero = make([]bool, x.len)
+	for _, f := range fields {
+		_, missing, _ := f.representation()
+		fmt.Fprintf(&p.functions, "  in->%s = %s;\n", f.member, missing)
+		to, width := fmt.Sprintf("%s + %d", x.name, at), data.WidthOf(m.Schema, f.Column)
+		switch f.Kind {
+		case data.Numeric:
+			p.number(m.Statistics, f, to, x.zero[at:][:width])
+		case data.ID:
+			p.do("$index(%s, %s, 0);", to, p.id(f))
+		default:
+			p.choice(m.Statistics, f, to)
+		}
+		at += width
+	}
+	p.functions.WriteString("}\n\n")
+	refused := "notes.refused"
+	if m.Unseen == model.UnseenRefuse {
+		refused += " || notes.replaced"
+	}
+	p.do("answer->warnings = notes.replaced;\nif (notes.missing) return $missing;")
+	p.do("if (%s) return $unknown;", refused)
+	return x
+}
+
+// read returns a call of a routine that reads the member, with further arguments.
+func (f field) read(routine, more string) string {
+	required := 0
+	if f.Required {
+		required = 1
+	}
+	return fmt.Sprintf("$%s(&notes, %d, in->%s%s)", routine, required, f.member, more)
+}
+
+// number writes the features of a numeric column, and marks those that are always zero.
+func (p *program) number(t *data.Statistics, f field, to string, zero []bool) {
+	value := f.read("number", ", "+p.doubles(f.Min, f.Max))
+	pieces := data.PiecesOf(t, f.index)
+	if pieces != nil && pieces.Origin != 0 {
+		value += " - " + p.double(pieces.Origin)
+	}
+	switch t.Schema().Inputs() {
+	case data.InputsStandard:
+		if f.LongTail {
+			value = "$log1p(" + value + ")"
+		}
+		p.do("$standard(%s, %s, %s);", to, value, p.doubles(t.Standardisation(f.index)))
+	case data.InputsBins:
+		p.do("$bin(%s, %s, %s, %d);", to, value, p.floats(pieces.Edges), len(pieces.Edges))
+	case data.InputsPiecewise:
+		ramps, flag := len(pieces.Slopes), len(zero)-1
+		for i := ramps; i < len(zero); i++ {
+			zero[i] = i < flag || pieces.Missing == 0
+		}
+		if zero[flag] {
+			flag = -1
+		}
+		p.do("$ramps(%s, %s, %s, %d, %d);", to, value,
+			p.floats(slices.Concat(pieces.Edges, pieces.Centres, pieces.Slopes)), ramps, flag)
+	default:
+		p.do("$raw(%s, %s, %s);", to, value, p.standIn(t, f))
+	}
+}
+
+// standIn returns the raw input for a missing value.
+func (p *program) standIn(t *data.Statistics, f field) string {
+	if v := data.MissingOf(t, f.index); !math.IsNaN(float64(v)) {
+		return p.float(v)
+	}
+	return "(float)$nan()"
+}
+
+// choice writes the features of a boolean or a category.
+func (p *program) choice(t *data.Statistics, f field, to string) {
+	index := f.read("boolean", "")
+	if f.Kind == data.Category {
+		index = p.listed(f)
+	}
+	switch s := t.Schema(); {
+	case data.IsRaw(s):
+		p.do("$index(%s, %s, %s);", to, index, p.standIn(t, f))
+	case s.Inputs() == data.InputsBins:
+		p.do("$index(%s, %s + 1, 0);", to, index)
+	case s.Inputs() == data.InputsStandard && f.Kind == data.Boolean:
+		p.do("$index(%s, %s, 0);", to, index)
+	default:
+		p.do("$one_hot(%s, %s);", to, index)
+	}
+}
+
+// listed returns an expression for the index of a text among the categories, or -1.
+func (p *program) listed(f field) string {
+	warns := 1
+	if f.Open {
+		warns = 0
+	}
+	return f.read("listed",
+		fmt.Sprintf(", %s, %d, %d", p.words(f.Categories), len(f.Categories), warns))
+}
+
+// id returns an expression for the number of an id, which is 0 if the id is missing.
+func (p *program) id(f field) string {
+	bounds := fmt.Sprintf(", %d, %d", int(f.Min), int(f.Max))
+	switch {
+	case f.Hashed:
+		return f.read("hashed", bounds)
+	case f.isText():
+		return p.listed(f) + " + 1"
+	}
+	return f.read("id", bounds)
+}

@@ -1,0 +1,234 @@
+package csource
+
+import (
+	"encoding/json"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"os"
+	"strings"
+	"testing"
+
+	"choir.example/model"
+	"choir.example/model/compress"
+	"choir.example/model/internal/data"
+	"choir.example/model/internal/families"
+	"choir.example/model/internal/nn"
+)
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+var (
+	boolean = data.Column{Name: "y", Kind: data.Boolean}
+	classes = data.Column{Name: "y", Kind: data.Category, Categories: []string{"a", "b", "größer"}}
+	number  = data.Column{Name: "y", Kind: data.Numeric, Min: -5, Max: 20}
+	amount  = data.Column{Name: "y", Kind: data.Numeric, Max: 1e5, LongTail: true}
+
+	plainColumns = []data.Column{
+		{Name: "pages", Kind: data.Numeric, Min: -3, Max: 50, Required: true},
+		{Name: "price", Kind: data.Numeric, Max: 1e6, LongTail: true},
+		{Name: "stamp", Kind: data.Numeric, Min: 1.7e9, Max: 1.7e9 + 9}, // too fine for float32
+		{Name: "at", Kind: data.Time},
+		{Name: "new", Kind: data.Boolean},
+		{Name: "city", Kind: data.Category, Categories: strings.Fields("Ulm U Ulmen Köln a b c d e f")},
+		{Name: "tag", Kind: data.Category, Categories: []string{"x", "y"}, Open: true},
+	}
+	idColumns = []data.Column{
+		{Name: "shop", Kind: data.ID, Min: 1, Max: 30},
+		{Name: "till", Kind: data.ID, Max: 5, Required: true},
+		{Name: "user", Kind: data.ID, Min: 1, Max: 97, Hashed: true},
+		{Name: "sku", Kind: data.ID, Min: 1, Max: 3, Categories: []string{"s1", "s2", "s3"}},
+	}
+)
+
+func schemaOf(label data.Column, columns ...[]data.Column) *data.Schema {
+	s := &data.Schema{Name: "shop", Unit: "visit", Label: label.Name, Columns: []data.Column{label}}
+	for _, some := range columns {
+		s.Columns = append(s.Columns, some...)
+	}
+	return s
+}
+
+// draw returns a value of a column as a row holds it.
+func draw(c *data.Column, rng *rand.Rand) float64 {
+	switch u := rng.Float64(); {
+	case c.Kind == data.Category:
+		return float64(rng.IntN(len(c.Categories)))
+	case c.Kind == data.Boolean:
+		return math.Round(u)
+	case c.LongTail:
+		return max(math.Expm1(u*math.Log1p(c.Max)), c.Min)
+	case c.Kind == data.ID || c.Name == "stamp":
+		return math.Round(c.Min + u*(c.Max-c.Min))
+	default:
+		return c.Min + u*(c.Max-c.Min)
+	}
+}
+
+func rowsOf(s *data.Schema, rng *rand.Rand) (rows []data.Row) {
+	for range 300 {
+		var row data.Row
+		for i := range s.Columns {
+			c := &s.Columns[i]
+			if row = append(row, draw(c, rng)); !c.Required && c.Name != s.Label && rng.IntN(8) == 0 {
+				row[i] = math.NaN()
+			}
+		}
+		rows = append(rows, row)
+	}
+	return rows
+}
+
+// newModel returns a network with random parameters, or trees that have grown on random rows.
+func newModel(s *data.Schema, inputs string, a model.Architecture) *model.Model {
+	rng := rand.New(rand.NewPCG(1, 2))
+	s = must(s.WithInputs(inputs))
+	rows, outputs := rowsOf(s, rng), s.Classes()
+	t := must(data.NewStatistics(s, data.Collect(s, rows)))
+	network := must(must(a.For(s).Spec(s.Input(), outputs, s.Tables()...)).Compile())
+	m := &model.Model{Name: s.Name, Variant: model.VariantFloat32, Network: network, Schema: s,
+		Statistics: t, Params: network.Initial(1)}
+	tally := must(families.Compile(nn.Spec(network.Spec()))).Tally(1, 1)
+	if tally == nil {
+		for i := range m.Params {
+			m.Params[i] += float32(rng.NormFloat64() * .1)
+		}
+		return m
+	}
+	x, y := t.Matrix(rows)
+	for range a.Trees {
+		var sum []int64
+		for _, v := range must(tally.Contribute(m.Params, x, y, nil)) {
+			sum = append(sum, int64(v))
+		}
+		tally.Advance(m.Params, sum)
+	}
+	return m
+}
+
+var (
+	perceptron = model.Architecture{Name: "mlp", Hidden: []int{12, 7}}
+	wideDeep   = model.Architecture{Name: model.WideDeepName, Hidden: []int{9}}
+	boosted    = model.Architecture{Name: model.TreesName, Trees: 14, Depth: 4}
+)
+
+func withWindow(a model.Architecture) model.Architecture {
+	a.Loss = model.WindowLoss(.1, .9)
+	return a
+}
+
+// allLayers has each kind of layer and each activation on a path of its own.
+func allLayers() model.Architecture {
+	layers := []model.LayerSpec{{Name: "h", Kind: "dense", Units: 6},
+		{Name: "norm", Kind: "layernorm"}, {Kind: "dropout", Rate: .5},
+		{Name: "scaled", Kind: "scale", Activation: "tanh"},
+		{Name: "sum", Kind: "add", From: []string{"h", "norm", "scaled"}},
+		{Name: "product", Kind: "multiply", From: []string{"sum", "h"}},
+		{Name: "part", Kind: "channels", Spans: [][]int{{0, 1}, {3, 5}}}}
+	ends := []string{"part"}
+	for _, name := range strings.Fields("relu relu6 sigmoid hardsigmoid tanh hardswish silu gelu " +
+		"leaky-relu log-sigmoid") {
+		ends = append(ends, name)
+		layers = append(layers, model.LayerSpec{Name: name, Kind: "activation", Activation: name,
+			From: []string{"product"}})
+	}
+	return model.Architecture{Loss: "softmax", Layers: append(layers,
+		model.LayerSpec{Kind: "concat", From: ends}, model.LayerSpec{Kind: "dense", Units: 3})}
+}
+
+// imported returns a model of scikit-learn, XGBoost or LightGBM.
+func imported(t *testing.T, name string) *model.Model {
+	path := "../internal/classic/testdata/" + name
+	var sample struct{ Classes []string }
+	if err := json.Unmarshal(must(os.ReadFile(path+".json")), &sample); err != nil {
+		t.Fatal(err)
+	}
+	if len(sample.Classes) == 0 {
+		sample.Classes = []string{"0", "1", "2"}
+	}
+	label := data.Column{Name: "y", Kind: data.Category, Categories: sample.Classes}
+	if strings.HasSuffix(name, "number") {
+		label = number
+	} else if strings.HasSuffix(name, "two") {
+		label = boolean
+	}
+	s := schemaOf(label)
+	for i := range 4 {
+		s.Columns = append(s.Columns,
+			data.Column{Name: fmt.Sprint("x", i), Kind: data.Numeric, Min: -5, Max: 5})
+	}
+	s.Columns[4] = data.Column{Name: "x3", Kind: data.Category,
+		Categories: strings.Fields("ulm bonn jena kiel")}
+	m, err := model.ImportONNX(must(os.ReadFile(path+".onnx")),
+		model.ONNXSource{Schema: s, Rows: rowsOf(s, rand.New(rand.NewPCG(1, 2)))})
+	if err != nil {
+		t.Fatalf("%s: %v", name, err)
+	}
+	return m
+}
+
+// models returns models of all views, families, labels and variants.
+func models(t *testing.T) map[string]*model.Model {
+	plain := func(label data.Column) *data.Schema { return schemaOf(label, plainColumns) }
+	mixed := func(label data.Column) *data.Schema { return schemaOf(label, idColumns, plainColumns) }
+	small := schemaOf(number, plainColumns[:1], plainColumns[3:]) // raw inputs are not scaled
+	all := map[string]*model.Model{
+		"standard":      newModel(plain(boolean), data.InputsStandard, perceptron),
+		"piecewise":     newModel(plain(classes), data.InputsPiecewise, perceptron),
+		"window":        newModel(plain(amount), data.InputsPiecewise, withWindow(perceptron)),
+		"layers":        newModel(plain(classes), data.InputsStandard, allLayers()),
+		"wide":          newModel(mixed(boolean), data.InputsPiecewise, wideDeep),
+		"refusing":      newModel(mixed(number), data.InputsStandard, wideDeep),
+		"raw":           newModel(small, data.InputsRaw, perceptron),
+		"trees":         newModel(mixed(boolean), data.InputsBins, boosted),
+		"trees_classes": newModel(plain(classes), data.InputsBins, boosted),
+		"trees_window":  newModel(plain(number), data.InputsBins, withWindow(boosted)),
+		"trees_none":    newModel(plain(number), data.InputsBins, model.Architecture{Name: "trees"}),
+		"hostile":       hostileModel(hostileNames),
+	}
+	all["standard"].Alert, all["piecewise"].Unsure = .5, .42
+	all["refusing"].Unseen = model.UnseenRefuse
+	for _, name := range strings.Fields("forest-two forest-three xgboost-three lightgbm-two " +
+		"poisson-number rate-number hist-number scaled-two sgd-three ridge-number") {
+		all[strings.ReplaceAll(name, "-", "_")] = imported(t, name)
+	}
+	// Not layers: behind tanh, a last bit that differs between processors may round the other way.
+	for _, name := range []string{"standard", "window", "wide", "sgd_three"} {
+		all[name+"_int8"] = must(compress.Int8(all[name]))
+	}
+	all["wide_pruned"] = must(compress.Prune(all["wide"], .7, nil))
+	all["sigmoid"] = imported(t, "hist-number")
+	shape := families.ForestShape(nn.Spec(all["sigmoid"].Network.Spec()))
+	shape.Link = "sigmoid"
+	spec := model.Spec(families.ForestSpec(shape))
+	spec.Loss = "squared"
+	all["sigmoid"].Network = must(spec.Compile())
+	return all
+}
+
+var hostileNames = []string{"*/ int broken; /*", `"; #error`, `line\`, "trigraph??/", "??=error",
+	"two\n#error lines", "cr\r#error", "nul\x00byte", "// x", "/*", "int", "while", "errno", "EOF",
+	"NULL", "stdin", "linux", "bool", "_Pragma", "__LINE__", "a b", "a-b", "A_B", "a_b", "a_b_2",
+	"größe", "価格", "数量", "a\u202eb", `\u0041`, "%s%n%!", "$predict", "1st", "'", "<:%:",
+	strings.Repeat("x", 255), strings.Repeat("x", 5000)}
+
+// hostileModel has the names as columns, as categories and as classes, and the first as its own.
+func hostileModel(names []string) *model.Model {
+	return newModel(hostileSchema(names), data.InputsStandard,
+		model.Architecture{Name: "mlp", Hidden: []int{3}})
+}
+
+func hostileSchema(names []string) *data.Schema {
+	s := schemaOf(data.Column{Name: "the label", Kind: data.Category, Categories: names},
+		[]data.Column{{Name: "the category", Kind: data.Category, Categories: names}})
+	for _, name := range names {
+		s.Columns = append(s.Columns, data.Column{Name: name, Kind: data.Numeric, Max: 1})
+	}
+	s.Name = names[0]
+	return s
+}

@@ -1,0 +1,148 @@
+package csource
+
+import (
+	_ "embed"
+	"fmt"
+	"math"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// routines has the C functions that programs call, one a paragraph, each below those that it calls.
+//
+//go:embed routines.c.in
+var routines string
+
+// program is C text in the making. $ stands for the prefix.
+type program struct {
+	tables    strings.Builder // constant arrays
+	functions strings.Builder // exported ones other than predict
+	body      strings.Builder // of predict
+	count     int             // of tables and vectors
+	stack     int             // bytes in the arrays of predict
+	overflow  bool            // whether a constant is not finite
+}
+
+// vector is a local array of floats.
+type vector struct {
+	name string
+	len  int
+	// zero marks the places that are always 0, such as unused ramps; it is nil if none are known
+	zero []bool
+}
+
+// isZero reports whether a place is known to be always 0.
+func (v vector) isZero(i int) bool { return v.zero != nil && v.zero[i] }
+
+// do adds a statement to predict.
+func (p *program) do(format string, args ...any) {
+	for line := range strings.SplitSeq(fmt.Sprintf(format, args...), "\n") {
+		p.body.WriteString("  " + line + "\n")
+	}
+}
+
+// vector declares an array, and leaves it uninitialised.
+func (p *program) vector(n int) vector {
+	p.count++
+	p.stack += 4 * n
+	v := vector{name: fmt.Sprint("v", p.count), len: n}
+	p.do("float %s[%d];", v.name, n)
+	return v
+}
+
+// zeros declares an array of zeros. An initialiser would make compilers call memset.
+func (p *program) zeros(n int) vector {
+	v := p.vector(n)
+	p.do("$zero(%s, %d);", v.name, n)
+	return v
+}
+
+// table adds a constant array and returns its name. C has no empty arrays, so it may add a 0.
+func table[T any](p *program, ctype string, values []T, literal func(T) string) string {
+	if len(values) == 0 {
+		values = make([]T, 1)
+	}
+	p.count++
+	name, width := fmt.Sprint("$t", p.count), math.MaxInt16
+	fmt.Fprintf(&p.tables, "static const %s %s[%d] = {", ctype, name, len(values))
+	for _, v := range values {
+		text := literal(v)
+		if width += len(text) + 2; width > 100 {
+			p.tables.WriteString("\n ")
+			width = len(text) + 3
+		}
+		p.tables.WriteString(" " + text + ",")
+	}
+	p.tables.WriteString("\n};\n")
+	return name
+}
+
+func (p *program) floats(v []float32) string   { return table(p, "float", v, p.float) }
+func (p *program) doubles(v ...float64) string { return table(p, "double", v, p.double) }
+func (p *program) int8s(v []int8) string       { return table(p, "int8_t", v, decimal) }
+func (p *program) bytes(v []byte) string       { return table(p, "uint8_t", v, decimal) }
+
+// indices adds whole numbers from 0 on, in the narrowest type that holds them.
+func indices[T int | float32](p *program, v []T) string {
+	ctype := "int32_t"
+	if top := slices.Max(append([]T{0}, v...)); top < 1<<8 {
+		ctype = "uint8_t"
+	} else if top < 1<<16 {
+		ctype = "uint16_t"
+	}
+	return table(p, ctype, v, decimal)
+}
+
+// words adds texts, each behind its length. They may have any bytes, also 0.
+func (p *program) words(texts []string) string {
+	var all []byte
+	for _, text := range texts {
+		all = append(all, slices.Repeat([]byte{255}, len(text)/255)...)
+		all = append(append(append(all, byte(len(text)%255)), text...), 0)
+	}
+	return p.bytes(all)
+}
+
+// packed returns flags as bits, the lowest bit of a byte first.
+func packed[T int8 | byte](flags []T) []byte {
+	bits := make([]byte, (len(flags)+7)/8)
+	for i, flag := range flags {
+		if flag != 0 {
+			bits[i/8] |= 1 << (i % 8)
+		}
+	}
+	return bits
+}
+
+func decimal[T int | int8 | byte | float32](v T) string { return strconv.Itoa(int(v)) }
+
+func (p *program) float(v float32) string  { return p.literal(float64(v), 32) + "f" }
+func (p *program) double(v float64) string { return p.literal(v, 64) }
+
+// literal returns the shortest decimal that has the same bits.
+func (p *program) literal(v float64, bits int) string {
+	p.overflow = p.overflow || math.IsNaN(v-v)
+	text := strconv.FormatFloat(v, 'g', -1, bits)
+	if !strings.ContainsAny(text, ".e") {
+		text += ".0"
+	}
+	return text
+}
+
+var routineName = regexp.MustCompile(`(?m)^static [^$]*(\$\w+\()`)
+
+// definitions returns all text below the declarations. It has only the routines that are called,
+// because compilers warn about others.
+func (p *program) definitions() string {
+	code := p.functions.String() + "int $predict(const $input *in, $answer *answer) {\n" +
+		p.body.String() + "}\n"
+	for _, routine := range slices.Backward(strings.Split(strings.TrimSpace(routines), "\n\n")) {
+		if name := routineName.FindStringSubmatch(routine); name == nil ||
+			strings.Contains(code, name[1]) {
+			code = routine + "\n\n" + code
+		}
+	}
+	return "\n#include <stdint.h>\n\n" + p.tables.String() + "\n" + code
+}

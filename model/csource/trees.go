@@ -1,0 +1,114 @@
+package csource
+
+import (
+	"strings"
+
+	"choir.example/model"
+	"choir.example/model/internal/families"
+	"choir.example/model/internal/nn"
+	"choir.example/model/internal/trees"
+)
+
+// grove holds boosted trees node by node, each left child behind its parent.
+type grove struct {
+	skips []int // distance to the right child; 0 for a leaf
+	reads []int // twice the input, plus 1 if a missing value goes right
+	// the last bin that goes left; or firstSet plus the place in sets; for a leaf its row in values
+	tests  []int
+	values []float32
+	sets   []byte         // a bit for each bin that goes right
+	places map[string]int // of each distinct set
+}
+
+const firstSet = trees.MaxBins + 1
+
+func (g *grove) add(n *trees.Node) {
+	at, read, test := len(g.skips), 2*n.Input, n.Threshold
+	switch {
+	case n.Left == nil:
+		test, g.values = len(g.values)/len(n.Values), append(g.values, n.Values...)
+	case n.Set != nil:
+		test = firstSet + g.place(packed(n.Set))
+	case n.MissingRight:
+		read++
+	}
+	g.skips, g.reads, g.tests = append(g.skips, 0), append(g.reads, read), append(g.tests, test)
+	if n.Left != nil {
+		g.add(n.Left)
+		g.skips[at] = len(g.skips) - at
+		g.add(n.Right)
+	}
+}
+
+func (g *grove) place(set []byte) int {
+	if _, ok := g.places[string(set)]; !ok {
+		g.places[string(set)], g.sets = len(g.sets), append(g.sets, set...)
+	}
+	return g.places[string(set)]
+}
+
+// paramsOf returns the parameters of trees. A file may call them int8, but they stay floats.
+func paramsOf(m *model.Model) (params []float32) {
+	for _, t := range tensorsOf(m) {
+		params = append(params, t.Floats...)
+	}
+	return params
+}
+
+const walkBoosted = `for (long tree = 0; tree < %[1]d; tree++) {
+  long at = %[2]s[tree];
+  while (%[3]s[at]) {
+    long read = %[4]s[at], test = %[5]s[at], bin = (long)%[6]s[read / 2];
+    int right = test >= %[7]d ? $bit(%[8]s, 8 * (test - %[7]d) + bin)
+      : bin ? bin > test : read %% 2 == 1;
+    at += right ? %[3]s[at] : 1;
+  }
+  $add(%[9]s, %[10]s + %[5]s[at] * %[11]dL, %[11]d);
+}`
+
+// boosted adds choir's own trees, which read bins.
+func (p *program) boosted(m *model.Model, x vector) (vector, error) {
+	c, err := families.Compile(nn.Spec(m.Network.Spec()))
+	if err != nil {
+		return vector{}, err
+	}
+	g, roots := grove{places: map[string]int{}}, []int{}
+	ensemble := c.Family.(interface{ Roots([]float32) []*trees.Node })
+	for _, root := range ensemble.Roots(paramsOf(m)) {
+		roots = append(roots, len(g.skips))
+		g.add(root)
+	}
+	y := p.zeros(m.Network.Outputs())
+	p.do(walkBoosted, len(roots), indices(p, roots), indices(p, g.skips), indices(p, g.reads),
+		indices(p, g.tests), x.name, firstSet, p.bytes(g.sets), y.name, p.floats(g.values), y.len)
+	return y, nil
+}
+
+const walkForest = `for (long tree = 0; tree < %[1]d; tree++) {
+  long at = %[2]s[tree];
+  while (%[3]s[at]) {
+    float v = %[4]s[%[5]s[at] / 2];
+    at += %[3]s[at] + (v != v ? %[5]s[at] %% 2 : v > %[6]s[at]);
+  }
+  for (long i = 0; i < %[7]d; i++) sums[%[8]s[tree] + i] += (double)%[9]s[%[5]s[at] * %[7]dL + i];
+}`
+
+// forest adds imported trees. The type forest.Forest explains the tables.
+func (p *program) forest(m *model.Model, x vector) (vector, error) {
+	f := families.ForestShape(nn.Spec(m.Network.Spec())).Of(paramsOf(m))
+	if _, err := f.Depths(); err != nil { // the C code trusts all indices
+		return vector{}, err
+	}
+	p.stack += 8 * f.Sums
+	p.do("double sums[%d];", f.Sums)
+	p.do("for (long i = 0; i < %d; i++) sums[i] = %s[i];", f.Sums, p.floats(f.Base))
+	p.do(walkForest, f.Trees, indices(p, f.Roots), indices(p, f.Children), x.name, indices(p, f.Reads),
+		p.floats(f.Thresholds), f.Width, indices(p, f.Targets), p.floats(f.Values))
+	if f.Link != "" {
+		p.do("for (long i = 0; i < %d; i++) sums[i] = $link_%s(sums[i]);", f.Sums,
+			strings.ReplaceAll(f.Link, "-", "_"))
+	}
+	y := p.vector(f.Outputs)
+	p.do("$mix(%s, %d, sums, %d, %s, %s);", y.name, y.len, f.Sums, p.floats(f.Mix), p.floats(f.Shift))
+	return y, nil
+}
