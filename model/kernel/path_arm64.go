@@ -15,6 +15,7 @@ func newNEON() *path {
 		moveNEON(&dst.Data[0], 4*dst.Row, 4*dst.Column, &src.Data[0], 4*src.Row, 4*src.Column,
 			rows, cols, n, number(add))
 	}
+	p.setLoopsNEON()
 	return &p
 }
 

@@ -5,6 +5,16 @@ import (
 	"github.com/mmcloughlin/avo/reg"
 )
 
+// Coefficients of the approximations, the highest power first.
+var (
+	expPolynomial = []float64{1.9875691500e-4, 1.3981999507e-3, 8.3334519073e-3, 4.1665795894e-2,
+		1.6666665459e-1, .5}
+	tanhNumerator = []float64{-2.76076847742355e-16, 2.00018790482477e-13, -8.60467152213735e-11,
+		5.12229709037114e-8, 1.48572235717979e-5, 6.37261928875436e-4, 4.89352455891786e-3}
+	tanhDenominator = []float64{1.19825839466702e-6, 1.18534705686654e-4, 2.26843463243900e-3,
+		4.89352518554385e-3}
+)
+
 // exponential returns a function that replaces x by e^x. With n = round(x/ln 2) and r = x - n·ln 2,
 // in two parts, it is 2^n times a polynomial of degree 7 in r (Cephes, expf.c: relative error below
 // 2e-7).
@@ -18,8 +28,7 @@ func (g *generator) exponential() func(x reg.VecVirtual) {
 		g.round(8, n, n)
 		g.VFNMADD231PS(g.data(0.693359375), n, x)
 		g.VFNMADD231PS(g.data(-2.12194440e-4), n, x)
-		g.polynomial(x, p, 1.9875691500e-4, 1.3981999507e-3, 8.3334519073e-3, 4.1665795894e-2,
-			1.6666665459e-1, .5)
+		g.polynomial(x, p, expPolynomial...)
 		g.VMULPS(x, x, square)
 		g.VADDPS(g.data(1), x, x)
 		g.VFMADD231PS(square, p, x)
@@ -89,11 +98,8 @@ func (g *generator) tanh() {
 			g.VMINPS(x, high, x) // in this order NaN stays
 			g.VMAXPS(x, low, x)
 			g.VMULPS(x, x, square)
-			g.polynomial(square, p, -2.76076847742355e-16, 2.00018790482477e-13, -8.60467152213735e-11,
-				5.12229709037114e-8,
-				1.48572235717979e-5, 6.37261928875436e-4, 4.89352455891786e-3)
-			g.polynomial(square, q, 1.19825839466702e-6, 1.18534705686654e-4, 2.26843463243900e-3,
-				4.89352518554385e-3)
+			g.polynomial(square, p, tanhNumerator...)
+			g.polynomial(square, q, tanhDenominator...)
 			g.VDIVPS(q, p, p) // near 1 for x near 0, so that even subnormal x lose no digit
 			g.VMULPS(x, p, p)
 			w.put(p, "dst")

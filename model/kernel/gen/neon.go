@@ -22,6 +22,7 @@ type neon struct {
 // neonFiles lists the files NAME_arm64.s and what fills them.
 var neonFiles = map[string]func(*neon){
 	"product": (*neon).products,
+	"vector":  (*neon).laneLoops,
 }
 
 // writeNEON prints all files for arm64.
@@ -83,6 +84,8 @@ func sizeOf(t string) int {
 	switch {
 	case strings.HasPrefix(t, "[]"):
 		return 24
+	case t == "int8":
+		return 1
 	case t == "float32" || t == "int32" || t == "uint32":
 		return 4
 	case t[0] == '*' || t == "int" || t == "int64" || t == "float64":

@@ -1,0 +1,226 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"log"
+	"math"
+	"strconv"
+	"strings"
+)
+
+// laneLoop is a NEON kernel that walks along slices of equal length.
+//
+// Its body is a list of steps for one vector, separated by semicolons or lines. A step is a key of
+// laneOpcodes followed by its operands, the destination first. An operand is a scalar parameter, a
+// float32 constant such as #1.5, or any other name, which gets a register. There are three more
+// steps: "load x" and "store x" move between the slice x and the register x, and "once x" comes
+// before x is summed. The last elements are loaded one by one into all lanes, and once clears all
+// lanes but the first. So an element's result does not depend on its position.
+type laneLoop struct {
+	name, body string
+	params     string // each with its own type
+
+	double bool       // a vector has 2 elements instead of 4
+	copies int        // vectors in one pass of the main loop; 0 means 4
+	total  *reduction // how the registers named total become the result; nil without a result
+}
+
+// reduction describes the result of a laneLoop.
+type reduction struct {
+	result string   // its type
+	start  string   // constant that each lane starts with; empty means 0
+	merge  string   // combines two vectors
+	across []string // bring the lanes of a vector together in the first
+}
+
+var (
+	summed       = &reduction{"float32", "", "fadd.4s", []string{"faddp.4s", "faddp.4s"}}
+	summedDouble = &reduction{"float32", "", "fadd.2d", []string{"faddp.2d", "fcvtn.2s"}}
+	counted      = &reduction{"int", "", "add.2d", []string{"addp.2d"}}
+)
+
+func largest(start string) *reduction {
+	return &reduction{"float32", start, "fmax.4s", []string{"fmaxv.4s"}}
+}
+
+// laneWalk prints one laneLoop. R0 counts the elements that are left.
+type laneWalk struct {
+	*neon
+	laneLoop
+	steps  [][]string
+	slices map[string]laneSlice
+	shared map[string]int // registers of scalars and constants
+	own    map[string]int // first registers of other names, which have one for each copy
+	used   int            // number of vector registers
+}
+
+// laneSlice is a slice of a laneWalk. It has two pointers, since it may be loaded and stored.
+type laneSlice struct {
+	from, to string
+	size     int // of an element, in bytes
+}
+
+// laneLoop prints a kernel: passes of several vectors, then of one, then of one element.
+func (a *neon) laneLoop(l laneLoop) {
+	l.copies = cmp.Or(l.copies, 4)
+	w := &laneWalk{neon: a, laneLoop: l, slices: map[string]laneSlice{},
+		shared: map[string]int{}, own: map[string]int{}}
+	for step := range strings.Lines(strings.ReplaceAll(l.body, ";", "\n")) {
+		if words := strings.Fields(step); len(words) > 0 {
+			w.steps = append(w.steps, words)
+		}
+	}
+	result, lanes := "", 4
+	if l.total != nil {
+		result = l.total.result
+	}
+	if l.double {
+		lanes = 2
+	}
+	a.function(l.name+"NEON", strings.TrimSpace("("+l.params+") "+result))
+	w.parameters()
+	w.registers()
+	for _, p := range [][2]int{{l.copies, lanes}, {1, lanes}, {1, 1}} {
+		a.whileLeft("R0", p[0]*p[1], func() { w.pass(p[0], p[1]) })
+	}
+	if l.total != nil {
+		w.reduce()
+	}
+	a.op("RET")
+}
+
+// parameters loads the length, the pointers and the scalars.
+func (w *laneWalk) parameters() {
+	for i, param := range strings.Split(w.params, ", ") {
+		name, kind, _ := strings.Cut(param, " ")
+		element, slice := strings.CutPrefix(kind, "[]")
+		if !slice {
+			w.op("%s %s, R15", map[int]string{4: "MOVW", 8: "MOVD"}[sizeOf(kind)], w.argument(name))
+			w.share(name, sizeOf(kind))
+			continue
+		}
+		if i == 0 {
+			w.op("MOVD %s, R0", w.argument(name+"_len"))
+		}
+		s := laneSlice{fmt.Sprint("R", 1+2*i), fmt.Sprint("R", 2+2*i), sizeOf(element)}
+		w.op("MOVD %s, %s", w.argument(name+"_base"), s.from)
+		if strings.Contains(w.body, "store "+name) {
+			w.op("MOVD %s, %s", s.from, s.to)
+		}
+		w.slices[name] = s
+	}
+}
+
+// share copies size bytes of R15 to all lanes of a new register.
+func (w *laneWalk) share(name string, size int) {
+	w.shared[name] = w.take(1)
+	w.op("VDUP R15, V%d.%s", w.shared[name], arrangements[size])
+}
+
+// take returns the first of n new vector registers.
+func (w *laneWalk) take(n int) int {
+	if w.used += n; w.used > 32 {
+		log.Fatalf("%s needs more than 32 registers", w.name)
+	}
+	return w.used - n
+}
+
+// registers gives each operand its registers, and fills those of constants and totals.
+func (w *laneWalk) registers() {
+	for _, step := range w.steps {
+		for _, name := range step[1:] {
+			w.declare(name)
+		}
+	}
+	if w.total == nil {
+		return
+	}
+	for c := range w.copies {
+		if r := w.register("total", c); w.total.start == "" {
+			w.lanewise("eor.16b", r, r, r)
+		} else {
+			w.declare(w.total.start)
+			w.op("VMOV V%d.B16, V%d.B16", w.shared[w.total.start], r)
+		}
+	}
+}
+
+func (w *laneWalk) declare(name string) {
+	_, shared := w.shared[name]
+	if _, own := w.own[name]; own || shared {
+		return
+	}
+	if name[0] != '#' {
+		w.own[name] = w.take(w.copies)
+		return
+	}
+	value, err := strconv.ParseFloat(name[1:], 32)
+	if err != nil {
+		log.Fatalf("%s: %v", w.name, err)
+	}
+	w.op("MOVD $0x%08x, R15 // %s", math.Float32bits(float32(value)), name[1:])
+	w.share(name, 4)
+}
+
+// register returns the register of an operand in copy c.
+func (w *laneWalk) register(name string, c int) int {
+	if r, ok := w.shared[name]; ok {
+		return r
+	}
+	return w.own[name] + c
+}
+
+// pass prints the body for some vectors of some lanes. The copies of a step follow each other, so
+// that a processor that runs instructions in order, like the Cortex-A53, seldom waits for a result.
+func (w *laneWalk) pass(copies, lanes int) {
+	for _, step := range w.steps {
+		s, first := w.slices[step[1]], w.register(step[1], 0)
+		switch step[0] {
+		case "load":
+			w.load(s, first, copies, lanes)
+		case "store":
+			w.storeLanes(s.to, first, copies, lanes*s.size)
+		case "once":
+			if lanes == 1 { // writing a scalar clears the rest of the register
+				w.op("%s F%d, F%[2]d", map[bool]string{false: "FMOVS", true: "FMOVD"}[w.double], first)
+			}
+		default:
+			for c := range copies {
+				var registers []int
+				for _, name := range step[1:] {
+					registers = append(registers, w.register(name, c))
+				}
+				w.lanewise(step[0], registers...)
+			}
+		}
+	}
+}
+
+// load fills registers from first on with the next elements of a slice.
+func (w *laneWalk) load(s laneSlice, first, copies, lanes int) {
+	switch bytes := lanes * s.size; {
+	case lanes == 1:
+		w.op("VLD1R.P %d(%s), [V%d.%s]", bytes, s.from, first, arrangements[bytes])
+	case bytes == 16:
+		w.op("VLD1.P %d(%s), %s", 16*copies, s.from, laneList(first, copies))
+	default:
+		for c := range copies {
+			w.op("%s.P %d(%s), F%d", scalarMoves[bytes], bytes, s.from, first+c)
+		}
+	}
+}
+
+// reduce combines the totals and writes the result.
+func (w *laneWalk) reduce() {
+	total := w.own["total"]
+	for half := w.copies / 2; half > 0; half /= 2 {
+		for c := range half {
+			w.lanewise(w.total.merge, total+c, total+c, total+c+half)
+		}
+	}
+	for _, op := range w.total.across {
+		w.lanewise(op, []int{total, total, total}[:strings.Count(laneOpcodes[op].text, "%")]...)
+	}
+	w.op("%s F%d, %s", scalarMoves[sizeOf(w.total.result)], total, w.argument("ret"))
+}

@@ -1,0 +1,88 @@
+package main
+
+// clampDouble widens x, multiplies it by inverse and clamps it to ±limit. It counts the elements
+// outside the limit. NaN is one of them, and stays until a conversion to an integer makes it 0.
+const clampDouble = `
+	load x; fcvtl.2d x x; fmul.2d x x inverse
+	facge.2d t limit x; mvn.16b t t; once t; sub.2d total total t
+	fmin.2d x x limit; fneg.2d t limit; fmax.2d x x t
+`
+
+// integerLoops give the same bits as plain Go, so they fuse no operations.
+var integerLoops = []laneLoop{
+	{name: "quantise", params: "q []int8, x []float32, inverse float32",
+		body: `
+		load x; fmul.4s x x inverse; fmax.4s x x #-127
+		fcvtns.4s q x; sqxtn.4h q q; sqxtn.8b q q; store q`},
+	{name: "rescale", params: "dst []float32, q []int32, scales []float32, bias []float32, " +
+		"scale float32", body: `
+		load q; load scales; load bias; scvtf.4s q q; fmul.4s scales scales scale
+		fmul.4s q q scales; fadd.4s dst q bias; store dst`},
+	{name: "axpyInt8", params: "dst []float32, q []int8, a float32", body: `
+		load q; load dst; sxtl.8h q q; sxtl.4s q q; scvtf.4s q q
+		fmul.4s q q a; fadd.4s dst dst q; store dst`},
+	{name: "toFixed", params: "q []int32, x []float32, inverse float64, limit float64",
+		double: true, total: counted, body: clampDouble + `
+		fcvtns.2d q x; xtn.2s q q; store q`},
+	{name: "toFixedRandomly",
+		params: "q []int32, x []float32, random []uint32, inverse float64, limit float64",
+		double: true, total: counted, body: clampDouble + `
+		load random; uxtl.2d random random; ucvtf.2d#32 random random
+		frintm.2d q x; fsub.2d x x q; fcmgt.2d t x random
+		fcvtns.2d q q; sub.2d q q t; xtn.2s q q; store q`},
+	{name: "fromFixed", params: "dst []float32, q []int32, step float64", double: true, body: `
+		load q; sxtl.2d q q; scvtf.2d q q; fmul.2d q q step; fcvtn.2s dst q; store dst`},
+	{name: "addScaled", params: "acc []int64, q []int32, w int32", double: true,
+		body: `load q; load acc; smlal.2d acc q w; store acc`},
+	{name: "addScaledDouble", params: "acc []float64, q []int32, w float64", double: true, body: `
+		load q; load acc; sxtl.2d q q; scvtf.2d q q; fmul.2d q q w; fadd.2d acc acc q; store acc`},
+}
+
+// rowInt8 prints one row of an int8 product: 16 columns at a time, then 4, then 1. The
+// weights have words rows, stride bytes apart.
+func (a *neon) rowInt8() {
+	a.function("rowInt8NEON", "(dst []int32, a *int8, weights *int32, stride, words int)")
+	for i, name := range []string{"dst_base", "dst_len", "a", "weights", "stride", "words"} {
+		a.op("MOVD %s, R%d", a.argument(name), i)
+	}
+	for _, columns := range []int{16, 4, 1} {
+		a.whileLeft("R1", columns, func() { a.columnsInt8(columns) })
+	}
+	a.op("RET")
+}
+
+// columnsInt8 computes the next columns of a row. ARMv8.0 has no dot product of bytes. So products
+// are widened to 16 bits and added in pairs to two sums a column, which meet at the end. Adding two
+// products in 16 bits would be faster, but overflows for -128.
+func (a *neon) columnsInt8(columns int) {
+	const weights, inputs, products, sums = 0, 4, 8, 16 // first registers
+	vectors := (columns + 3) / 4
+	for i := range 2 * vectors {
+		a.lanewise("eor.16b", sums+i, sums+i, sums+i)
+	}
+	a.op("MOVD R2, R6")
+	a.op("MOVD R3, R7")
+	a.op("MOVD R5, R8")
+	depth := a.newLabel("depth")
+	a.label(depth)
+	if columns == 1 {
+		a.op("VLD1R.P (R7)(R4), [V%d.S4]", weights)
+	} else {
+		a.op("VLD1.P (R7)(R4), %s", laneList(weights, vectors))
+	}
+	a.op("VLD1R.P 4(R6), [V%d.S4]", inputs)
+	a.op("SUBS $1, R8")
+	for i := range vectors {
+		a.lanewise("smull.8h", products+2*i, weights+i, inputs)
+		a.lanewise("smull2.8h", products+2*i+1, weights+i, inputs)
+	}
+	for i := range 2 * vectors {
+		a.lanewise("sadalp.4s", sums+i, products+i)
+	}
+	a.op("BGT %s", depth)
+	for i := range vectors {
+		a.lanewise("addp.4s", i, sums+2*i, sums+2*i+1)
+	}
+	a.storeLanes("R0", 0, vectors, min(columns, 4)*4)
+	a.op("ADD $%d, R3", 4*columns)
+}

@@ -1,0 +1,68 @@
+package main
+
+import (
+	"fmt"
+	"log"
+	"slices"
+	"strings"
+)
+
+// laneLoops prints all NEON kernels but those of float products.
+func (a *neon) laneLoops() {
+	for _, l := range slices.Concat(integerLoops, floatLoops) {
+		a.laneLoop(l)
+	}
+	a.rowInt8()
+}
+
+// By size in bytes: how a vector is divided, and what moves its lowest bytes.
+var (
+	arrangements = map[int]string{1: "B16", 4: "S4", 8: "D2"}
+	scalarMoves  = map[int]string{4: "FMOVS", 8: "FMOVD"}
+)
+
+// lanewise prints one of laneOpcodes.
+func (a *neon) lanewise(key string, registers ...int) {
+	e, ok := laneOpcodes[key]
+	if !ok || strings.Count(e.text, "%") != len(registers) {
+		log.Fatalf("no instruction %s with %d registers", key, len(registers))
+	}
+	a.word(e, registers...)
+}
+
+// whileLeft prints a loop that runs body and takes n from the register left, while it has n.
+func (a *neon) whileLeft(left string, n int, body func()) {
+	again, done := a.newLabel("again"), a.newLabel("done")
+	a.op("SUBS $%d, %s", n, left)
+	a.op("BLT %s", done)
+	a.label(again)
+	body()
+	a.op("SUBS $%d, %s", n, left)
+	a.op("BGE %s", again)
+	a.label(done)
+	a.op("ADD $%d, %s", n, left)
+}
+
+// storeLanes stores the lowest bytes of n registers from first on, and advances the pointer.
+func (a *neon) storeLanes(pointer string, first, n, bytes int) {
+	if bytes == 16 {
+		a.op("VST1.P %s, %d(%s)", laneList(first, n), 16*n, pointer)
+		return
+	}
+	for r := first; r < first+n; r++ {
+		if bytes == 1 {
+			a.op("VST1.P V%d.B[0], 1(%s)", r, pointer)
+		} else {
+			a.op("%s.P F%d, %d(%s)", scalarMoves[bytes], r, bytes, pointer)
+		}
+	}
+}
+
+// laneList names n registers from first on.
+func laneList(first, n int) string {
+	names := make([]string, n)
+	for i := range names {
+		names[i] = fmt.Sprintf("V%d.S4", first+i)
+	}
+	return "[" + strings.Join(names, ", ") + "]"
+}

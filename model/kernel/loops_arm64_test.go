@@ -1,0 +1,32 @@
+package kernel
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+)
+
+// Two products of -128 and -128 overflow the 16 bits in which NEON multiplies bytes.
+func TestProductInt8OfSmallestBytes(t *testing.T) {
+	const n, k = 16 + 4 + 1, 24
+	packed, dst := make([]int32, PackedInt8(n, k)), make([]int32, n)
+	PackInt8(packed, slices.Repeat([]int8{-128}, n*k), n, k)
+	neon.productInt8(dst, slices.Repeat([]int8{-128}, k), packed, 1, n, k)
+	if want := slices.Repeat([]int32{128 * 128 * k}, n); !slices.Equal(dst, want) {
+		t.Errorf("%v, want %v", dst, want)
+	}
+}
+
+// TestProductInt8 has all small shapes, which is slow under an emulator. These have each width of
+// the assembly, and several stripes.
+func TestProductInt8InStripes(t *testing.T) {
+	onPaths(t, func(t *testing.T) {
+		rng := rand.New(rand.NewPCG(6, 6))
+		for n := 1; n < 40; n++ {
+			checkInt8(t, rng, 1+n%3, n, 1+n%13)
+		}
+		checkInt8(t, rng, 2, 183, 200)
+		checkInt8(t, rng, 2, 37, 1100)
+		checkInt8(t, rng, 1, 3, 1<<16)
+	})
+}
