@@ -119,6 +119,8 @@ var arrows = map[string][]string{
 	"node/inference": {"internal", "model", "privacy", "proto/inference", "node/store"},
 	"node": {"internal", "model", "fedavg", "privacy", "proto", "node/store",
 		"node/inference", "node/internal"},
+	"node/mobile":                  {"model/data", "privacy/seal", "node"},
+	"cmd/libchoir":                 {"node/mobile"},
 	"node/store/internal/forget":   {"model"},
 	"node/store/internal/keyindex": {},
 	"node/store/internal/sorter":   {},

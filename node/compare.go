@@ -120,12 +120,14 @@ func (n *Node) compare(ctx context.Context) {
 	for ctx.Err() == nil {
 		wait := compareLook
 		for _, used := range n.server.InUse() {
-			if !n.comparable(used) {
-				continue
-			}
-			var err error
-			inBackground(func() { err = n.compareAlone(ctx, used.Name) })
-			if err != nil && ctx.Err() == nil && !errors.Is(err, store.ErrErased) {
+			err := n.duty.untilPause(ctx, func(ctx context.Context) (err error) {
+				if n.comparable(used) {
+					inBackground(func() { err = n.compareAlone(ctx, used.Name) })
+				}
+				return err
+			})
+			if err != nil && ctx.Err() == nil && !errors.Is(err, store.ErrErased) &&
+				!errors.Is(err, errPaused) {
 				n.deps.Log.Warn("release not compared with a model trained alone", "model", used.Name,
 					"version", used.Version, "error", err)
 				wait = compareAgain

@@ -35,6 +35,8 @@ type Config struct {
 	HTTP string
 	// address of the prediction server over gRPC; empty: none. It needs HTTP, too, and the same files.
 	GRPC string
+	// fetch releases and answer through Node.Handler, even without HTTP
+	InProcess bool
 	// variant of a release to serve; default int8, which also replaces a variant that a release lacks
 	Variant string
 	// serve releases that do clearly worse on this node's validation rows than the one in use, too
@@ -263,6 +265,7 @@ type Observer struct {
 	// verified receipt for an update; a masked update may yet be left out of the sum
 	Receipt func(r audit.Receipt, payload []byte)
 	Refused func(r audit.Refusal) // verified refusal
+	Started func()                // Run has loaded the stored releases and serves them
 	// a release was verified and is now in use
 	Released func(model string, version uint64, variant string)
 }

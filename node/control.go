@@ -85,6 +85,17 @@ func (n *Node) controlHandler() http.Handler {
 	return mux
 }
 
+// Handler answers the program that runs the node, without a port or token: the paths of the
+// prediction server, if Config has HTTP or InProcess, and GET /v1/status. Never serve it on a port.
+func (n *Node) Handler() http.Handler {
+	mux := http.NewServeMux()
+	mux.Handle("GET /v1/status", n.controlHandler())
+	if n.server != nil {
+		mux.Handle("/", n.server.Handler())
+	}
+	return mux
+}
+
 func (n *Node) runningStatus() (*Status, error) {
 	s, err := n.Status()
 	if s != nil {

@@ -45,7 +45,7 @@ type Node struct {
 	spool   *spool
 	client  *client
 	trainer *trainer
-	server  *inference.Server // nil without HTTP
+	server  *inference.Server // nil without HTTP and InProcess
 	health  *health           // nil without Health
 	scraped *scrape.Server    // nil without Metrics
 
@@ -60,6 +60,7 @@ type Node struct {
 	progress progress
 	metrics  *metrics
 	offers   offers
+	duty     duty
 	quit     atomic.Pointer[context.CancelFunc] // ends Run; nil unless the node runs
 
 	// for the goroutine of a task while there is one, otherwise for Run's
@@ -193,7 +194,7 @@ func (n *Node) openServers(budget examples.Budget, machine func() time.Time) (er
 	if n.cfg.Health != "" || n.cfg.Metrics != (scrape.Config{}) {
 		n.metrics.observe(n)
 	}
-	if n.cfg.HTTP != "" {
+	if n.cfg.HTTP != "" || n.cfg.InProcess {
 		n.server, err = inference.New(n.cfg.server(), inference.Deps{Log: n.deps.Log, Now: n.deps.Now,
 			Rand: n.deps.Rand, Tables: n.tables, Metrics: n.metrics.predictions,
 			Replies: n.deps.Replies, Listener: n.deps.Listener,
@@ -309,6 +310,9 @@ func (n *Node) Run(ctx context.Context) error {
 		return fmt.Errorf("run node %s: %w", n.id.name, err)
 	}
 	defer stop()
+	if f := n.deps.Observe.Started; f != nil {
+		f()
+	}
 	defer n.beside(ctx)()
 	defer n.startFollowing(ctx)()
 	defer n.followOrders(ctx)()
@@ -339,6 +343,7 @@ func (n *Node) takeTasks(ctx context.Context) (finished []*choirv1.RoundKey, _ e
 			n.sessions.Uploaded(t)
 			continue
 		}
+		sameDuty := n.duty.unchanged()
 		reply, err := n.poll(ctx, finished)
 		if err != nil {
 			continue // ctx ended, or the request is out of date; poll retries all other errors
@@ -358,7 +363,7 @@ func (n *Node) takeTasks(ctx context.Context) (finished []*choirv1.RoundKey, _ e
 			release()
 		}
 		if !busy {
-			n.rest(ctx, reply)
+			n.rest(ctx, sameDuty, reply)
 		}
 	}
 	return finished, nil

@@ -74,7 +74,8 @@ func (n *Node) poll(ctx context.Context, finished []*choirv1.RoundKey) (*choirv1
 }
 
 // beforePoll renews the certificate if that is due. It returns a context for the poll, which ends
-// when the next renewal is due, or when the node has news about a release or a masked round.
+// when the next renewal is due, or when the node has news about a release, a masked round or its
+// duty.
 func (n *Node) beforePoll(ctx context.Context) (context.Context, context.CancelFunc) {
 	n.renewIfDue(ctx)
 	n.warnOfRootExpiry()
@@ -82,7 +83,8 @@ func (n *Node) beforePoll(ctx context.Context) (context.Context, context.CancelF
 	ctx, cancel := context.WithTimeout(ctx, due)
 	n.offers.onNews(cancel)
 	n.sessions.OnNews(cancel)
-	return ctx, cancel
+	release := context.AfterFunc(n.duty.unchanged(), cancel)
+	return ctx, func() { release(); cancel() }
 }
 
 // hear takes what a reply says apart from tasks.
@@ -109,10 +111,11 @@ func (n *Node) hear(ctx context.Context, req *choirv1.PollRequest, reply *choirv
 }
 
 // rest waits after a poll without finished work, unless something must be sent: a round may wait
-// for a decline or a masked update.
-func (n *Node) rest(ctx context.Context, reply *choirv1.PollReply) {
+// for a decline, a masked update or the node's new duty.
+func (n *Node) rest(ctx, sameDuty context.Context, reply *choirv1.PollReply) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	defer context.AfterFunc(sameDuty, cancel)()
 	n.sessions.OnNews(cancel)
 	if len(n.declined)+len(n.sessions.Declines()) == 0 && n.sessions.Upload() == nil {
 		_ = pause.For(ctx, idle(reply)) // the caller checks its own context

@@ -104,7 +104,11 @@ func (n *Node) perform(ctx context.Context, t *choirv1.Task) error {
 		return err
 	}
 	_, inSession := n.sessions.Find(t.Key)
-	payload, err := n.payload(ctx, t, h)
+	var payload []byte
+	err = n.duty.untilPause(ctx, func(ctx context.Context) (err error) {
+		payload, err = n.payload(ctx, t, h)
+		return err
+	})
 	if err != nil {
 		n.declineBecause(ctx, t, err)
 	}

@@ -17,7 +17,7 @@ import (
 // Config says where a prediction server listens and who may use it.
 type Config struct {
 	Dir  string // directory of TokenFile, the bearer token
-	HTTP string // address
+	HTTP string // address; empty: no port
 	GRPC string // address of the same server over gRPC; empty: none
 	// PEM files for TLS; both or neither, and required beyond loopback
 	Certificate, Key string

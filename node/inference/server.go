@@ -36,7 +36,7 @@ import (
 // another port, over gRPC. It has one release for each model and replaces it atomically, so one
 // release answers a whole request.
 type Server struct {
-	listener net.Listener
+	listener net.Listener // nil without a port
 	http     *http.Server
 	grpc     *grpcServer // nil if not configured
 	deps     Deps
@@ -80,7 +80,8 @@ type ModelInUse struct {
 	Digest  string `json:"digest"`  // blob id of the model file, in hex
 }
 
-// New opens the ports. Start serves on them.
+// New opens the ports. Start serves on them. Without Config.HTTP there are none, and only Handler
+// answers.
 func New(cfg Config, deps Deps) (*Server, error) {
 	if err := cfg.checkKey(); err != nil {
 		return nil, err
@@ -89,6 +90,10 @@ func New(cfg Config, deps Deps) (*Server, error) {
 		skipped: map[string]uint64{}}
 	s.recent.room, s.images = deps.RememberedBytes, newImageRoom(data.Room{}.Bytes())
 	s.current.Store(&map[string]*release{})
+	if cfg.HTTP == "" {
+		s.token = "in-process" // no secret: only Handler reaches this server
+		return s, nil
+	}
 	loopback, err := IsLoopbackAddress(cfg.HTTP)
 	if err != nil {
 		return nil, err
@@ -124,11 +129,30 @@ func New(cfg Config, deps Deps) (*Server, error) {
 	return s, nil
 }
 
-// Address returns the address for HTTP.
-func (s *Server) Address() string { return s.listener.Addr().String() }
+// Handler answers callers in this process, who need no token. Never serve it on a port.
+func (s *Server) Handler() http.Handler {
+	routes := s.handler()
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		r = r.Clone(r.Context())
+		r.Host = "localhost"
+		r.Header.Set("Authorization", "Bearer "+string(s.token))
+		routes.ServeHTTP(w, r)
+	})
+}
+
+// Address returns the address for HTTP, empty if there is none.
+func (s *Server) Address() string {
+	if s.listener == nil {
+		return ""
+	}
+	return s.listener.Addr().String()
+}
 
 // Close closes the ports of a server that was not started.
 func (s *Server) Close() error {
+	if s.listener == nil {
+		return nil
+	}
 	if s.grpc == nil {
 		return CloseListener(s.listener)
 	}
@@ -145,6 +169,9 @@ func (s *Server) serve() error {
 
 // Start serves until the returned function is called.
 func (s *Server) Start() (stop func()) {
+	if s.listener == nil {
+		return func() {}
+	}
 	stopHTTP := StartHTTP(s.deps.Log, "prediction server", s.http, s.serve)
 	if s.grpc == nil {
 		return stopHTTP

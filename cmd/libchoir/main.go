@@ -1,0 +1,170 @@
+//go:build cgo
+
+// Libchoir is package node/mobile as a C library. choir.h documents its functions.
+//
+//	CGO_ENABLED=1 go build -buildmode=c-shared -o libchoir.so ./cmd/libchoir
+package main
+
+/*
+#include <stdlib.h>
+#include "choir.h"
+
+// With this name cgo declares the parameters as choir.h does, so the compiler compares the two.
+typedef const char choir_text;
+*/
+import "C"
+
+import (
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"unsafe"
+
+	"choir.example/node/mobile"
+)
+
+func main() {}
+
+var (
+	nodes      sync.Map // *mobile.Node by handle
+	lastHandle atomic.Uint64
+)
+
+// find returns the node of a handle, or nil, whose methods return mobile.ErrClosed.
+func find(handle C.choir_node) *mobile.Node {
+	found, _ := nodes.Load(handle)
+	n, _ := found.(*mobile.Node)
+	return n
+}
+
+// args are the strings of a call.
+type args = []*C.choir_text
+
+// answer calls f with copies of the strings, and hands its answer or error to C.
+func answer(out **C.char, texts args, f func([]string) (string, error)) C.choir_result {
+	text, err := guarded(texts, f)
+	if err != nil {
+		text = err.Error()
+	}
+	if out != nil {
+		if *out = nil; text != "" {
+			*out = C.CString(text)
+		}
+	}
+	switch {
+	case err == nil:
+		return C.CHOIR_OK
+	case errors.Is(err, mobile.ErrNotEnrolled):
+		return C.CHOIR_NOT_ENROLLED
+	case errors.Is(err, mobile.ErrClosed):
+		return C.CHOIR_CLOSED
+	}
+	return C.CHOIR_ERROR
+}
+
+// guarded refuses NULL, and keeps a panic of the call from ending the host.
+func guarded(texts args, f func([]string) (string, error)) (_ string, err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("a bug in choir; please report it: %v", p)
+		}
+	}()
+	var copies []string
+	for i, text := range texts {
+		if text == nil {
+			return "", fmt.Errorf("string %d of the call is NULL", i+1)
+		}
+		copies = append(copies, C.GoString((*C.char)(text)))
+	}
+	return f(copies)
+}
+
+// do is answer for a call that has no answer.
+func do(out **C.char, texts args, f func([]string) error) C.choir_result {
+	return answer(out, texts, func(s []string) (string, error) { return "", f(s) })
+}
+
+//export choir_enrol
+func choir_enrol(config, token *C.choir_text, out **C.char) C.choir_result {
+	return do(out, args{config, token}, func(s []string) error { return mobile.Enrol(s[0], s[1]) })
+}
+
+//export choir_open
+func choir_open(config *C.choir_text, node *C.choir_node, out **C.char) C.choir_result {
+	if node == nil {
+		return do(out, nil, func([]string) error { return errors.New("node is NULL") })
+	}
+	*node = 0
+	return do(out, args{config}, func(s []string) error {
+		n, err := mobile.Open(s[0])
+		if err == nil {
+			*node = C.choir_node(lastHandle.Add(1))
+			nodes.Store(*node, n)
+		}
+		return err
+	})
+}
+
+//export choir_close
+func choir_close(node C.choir_node, out **C.char) C.choir_result {
+	n := find(node)
+	if n != nil { // otherwise another thread may be opening a node with this handle
+		defer nodes.Delete(node)
+	}
+	return do(out, nil, func([]string) error { return n.Close() })
+}
+
+//export choir_set_schema
+func choir_set_schema(node C.choir_node, schema *C.choir_text, out **C.char) C.choir_result {
+	return do(out, args{schema}, func(s []string) error { return find(node).SetSchema(s[0]) })
+}
+
+//export choir_add_rows
+func choir_add_rows(
+	node C.choir_node, table, rows, key *C.choir_text, out **C.char,
+) C.choir_result {
+	return answer(out, args{table, rows, key},
+		func(s []string) (string, error) { return find(node).AddRows(s[0], s[1], s[2]) })
+}
+
+//export choir_predict
+func choir_predict(node C.choir_node, model, row *C.choir_text, out **C.char) C.choir_result {
+	return answer(out, args{model, row},
+		func(s []string) (string, error) { return find(node).Predict(s[0], s[1]) })
+}
+
+//export choir_infer
+func choir_infer(node C.choir_node, model, request *C.choir_text, out **C.char) C.choir_result {
+	return answer(out, args{model, request},
+		func(s []string) (string, error) { return find(node).Infer(s[0], s[1]) })
+}
+
+//export choir_feedback
+func choir_feedback(node C.choir_node, model, feedback *C.choir_text, out **C.char) C.choir_result {
+	return answer(out, args{model, feedback},
+		func(s []string) (string, error) { return find(node).Feedback(s[0], s[1]) })
+}
+
+//export choir_train_now
+func choir_train_now(node C.choir_node, out **C.char) C.choir_result {
+	return do(out, nil, func([]string) error { return find(node).TrainNow() })
+}
+
+//export choir_pause
+func choir_pause(node C.choir_node, out **C.char) C.choir_result {
+	return do(out, nil, func([]string) error { return find(node).Pause() })
+}
+
+//export choir_resume
+func choir_resume(node C.choir_node, out **C.char) C.choir_result {
+	return do(out, nil, func([]string) error { return find(node).Resume() })
+}
+
+//export choir_status
+func choir_status(node C.choir_node, out **C.char) C.choir_result {
+	return answer(out, nil, func([]string) (string, error) { return find(node).Status() })
+}
+
+//export choir_free
+func choir_free(text *C.char) { C.free(unsafe.Pointer(text)) }

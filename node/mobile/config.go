@@ -1,0 +1,84 @@
+package mobile
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"os"
+	"strings"
+	"time"
+
+	"choir.example/internal/leaf/tunnel"
+	"choir.example/node"
+)
+
+// settings is the configuration as JSON. Keys that node.yaml has too mean the same.
+type settings struct {
+	Name       string      `json:"name"`
+	Dir        string      `json:"dir"`
+	Paused     bool        `json:"paused"` // open as after Pause
+	Hours      string      `json:"hours"`
+	Variant    string      `json:"variant"`
+	Models     []string    `json:"models"`
+	ServeWorse bool        `json:"serve_worse"`
+	Memory     string      `json:"memory"`
+	RoundRows  int         `json:"round_rows"`
+	Bandwidth  string      `json:"bandwidth"`
+	KeepDays   uint16      `json:"keep_days"` // 0: for ever
+	Policy     node.Policy `json:"policy"`
+	Level      slog.Level  `json:"level"` // of the log on standard error
+}
+
+func parseSettings(text string) (s settings, err error) {
+	s = settings{Variant: node.DefaultConfig().Variant, Level: slog.LevelWarn}
+	if err := decode(text, &s); err != nil {
+		return s, fmt.Errorf("configuration: %w", err)
+	}
+	if s.Models != nil && strings.Join(s.Models, "") == "" {
+		return s, errors.New("configuration: models is empty; leave it out to serve all models")
+	}
+	return s, s.config().Validate()
+}
+
+// config returns the configuration of a node that listens nowhere.
+func (s settings) config() node.Config {
+	c := node.DefaultConfig()
+	c.Control, c.InProcess = false, true
+	c.Name, c.Dir, c.Hours, c.Policy = s.Name, s.Dir, s.Hours, s.Policy
+	c.Variant, c.Models, c.ServeWorse = s.Variant, strings.Join(s.Models, ","), s.ServeWorse
+	c.Memory, c.RoundRows, c.Bandwidth = s.Memory, s.RoundRows, s.Bandwidth
+	c.Keep = time.Duration(s.KeepDays) * 24 * time.Hour
+	return c
+}
+
+func (s settings) deps() node.Deps {
+	log := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: s.Level}))
+	return node.Deps{Log: log.With("node", s.Name), Dial: dial, Now: time.Now, Rand: rand.Reader}
+}
+
+func dial(ctx context.Context, address string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	return tunnel.Dial(ctx, address)
+}
+
+// decode reads one JSON object, and refuses keys that into has no field for.
+func decode(text string, into any) error {
+	if !strings.HasPrefix(strings.TrimSpace(text), "{") {
+		return errors.New("want a JSON object")
+	}
+	d := json.NewDecoder(strings.NewReader(text))
+	d.DisallowUnknownFields()
+	if err := d.Decode(into); err != nil {
+		return err
+	}
+	if _, err := d.Token(); !errors.Is(err, io.EOF) {
+		return errors.New("text follows the JSON object")
+	}
+	return nil
+}
