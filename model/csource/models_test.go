@@ -63,7 +63,7 @@ func draw(c *data.Column, rng *rand.Rand) float64 {
 		return math.Round(u)
 	case c.LongTail:
 		return max(math.Expm1(u*math.Log1p(c.Max)), c.Min)
-	case c.Kind == data.ID || c.Name == "stamp":
+	case c.Kind == data.ID || c.Min > 1e9: // an id or a time
 		return math.Round(c.Min + u*(c.Max-c.Min))
 	default:
 		return c.Min + u*(c.Max-c.Min)
