@@ -282,7 +282,7 @@ func BenchmarkPredict(b *testing.B) {
 		for _, v := range []struct {
 			name      string
 			predictor *Predictor
-		}{{c.name, NewPredictor(network, params)},
+		}{{c.name, (&Model{Network: network, Params: params}).Predictor()},
 			{c.name + "/int8", NewInt8Predictor(network, tensors)}} {
 			b.Run(v.name, func(b *testing.B) {
 				v.predictor.Predict(c.x, out)

@@ -137,7 +137,11 @@ func (m ownFormat) predictor() *Predictor {
 	if m.Quantised != nil {
 		return NewInt8Predictor(m.Network, m.Quantised)
 	}
-	return NewPredictor(m.Network, m.Params)
+	p := NewPredictor(m.Network, m.Params)
+	if packer, ok := p.of.(interface{ Pack() }); ok {
+		packer.Pack()
+	}
+	return p
 }
 
 func (m ownFormat) encode() ([]byte, error) {

@@ -58,7 +58,8 @@ func (t Thresholds) Check() error {
 // range, get no prediction.
 const UnseenRefuse = "refuse"
 
-// Predictor returns a new predictor that reads the model.
+// Predictor returns a new predictor that reads the model. It rearranges copies of large weights for
+// speed, so make a new one after changing Params; NewPredictor copies no weights of a network.
 func (m *Model) Predictor() *Predictor { return m.format().predictor() }
 
 // Native returns a model that choir runs by itself: m, or for an external one the same function in

@@ -15,9 +15,9 @@ func Activate(dst, x []float32, act Activation) {
 		case Tanh:
 			use.tanh(d, x)
 		case ReLU6:
-			relu6(d, x)
+			use.relu6(d, x)
 		case HardSigmoid:
-			hardSigmoid(d, x)
+			use.hardSigmoid(d, x)
 		default:
 			copy(d, x)
 		}

@@ -354,6 +354,41 @@ func routePoolAVX2(dst *float32, grad *float32, src *float32, top *float32, add 
 //go:noescape
 func moveAVX2(dst *float32, dstRow int, dstColumn int, src *float32, srcRow int, srcColumn int, rows int, cols int, n int, add int)
 
+// depthwiseAVX2 is Depthwise with a clamp; step, width and weightColumn are in bytes.
+//
+//go:noescape
+func depthwiseAVX2(dst *float32, src *float32, weights *float32, bias *float32, windows int, channels int, rows int, columns int, step int, width int, weightColumn int, low float32, high float32)
+
+// relu6AVX2 is dst = x clamped to [0, 6].
+//
+//go:noescape
+func relu6AVX2(dst []float32, x []float32)
+
+// hardSigmoidAVX2 is dst = hardSigmoid(x).
+//
+//go:noescape
+func hardSigmoidAVX2(dst []float32, x []float32)
+
+// hardSwishAVX2 is dst = hardSwish(x).
+//
+//go:noescape
+func hardSwishAVX2(dst []float32, x []float32)
+
+// winograd6AVX2 is Winograd; strides are in bytes.
+//
+//go:noescape
+func winograd6AVX2(dst *float32, dstRow int, dstColumn int, src *float32, srcRow int, srcColumn int, groups int, n int)
+
+// winograd4AVX2 is Winograd; strides are in bytes.
+//
+//go:noescape
+func winograd4AVX2(dst *float32, dstRow int, dstColumn int, src *float32, srcRow int, srcColumn int, groups int, n int)
+
+// winograd2AVX2 is Winograd; strides are in bytes.
+//
+//go:noescape
+func winograd2AVX2(dst *float32, dstRow int, dstColumn int, src *float32, srcRow int, srcColumn int, groups int, n int)
+
 // peakAVX2 does n times 12 vectors of multiplications and additions.
 //
 //go:noescape

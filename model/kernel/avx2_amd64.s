@@ -6879,51 +6879,92 @@ TEXT ·maxPoolAVX2(SB), NOSPLIT, $0-56
 	MOVQ dst+0(FP), AX
 	MOVQ src+8(FP), CX
 	MOVQ channels+24(FP), DX
-	MOVQ DX, BX
-	SHLQ $0x02, BX
+	SHLQ $0x02, DX
+	MOVQ channels+24(FP), BX
 
-deep413:
-	XORQ    DI, DI
-	MOVQ    $+8, SI
-	SUBQ    DX, SI
-	CMOVQLT DI, SI
-	LEAQ    signsAVX2<>+0(SB), DI
-	VMOVUPS (DI)(SI*4), Y1
-	MOVQ    CX, SI
-	MOVQ    columns+16(FP), R9
+whole413:
+	CMPQ BX, $+8
+	JLT  fewer414
+	MOVQ CX, SI
+	MOVQ columns+16(FP), DI
 
-across414:
-	VMASKMOVPS (SI), Y1, Y0
-	MOVQ       SI, DI
-	MOVQ       kernel+32(FP), R10
+columns415:
+	VMOVUPS (SI), Y0
+	MOVQ    SI, R8
+	MOVQ    kernel+32(FP), R9
 
-down415:
-	MOVQ DI, R8
+kernel416:
+	MOVQ R8, R10
 	MOVQ kernel+32(FP), R11
 
-along416:
-	VMASKMOVPS (R8), Y1, Y2
+kernel417:
+	VMOVUPS   (R10), Y1
+	VMAXPS    Y1, Y0, Y1
+	VCMPPS    $0x03, Y0, Y0, Y2
+	VBLENDVPS Y2, Y0, Y1, Y0
+	ADDQ      DX, R10
+	DECQ      R11
+	JNZ       kernel417
+	ADDQ      width+48(FP), R8
+	DECQ      R9
+	JNZ       kernel416
+	VMOVUPS   Y0, (AX)
+	ADDQ      DX, AX
+	ADDQ      step+40(FP), SI
+	DECQ      DI
+	JNZ       columns415
+	MOVQ      columns+16(FP), SI
+	IMULQ     DX, SI
+	SUBQ      $+32, SI
+	SUBQ      SI, AX
+	ADDQ      $+32, CX
+	SUBQ      $+8, BX
+	JMP       whole413
+
+fewer414:
+	TESTQ   BX, BX
+	JEQ     done418
+	XORQ    DI, DI
+	MOVQ    $+8, SI
+	SUBQ    BX, SI
+	CMOVQLT DI, SI
+	LEAQ    signsAVX2<>+0(SB), BX
+	VMOVUPS (BX)(SI*4), Y1
+	MOVQ    CX, BX
+	MOVQ    columns+16(FP), SI
+
+columns419:
+	VMASKMOVPS (BX), Y1, Y0
+	MOVQ       BX, DI
+	MOVQ       kernel+32(FP), R8
+
+kernel420:
+	MOVQ DI, R9
+	MOVQ kernel+32(FP), R10
+
+kernel421:
+	VMASKMOVPS (R9), Y1, Y2
 	VMAXPS     Y2, Y0, Y2
 	VCMPPS     $0x03, Y0, Y0, Y3
 	VBLENDVPS  Y3, Y0, Y2, Y0
-	ADDQ       BX, R8
-	DECQ       R11
-	JNZ        along416
-	ADDQ       width+48(FP), DI
+	ADDQ       DX, R9
 	DECQ       R10
-	JNZ        down415
+	JNZ        kernel421
+	ADDQ       width+48(FP), DI
+	DECQ       R8
+	JNZ        kernel420
 	VMASKMOVPS Y0, Y1, (AX)
-	ADDQ       BX, AX
-	ADDQ       step+40(FP), SI
-	DECQ       R9
-	JNZ        across414
-	MOVQ       columns+16(FP), SI
-	IMULQ      BX, SI
-	SUBQ       $+32, SI
-	SUBQ       SI, AX
+	ADDQ       DX, AX
+	ADDQ       step+40(FP), BX
+	DECQ       SI
+	JNZ        columns419
+	MOVQ       columns+16(FP), BX
+	IMULQ      DX, BX
+	SUBQ       $+32, BX
+	SUBQ       BX, AX
 	ADDQ       $+32, CX
-	SUBQ       $+8, DX
-	JGT        deep413
+
+done418:
 	VZEROUPPER
 	RET
 
@@ -6937,60 +6978,110 @@ TEXT ·routePoolAVX2(SB), NOSPLIT, $0-80
 	MOVQ   top+24(FP), BX
 	SUBQ   DX, AX
 	MOVQ   channels+48(FP), SI
-	MOVQ   SI, DI
-	SHLQ   $0x02, DI
+	SHLQ   $0x02, SI
+	MOVQ   channels+48(FP), DI
 
-deep417:
-	XORQ    R9, R9
-	MOVQ    $+8, R8
-	SUBQ    SI, R8
-	CMOVQLT R9, R8
-	LEAQ    signsAVX2<>+0(SB), R9
-	VMOVUPS (R9)(R8*4), Y3
-	MOVQ    DX, R8
-	MOVQ    columns+40(FP), R11
+whole422:
+	CMPQ DI, $+8
+	JLT  fewer423
+	MOVQ DX, R8
+	MOVQ columns+40(FP), R9
 
-across418:
-	VMASKMOVPS (CX), Y3, Y1
-	VMASKMOVPS (BX), Y3, Y2
-	MOVQ       R8, R9
-	MOVQ       kernel+56(FP), R12
+columns424:
+	VMOVUPS (CX), Y1
+	VMOVUPS (BX), Y2
+	MOVQ    R8, R10
+	MOVQ    kernel+56(FP), R11
 
-down419:
-	MOVQ R9, R10
+kernel425:
+	MOVQ R10, R12
 	MOVQ kernel+56(FP), R13
 
-along420:
-	VMASKMOVPS (R10), Y3, Y4
+kernel426:
+	VMOVUPS   (R12), Y3
+	VCMPPS    $0x00, Y2, Y3, Y3
+	VBLENDVPS Y3, Y1, Y0, Y3
+	VPXOR     Y3, Y1, Y1
+	CMPQ      add+32(FP), $+0
+	JEQ       only427
+	VMOVUPS   (R12)(AX*1), Y4
+	VADDPS    Y4, Y3, Y3
+
+only427:
+	VMOVUPS Y3, (R12)(AX*1)
+	ADDQ    SI, R12
+	DECQ    R13
+	JNZ     kernel426
+	ADDQ    width+72(FP), R10
+	DECQ    R11
+	JNZ     kernel425
+	ADDQ    SI, CX
+	ADDQ    SI, BX
+	ADDQ    step+64(FP), R8
+	DECQ    R9
+	JNZ     columns424
+	MOVQ    columns+40(FP), R8
+	IMULQ   SI, R8
+	SUBQ    $+32, R8
+	SUBQ    R8, CX
+	SUBQ    R8, BX
+	ADDQ    $+32, DX
+	SUBQ    $+8, DI
+	JMP     whole422
+
+fewer423:
+	TESTQ   DI, DI
+	JEQ     done428
+	XORQ    R9, R9
+	MOVQ    $+8, R8
+	SUBQ    DI, R8
+	CMOVQLT R9, R8
+	LEAQ    signsAVX2<>+0(SB), DI
+	VMOVUPS (DI)(R8*4), Y3
+	MOVQ    DX, DI
+	MOVQ    columns+40(FP), R8
+
+columns429:
+	VMASKMOVPS (CX), Y3, Y1
+	VMASKMOVPS (BX), Y3, Y2
+	MOVQ       DI, R9
+	MOVQ       kernel+56(FP), R10
+
+kernel430:
+	MOVQ R9, R11
+	MOVQ kernel+56(FP), R12
+
+kernel431:
+	VMASKMOVPS (R11), Y3, Y4
 	VCMPPS     $0x00, Y2, Y4, Y4
 	VBLENDVPS  Y4, Y1, Y0, Y4
 	VPXOR      Y4, Y1, Y1
 	CMPQ       add+32(FP), $+0
-	JEQ        only421
-	VMASKMOVPS (R10)(AX*1), Y3, Y5
+	JEQ        only432
+	VMASKMOVPS (R11)(AX*1), Y3, Y5
 	VADDPS     Y5, Y4, Y4
 
-only421:
-	VMASKMOVPS Y4, Y3, (R10)(AX*1)
-	ADDQ       DI, R10
-	DECQ       R13
-	JNZ        along420
-	ADDQ       width+72(FP), R9
+only432:
+	VMASKMOVPS Y4, Y3, (R11)(AX*1)
+	ADDQ       SI, R11
 	DECQ       R12
-	JNZ        down419
-	ADDQ       DI, CX
-	ADDQ       DI, BX
-	ADDQ       step+64(FP), R8
-	DECQ       R11
-	JNZ        across418
-	MOVQ       columns+40(FP), R8
-	IMULQ      DI, R8
-	SUBQ       $+32, R8
-	SUBQ       R8, CX
-	SUBQ       R8, BX
+	JNZ        kernel431
+	ADDQ       width+72(FP), R9
+	DECQ       R10
+	JNZ        kernel430
+	ADDQ       SI, CX
+	ADDQ       SI, BX
+	ADDQ       step+64(FP), DI
+	DECQ       R8
+	JNZ        columns429
+	MOVQ       columns+40(FP), AX
+	IMULQ      SI, AX
+	SUBQ       $+32, AX
+	SUBQ       AX, CX
+	SUBQ       AX, BX
 	ADDQ       $+32, DX
-	SUBQ       $+8, SI
-	JGT        deep417
+
+done428:
 	VZEROUPPER
 	RET
 
@@ -7001,43 +7092,923 @@ TEXT ·moveAVX2(SB), NOSPLIT, $0-80
 	MOVQ src+24(FP), CX
 	MOVQ n+64(FP), DX
 
-deep422:
+whole433:
+	CMPQ DX, $+64
+	JLT  fewer434
+	MOVQ AX, BX
+	MOVQ CX, SI
+	MOVQ rows+48(FP), DI
+
+rows435:
+	MOVQ BX, R8
+	MOVQ SI, R9
+	MOVQ cols+56(FP), R10
+
+cols436:
+	VMOVUPS (R9), Y0
+	VMOVUPS 32(R9), Y1
+	VMOVUPS 64(R9), Y2
+	VMOVUPS 96(R9), Y3
+	VMOVUPS 128(R9), Y4
+	VMOVUPS 160(R9), Y5
+	VMOVUPS 192(R9), Y6
+	VMOVUPS 224(R9), Y7
+	CMPQ    add+72(FP), $+0
+	JEQ     only437
+	VMOVUPS (R8), Y8
+	VADDPS  Y8, Y0, Y0
+	VMOVUPS 32(R8), Y8
+	VADDPS  Y8, Y1, Y1
+	VMOVUPS 64(R8), Y8
+	VADDPS  Y8, Y2, Y2
+	VMOVUPS 96(R8), Y8
+	VADDPS  Y8, Y3, Y3
+	VMOVUPS 128(R8), Y8
+	VADDPS  Y8, Y4, Y4
+	VMOVUPS 160(R8), Y8
+	VADDPS  Y8, Y5, Y5
+	VMOVUPS 192(R8), Y8
+	VADDPS  Y8, Y6, Y6
+	VMOVUPS 224(R8), Y8
+	VADDPS  Y8, Y7, Y7
+
+only437:
+	VMOVUPS Y0, (R8)
+	VMOVUPS Y1, 32(R8)
+	VMOVUPS Y2, 64(R8)
+	VMOVUPS Y3, 96(R8)
+	VMOVUPS Y4, 128(R8)
+	VMOVUPS Y5, 160(R8)
+	VMOVUPS Y6, 192(R8)
+	VMOVUPS Y7, 224(R8)
+	ADDQ    dstColumn+16(FP), R8
+	ADDQ    srcColumn+40(FP), R9
+	DECQ    R10
+	JNZ     cols436
+	ADDQ    dstRow+8(FP), BX
+	ADDQ    srcRow+32(FP), SI
+	DECQ    DI
+	JNZ     rows435
+	ADDQ    $+256, AX
+	ADDQ    $+256, CX
+	SUBQ    $+64, DX
+	JMP     whole433
+
+fewer434:
+whole438:
+	CMPQ DX, $+16
+	JLT  fewer439
+	MOVQ AX, BX
+	MOVQ CX, SI
+	MOVQ rows+48(FP), DI
+
+rows440:
+	MOVQ BX, R8
+	MOVQ SI, R9
+	MOVQ cols+56(FP), R10
+
+cols441:
+	VMOVUPS (R9), Y0
+	VMOVUPS 32(R9), Y1
+	CMPQ    add+72(FP), $+0
+	JEQ     only442
+	VMOVUPS (R8), Y2
+	VADDPS  Y2, Y0, Y0
+	VMOVUPS 32(R8), Y2
+	VADDPS  Y2, Y1, Y1
+
+only442:
+	VMOVUPS Y0, (R8)
+	VMOVUPS Y1, 32(R8)
+	ADDQ    dstColumn+16(FP), R8
+	ADDQ    srcColumn+40(FP), R9
+	DECQ    R10
+	JNZ     cols441
+	ADDQ    dstRow+8(FP), BX
+	ADDQ    srcRow+32(FP), SI
+	DECQ    DI
+	JNZ     rows440
+	ADDQ    $+64, AX
+	ADDQ    $+64, CX
+	SUBQ    $+16, DX
+	JMP     whole438
+
+fewer439:
+whole443:
+	CMPQ DX, $+8
+	JLT  fewer444
+	MOVQ AX, BX
+	MOVQ CX, SI
+	MOVQ rows+48(FP), DI
+
+rows445:
+	MOVQ BX, R8
+	MOVQ SI, R9
+	MOVQ cols+56(FP), R10
+
+cols446:
+	VMOVUPS (R9), Y0
+	CMPQ    add+72(FP), $+0
+	JEQ     only447
+	VMOVUPS (R8), Y1
+	VADDPS  Y1, Y0, Y0
+
+only447:
+	VMOVUPS Y0, (R8)
+	ADDQ    dstColumn+16(FP), R8
+	ADDQ    srcColumn+40(FP), R9
+	DECQ    R10
+	JNZ     cols446
+	ADDQ    dstRow+8(FP), BX
+	ADDQ    srcRow+32(FP), SI
+	DECQ    DI
+	JNZ     rows445
+	ADDQ    $+32, AX
+	ADDQ    $+32, CX
+	SUBQ    $+8, DX
+	JMP     whole443
+
+fewer444:
+	TESTQ   DX, DX
+	JEQ     done448
 	XORQ    SI, SI
 	MOVQ    $+8, BX
 	SUBQ    DX, BX
 	CMOVQLT SI, BX
-	LEAQ    signsAVX2<>+0(SB), SI
-	VMOVUPS (SI)(BX*4), Y0
-	MOVQ    AX, R9
-	MOVQ    CX, R10
-	MOVQ    rows+48(FP), R8
+	LEAQ    signsAVX2<>+0(SB), DX
+	VMOVUPS (DX)(BX*4), Y0
+	MOVQ    AX, DX
+	MOVQ    CX, BX
+	MOVQ    rows+48(FP), SI
 
-down423:
-	MOVQ R9, BX
-	MOVQ R10, SI
-	MOVQ cols+56(FP), DI
+rows449:
+	MOVQ DX, DI
+	MOVQ BX, R8
+	MOVQ cols+56(FP), R9
 
-along424:
-	VMASKMOVPS (SI), Y0, Y1
+cols450:
+	VMASKMOVPS (R8), Y0, Y1
 	CMPQ       add+72(FP), $+0
-	JEQ        only425
-	VMASKMOVPS (BX), Y0, Y2
+	JEQ        only451
+	VMASKMOVPS (DI), Y0, Y2
 	VADDPS     Y2, Y1, Y1
 
-only425:
-	VMASKMOVPS Y1, Y0, (BX)
-	ADDQ       dstColumn+16(FP), BX
-	ADDQ       srcColumn+40(FP), SI
-	DECQ       DI
-	JNZ        along424
-	ADDQ       dstRow+8(FP), R9
-	ADDQ       srcRow+32(FP), R10
-	DECQ       R8
-	JNZ        down423
+only451:
+	VMASKMOVPS Y1, Y0, (DI)
+	ADDQ       dstColumn+16(FP), DI
+	ADDQ       srcColumn+40(FP), R8
+	DECQ       R9
+	JNZ        cols450
+	ADDQ       dstRow+8(FP), DX
+	ADDQ       srcRow+32(FP), BX
+	DECQ       SI
+	JNZ        rows449
+	ADDQ       $+32, AX
+	ADDQ       $+32, CX
+
+done448:
+	VZEROUPPER
+	RET
+
+// func depthwiseAVX2(dst *float32, src *float32, weights *float32, bias *float32, windows int, channels int, rows int, columns int, step int, width int, weightColumn int, low float32, high float32)
+// Requires: AVX, CMOV, FMA3
+TEXT ·depthwiseAVX2(SB), NOSPLIT, $0-96
+	VBROADCASTSS low+88(FP), Y0
+	VBROADCASTSS high+92(FP), Y1
+	MOVQ         channels+40(FP), AX
+	SHLQ         $0x02, AX
+	MOVQ         windows+32(FP), CX
+
+windows452:
+	XORQ DX, DX
+	MOVQ channels+40(FP), BX
+
+whole453:
+	CMPQ    BX, $+64
+	JLT     fewer454
+	MOVQ    bias+24(FP), SI
+	ADDQ    DX, SI
+	VMOVUPS (SI), Y2
+	VMOVUPS 32(SI), Y3
+	VMOVUPS 64(SI), Y4
+	VMOVUPS 96(SI), Y5
+	VMOVUPS 128(SI), Y6
+	VMOVUPS 160(SI), Y7
+	VMOVUPS 192(SI), Y8
+	VMOVUPS 224(SI), Y9
+	MOVQ    src+8(FP), SI
+	ADDQ    DX, SI
+	MOVQ    weights+16(FP), DI
+	ADDQ    DX, DI
+	MOVQ    rows+48(FP), R8
+
+rows455:
+	MOVQ SI, R9
+	MOVQ DI, R10
+	MOVQ columns+56(FP), R11
+
+columns456:
+	VMOVUPS     (R9), Y10
+	VMOVUPS     (R10), Y11
+	VFMADD231PS Y10, Y11, Y2
+	VMOVUPS     32(R9), Y10
+	VMOVUPS     32(R10), Y11
+	VFMADD231PS Y10, Y11, Y3
+	VMOVUPS     64(R9), Y10
+	VMOVUPS     64(R10), Y11
+	VFMADD231PS Y10, Y11, Y4
+	VMOVUPS     96(R9), Y10
+	VMOVUPS     96(R10), Y11
+	VFMADD231PS Y10, Y11, Y5
+	VMOVUPS     128(R9), Y10
+	VMOVUPS     128(R10), Y11
+	VFMADD231PS Y10, Y11, Y6
+	VMOVUPS     160(R9), Y10
+	VMOVUPS     160(R10), Y11
+	VFMADD231PS Y10, Y11, Y7
+	VMOVUPS     192(R9), Y10
+	VMOVUPS     192(R10), Y11
+	VFMADD231PS Y10, Y11, Y8
+	VMOVUPS     224(R9), Y10
+	VMOVUPS     224(R10), Y11
+	VFMADD231PS Y10, Y11, Y9
+	ADDQ        AX, R9
+	ADDQ        weightColumn+80(FP), R10
+	DECQ        R11
+	JNZ         columns456
+	ADDQ        width+72(FP), SI
+	ADDQ        AX, DI
+	DECQ        R8
+	JNZ         rows455
+	MOVQ        dst+0(FP), SI
+	ADDQ        DX, SI
+	VMAXPS      Y2, Y0, Y2
+	VMINPS      Y2, Y1, Y2
+	VMOVUPS     Y2, (SI)
+	VMAXPS      Y3, Y0, Y3
+	VMINPS      Y3, Y1, Y3
+	VMOVUPS     Y3, 32(SI)
+	VMAXPS      Y4, Y0, Y4
+	VMINPS      Y4, Y1, Y4
+	VMOVUPS     Y4, 64(SI)
+	VMAXPS      Y5, Y0, Y5
+	VMINPS      Y5, Y1, Y5
+	VMOVUPS     Y5, 96(SI)
+	VMAXPS      Y6, Y0, Y6
+	VMINPS      Y6, Y1, Y6
+	VMOVUPS     Y6, 128(SI)
+	VMAXPS      Y7, Y0, Y7
+	VMINPS      Y7, Y1, Y7
+	VMOVUPS     Y7, 160(SI)
+	VMAXPS      Y8, Y0, Y8
+	VMINPS      Y8, Y1, Y8
+	VMOVUPS     Y8, 192(SI)
+	VMAXPS      Y9, Y0, Y9
+	VMINPS      Y9, Y1, Y9
+	VMOVUPS     Y9, 224(SI)
+	ADDQ        $+256, DX
+	SUBQ        $+64, BX
+	JMP         whole453
+
+fewer454:
+whole457:
+	CMPQ    BX, $+32
+	JLT     fewer458
+	MOVQ    bias+24(FP), SI
+	ADDQ    DX, SI
+	VMOVUPS (SI), Y2
+	VMOVUPS 32(SI), Y3
+	VMOVUPS 64(SI), Y4
+	VMOVUPS 96(SI), Y5
+	MOVQ    src+8(FP), SI
+	ADDQ    DX, SI
+	MOVQ    weights+16(FP), DI
+	ADDQ    DX, DI
+	MOVQ    rows+48(FP), R8
+
+rows459:
+	MOVQ SI, R9
+	MOVQ DI, R10
+	MOVQ columns+56(FP), R11
+
+columns460:
+	VMOVUPS     (R9), Y6
+	VMOVUPS     (R10), Y7
+	VFMADD231PS Y6, Y7, Y2
+	VMOVUPS     32(R9), Y6
+	VMOVUPS     32(R10), Y7
+	VFMADD231PS Y6, Y7, Y3
+	VMOVUPS     64(R9), Y6
+	VMOVUPS     64(R10), Y7
+	VFMADD231PS Y6, Y7, Y4
+	VMOVUPS     96(R9), Y6
+	VMOVUPS     96(R10), Y7
+	VFMADD231PS Y6, Y7, Y5
+	ADDQ        AX, R9
+	ADDQ        weightColumn+80(FP), R10
+	DECQ        R11
+	JNZ         columns460
+	ADDQ        width+72(FP), SI
+	ADDQ        AX, DI
+	DECQ        R8
+	JNZ         rows459
+	MOVQ        dst+0(FP), SI
+	ADDQ        DX, SI
+	VMAXPS      Y2, Y0, Y2
+	VMINPS      Y2, Y1, Y2
+	VMOVUPS     Y2, (SI)
+	VMAXPS      Y3, Y0, Y3
+	VMINPS      Y3, Y1, Y3
+	VMOVUPS     Y3, 32(SI)
+	VMAXPS      Y4, Y0, Y4
+	VMINPS      Y4, Y1, Y4
+	VMOVUPS     Y4, 64(SI)
+	VMAXPS      Y5, Y0, Y5
+	VMINPS      Y5, Y1, Y5
+	VMOVUPS     Y5, 96(SI)
+	ADDQ        $+128, DX
+	SUBQ        $+32, BX
+	JMP         whole457
+
+fewer458:
+whole461:
+	CMPQ    BX, $+16
+	JLT     fewer462
+	MOVQ    bias+24(FP), SI
+	ADDQ    DX, SI
+	VMOVUPS (SI), Y2
+	VMOVUPS 32(SI), Y3
+	MOVQ    src+8(FP), SI
+	ADDQ    DX, SI
+	MOVQ    weights+16(FP), DI
+	ADDQ    DX, DI
+	MOVQ    rows+48(FP), R8
+
+rows463:
+	MOVQ SI, R9
+	MOVQ DI, R10
+	MOVQ columns+56(FP), R11
+
+columns464:
+	VMOVUPS     (R9), Y4
+	VMOVUPS     (R10), Y5
+	VFMADD231PS Y4, Y5, Y2
+	VMOVUPS     32(R9), Y4
+	VMOVUPS     32(R10), Y5
+	VFMADD231PS Y4, Y5, Y3
+	ADDQ        AX, R9
+	ADDQ        weightColumn+80(FP), R10
+	DECQ        R11
+	JNZ         columns464
+	ADDQ        width+72(FP), SI
+	ADDQ        AX, DI
+	DECQ        R8
+	JNZ         rows463
+	MOVQ        dst+0(FP), SI
+	ADDQ        DX, SI
+	VMAXPS      Y2, Y0, Y2
+	VMINPS      Y2, Y1, Y2
+	VMOVUPS     Y2, (SI)
+	VMAXPS      Y3, Y0, Y3
+	VMINPS      Y3, Y1, Y3
+	VMOVUPS     Y3, 32(SI)
+	ADDQ        $+64, DX
+	SUBQ        $+16, BX
+	JMP         whole461
+
+fewer462:
+whole465:
+	CMPQ    BX, $+8
+	JLT     fewer466
+	MOVQ    bias+24(FP), SI
+	ADDQ    DX, SI
+	VMOVUPS (SI), Y2
+	MOVQ    src+8(FP), SI
+	ADDQ    DX, SI
+	MOVQ    weights+16(FP), DI
+	ADDQ    DX, DI
+	MOVQ    rows+48(FP), R8
+
+rows467:
+	MOVQ SI, R9
+	MOVQ DI, R10
+	MOVQ columns+56(FP), R11
+
+columns468:
+	VMOVUPS     (R9), Y3
+	VMOVUPS     (R10), Y4
+	VFMADD231PS Y3, Y4, Y2
+	ADDQ        AX, R9
+	ADDQ        weightColumn+80(FP), R10
+	DECQ        R11
+	JNZ         columns468
+	ADDQ        width+72(FP), SI
+	ADDQ        AX, DI
+	DECQ        R8
+	JNZ         rows467
+	MOVQ        dst+0(FP), SI
+	ADDQ        DX, SI
+	VMAXPS      Y2, Y0, Y2
+	VMINPS      Y2, Y1, Y2
+	VMOVUPS     Y2, (SI)
+	ADDQ        $+32, DX
+	SUBQ        $+8, BX
+	JMP         whole465
+
+fewer466:
+	TESTQ      BX, BX
+	JEQ        done469
+	XORQ       DI, DI
+	MOVQ       $+8, SI
+	SUBQ       BX, SI
+	CMOVQLT    DI, SI
+	LEAQ       signsAVX2<>+0(SB), BX
+	VMOVUPS    (BX)(SI*4), Y2
+	MOVQ       bias+24(FP), BX
+	ADDQ       DX, BX
+	VMASKMOVPS (BX), Y2, Y3
+	MOVQ       src+8(FP), BX
+	ADDQ       DX, BX
+	MOVQ       weights+16(FP), SI
+	ADDQ       DX, SI
+	MOVQ       rows+48(FP), DI
+
+rows470:
+	MOVQ BX, R8
+	MOVQ SI, R9
+	MOVQ columns+56(FP), R10
+
+columns471:
+	VMASKMOVPS  (R8), Y2, Y4
+	VMASKMOVPS  (R9), Y2, Y5
+	VFMADD231PS Y4, Y5, Y3
+	ADDQ        AX, R8
+	ADDQ        weightColumn+80(FP), R9
+	DECQ        R10
+	JNZ         columns471
+	ADDQ        width+72(FP), BX
+	ADDQ        AX, SI
+	DECQ        DI
+	JNZ         rows470
+	MOVQ        dst+0(FP), BX
+	ADDQ        DX, BX
+	VMAXPS      Y3, Y0, Y3
+	VMINPS      Y3, Y1, Y3
+	VMASKMOVPS  Y3, Y2, (BX)
+	ADDQ        $+32, DX
+
+done469:
+	ADDQ AX, dst+0(FP)
+	MOVQ step+64(FP), DX
+	ADDQ DX, src+8(FP)
+	DECQ CX
+	JNZ  windows452
+	VZEROUPPER
+	RET
+
+// func relu6AVX2(dst []float32, x []float32)
+// Requires: AVX, CMOV
+TEXT ·relu6AVX2(SB), NOSPLIT, $0-48
+	VXORPS       Y0, Y0, Y0
+	VBROADCASTSS word40c00000AVX2<>+0(SB), Y1
+	MOVQ         dst_base+0(FP), AX
+	MOVQ         x_base+24(FP), CX
+	MOVQ         dst_len+8(FP), DX
+	SUBQ         $+32, DX
+	JLT          rest473
+
+loop472:
+	VMOVUPS (CX), Y2
+	VMAXPS  Y2, Y0, Y2
+	VMINPS  Y2, Y1, Y2
+	VMOVUPS Y2, (AX)
+	VMOVUPS 32(CX), Y2
+	VMAXPS  Y2, Y0, Y2
+	VMINPS  Y2, Y1, Y2
+	VMOVUPS Y2, 32(AX)
+	VMOVUPS 64(CX), Y2
+	VMAXPS  Y2, Y0, Y2
+	VMINPS  Y2, Y1, Y2
+	VMOVUPS Y2, 64(AX)
+	VMOVUPS 96(CX), Y2
+	VMAXPS  Y2, Y0, Y2
+	VMINPS  Y2, Y1, Y2
+	VMOVUPS Y2, 96(AX)
+	ADDQ    $+128, AX
+	ADDQ    $+128, CX
+	SUBQ    $+32, DX
+	JGE     loop472
+
+rest473:
+	ADDQ $+32, DX
+	JLE  done475
+
+tail474:
+	XORQ       SI, SI
+	MOVQ       $+8, BX
+	SUBQ       DX, BX
+	CMOVQLT    SI, BX
+	LEAQ       signsAVX2<>+0(SB), SI
+	VMOVUPS    (SI)(BX*4), Y2
+	VMASKMOVPS (CX), Y2, Y3
+	VMAXPS     Y3, Y0, Y3
+	VMINPS     Y3, Y1, Y3
+	VMASKMOVPS Y3, Y2, (AX)
 	ADDQ       $+32, AX
 	ADDQ       $+32, CX
 	SUBQ       $+8, DX
-	JGT        deep422
+	JGT        tail474
+
+done475:
+	VZEROUPPER
+	RET
+
+DATA word40c00000AVX2<>+0(SB)/4, $0x40c00000
+GLOBL word40c00000AVX2<>(SB), RODATA|NOPTR, $4
+
+// func hardSigmoidAVX2(dst []float32, x []float32)
+// Requires: AVX, CMOV
+TEXT ·hardSigmoidAVX2(SB), NOSPLIT, $0-48
+	VXORPS       Y0, Y0, Y0
+	VBROADCASTSS word3f800000AVX2<>+0(SB), Y1
+	VBROADCASTSS word3f000000AVX2<>+0(SB), Y2
+	VBROADCASTSS word3e2aaaabAVX2<>+0(SB), Y3
+	MOVQ         dst_base+0(FP), AX
+	MOVQ         x_base+24(FP), CX
+	MOVQ         dst_len+8(FP), DX
+	SUBQ         $+32, DX
+	JLT          rest477
+
+loop476:
+	VMOVUPS (CX), Y4
+	VMULPS  Y3, Y4, Y4
+	VADDPS  Y2, Y4, Y4
+	VMAXPS  Y4, Y0, Y4
+	VMINPS  Y4, Y1, Y4
+	VMOVUPS Y4, (AX)
+	VMOVUPS 32(CX), Y4
+	VMULPS  Y3, Y4, Y4
+	VADDPS  Y2, Y4, Y4
+	VMAXPS  Y4, Y0, Y4
+	VMINPS  Y4, Y1, Y4
+	VMOVUPS Y4, 32(AX)
+	VMOVUPS 64(CX), Y4
+	VMULPS  Y3, Y4, Y4
+	VADDPS  Y2, Y4, Y4
+	VMAXPS  Y4, Y0, Y4
+	VMINPS  Y4, Y1, Y4
+	VMOVUPS Y4, 64(AX)
+	VMOVUPS 96(CX), Y4
+	VMULPS  Y3, Y4, Y4
+	VADDPS  Y2, Y4, Y4
+	VMAXPS  Y4, Y0, Y4
+	VMINPS  Y4, Y1, Y4
+	VMOVUPS Y4, 96(AX)
+	ADDQ    $+128, AX
+	ADDQ    $+128, CX
+	SUBQ    $+32, DX
+	JGE     loop476
+
+rest477:
+	ADDQ $+32, DX
+	JLE  done479
+
+tail478:
+	XORQ       SI, SI
+	MOVQ       $+8, BX
+	SUBQ       DX, BX
+	CMOVQLT    SI, BX
+	LEAQ       signsAVX2<>+0(SB), SI
+	VMOVUPS    (SI)(BX*4), Y4
+	VMASKMOVPS (CX), Y4, Y5
+	VMULPS     Y3, Y5, Y5
+	VADDPS     Y2, Y5, Y5
+	VMAXPS     Y5, Y0, Y5
+	VMINPS     Y5, Y1, Y5
+	VMASKMOVPS Y5, Y4, (AX)
+	ADDQ       $+32, AX
+	ADDQ       $+32, CX
+	SUBQ       $+8, DX
+	JGT        tail478
+
+done479:
+	VZEROUPPER
+	RET
+
+DATA word3f000000AVX2<>+0(SB)/4, $0x3f000000
+GLOBL word3f000000AVX2<>(SB), RODATA|NOPTR, $4
+
+DATA word3e2aaaabAVX2<>+0(SB)/4, $0x3e2aaaab
+GLOBL word3e2aaaabAVX2<>(SB), RODATA|NOPTR, $4
+
+// func hardSwishAVX2(dst []float32, x []float32)
+// Requires: AVX, CMOV
+TEXT ·hardSwishAVX2(SB), NOSPLIT, $0-48
+	VXORPS       Y0, Y0, Y0
+	VBROADCASTSS word3f800000AVX2<>+0(SB), Y1
+	VBROADCASTSS word3f000000AVX2<>+0(SB), Y2
+	VBROADCASTSS word3e2aaaabAVX2<>+0(SB), Y3
+	MOVQ         dst_base+0(FP), AX
+	MOVQ         x_base+24(FP), CX
+	MOVQ         dst_len+8(FP), DX
+	SUBQ         $+32, DX
+	JLT          rest481
+
+loop480:
+	VMOVUPS (CX), Y4
+	VMULPS  Y3, Y4, Y5
+	VADDPS  Y2, Y5, Y5
+	VMAXPS  Y5, Y0, Y5
+	VMINPS  Y5, Y1, Y5
+	VMULPS  Y4, Y5, Y5
+	VMOVUPS Y5, (AX)
+	VMOVUPS 32(CX), Y4
+	VMULPS  Y3, Y4, Y5
+	VADDPS  Y2, Y5, Y5
+	VMAXPS  Y5, Y0, Y5
+	VMINPS  Y5, Y1, Y5
+	VMULPS  Y4, Y5, Y5
+	VMOVUPS Y5, 32(AX)
+	VMOVUPS 64(CX), Y4
+	VMULPS  Y3, Y4, Y5
+	VADDPS  Y2, Y5, Y5
+	VMAXPS  Y5, Y0, Y5
+	VMINPS  Y5, Y1, Y5
+	VMULPS  Y4, Y5, Y5
+	VMOVUPS Y5, 64(AX)
+	VMOVUPS 96(CX), Y4
+	VMULPS  Y3, Y4, Y5
+	VADDPS  Y2, Y5, Y5
+	VMAXPS  Y5, Y0, Y5
+	VMINPS  Y5, Y1, Y5
+	VMULPS  Y4, Y5, Y5
+	VMOVUPS Y5, 96(AX)
+	ADDQ    $+128, AX
+	ADDQ    $+128, CX
+	SUBQ    $+32, DX
+	JGE     loop480
+
+rest481:
+	ADDQ $+32, DX
+	JLE  done483
+
+tail482:
+	XORQ       SI, SI
+	MOVQ       $+8, BX
+	SUBQ       DX, BX
+	CMOVQLT    SI, BX
+	LEAQ       signsAVX2<>+0(SB), SI
+	VMOVUPS    (SI)(BX*4), Y4
+	VMASKMOVPS (CX), Y4, Y5
+	VMULPS     Y3, Y5, Y6
+	VADDPS     Y2, Y6, Y6
+	VMAXPS     Y6, Y0, Y6
+	VMINPS     Y6, Y1, Y6
+	VMULPS     Y5, Y6, Y6
+	VMASKMOVPS Y6, Y4, (AX)
+	ADDQ       $+32, AX
+	ADDQ       $+32, CX
+	SUBQ       $+8, DX
+	JGT        tail482
+
+done483:
+	VZEROUPPER
+	RET
+
+// func winograd6AVX2(dst *float32, dstRow int, dstColumn int, src *float32, srcRow int, srcColumn int, groups int, n int)
+// Requires: AVX, FMA3
+TEXT ·winograd6AVX2(SB), NOSPLIT, $0-64
+	MOVQ dstColumn+16(FP), CX
+	LEAQ (CX)(CX*2), DX
+	LEAQ (CX)(CX*4), BX
+	MOVQ srcColumn+40(FP), DI
+	LEAQ (DI)(DI*2), R8
+	LEAQ (DI)(DI*4), R9
+	MOVQ groups+48(FP), R10
+
+groups484:
+	MOVQ dst+0(FP), AX
+	MOVQ src+24(FP), SI
+	MOVQ n+56(FP), R11
+
+along485:
+	VMOVUPS     (SI), Y0
+	VMOVUPS     (SI)(DI*1), Y1
+	VMOVUPS     (SI)(DI*2), Y2
+	VMOVUPS     (SI)(R8*1), Y3
+	VMOVUPS     (SI)(DI*4), Y4
+	VMOVUPS     (SI)(R9*1), Y5
+	VMOVAPS     Y4, Y6
+	VFMADD231PS data40800000AVX2<>+0(SB), Y0, Y6
+	VFMADD231PS datac0a00000AVX2<>+0(SB), Y2, Y6
+	VMOVUPS     Y6, (AX)
+	VMOVAPS     Y3, Y0
+	VFMADD231PS datac0800000AVX2<>+0(SB), Y1, Y0
+	VFMADD231PS datac0800000AVX2<>+0(SB), Y2, Y0
+	VADDPS      Y4, Y0, Y0
+	VMOVUPS     Y0, (AX)(CX*1)
+	VMOVAPS     Y4, Y0
+	VFMADD231PS data40800000AVX2<>+0(SB), Y1, Y0
+	VFMADD231PS datac0800000AVX2<>+0(SB), Y2, Y0
+	VSUBPS      Y3, Y0, Y0
+	VMOVUPS     Y0, (AX)(CX*2)
+	VMOVAPS     Y4, Y0
+	VFMADD231PS datac0000000AVX2<>+0(SB), Y1, Y0
+	VSUBPS      Y2, Y0, Y0
+	VFMADD231PS data40000000AVX2<>+0(SB), Y3, Y0
+	VMOVUPS     Y0, (AX)(DX*1)
+	VMOVAPS     Y4, Y0
+	VFMADD231PS data40000000AVX2<>+0(SB), Y1, Y0
+	VSUBPS      Y2, Y0, Y0
+	VFMADD231PS datac0000000AVX2<>+0(SB), Y3, Y0
+	VMOVUPS     Y0, (AX)(CX*4)
+	VMOVAPS     Y5, Y0
+	VFMADD231PS data40800000AVX2<>+0(SB), Y1, Y0
+	VFMADD231PS datac0a00000AVX2<>+0(SB), Y3, Y0
+	VMOVUPS     Y0, (AX)(BX*1)
+	ADDQ        $+32, AX
+	ADDQ        $+32, SI
+	SUBQ        $+8, R11
+	JGT         along485
+	MOVQ        dstRow+8(FP), AX
+	ADDQ        AX, dst+0(FP)
+	MOVQ        srcRow+32(FP), AX
+	ADDQ        AX, src+24(FP)
+	DECQ        R10
+	JNZ         groups484
+	VZEROUPPER
+	RET
+
+DATA data40800000AVX2<>+0(SB)/4, $0x40800000
+DATA data40800000AVX2<>+4(SB)/4, $0x40800000
+DATA data40800000AVX2<>+8(SB)/4, $0x40800000
+DATA data40800000AVX2<>+12(SB)/4, $0x40800000
+DATA data40800000AVX2<>+16(SB)/4, $0x40800000
+DATA data40800000AVX2<>+20(SB)/4, $0x40800000
+DATA data40800000AVX2<>+24(SB)/4, $0x40800000
+DATA data40800000AVX2<>+28(SB)/4, $0x40800000
+GLOBL data40800000AVX2<>(SB), RODATA|NOPTR, $32
+
+DATA datac0a00000AVX2<>+0(SB)/4, $0xc0a00000
+DATA datac0a00000AVX2<>+4(SB)/4, $0xc0a00000
+DATA datac0a00000AVX2<>+8(SB)/4, $0xc0a00000
+DATA datac0a00000AVX2<>+12(SB)/4, $0xc0a00000
+DATA datac0a00000AVX2<>+16(SB)/4, $0xc0a00000
+DATA datac0a00000AVX2<>+20(SB)/4, $0xc0a00000
+DATA datac0a00000AVX2<>+24(SB)/4, $0xc0a00000
+DATA datac0a00000AVX2<>+28(SB)/4, $0xc0a00000
+GLOBL datac0a00000AVX2<>(SB), RODATA|NOPTR, $32
+
+DATA datac0800000AVX2<>+0(SB)/4, $0xc0800000
+DATA datac0800000AVX2<>+4(SB)/4, $0xc0800000
+DATA datac0800000AVX2<>+8(SB)/4, $0xc0800000
+DATA datac0800000AVX2<>+12(SB)/4, $0xc0800000
+DATA datac0800000AVX2<>+16(SB)/4, $0xc0800000
+DATA datac0800000AVX2<>+20(SB)/4, $0xc0800000
+DATA datac0800000AVX2<>+24(SB)/4, $0xc0800000
+DATA datac0800000AVX2<>+28(SB)/4, $0xc0800000
+GLOBL datac0800000AVX2<>(SB), RODATA|NOPTR, $32
+
+DATA datac0000000AVX2<>+0(SB)/4, $0xc0000000
+DATA datac0000000AVX2<>+4(SB)/4, $0xc0000000
+DATA datac0000000AVX2<>+8(SB)/4, $0xc0000000
+DATA datac0000000AVX2<>+12(SB)/4, $0xc0000000
+DATA datac0000000AVX2<>+16(SB)/4, $0xc0000000
+DATA datac0000000AVX2<>+20(SB)/4, $0xc0000000
+DATA datac0000000AVX2<>+24(SB)/4, $0xc0000000
+DATA datac0000000AVX2<>+28(SB)/4, $0xc0000000
+GLOBL datac0000000AVX2<>(SB), RODATA|NOPTR, $32
+
+DATA data40000000AVX2<>+0(SB)/4, $0x40000000
+DATA data40000000AVX2<>+4(SB)/4, $0x40000000
+DATA data40000000AVX2<>+8(SB)/4, $0x40000000
+DATA data40000000AVX2<>+12(SB)/4, $0x40000000
+DATA data40000000AVX2<>+16(SB)/4, $0x40000000
+DATA data40000000AVX2<>+20(SB)/4, $0x40000000
+DATA data40000000AVX2<>+24(SB)/4, $0x40000000
+DATA data40000000AVX2<>+28(SB)/4, $0x40000000
+GLOBL data40000000AVX2<>(SB), RODATA|NOPTR, $32
+
+// func winograd4AVX2(dst *float32, dstRow int, dstColumn int, src *float32, srcRow int, srcColumn int, groups int, n int)
+// Requires: AVX, FMA3
+TEXT ·winograd4AVX2(SB), NOSPLIT, $0-64
+	MOVQ dstColumn+16(FP), CX
+	LEAQ (CX)(CX*2), DX
+	MOVQ srcColumn+40(FP), SI
+	LEAQ (SI)(SI*2), DI
+	LEAQ (SI)(SI*4), R8
+	MOVQ groups+48(FP), R9
+
+groups486:
+	MOVQ dst+0(FP), AX
+	MOVQ src+24(FP), BX
+	MOVQ n+56(FP), R10
+
+along487:
+	VMOVUPS     (BX), Y0
+	VMOVUPS     (BX)(SI*1), Y1
+	VMOVUPS     (BX)(SI*2), Y2
+	VMOVUPS     (BX)(DI*1), Y3
+	VMOVUPS     (BX)(SI*4), Y4
+	VMOVUPS     (BX)(R8*1), Y5
+	VMOVAPS     Y0, Y0
+	VADDPS      Y1, Y0, Y0
+	VADDPS      Y2, Y0, Y0
+	VADDPS      Y3, Y0, Y0
+	VADDPS      Y4, Y0, Y0
+	VMOVUPS     Y0, (AX)
+	VMOVAPS     Y1, Y0
+	VSUBPS      Y2, Y0, Y0
+	VFMADD231PS data40000000AVX2<>+0(SB), Y3, Y0
+	VFMADD231PS datac0000000AVX2<>+0(SB), Y4, Y0
+	VMOVUPS     Y0, (AX)(CX*1)
+	VMOVAPS     Y1, Y0
+	VADDPS      Y2, Y0, Y0
+	VFMADD231PS data40800000AVX2<>+0(SB), Y3, Y0
+	VFMADD231PS data40800000AVX2<>+0(SB), Y4, Y0
+	VMOVUPS     Y0, (AX)(CX*2)
+	VMOVAPS     Y1, Y0
+	VSUBPS      Y2, Y0, Y0
+	VFMADD231PS data41000000AVX2<>+0(SB), Y3, Y0
+	VFMADD231PS datac1000000AVX2<>+0(SB), Y4, Y0
+	VADDPS      Y5, Y0, Y0
+	VMOVUPS     Y0, (AX)(DX*1)
+	ADDQ        $+32, AX
+	ADDQ        $+32, BX
+	SUBQ        $+8, R10
+	JGT         along487
+	MOVQ        dstRow+8(FP), AX
+	ADDQ        AX, dst+0(FP)
+	MOVQ        srcRow+32(FP), AX
+	ADDQ        AX, src+24(FP)
+	DECQ        R9
+	JNZ         groups486
+	VZEROUPPER
+	RET
+
+DATA data41000000AVX2<>+0(SB)/4, $0x41000000
+DATA data41000000AVX2<>+4(SB)/4, $0x41000000
+DATA data41000000AVX2<>+8(SB)/4, $0x41000000
+DATA data41000000AVX2<>+12(SB)/4, $0x41000000
+DATA data41000000AVX2<>+16(SB)/4, $0x41000000
+DATA data41000000AVX2<>+20(SB)/4, $0x41000000
+DATA data41000000AVX2<>+24(SB)/4, $0x41000000
+DATA data41000000AVX2<>+28(SB)/4, $0x41000000
+GLOBL data41000000AVX2<>(SB), RODATA|NOPTR, $32
+
+DATA datac1000000AVX2<>+0(SB)/4, $0xc1000000
+DATA datac1000000AVX2<>+4(SB)/4, $0xc1000000
+DATA datac1000000AVX2<>+8(SB)/4, $0xc1000000
+DATA datac1000000AVX2<>+12(SB)/4, $0xc1000000
+DATA datac1000000AVX2<>+16(SB)/4, $0xc1000000
+DATA datac1000000AVX2<>+20(SB)/4, $0xc1000000
+DATA datac1000000AVX2<>+24(SB)/4, $0xc1000000
+DATA datac1000000AVX2<>+28(SB)/4, $0xc1000000
+GLOBL datac1000000AVX2<>(SB), RODATA|NOPTR, $32
+
+// func winograd2AVX2(dst *float32, dstRow int, dstColumn int, src *float32, srcRow int, srcColumn int, groups int, n int)
+// Requires: AVX, FMA3
+TEXT ·winograd2AVX2(SB), NOSPLIT, $0-64
+	MOVQ dstColumn+16(FP), CX
+	MOVQ srcColumn+40(FP), BX
+	LEAQ (BX)(BX*2), SI
+	LEAQ (BX)(BX*4), DI
+	MOVQ groups+48(FP), R8
+
+groups488:
+	MOVQ dst+0(FP), AX
+	MOVQ src+24(FP), DX
+	MOVQ n+56(FP), R9
+
+along489:
+	VMOVUPS     (DX), Y0
+	VMOVUPS     (DX)(BX*1), Y1
+	VMOVUPS     (DX)(BX*2), Y2
+	VMOVUPS     (DX)(SI*1), Y3
+	VMOVUPS     (DX)(BX*4), Y4
+	VMOVUPS     (DX)(DI*1), Y5
+	VMOVAPS     Y0, Y0
+	VADDPS      Y1, Y0, Y0
+	VADDPS      Y2, Y0, Y0
+	VADDPS      Y3, Y0, Y0
+	VADDPS      Y4, Y0, Y0
+	VMOVUPS     Y0, (AX)
+	VMOVAPS     Y1, Y0
+	VSUBPS      Y2, Y0, Y0
+	VFMADD231PS data40000000AVX2<>+0(SB), Y3, Y0
+	VFMADD231PS datac0000000AVX2<>+0(SB), Y4, Y0
+	VADDPS      Y5, Y0, Y0
+	VMOVUPS     Y0, (AX)(CX*1)
+	ADDQ        $+32, AX
+	ADDQ        $+32, DX
+	SUBQ        $+8, R9
+	JGT         along489
+	MOVQ        dstRow+8(FP), AX
+	ADDQ        AX, dst+0(FP)
+	MOVQ        srcRow+32(FP), AX
+	ADDQ        AX, src+24(FP)
+	DECQ        R8
+	JNZ         groups488
 	VZEROUPPER
 	RET
 
@@ -7059,7 +8030,7 @@ TEXT ·peakAVX2(SB), NOSPLIT, $0-8
 	VXORPS Y11, Y11, Y11
 	VXORPS Y12, Y12, Y12
 
-loop426:
+loop490:
 	VFMADD231PS Y12, Y12, Y0
 	VFMADD231PS Y12, Y12, Y1
 	VFMADD231PS Y12, Y12, Y2
@@ -7073,7 +8044,7 @@ loop426:
 	VFMADD231PS Y12, Y12, Y10
 	VFMADD231PS Y12, Y12, Y11
 	DECQ        AX
-	JNZ         loop426
+	JNZ         loop490
 	VZEROUPPER
 	RET
 
@@ -7085,13 +8056,13 @@ TEXT ·strip12xAVX2(SB), NOSPLIT, $0-32
 	MOVQ list+16(FP), DX
 	MOVQ rows+24(FP), BX
 
-row427:
+row491:
 	MOVL    (DX), SI
 	LEAQ    (AX)(SI*4), SI
 	ADDQ    $+8, DX
 	MOVL    -4(DX), DI
 	TESTL   DI, DI
-	JEQ     done429
+	JEQ     done493
 	VMOVUPS (SI), Y0
 	VMOVUPS 32(SI), Y1
 	VMOVUPS 64(SI), Y2
@@ -7105,7 +8076,7 @@ row427:
 	VMOVUPS 320(SI), Y10
 	VMOVUPS 352(SI), Y11
 
-term428:
+term492:
 	MOVL         (DX), R8
 	LEAQ         (CX)(R8*4), R8
 	ADDQ         $+8, DX
@@ -7123,7 +8094,7 @@ term428:
 	VFMADD231PS  320(R8), Y12, Y10
 	VFMADD231PS  352(R8), Y12, Y11
 	DECL         DI
-	JNZ          term428
+	JNZ          term492
 	VMOVUPS      Y0, (SI)
 	VMOVUPS      Y1, 32(SI)
 	VMOVUPS      Y2, 64(SI)
@@ -7137,9 +8108,9 @@ term428:
 	VMOVUPS      Y10, 320(SI)
 	VMOVUPS      Y11, 352(SI)
 
-done429:
+done493:
 	DECQ BX
-	JNZ  row427
+	JNZ  row491
 	VZEROUPPER
 	RET
 
@@ -7151,13 +8122,13 @@ TEXT ·strip8xAVX2(SB), NOSPLIT, $0-32
 	MOVQ list+16(FP), DX
 	MOVQ rows+24(FP), BX
 
-row430:
+row494:
 	MOVL    (DX), SI
 	LEAQ    (AX)(SI*4), SI
 	ADDQ    $+8, DX
 	MOVL    -4(DX), DI
 	TESTL   DI, DI
-	JEQ     done432
+	JEQ     done496
 	VMOVUPS (SI), Y0
 	VMOVUPS 32(SI), Y1
 	VMOVUPS 64(SI), Y2
@@ -7167,7 +8138,7 @@ row430:
 	VMOVUPS 192(SI), Y6
 	VMOVUPS 224(SI), Y7
 
-term431:
+term495:
 	MOVL         (DX), R8
 	LEAQ         (CX)(R8*4), R8
 	ADDQ         $+8, DX
@@ -7181,7 +8152,7 @@ term431:
 	VFMADD231PS  192(R8), Y8, Y6
 	VFMADD231PS  224(R8), Y8, Y7
 	DECL         DI
-	JNZ          term431
+	JNZ          term495
 	VMOVUPS      Y0, (SI)
 	VMOVUPS      Y1, 32(SI)
 	VMOVUPS      Y2, 64(SI)
@@ -7191,9 +8162,9 @@ term431:
 	VMOVUPS      Y6, 192(SI)
 	VMOVUPS      Y7, 224(SI)
 
-done432:
+done496:
 	DECQ BX
-	JNZ  row430
+	JNZ  row494
 	VZEROUPPER
 	RET
 
@@ -7205,19 +8176,19 @@ TEXT ·strip4xAVX2(SB), NOSPLIT, $0-32
 	MOVQ list+16(FP), DX
 	MOVQ rows+24(FP), BX
 
-row433:
+row497:
 	MOVL    (DX), SI
 	LEAQ    (AX)(SI*4), SI
 	ADDQ    $+8, DX
 	MOVL    -4(DX), DI
 	TESTL   DI, DI
-	JEQ     done435
+	JEQ     done499
 	VMOVUPS (SI), Y0
 	VMOVUPS 32(SI), Y1
 	VMOVUPS 64(SI), Y2
 	VMOVUPS 96(SI), Y3
 
-term434:
+term498:
 	MOVL         (DX), R8
 	LEAQ         (CX)(R8*4), R8
 	ADDQ         $+8, DX
@@ -7227,15 +8198,15 @@ term434:
 	VFMADD231PS  64(R8), Y4, Y2
 	VFMADD231PS  96(R8), Y4, Y3
 	DECL         DI
-	JNZ          term434
+	JNZ          term498
 	VMOVUPS      Y0, (SI)
 	VMOVUPS      Y1, 32(SI)
 	VMOVUPS      Y2, 64(SI)
 	VMOVUPS      Y3, 96(SI)
 
-done435:
+done499:
 	DECQ BX
-	JNZ  row433
+	JNZ  row497
 	VZEROUPPER
 	RET
 
@@ -7247,17 +8218,17 @@ TEXT ·strip2xAVX2(SB), NOSPLIT, $0-32
 	MOVQ list+16(FP), DX
 	MOVQ rows+24(FP), BX
 
-row436:
+row500:
 	MOVL    (DX), SI
 	LEAQ    (AX)(SI*4), SI
 	ADDQ    $+8, DX
 	MOVL    -4(DX), DI
 	TESTL   DI, DI
-	JEQ     done438
+	JEQ     done502
 	VMOVUPS (SI), Y0
 	VMOVUPS 32(SI), Y1
 
-term437:
+term501:
 	MOVL         (DX), R8
 	LEAQ         (CX)(R8*4), R8
 	ADDQ         $+8, DX
@@ -7265,13 +8236,13 @@ term437:
 	VFMADD231PS  (R8), Y2, Y0
 	VFMADD231PS  32(R8), Y2, Y1
 	DECL         DI
-	JNZ          term437
+	JNZ          term501
 	VMOVUPS      Y0, (SI)
 	VMOVUPS      Y1, 32(SI)
 
-done438:
+done502:
 	DECQ BX
-	JNZ  row436
+	JNZ  row500
 	VZEROUPPER
 	RET
 
@@ -7283,27 +8254,27 @@ TEXT ·strip1xAVX2(SB), NOSPLIT, $0-32
 	MOVQ list+16(FP), DX
 	MOVQ rows+24(FP), BX
 
-row439:
+row503:
 	MOVL    (DX), SI
 	LEAQ    (AX)(SI*4), SI
 	ADDQ    $+8, DX
 	MOVL    -4(DX), DI
 	TESTL   DI, DI
-	JEQ     done441
+	JEQ     done505
 	VMOVUPS (SI), Y0
 
-term440:
+term504:
 	MOVL         (DX), R8
 	LEAQ         (CX)(R8*4), R8
 	ADDQ         $+8, DX
 	VBROADCASTSS -4(DX), Y1
 	VFMADD231PS  (R8), Y1, Y0
 	DECL         DI
-	JNZ          term440
+	JNZ          term504
 	VMOVUPS      Y0, (SI)
 
-done441:
+done505:
 	DECQ BX
-	JNZ  row439
+	JNZ  row503
 	VZEROUPPER
 	RET

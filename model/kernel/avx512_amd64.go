@@ -559,6 +559,41 @@ func routePoolAVX512(dst *float32, grad *float32, src *float32, top *float32, ad
 //go:noescape
 func moveAVX512(dst *float32, dstRow int, dstColumn int, src *float32, srcRow int, srcColumn int, rows int, cols int, n int, add int)
 
+// depthwiseAVX512 is Depthwise with a clamp; step, width and weightColumn are in bytes.
+//
+//go:noescape
+func depthwiseAVX512(dst *float32, src *float32, weights *float32, bias *float32, windows int, channels int, rows int, columns int, step int, width int, weightColumn int, low float32, high float32)
+
+// relu6AVX512 is dst = x clamped to [0, 6].
+//
+//go:noescape
+func relu6AVX512(dst []float32, x []float32)
+
+// hardSigmoidAVX512 is dst = hardSigmoid(x).
+//
+//go:noescape
+func hardSigmoidAVX512(dst []float32, x []float32)
+
+// hardSwishAVX512 is dst = hardSwish(x).
+//
+//go:noescape
+func hardSwishAVX512(dst []float32, x []float32)
+
+// winograd6AVX512 is Winograd; strides are in bytes.
+//
+//go:noescape
+func winograd6AVX512(dst *float32, dstRow int, dstColumn int, src *float32, srcRow int, srcColumn int, groups int, n int)
+
+// winograd4AVX512 is Winograd; strides are in bytes.
+//
+//go:noescape
+func winograd4AVX512(dst *float32, dstRow int, dstColumn int, src *float32, srcRow int, srcColumn int, groups int, n int)
+
+// winograd2AVX512 is Winograd; strides are in bytes.
+//
+//go:noescape
+func winograd2AVX512(dst *float32, dstRow int, dstColumn int, src *float32, srcRow int, srcColumn int, groups int, n int)
+
 // peakAVX512 does n times 12 vectors of multiplications and additions.
 //
 //go:noescape

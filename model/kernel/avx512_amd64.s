@@ -14314,51 +14314,92 @@ TEXT ·maxPoolAVX512(SB), NOSPLIT, $0-56
 	MOVQ dst+0(FP), AX
 	MOVQ src+8(FP), CX
 	MOVQ channels+24(FP), DX
-	MOVQ DX, BX
-	SHLQ $0x02, BX
+	SHLQ $0x02, DX
+	MOVQ channels+24(FP), BX
 
-deep758:
-	MOVQ    $+16, DI
-	CMPQ    DX, DI
-	CMOVQLT DX, DI
-	MOVQ    $-1, SI
-	BZHIQ   DI, SI, SI
-	KMOVW   SI, K1
-	MOVQ    CX, SI
-	MOVQ    columns+16(FP), R9
+whole758:
+	CMPQ BX, $+16
+	JLT  fewer759
+	MOVQ CX, SI
+	MOVQ columns+16(FP), DI
 
-across759:
-	VMOVUPS.Z (SI), K1, Z0
-	MOVQ      SI, DI
-	MOVQ      kernel+32(FP), R10
+columns760:
+	VMOVUPS (SI), Z0
+	MOVQ    SI, R8
+	MOVQ    kernel+32(FP), R9
 
-down760:
-	MOVQ DI, R8
+kernel761:
+	MOVQ R8, R10
 	MOVQ kernel+32(FP), R11
 
-along761:
-	VMOVUPS.Z (R8), K1, Z1
+kernel762:
+	VMOVUPS   (R10), Z1
 	VMAXPS    Z1, Z0, Z1
-	VCMPPS    $0x03, Z0, Z0, K2
-	VBLENDMPS Z0, Z1, K2, Z0
-	ADDQ      BX, R8
+	VCMPPS    $0x03, Z0, Z0, K1
+	VBLENDMPS Z0, Z1, K1, Z0
+	ADDQ      DX, R10
 	DECQ      R11
-	JNZ       along761
-	ADDQ      width+48(FP), DI
-	DECQ      R10
-	JNZ       down760
-	VMOVUPS   Z0, K1, (AX)
-	ADDQ      BX, AX
-	ADDQ      step+40(FP), SI
+	JNZ       kernel762
+	ADDQ      width+48(FP), R8
 	DECQ      R9
-	JNZ       across759
+	JNZ       kernel761
+	VMOVUPS   Z0, (AX)
+	ADDQ      DX, AX
+	ADDQ      step+40(FP), SI
+	DECQ      DI
+	JNZ       columns760
 	MOVQ      columns+16(FP), SI
-	IMULQ     BX, SI
+	IMULQ     DX, SI
 	SUBQ      $+64, SI
 	SUBQ      SI, AX
 	ADDQ      $+64, CX
-	SUBQ      $+16, DX
-	JGT       deep758
+	SUBQ      $+16, BX
+	JMP       whole758
+
+fewer759:
+	TESTQ   BX, BX
+	JEQ     done763
+	MOVQ    $+16, SI
+	CMPQ    BX, SI
+	CMOVQLT BX, SI
+	MOVQ    $-1, BX
+	BZHIQ   SI, BX, BX
+	KMOVW   BX, K1
+	MOVQ    CX, BX
+	MOVQ    columns+16(FP), SI
+
+columns764:
+	VMOVUPS.Z (BX), K1, Z0
+	MOVQ      BX, DI
+	MOVQ      kernel+32(FP), R8
+
+kernel765:
+	MOVQ DI, R9
+	MOVQ kernel+32(FP), R10
+
+kernel766:
+	VMOVUPS.Z (R9), K1, Z1
+	VMAXPS    Z1, Z0, Z1
+	VCMPPS    $0x03, Z0, Z0, K2
+	VBLENDMPS Z0, Z1, K2, Z0
+	ADDQ      DX, R9
+	DECQ      R10
+	JNZ       kernel766
+	ADDQ      width+48(FP), DI
+	DECQ      R8
+	JNZ       kernel765
+	VMOVUPS   Z0, K1, (AX)
+	ADDQ      DX, AX
+	ADDQ      step+40(FP), BX
+	DECQ      SI
+	JNZ       columns764
+	MOVQ      columns+16(FP), BX
+	IMULQ     DX, BX
+	SUBQ      $+64, BX
+	SUBQ      BX, AX
+	ADDQ      $+64, CX
+
+done763:
 	VZEROUPPER
 	RET
 
@@ -14372,60 +14413,110 @@ TEXT ·routePoolAVX512(SB), NOSPLIT, $0-80
 	MOVQ   top+24(FP), BX
 	SUBQ   DX, AX
 	MOVQ   channels+48(FP), SI
-	MOVQ   SI, DI
-	SHLQ   $0x02, DI
+	SHLQ   $0x02, SI
+	MOVQ   channels+48(FP), DI
 
-deep762:
-	MOVQ    $+16, R9
-	CMPQ    SI, R9
-	CMOVQLT SI, R9
-	MOVQ    $-1, R8
-	BZHIQ   R9, R8, R8
-	KMOVW   R8, K1
-	MOVQ    DX, R8
-	MOVQ    columns+40(FP), R11
+whole767:
+	CMPQ DI, $+16
+	JLT  fewer768
+	MOVQ DX, R8
+	MOVQ columns+40(FP), R9
 
-across763:
-	VMOVUPS.Z (CX), K1, Z1
-	VMOVUPS.Z (BX), K1, Z2
-	MOVQ      R8, R9
-	MOVQ      kernel+56(FP), R12
+columns769:
+	VMOVUPS (CX), Z1
+	VMOVUPS (BX), Z2
+	MOVQ    R8, R10
+	MOVQ    kernel+56(FP), R11
 
-down764:
-	MOVQ R9, R10
+kernel770:
+	MOVQ R10, R12
 	MOVQ kernel+56(FP), R13
 
-along765:
-	VMOVUPS.Z (R10), K1, Z3
-	VCMPPS    $0x00, Z2, Z3, K2
-	VBLENDMPS Z1, Z0, K2, Z4
+kernel771:
+	VMOVUPS   (R12), Z3
+	VCMPPS    $0x00, Z2, Z3, K1
+	VBLENDMPS Z1, Z0, K1, Z4
 	VPXORD    Z4, Z1, Z1
 	CMPQ      add+32(FP), $+0
-	JEQ       only766
-	VMOVUPS.Z (R10)(AX*1), K1, Z3
+	JEQ       only772
+	VMOVUPS   (R12)(AX*1), Z3
 	VADDPS    Z3, Z4, Z4
 
-only766:
-	VMOVUPS Z4, K1, (R10)(AX*1)
-	ADDQ    DI, R10
+only772:
+	VMOVUPS Z4, (R12)(AX*1)
+	ADDQ    SI, R12
 	DECQ    R13
-	JNZ     along765
-	ADDQ    width+72(FP), R9
-	DECQ    R12
-	JNZ     down764
-	ADDQ    DI, CX
-	ADDQ    DI, BX
-	ADDQ    step+64(FP), R8
+	JNZ     kernel771
+	ADDQ    width+72(FP), R10
 	DECQ    R11
-	JNZ     across763
+	JNZ     kernel770
+	ADDQ    SI, CX
+	ADDQ    SI, BX
+	ADDQ    step+64(FP), R8
+	DECQ    R9
+	JNZ     columns769
 	MOVQ    columns+40(FP), R8
-	IMULQ   DI, R8
+	IMULQ   SI, R8
 	SUBQ    $+64, R8
 	SUBQ    R8, CX
 	SUBQ    R8, BX
 	ADDQ    $+64, DX
-	SUBQ    $+16, SI
-	JGT     deep762
+	SUBQ    $+16, DI
+	JMP     whole767
+
+fewer768:
+	TESTQ   DI, DI
+	JEQ     done773
+	MOVQ    $+16, R8
+	CMPQ    DI, R8
+	CMOVQLT DI, R8
+	MOVQ    $-1, DI
+	BZHIQ   R8, DI, DI
+	KMOVW   DI, K1
+	MOVQ    DX, DI
+	MOVQ    columns+40(FP), R8
+
+columns774:
+	VMOVUPS.Z (CX), K1, Z1
+	VMOVUPS.Z (BX), K1, Z2
+	MOVQ      DI, R9
+	MOVQ      kernel+56(FP), R10
+
+kernel775:
+	MOVQ R9, R11
+	MOVQ kernel+56(FP), R12
+
+kernel776:
+	VMOVUPS.Z (R11), K1, Z3
+	VCMPPS    $0x00, Z2, Z3, K2
+	VBLENDMPS Z1, Z0, K2, Z5
+	VPXORD    Z5, Z1, Z1
+	CMPQ      add+32(FP), $+0
+	JEQ       only777
+	VMOVUPS.Z (R11)(AX*1), K1, Z3
+	VADDPS    Z3, Z5, Z5
+
+only777:
+	VMOVUPS Z5, K1, (R11)(AX*1)
+	ADDQ    SI, R11
+	DECQ    R12
+	JNZ     kernel776
+	ADDQ    width+72(FP), R9
+	DECQ    R10
+	JNZ     kernel775
+	ADDQ    SI, CX
+	ADDQ    SI, BX
+	ADDQ    step+64(FP), DI
+	DECQ    R8
+	JNZ     columns774
+	MOVQ    columns+40(FP), AX
+	IMULQ   SI, AX
+	SUBQ    $+64, AX
+	SUBQ    AX, CX
+	SUBQ    AX, BX
+	ADDQ    $+64, DX
+
+done773:
 	VZEROUPPER
 	RET
 
@@ -14436,43 +14527,979 @@ TEXT ·moveAVX512(SB), NOSPLIT, $0-80
 	MOVQ src+24(FP), CX
 	MOVQ n+64(FP), DX
 
-deep767:
-	MOVQ    $+16, SI
-	CMPQ    DX, SI
-	CMOVQLT DX, SI
-	MOVQ    $-1, BX
-	BZHIQ   SI, BX, BX
-	KMOVW   BX, K1
-	MOVQ    AX, R9
-	MOVQ    CX, R10
-	MOVQ    rows+48(FP), R8
+whole778:
+	CMPQ DX, $+128
+	JLT  fewer779
+	MOVQ AX, BX
+	MOVQ CX, SI
+	MOVQ rows+48(FP), DI
 
-down768:
-	MOVQ R9, BX
-	MOVQ R10, SI
-	MOVQ cols+56(FP), DI
+rows780:
+	MOVQ BX, R8
+	MOVQ SI, R9
+	MOVQ cols+56(FP), R10
 
-along769:
-	VMOVUPS.Z (SI), K1, Z0
-	CMPQ      add+72(FP), $+0
-	JEQ       only770
-	VMOVUPS.Z (BX), K1, Z1
-	VADDPS    Z1, Z0, Z0
+cols781:
+	VMOVUPS (R9), Z0
+	VMOVUPS 64(R9), Z1
+	VMOVUPS 128(R9), Z2
+	VMOVUPS 192(R9), Z3
+	VMOVUPS 256(R9), Z4
+	VMOVUPS 320(R9), Z5
+	VMOVUPS 384(R9), Z6
+	VMOVUPS 448(R9), Z7
+	CMPQ    add+72(FP), $+0
+	JEQ     only782
+	VMOVUPS (R8), Z8
+	VADDPS  Z8, Z0, Z0
+	VMOVUPS 64(R8), Z8
+	VADDPS  Z8, Z1, Z1
+	VMOVUPS 128(R8), Z8
+	VADDPS  Z8, Z2, Z2
+	VMOVUPS 192(R8), Z8
+	VADDPS  Z8, Z3, Z3
+	VMOVUPS 256(R8), Z8
+	VADDPS  Z8, Z4, Z4
+	VMOVUPS 320(R8), Z8
+	VADDPS  Z8, Z5, Z5
+	VMOVUPS 384(R8), Z8
+	VADDPS  Z8, Z6, Z6
+	VMOVUPS 448(R8), Z8
+	VADDPS  Z8, Z7, Z7
 
-only770:
-	VMOVUPS Z0, K1, (BX)
-	ADDQ    dstColumn+16(FP), BX
-	ADDQ    srcColumn+40(FP), SI
+only782:
+	VMOVUPS Z0, (R8)
+	VMOVUPS Z1, 64(R8)
+	VMOVUPS Z2, 128(R8)
+	VMOVUPS Z3, 192(R8)
+	VMOVUPS Z4, 256(R8)
+	VMOVUPS Z5, 320(R8)
+	VMOVUPS Z6, 384(R8)
+	VMOVUPS Z7, 448(R8)
+	ADDQ    dstColumn+16(FP), R8
+	ADDQ    srcColumn+40(FP), R9
+	DECQ    R10
+	JNZ     cols781
+	ADDQ    dstRow+8(FP), BX
+	ADDQ    srcRow+32(FP), SI
 	DECQ    DI
-	JNZ     along769
-	ADDQ    dstRow+8(FP), R9
-	ADDQ    srcRow+32(FP), R10
-	DECQ    R8
-	JNZ     down768
+	JNZ     rows780
+	ADDQ    $+512, AX
+	ADDQ    $+512, CX
+	SUBQ    $+128, DX
+	JMP     whole778
+
+fewer779:
+whole783:
+	CMPQ DX, $+32
+	JLT  fewer784
+	MOVQ AX, BX
+	MOVQ CX, SI
+	MOVQ rows+48(FP), DI
+
+rows785:
+	MOVQ BX, R8
+	MOVQ SI, R9
+	MOVQ cols+56(FP), R10
+
+cols786:
+	VMOVUPS (R9), Z0
+	VMOVUPS 64(R9), Z1
+	CMPQ    add+72(FP), $+0
+	JEQ     only787
+	VMOVUPS (R8), Z2
+	VADDPS  Z2, Z0, Z0
+	VMOVUPS 64(R8), Z2
+	VADDPS  Z2, Z1, Z1
+
+only787:
+	VMOVUPS Z0, (R8)
+	VMOVUPS Z1, 64(R8)
+	ADDQ    dstColumn+16(FP), R8
+	ADDQ    srcColumn+40(FP), R9
+	DECQ    R10
+	JNZ     cols786
+	ADDQ    dstRow+8(FP), BX
+	ADDQ    srcRow+32(FP), SI
+	DECQ    DI
+	JNZ     rows785
+	ADDQ    $+128, AX
+	ADDQ    $+128, CX
+	SUBQ    $+32, DX
+	JMP     whole783
+
+fewer784:
+whole788:
+	CMPQ DX, $+16
+	JLT  fewer789
+	MOVQ AX, BX
+	MOVQ CX, SI
+	MOVQ rows+48(FP), DI
+
+rows790:
+	MOVQ BX, R8
+	MOVQ SI, R9
+	MOVQ cols+56(FP), R10
+
+cols791:
+	VMOVUPS (R9), Z0
+	CMPQ    add+72(FP), $+0
+	JEQ     only792
+	VMOVUPS (R8), Z1
+	VADDPS  Z1, Z0, Z0
+
+only792:
+	VMOVUPS Z0, (R8)
+	ADDQ    dstColumn+16(FP), R8
+	ADDQ    srcColumn+40(FP), R9
+	DECQ    R10
+	JNZ     cols791
+	ADDQ    dstRow+8(FP), BX
+	ADDQ    srcRow+32(FP), SI
+	DECQ    DI
+	JNZ     rows790
 	ADDQ    $+64, AX
 	ADDQ    $+64, CX
 	SUBQ    $+16, DX
-	JGT     deep767
+	JMP     whole788
+
+fewer789:
+	TESTQ   DX, DX
+	JEQ     done793
+	MOVQ    $+16, BX
+	CMPQ    DX, BX
+	CMOVQLT DX, BX
+	MOVQ    $-1, DX
+	BZHIQ   BX, DX, DX
+	KMOVW   DX, K1
+	MOVQ    AX, DX
+	MOVQ    CX, BX
+	MOVQ    rows+48(FP), SI
+
+rows794:
+	MOVQ DX, DI
+	MOVQ BX, R8
+	MOVQ cols+56(FP), R9
+
+cols795:
+	VMOVUPS.Z (R8), K1, Z0
+	CMPQ      add+72(FP), $+0
+	JEQ       only796
+	VMOVUPS.Z (DI), K1, Z1
+	VADDPS    Z1, Z0, Z0
+
+only796:
+	VMOVUPS Z0, K1, (DI)
+	ADDQ    dstColumn+16(FP), DI
+	ADDQ    srcColumn+40(FP), R8
+	DECQ    R9
+	JNZ     cols795
+	ADDQ    dstRow+8(FP), DX
+	ADDQ    srcRow+32(FP), BX
+	DECQ    SI
+	JNZ     rows794
+	ADDQ    $+64, AX
+	ADDQ    $+64, CX
+
+done793:
+	VZEROUPPER
+	RET
+
+// func depthwiseAVX512(dst *float32, src *float32, weights *float32, bias *float32, windows int, channels int, rows int, columns int, step int, width int, weightColumn int, low float32, high float32)
+// Requires: AVX, AVX512F, BMI2, CMOV
+TEXT ·depthwiseAVX512(SB), NOSPLIT, $0-96
+	VBROADCASTSS low+88(FP), Z0
+	VBROADCASTSS high+92(FP), Z1
+	MOVQ         channels+40(FP), AX
+	SHLQ         $0x02, AX
+	MOVQ         windows+32(FP), CX
+
+windows797:
+	XORQ DX, DX
+	MOVQ channels+40(FP), BX
+
+whole798:
+	CMPQ    BX, $+128
+	JLT     fewer799
+	MOVQ    bias+24(FP), SI
+	ADDQ    DX, SI
+	VMOVUPS (SI), Z2
+	VMOVUPS 64(SI), Z3
+	VMOVUPS 128(SI), Z4
+	VMOVUPS 192(SI), Z5
+	VMOVUPS 256(SI), Z6
+	VMOVUPS 320(SI), Z7
+	VMOVUPS 384(SI), Z8
+	VMOVUPS 448(SI), Z9
+	MOVQ    src+8(FP), SI
+	ADDQ    DX, SI
+	MOVQ    weights+16(FP), DI
+	ADDQ    DX, DI
+	MOVQ    rows+48(FP), R8
+
+rows800:
+	MOVQ SI, R9
+	MOVQ DI, R10
+	MOVQ columns+56(FP), R11
+
+columns801:
+	VMOVUPS     (R9), Z10
+	VMOVUPS     (R10), Z11
+	VFMADD231PS Z10, Z11, Z2
+	VMOVUPS     64(R9), Z10
+	VMOVUPS     64(R10), Z11
+	VFMADD231PS Z10, Z11, Z3
+	VMOVUPS     128(R9), Z10
+	VMOVUPS     128(R10), Z11
+	VFMADD231PS Z10, Z11, Z4
+	VMOVUPS     192(R9), Z10
+	VMOVUPS     192(R10), Z11
+	VFMADD231PS Z10, Z11, Z5
+	VMOVUPS     256(R9), Z10
+	VMOVUPS     256(R10), Z11
+	VFMADD231PS Z10, Z11, Z6
+	VMOVUPS     320(R9), Z10
+	VMOVUPS     320(R10), Z11
+	VFMADD231PS Z10, Z11, Z7
+	VMOVUPS     384(R9), Z10
+	VMOVUPS     384(R10), Z11
+	VFMADD231PS Z10, Z11, Z8
+	VMOVUPS     448(R9), Z10
+	VMOVUPS     448(R10), Z11
+	VFMADD231PS Z10, Z11, Z9
+	ADDQ        AX, R9
+	ADDQ        weightColumn+80(FP), R10
+	DECQ        R11
+	JNZ         columns801
+	ADDQ        width+72(FP), SI
+	ADDQ        AX, DI
+	DECQ        R8
+	JNZ         rows800
+	MOVQ        dst+0(FP), SI
+	ADDQ        DX, SI
+	VMAXPS      Z2, Z0, Z2
+	VMINPS      Z2, Z1, Z2
+	VMOVUPS     Z2, (SI)
+	VMAXPS      Z3, Z0, Z3
+	VMINPS      Z3, Z1, Z3
+	VMOVUPS     Z3, 64(SI)
+	VMAXPS      Z4, Z0, Z4
+	VMINPS      Z4, Z1, Z4
+	VMOVUPS     Z4, 128(SI)
+	VMAXPS      Z5, Z0, Z5
+	VMINPS      Z5, Z1, Z5
+	VMOVUPS     Z5, 192(SI)
+	VMAXPS      Z6, Z0, Z6
+	VMINPS      Z6, Z1, Z6
+	VMOVUPS     Z6, 256(SI)
+	VMAXPS      Z7, Z0, Z7
+	VMINPS      Z7, Z1, Z7
+	VMOVUPS     Z7, 320(SI)
+	VMAXPS      Z8, Z0, Z8
+	VMINPS      Z8, Z1, Z8
+	VMOVUPS     Z8, 384(SI)
+	VMAXPS      Z9, Z0, Z9
+	VMINPS      Z9, Z1, Z9
+	VMOVUPS     Z9, 448(SI)
+	ADDQ        $+512, DX
+	SUBQ        $+128, BX
+	JMP         whole798
+
+fewer799:
+whole802:
+	CMPQ    BX, $+64
+	JLT     fewer803
+	MOVQ    bias+24(FP), SI
+	ADDQ    DX, SI
+	VMOVUPS (SI), Z2
+	VMOVUPS 64(SI), Z3
+	VMOVUPS 128(SI), Z4
+	VMOVUPS 192(SI), Z5
+	MOVQ    src+8(FP), SI
+	ADDQ    DX, SI
+	MOVQ    weights+16(FP), DI
+	ADDQ    DX, DI
+	MOVQ    rows+48(FP), R8
+
+rows804:
+	MOVQ SI, R9
+	MOVQ DI, R10
+	MOVQ columns+56(FP), R11
+
+columns805:
+	VMOVUPS     (R9), Z6
+	VMOVUPS     (R10), Z7
+	VFMADD231PS Z6, Z7, Z2
+	VMOVUPS     64(R9), Z6
+	VMOVUPS     64(R10), Z7
+	VFMADD231PS Z6, Z7, Z3
+	VMOVUPS     128(R9), Z6
+	VMOVUPS     128(R10), Z7
+	VFMADD231PS Z6, Z7, Z4
+	VMOVUPS     192(R9), Z6
+	VMOVUPS     192(R10), Z7
+	VFMADD231PS Z6, Z7, Z5
+	ADDQ        AX, R9
+	ADDQ        weightColumn+80(FP), R10
+	DECQ        R11
+	JNZ         columns805
+	ADDQ        width+72(FP), SI
+	ADDQ        AX, DI
+	DECQ        R8
+	JNZ         rows804
+	MOVQ        dst+0(FP), SI
+	ADDQ        DX, SI
+	VMAXPS      Z2, Z0, Z2
+	VMINPS      Z2, Z1, Z2
+	VMOVUPS     Z2, (SI)
+	VMAXPS      Z3, Z0, Z3
+	VMINPS      Z3, Z1, Z3
+	VMOVUPS     Z3, 64(SI)
+	VMAXPS      Z4, Z0, Z4
+	VMINPS      Z4, Z1, Z4
+	VMOVUPS     Z4, 128(SI)
+	VMAXPS      Z5, Z0, Z5
+	VMINPS      Z5, Z1, Z5
+	VMOVUPS     Z5, 192(SI)
+	ADDQ        $+256, DX
+	SUBQ        $+64, BX
+	JMP         whole802
+
+fewer803:
+whole806:
+	CMPQ    BX, $+32
+	JLT     fewer807
+	MOVQ    bias+24(FP), SI
+	ADDQ    DX, SI
+	VMOVUPS (SI), Z2
+	VMOVUPS 64(SI), Z3
+	MOVQ    src+8(FP), SI
+	ADDQ    DX, SI
+	MOVQ    weights+16(FP), DI
+	ADDQ    DX, DI
+	MOVQ    rows+48(FP), R8
+
+rows808:
+	MOVQ SI, R9
+	MOVQ DI, R10
+	MOVQ columns+56(FP), R11
+
+columns809:
+	VMOVUPS     (R9), Z4
+	VMOVUPS     (R10), Z5
+	VFMADD231PS Z4, Z5, Z2
+	VMOVUPS     64(R9), Z4
+	VMOVUPS     64(R10), Z5
+	VFMADD231PS Z4, Z5, Z3
+	ADDQ        AX, R9
+	ADDQ        weightColumn+80(FP), R10
+	DECQ        R11
+	JNZ         columns809
+	ADDQ        width+72(FP), SI
+	ADDQ        AX, DI
+	DECQ        R8
+	JNZ         rows808
+	MOVQ        dst+0(FP), SI
+	ADDQ        DX, SI
+	VMAXPS      Z2, Z0, Z2
+	VMINPS      Z2, Z1, Z2
+	VMOVUPS     Z2, (SI)
+	VMAXPS      Z3, Z0, Z3
+	VMINPS      Z3, Z1, Z3
+	VMOVUPS     Z3, 64(SI)
+	ADDQ        $+128, DX
+	SUBQ        $+32, BX
+	JMP         whole806
+
+fewer807:
+whole810:
+	CMPQ    BX, $+16
+	JLT     fewer811
+	MOVQ    bias+24(FP), SI
+	ADDQ    DX, SI
+	VMOVUPS (SI), Z2
+	MOVQ    src+8(FP), SI
+	ADDQ    DX, SI
+	MOVQ    weights+16(FP), DI
+	ADDQ    DX, DI
+	MOVQ    rows+48(FP), R8
+
+rows812:
+	MOVQ SI, R9
+	MOVQ DI, R10
+	MOVQ columns+56(FP), R11
+
+columns813:
+	VMOVUPS     (R9), Z3
+	VMOVUPS     (R10), Z4
+	VFMADD231PS Z3, Z4, Z2
+	ADDQ        AX, R9
+	ADDQ        weightColumn+80(FP), R10
+	DECQ        R11
+	JNZ         columns813
+	ADDQ        width+72(FP), SI
+	ADDQ        AX, DI
+	DECQ        R8
+	JNZ         rows812
+	MOVQ        dst+0(FP), SI
+	ADDQ        DX, SI
+	VMAXPS      Z2, Z0, Z2
+	VMINPS      Z2, Z1, Z2
+	VMOVUPS     Z2, (SI)
+	ADDQ        $+64, DX
+	SUBQ        $+16, BX
+	JMP         whole810
+
+fewer811:
+	TESTQ     BX, BX
+	JEQ       done814
+	MOVQ      $+16, SI
+	CMPQ      BX, SI
+	CMOVQLT   BX, SI
+	MOVQ      $-1, BX
+	BZHIQ     SI, BX, BX
+	KMOVW     BX, K1
+	MOVQ      bias+24(FP), BX
+	ADDQ      DX, BX
+	VMOVUPS.Z (BX), K1, Z2
+	MOVQ      src+8(FP), BX
+	ADDQ      DX, BX
+	MOVQ      weights+16(FP), SI
+	ADDQ      DX, SI
+	MOVQ      rows+48(FP), DI
+
+rows815:
+	MOVQ BX, R8
+	MOVQ SI, R9
+	MOVQ columns+56(FP), R10
+
+columns816:
+	VMOVUPS.Z   (R8), K1, Z3
+	VMOVUPS.Z   (R9), K1, Z4
+	VFMADD231PS Z3, Z4, Z2
+	ADDQ        AX, R8
+	ADDQ        weightColumn+80(FP), R9
+	DECQ        R10
+	JNZ         columns816
+	ADDQ        width+72(FP), BX
+	ADDQ        AX, SI
+	DECQ        DI
+	JNZ         rows815
+	MOVQ        dst+0(FP), BX
+	ADDQ        DX, BX
+	VMAXPS      Z2, Z0, Z2
+	VMINPS      Z2, Z1, Z2
+	VMOVUPS     Z2, K1, (BX)
+	ADDQ        $+64, DX
+
+done814:
+	ADDQ AX, dst+0(FP)
+	MOVQ step+64(FP), DX
+	ADDQ DX, src+8(FP)
+	DECQ CX
+	JNZ  windows797
+	VZEROUPPER
+	RET
+
+// func relu6AVX512(dst []float32, x []float32)
+// Requires: AVX, AVX512F, BMI2, CMOV
+TEXT ·relu6AVX512(SB), NOSPLIT, $0-48
+	VPXORD       Z0, Z0, Z0
+	VBROADCASTSS word40c00000AVX512<>+0(SB), Z1
+	MOVQ         dst_base+0(FP), AX
+	MOVQ         x_base+24(FP), CX
+	MOVQ         dst_len+8(FP), DX
+	SUBQ         $+64, DX
+	JLT          rest818
+
+loop817:
+	VMOVUPS (CX), Z2
+	VMAXPS  Z2, Z0, Z2
+	VMINPS  Z2, Z1, Z2
+	VMOVUPS Z2, (AX)
+	VMOVUPS 64(CX), Z2
+	VMAXPS  Z2, Z0, Z2
+	VMINPS  Z2, Z1, Z2
+	VMOVUPS Z2, 64(AX)
+	VMOVUPS 128(CX), Z2
+	VMAXPS  Z2, Z0, Z2
+	VMINPS  Z2, Z1, Z2
+	VMOVUPS Z2, 128(AX)
+	VMOVUPS 192(CX), Z2
+	VMAXPS  Z2, Z0, Z2
+	VMINPS  Z2, Z1, Z2
+	VMOVUPS Z2, 192(AX)
+	ADDQ    $+256, AX
+	ADDQ    $+256, CX
+	SUBQ    $+64, DX
+	JGE     loop817
+
+rest818:
+	ADDQ $+64, DX
+	JLE  done820
+
+tail819:
+	MOVQ      $+16, SI
+	CMPQ      DX, SI
+	CMOVQLT   DX, SI
+	MOVQ      $-1, BX
+	BZHIQ     SI, BX, BX
+	KMOVW     BX, K1
+	VMOVUPS.Z (CX), K1, Z2
+	VMAXPS    Z2, Z0, Z2
+	VMINPS    Z2, Z1, Z2
+	VMOVUPS   Z2, K1, (AX)
+	ADDQ      $+64, AX
+	ADDQ      $+64, CX
+	SUBQ      $+16, DX
+	JGT       tail819
+
+done820:
+	VZEROUPPER
+	RET
+
+DATA word40c00000AVX512<>+0(SB)/4, $0x40c00000
+GLOBL word40c00000AVX512<>(SB), RODATA|NOPTR, $4
+
+// func hardSigmoidAVX512(dst []float32, x []float32)
+// Requires: AVX, AVX512F, BMI2, CMOV
+TEXT ·hardSigmoidAVX512(SB), NOSPLIT, $0-48
+	VPXORD       Z0, Z0, Z0
+	VBROADCASTSS word3f800000AVX512<>+0(SB), Z1
+	VBROADCASTSS word3f000000AVX512<>+0(SB), Z2
+	VBROADCASTSS word3e2aaaabAVX512<>+0(SB), Z3
+	MOVQ         dst_base+0(FP), AX
+	MOVQ         x_base+24(FP), CX
+	MOVQ         dst_len+8(FP), DX
+	SUBQ         $+64, DX
+	JLT          rest822
+
+loop821:
+	VMOVUPS (CX), Z4
+	VMULPS  Z3, Z4, Z4
+	VADDPS  Z2, Z4, Z4
+	VMAXPS  Z4, Z0, Z4
+	VMINPS  Z4, Z1, Z4
+	VMOVUPS Z4, (AX)
+	VMOVUPS 64(CX), Z4
+	VMULPS  Z3, Z4, Z4
+	VADDPS  Z2, Z4, Z4
+	VMAXPS  Z4, Z0, Z4
+	VMINPS  Z4, Z1, Z4
+	VMOVUPS Z4, 64(AX)
+	VMOVUPS 128(CX), Z4
+	VMULPS  Z3, Z4, Z4
+	VADDPS  Z2, Z4, Z4
+	VMAXPS  Z4, Z0, Z4
+	VMINPS  Z4, Z1, Z4
+	VMOVUPS Z4, 128(AX)
+	VMOVUPS 192(CX), Z4
+	VMULPS  Z3, Z4, Z4
+	VADDPS  Z2, Z4, Z4
+	VMAXPS  Z4, Z0, Z4
+	VMINPS  Z4, Z1, Z4
+	VMOVUPS Z4, 192(AX)
+	ADDQ    $+256, AX
+	ADDQ    $+256, CX
+	SUBQ    $+64, DX
+	JGE     loop821
+
+rest822:
+	ADDQ $+64, DX
+	JLE  done824
+
+tail823:
+	MOVQ      $+16, SI
+	CMPQ      DX, SI
+	CMOVQLT   DX, SI
+	MOVQ      $-1, BX
+	BZHIQ     SI, BX, BX
+	KMOVW     BX, K1
+	VMOVUPS.Z (CX), K1, Z4
+	VMULPS    Z3, Z4, Z4
+	VADDPS    Z2, Z4, Z4
+	VMAXPS    Z4, Z0, Z4
+	VMINPS    Z4, Z1, Z4
+	VMOVUPS   Z4, K1, (AX)
+	ADDQ      $+64, AX
+	ADDQ      $+64, CX
+	SUBQ      $+16, DX
+	JGT       tail823
+
+done824:
+	VZEROUPPER
+	RET
+
+DATA word3f000000AVX512<>+0(SB)/4, $0x3f000000
+GLOBL word3f000000AVX512<>(SB), RODATA|NOPTR, $4
+
+DATA word3e2aaaabAVX512<>+0(SB)/4, $0x3e2aaaab
+GLOBL word3e2aaaabAVX512<>(SB), RODATA|NOPTR, $4
+
+// func hardSwishAVX512(dst []float32, x []float32)
+// Requires: AVX, AVX512F, BMI2, CMOV
+TEXT ·hardSwishAVX512(SB), NOSPLIT, $0-48
+	VPXORD       Z0, Z0, Z0
+	VBROADCASTSS word3f800000AVX512<>+0(SB), Z1
+	VBROADCASTSS word3f000000AVX512<>+0(SB), Z2
+	VBROADCASTSS word3e2aaaabAVX512<>+0(SB), Z3
+	MOVQ         dst_base+0(FP), AX
+	MOVQ         x_base+24(FP), CX
+	MOVQ         dst_len+8(FP), DX
+	SUBQ         $+64, DX
+	JLT          rest826
+
+loop825:
+	VMOVUPS (CX), Z4
+	VMULPS  Z3, Z4, Z5
+	VADDPS  Z2, Z5, Z5
+	VMAXPS  Z5, Z0, Z5
+	VMINPS  Z5, Z1, Z5
+	VMULPS  Z4, Z5, Z5
+	VMOVUPS Z5, (AX)
+	VMOVUPS 64(CX), Z4
+	VMULPS  Z3, Z4, Z5
+	VADDPS  Z2, Z5, Z5
+	VMAXPS  Z5, Z0, Z5
+	VMINPS  Z5, Z1, Z5
+	VMULPS  Z4, Z5, Z5
+	VMOVUPS Z5, 64(AX)
+	VMOVUPS 128(CX), Z4
+	VMULPS  Z3, Z4, Z5
+	VADDPS  Z2, Z5, Z5
+	VMAXPS  Z5, Z0, Z5
+	VMINPS  Z5, Z1, Z5
+	VMULPS  Z4, Z5, Z5
+	VMOVUPS Z5, 128(AX)
+	VMOVUPS 192(CX), Z4
+	VMULPS  Z3, Z4, Z5
+	VADDPS  Z2, Z5, Z5
+	VMAXPS  Z5, Z0, Z5
+	VMINPS  Z5, Z1, Z5
+	VMULPS  Z4, Z5, Z5
+	VMOVUPS Z5, 192(AX)
+	ADDQ    $+256, AX
+	ADDQ    $+256, CX
+	SUBQ    $+64, DX
+	JGE     loop825
+
+rest826:
+	ADDQ $+64, DX
+	JLE  done828
+
+tail827:
+	MOVQ      $+16, SI
+	CMPQ      DX, SI
+	CMOVQLT   DX, SI
+	MOVQ      $-1, BX
+	BZHIQ     SI, BX, BX
+	KMOVW     BX, K1
+	VMOVUPS.Z (CX), K1, Z4
+	VMULPS    Z3, Z4, Z5
+	VADDPS    Z2, Z5, Z5
+	VMAXPS    Z5, Z0, Z5
+	VMINPS    Z5, Z1, Z5
+	VMULPS    Z4, Z5, Z5
+	VMOVUPS   Z5, K1, (AX)
+	ADDQ      $+64, AX
+	ADDQ      $+64, CX
+	SUBQ      $+16, DX
+	JGT       tail827
+
+done828:
+	VZEROUPPER
+	RET
+
+// func winograd6AVX512(dst *float32, dstRow int, dstColumn int, src *float32, srcRow int, srcColumn int, groups int, n int)
+// Requires: AVX, AVX512F
+TEXT ·winograd6AVX512(SB), NOSPLIT, $0-64
+	MOVQ dstColumn+16(FP), CX
+	LEAQ (CX)(CX*2), DX
+	LEAQ (CX)(CX*4), BX
+	MOVQ srcColumn+40(FP), DI
+	LEAQ (DI)(DI*2), R8
+	LEAQ (DI)(DI*4), R9
+	MOVQ groups+48(FP), R10
+
+groups829:
+	MOVQ dst+0(FP), AX
+	MOVQ src+24(FP), SI
+	MOVQ n+56(FP), R11
+
+along830:
+	VMOVUPS     (SI), Z0
+	VMOVUPS     (SI)(DI*1), Z1
+	VMOVUPS     (SI)(DI*2), Z2
+	VMOVUPS     (SI)(R8*1), Z3
+	VMOVUPS     (SI)(DI*4), Z4
+	VMOVUPS     (SI)(R9*1), Z5
+	VMOVAPS     Z4, Z6
+	VFMADD231PS data40800000AVX512<>+0(SB), Z0, Z6
+	VFMADD231PS datac0a00000AVX512<>+0(SB), Z2, Z6
+	VMOVUPS     Z6, (AX)
+	VMOVAPS     Z3, Z0
+	VFMADD231PS datac0800000AVX512<>+0(SB), Z1, Z0
+	VFMADD231PS datac0800000AVX512<>+0(SB), Z2, Z0
+	VADDPS      Z4, Z0, Z0
+	VMOVUPS     Z0, (AX)(CX*1)
+	VMOVAPS     Z4, Z0
+	VFMADD231PS data40800000AVX512<>+0(SB), Z1, Z0
+	VFMADD231PS datac0800000AVX512<>+0(SB), Z2, Z0
+	VSUBPS      Z3, Z0, Z0
+	VMOVUPS     Z0, (AX)(CX*2)
+	VMOVAPS     Z4, Z0
+	VFMADD231PS datac0000000AVX512<>+0(SB), Z1, Z0
+	VSUBPS      Z2, Z0, Z0
+	VFMADD231PS data40000000AVX512<>+0(SB), Z3, Z0
+	VMOVUPS     Z0, (AX)(DX*1)
+	VMOVAPS     Z4, Z0
+	VFMADD231PS data40000000AVX512<>+0(SB), Z1, Z0
+	VSUBPS      Z2, Z0, Z0
+	VFMADD231PS datac0000000AVX512<>+0(SB), Z3, Z0
+	VMOVUPS     Z0, (AX)(CX*4)
+	VMOVAPS     Z5, Z0
+	VFMADD231PS data40800000AVX512<>+0(SB), Z1, Z0
+	VFMADD231PS datac0a00000AVX512<>+0(SB), Z3, Z0
+	VMOVUPS     Z0, (AX)(BX*1)
+	ADDQ        $+64, AX
+	ADDQ        $+64, SI
+	SUBQ        $+16, R11
+	JGT         along830
+	MOVQ        dstRow+8(FP), AX
+	ADDQ        AX, dst+0(FP)
+	MOVQ        srcRow+32(FP), AX
+	ADDQ        AX, src+24(FP)
+	DECQ        R10
+	JNZ         groups829
+	VZEROUPPER
+	RET
+
+DATA data40800000AVX512<>+0(SB)/4, $0x40800000
+DATA data40800000AVX512<>+4(SB)/4, $0x40800000
+DATA data40800000AVX512<>+8(SB)/4, $0x40800000
+DATA data40800000AVX512<>+12(SB)/4, $0x40800000
+DATA data40800000AVX512<>+16(SB)/4, $0x40800000
+DATA data40800000AVX512<>+20(SB)/4, $0x40800000
+DATA data40800000AVX512<>+24(SB)/4, $0x40800000
+DATA data40800000AVX512<>+28(SB)/4, $0x40800000
+DATA data40800000AVX512<>+32(SB)/4, $0x40800000
+DATA data40800000AVX512<>+36(SB)/4, $0x40800000
+DATA data40800000AVX512<>+40(SB)/4, $0x40800000
+DATA data40800000AVX512<>+44(SB)/4, $0x40800000
+DATA data40800000AVX512<>+48(SB)/4, $0x40800000
+DATA data40800000AVX512<>+52(SB)/4, $0x40800000
+DATA data40800000AVX512<>+56(SB)/4, $0x40800000
+DATA data40800000AVX512<>+60(SB)/4, $0x40800000
+GLOBL data40800000AVX512<>(SB), RODATA|NOPTR, $64
+
+DATA datac0a00000AVX512<>+0(SB)/4, $0xc0a00000
+DATA datac0a00000AVX512<>+4(SB)/4, $0xc0a00000
+DATA datac0a00000AVX512<>+8(SB)/4, $0xc0a00000
+DATA datac0a00000AVX512<>+12(SB)/4, $0xc0a00000
+DATA datac0a00000AVX512<>+16(SB)/4, $0xc0a00000
+DATA datac0a00000AVX512<>+20(SB)/4, $0xc0a00000
+DATA datac0a00000AVX512<>+24(SB)/4, $0xc0a00000
+DATA datac0a00000AVX512<>+28(SB)/4, $0xc0a00000
+DATA datac0a00000AVX512<>+32(SB)/4, $0xc0a00000
+DATA datac0a00000AVX512<>+36(SB)/4, $0xc0a00000
+DATA datac0a00000AVX512<>+40(SB)/4, $0xc0a00000
+DATA datac0a00000AVX512<>+44(SB)/4, $0xc0a00000
+DATA datac0a00000AVX512<>+48(SB)/4, $0xc0a00000
+DATA datac0a00000AVX512<>+52(SB)/4, $0xc0a00000
+DATA datac0a00000AVX512<>+56(SB)/4, $0xc0a00000
+DATA datac0a00000AVX512<>+60(SB)/4, $0xc0a00000
+GLOBL datac0a00000AVX512<>(SB), RODATA|NOPTR, $64
+
+DATA datac0800000AVX512<>+0(SB)/4, $0xc0800000
+DATA datac0800000AVX512<>+4(SB)/4, $0xc0800000
+DATA datac0800000AVX512<>+8(SB)/4, $0xc0800000
+DATA datac0800000AVX512<>+12(SB)/4, $0xc0800000
+DATA datac0800000AVX512<>+16(SB)/4, $0xc0800000
+DATA datac0800000AVX512<>+20(SB)/4, $0xc0800000
+DATA datac0800000AVX512<>+24(SB)/4, $0xc0800000
+DATA datac0800000AVX512<>+28(SB)/4, $0xc0800000
+DATA datac0800000AVX512<>+32(SB)/4, $0xc0800000
+DATA datac0800000AVX512<>+36(SB)/4, $0xc0800000
+DATA datac0800000AVX512<>+40(SB)/4, $0xc0800000
+DATA datac0800000AVX512<>+44(SB)/4, $0xc0800000
+DATA datac0800000AVX512<>+48(SB)/4, $0xc0800000
+DATA datac0800000AVX512<>+52(SB)/4, $0xc0800000
+DATA datac0800000AVX512<>+56(SB)/4, $0xc0800000
+DATA datac0800000AVX512<>+60(SB)/4, $0xc0800000
+GLOBL datac0800000AVX512<>(SB), RODATA|NOPTR, $64
+
+DATA datac0000000AVX512<>+0(SB)/4, $0xc0000000
+DATA datac0000000AVX512<>+4(SB)/4, $0xc0000000
+DATA datac0000000AVX512<>+8(SB)/4, $0xc0000000
+DATA datac0000000AVX512<>+12(SB)/4, $0xc0000000
+DATA datac0000000AVX512<>+16(SB)/4, $0xc0000000
+DATA datac0000000AVX512<>+20(SB)/4, $0xc0000000
+DATA datac0000000AVX512<>+24(SB)/4, $0xc0000000
+DATA datac0000000AVX512<>+28(SB)/4, $0xc0000000
+DATA datac0000000AVX512<>+32(SB)/4, $0xc0000000
+DATA datac0000000AVX512<>+36(SB)/4, $0xc0000000
+DATA datac0000000AVX512<>+40(SB)/4, $0xc0000000
+DATA datac0000000AVX512<>+44(SB)/4, $0xc0000000
+DATA datac0000000AVX512<>+48(SB)/4, $0xc0000000
+DATA datac0000000AVX512<>+52(SB)/4, $0xc0000000
+DATA datac0000000AVX512<>+56(SB)/4, $0xc0000000
+DATA datac0000000AVX512<>+60(SB)/4, $0xc0000000
+GLOBL datac0000000AVX512<>(SB), RODATA|NOPTR, $64
+
+DATA data40000000AVX512<>+0(SB)/4, $0x40000000
+DATA data40000000AVX512<>+4(SB)/4, $0x40000000
+DATA data40000000AVX512<>+8(SB)/4, $0x40000000
+DATA data40000000AVX512<>+12(SB)/4, $0x40000000
+DATA data40000000AVX512<>+16(SB)/4, $0x40000000
+DATA data40000000AVX512<>+20(SB)/4, $0x40000000
+DATA data40000000AVX512<>+24(SB)/4, $0x40000000
+DATA data40000000AVX512<>+28(SB)/4, $0x40000000
+DATA data40000000AVX512<>+32(SB)/4, $0x40000000
+DATA data40000000AVX512<>+36(SB)/4, $0x40000000
+DATA data40000000AVX512<>+40(SB)/4, $0x40000000
+DATA data40000000AVX512<>+44(SB)/4, $0x40000000
+DATA data40000000AVX512<>+48(SB)/4, $0x40000000
+DATA data40000000AVX512<>+52(SB)/4, $0x40000000
+DATA data40000000AVX512<>+56(SB)/4, $0x40000000
+DATA data40000000AVX512<>+60(SB)/4, $0x40000000
+GLOBL data40000000AVX512<>(SB), RODATA|NOPTR, $64
+
+// func winograd4AVX512(dst *float32, dstRow int, dstColumn int, src *float32, srcRow int, srcColumn int, groups int, n int)
+// Requires: AVX, AVX512F
+TEXT ·winograd4AVX512(SB), NOSPLIT, $0-64
+	MOVQ dstColumn+16(FP), CX
+	LEAQ (CX)(CX*2), DX
+	MOVQ srcColumn+40(FP), SI
+	LEAQ (SI)(SI*2), DI
+	LEAQ (SI)(SI*4), R8
+	MOVQ groups+48(FP), R9
+
+groups831:
+	MOVQ dst+0(FP), AX
+	MOVQ src+24(FP), BX
+	MOVQ n+56(FP), R10
+
+along832:
+	VMOVUPS     (BX), Z0
+	VMOVUPS     (BX)(SI*1), Z1
+	VMOVUPS     (BX)(SI*2), Z2
+	VMOVUPS     (BX)(DI*1), Z3
+	VMOVUPS     (BX)(SI*4), Z4
+	VMOVUPS     (BX)(R8*1), Z5
+	VMOVAPS     Z0, Z0
+	VADDPS      Z1, Z0, Z0
+	VADDPS      Z2, Z0, Z0
+	VADDPS      Z3, Z0, Z0
+	VADDPS      Z4, Z0, Z0
+	VMOVUPS     Z0, (AX)
+	VMOVAPS     Z1, Z0
+	VSUBPS      Z2, Z0, Z0
+	VFMADD231PS data40000000AVX512<>+0(SB), Z3, Z0
+	VFMADD231PS datac0000000AVX512<>+0(SB), Z4, Z0
+	VMOVUPS     Z0, (AX)(CX*1)
+	VMOVAPS     Z1, Z0
+	VADDPS      Z2, Z0, Z0
+	VFMADD231PS data40800000AVX512<>+0(SB), Z3, Z0
+	VFMADD231PS data40800000AVX512<>+0(SB), Z4, Z0
+	VMOVUPS     Z0, (AX)(CX*2)
+	VMOVAPS     Z1, Z0
+	VSUBPS      Z2, Z0, Z0
+	VFMADD231PS data41000000AVX512<>+0(SB), Z3, Z0
+	VFMADD231PS datac1000000AVX512<>+0(SB), Z4, Z0
+	VADDPS      Z5, Z0, Z0
+	VMOVUPS     Z0, (AX)(DX*1)
+	ADDQ        $+64, AX
+	ADDQ        $+64, BX
+	SUBQ        $+16, R10
+	JGT         along832
+	MOVQ        dstRow+8(FP), AX
+	ADDQ        AX, dst+0(FP)
+	MOVQ        srcRow+32(FP), AX
+	ADDQ        AX, src+24(FP)
+	DECQ        R9
+	JNZ         groups831
+	VZEROUPPER
+	RET
+
+DATA data41000000AVX512<>+0(SB)/4, $0x41000000
+DATA data41000000AVX512<>+4(SB)/4, $0x41000000
+DATA data41000000AVX512<>+8(SB)/4, $0x41000000
+DATA data41000000AVX512<>+12(SB)/4, $0x41000000
+DATA data41000000AVX512<>+16(SB)/4, $0x41000000
+DATA data41000000AVX512<>+20(SB)/4, $0x41000000
+DATA data41000000AVX512<>+24(SB)/4, $0x41000000
+DATA data41000000AVX512<>+28(SB)/4, $0x41000000
+DATA data41000000AVX512<>+32(SB)/4, $0x41000000
+DATA data41000000AVX512<>+36(SB)/4, $0x41000000
+DATA data41000000AVX512<>+40(SB)/4, $0x41000000
+DATA data41000000AVX512<>+44(SB)/4, $0x41000000
+DATA data41000000AVX512<>+48(SB)/4, $0x41000000
+DATA data41000000AVX512<>+52(SB)/4, $0x41000000
+DATA data41000000AVX512<>+56(SB)/4, $0x41000000
+DATA data41000000AVX512<>+60(SB)/4, $0x41000000
+GLOBL data41000000AVX512<>(SB), RODATA|NOPTR, $64
+
+DATA datac1000000AVX512<>+0(SB)/4, $0xc1000000
+DATA datac1000000AVX512<>+4(SB)/4, $0xc1000000
+DATA datac1000000AVX512<>+8(SB)/4, $0xc1000000
+DATA datac1000000AVX512<>+12(SB)/4, $0xc1000000
+DATA datac1000000AVX512<>+16(SB)/4, $0xc1000000
+DATA datac1000000AVX512<>+20(SB)/4, $0xc1000000
+DATA datac1000000AVX512<>+24(SB)/4, $0xc1000000
+DATA datac1000000AVX512<>+28(SB)/4, $0xc1000000
+DATA datac1000000AVX512<>+32(SB)/4, $0xc1000000
+DATA datac1000000AVX512<>+36(SB)/4, $0xc1000000
+DATA datac1000000AVX512<>+40(SB)/4, $0xc1000000
+DATA datac1000000AVX512<>+44(SB)/4, $0xc1000000
+DATA datac1000000AVX512<>+48(SB)/4, $0xc1000000
+DATA datac1000000AVX512<>+52(SB)/4, $0xc1000000
+DATA datac1000000AVX512<>+56(SB)/4, $0xc1000000
+DATA datac1000000AVX512<>+60(SB)/4, $0xc1000000
+GLOBL datac1000000AVX512<>(SB), RODATA|NOPTR, $64
+
+// func winograd2AVX512(dst *float32, dstRow int, dstColumn int, src *float32, srcRow int, srcColumn int, groups int, n int)
+// Requires: AVX, AVX512F
+TEXT ·winograd2AVX512(SB), NOSPLIT, $0-64
+	MOVQ dstColumn+16(FP), CX
+	MOVQ srcColumn+40(FP), BX
+	LEAQ (BX)(BX*2), SI
+	LEAQ (BX)(BX*4), DI
+	MOVQ groups+48(FP), R8
+
+groups833:
+	MOVQ dst+0(FP), AX
+	MOVQ src+24(FP), DX
+	MOVQ n+56(FP), R9
+
+along834:
+	VMOVUPS     (DX), Z0
+	VMOVUPS     (DX)(BX*1), Z1
+	VMOVUPS     (DX)(BX*2), Z2
+	VMOVUPS     (DX)(SI*1), Z3
+	VMOVUPS     (DX)(BX*4), Z4
+	VMOVUPS     (DX)(DI*1), Z5
+	VMOVAPS     Z0, Z0
+	VADDPS      Z1, Z0, Z0
+	VADDPS      Z2, Z0, Z0
+	VADDPS      Z3, Z0, Z0
+	VADDPS      Z4, Z0, Z0
+	VMOVUPS     Z0, (AX)
+	VMOVAPS     Z1, Z0
+	VSUBPS      Z2, Z0, Z0
+	VFMADD231PS data40000000AVX512<>+0(SB), Z3, Z0
+	VFMADD231PS datac0000000AVX512<>+0(SB), Z4, Z0
+	VADDPS      Z5, Z0, Z0
+	VMOVUPS     Z0, (AX)(CX*1)
+	ADDQ        $+64, AX
+	ADDQ        $+64, DX
+	SUBQ        $+16, R9
+	JGT         along834
+	MOVQ        dstRow+8(FP), AX
+	ADDQ        AX, dst+0(FP)
+	MOVQ        srcRow+32(FP), AX
+	ADDQ        AX, src+24(FP)
+	DECQ        R8
+	JNZ         groups833
 	VZEROUPPER
 	RET
 
@@ -14494,7 +15521,7 @@ TEXT ·peakAVX512(SB), NOSPLIT, $0-8
 	VPXORD Z11, Z11, Z11
 	VPXORD Z12, Z12, Z12
 
-loop771:
+loop835:
 	VFMADD231PS Z12, Z12, Z0
 	VFMADD231PS Z12, Z12, Z1
 	VFMADD231PS Z12, Z12, Z2
@@ -14508,7 +15535,7 @@ loop771:
 	VFMADD231PS Z12, Z12, Z10
 	VFMADD231PS Z12, Z12, Z11
 	DECQ        AX
-	JNZ         loop771
+	JNZ         loop835
 	VZEROUPPER
 	RET
 
@@ -14520,13 +15547,13 @@ TEXT ·strip12xAVX512(SB), NOSPLIT, $0-32
 	MOVQ list+16(FP), DX
 	MOVQ rows+24(FP), BX
 
-row772:
+row836:
 	MOVL    (DX), SI
 	LEAQ    (AX)(SI*4), SI
 	ADDQ    $+8, DX
 	MOVL    -4(DX), DI
 	TESTL   DI, DI
-	JEQ     done774
+	JEQ     done838
 	VMOVUPS (SI), Z0
 	VMOVUPS 64(SI), Z1
 	VMOVUPS 128(SI), Z2
@@ -14540,7 +15567,7 @@ row772:
 	VMOVUPS 640(SI), Z10
 	VMOVUPS 704(SI), Z11
 
-term773:
+term837:
 	MOVL         (DX), R8
 	LEAQ         (CX)(R8*4), R8
 	ADDQ         $+8, DX
@@ -14558,7 +15585,7 @@ term773:
 	VFMADD231PS  640(R8), Z12, Z10
 	VFMADD231PS  704(R8), Z12, Z11
 	DECL         DI
-	JNZ          term773
+	JNZ          term837
 	VMOVUPS      Z0, (SI)
 	VMOVUPS      Z1, 64(SI)
 	VMOVUPS      Z2, 128(SI)
@@ -14572,9 +15599,9 @@ term773:
 	VMOVUPS      Z10, 640(SI)
 	VMOVUPS      Z11, 704(SI)
 
-done774:
+done838:
 	DECQ BX
-	JNZ  row772
+	JNZ  row836
 	VZEROUPPER
 	RET
 
@@ -14586,13 +15613,13 @@ TEXT ·strip8xAVX512(SB), NOSPLIT, $0-32
 	MOVQ list+16(FP), DX
 	MOVQ rows+24(FP), BX
 
-row775:
+row839:
 	MOVL    (DX), SI
 	LEAQ    (AX)(SI*4), SI
 	ADDQ    $+8, DX
 	MOVL    -4(DX), DI
 	TESTL   DI, DI
-	JEQ     done777
+	JEQ     done841
 	VMOVUPS (SI), Z0
 	VMOVUPS 64(SI), Z1
 	VMOVUPS 128(SI), Z2
@@ -14602,7 +15629,7 @@ row775:
 	VMOVUPS 384(SI), Z6
 	VMOVUPS 448(SI), Z7
 
-term776:
+term840:
 	MOVL         (DX), R8
 	LEAQ         (CX)(R8*4), R8
 	ADDQ         $+8, DX
@@ -14616,7 +15643,7 @@ term776:
 	VFMADD231PS  384(R8), Z8, Z6
 	VFMADD231PS  448(R8), Z8, Z7
 	DECL         DI
-	JNZ          term776
+	JNZ          term840
 	VMOVUPS      Z0, (SI)
 	VMOVUPS      Z1, 64(SI)
 	VMOVUPS      Z2, 128(SI)
@@ -14626,9 +15653,9 @@ term776:
 	VMOVUPS      Z6, 384(SI)
 	VMOVUPS      Z7, 448(SI)
 
-done777:
+done841:
 	DECQ BX
-	JNZ  row775
+	JNZ  row839
 	VZEROUPPER
 	RET
 
@@ -14640,19 +15667,19 @@ TEXT ·strip4xAVX512(SB), NOSPLIT, $0-32
 	MOVQ list+16(FP), DX
 	MOVQ rows+24(FP), BX
 
-row778:
+row842:
 	MOVL    (DX), SI
 	LEAQ    (AX)(SI*4), SI
 	ADDQ    $+8, DX
 	MOVL    -4(DX), DI
 	TESTL   DI, DI
-	JEQ     done780
+	JEQ     done844
 	VMOVUPS (SI), Z0
 	VMOVUPS 64(SI), Z1
 	VMOVUPS 128(SI), Z2
 	VMOVUPS 192(SI), Z3
 
-term779:
+term843:
 	MOVL         (DX), R8
 	LEAQ         (CX)(R8*4), R8
 	ADDQ         $+8, DX
@@ -14662,15 +15689,15 @@ term779:
 	VFMADD231PS  128(R8), Z4, Z2
 	VFMADD231PS  192(R8), Z4, Z3
 	DECL         DI
-	JNZ          term779
+	JNZ          term843
 	VMOVUPS      Z0, (SI)
 	VMOVUPS      Z1, 64(SI)
 	VMOVUPS      Z2, 128(SI)
 	VMOVUPS      Z3, 192(SI)
 
-done780:
+done844:
 	DECQ BX
-	JNZ  row778
+	JNZ  row842
 	VZEROUPPER
 	RET
 
@@ -14682,17 +15709,17 @@ TEXT ·strip2xAVX512(SB), NOSPLIT, $0-32
 	MOVQ list+16(FP), DX
 	MOVQ rows+24(FP), BX
 
-row781:
+row845:
 	MOVL    (DX), SI
 	LEAQ    (AX)(SI*4), SI
 	ADDQ    $+8, DX
 	MOVL    -4(DX), DI
 	TESTL   DI, DI
-	JEQ     done783
+	JEQ     done847
 	VMOVUPS (SI), Z0
 	VMOVUPS 64(SI), Z1
 
-term782:
+term846:
 	MOVL         (DX), R8
 	LEAQ         (CX)(R8*4), R8
 	ADDQ         $+8, DX
@@ -14700,13 +15727,13 @@ term782:
 	VFMADD231PS  (R8), Z2, Z0
 	VFMADD231PS  64(R8), Z2, Z1
 	DECL         DI
-	JNZ          term782
+	JNZ          term846
 	VMOVUPS      Z0, (SI)
 	VMOVUPS      Z1, 64(SI)
 
-done783:
+done847:
 	DECQ BX
-	JNZ  row781
+	JNZ  row845
 	VZEROUPPER
 	RET
 
@@ -14718,27 +15745,27 @@ TEXT ·strip1xAVX512(SB), NOSPLIT, $0-32
 	MOVQ list+16(FP), DX
 	MOVQ rows+24(FP), BX
 
-row784:
+row848:
 	MOVL    (DX), SI
 	LEAQ    (AX)(SI*4), SI
 	ADDQ    $+8, DX
 	MOVL    -4(DX), DI
 	TESTL   DI, DI
-	JEQ     done786
+	JEQ     done850
 	VMOVUPS (SI), Z0
 
-term785:
+term849:
 	MOVL         (DX), R8
 	LEAQ         (CX)(R8*4), R8
 	ADDQ         $+8, DX
 	VBROADCASTSS -4(DX), Z1
 	VFMADD231PS  (R8), Z1, Z0
 	DECL         DI
-	JNZ          term785
+	JNZ          term849
 	VMOVUPS      Z0, (SI)
 
-done786:
+done850:
 	DECQ BX
-	JNZ  row784
+	JNZ  row848
 	VZEROUPPER
 	RET

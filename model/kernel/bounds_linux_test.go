@@ -60,7 +60,13 @@ func TestKernelsStayInBounds(t *testing.T) {
 			RoutePool(atEnd[float32](t, image), atEnd[float32](t, windows), atEnd[float32](t, image),
 				atEnd[float32](t, windows), p, channels%2 == 0)
 		}
+		for _, outputs := range []int{2, 4, 6} {
+			Winograd(Grid{atEnd[float32](t, 32*outputs), 16 * outputs, 16},
+				Grid{atEnd[float32](t, 8*16), 32, 16}, 2, outputs, 16)
+		}
 		for n := 1; n <= edge; n++ {
+			Depthwise(atEnd[float32](t, 2*n), atEnd[float32](t, 6*n), atEnd[float32](t, 4*n),
+				atEnd[float32](t, n), Taps{2, n, 2, 2, n, 3 * n, 2 * n}, ReLU6)
 			Move(Grid{atEnd[float32](t, 3*n), n, n}, Grid{atEnd[float32](t, 3*n), n, n}, 3, 1, n, n%2 == 0)
 		}
 		for _, s := range [][3]int{{1, 1, 1}, {1, 37, 9}, {5, 16, 7}, {14, 67, 5}, {17, 33, 20},

@@ -1,10 +1,10 @@
 package kernel
 
 // The activations of mobile networks are made of clamps (Howard et al. 2019, "Searching for
-// MobileNetV3", §5.2). They have only this implementation in plain Go, for all paths.
+// MobileNetV3", §5.2). Their gradients are plain Go on all paths.
 
-// relu6 is dst = x clamped to [0, 6].
-func relu6(dst, x []float32) {
+// relu6Go is dst = x clamped to [0, 6].
+func relu6Go(dst, x []float32) {
 	for i, v := range x[:len(dst)] {
 		dst[i] = min(max(v, 0), 6)
 	}
@@ -12,7 +12,7 @@ func relu6(dst, x []float32) {
 
 func hardSigmoidOf(x float32) float32 { return min(max(float32(x*(1.0/6))+.5, 0), 1) }
 
-func hardSigmoid(dst, x []float32) {
+func hardSigmoidGo(dst, x []float32) {
 	for i, v := range x[:len(dst)] {
 		dst[i] = hardSigmoidOf(v)
 	}
@@ -32,6 +32,12 @@ func clampGrad(grad, y []float32, top, slope float32) {
 // HardSwish is dst = x·HardSigmoid(x); dst may be x. It is no Activation, because its derivative
 // does not follow from its result.
 func HardSwish(dst, x []float32) {
+	for lo, hi := range blocks(len(dst)) {
+		use.hardSwish(dst[lo:hi], x[lo:hi])
+	}
+}
+
+func hardSwishGo(dst, x []float32) {
 	for i, v := range x[:len(dst)] {
 		dst[i] = v * hardSigmoidOf(v)
 	}

@@ -5,7 +5,8 @@
 //	kernel.NT(dx, dout, w, batch, inputs, outputs, 0, scratch)                                         // to the input
 //	kernel.TN(w, x, dout, inputs, outputs, batch, -rate, 1)                                            // w -= rate·xᵀ·dout
 //
-// Products is their general form, also for windows of images; MaxPool and Move work on images.
+// Products is their general form, also for windows of images; MaxPool, Depthwise, Winograd and
+// Move work on images.
 //
 // Most kernels exist four times: in AVX-512, AVX2 and NEON assembly, which gen generates, and in
 // plain Go, which runs on other processors and is the reference for tests. NEON needs only ARMv8.0,
@@ -66,6 +67,12 @@ type path struct {
 	move      func(dst, src Grid, rows, cols, n int, add bool)
 	maxPool   func(dst, src []float32, p Pool)
 	routePool func(dst, grad, src, top []float32, p Pool, add bool)
+
+	// If these are nil, the path's other kernels do their work.
+	depthwise func(dst, src, weights, bias []float32, t Taps, low, high float32)
+	winograd  func(dst, src Grid, rows, outputs, n int)
+
+	relu6, hardSigmoid, hardSwish func(dst, x []float32)
 
 	relu        func(dst, x []float32)
 	expSum      func(dst, x []float32, shift float32) float32 // dst = exp(x - shift), and its sum

@@ -137,6 +137,8 @@ var elementwise = []kernelCase{
 	}, func(d, x, y float64) float64 { return d + x + .5*y + .25*y + .5*x - .125*x }, 0},
 	{"ReLU", func(d, x, y []float32) { Activate(d, x, ReLU) },
 		func(d, x, y float64) float64 { return max(x, 0) }, 0},
+	{"ReLU6", func(d, x, y []float32) { Activate(d, x, ReLU6) },
+		func(d, x, y float64) float64 { return min(max(x, 0), 6) }, 0},
 	{"Identity", func(d, x, y []float32) { Activate(d, x, Identity) },
 		func(d, x, y float64) float64 { return x }, 0},
 	{"Exp", func(d, x, y []float32) { Exp(d, x) },
@@ -174,6 +176,8 @@ var compared = []kernelCase{
 		run: func(d, x, y []float32) { adaptiveOf(d, slices.Clone(x), slices.Clone(x), y) }},
 	{name: "Adaptive, first moment",
 		run: func(d, x, y []float32) { adaptiveOf(slices.Clone(x), d, slices.Clone(x), y) }},
+	{name: "HardSigmoid", run: func(d, x, y []float32) { Activate(d, x, HardSigmoid) }},
+	{name: "HardSwish", run: func(d, x, y []float32) { HardSwish(d, x) }},
 	{name: "Rescale", run: func(d, x, y []float32) { Rescale(d, integersOf(x), x, y, .25, ReLU) }},
 	{name: "FromFixed", run: func(d, x, y []float32) { FromFixed(d, integersOf(x), .25) }},
 }

@@ -71,6 +71,17 @@ func (b Panels) Product(dst, a Matrix, m int, alpha float32, e Epilogue) {
 	dst.activate(m, b.n, e.Activation)
 }
 
+// Products is the function Products with these panels as b, and an alpha of 1.
+func (b Panels) Products(r Repeat, dst Matrix, a Strided, m int, e Epilogue) {
+	for j, width, part := 0, panelWidth(), e; j < b.n; j += width {
+		n := min(width, b.n-j)
+		if e.Bias != nil {
+			part.Bias = e.Bias[j:]
+		}
+		Products(r, Matrix{dst.Data[j:], dst.Stride}, a, Matrix{b.data[j*b.k:], n}, m, n, b.k, 1, part)
+	}
+}
+
 // DeepTNScratch is the number of float32s of scratch that DeepTN needs.
 func DeepTNScratch(m, n, k int) int { return min(k, panelDepth) * (m + n) }
 

@@ -47,6 +47,11 @@ var avx2 = &path{
 			4*p.Step, 4*p.Width)
 	},
 	relu:        reluAVX2,
+	relu6:       relu6AVX2,
+	hardSigmoid: hardSigmoidAVX2,
+	hardSwish:   hardSwishAVX2,
+	depthwise:   depthwiseOf(depthwiseAVX2),
+	winograd:    winogradOf(winograd2AVX2, winograd4AVX2, winograd6AVX2),
 	expSum:      expSumAVX2,
 	sigmoid:     sigmoidAVX2,
 	tanh:        tanhAVX2,
@@ -117,6 +122,11 @@ func avx512(vnni bool) *path {
 				p.Kernel, 4*p.Step, 4*p.Width)
 		},
 		relu:        reluAVX512,
+		relu6:       relu6AVX512,
+		hardSigmoid: hardSigmoidAVX512,
+		hardSwish:   hardSwishAVX512,
+		depthwise:   depthwiseOf(depthwiseAVX512),
+		winograd:    winogradOf(winograd2AVX512, winograd4AVX512, winograd6AVX512),
 		expSum:      expSumAVX512,
 		sigmoid:     sigmoidAVX512,
 		tanh:        tanhAVX512,

@@ -58,6 +58,7 @@ func predict(t testing.TB, r Result, rows []float32) (outputs []float64) {
 		t.Fatal(err)
 	}
 	predictor, out := nn.NewPredictor(network, r.Params), make([]float32, network.Outputs())
+	predictor.Pack()
 	for ; len(rows) > 0; rows = rows[network.Inputs():] {
 		predictor.Predict(rows[:network.Inputs()], out)
 		sum := 0.
@@ -133,7 +134,7 @@ func TestOperatorsAgreeWithOnnxruntime(t *testing.T) {
 
 // fullSize runs a script of testdata, which exports the models that are not yet in the directory
 // that it returns. With -models alone, they must all be there.
-func fullSize(t *testing.T, script string) (dir string) {
+func fullSize(t testing.TB, script string) (dir string) {
 	if *python == "" && *models == "" {
 		t.Skip("needs -python PATH")
 	}
@@ -177,5 +178,32 @@ func TestFullSizeRandomGraphsAreNeverMisread(t *testing.T) {
 	}
 	if t.Logf("%d of %d graphs imported", imported, len(paths)); imported <= len(paths)/4 {
 		t.Error("too few to prove anything")
+	}
+}
+
+// BenchmarkOneImage predicts one image at a time, as a node does.
+func BenchmarkOneImage(b *testing.B) {
+	dir := fullSize(b, "networks.py")
+	for _, name := range []string{"mobilenet_v2", "mobilenet_v3_small", "resnet18"} {
+		b.Run(name, func(b *testing.B) {
+			g, want := readGraph(b, filepath.Join(dir, name+"-legacy.onnx"))
+			r, err := Import(g, want.Input)
+			if err != nil {
+				b.Fatal(err)
+			}
+			r.Spec.Loss = "squared"
+			network, err := r.Spec.Compile()
+			if err != nil {
+				b.Fatal(err)
+			}
+			p, x := nn.NewPredictor(network, r.Params), raw.Floats(want.Rows)
+			out := make([]float32, network.Outputs())
+			p.Pack()
+			p.Predict(x, out)
+			b.ReportAllocs()
+			for b.Loop() {
+				p.Predict(x, out)
+			}
+		})
 	}
 }

@@ -28,6 +28,20 @@ func TestConvAgainstLoops(t *testing.T) {
 	}
 }
 
+// TestDepthwiseAgainstLoops includes images that are smaller than the kernel.
+func TestDepthwiseAgainstLoops(t *testing.T) {
+	for _, channels := range []int{3, 24} {
+		for _, l := range []LayerSpec{
+			{Kernel: 1}, {Kernel: 2}, {Kernel: 3, Padding: 1}, {Kernel: 3, Stride: 2, Padding: 1},
+			{Kernel: 5, Padding: 2}, {Kernel: 5, Padding: 4, Stride: 3},
+		} {
+			l.Kind, l.Filters, l.Groups = "conv", channels, channels
+			checkConv(t, l, 8, 11, channels)
+			checkConv(t, l, 3, 2, channels)
+		}
+	}
+}
+
 func checkConv(t *testing.T, l LayerSpec, height, width, channels int) {
 	t.Helper()
 	const examples = 3
@@ -37,13 +51,13 @@ func checkConv(t *testing.T, l LayerSpec, height, width, channels int) {
 	}
 	c, ok := built.(*conv)
 	if !ok {
-		return // depthwise
+		c = &built.(*depthwise).conv
 	}
 	in, size := height*width*channels, flat.Values(c.output())
 	params, x := reals(c.size()), reals(examples*in)
 	out := make([]float32, examples*size)
-	c.forward(&pass{n: examples, params: params, in: [][]float32{x}, out: out,
-		work: make([]float32, c.work(examples))})
+	built.forward(&pass{n: examples, params: params, in: [][]float32{x}, out: out,
+		work: make([]float32, built.work(examples))})
 	seen, each := c.channels/c.groups, c.filters/c.groups
 	for i, got := range out {
 		example, f, column, row := i/size, i%c.filters, i/c.filters%c.columns,

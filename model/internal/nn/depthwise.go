@@ -6,9 +6,9 @@ import (
 	"choir.example/model/kernel"
 )
 
-// depthwise is a convolution with one filter for each channel, which reads only this channel. It
-// works on whole rows of the image: the kernel's values are repeated over the row and multiplied
-// with it element by element.
+// depthwise is a convolution with one filter for each channel, which reads only this channel. Its
+// backward pass works on whole rows of the image: the kernel's values are repeated over the row and
+// multiplied with it element by element.
 type depthwise struct{ conv }
 
 func (d *depthwise) taps() int { return d.kernel * d.kernel }
@@ -16,7 +16,7 @@ func (d *depthwise) taps() int { return d.kernel * d.kernel }
 // row is the number of values in a row of the output.
 func (d *depthwise) row() int { return d.columns * d.channels }
 
-// work holds the repeated weights and bias, or sums of gradients of the same size, and one row.
+// work holds the repeated weights, or sums of gradients of the same size, and one row.
 func (d *depthwise) work(int) int { return (2*d.taps() + 2) * d.row() }
 
 // tile fills dst with repetitions of v.
@@ -26,7 +26,7 @@ func tile(dst, v []float32) {
 	}
 }
 
-// tileWeights repeats each of the kernel's values, or the bias, over a row.
+// tileWeights repeats each of the kernel's values over a row.
 func (d *depthwise) tileWeights(dst, w []float32, rows int) {
 	for i := range rows {
 		tile(dst[i*d.row():][:d.row()], w[i*d.channels:][:d.channels])
@@ -66,18 +66,27 @@ func (d *depthwise) each(n int, f func(tap, out, lo, hi, in int)) {
 }
 
 func (d *depthwise) forward(p *pass) {
-	size, taps := d.row(), d.taps()
-	tiled, spare := p.work[:(taps+1)*size], p.work[(taps+1)*size:]
-	d.tileWeights(tiled, p.params, taps+1)
 	for i := range p.n * d.rows {
-		copy(p.out[i*size:][:size], tiled[taps*size:])
+		for x := 0; x < d.columns; {
+			x += d.convolveFrom(p, i, x)
+		}
 	}
-	d.each(p.n, func(tap, out, lo, hi, in int) {
-		x := d.gather(spare, p.in[0][in:], hi-lo)
-		kernel.AddProduct(p.out[out+lo:out+hi], x, tiled[tap*size+lo:][:hi-lo])
-	})
-	all := p.n * d.rows * size
-	kernel.Activate(p.out[:all], p.out[:all], d.act)
+}
+
+// convolveFrom computes row i of the batch's output from column x on, and returns the number of
+// windows done: one at the left or right edge, or all between the edges.
+func (d *depthwise) convolveFrom(p *pass, i, x int) int {
+	top, left, n := i%d.rows*d.stride-d.padding, x*d.stride-d.padding, d.channels
+	row, column := max(top, 0), max(left, 0)
+	t := kernel.Taps{Windows: 1, Channels: n, Step: d.stride * n, Width: d.width * n,
+		Rows: min(top+d.kernel, d.height) - row, Columns: min(left+d.kernel, d.width) - column,
+		WeightColumn: d.kernel * n}
+	if t.Columns == d.kernel {
+		t.Windows = (d.width-d.kernel-left)/d.stride + 1
+	}
+	kernel.Depthwise(p.out[i*d.row()+x*n:], d.image(p.in[0], i/d.rows)[row*t.Width+column*n:],
+		p.params[(column-left)*t.WeightColumn+(row-top)*n:], p.params[d.weights():], t, d.act)
+	return t.Windows
 }
 
 // gather returns n values from every stride-th pixel of x.

@@ -3,6 +3,9 @@ package nn
 import (
 	"sync"
 	"sync/atomic"
+
+	"choir.example/model/internal/packed"
+	"choir.example/model/kernel"
 )
 
 // Predictor computes a network's outputs. It is safe for concurrent use. After the first prediction
@@ -45,6 +48,72 @@ func newPredictor(network *Network, params []float32, replaced []int8Layer) *Pre
 	return p
 }
 
+// Pack makes predictions faster with rearranged copies of large weights, which do not follow later
+// changes of the parameters. Call it before the first prediction.
+func (p *Predictor) Pack() {
+	for i, step := range p.steps {
+		params := p.network.nodes[i].of(p.params)
+		switch l := step.(type) {
+		case *dense:
+			if l.weights() > predictValues {
+				p.steps[i] = &packedDense{l, packed.NewMatrix(params, l.inputs, l.outputs)}
+			}
+		case *conv:
+			shape := packed.Conv{Height: l.height, Width: l.width, Channels: l.channels,
+				Filters: l.filters, Kernel: l.kernel, Padding: l.padding}
+			if l.groups == 1 && l.stride == 1 && shape.Gains() {
+				p.steps[i] = winogradConv{l, packed.NewWinograd(shape, params)}
+			} else if l.groups == 1 && l.perRow == 1 {
+				p.steps[i] = &packedConv{l, packed.NewMatrix(params, l.depth(), l.filters)}
+			}
+		}
+	}
+}
+
+type packedDense struct {
+	*dense
+	matrix packed.Matrix
+}
+
+func (d *packedDense) forward(p *pass) {
+	e := kernel.Epilogue{Bias: p.params[d.weights():], Activation: d.act}
+	d.matrix.Rows(p.out, p.in[0], p.n*d.positions, e)
+}
+
+type packedConv struct {
+	*conv
+	matrix packed.Matrix
+}
+
+func (c *packedConv) work(int) int { return c.input(0).size() }
+
+func (c *packedConv) forward(p *pass) {
+	v, e := c.input(0), kernel.Epilogue{Bias: p.params[c.weights():], Activation: c.act}
+	if v.pixels() && c.stride == 1 {
+		c.matrix.Rows(p.out, p.in[0], p.n*c.rows*c.columns, e)
+		return
+	}
+	for i := range p.n {
+		t := v.turn(p.work, c.image(p.in[0], i))
+		c.matrix.Lines(p.out[i*c.rows*c.columns*c.filters:], v.rows(t), c.columns, c.rows,
+			c.stride*t.row, e)
+	}
+}
+
+type winogradConv struct {
+	*conv
+	tiles *packed.Winograd
+}
+
+func (c winogradConv) work(int) int { return c.tiles.Work() }
+
+func (c winogradConv) forward(p *pass) {
+	e := kernel.Epilogue{Bias: p.params[c.weights():], Activation: c.act}
+	for i := range p.n {
+		c.tiles.Convolve(p.out[i*c.rows*c.columns*c.filters:], c.image(p.in[0], i), p.work, e)
+	}
+}
+
 // workspace holds the buffers of one prediction.
 type workspace struct {
 	batch  int
@@ -58,11 +127,12 @@ func (p *Predictor) workspace() *workspace {
 	batch := max(1, min(predictBatch, predictValues/n.widestOutput()))
 	w := &workspace{batch: batch, passes: make([]pass, len(n.nodes))}
 	work, bytes, words := p.buffers(batch)
+	outs := n.outputBuffers(batch)
 	for i := range n.nodes {
 		at, q := &n.nodes[i], &w.passes[i]
 		q.work, q.bytes, q.words, q.params = work, bytes, words, at.of(p.params)
 		if at.root == i {
-			q.out = make([]float32, batch*at.width)
+			q.out = outs[i]
 		} else if at.root >= 0 {
 			q.out = w.passes[at.root].out
 		}
@@ -76,6 +146,44 @@ func (p *Predictor) workspace() *workspace {
 		}
 	}
 	return w
+}
+
+// outputBuffers allocates the outputs of the nodes that are not views. A node takes the memory of an
+// output that nobody reads any more, and of these the latest, which is most likely in the cache.
+func (n *Network) outputBuffers(batch int) [][]float32 {
+	lastReader, slots := make([]int, len(n.nodes)), make([]int, len(n.nodes))
+	for i := range n.nodes {
+		for _, from := range n.nodes[i].from {
+			if root := n.root(from); root >= 0 {
+				lastReader[root] = i
+			}
+		}
+	}
+	var sizes, free []int
+	for i := range n.nodes {
+		if n.root(i) == i {
+			if len(free) == 0 {
+				free, sizes = append(free, len(sizes)), append(sizes, 0)
+			}
+			slots[i], free = free[len(free)-1], free[:len(free)-1]
+			sizes[slots[i]] = max(sizes[slots[i]], batch*n.nodes[i].width)
+		}
+		for _, from := range n.nodes[i].from {
+			if root := n.root(from); root >= 0 && lastReader[root] == i {
+				free, lastReader[root] = append(free, slots[root]), -1
+			}
+		}
+	}
+	memory, outs := make([][]float32, len(sizes)), make([][]float32, len(n.nodes))
+	for slot, size := range sizes {
+		memory[slot] = make([]float32, size)
+	}
+	for i := range n.nodes {
+		if size := batch * n.nodes[i].width; n.root(i) == i {
+			outs[i] = memory[slots[i]][:size:size]
+		}
+	}
+	return outs
 }
 
 // buffers allocates the temporary memory that all steps share.

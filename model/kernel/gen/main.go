@@ -37,6 +37,9 @@ func main() {
 		g.exact()
 		g.pools()
 		g.move()
+		g.depthwise()
+		g.clamps()
+		g.winograd()
 		g.peak()
 		g.strips()
 		if err := g.write(os.Args[1]); err != nil {

@@ -1,43 +1,47 @@
 package main
 
-import "github.com/mmcloughlin/avo/operand"
+import (
+	"github.com/mmcloughlin/avo/operand"
+	"github.com/mmcloughlin/avo/reg"
+)
 
 // move emits copies of short vectors.
 func (g *generator) move() {
 	g.begin("move", "func(dst *float32, dstRow, dstColumn int, src *float32, srcRow, srcColumn int, rows, cols, n, add int)",
 		"is Move; strides are in bytes.")
-	dst, src, n := g.word("dst"), g.word("src"), g.word("n")
-	to, from, columns, rows, toRow, fromRow := g.GP64(), g.GP64(), g.GP64(), g.GP64(), g.GP64(),
-		g.GP64()
-	deep, down, along, only := g.label("deep"), g.label("down"), g.label("along"), g.label("only")
-	g.Label(deep)
-	g.setMask(n)
-	g.MOVQ(dst, toRow)
-	g.MOVQ(src, fromRow)
-	g.MOVQ(g.address("rows"), rows)
-	g.Label(down)
-	g.MOVQ(toRow, to)
-	g.MOVQ(fromRow, from)
-	g.MOVQ(g.address("cols"), columns)
-	g.Label(along)
-	v := g.load(operand.Mem{Base: from})
+	dst, src := g.word("dst"), g.word("src")
+	g.byVectors(g.word("n"), []int{8, 2, 1}, func(vectors int) {
+		toRow, fromRow := g.copyOf(dst), g.copyOf(src)
+		g.times("rows", func() {
+			to, from := g.copyOf(toRow), g.copyOf(fromRow)
+			g.times("cols", func() {
+				g.moveVectors(operand.Mem{Base: to}, operand.Mem{Base: from}, vectors)
+				g.ADDQ(g.address("dstColumn"), to)
+				g.ADDQ(g.address("srcColumn"), from)
+			})
+			g.ADDQ(g.address("dstRow"), toRow)
+			g.ADDQ(g.address("srcRow"), fromRow)
+		})
+		g.ADDQ(operand.I32(vectors*g.bytes()), dst)
+		g.ADDQ(operand.I32(vectors*g.bytes()), src)
+	})
+	g.end()
+}
+
+// moveVectors copies or adds some vectors.
+func (g *generator) moveVectors(to, from operand.Mem, vectors int) {
+	var values []reg.VecVirtual
+	for j := range vectors {
+		values = append(values, g.load(from.Offset(j*g.bytes())))
+	}
+	only := g.label("only")
 	g.CMPQ(g.address("add"), operand.I32(0))
 	g.JEQ(operand.LabelRef(only))
-	g.VADDPS(g.load(operand.Mem{Base: to}), v, v)
+	for j, v := range values {
+		g.VADDPS(g.load(to.Offset(j*g.bytes())), v, v)
+	}
 	g.Label(only)
-	g.store(v, operand.Mem{Base: to})
-	g.ADDQ(g.address("dstColumn"), to)
-	g.ADDQ(g.address("srcColumn"), from)
-	g.DECQ(columns)
-	g.JNZ(operand.LabelRef(along))
-	g.ADDQ(g.address("dstRow"), toRow)
-	g.ADDQ(g.address("srcRow"), fromRow)
-	g.DECQ(rows)
-	g.JNZ(operand.LabelRef(down))
-	g.ADDQ(operand.I32(g.bytes()), dst)
-	g.ADDQ(operand.I32(g.bytes()), src)
-	g.SUBQ(operand.I32(g.width), n)
-	g.JGT(operand.LabelRef(deep))
-	g.mask = nil
-	g.end()
+	for j, v := range values {
+		g.store(v, to.Offset(j*g.bytes()))
+	}
 }

@@ -50,47 +50,34 @@ func (g *generator) pools() {
 func (g *generator) windows(
 	src reg.GPVirtual, outs []reg.GPVirtual, before, tap func(src operand.Mem), after func(),
 ) {
-	channels, pixel, window, row, at := g.word("channels"), g.GP64(), g.GP64(), g.GP64(), g.GP64()
-	columns, rows, taps := g.GP64(), g.GP64(), g.GP64()
-	g.MOVQ(channels, pixel)
+	pixel := g.word("channels")
 	g.SHLQ(operand.U8(2), pixel)
-	deep, across, down, along := g.label("deep"), g.label("across"), g.label("down"), g.label("along")
-	g.Label(deep)
-	g.setMask(channels)
-	g.MOVQ(src, window)
-	g.MOVQ(g.address("columns"), columns)
-	g.Label(across)
-	before(operand.Mem{Base: window})
-	g.MOVQ(window, row)
-	g.MOVQ(g.address("kernel"), rows)
-	g.Label(down)
-	g.MOVQ(row, at)
-	g.MOVQ(g.address("kernel"), taps)
-	g.Label(along)
-	tap(operand.Mem{Base: at})
-	g.ADDQ(pixel, at)
-	g.DECQ(taps)
-	g.JNZ(operand.LabelRef(along))
-	g.ADDQ(g.address("width"), row)
-	g.DECQ(rows)
-	g.JNZ(operand.LabelRef(down))
-	after()
-	for _, out := range outs {
-		g.ADDQ(pixel, out)
-	}
-	g.ADDQ(g.address("step"), window)
-	g.DECQ(columns)
-	g.JNZ(operand.LabelRef(across))
-	back := g.GP64()
-	g.MOVQ(g.address("columns"), back)
-	g.IMULQ(pixel, back)
-	g.SUBQ(operand.I32(g.bytes()), back)
-	for _, out := range outs {
-		g.SUBQ(back, out)
-	}
-	g.ADDQ(operand.I32(g.bytes()), src)
-	g.SUBQ(operand.I32(g.width), channels)
-	g.JGT(operand.LabelRef(deep))
-	g.mask = nil
+	g.byVectors(g.word("channels"), []int{1}, func(int) {
+		window := g.copyOf(src)
+		g.times("columns", func() {
+			before(operand.Mem{Base: window})
+			row := g.copyOf(window)
+			g.times("kernel", func() {
+				at := g.copyOf(row)
+				g.times("kernel", func() {
+					tap(operand.Mem{Base: at})
+					g.ADDQ(pixel, at)
+				})
+				g.ADDQ(g.address("width"), row)
+			})
+			after()
+			for _, out := range outs {
+				g.ADDQ(pixel, out)
+			}
+			g.ADDQ(g.address("step"), window)
+		})
+		back := g.word("columns")
+		g.IMULQ(pixel, back)
+		g.SUBQ(operand.I32(g.bytes()), back)
+		for _, out := range outs {
+			g.SUBQ(back, out)
+		}
+		g.ADDQ(operand.I32(g.bytes()), src)
+	})
 	g.end()
 }

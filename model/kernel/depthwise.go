@@ -1,0 +1,67 @@
+package kernel
+
+import (
+	"fmt"
+	"math"
+)
+
+// Taps describes a row of windows of a depthwise convolution. At an image's edge a window has only
+// a part of the kernel's rows and columns. Counts are at least 1, and distances are in float32s.
+type Taps struct {
+	Windows, Channels int
+	Rows, Columns     int // of a window, in pixels
+	Step              int // distance between windows
+	Width             int // distance between rows of the image
+	WeightColumn      int // distance between columns of the weights; their rows are Channels apart
+}
+
+// Depthwise writes a pixel for each window: act(bias + Σ pixel·weight), channel by channel. src and
+// weights begin with the first window's first pixel and its weights.
+func Depthwise(dst, src, weights, bias []float32, t Taps, act Activation) {
+	t.check(len(dst), len(src), len(weights), len(bias))
+	dst = dst[:t.Windows*t.Channels]
+	if use.depthwise == nil {
+		depthwiseByTaps(dst, src, weights, bias, t)
+		Activate(dst, dst, act)
+		return
+	}
+	low, high := float32(math.Inf(-1)), float32(math.Inf(1))
+	switch act {
+	case ReLU:
+		low, act = 0, Identity
+	case ReLU6:
+		low, high, act = 0, 6, Identity
+	}
+	most := max(1, block/(t.Rows*t.Columns*t.Channels)) // as assembly is not preempted
+	for i, part := 0, t; i < t.Windows; i += most {
+		part.Windows = min(most, t.Windows-i)
+		use.depthwise(dst[i*t.Channels:], src[i*t.Step:], weights, bias, part, low, high)
+	}
+	if act != Identity {
+		Activate(dst, dst, act)
+	}
+}
+
+func depthwiseByTaps(dst, src, weights, bias []float32, t Taps) {
+	n := t.Channels
+	for i := range t.Windows {
+		out := dst[i*n:][:n]
+		copy(out, bias)
+		for y := range t.Rows {
+			for x := range t.Columns {
+				AddProduct(out, src[i*t.Step+y*t.Width+x*n:][:n], weights[x*t.WeightColumn+y*n:][:n])
+			}
+		}
+	}
+}
+
+// check panics if the slices are too short for the windows.
+func (t Taps) check(dst, src, weights, bias int) {
+	if min(t.Windows, t.Channels, t.Rows, t.Columns) < 1 || min(t.Step, t.Width, t.WeightColumn) < 0 ||
+		dst < t.Windows*t.Channels || bias < t.Channels ||
+		src < (t.Windows-1)*t.Step+(t.Rows-1)*t.Width+t.Columns*t.Channels ||
+		weights < (t.Columns-1)*t.WeightColumn+t.Rows*t.Channels {
+		panic(fmt.Sprintf("kernel: %+v of %d floats, %d weights and %d biases to %d",
+			t, src, weights, bias, dst))
+	}
+}

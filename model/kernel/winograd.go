@@ -1,0 +1,47 @@
+package kernel
+
+import "fmt"
+
+// WinogradLanes divides the length of the vectors that Winograd transforms.
+const WinogradLanes = 16
+
+// winogradMatrices are, by their number of rows, Bᵀ, and Aᵀ of F(4, 3) and of F(2, 5), for the
+// points 0, 1, -1, 2, -2 and infinity (Lavin and Gray 2016, "Fast Algorithms for Convolutional
+// Neural Networks", §4.3).
+var winogradMatrices = [7][]float32{
+	6: {4, 0, -5, 0, 1, 0, 0, -4, -4, 1, 1, 0, 0, 4, -4, -1, 1, 0,
+		0, -2, -1, 2, 1, 0, 0, 2, -1, -2, 1, 0, 0, 4, 0, -5, 0, 1},
+	4: {1, 1, 1, 1, 1, 0, 0, 1, -1, 2, -2, 0, 0, 1, 1, 4, 4, 0, 0, 1, -1, 8, -8, 1},
+	2: {1, 1, 1, 1, 1, 0, 0, 1, -1, 2, -2, 1},
+}
+
+// Winograd transforms each row of src, six vectors of length n, to a row of dst with 6, 4 or 2
+// vectors. With 6 it is the input transform of Winograd's convolution along one axis; with 4 and 2
+// the output transform for kernels of 3 and 5. A value that is not finite may turn all results of
+// its row and lane into NaN.
+func Winograd(dst, src Grid, rows, outputs, n int) {
+	if rows < 1 || n < 1 || n%WinogradLanes != 0 || outputs != 6 && outputs != 4 && outputs != 2 {
+		panic(fmt.Sprintf("kernel: Winograd of %d rows to %d vectors of %d", rows, outputs, n))
+	}
+	dst.checkLength("dst", rows, outputs, n)
+	src.checkLength("src", rows, 6, n)
+	transform := use.winograd
+	if transform == nil {
+		transform = winogradByProducts
+	}
+	for lo, hi := range blocks(n) {
+		most := block / (hi - lo) // rows in a call, as assembly is not preempted
+		for i := 0; i < rows; i += most {
+			transform(Grid{dst.Data[i*dst.Row+lo:], dst.Row, dst.Column},
+				Grid{src.Data[i*src.Row+lo:], src.Row, src.Column}, min(most, rows-i), outputs, hi-lo)
+		}
+	}
+}
+
+func winogradByProducts(dst, src Grid, rows, outputs, n int) {
+	for i := range rows {
+		use.product(product{dst: dst.Data[i*dst.Row:], dstStride: dst.Column,
+			a: winogradMatrices[outputs], aRow: 6, aCol: 1, b: src.Data[i*src.Row:],
+			bStride: src.Column, m: outputs, n: n, k: 6, alpha: 1})
+	}
+}
