@@ -10,7 +10,11 @@
 # the newest rivals from conda-forge under build/rivals; delete that directory to update them. TORCH_ENV and ORT_ENV name
 # existing environments instead. One has PyTorch and NumPy with MKL, the other onnxruntime and NumPy with OpenBLAS. NumPy
 # runs in both, and the faster counts.
+#
+# MODELS adds rows for imported models. It names a directory that the importers' scripts have filled:
+# model/internal/importer/testdata/networks.py --full DIR, and model/internal/classic/testdata/make.py DIR/classic --full.
 set -u
+models=${MODELS:+$(realpath "$MODELS")}
 cd "$(dirname "$0")" || exit 2
 turns=3 drivers=$PWD
 while getopts n:d: option; do
@@ -42,10 +46,20 @@ predict/lstm20    1     onnxruntime
 simulate/2nn/b10/cohort50     .65 numpy mlp --batch 10 --rounds 16 --cohort 25
 simulate/logreg/b10/cohort50  .7  numpy logreg --batch 10 --rounds 32 --cohort 25
 simulate/cnn512/b10/cohort50  .85 torch cnn512 --batch 10 --rounds 2 --cohort 25'
+packages='model model/kernel simulate'
+if [ -n "$models" ]; then
+  packages+=' model/internal/importer model/internal/classic'
+  rows+='
+predict/imported/mobilenet_v2 .8 onnxruntime mobilenet_v2-legacy
+predict/imported/resnet18     .8 onnxruntime resnet18-legacy
+predict/trees/xgboost-two      1 onnxruntime classic/xgboost-two
+predict/trees/lightgbm-number  1 onnxruntime classic/lightgbm-number
+predict/trees/extra-number     1 onnxruntime classic/extra-number'
+fi
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-for package in model model/kernel simulate; do go test -c -o "$work/${package#*/}" "../$package" || exit 2; done
+for package in $packages; do go test -c -o "$work/${package##*/}" "../$package" || exit 2; done
 
 # environment DIRECTORY PACKAGE...: installs the packages there, unless it has a Python already.
 environment() {
@@ -61,15 +75,16 @@ export CHOIR_BENCH_PYTHON=$ort_env/bin/python OPENBLAS_NUM_THREADS=1 OMP_NUM_THR
 directory() {
   case $1 in
   kernel) echo ../model/kernel ;;
+  importer | classic) echo "../model/internal/$1" ;;
   *) echo "../$1" ;;
   esac
 }
 
-# benchmark PACKAGE NAME TIME CORES UNIT: the figure before the unit in what a benchmark prints. One that counts what it
-# allocates should allocate nothing.
+# benchmark PACKAGE NAME TIME CORES UNIT [FLAG...]: the figure before the unit in what a benchmark prints. One that counts
+# what it allocates should allocate nothing.
 benchmark() {
   local pattern="^Benchmark${2//\//\$/^}\$"
-  (cd "$(directory "$1")" && "$work/$1" -test.run - -test.bench "$pattern" -test.benchtime "$3" -test.cpu "$4" 2>>"$work/errors") |
+  (cd "$(directory "$1")" && "$work/$1" -test.run - -test.bench "$pattern" -test.benchtime "$3" -test.cpu "$4" "${@:6}" 2>>"$work/errors") |
     awk -v unit="$5" -v allocating="$work/allocating" '/^Benchmark/ {
       for (i = 2; i <= NF; i++) {
         if ($i == unit && !found) { print $(i - 1); found = 1 }
@@ -97,6 +112,8 @@ ours() { # of a row
   case $1 in
   train/*) benchmark model "Train/${1#train/}" 2s 2 samples/s ;;
   gemm/*) benchmark kernel "Gemm/${1#gemm/}" 1s 1 GFLOP/s ;;
+  predict/imported/*) benchmark importer "OneImage/${1##*/}" 1s 1 ns/op -models "$models" ;;
+  predict/trees/*) benchmark classic "OneRow/${1##*/}" 1s 1 ns/op -models "$models" ;;
   predict/*) benchmark model "Predict/${1#predict/}" 1s 1 ns/op ;;
   simulate/*) benchmark simulate "Simulate/${1#simulate/}" 2s 2 s/round ;;
   esac
@@ -108,7 +125,13 @@ theirs() { # name, rival, arguments
   [[ $name == simulate/* ]] && round=true fastest=head
   case $1 in
   peak) benchmark kernel Peak 1s 1 GFLOP/s ;;
-  onnxruntime) benchmark model "Onnxruntime/${name#predict/}" 1x 1 ns/op ;;
+  onnxruntime)
+    if [ $# -gt 1 ]; then
+      "$ort_env/bin/python" imported_loop.py "$models/$2.onnx" 2>>"$work/errors"
+    else
+      benchmark model "Onnxruntime/${name#predict/}" 1x 1 ns/op
+    fi
+    ;;
   torch) processes $round "$torch_env" "$@" ;;
   numpy) { processes $round "$torch_env" "$@" && processes $round "$ort_env" "$@"; } | sort -g | $fastest -n 1 ;;
   esac
