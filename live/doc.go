@@ -7,4 +7,5 @@
 //	go test ./live -run TestLeaderKilled -kills 20 -v    one of the longer proofs; results in docs/results.md
 //	go test ./live -run TestKubernetes -kubernetes -v    what deploy/kubernetes describes, as processes
 //	go test ./live -run TestMixedVersions -old BINARY    a federation is upgraded from an earlier binary while it trains
+//	go test ./live -run TestMixedProcessors -arm64 BINARY -arm BINARY    ARM nodes under qemu
 package live

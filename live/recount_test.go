@@ -19,6 +19,7 @@ type sent struct {
 	Update  string // digest in hex
 	Outcome string // counted, refused, pending
 	Index   uint64
+	Bytes   int
 }
 
 // attempt names one try at a round.
