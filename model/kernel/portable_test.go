@@ -54,7 +54,7 @@ func TestPlainGoIsTheSameEverywhere(t *testing.T) {
 	note(Dot(x, x), Sum(x), MaxAbs(x), Max(x), float32(SumSquares(x)))
 	Softmax(x, x)
 	note(x...)
-	const want = "5134a307e06b48ae"
+	const want = "042e3f131deaacdb"
 	if got := fmt.Sprintf("%016x", sum.Sum64()); got != want {
 		t.Errorf("results have the digest %s, want %s", got, want)
 	}

@@ -148,7 +148,7 @@ func (p *Predictor) workspace() *workspace {
 	return w
 }
 
-// outputBuffers allocates the outputs of the nodes that are not views. A node takes the memory of an
+// outputBuffers allocates the outputs of nodes that are not views. A node takes the memory of an
 // output that nobody reads any more, and of these the latest, which is most likely in the cache.
 func (n *Network) outputBuffers(batch int) [][]float32 {
 	lastReader, slots := make([]int, len(n.nodes)), make([]int, len(n.nodes))

@@ -1,4 +1,4 @@
-// Package packed holds weights in the forms that predictions read fastest: large matrices in panels,
+// Package packed holds weights in forms that predictions read fastest: large matrices in panels,
 // and the filters of convolutions after Winograd's transform. Packing takes a pass over the weights
 // and a copy of them, so it pays only for weights that no longer change.
 package packed
