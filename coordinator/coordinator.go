@@ -24,7 +24,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -37,6 +36,7 @@ import (
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/internal/tasks"
 	"choir.example/coordinator/state"
+	"choir.example/internal/leaf/osfile"
 	"choir.example/internal/leaf/scrape"
 	"choir.example/internal/wire/rpc"
 	"choir.example/privacy/seal"
@@ -115,7 +115,7 @@ func New(cfg Config, deps Deps) (*Coordinator, error) {
 	if deps.Credential == nil && !Furnished(cfg.Dir) { // only looks, and creates nothing
 		return nil, fmt.Errorf("open coordinator %s: %w", cfg.Name, noIdentity(cfg.Dir))
 	}
-	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
+	if err := osfile.MkdirAll(cfg.Dir); err != nil {
 		return nil, fmt.Errorf("open coordinator %s: %w", cfg.Name, err)
 	}
 	unlock, err := disk.Lock(cfg.Dir)

@@ -21,6 +21,7 @@ import (
 	"choir.example/coordinator/internal/disk"
 	"choir.example/coordinator/state"
 	"choir.example/internal/leaf/kind"
+	"choir.example/internal/leaf/osfile"
 	"choir.example/internal/leaf/pause"
 	"choir.example/internal/leaf/protocol"
 	"choir.example/internal/leaf/setting"
@@ -245,7 +246,7 @@ func dialDirect(ctx context.Context, address string) (net.Conn, error) {
 // openFresh opens and locks a directory that must not belong to a coordinator yet. It leaves an
 // empty raft log there, so that a log that is missing later was lost.
 func openFresh(cfg Config, deps Deps) (box *seal.Box, unlock func(), err error) {
-	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
+	if err := osfile.MkdirAll(cfg.Dir); err != nil {
 		return nil, nil, err
 	}
 	release, err := disk.Lock(cfg.Dir)

@@ -11,9 +11,11 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"syscall"
+	"runtime"
 	"time"
 
+	"choir.example/internal/leaf/osfile"
+	"choir.example/internal/leaf/sockets"
 	"choir.example/model/data"
 	"choir.example/node/inference"
 )
@@ -44,7 +46,7 @@ func (n *Node) startControl() (*control, error) {
 	l, err := net.ListenUnix("unix", &net.UnixAddr{Name: short, Net: "unix"})
 	if err == nil {
 		l.SetUnlinkOnClose(false) // its short name is not valid later
-		err = os.Chmod(path, 0o600)
+		err = osfile.Restrict(path)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("make control socket: %w", err)
@@ -58,6 +60,10 @@ func (n *Node) startControl() (*control, error) {
 func shortPath(path string) (dir *os.File, short string, err error) {
 	if dir, err = os.Open(filepath.Dir(path)); err != nil || len(path) < 100 {
 		return dir, path, err
+	}
+	if runtime.GOOS == "windows" {
+		return nil, "", errors.Join(dir.Close(),
+			fmt.Errorf("%s has 100 bytes or more; give the node a directory with a shorter path", path))
 	}
 	return dir, fmt.Sprintf("/proc/self/fd/%d/%s", dir.Fd(), filepath.Base(path)), nil
 }
@@ -160,7 +166,8 @@ func (c *Controller) dial(ctx context.Context) (net.Conn, error) {
 			return conn, nil
 		}
 	}
-	if errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ECONNREFUSED) {
+	_, missing := os.Lstat(path) // Windows does not say so when it dials
+	if errors.Is(err, os.ErrNotExist) || errors.Is(missing, os.ErrNotExist) || sockets.IsRefused(err) {
 		return nil, fmt.Errorf("%s: %w", c.dir, ErrNotRunning)
 	}
 	return nil, fmt.Errorf("reach the node in %s: %w", c.dir, err)

@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 	"time"
+
+	"choir.example/internal/leaf/power"
 )
 
 // hours is the part of the day in which a node trains, from the first hour up to but excluding the
@@ -41,30 +41,15 @@ func (h hours) contains(t time.Time) bool {
 	return t.Hour() >= h.from || t.Hour() < h.to
 }
 
-// powerSupplies is where Linux describes the machine's power supplies.
-const powerSupplies = "/sys/class/power_supply"
-
-// onBattery reports whether the machine runs on battery: a battery is discharging, and no mains
-// supply is online. A machine without this information counts as on mains power.
-func onBattery(dir string) bool {
-	entries, _ := os.ReadDir(dir)
-	online, discharging := false, false
-	for _, e := range entries {
-		read := func(file string) string {
-			b, _ := os.ReadFile(filepath.Join(dir, e.Name(), file))
-			return strings.TrimSpace(string(b))
-		}
-		if read("scope") == "Device" { // the battery of a mouse or similar
-			continue
-		}
-		switch read("type") {
-		case "Mains", "USB":
-			online = online || read("online") == "1"
-		case "Battery":
-			discharging = discharging || read("status") == "Discharging"
-		}
+// checkPower warns if the node is to train only on mains power, but cannot tell.
+func (n *Node) checkPower() {
+	if !n.cfg.OnlyOnPower {
+		return
 	}
-	return discharging && !online
+	if _, err := power.OnBattery(); err != nil {
+		n.deps.Log.Warn("only_on_power has no effect, so the node also trains on battery; "+
+			"limit its hours instead", "error", err)
+	}
 }
 
 // rests explains why the node takes no tasks now. It returns an empty string if it does.
@@ -81,8 +66,10 @@ func (n *Node) rests() string {
 	if h, _ := parseHours(n.cfg.Hours); !h.contains(n.deps.Now().Local()) {
 		return fmt.Sprintf("it is outside this node's hours, %s", n.cfg.Hours)
 	}
-	if n.cfg.OnlyOnPower && onBattery(powerSupplies) {
-		return "the machine runs on battery"
+	if n.cfg.OnlyOnPower {
+		if battery, _ := power.OnBattery(); battery { // checkPower has told of an error
+			return "the machine runs on battery"
+		}
 	}
 	return ""
 }

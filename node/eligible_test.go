@@ -2,8 +2,6 @@ package node
 
 import (
 	"context"
-	"os"
-	"path/filepath"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -155,40 +153,6 @@ func TestJobsTakeTurns(t *testing.T) {
 			t.Errorf("uploads %v, finished %v", uploads, finished)
 		}
 	})
-}
-
-func TestOnBattery(t *testing.T) {
-	for name, c := range map[string]struct {
-		supplies map[string]map[string]string
-		want     bool
-	}{
-		"nothing there": {nil, false},
-		"mains only": {map[string]map[string]string{"AC": {"type": "Mains", "online": "1"}},
-			false},
-		"laptop on mains": {map[string]map[string]string{"AC": {"type": "Mains", "online": "1"},
-			"BAT0": {"type": "Battery", "status": "Charging"}}, false},
-		"laptop on battery": {map[string]map[string]string{"AC": {"type": "Mains", "online": "0"},
-			"BAT0": {"type": "Battery", "status": "Discharging"}}, true},
-		"battery alone": {map[string]map[string]string{"BAT0": {"type": "Battery",
-			"status": "Discharging"}}, true},
-		"full on usb": {map[string]map[string]string{"usb": {"type": "USB", "online": "1"},
-			"BAT0": {"type": "Battery", "status": "Full"}}, false},
-		"mouse's own battery": {map[string]map[string]string{"hid": {"type": "Battery",
-			"status": "Discharging", "scope": "Device"}}, false},
-	} {
-		dir := t.TempDir()
-		for supply, files := range c.supplies {
-			if err := os.MkdirAll(filepath.Join(dir, supply), 0o700); err != nil {
-				t.Fatal(err)
-			}
-			for file, text := range files {
-				nodetest.WriteFile(t, filepath.Join(dir, supply, file), []byte(text+"\n"))
-			}
-		}
-		if got := onBattery(dir); got != c.want {
-			t.Errorf("%s: %v", name, got)
-		}
-	}
 }
 
 func TestStatusSaysWhenRowsAreCut(t *testing.T) {

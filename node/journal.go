@@ -103,6 +103,7 @@ func (j *journal) rewrite() error {
 	for _, s := range j.sent {
 		kept = append(kept, s.line()...)
 	}
+	closed := j.closeFile() // Windows does not replace an open file
 	if err := seal.WriteFile(j.path, kept); err != nil {
 		return fmt.Errorf("write what was sent: %w", err)
 	}
@@ -110,9 +111,8 @@ func (j *journal) rewrite() error {
 	if err != nil {
 		return fmt.Errorf("write what was sent: %w", err)
 	}
-	err = j.closeFile()
 	j.file, j.lines = file, len(j.sent)
-	return err
+	return closed
 }
 
 // closeFile closes the file if it is open.

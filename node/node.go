@@ -294,6 +294,7 @@ func (n *Node) Run(ctx context.Context) error {
 	if p := n.cfg.Policy; p.protects() && p.Epsilon == 0 {
 		n.deps.Log.Warn("the policy admits private jobs of any epsilon; policy.epsilon sets a limit")
 	}
+	n.checkPower()
 	if err := n.checkPeers(); err != nil {
 		return fmt.Errorf("run node %s: %w", n.id.name, err)
 	}

@@ -72,7 +72,7 @@ func (p partials) write(name string, offset int, b []byte) {
 		segment = p.box.AppendSeal(segment[:4], segmentPlace(name, offset), part)
 		binary.BigEndian.PutUint32(segment, uint32(len(segment)-4))
 		if _, err := f.Write(segment); err != nil {
-			_ = os.Remove(f.Name()) // a full disk has better uses
+			_, _ = f.Close(), os.Remove(f.Name()) // a full disk has better uses
 			return
 		}
 		offset += len(part)

@@ -14,6 +14,7 @@ import (
 
 	"choir.example/internal/leaf/blob"
 	"choir.example/internal/leaf/memory"
+	"choir.example/internal/leaf/osfile"
 	"choir.example/internal/leaf/shred"
 	"choir.example/model"
 	"choir.example/node/inference"
@@ -204,7 +205,8 @@ func (n *Node) install(
 	if err := n.checkNotRecalled(m.Name, ref.Version, id); err != nil { // judging takes time
 		return errors.Join(err, shred.File(path+".new"))
 	}
-	if err := os.Rename(path+".new", path); err != nil { // if a crash undoes it, the node fetches again
+	// If a crash undoes the rename, the node fetches again.
+	if err := osfile.Rename(path+".new", path); err != nil {
 		return err
 	}
 	n.swap(m, ref, id)

@@ -53,7 +53,7 @@ func openSentLog(path string, after int) (*sentLog, error) {
 		}
 	}
 	if l.file, err = os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600); err == nil {
-		err = l.file.Truncate(int64(whole))
+		err = os.Truncate(path, int64(whole)) // Windows cannot do so through a file that appends
 	}
 	if err != nil {
 		return nil, fmt.Errorf("write the log of sent updates: %w", err)

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"choir.example/fedavg"
+	"choir.example/internal/leaf/osfile"
 )
 
 // updateStore keeps the updates of a round with liars in files, from before they are sent until the
@@ -41,7 +42,7 @@ func (c *updateStore) put(round int, node string, u *fedavg.Update) error {
 	draft := filepath.Join(c.dir, ".new-"+node)
 	err := os.WriteFile(draft, append(body, sum[:]...), 0o600)
 	if err == nil {
-		err = os.Rename(draft, filepath.Join(c.dir, updateFile(round, node)))
+		err = osfile.Rename(draft, filepath.Join(c.dir, updateFile(round, node)))
 	}
 	if err != nil {
 		return fmt.Errorf("save the update of %s: %w", node, err)

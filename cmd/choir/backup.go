@@ -21,6 +21,7 @@ import (
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/coordinator"
 	"choir.example/coordinator/state"
+	"choir.example/internal/leaf/osfile"
 	"choir.example/node"
 	"choir.example/privacy/seal"
 )
@@ -47,7 +48,7 @@ func (c *backupFlags) lock(t *cli.Terminal) (lock seal.Lock, err error) {
 
 // write writes the backup under another name until it is whole and reads back the same.
 func (c *backupFlags) write(t *cli.Terminal, o cli.OutputFlag, backup func(io.Writer) error) error {
-	f, err := os.CreateTemp(filepath.Dir(c.File), ".backup-*") // mode 0600
+	f, err := osfile.CreateTemp(filepath.Dir(c.File), ".backup-")
 	if err != nil {
 		return cli.WithHint(fmt.Errorf("write backup: %w", err),
 			"choose a file in a directory that you may write to")
@@ -67,7 +68,7 @@ func (c *backupFlags) write(t *cli.Terminal, o cli.OutputFlag, backup func(io.Wr
 	if err := errors.Join(err, f.Close()); err != nil {
 		return backupHint(err)
 	}
-	if err := os.Rename(f.Name(), c.File); err != nil {
+	if err := osfile.Rename(f.Name(), c.File); err != nil {
 		return fmt.Errorf("write backup: %w", err)
 	}
 	return o.Tell(t, t.Out, map[string]any{"file": c.File, "bytes": out.n}, "%s: %s", c.File,

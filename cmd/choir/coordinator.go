@@ -24,6 +24,7 @@ import (
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/coordinator"
 	"choir.example/coordinator/state"
+	"choir.example/internal/leaf/osfile"
 	"choir.example/internal/leaf/scrape"
 	"choir.example/internal/leaf/setting"
 	"choir.example/privacy/seal"
@@ -328,7 +329,7 @@ func (c *coordinatorRun) firstOperator(
 	if err != nil {
 		return err
 	}
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := osfile.MkdirAll(dir); err != nil {
 		return err
 	}
 	if err := client.SaveCredential(dir, seal.RoleOperator,

@@ -18,6 +18,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/clock"
+	"choir.example/internal/leaf/osfile"
 	"choir.example/internal/leaf/pause"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -297,7 +298,7 @@ func (c *credentialRequest) install(ctx context.Context, t *cli.Terminal) error 
 }
 
 func newPersonKey(dir, path string) (ed25519.PrivateKey, error) {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := osfile.MkdirAll(dir); err != nil {
 		return nil, err
 	}
 	key, err := seal.NewKey(rand.Reader)

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/leaf/osfile"
 	"choir.example/privacy/secagg"
 	"choir.example/simulate/demo"
 )
@@ -153,7 +154,7 @@ func (c *demoCommand) directories() (dir, report string, cleanup func(made bool)
 			return "", "", nil, cli.WithHint(fmt.Errorf("%s is not empty", c.Keep),
 				"choose a directory that is empty or does not exist")
 		}
-		if err := os.MkdirAll(c.Keep, 0o700); err != nil {
+		if err := osfile.MkdirAll(c.Keep); err != nil {
 			return "", "", nil, fmt.Errorf("make %s: %w", c.Keep, err)
 		}
 		return c.Keep, filepath.Join(c.Keep, "report.html"), func(bool) error { return nil }, nil

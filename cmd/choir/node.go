@@ -19,6 +19,7 @@ import (
 	"choir.example/cmd/choir/internal/clock"
 	"choir.example/cmd/choir/internal/daemon"
 	"choir.example/cmd/choir/internal/yamlfile"
+	"choir.example/internal/leaf/osfile"
 	"choir.example/internal/leaf/scrape"
 	"choir.example/internal/leaf/setting"
 	"choir.example/internal/leaf/tunnel"
@@ -303,7 +304,7 @@ func (c *nodeRun) remember() error {
 	if _, err := os.Lstat(path); err == nil {
 		return nil
 	}
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := osfile.MkdirAll(dir); err != nil {
 		return fmt.Errorf("write context: %w", err)
 	}
 	return seal.WriteFile(path,

@@ -13,6 +13,7 @@ import (
 
 	"choir.example/internal/leaf/canon"
 	"choir.example/internal/leaf/kind"
+	"choir.example/internal/leaf/osfile"
 	"choir.example/internal/leaf/shred"
 	"choir.example/privacy/seal"
 )
@@ -53,6 +54,9 @@ const (
 func openKeyFile(path string, box *seal.Box) (*keyFile, error) {
 	k := &keyFile{path: path, box: box.Sub("import keys"), keys: map[string][]byte{},
 		beforeWrite: func() error { return nil }}
+	if err := shred.Sweep(path); err != nil {
+		return nil, err
+	}
 	sealed, err := seal.ReadPrivate(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return k, fmt.Errorf("the keys of its imports are missing: %w; "+
@@ -150,27 +154,27 @@ func (k *keyFile) write(keys map[string][]byte) error {
 		w.String(id)
 		w.Fixed(keys[id])
 	}
-	before, err := os.OpenFile(k.path, os.O_WRONLY, 0)
+	before, err := shred.Hold(k.path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	if before != nil {
-		defer before.Close()
+		defer before.Release()
 	}
 	if err := k.replace(k.box.Seal([]byte("keys"), w.Buf)); err != nil {
 		return errors.Join(kind.Of(diskError(err), errKeysAsBefore), shred.File(k.newPath()))
 	}
-	if err := syncDir(filepath.Dir(k.path)); err != nil {
+	if err := osfile.SyncDir(filepath.Dir(k.path)); err != nil {
 		return diskError(err)
 	}
 	if k.keys = keys; before == nil {
 		return nil
 	}
-	return diskError(shred.Overwrite(before))
+	return diskError(before.Overwrite())
 }
 
 func (k *keyFile) replace(body []byte) error {
-	f, err := os.OpenFile(k.newPath(), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	f, err := osfile.OpenFile(k.newPath(), os.O_WRONLY|os.O_CREATE|os.O_TRUNC)
 	if err != nil {
 		return err
 	}
@@ -178,5 +182,5 @@ func (k *keyFile) replace(body []byte) error {
 	if err := errors.Join(err, f.Sync(), f.Close(), k.beforeWrite()); err != nil {
 		return err
 	}
-	return os.Rename(k.newPath(), k.path)
+	return osfile.Rename(k.newPath(), k.path)
 }

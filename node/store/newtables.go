@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+
+	"choir.example/internal/leaf/osfile"
 )
 
 // unfinishedFile, with an extension, says that the directories in TablesDir with that extension are
@@ -30,7 +32,7 @@ func (t *Tables) beginTables() (*newTables, error) {
 		return nil, diskError(err)
 	}
 	err := os.WriteFile(n.path(unfinishedFile), nil, 0o600)
-	return n, diskError(errors.Join(err, syncDir(dir), syncDir(t.dir)))
+	return n, diskError(errors.Join(err, osfile.SyncDir(dir), osfile.SyncDir(t.dir)))
 }
 
 func (n *newTables) path(name string) string {
@@ -45,7 +47,7 @@ func (n *newTables) add(name string) (*Store, error) {
 	}
 	s := n.t.openSlot(dir)
 	n.slots = append(n.slots, s)
-	return s.store, errors.Join(s.err, syncDir(filepath.Dir(dir)))
+	return s.store, errors.Join(s.err, osfile.SyncDir(filepath.Dir(dir)))
 }
 
 // commit puts the tables into use, in place of some without rows.
@@ -53,7 +55,7 @@ func (n *newTables) commit(empty ...*slot) error {
 	if err := os.Remove(n.path(unfinishedFile)); err != nil {
 		return err
 	}
-	if err := syncDir(filepath.Join(n.t.dir, TablesDir)); err != nil {
+	if err := osfile.SyncDir(filepath.Join(n.t.dir, TablesDir)); err != nil {
 		return fmt.Errorf("make tables: %w", err)
 	}
 	n.t.replace(empty, n.slots...)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"choir.example/internal/leaf/kind"
+	"choir.example/internal/leaf/osfile"
 	"choir.example/internal/leaf/shred"
 	"choir.example/privacy/seal"
 
@@ -54,7 +55,11 @@ func (s *Store) start() error {
 	if err != nil {
 		return openError(s.path, err)
 	}
-	if err := s.prepare(errors.Is(missing, fs.ErrNotExist)); err != nil {
+	err = s.prepare(errors.Is(missing, fs.ErrNotExist))
+	if err == nil && !osfile.ReplacesMapped {
+		err = s.shrinkClosed()
+	}
+	if err != nil {
 		return errors.Join(openError(s.path, err), s.Close())
 	}
 	return nil
@@ -104,8 +109,8 @@ func (s *Store) open(readOnly bool) error {
 	return s.catchDamage(func() error {
 		var file *os.File
 		db, err := bbolt.Open(s.path, 0o600, &bbolt.Options{Timeout: time.Second, ReadOnly: readOnly,
-			OpenFile: func(name string, flag int, mode os.FileMode) (_ *os.File, err error) {
-				file, err = os.OpenFile(name, flag, mode)
+			OpenFile: func(name string, flag int, _ os.FileMode) (_ *os.File, err error) {
+				file, err = osfile.OpenFile(name, flag)
 				return file, err
 			}})
 		if err != nil {

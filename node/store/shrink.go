@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"choir.example/internal/leaf/osfile"
+
 	"go.etcd.io/bbolt"
 	berrors "go.etcd.io/bbolt/errors"
 )
@@ -18,6 +20,9 @@ import (
 // the caller and writers wait. If there is no room for the copy, the space stays in the file
 // for later rows.
 func (s *Store) shrink() error {
+	if !osfile.ReplacesMapped {
+		return nil // see shrinkClosed
+	}
 	var old *bbolt.DB
 	err := s.exclusively(func() (err error) {
 		old, err = s.moveToSmaller()
@@ -32,6 +37,27 @@ func (s *Store) shrink() error {
 		return nil
 	}
 	return old.Close() // waits for its readers
+}
+
+// shrinkClosed is shrink for Windows, which cannot replace a mapped file. It closes the file for a
+// moment, so it runs when the store is opened and has no readers yet. If the copy cannot be made
+// or renamed, the old file stays in use.
+func (s *Store) shrinkClosed() error {
+	old := s.db.Load()
+	if s.damages.writable() != nil {
+		return nil
+	}
+	if worth, err := s.worthShrinking(old); err != nil || !worth {
+		return nil
+	}
+	next, err := s.compact(old)
+	if err != nil {
+		return nil
+	}
+	if errors.Join(next.Close(), old.Close()) != nil || osfile.Rename(s.newPath(), s.path) != nil {
+		_ = os.Remove(s.newPath())
+	}
+	return s.open(false)
 }
 
 // Copying costs time in proportion to the remaining data, so it must free a good part of the file.
@@ -53,11 +79,11 @@ func (s *Store) moveToSmaller() (*bbolt.DB, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := os.Rename(s.newPath(), s.path); err != nil {
+	if err := osfile.Rename(s.newPath(), s.path); err != nil {
 		return nil, errors.Join(err, next.Close(), os.Remove(s.newPath()))
 	}
 	s.db.Store(next)
-	if err := syncDir(filepath.Dir(s.path)); err != nil {
+	if err := osfile.SyncDir(filepath.Dir(s.path)); err != nil {
 		s.broken.Store(true) // a power cut might bring the old file back, without later rows
 		return nil, errors.Join(err, old.Close())
 	}
@@ -182,14 +208,6 @@ func removeIfThere(path string) error {
 		return err
 	}
 	return nil
-}
-
-func syncDir(path string) error {
-	d, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
 }
 
 // beginView starts a read transaction in the current file.

@@ -17,9 +17,9 @@ import (
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
+	"choir.example/internal/leaf/diskspace"
 	"choir.example/model/data"
 	"choir.example/privacy/seal"
 
@@ -139,7 +139,7 @@ func diskError(err error) error {
 }
 
 func IsDiskFull(err error) bool {
-	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
+	return diskspace.IsFull(err)
 }
 
 // catchDamage turns bbolt's panics and memory faults into errors. They happen if the file changes

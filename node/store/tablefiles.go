@@ -13,10 +13,10 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
-	"syscall"
 	"time"
 
+	"choir.example/internal/leaf/lockdir"
+	"choir.example/internal/leaf/osfile"
 	"choir.example/internal/leaf/shred"
 	"choir.example/privacy/seal"
 
@@ -63,18 +63,16 @@ func OpenTablesLogged(dir string, dataKey *seal.Box, log *slog.Logger) (*Tables,
 // lockDir keeps other processes out, also while no store in the directory is open. It waits as
 // long as bbolt does. Where a directory cannot be locked, the locks of the stores remain.
 func lockDir(dir string) (unlock func() error, err error) {
-	d, err := os.Open(dir)
-	if err != nil {
-		return nil, err
-	}
 	for range 20 {
-		err := syscall.Flock(int(d.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
-		if !errors.Is(err, syscall.EWOULDBLOCK) {
-			return sync.OnceValue(d.Close), nil
+		release, err := lockdir.Itself(dir)
+		if err == nil {
+			return func() error { release(); return nil }, nil
+		} else if !errors.Is(err, lockdir.ErrTaken) {
+			return nil, err
 		}
 		time.Sleep(50 * time.Millisecond)
 	}
-	return nil, errors.Join(berrors.ErrTimeout, d.Close())
+	return nil, berrors.ErrTimeout
 }
 
 func (t *Tables) openAll() error {
@@ -184,11 +182,11 @@ func (s *slot) nameOfDir() string {
 // markDropped drops the table in a directory at once. It needs no room on the disk.
 func markDropped(dir string) error {
 	dropped := filepath.Join(dir, droppedFile)
-	err := os.Rename(filepath.Join(dir, FileName), dropped)
+	err := osfile.Rename(filepath.Join(dir, FileName), dropped)
 	if errors.Is(err, fs.ErrNotExist) {
 		err = os.WriteFile(dropped, nil, 0o600)
 	}
-	return errors.Join(err, syncDir(dir))
+	return errors.Join(err, osfile.SyncDir(dir))
 }
 
 // isDropped reports whether a directory has a dropped table, and no newer one.
@@ -213,7 +211,7 @@ func (t *Tables) destroy(s *slot) error {
 func finishDrop(dir string) error {
 	if isDropped(dir) {
 		keys := filepath.Join(dir, KeysFileName)
-		err := errors.Join(shred.File(keys), shred.File(keys+".new"),
+		err := errors.Join(shred.Sweep(keys), shred.File(keys), shred.File(keys+".new"),
 			removeIfThere(filepath.Join(dir, FileName+".new")))
 		if err != nil {
 			return fmt.Errorf("destroy the keys of a dropped table: %w", err)

@@ -6,16 +6,17 @@ import (
 	"os"
 	"path/filepath"
 
+	"choir.example/internal/leaf/osfile"
 	"choir.example/internal/leaf/shred"
 )
 
 // WriteFile writes a file of mode 0600 atomically, even in case of a power failure: by a temporary
-// name, sync, rename, and sync of the directory.
+// name, sync, rename, and sync of the directory. On Windows the file admits only this user.
 func WriteFile(path string, body []byte) error { return WriteParts(path, body) }
 
 // WriteParts is WriteFile for a body in parts.
 func WriteParts(path string, parts ...[]byte) error {
-	f, err := os.CreateTemp(filepath.Dir(path), ".new-*") // mode 0600
+	f, err := osfile.CreateTemp(filepath.Dir(path), ".new-")
 	if err != nil {
 		return fmt.Errorf("write %s: %w", path, err)
 	}
@@ -31,14 +32,10 @@ func WriteParts(path string, parts ...[]byte) error {
 	if err := errors.Join(err, f.Close()); err != nil {
 		return fmt.Errorf("write %s: %w", path, err)
 	}
-	if err := os.Rename(f.Name(), path); err != nil {
+	if err := osfile.Rename(f.Name(), path); err != nil {
 		return fmt.Errorf("write %s: %w", path, err)
 	}
-	d, err := os.Open(filepath.Dir(path))
-	if err != nil {
-		return fmt.Errorf("write %s: %w", path, err)
-	}
-	if err := errors.Join(d.Sync(), d.Close()); err != nil {
+	if err := osfile.SyncDir(filepath.Dir(path)); err != nil {
 		return fmt.Errorf("write %s: %w", path, err)
 	}
 	return nil
@@ -48,15 +45,15 @@ func WriteParts(path string, parts ...[]byte) error {
 // key is left. (Disks that write to other places than requested may keep the old blocks for a
 // while.)
 func replaceFile(path string, body []byte) error {
-	before, err := os.OpenFile(path, os.O_WRONLY, 0)
+	before, err := shred.Hold(path)
 	if err != nil {
 		return fmt.Errorf("write %s: %w", path, err)
 	}
-	defer before.Close()
+	defer before.Release()
 	if err := WriteFile(path, body); err != nil {
 		return err
 	}
-	if err := shred.Overwrite(before); err != nil {
+	if err := before.Overwrite(); err != nil {
 		return fmt.Errorf("overwrite what was %s: %w", path, err)
 	}
 	return nil

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"choir.example/internal/leaf/osfile"
 	"choir.example/internal/leaf/shred"
 
 	"filippo.io/age"
@@ -89,10 +90,14 @@ func KeyLost(keys, dir string, files ...string) error {
 // Open opens the data key of a directory, or creates one. data.key contains the key, encrypted by
 // age. With UnsealFile, unseal.key contains the identity that opens it. Both files have mode 0600.
 func (u Unseal) Open(dir string, rand io.Reader) (*Box, error) {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := osfile.MkdirAll(dir); err != nil {
 		return nil, fmt.Errorf("open keys: %w", err)
 	}
 	path := filepath.Join(dir, "data.key")
+	err := errors.Join(shred.Sweep(path), shred.Sweep(filepath.Join(dir, "unseal.key")))
+	if err != nil {
+		return nil, fmt.Errorf("open keys: %w", err)
+	}
 	lock, err := u.lock(dir)
 	if err != nil {
 		return nil, err

@@ -11,43 +11,36 @@ import (
 // already have done so, nothing continues until somebody has looked into it.
 type ExposedError struct {
 	Path string
-	Mode fs.FileMode // its permissions
+	Mode fs.FileMode // its permissions; without meaning on Windows
 }
 
 func (e *ExposedError) Error() string {
-	return fmt.Sprintf("%s may be read by others (mode %04o)", e.Path, e.Mode)
+	return fmt.Sprintf("%s may be read by others (%s)", e.Path, e.evidence())
 }
 
 // Cure returns the command that restricts access to the file.
-func (e *ExposedError) Cure() string { return "chmod 600 " + e.Path }
+func (e *ExposedError) Cure() string { return e.cure() }
 
 // OpenPrivate opens a file that only its owner may read, or root and one group of this process. A
 // regular file with more permissions is an ExposedError. Pipes have no permissions of their own and
-// are accepted.
+// are accepted. On Windows only this user, the system and administrators may have access.
 func OpenPrivate(path string) (*os.File, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	info, err := f.Stat()
-	if err == nil && info.Mode().IsRegular() &&
-		exposed(info.Mode().Perm(), owner(info), os.Geteuid()) {
-		err = &ExposedError{path, info.Mode().Perm()}
+	if err == nil && info.Mode().IsRegular() {
+		var open bool
+		if open, err = isExposed(f, info); open {
+			err = &ExposedError{path, info.Mode().Perm()}
+		}
 	}
 	if err != nil {
 		_ = f.Close()
 		return nil, err
 	}
 	return f, nil
-}
-
-// exposed reports whether others may read or write a file. If root owns it and we are another user,
-// access by the group is allowed, because Kubernetes provides Secrets this way.
-func exposed(mode fs.FileMode, owner, self int) bool {
-	if owner == 0 && self != 0 {
-		return mode&0o037 != 0
-	}
-	return mode&0o077 != 0
 }
 
 // ReadPrivate is os.ReadFile with the checks of OpenPrivate.

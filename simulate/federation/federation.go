@@ -21,13 +21,13 @@ import (
 	"io"
 	"log/slog"
 	"net"
-	"os"
 	"sync"
 	"time"
 
 	"choir.example/coordinator"
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/leaf/osfile"
 	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/privacy/seal"
@@ -113,7 +113,7 @@ func Start(ctx context.Context, cfg FederationConfig) (_ *Federation, err error)
 			err = errors.Join(err, f.Close())
 		}
 	}()
-	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
+	if err := osfile.MkdirAll(cfg.Dir); err != nil {
 		return nil, fmt.Errorf("start federation: %w", err)
 	}
 	if cfg.Lasting == "" {

@@ -11,8 +11,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"choir.example/coordinator/internal/disk"
 	"choir.example/internal/leaf/blob"
+	"choir.example/internal/leaf/osfile"
 	"choir.example/privacy/seal"
 )
 
@@ -148,7 +148,7 @@ func (w *sealedFile) write(f func() error) error {
 		if w.f == nil {
 			w.store.swept.Do(w.store.sweep)
 			if err = makeDirs(w.store.Dir); err == nil {
-				w.f, err = os.CreateTemp(w.store.Dir, ".new-*") // mode 0600
+				w.f, err = osfile.CreateTemp(w.store.Dir, ".new-")
 			}
 		}
 		if err != nil {
@@ -203,11 +203,11 @@ func (w *sealedFile) commit() error {
 		if err := errors.Join(w.f.Sync(), w.f.Close(), makeDirs(filepath.Dir(path))); err != nil {
 			return err
 		}
-		if err := os.Rename(w.f.Name(), path); err != nil {
+		if err := osfile.Rename(w.f.Name(), path); err != nil {
 			return err
 		}
 		w.f = nil
-		return disk.SyncDir(filepath.Dir(path))
+		return osfile.SyncDir(filepath.Dir(path))
 	})
 	if err == nil {
 		w.store.lengths.note(w.id, w.size)

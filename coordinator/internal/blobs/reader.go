@@ -9,6 +9,7 @@ import (
 	"os"
 
 	"choir.example/internal/leaf/blob"
+	"choir.example/internal/leaf/osfile"
 	"choir.example/privacy/seal"
 )
 
@@ -123,7 +124,7 @@ type leafFile struct {
 }
 
 func (s *Store) openFile(id [32]byte) (leafFile, error) {
-	f, err := os.Open(s.Path(id))
+	f, err := osfile.Open(s.Path(id))
 	if err != nil {
 		return leafFile{}, err
 	}

@@ -19,6 +19,7 @@ import (
 
 	"choir.example/coordinator/internal/disk"
 	"choir.example/internal/leaf/blob"
+	"choir.example/internal/leaf/osfile"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -132,7 +133,7 @@ func makeDirs(dirs ...string) error {
 	for _, dir := range dirs {
 		err := os.Mkdir(dir, 0o700)
 		if err == nil {
-			err = disk.SyncDir(filepath.Dir(dir))
+			err = osfile.SyncDir(filepath.Dir(dir))
 		}
 		if err != nil && !errors.Is(err, os.ErrExist) {
 			return err

@@ -2,7 +2,8 @@ package cluster
 
 import (
 	"net"
-	"syscall"
+
+	"choir.example/internal/leaf/sockets"
 )
 
 // turnConn lets a handshake compute only during its turn, so that thousands of handshakes leave
@@ -45,7 +46,5 @@ func (c *turnConn) end() {
 // handshakeLimit returns how many handshakes may be under way: enough for a fleet that returns at
 // once, but only half of the files that the process may open.
 func handshakeLimit() int {
-	files := syscall.Rlimit{Cur: 256}
-	_ = syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files) // a failure leaves the cautious value
-	return int(min(files.Cur/2, 8192))
+	return int(min(sockets.Limit()/2, 8192))
 }

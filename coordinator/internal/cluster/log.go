@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/disk"
+	"choir.example/internal/leaf/osfile"
 	"choir.example/privacy/seal"
 
 	"github.com/hashicorp/raft"
@@ -83,7 +84,7 @@ func CreateEmptyLog(path string, box *seal.Box) error {
 	if err := emptyRaftLog(begun, box); err != nil {
 		return err
 	}
-	return os.Rename(begun, path)
+	return osfile.Rename(begun, path)
 }
 
 // emptyRaftLog opens or creates a store and checks that it is empty.

@@ -6,7 +6,6 @@ package disk
 
 import (
 	"errors"
-	"os"
 	"sync"
 	"sync/atomic"
 )
@@ -49,12 +48,3 @@ func (g *Gate) Check() error {
 
 // ScrubRate is how many bytes per second are read to find damage.
 const ScrubRate = 8 << 20
-
-// SyncDir makes created, renamed and removed files of a directory durable.
-func SyncDir(path string) error {
-	d, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
-}

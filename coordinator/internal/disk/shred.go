@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"choir.example/internal/leaf/osfile"
 	"choir.example/internal/leaf/shred"
 )
 
@@ -14,5 +15,5 @@ func Shred(path string) error {
 	if _, err := os.Lstat(path); errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
-	return cmp.Or(shred.File(path), SyncDir(filepath.Dir(path)))
+	return cmp.Or(shred.File(path), osfile.SyncDir(filepath.Dir(path)))
 }

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"os"
+
+	"choir.example/internal/leaf/osfile"
 )
 
 // spooled is a complete envelope in the spool. Its file stays as it is until release is called.
@@ -45,7 +47,7 @@ func (e *spoolError) Unwrap() error { return e.error }
 // read lets f read the envelope. If the disk fails, it returns a *spoolError in place of what f
 // made of that.
 func (e *spooled) read(f func(io.Reader) error) error {
-	file, err := os.Open(e.part.path)
+	file, err := osfile.Open(e.part.path)
 	if err != nil {
 		return &spoolError{err}
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/disk"
+	"choir.example/internal/leaf/osfile"
 	"choir.example/internal/wire/rpc"
 	choirv1 "choir.example/proto/choir/v1"
 	"google.golang.org/grpc/codes"
@@ -113,7 +114,7 @@ func (s *spool) begin(from sender, h *choirv1.UploadHeader, stop func(error)) (*
 	w := &spooling{spool: s, part: p, offset: p.have, stop: stop}
 	p.detach(errTakenOver) // the earlier stream's connection may have broken unnoticed
 	p.writer = w
-	w.file, err = os.OpenFile(p.path, os.O_RDWR|os.O_CREATE, 0o600)
+	w.file, err = osfile.OpenFile(p.path, os.O_RDWR|os.O_CREATE)
 	s.mu.Unlock()
 	if err != nil {
 		w.end(false)

@@ -2,6 +2,7 @@
 package diskspace
 
 import (
+	"errors"
 	"fmt"
 	"syscall"
 )
@@ -13,15 +14,24 @@ const reserved = 64 << 20
 // Check refuses to write so many bytes to a directory if that would use some of the reserved space.
 // The error matches syscall.ENOSPC, as if it came from the disk.
 func Check(dir string, bytes uint64) error {
-	var disk syscall.Statfs_t
-	if err := syscall.Statfs(dir, &disk); err != nil {
+	size, free, err := Of(dir)
+	if err != nil {
 		return nil // the write will fail if there is no space
 	}
-	block := uint64(disk.Bsize)
-	free, keep := disk.Bavail*block, min(uint64(reserved), disk.Blocks*block/10)
+	keep := min(reserved, size/10)
 	if free < keep+bytes {
 		return fmt.Errorf("the disk is full: %d MB are free, and %d MB must stay free; "+
 			"make room and try again: %w", free>>20, keep>>20, syscall.ENOSPC)
 	}
 	return nil
+}
+
+// IsFull reports whether an error says that a disk or the user's quota is full.
+func IsFull(err error) bool {
+	for _, full := range fullErrors {
+		if errors.Is(err, full) {
+			return true
+		}
+	}
+	return false
 }

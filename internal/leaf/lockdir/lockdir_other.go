@@ -1,6 +1,9 @@
-//go:build !unix
+//go:build !unix && !windows
 
 package lockdir
 
-// Lock does nothing: only Unix has the locks that it needs.
-func Lock(path string) (unlock func(), err error) { return func() {}, nil }
+// Lock fails with ErrNone: only Unix and Windows have the locks that it needs.
+func Lock(string) (unlock func(), err error) { return nil, ErrNone }
+
+// Itself succeeds, as it does wherever there are no locks.
+func Itself(string) (unlock func(), err error) { return func() {}, nil }

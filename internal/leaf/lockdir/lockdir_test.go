@@ -1,13 +1,9 @@
-//go:build unix
-
 package lockdir
 
 import (
 	"errors"
 	"io/fs"
 	"path/filepath"
-	"strings"
-	"syscall"
 	"testing"
 )
 
@@ -31,13 +27,19 @@ func TestLock(t *testing.T) {
 	}
 }
 
-// If the file system has no locks, the error names the file and says what to do.
-func TestNoLocks(t *testing.T) {
-	for _, why := range []syscall.Errno{syscall.ENOSYS, syscall.EOPNOTSUPP, syscall.ENOLCK} {
-		path := filepath.Join(t.TempDir(), "lock")
-		_, err := lock(path, func(int, int) error { return why })
-		if !errors.Is(err, ErrNone) || !errors.Is(err, why) || !strings.Contains(err.Error(), path) {
-			t.Errorf("%v: %v", why, err)
+func TestItself(t *testing.T) {
+	dir := t.TempDir()
+	for range 2 {
+		unlock, err := Itself(dir)
+		if err != nil {
+			t.Fatal(err)
 		}
+		if _, err := Itself(dir); !errors.Is(err, ErrTaken) {
+			t.Errorf("%v, want %v", err, ErrTaken)
+		}
+		unlock()
+	}
+	if _, err := Itself(filepath.Join(dir, "none")); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("%v, want %v", err, fs.ErrNotExist)
 	}
 }

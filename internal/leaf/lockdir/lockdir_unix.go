@@ -34,3 +34,15 @@ func lock(path string, flock func(fd, how int) error) (unlock func(), err error)
 	}
 	return func() { _ = f.Close() }, nil
 }
+
+// Itself is Lock for a directory, and needs no file. If the file system has no locks, it succeeds.
+func Itself(dir string) (unlock func(), err error) {
+	d, err := os.Open(dir)
+	if err != nil {
+		return nil, err
+	}
+	if errors.Is(syscall.Flock(int(d.Fd()), syscall.LOCK_EX|syscall.LOCK_NB), syscall.EWOULDBLOCK) {
+		return nil, errors.Join(ErrTaken, d.Close())
+	}
+	return func() { _ = d.Close() }, nil
+}

@@ -14,8 +14,8 @@ package scrape
 import (
 	"runtime"
 	"strconv"
-	"syscall"
 
+	"choir.example/internal/leaf/diskspace"
 	"choir.example/internal/leaf/protocol"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -38,18 +38,18 @@ func About(r *prometheus.Registry, version string) {
 // Disk registers the size and the free space of the disk that holds a directory. The names of the
 // metrics begin with prefix.
 func Disk(r *prometheus.Registry, prefix, dir string) {
-	gauge := func(name, help string, blocks func(*syscall.Statfs_t) uint64) {
+	gauge := func(name, help string, pick func(size, free uint64) uint64) {
 		r.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: prefix + name, Help: help},
 			func() float64 {
-				var disk syscall.Statfs_t
-				if err := syscall.Statfs(dir, &disk); err != nil {
+				size, free, err := diskspace.Of(dir)
+				if err != nil {
 					return 0 // a disk that cannot be asked counts as full
 				}
-				return float64(blocks(&disk)) * float64(disk.Bsize)
+				return float64(pick(size, free))
 			}))
 	}
 	gauge("_disk_bytes", "Size of the disk that holds this process's directory.",
-		func(d *syscall.Statfs_t) uint64 { return d.Blocks })
+		func(size, _ uint64) uint64 { return size })
 	gauge("_disk_free_bytes", "Room on that disk for this process.",
-		func(d *syscall.Statfs_t) uint64 { return uint64(d.Bavail) })
+		func(_, free uint64) uint64 { return free })
 }

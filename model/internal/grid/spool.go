@@ -11,6 +11,8 @@ import (
 	"os"
 	"runtime/debug"
 	"strconv"
+
+	"choir.example/internal/leaf/osfile"
 )
 
 // Room says where Parquet files and workbooks may put what they must hold while they are read.
@@ -110,10 +112,8 @@ func (s *Spool) create() (err error) {
 	if s.cipher, err = aes.NewCipher(key); err != nil {
 		return err
 	}
-	if s.file, err = os.CreateTemp(s.room.Dir, ".choir-spool-"); err != nil {
-		return err
-	}
-	return os.Remove(s.file.Name())
+	s.file, err = osfile.Scratch(s.room.Dir, ".choir-spool-")
+	return err
 }
 
 // crypt encrypts or decrypts the bytes at a place in the file. Each place is written only once.

@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"choir.example/internal/leaf/lockdir"
 	"choir.example/internal/leaf/pause"
 	"choir.example/internal/leaf/shred"
 	"choir.example/privacy/seal"
@@ -86,7 +87,8 @@ var (
 		"node.sock", ".new-*"}
 
 	// The ledger and the journal say what the rows have spent, so they stay as long as the rows.
-	rowKeys  = []string{"keys/data.key", "keys/unseal.key", "store.keys*", "tables/*/store.keys*"}
+	rowKeys = []string{"keys/data.key", "keys/unseal.key", "keys/*.key.former", "store.keys*",
+		"tables/*/store.keys*"}
 	rowFiles = []string{"store.db*", "store.erased", "store.expiry", "tables", "ledger", "sent.log"}
 )
 
@@ -97,11 +99,11 @@ func Finish(ctx context.Context, dir string) (*Note, error) {
 	if n == nil || n.Finished {
 		return n, err
 	}
-	lock, err := lockDir(ctx, dir)
+	unlock, err := lockDir(ctx, dir)
 	if err != nil {
 		return n, err
 	}
-	defer lock.Close()
+	defer unlock()
 	keys, files := ownKeys, ownFiles
 	if !n.KeepRows {
 		keys, files = slices.Concat(rowKeys, keys), slices.Concat(rowFiles, files)
@@ -127,17 +129,15 @@ func each(dir string, patterns []string, destroy func(path string) error) (faile
 }
 
 // lockDir takes the lock that a process holds while it has the node's tables open.
-func lockDir(ctx context.Context, dir string) (*os.File, error) {
-	d, err := os.Open(dir)
-	if err != nil {
-		return nil, err
-	}
+func lockDir(ctx context.Context, dir string) (unlock func(), err error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	for errors.Is(syscall.Flock(int(d.Fd()), syscall.LOCK_EX|syscall.LOCK_NB), syscall.EWOULDBLOCK) {
+	for {
+		if unlock, err = lockdir.Itself(dir); !errors.Is(err, lockdir.ErrTaken) {
+			return unlock, err
+		}
 		if pause.For(ctx, 50*time.Millisecond) != nil {
-			return nil, errors.Join(fmt.Errorf("another process uses %s; stop it", dir), d.Close())
+			return nil, fmt.Errorf("another process uses %s; stop it", dir)
 		}
 	}
-	return d, nil
 }

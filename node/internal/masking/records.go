@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 
 	"choir.example/internal/leaf/canon"
+	"choir.example/internal/leaf/osfile"
 	"choir.example/internal/leaf/shred"
 	"choir.example/privacy/seal"
 )
@@ -64,7 +65,7 @@ func writeUnsynced(path string, body []byte) error {
 	if err := os.WriteFile(temporary, body, 0o600); err != nil {
 		return err
 	}
-	return os.Rename(temporary, path)
+	return osfile.Rename(temporary, path)
 }
 
 // Any reports whether the node has ever taken part in a masked round. It is false for nil.
@@ -78,10 +79,7 @@ func (r *Records) create() error {
 	if err := os.MkdirAll(r.dir, 0o700); err != nil {
 		return err
 	}
-	parent, err := os.Open(filepath.Dir(r.dir))
-	if err == nil {
-		err = errors.Join(parent.Sync(), parent.Close())
-	}
+	err := osfile.SyncDir(filepath.Dir(r.dir))
 	r.exists.Store(err == nil)
 	return err
 }

@@ -1,7 +1,6 @@
 package nodetest
 
 import (
-	"syscall"
 	"testing"
 )
 
@@ -13,7 +12,7 @@ func SmallDisk(t *testing.T, size int) string {
 		t.Skipf("a small disk cannot be mounted here (%v); as root it can", err)
 	}
 	t.Cleanup(func() {
-		if err := syscall.Unmount(dir, 0); err != nil {
+		if err := unmount(dir); err != nil {
 			t.Error(err)
 		}
 	})

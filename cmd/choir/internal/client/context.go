@@ -15,6 +15,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/clock"
 	"choir.example/cmd/choir/internal/yamlfile"
+	"choir.example/internal/leaf/osfile"
 	"choir.example/internal/wire/rpc"
 	"choir.example/privacy/seal"
 )
@@ -172,7 +173,7 @@ func (f *Federation) warnOfExpiry(t *cli.Terminal, now time.Time) {
 
 // Save writes context.yaml and root.crt.
 func Save(dir string, f ContextFile, roots seal.Lineage) error {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := osfile.MkdirAll(dir); err != nil {
 		return fmt.Errorf("write context: %w", err)
 	}
 	var b strings.Builder

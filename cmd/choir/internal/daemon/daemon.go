@@ -13,12 +13,12 @@ import (
 	"os"
 	"reflect"
 	"strings"
-	"syscall"
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/internal/leaf/setting"
+	"choir.example/internal/leaf/sockets"
 	"choir.example/internal/leaf/tunnel"
 )
 
@@ -115,7 +115,7 @@ func InFile(path string, file any, err error) error {
 
 // StartError adds a hint to the error of a port that is in use.
 func StartError(err error) error {
-	if errors.Is(err, syscall.EADDRINUSE) {
+	if sockets.IsInUse(err) {
 		return cli.WithHint(err,
 			"another process uses the port, perhaps a second copy of this one; stop it, or change the address in the configuration")
 	}

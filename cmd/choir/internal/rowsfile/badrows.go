@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/leaf/osfile"
 	"choir.example/model/data"
 	"choir.example/simulate/report"
 )
@@ -45,7 +46,7 @@ func NewBadRows(path string) (*BadRows, error) {
 			return nil, fmt.Errorf("--bad-rows: %w", err)
 		}
 	}
-	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	file, err := osfile.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL)
 	if err != nil {
 		return nil, fmt.Errorf("--bad-rows: %w", err)
 	}

@@ -15,6 +15,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/internal/leaf/lockdir"
+	"choir.example/internal/leaf/osfile"
 	"choir.example/privacy/seal"
 	"choir.example/simulate"
 	"choir.example/simulate/report"
@@ -186,6 +187,7 @@ func (d *directory) abandon() error {
 	if err := d.remove(experimentName, lockName); err != nil {
 		return err
 	}
+	d.unlock() // on Windows an open file may keep its directory
 	return os.Remove(d.path)
 }
 
@@ -279,7 +281,7 @@ func (d *directory) writeSnapshot(s *simulate.Snapshot) error {
 	if err := errors.Join(err, f.Close()); err != nil {
 		return err
 	}
-	return os.Rename(f.Name(), d.file(snapshotName))
+	return osfile.Rename(f.Name(), d.file(snapshotName))
 }
 
 func (d *directory) writeRounds() error {

@@ -9,10 +9,11 @@ import (
 	"crypto/cipher"
 	"crypto/rand"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"os"
 	"slices"
+
+	"choir.example/internal/leaf/osfile"
 )
 
 // Record is sorted by its first two words. Records that are equal in these have no fixed order.
@@ -112,15 +113,8 @@ func (s *Sorter) create() error {
 	if s.cipher, err = cipher.NewGCM(block); err != nil {
 		return err
 	}
-	f, err := os.CreateTemp(s.dir, "store.db.sort")
-	if err != nil {
-		return err
-	}
-	if err := os.Remove(f.Name()); err != nil {
-		return errors.Join(err, f.Close())
-	}
-	s.file = f
-	return nil
+	s.file, err = osfile.Scratch(s.dir, "store.db.sort")
+	return err
 }
 
 func nonce(page int64) []byte {

@@ -1,0 +1,83 @@
+package osfile
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"unsafe"
+
+	"golang.org/x/sys/windows"
+)
+
+// User returns the identifier of the user of this process.
+func User() (*windows.SID, error) {
+	token, err := windows.GetCurrentProcessToken().GetTokenUser()
+	if err != nil {
+		return nil, fmt.Errorf("find the user of this process: %w", err)
+	}
+	return token.User.Sid, nil
+}
+
+// ownerOnly gives all rights to the user and none to others. inherit has flags in SDDL.
+func ownerOnly(inherit string) (*windows.SecurityAttributes, error) {
+	user, err := User()
+	if err != nil {
+		return nil, err
+	}
+	a := &windows.SecurityAttributes{Length: uint32(unsafe.Sizeof(windows.SecurityAttributes{}))}
+	a.SecurityDescriptor, err = windows.SecurityDescriptorFromString(
+		fmt.Sprintf("D:P(A;%s;FA;;;%s)", inherit, user))
+	return a, err
+}
+
+// MkdirAll is os.MkdirAll. New directories are private, and so is whatever is created in them.
+func MkdirAll(path string) error {
+	path = filepath.Clean(path)
+	parent := filepath.Dir(path)
+	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) || parent == path {
+		return os.MkdirAll(path, 0o700) // nothing to do, or it words the error
+	}
+	if err := MkdirAll(parent); err != nil {
+		return err
+	}
+	name, err := windows.UTF16PtrFromString(path)
+	private, failed := ownerOnly("OICI")
+	if err = cmp.Or(err, failed); err == nil {
+		err = windows.CreateDirectory(name, private)
+	}
+	if err != nil && err != windows.ERROR_ALREADY_EXISTS {
+		return &fs.PathError{Op: "mkdir", Path: path, Err: err}
+	}
+	return nil
+}
+
+// Restrict makes a file or socket private.
+func Restrict(path string) error {
+	if err := restrict(path); err != nil {
+		return &fs.PathError{Op: "restrict access to", Path: path, Err: err}
+	}
+	return nil
+}
+
+func restrict(path string) error {
+	name, err := windows.UTF16PtrFromString(path)
+	private, failed := ownerOnly("")
+	if err = cmp.Or(err, failed); err != nil {
+		return err
+	}
+	list, _, err := private.SecurityDescriptor.DACL()
+	if err != nil {
+		return err
+	}
+	h, err := windows.CreateFile(name, windows.READ_CONTROL|windows.WRITE_DAC, shareAll, nil,
+		windows.OPEN_EXISTING, windows.FILE_FLAG_OPEN_REPARSE_POINT, 0) // a socket is one
+	if err != nil {
+		return err
+	}
+	defer windows.CloseHandle(h)
+	return windows.SetSecurityInfo(h, windows.SE_FILE_OBJECT,
+		windows.DACL_SECURITY_INFORMATION|windows.PROTECTED_DACL_SECURITY_INFORMATION, nil, nil, list, nil)
+}

@@ -1,0 +1,37 @@
+package power
+
+import (
+	"errors"
+	"fmt"
+	"unsafe"
+
+	"golang.org/x/sys/windows"
+)
+
+// status is SYSTEM_POWER_STATUS.
+type status struct {
+	line, battery uint8
+	_             [2]uint8
+	_             [2]uint32
+}
+
+// OnBattery reports whether the machine runs on battery. The error says why that cannot be known.
+func OnBattery() (bool, error) {
+	var s status
+	get := windows.NewLazySystemDLL("kernel32.dll").NewProc("GetSystemPowerStatus")
+	if ok, _, err := get.Call(uintptr(unsafe.Pointer(&s))); ok == 0 {
+		return false, fmt.Errorf("ask Windows for the power supply: %w", err)
+	}
+	return s.onBattery()
+}
+
+func (s status) onBattery() (bool, error) {
+	const offline, online, noBattery = 0, 1, 128
+	switch {
+	case s.line == online || s.battery == noBattery:
+		return false, nil
+	case s.line == offline:
+		return true, nil
+	}
+	return false, errors.New("the power supply is unknown to Windows")
+}

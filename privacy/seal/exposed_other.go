@@ -1,0 +1,25 @@
+//go:build !windows
+
+package seal
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+)
+
+func isExposed(_ *os.File, info fs.FileInfo) (bool, error) {
+	return exposed(info.Mode().Perm(), owner(info), os.Geteuid()), nil
+}
+
+// exposed reports whether others may read or write a file. If root owns it and we are another user,
+// access by the group is allowed, because Kubernetes provides Secrets this way.
+func exposed(mode fs.FileMode, owner, self int) bool {
+	if owner == 0 && self != 0 {
+		return mode&0o037 != 0
+	}
+	return mode&0o077 != 0
+}
+
+func (e *ExposedError) evidence() string { return fmt.Sprintf("mode %04o", e.Mode) }
+func (e *ExposedError) cure() string     { return "chmod 600 " + e.Path }

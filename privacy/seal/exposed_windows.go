@@ -1,0 +1,66 @@
+package seal
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"unsafe"
+
+	"choir.example/internal/leaf/osfile"
+
+	"golang.org/x/sys/windows"
+)
+
+// secretRights let somebody read or change a file, or give themselves the right to.
+const secretRights = windows.FILE_READ_DATA | windows.FILE_WRITE_DATA | windows.FILE_APPEND_DATA |
+	windows.WRITE_DAC | windows.WRITE_OWNER |
+	windows.GENERIC_READ | windows.GENERIC_WRITE | windows.GENERIC_ALL
+
+func isExposed(f *os.File, _ fs.FileInfo) (bool, error) {
+	d, err := windows.GetSecurityInfo(windows.Handle(f.Fd()), windows.SE_FILE_OBJECT,
+		windows.DACL_SECURITY_INFORMATION)
+	if err != nil {
+		return false, fmt.Errorf("read who may open %s: %w; keep it on NTFS", f.Name(), err)
+	}
+	user, err := osfile.User()
+	if err != nil {
+		return false, err
+	}
+	return admitsOthers(d, user)
+}
+
+// admitsOthers reports whether anybody has access but the user, and the system and administrators,
+// who like root can take it anyway. Entries that deny access do not make up for those that grant it.
+func admitsOthers(d *windows.SECURITY_DESCRIPTOR, user *windows.SID) (bool, error) {
+	list, _, err := d.DACL()
+	if errors.Is(err, windows.ERROR_OBJECT_NOT_FOUND) || err == nil && list == nil {
+		return true, nil // without a list, as on FAT, everybody has all rights
+	} else if err != nil {
+		return false, err
+	}
+	for i := range uint32(list.AceCount) {
+		var e *windows.ACCESS_ALLOWED_ACE
+		if err := windows.GetAce(list, i, &e); err != nil {
+			return false, err
+		}
+		if e.Header.AceType == windows.ACCESS_DENIED_ACE_TYPE ||
+			e.Header.AceFlags&windows.INHERIT_ONLY_ACE != 0 || e.Mask&secretRights == 0 {
+			continue
+		}
+		who := (*windows.SID)(unsafe.Pointer(&e.SidStart))
+		if e.Header.AceType != windows.ACCESS_ALLOWED_ACE_TYPE || !who.Equals(user) &&
+			!who.IsWellKnown(windows.WinLocalSystemSid) &&
+			!who.IsWellKnown(windows.WinBuiltinAdministratorsSid) {
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
+func (e *ExposedError) evidence() string { return "its access control list admits them" }
+
+func (e *ExposedError) cure() string {
+	return fmt.Sprintf(`in cmd.exe: icacls "%s" /reset && `+
+		`icacls "%[1]s" /inheritance:r /grant:r "%%USERNAME%%":F`, e.Path)
+}
