@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"choir.example/internal/leaf/scrape"
+	"choir.example/internal/leaf/sockets"
 	"choir.example/node/inference"
 	"choir.example/node/internal/erasures"
 	"choir.example/node/internal/examples"
@@ -265,11 +266,15 @@ func (n *Node) Close() error {
 func (n *Node) serveAll() (stop func(), err error) {
 	var stops []func()
 	if n.cfg.Control {
-		control, err := n.startControl()
-		if err != nil {
+		switch control, err := n.startControl(); {
+		case sockets.LacksUnix(err):
+			n.deps.Log.Warn("this Windows has no Unix sockets, so commands cannot reach the running " +
+				"node; stop it for them, or upgrade to Windows 10 version 1803")
+		case err != nil:
 			return nil, err
+		default:
+			stops = append(stops, control.serve(n))
 		}
-		stops = append(stops, control.serve(n))
 	}
 	if n.server != nil {
 		stops = append(stops, n.server.Start())

@@ -68,16 +68,13 @@ func restrict(path string) error {
 	if err = cmp.Or(err, failed); err != nil {
 		return err
 	}
-	list, _, err := private.SecurityDescriptor.DACL()
-	if err != nil {
-		return err
-	}
 	h, err := windows.CreateFile(name, windows.READ_CONTROL|windows.WRITE_DAC, shareAll, nil,
 		windows.OPEN_EXISTING, windows.FILE_FLAG_OPEN_REPARSE_POINT, 0) // a socket is one
 	if err != nil {
 		return err
 	}
 	defer windows.CloseHandle(h)
-	return windows.SetSecurityInfo(h, windows.SE_FILE_OBJECT,
-		windows.DACL_SECURITY_INFORMATION|windows.PROTECTED_DACL_SECURITY_INFORMATION, nil, nil, list, nil)
+	return windows.SetKernelObjectSecurity(h,
+		windows.DACL_SECURITY_INFORMATION|windows.PROTECTED_DACL_SECURITY_INFORMATION,
+		private.SecurityDescriptor)
 }

@@ -12,3 +12,6 @@ func Limit() uint64 {
 	_ = syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files) // a failure leaves the cautious value
 	return files.Cur
 }
+
+// LacksUnix reports whether an error says that the system has no Unix sockets, which this one has.
+func LacksUnix(error) bool { return false }
