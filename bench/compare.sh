@@ -46,9 +46,7 @@ predict/lstm20    1     onnxruntime
 simulate/2nn/b10/cohort50     .65 numpy mlp --batch 10 --rounds 16 --cohort 25
 simulate/logreg/b10/cohort50  .7  numpy logreg --batch 10 --rounds 32 --cohort 25
 simulate/cnn512/b10/cohort50  .85 torch cnn512 --batch 10 --rounds 2 --cohort 25'
-packages='model model/kernel simulate'
 if [ -n "$models" ]; then
-  packages+=' model/internal/importer model/internal/classic'
   rows+='
 predict/imported/mobilenet_v2 .8 onnxruntime mobilenet_v2-legacy
 predict/imported/resnet18     .8 onnxruntime resnet18-legacy
@@ -59,7 +57,6 @@ fi
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-for package in $packages; do go test -c -o "$work/${package##*/}" "../$package" || exit 2; done
 
 # environment DIRECTORY PACKAGE...: installs the packages there, unless it has a Python already.
 environment() {
@@ -84,6 +81,7 @@ directory() {
 # what it allocates should allocate nothing.
 benchmark() {
   local pattern="^Benchmark${2//\//\$/^}\$"
+  [ -x "$work/$1" ] || go test -c -o "$work/$1" "$(directory "$1")" >&2 || return
   (cd "$(directory "$1")" && "$work/$1" -test.run - -test.bench "$pattern" -test.benchtime "$3" -test.cpu "$4" "${@:6}" 2>>"$work/errors") |
     awk -v unit="$5" -v allocating="$work/allocating" '/^Benchmark/ {
       for (i = 2; i <= NF; i++) {

@@ -419,6 +419,21 @@ func strip2xAVX2(dst *float32, b *float32, list *float32, rows int)
 //go:noescape
 func strip1xAVX2(dst *float32, b *float32, list *float32, rows int)
 
+// tileNT1x4AVX2 adds the dot products of 1 rows of a with count times 4 rows of b.
+//
+//go:noescape
+func tileNT1x4AVX2(dst *float32, dstStride int, a *float32, aStride int, b *float32, bStride int, k int, count int)
+
+// tileNT2x4AVX2 adds the dot products of 2 rows of a with count times 4 rows of b.
+//
+//go:noescape
+func tileNT2x4AVX2(dst *float32, dstStride int, a *float32, aStride int, b *float32, bStride int, k int, count int)
+
+// tileNT3x4AVX2 adds the dot products of 3 rows of a with count times 4 rows of b.
+//
+//go:noescape
+func tileNT3x4AVX2(dst *float32, dstStride int, a *float32, aStride int, b *float32, bStride int, k int, count int)
+
 // tilesAVX2 are by rows, from 1, and 1 masked, 1, 2 of which the last is masked, 2, 4, 8.
 var tilesAVX2 = [][6]tile{
 	{tile1x1MaskAVX2, tile1x1AVX2, tile1x2MaskAVX2, tile1x2AVX2, tile1x4AVX2, tile1x8AVX2},
@@ -446,4 +461,10 @@ var stripsAVX2 = []strip{
 	{32, strip4xAVX2},
 	{16, strip2xAVX2},
 	{8, strip1xAVX2},
+}
+
+var tilesNTAVX2 = []tileNT{
+	tileNT1x4AVX2,
+	tileNT2x4AVX2,
+	tileNT3x4AVX2,
 }

@@ -8278,3 +8278,192 @@ done505:
 	JNZ  row503
 	VZEROUPPER
 	RET
+
+// func tileNT1x4AVX2(dst *float32, dstStride int, a *float32, aStride int, b *float32, bStride int, k int, count int)
+// Requires: AVX, FMA3
+TEXT ·tileNT1x4AVX2(SB), NOSPLIT, $0-64
+	MOVQ dst+0(FP), AX
+	MOVQ dstStride+8(FP), CX
+	MOVQ b+32(FP), CX
+	MOVQ aStride+24(FP), DX
+	MOVQ bStride+40(FP), DX
+
+next506:
+	MOVQ   a+16(FP), BX
+	LEAQ   (DX)(DX*2), DI
+	MOVQ   k+48(FP), R8
+	MOVQ   CX, SI
+	VXORPS Y0, Y0, Y0
+	VXORPS Y1, Y1, Y1
+	VXORPS Y2, Y2, Y2
+	VXORPS Y3, Y3, Y3
+
+loop507:
+	VMOVUPS      (BX), Y4
+	VMOVUPS      (SI), Y5
+	VFMADD231PS  Y4, Y5, Y0
+	VMOVUPS      (SI)(DX*1), Y5
+	VFMADD231PS  Y4, Y5, Y1
+	VMOVUPS      (SI)(DX*2), Y5
+	VFMADD231PS  Y4, Y5, Y2
+	VMOVUPS      (SI)(DI*1), Y5
+	VFMADD231PS  Y4, Y5, Y3
+	ADDQ         $+32, BX
+	ADDQ         $+32, SI
+	SUBQ         $+8, R8
+	JGT          loop507
+	VHADDPS      Y1, Y0, Y0
+	VHADDPS      Y3, Y2, Y2
+	VHADDPS      Y2, Y0, Y0
+	VEXTRACTF128 $0x01, Y0, X1
+	VADDPS       X1, X0, X0
+	VADDPS       (AX), X0, X0
+	VMOVUPS      X0, (AX)
+	ADDQ         $+16, AX
+	LEAQ         (CX)(DX*4), CX
+	DECQ         count+56(FP)
+	JNZ          next506
+	VZEROUPPER
+	RET
+
+// func tileNT2x4AVX2(dst *float32, dstStride int, a *float32, aStride int, b *float32, bStride int, k int, count int)
+// Requires: AVX, FMA3
+TEXT ·tileNT2x4AVX2(SB), NOSPLIT, $0-64
+	MOVQ dst+0(FP), AX
+	MOVQ dstStride+8(FP), CX
+	MOVQ b+32(FP), DX
+	MOVQ aStride+24(FP), BX
+	MOVQ bStride+40(FP), SI
+
+next508:
+	MOVQ   a+16(FP), DI
+	LEAQ   (SI)(SI*2), R9
+	MOVQ   k+48(FP), R10
+	MOVQ   DX, R8
+	VXORPS Y0, Y0, Y0
+	VXORPS Y1, Y1, Y1
+	VXORPS Y2, Y2, Y2
+	VXORPS Y3, Y3, Y3
+	VXORPS Y4, Y4, Y4
+	VXORPS Y5, Y5, Y5
+	VXORPS Y6, Y6, Y6
+	VXORPS Y7, Y7, Y7
+
+loop509:
+	VMOVUPS      (DI), Y8
+	VMOVUPS      (DI)(BX*1), Y9
+	VMOVUPS      (R8), Y10
+	VFMADD231PS  Y8, Y10, Y0
+	VFMADD231PS  Y9, Y10, Y4
+	VMOVUPS      (R8)(SI*1), Y10
+	VFMADD231PS  Y8, Y10, Y1
+	VFMADD231PS  Y9, Y10, Y5
+	VMOVUPS      (R8)(SI*2), Y10
+	VFMADD231PS  Y8, Y10, Y2
+	VFMADD231PS  Y9, Y10, Y6
+	VMOVUPS      (R8)(R9*1), Y10
+	VFMADD231PS  Y8, Y10, Y3
+	VFMADD231PS  Y9, Y10, Y7
+	ADDQ         $+32, DI
+	ADDQ         $+32, R8
+	SUBQ         $+8, R10
+	JGT          loop509
+	VHADDPS      Y1, Y0, Y0
+	VHADDPS      Y3, Y2, Y2
+	VHADDPS      Y2, Y0, Y0
+	VEXTRACTF128 $0x01, Y0, X1
+	VADDPS       X1, X0, X0
+	VADDPS       (AX), X0, X0
+	VMOVUPS      X0, (AX)
+	VHADDPS      Y5, Y4, Y4
+	VHADDPS      Y7, Y6, Y6
+	VHADDPS      Y6, Y4, Y4
+	VEXTRACTF128 $0x01, Y4, X5
+	VADDPS       X5, X4, X4
+	VADDPS       (AX)(CX*1), X4, X4
+	VMOVUPS      X4, (AX)(CX*1)
+	ADDQ         $+16, AX
+	LEAQ         (DX)(SI*4), DX
+	DECQ         count+56(FP)
+	JNZ          next508
+	VZEROUPPER
+	RET
+
+// func tileNT3x4AVX2(dst *float32, dstStride int, a *float32, aStride int, b *float32, bStride int, k int, count int)
+// Requires: AVX, FMA3
+TEXT ·tileNT3x4AVX2(SB), NOSPLIT, $0-64
+	MOVQ dst+0(FP), AX
+	MOVQ dstStride+8(FP), CX
+	MOVQ b+32(FP), DX
+	MOVQ aStride+24(FP), BX
+	MOVQ bStride+40(FP), SI
+
+next510:
+	MOVQ   a+16(FP), DI
+	LEAQ   (SI)(SI*2), R9
+	MOVQ   k+48(FP), R10
+	MOVQ   DX, R8
+	VXORPS Y0, Y0, Y0
+	VXORPS Y1, Y1, Y1
+	VXORPS Y2, Y2, Y2
+	VXORPS Y3, Y3, Y3
+	VXORPS Y4, Y4, Y4
+	VXORPS Y5, Y5, Y5
+	VXORPS Y6, Y6, Y6
+	VXORPS Y7, Y7, Y7
+	VXORPS Y8, Y8, Y8
+	VXORPS Y9, Y9, Y9
+	VXORPS Y10, Y10, Y10
+	VXORPS Y11, Y11, Y11
+
+loop511:
+	VMOVUPS      (DI), Y12
+	VMOVUPS      (DI)(BX*1), Y13
+	VMOVUPS      (DI)(BX*2), Y14
+	VMOVUPS      (R8), Y15
+	VFMADD231PS  Y12, Y15, Y0
+	VFMADD231PS  Y13, Y15, Y4
+	VFMADD231PS  Y14, Y15, Y8
+	VMOVUPS      (R8)(SI*1), Y15
+	VFMADD231PS  Y12, Y15, Y1
+	VFMADD231PS  Y13, Y15, Y5
+	VFMADD231PS  Y14, Y15, Y9
+	VMOVUPS      (R8)(SI*2), Y15
+	VFMADD231PS  Y12, Y15, Y2
+	VFMADD231PS  Y13, Y15, Y6
+	VFMADD231PS  Y14, Y15, Y10
+	VMOVUPS      (R8)(R9*1), Y15
+	VFMADD231PS  Y12, Y15, Y3
+	VFMADD231PS  Y13, Y15, Y7
+	VFMADD231PS  Y14, Y15, Y11
+	ADDQ         $+32, DI
+	ADDQ         $+32, R8
+	SUBQ         $+8, R10
+	JGT          loop511
+	VHADDPS      Y1, Y0, Y0
+	VHADDPS      Y3, Y2, Y2
+	VHADDPS      Y2, Y0, Y0
+	VEXTRACTF128 $0x01, Y0, X1
+	VADDPS       X1, X0, X0
+	VADDPS       (AX), X0, X0
+	VMOVUPS      X0, (AX)
+	VHADDPS      Y5, Y4, Y4
+	VHADDPS      Y7, Y6, Y6
+	VHADDPS      Y6, Y4, Y4
+	VEXTRACTF128 $0x01, Y4, X5
+	VADDPS       X5, X4, X4
+	VADDPS       (AX)(CX*1), X4, X4
+	VMOVUPS      X4, (AX)(CX*1)
+	VHADDPS      Y9, Y8, Y8
+	VHADDPS      Y11, Y10, Y10
+	VHADDPS      Y10, Y8, Y8
+	VEXTRACTF128 $0x01, Y8, X9
+	VADDPS       X9, X8, X8
+	VADDPS       (AX)(CX*2), X8, X8
+	VMOVUPS      X8, (AX)(CX*2)
+	ADDQ         $+16, AX
+	LEAQ         (DX)(SI*4), DX
+	DECQ         count+56(FP)
+	JNZ          next510
+	VZEROUPPER
+	RET

@@ -70,7 +70,7 @@ func TestKernelsStayInBounds(t *testing.T) {
 			Move(Grid{atEnd[float32](t, 3*n), n, n}, Grid{atEnd[float32](t, 3*n), n, n}, 3, 1, n, n%2 == 0)
 		}
 		for _, s := range [][3]int{{1, 1, 1}, {1, 37, 9}, {5, 16, 7}, {14, 67, 5}, {17, 33, 20},
-			{30, 5, 300}, {65, 66, 67}, {3, 4, 5}} {
+			{30, 5, 300}, {65, 66, 67}, {3, 4, 5}, {10, 8, 64}} {
 			m, n, k := s[0], s[1], s[2]
 			a, b, d := atEnd[float32](t, m*k), atEnd[float32](t, k*n), Matrix{atEnd[float32](t, m*n), n}
 			NN(d, Matrix{a, k}, Matrix{b, n}, m, n, k, Epilogue{Bias: atEnd[float32](t, n)})

@@ -50,7 +50,8 @@ type path struct {
 
 	product   func(p product)
 	transpose func(dst []float32, dstStride int, src []float32, srcStride, rows, cols int)
-	strips    []strip // of sparse products, the widest first; may be empty
+	strips    []strip  // of sparse products, the widest first; may be empty
+	tilesNT   []tileNT // by rows, from 1; may be empty
 
 	axpby      func(dst, x []float32, a, b float32)
 	axpy       func(dst, x []float32, a float32)

@@ -4,8 +4,16 @@ package kernel
 // contiguous. Tiles walk down the columns of b. In a wide row-major matrix each step lands in
 // another page, and with rows of 1,024 floats also in the same set of the cache.
 type Panels struct {
-	data []float32
-	k, n int
+	data     []float32
+	k, n     int
+	backward bool // whether products begin with the last panel
+}
+
+// Reversed returns the same matrix, whose products read the panels in the opposite order and give
+// the same bits. If products take turns, each begins with what the last one has left in the cache.
+func (b Panels) Reversed() Panels {
+	b.backward = !b.backward
+	return b
 }
 
 // panelWidth is the number of columns in a panel: those of the tallest tile. Plain Go has no tiles,
@@ -20,7 +28,7 @@ func panelWidth() int {
 // PanelsOf lays out b of k×n in buffer, which holds k·n floats.
 func PanelsOf(buffer []float32, b Matrix, k, n int) Panels {
 	b.checkLength("b", k, n)
-	p, width := Panels{buffer[:k*n], k, n}, panelWidth()
+	p, width := Panels{data: buffer[:k*n], k: k, n: n}, panelWidth()
 	whole := n / width * width
 	const tall = 8 // rows that are read side by side
 	for l := 0; l < k && whole > 0; l += tall {
@@ -36,7 +44,7 @@ func PanelsOf(buffer []float32, b Matrix, k, n int) Panels {
 // PanelsOfTransposed lays out bᵀ for b of n×k in buffer, which holds k·n floats.
 func PanelsOfTransposed(buffer []float32, b Matrix, k, n int) Panels {
 	b.checkLength("b", n, k)
-	p, width := Panels{buffer[:k*n], k, n}, panelWidth()
+	p, width := Panels{data: buffer[:k*n], k: k, n: n}, panelWidth()
 	for j := 0; j < n && k > 0; j += width {
 		cols := min(width, n-j)
 		Transpose(Matrix{p.data[j*k:], cols}, Matrix{b.Data[j*b.Stride:], b.Stride}, cols, k)
@@ -59,7 +67,11 @@ func (b Panels) Product(dst, a Matrix, m int, alpha float32, e Epilogue) {
 		if p.m = min(tall, m-i); b.k > 0 {
 			p.a = a.Data[i*a.Stride:]
 		}
-		for j := 0; j < b.n; j += width {
+		for at := 0; at < b.n; at += width {
+			j := at
+			if b.backward {
+				j = (b.n-1)/width*width - at
+			}
 			p.n = min(width, b.n-j)
 			p.dst, p.b, p.bStride = dst.Data[i*dst.Stride+j:], b.data[j*b.k:], p.n
 			if e.Bias != nil {

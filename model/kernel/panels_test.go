@@ -24,7 +24,7 @@ func TestPanels(t *testing.T) {
 				PanelsOfTransposed(dirty(k*n), stored(transposed, k, n, b), k, n)} {
 				d := newDestination(m, n)
 				p.Product(d.matrix(), stored(straight, m, k, a), m, 1, Epilogue{})
-				p.Product(d.matrix(), stored(straight, m, k, a), m, 2,
+				p.Reversed().Product(d.matrix(), stored(straight, m, k, a), m, 2,
 					Epilogue{Beta: -1, Bias: bias, Activation: ReLU})
 				d.expect(t, what, func(i, j int) float32 { return max(0, float32(sums[i*n+j])+bias[j]) }, 1e-3)
 			}
@@ -36,4 +36,41 @@ func TestPanels(t *testing.T) {
 			d.expect(t, what, func(i, j int) float32 { return float32(-sums[i*n+j]) }, 1e-3)
 		})
 	}
+}
+
+// TestNTOfFewRows has the shapes that AVX2 computes as dot products, with several parts of b.
+func TestNTOfFewRows(t *testing.T) {
+	const n, k = 44, 200
+	rng := rand.New(rand.NewPCG(1, 1))
+	x, y := random(rng, 16*k), random(rng, k*n)
+	a := func(i, l int) float32 { return x[i*k+l] }
+	b := func(l, j int) float32 { return y[l*n+j] }
+	sums := naive(16, n, k, a, b)
+	onPaths(t, func(t *testing.T) {
+		for m := range 17 {
+			d := newDestination(m, n)
+			for _, beta := range []float32{0, 2} {
+				NT(d.matrix(), stored(straight, m, k, a), stored(transposed, k, n, b), m, n, k, beta, scratch)
+			}
+			d.expect(t, fmt.Sprint(m), func(i, j int) float32 { return float32(3 * sums[i*n+j]) }, 1e-3)
+		}
+	})
+}
+
+// TestFewRowsOfLargeWeights has a b that tiles read a few rows at a time. The promise of EvenRows
+// holds there, too.
+func TestFewRowsOfLargeWeights(t *testing.T) {
+	const m, n, k = 2 * EvenRows, 260, 2021
+	rng := rand.New(rand.NewPCG(1, 1))
+	x, y, bias := random(rng, m*k), random(rng, k*n), random(rng, n)
+	sums := naive(m, n, k, func(i, l int) float32 { return x[i*k+l] },
+		func(l, j int) float32 { return y[l*n+j] })
+	onPaths(t, func(t *testing.T) {
+		all, half := newDestination(m, n), newDestination(m/2, n)
+		e := Epilogue{Bias: bias, Activation: ReLU}
+		NN(all.matrix(), Matrix{x, k}, Matrix{y, n}, m, n, k, e)
+		all.expect(t, "all", func(i, j int) float32 { return max(0, float32(sums[i*n+j])+bias[j]) }, 1e-3)
+		NN(half.matrix(), Matrix{x[m/2*k:], k}, Matrix{y, n}, m/2, n, k, e)
+		half.expect(t, "half", func(i, j int) float32 { return all.x[(m/2+i)*(n+gap)+j] }, 0)
+	})
 }

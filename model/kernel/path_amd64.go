@@ -25,6 +25,7 @@ var avx2 = &path{
 	product:    func(p product) { p.tiled(tilesAVX2, 8) },
 	transpose:  strided(transposeAVX2),
 	strips:     stripsAVX2,
+	tilesNT:    tilesNTAVX2,
 	axpby:      axpbyAVX2,
 	axpy:       axpyAVX2,
 	scale:      scaleAVX2,

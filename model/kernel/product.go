@@ -174,10 +174,36 @@ func NT(dst, a, b Matrix, m, n, k int, beta float32, scratch []float32) {
 				m: n, k: k, add: add}
 			p.dots()
 		}
+	case len(use.tilesNT) > 0 && m < 2*use.width && n%4 == 0 && k%use.width == 0 &&
+		k >= panel && k <= 4*panelDepth:
+		alongRows(dst, a, b, m, n, k, add)
 	case m*(n+k) < n*k:
 		transposedLeft(dst, a, b, m, n, k, add, scratch)
 	default:
 		transposedRight(dst, a, b, m, n, k, add, scratch)
+	}
+}
+
+// tileNT adds the dot products of a few rows of a with count times four rows of b to dst. k
+// consists of whole vectors. Strides are in bytes.
+type tileNT func(dst *float32, dstStride int, a *float32, aStride int, b *float32, bStride, k,
+	count int)
+
+// alongRows computes dst = a·bᵀ as dot products, and transposes nothing. This is best if a has too
+// few rows to fill the vectors of transposedLeft.
+func alongRows(dst, a, b Matrix, m, n, k int, add bool) {
+	for i := 0; i < m && !add; i++ {
+		clear(dst.Data[i*dst.Stride:][:n])
+	}
+	const near = 1 << 12 // floats of b that stay in the innermost cache
+	tiles, most := use.tilesNT, max(1, near/k/4)
+	for j := 0; j < n; j += 4 * most {
+		for i, stripes := 0, (m+len(tiles)-1)/len(tiles); i < m; stripes-- {
+			rows := (m - i + stripes - 1) / stripes
+			tiles[rows-1](&dst.Data[i*dst.Stride+j], 4*dst.Stride, &a.Data[i*a.Stride], 4*a.Stride,
+				&b.Data[j*b.Stride], 4*b.Stride, k, min(most, (n-j)/4))
+			i += rows
+		}
 	}
 }
 

@@ -129,7 +129,11 @@ func (p *product) cut(tiles [][6]tile, width int) {
 	if blocks > 1 {
 		unit = block
 	}
-	parts := (p.k + maxDepth - 1) / maxDepth
+	most := maxDepth
+	if blocks == 1 && p.m > 2 && p.m <= MaxEvenRows && p.k*p.n > 4*maxBlock && p.n >= 256 {
+		most = 16 // b comes from far memory, which is fetched ahead for only a few rows at a time
+	}
+	parts := (p.k + most - 1) / most
 	depth := (p.k/unit + parts - 1) / parts * unit
 	cols := max(maxBlock/depth&^63, 64)
 	for l := 0; l < p.k; l += depth {
@@ -149,24 +153,32 @@ func (p *product) cut(tiles [][6]tile, width int) {
 	}
 }
 
+// In a product of at most this depth, such as the gradient of a small batch, choosing a stripe's
+// tiles would take a tenth of its time. So several stripes share one choice.
+const shallow = 64
+
 // rows divides the product into as few stripes as possible, with similar numbers of rows.
 func (p *product) rows(tiles [][6]tile, width int) {
 	if p.m <= len(tiles) {
-		p.stripe(&tiles[p.m-1], width, 0)
+		p.stripes(&tiles[p.m-1], width, 0, p.m, 1)
 		return
 	}
 	stripes := (p.m + len(tiles) - 1) / len(tiles)
 	for i := 0; i < p.m; {
 		rows := (p.m - i + stripes - 1) / stripes
-		p.stripe(&tiles[rows-1], width, i)
-		i += rows
-		stripes--
+		times := 1
+		if p.k <= shallow {
+			times = min(8, p.m-i-(rows-1)*stripes) // at most all that are as high
+		}
+		p.stripes(&tiles[rows-1], width, i, rows, times)
+		i += rows * times
+		stripes -= times
 	}
 }
 
-// stripe computes rows from i on: with the widest tile as far as possible, and the last columns
-// with a mask.
-func (p *product) stripe(tiles *[6]tile, width, i int) {
+// stripes computes some stripes of equal height from row first on: with the widest tile as far as
+// possible, and the last columns with a mask.
+func (p *product) stripes(tiles *[6]tile, width, first, height, times int) {
 	flags := 0
 	if p.add {
 		flags |= flagAdd
@@ -196,9 +208,10 @@ func (p *product) stripe(tiles *[6]tile, width, i int) {
 		if p.bias != nil {
 			bias = &p.bias[j]
 		}
-		tiles[w](&p.dst[i*p.dstStride+j], 4*p.dstStride, &p.a[i*p.aRow], 4*p.aRow, 4*p.aCol, &p.b[j],
-			4*p.bStride, block, blocks,
-			4*(p.jump-block*p.aCol), count, p.alpha, bias, flags)
+		for i := first; i < first+times*height; i += height {
+			tiles[w](&p.dst[i*p.dstStride+j], 4*p.dstStride, &p.a[i*p.aRow], 4*p.aRow, 4*p.aCol, &p.b[j],
+				4*p.bStride, block, blocks, 4*(p.jump-block*p.aCol), count, p.alpha, bias, flags)
+		}
 		j = next
 	}
 }

@@ -78,3 +78,28 @@ func TestLongSequenceGradient(t *testing.T) {
 		}
 	}
 }
+
+// TestDenseBackwardInParts compares the step of a layer that is large enough for parts with plain
+// loops. The input's gradient must come from the weights before the step.
+func TestDenseBackwardInParts(t *testing.T) {
+	const rows = 5
+	d := &dense{positions: 1, inputs: 1030, outputs: 256}
+	if d.part(rows) == d.inputs {
+		t.Fatal("the layer has only one part")
+	}
+	x, dout, params := reals(rows*d.inputs), reals(rows*d.outputs), reals(d.size())
+	want, wantIn := slices.Clone(params), make([]float32, len(x))
+	for at, v := range dout {
+		row, j := at/d.outputs, at%d.outputs
+		want[d.weights()+j] -= v
+		for i := range d.inputs {
+			want[i*d.outputs+j] -= v * x[row*d.inputs+i]
+			wantIn[row*d.inputs+i] += v * params[i*d.outputs+j]
+		}
+	}
+	p := pass{n: rows, params: params, in: [][]float32{x}, out: dout, dout: dout, rate: 1,
+		din: [][]float32{slices.Clone(x)}, add: []bool{false}, work: make([]float32, d.work(rows))}
+	d.backward(&p)
+	expectScaled(t, "parameters", params, want, 1)
+	expectScaled(t, "gradient of the input", p.din[0], wantIn, 1)
+}

@@ -68,17 +68,32 @@ func (d *dense) backward(p *pass) {
 	rows, w := p.n*d.positions, d.weights()
 	dout := matrix(p.dout, d.outputs)
 	kernel.ActivationGrad(p.dout[:rows*d.outputs], p.out[:rows*d.outputs], d.act)
-	if p.din[0] != nil { // from the weights before the step changes them
-		kernel.NT(matrix(p.din[0], d.inputs), dout, matrix(p.params[:w], d.outputs), rows, d.inputs,
-			d.outputs, p.beta(0), p.work)
+	for i, most := 0, d.part(rows); i < d.inputs; i += most {
+		inputs := min(most, d.inputs-i)
+		from, to := i*d.outputs, (i+inputs)*d.outputs
+		if p.din[0] != nil { // from the weights before the step changes them
+			kernel.NT(matrix(p.din[0][i:], d.inputs), dout, matrix(p.params[from:to], d.outputs), rows,
+				inputs, d.outputs, p.beta(0), p.work)
+		}
+		if !p.frozen {
+			dst, alpha, beta := p.target(from, to)
+			kernel.TN(matrix(dst, d.outputs), matrix(p.in[0][i:], d.inputs), dout, inputs, d.outputs, rows,
+				alpha, beta)
+		}
 	}
-	if p.frozen {
-		return
+	if !p.frozen {
+		p.bias(w, d.outputs, p.dout, rows)
 	}
-	dst, alpha, beta := p.target(0, w)
-	kernel.TN(matrix(dst, d.outputs), matrix(p.in[0], d.inputs), dout, d.inputs, d.outputs, rows,
-		alpha, beta)
-	p.bias(w, d.outputs, p.dout, rows)
+}
+
+// part is the number of inputs that backward handles at a time. With few rows, its two products
+// mostly wait for large weights, and the second should find them in the cache.
+func (d *dense) part(rows int) int {
+	const few, large, part = 16, 1 << 18, 48
+	if rows < few && d.weights() > large && d.outputs >= 256 && d.outputs <= 1024 {
+		return part
+	}
+	return d.inputs
 }
 
 // onnx adds a product and a sum. MatMul accepts any number of axes before the last. An int8 product

@@ -34,40 +34,33 @@ func lstmForward(s step) {
 	}
 }
 
+// lstmBackward replaces the gates by the gradients of their sums, and the carried gradient of c by
+// that of the last step's c.
 func lstmBackward(s step) {
 	h, all := s.units, s.rows*s.units
-	tanhC := s.saved[all:]
+	// through writes x·y times the derivative of the activation whose result is a.
+	through := func(dst, x, y, a []float32, act kernel.Activation) {
+		kernel.Multiply(dst, x, y)
+		kernel.ActivationGrad(dst, a, act)
+	}
 	for i := range s.rows {
 		row := s.sums[i*4*h:][:4*h]
 		in, out, forget, g := row[:h], row[h:2*h], row[2*h:3*h], row[3*h:]
-		tc, dh, dc := tanhC[i*h:][:h], s.dout[i*h:][:h], s.carried[i*h:][:h]
-		var last []float32
-		if s.lastSaved != nil {
-			last = s.lastSaved[i*h:][:h]
+		tanhC, dh, dc := s.saved[all+i*h:][:h], s.dout[i*h:][:h], s.carried[i*h:][:h]
+		through(s.spare, dh, tanhC, out, kernel.Sigmoid)
+		through(dh, dh, out, tanhC, kernel.Tanh)
+		copy(out, s.spare)
+		kernel.Add(dc, dc, dh)
+		through(s.spare, dc, g, in, kernel.Sigmoid)
+		through(dh, dc, in, g, kernel.Tanh)
+		copy(in, s.spare)
+		copy(g, dh)
+		if s.lastSaved == nil {
+			clear(forget)
+			continue
 		}
-		lstmRowBackward(in, out, forget, g, tc, dh, dc, last)
-	}
-}
-
-// lstmRowBackward handles one row: it replaces the gates by the gradients of their sums, and dc by
-// the gradient of the last step's c.
-func lstmRowBackward(in, out, forget, g, tc, dh, dc, last []float32) {
-	n := len(dh)
-	in, out, forget, g, tc, dc = in[:n], out[:n], forget[:n], g[:n], tc[:n], dc[:n]
-	for k, d := range dh {
-		i, o, f, c := in[k], out[k], forget[k], g[k]
-		out[k] = d * tc[k] * o * (1 - o)
-		m := dc[k] + float32(d*o)*(1-float32(tc[k]*tc[k]))
-		in[k] = m * c * i * (1 - i)
-		g[k] = m * i * (1 - float32(c*c))
-		dc[k] = m * f
-	}
-	if last == nil {
-		clear(forget)
-		return
-	}
-	last = last[:n]
-	for k, f := range forget {
-		forget[k] = dc[k] * last[k] * (1 - f) // dc is m·f already
+		through(s.spare, dc, s.lastSaved[i*h:][:h], forget, kernel.Sigmoid)
+		kernel.Multiply(dc, dc, forget)
+		copy(forget, s.spare)
 	}
 }

@@ -52,7 +52,8 @@ type step struct {
 	saved     []float32 // cell.saved times rows × units
 	lastOut   []float32 // of the last step; nil in the first
 	lastSaved []float32 // the same
-	dout      []float32
+	dout      []float32 // backward may overwrite it
+	spare     []float32 // one row of temporary memory for backward
 	// gradient of the last output: backward adds the part that bypasses the sums; nil in the first
 	// step
 	lastDout []float32
@@ -187,9 +188,9 @@ func (r *recurrent) work(batch int) int {
 	rows, widest, wide := r.steps*batch, max(r.inputs, r.units), r.sums*r.units
 	panels := r.units * wide
 	if r.long() {
-		panels = max((widest+r.units)*wide, kernel.DeepTNScratch(widest, wide, rows))
+		panels = max(widest*wide, kernel.DeepTNScratch(widest, wide, rows))
 	}
-	return max(predict, rows*widest+h+max(panels, kernel.NTScratch))
+	return max(predict, rows*widest+h+r.units+max(panels, kernel.NTScratch))
 }
 
 // long reports whether training reads the weights often enough to lay them out as panels first.
@@ -279,19 +280,16 @@ func (r *recurrent) writeOutput(p *pass, out []float32) {
 
 // trainForward is layerForward for the training on long sequences.
 func (r *recurrent) trainForward(p *pass, l int, at run) {
-	w, buffer, chunk := r.part(l), p.work, r.chunk(p.n)
+	w, rows := r.part(l), r.steps*p.n
 	bias := p.params[w.bias:w.end]
-	ih := kernel.PanelsOf(cut(&buffer, w.hh-w.ih), matrix(p.params[w.ih:], w.fed), w.inputs, w.fed)
-	hh := kernel.PanelsOf(buffer, matrix(p.params[w.hh:], w.back), r.units, w.back)
+	ih := kernel.PanelsOf(p.work, matrix(p.params[w.ih:], w.fed), w.inputs, w.fed)
+	ih.Product(matrix(at.sums, w.wide), matrix(at.x, w.inputs), rows, 1, kernel.Epilogue{Bias: bias})
+	r.addLateBias(at.sums, bias, rows)
+	hh := kernel.PanelsOf(p.work, matrix(p.params[w.hh:], w.back), r.units, w.back)
 	for t := range r.steps {
-		if t%chunk == 0 {
-			rows, sums := min(chunk, r.steps-t)*p.n, at.sums[t*p.n*w.wide:]
-			ih.Product(matrix(sums, w.wide), matrix(at.x[t*p.n*w.inputs:], w.inputs), rows, 1,
-				kernel.Epilogue{Bias: bias})
-			r.addLateBias(sums, bias, rows)
-		}
 		s := r.step(at, t, p.n)
 		if t > 0 {
+			hh = hh.Reversed()
 			hh.Product(matrix(s.sums[w.from:], w.wide), matrix(s.lastOut, r.units), p.n, 1,
 				kernel.Epilogue{Beta: 1})
 		}
@@ -405,7 +403,7 @@ func (r *recurrent) readGradient(p *pass, douts []float32) {
 // layerBackward goes back through the steps and replaces the sums by their gradients.
 func (r *recurrent) layerBackward(p *pass, l int, at run, douts, buffer []float32) {
 	w, h := r.part(l), p.n*r.units
-	carried := cut(&buffer, h)
+	carried, spare := cut(&buffer, h), cut(&buffer, r.units)
 	clear(carried)
 	var hh kernel.Panels
 	if r.steps > 1 { // transposed once, because each step multiplies with them
@@ -413,12 +411,13 @@ func (r *recurrent) layerBackward(p *pass, l int, at run, douts, buffer []float3
 	}
 	for t := r.steps - 1; t >= 0; t-- {
 		s := r.step(at, t, p.n)
-		s.dout, s.carried = douts[t*h:][:h], carried
+		s.dout, s.carried, s.spare = douts[t*h:][:h], carried, spare
 		if t > 0 {
 			s.lastDout = douts[(t-1)*h:][:h]
 		}
 		r.cell.backward(s)
 		if t > 0 {
+			hh = hh.Reversed()
 			hh.Product(matrix(s.lastDout, r.units), matrix(s.sums[w.from:], w.wide), p.n, 1,
 				kernel.Epilogue{Beta: 1})
 		}

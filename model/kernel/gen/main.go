@@ -42,6 +42,7 @@ func main() {
 		g.winograd()
 		g.peak()
 		g.strips()
+		g.tilesNT()
 		if err := g.write(os.Args[1]); err != nil {
 			build.LogError(log.Default(), err, 0)
 			log.Fatalf("no assembly of %s", g.name)
