@@ -26,7 +26,7 @@ func allCases() []workCase {
 	}
 }
 
-// runAll does the work of each case between the marks, after a first run that makes its buffers.
+// runAll does the work of each case between the marks.
 func runAll(cases []workCase) error {
 	if err := kernel.Check(); err != nil {
 		return err
@@ -34,9 +34,6 @@ func runAll(cases []workCase) error {
 	runtime.LockOSThread() // only one thread is counted
 	for _, c := range cases {
 		work, err := c.prepare()
-		if err == nil && c.multiplyAdds == 0 { // products have no buffers
-			err = work()
-		}
 		if err == nil {
 			beginCount()
 			err = work()
@@ -57,12 +54,12 @@ func beginCount() {}
 //go:noinline
 func endCount() {}
 
-// values returns n numbers from 0 to 1.
+// values returns n numbers from -.05 to .05.
 func values(n int) []float32 {
 	x := make([]float32, n)
 	const period = 101
 	for i := range min(n, period) {
-		x[i] = float32(i*37%period+1) / period
+		x[i] = float32(i*37%period-period/2) / 1000
 	}
 	for i := period; i < n; i *= 2 { // a loop over all would fill qemu's log
 		copy(x[i:], x[:i])
@@ -109,7 +106,8 @@ func training(batch int) workCase {
 			return nil, err
 		}
 		trainer, err := model.NewTrainer(network, batch)
-		params, x, y := network.Initial(1), values(batch*network.Inputs()), make([]float32, batch)
+		params := values(network.Size())
+		x, y := values(batch*network.Inputs()), make([]float32, batch)
 		return func() error {
 			config := model.TrainConfig{Epochs: 1, Rate: .01}
 			_, err := trainer.Train(context.Background(), params, x, y, config)
@@ -125,7 +123,7 @@ func prediction(name string, quantised bool) workCase {
 		if err != nil {
 			return nil, err
 		}
-		params := network.Initial(1)
+		params := values(network.Size())
 		predictor := model.NewPredictor(network, params)
 		if quantised {
 			tensors, err := model.Quantise(network, params)
@@ -135,6 +133,7 @@ func prediction(name string, quantised bool) workCase {
 			predictor = model.NewInt8Predictor(network, tensors)
 		}
 		x, out := values(network.Inputs()), make([]float32, network.Outputs())
+		predictor.Predict(x, out) // makes its buffers
 		return func() error { predictor.Predict(x, out); return nil }, nil
 	}}
 }

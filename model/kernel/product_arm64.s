@@ -18,20 +18,20 @@ TEXT ·tile1EdgeNEON(SB), NOSPLIT, $0-112
 	SUB $16, R16
 	CMP $12, R21
 	BLE narrower1
+	MOVD R2, R8
+	MOVD R5, R14
+	MOVD R19, R13
 	VMOVI $0, V16.B16
 	VMOVI $0, V17.B16
 	VMOVI $0, V18.B16
 	VMOVI $0, V19.B16
-	MOVD R2, R8
-	MOVD R5, R14
-	MOVD R19, R13
 block2:
 	MOVD R7, R12
 	CMP $4, R4
-	BNE skip6
+	BNE skip7
 	SUBS $4, R12
-	BLT rest5
-loop4:
+	BLT rest6
+loop5:
 	WORD $0x3cf069c7 // ldr q7, [x14, x16]
 	VLD1.P (R14)(R6), [V4.S4, V5.S4, V6.S4]
 	FMOVQ.P 16(R8), F0
@@ -58,12 +58,12 @@ loop4:
 	WORD $0x4fa01952 // fmla v18.4s, v10.4s, v0.s[3]
 	WORD $0x4fa01973 // fmla v19.4s, v11.4s, v0.s[3]
 	SUBS $4, R12
-	BGE loop4
-rest5:
+	BGE loop5
+rest6:
 	ADD $4, R12
-skip6:
-	CBZ R12, done3
-single7:
+skip7:
+	CBZ R12, done4
+single8:
 	WORD $0x3cf069c7 // ldr q7, [x14, x16]
 	VLD1.P (R14)(R6), [V4.S4, V5.S4, V6.S4]
 	VLD1R.P (R8)(R4), [V0.S4]
@@ -72,15 +72,15 @@ single7:
 	WORD $0x4e20ccd2 // fmla v18.4s, v6.4s, v0.4s
 	WORD $0x4e20ccf3 // fmla v19.4s, v7.4s, v0.4s
 	SUB $1, R12
-	CBNZ R12, single7
-done3:
+	CBNZ R12, single8
+done4:
 	ADD R20, R8
 	SUB $1, R13
 	CBNZ R13, block2
 	MOVD R0, R15
 	AND $13, R23, R17
 	CMP $1, R17
-	BNE general8
+	BNE general9
 	WORD $0x3cf069e7 // ldr q7, [x15, x16]
 	VLD1 (R15), [V4.S4, V5.S4, V6.S4]
 	WORD $0x4e2cce04 // fmla v4.4s, v16.4s, v12.4s
@@ -89,15 +89,15 @@ done3:
 	WORD $0x4e2cce67 // fmla v7.4s, v19.4s, v12.4s
 	WORD $0x3cb069e7 // str q7, [x15, x16]
 	VST1.P [V4.S4, V5.S4, V6.S4], (R15)(R1)
-	B end9
-general8:
-	TBZ $1, R23, unset10
+	B end10
+general9:
+	TBZ $1, R23, unset11
 	WORD $0x6e2cde10 // fmul v16.4s, v16.4s, v12.4s
 	WORD $0x6e2cde31 // fmul v17.4s, v17.4s, v12.4s
 	WORD $0x6e2cde52 // fmul v18.4s, v18.4s, v12.4s
 	WORD $0x6e2cde73 // fmul v19.4s, v19.4s, v12.4s
-unset10:
-	TBZ $0, R23, unset11
+unset11:
+	TBZ $0, R23, unset12
 	WORD $0x3cf069e7 // ldr q7, [x15, x16]
 	VLD1.P (R15)(R1), [V4.S4, V5.S4, V6.S4]
 	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
@@ -105,41 +105,41 @@ unset10:
 	WORD $0x4e26d652 // fadd v18.4s, v18.4s, v6.4s
 	WORD $0x4e27d673 // fadd v19.4s, v19.4s, v7.4s
 	MOVD R0, R15
-unset11:
-	TBZ $3, R23, unset12
+unset12:
+	TBZ $3, R23, unset13
 	WORD $0x3cf06ac7 // ldr q7, [x22, x16]
 	VLD1 (R22), [V4.S4, V5.S4, V6.S4]
 	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
 	WORD $0x4e25d631 // fadd v17.4s, v17.4s, v5.4s
 	WORD $0x4e26d652 // fadd v18.4s, v18.4s, v6.4s
 	WORD $0x4e27d673 // fadd v19.4s, v19.4s, v7.4s
-unset12:
-	TBZ $2, R23, unset13
+unset13:
+	TBZ $2, R23, unset14
 	WORD $0x4e2df610 // fmax v16.4s, v16.4s, v13.4s
 	WORD $0x4e2df631 // fmax v17.4s, v17.4s, v13.4s
 	WORD $0x4e2df652 // fmax v18.4s, v18.4s, v13.4s
 	WORD $0x4e2df673 // fmax v19.4s, v19.4s, v13.4s
-unset13:
+unset14:
 	WORD $0x3cb069f3 // str q19, [x15, x16]
 	VST1.P [V16.S4, V17.S4, V18.S4], (R15)(R1)
-end9:
+end10:
 	RET
 narrower1:
 	CMP $8, R21
-	BLE narrower14
-	VMOVI $0, V16.B16
-	VMOVI $0, V17.B16
-	VMOVI $0, V18.B16
+	BLE narrower15
 	MOVD R2, R8
 	MOVD R5, R14
 	MOVD R19, R13
-block15:
+	VMOVI $0, V16.B16
+	VMOVI $0, V17.B16
+	VMOVI $0, V18.B16
+block16:
 	MOVD R7, R12
 	CMP $4, R4
-	BNE skip19
+	BNE skip21
 	SUBS $4, R12
-	BLT rest18
-loop17:
+	BLT rest20
+loop19:
 	WORD $0x3cf069c6 // ldr q6, [x14, x16]
 	VLD1.P (R14)(R6), [V4.S4, V5.S4]
 	FMOVQ.P 16(R8), F0
@@ -162,12 +162,12 @@ loop17:
 	WORD $0x4fa01931 // fmla v17.4s, v9.4s, v0.s[3]
 	WORD $0x4fa01952 // fmla v18.4s, v10.4s, v0.s[3]
 	SUBS $4, R12
-	BGE loop17
-rest18:
+	BGE loop19
+rest20:
 	ADD $4, R12
-skip19:
-	CBZ R12, done16
-single20:
+skip21:
+	CBZ R12, done18
+single22:
 	WORD $0x3cf069c6 // ldr q6, [x14, x16]
 	VLD1.P (R14)(R6), [V4.S4, V5.S4]
 	VLD1R.P (R8)(R4), [V0.S4]
@@ -175,15 +175,15 @@ single20:
 	WORD $0x4e20ccb1 // fmla v17.4s, v5.4s, v0.4s
 	WORD $0x4e20ccd2 // fmla v18.4s, v6.4s, v0.4s
 	SUB $1, R12
-	CBNZ R12, single20
-done16:
+	CBNZ R12, single22
+done18:
 	ADD R20, R8
 	SUB $1, R13
-	CBNZ R13, block15
+	CBNZ R13, block16
 	MOVD R0, R15
 	AND $13, R23, R17
 	CMP $1, R17
-	BNE general21
+	BNE general23
 	WORD $0x3cf069e6 // ldr q6, [x15, x16]
 	VLD1 (R15), [V4.S4, V5.S4]
 	WORD $0x4e2cce04 // fmla v4.4s, v16.4s, v12.4s
@@ -191,52 +191,52 @@ done16:
 	WORD $0x4e2cce46 // fmla v6.4s, v18.4s, v12.4s
 	WORD $0x3cb069e6 // str q6, [x15, x16]
 	VST1.P [V4.S4, V5.S4], (R15)(R1)
-	B end22
-general21:
-	TBZ $1, R23, unset23
+	B end24
+general23:
+	TBZ $1, R23, unset25
 	WORD $0x6e2cde10 // fmul v16.4s, v16.4s, v12.4s
 	WORD $0x6e2cde31 // fmul v17.4s, v17.4s, v12.4s
 	WORD $0x6e2cde52 // fmul v18.4s, v18.4s, v12.4s
-unset23:
-	TBZ $0, R23, unset24
+unset25:
+	TBZ $0, R23, unset26
 	WORD $0x3cf069e6 // ldr q6, [x15, x16]
 	VLD1.P (R15)(R1), [V4.S4, V5.S4]
 	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
 	WORD $0x4e25d631 // fadd v17.4s, v17.4s, v5.4s
 	WORD $0x4e26d652 // fadd v18.4s, v18.4s, v6.4s
 	MOVD R0, R15
-unset24:
-	TBZ $3, R23, unset25
+unset26:
+	TBZ $3, R23, unset27
 	WORD $0x3cf06ac6 // ldr q6, [x22, x16]
 	VLD1 (R22), [V4.S4, V5.S4]
 	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
 	WORD $0x4e25d631 // fadd v17.4s, v17.4s, v5.4s
 	WORD $0x4e26d652 // fadd v18.4s, v18.4s, v6.4s
-unset25:
-	TBZ $2, R23, unset26
+unset27:
+	TBZ $2, R23, unset28
 	WORD $0x4e2df610 // fmax v16.4s, v16.4s, v13.4s
 	WORD $0x4e2df631 // fmax v17.4s, v17.4s, v13.4s
 	WORD $0x4e2df652 // fmax v18.4s, v18.4s, v13.4s
-unset26:
+unset28:
 	WORD $0x3cb069f2 // str q18, [x15, x16]
 	VST1.P [V16.S4, V17.S4], (R15)(R1)
-end22:
+end24:
 	RET
-narrower14:
+narrower15:
 	CMP $4, R21
-	BLE narrower27
-	VMOVI $0, V16.B16
-	VMOVI $0, V17.B16
+	BLE narrower29
 	MOVD R2, R8
 	MOVD R5, R14
 	MOVD R19, R13
-block28:
+	VMOVI $0, V16.B16
+	VMOVI $0, V17.B16
+block30:
 	MOVD R7, R12
 	CMP $4, R4
-	BNE skip32
+	BNE skip35
 	SUBS $4, R12
-	BLT rest31
-loop30:
+	BLT rest34
+loop33:
 	WORD $0x3cf069c5 // ldr q5, [x14, x16]
 	VLD1.P (R14)(R6), [V4.S4]
 	FMOVQ.P 16(R8), F0
@@ -255,74 +255,74 @@ loop30:
 	WORD $0x4fa01910 // fmla v16.4s, v8.4s, v0.s[3]
 	WORD $0x4fa01931 // fmla v17.4s, v9.4s, v0.s[3]
 	SUBS $4, R12
-	BGE loop30
-rest31:
+	BGE loop33
+rest34:
 	ADD $4, R12
-skip32:
-	CBZ R12, done29
-single33:
+skip35:
+	CBZ R12, done32
+single36:
 	WORD $0x3cf069c5 // ldr q5, [x14, x16]
 	VLD1.P (R14)(R6), [V4.S4]
 	VLD1R.P (R8)(R4), [V0.S4]
 	WORD $0x4e20cc90 // fmla v16.4s, v4.4s, v0.4s
 	WORD $0x4e20ccb1 // fmla v17.4s, v5.4s, v0.4s
 	SUB $1, R12
-	CBNZ R12, single33
-done29:
+	CBNZ R12, single36
+done32:
 	ADD R20, R8
 	SUB $1, R13
-	CBNZ R13, block28
+	CBNZ R13, block30
 	MOVD R0, R15
 	AND $13, R23, R17
 	CMP $1, R17
-	BNE general34
+	BNE general37
 	WORD $0x3cf069e5 // ldr q5, [x15, x16]
 	VLD1 (R15), [V4.S4]
 	WORD $0x4e2cce04 // fmla v4.4s, v16.4s, v12.4s
 	WORD $0x4e2cce25 // fmla v5.4s, v17.4s, v12.4s
 	WORD $0x3cb069e5 // str q5, [x15, x16]
 	VST1.P [V4.S4], (R15)(R1)
-	B end35
-general34:
-	TBZ $1, R23, unset36
+	B end38
+general37:
+	TBZ $1, R23, unset39
 	WORD $0x6e2cde10 // fmul v16.4s, v16.4s, v12.4s
 	WORD $0x6e2cde31 // fmul v17.4s, v17.4s, v12.4s
-unset36:
-	TBZ $0, R23, unset37
+unset39:
+	TBZ $0, R23, unset40
 	WORD $0x3cf069e5 // ldr q5, [x15, x16]
 	VLD1.P (R15)(R1), [V4.S4]
 	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
 	WORD $0x4e25d631 // fadd v17.4s, v17.4s, v5.4s
 	MOVD R0, R15
-unset37:
-	TBZ $3, R23, unset38
+unset40:
+	TBZ $3, R23, unset41
 	WORD $0x3cf06ac5 // ldr q5, [x22, x16]
 	VLD1 (R22), [V4.S4]
 	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
 	WORD $0x4e25d631 // fadd v17.4s, v17.4s, v5.4s
-unset38:
-	TBZ $2, R23, unset39
+unset41:
+	TBZ $2, R23, unset42
 	WORD $0x4e2df610 // fmax v16.4s, v16.4s, v13.4s
 	WORD $0x4e2df631 // fmax v17.4s, v17.4s, v13.4s
-unset39:
+unset42:
 	WORD $0x3cb069f1 // str q17, [x15, x16]
 	VST1.P [V16.S4], (R15)(R1)
-end35:
+end38:
 	RET
-narrower27:
+narrower29:
 	CMP $3, R21
-	BLE narrower40
-	VMOVI $0, V16.B16
+	BLE narrower43
 	MOVD R2, R8
 	MOVD R5, R14
 	MOVD R19, R13
-block41:
+	VMOVI $0, V16.B16
+block44:
 	MOVD R7, R12
 	CMP $4, R4
-	BNE skip45
+	BNE skip49
 	SUBS $4, R12
-	BLT rest44
-loop43:
+	BLT rest48
+loop47:
 	VLD1.P (R14)(R6), [V4.S4]
 	FMOVQ.P 16(R8), F0
 	VLD1.P (R14)(R6), [V8.S4]
@@ -333,62 +333,62 @@ loop43:
 	WORD $0x4f801890 // fmla v16.4s, v4.4s, v0.s[2]
 	WORD $0x4fa01910 // fmla v16.4s, v8.4s, v0.s[3]
 	SUBS $4, R12
-	BGE loop43
-rest44:
+	BGE loop47
+rest48:
 	ADD $4, R12
-skip45:
-	CBZ R12, done42
-single46:
+skip49:
+	CBZ R12, done46
+single50:
 	VLD1.P (R14)(R6), [V4.S4]
 	VLD1R.P (R8)(R4), [V0.S4]
 	WORD $0x4e20cc90 // fmla v16.4s, v4.4s, v0.4s
 	SUB $1, R12
-	CBNZ R12, single46
-done42:
+	CBNZ R12, single50
+done46:
 	ADD R20, R8
 	SUB $1, R13
-	CBNZ R13, block41
+	CBNZ R13, block44
 	MOVD R0, R15
 	AND $13, R23, R17
 	CMP $1, R17
-	BNE general47
+	BNE general51
 	VLD1 (R15), [V4.S4]
 	WORD $0x4e2cce04 // fmla v4.4s, v16.4s, v12.4s
 	VST1.P [V4.S4], (R15)(R1)
-	B end48
-general47:
-	TBZ $1, R23, unset49
+	B end52
+general51:
+	TBZ $1, R23, unset53
 	WORD $0x6e2cde10 // fmul v16.4s, v16.4s, v12.4s
-unset49:
-	TBZ $0, R23, unset50
+unset53:
+	TBZ $0, R23, unset54
 	VLD1.P (R15)(R1), [V4.S4]
 	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
 	MOVD R0, R15
-unset50:
-	TBZ $3, R23, unset51
+unset54:
+	TBZ $3, R23, unset55
 	VLD1 (R22), [V4.S4]
 	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
-unset51:
-	TBZ $2, R23, unset52
+unset55:
+	TBZ $2, R23, unset56
 	WORD $0x4e2df610 // fmax v16.4s, v16.4s, v13.4s
-unset52:
+unset56:
 	VST1.P [V16.S4], (R15)(R1)
-end48:
+end52:
 	RET
-narrower40:
+narrower43:
 	CMP $2, R21
-	BLE narrower53
-	VMOVI $0, V16.B16
+	BLE narrower57
 	MOVD R2, R8
 	MOVD R5, R14
 	MOVD R19, R13
-block54:
+	VMOVI $0, V16.B16
+block58:
 	MOVD R7, R12
 	CMP $4, R4
-	BNE skip58
+	BNE skip63
 	SUBS $4, R12
-	BLT rest57
-loop56:
+	BLT rest62
+loop61:
 	FMOVD (R14), F4
 	ADD $8, R14, R17
 	VLD1 (R17), V4.S[2]
@@ -411,12 +411,12 @@ loop56:
 	WORD $0x4f801890 // fmla v16.4s, v4.4s, v0.s[2]
 	WORD $0x4fa01910 // fmla v16.4s, v8.4s, v0.s[3]
 	SUBS $4, R12
-	BGE loop56
-rest57:
+	BGE loop61
+rest62:
 	ADD $4, R12
-skip58:
-	CBZ R12, done55
-single59:
+skip63:
+	CBZ R12, done60
+single64:
 	FMOVD (R14), F4
 	ADD $8, R14, R17
 	VLD1 (R17), V4.S[2]
@@ -424,15 +424,15 @@ single59:
 	VLD1R.P (R8)(R4), [V0.S4]
 	WORD $0x4e20cc90 // fmla v16.4s, v4.4s, v0.4s
 	SUB $1, R12
-	CBNZ R12, single59
-done55:
+	CBNZ R12, single64
+done60:
 	ADD R20, R8
 	SUB $1, R13
-	CBNZ R13, block54
+	CBNZ R13, block58
 	MOVD R0, R15
 	AND $13, R23, R17
 	CMP $1, R17
-	BNE general60
+	BNE general65
 	FMOVD (R15), F4
 	ADD $8, R15, R17
 	VLD1 (R17), V4.S[2]
@@ -441,48 +441,48 @@ done55:
 	ADD $8, R15, R17
 	VST1 V4.S[2], (R17)
 	ADD R1, R15
-	B end61
-general60:
-	TBZ $1, R23, unset62
+	B end66
+general65:
+	TBZ $1, R23, unset67
 	WORD $0x6e2cde10 // fmul v16.4s, v16.4s, v12.4s
-unset62:
-	TBZ $0, R23, unset63
+unset67:
+	TBZ $0, R23, unset68
 	FMOVD (R15), F4
 	ADD $8, R15, R17
 	VLD1 (R17), V4.S[2]
 	ADD R1, R15
 	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
 	MOVD R0, R15
-unset63:
-	TBZ $3, R23, unset64
+unset68:
+	TBZ $3, R23, unset69
 	FMOVD (R22), F4
 	ADD $8, R22, R17
 	VLD1 (R17), V4.S[2]
 	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
-unset64:
-	TBZ $2, R23, unset65
+unset69:
+	TBZ $2, R23, unset70
 	WORD $0x4e2df610 // fmax v16.4s, v16.4s, v13.4s
-unset65:
+unset70:
 	FMOVD F16, (R15)
 	ADD $8, R15, R17
 	VST1 V16.S[2], (R17)
 	ADD R1, R15
-end61:
+end66:
 	RET
-narrower53:
+narrower57:
 	CMP $1, R21
-	BLE narrower66
-	VMOVI $0, V16.B16
+	BLE narrower71
 	MOVD R2, R8
 	MOVD R5, R14
 	MOVD R19, R13
-block67:
+	VMOVI $0, V16.B16
+block72:
 	MOVD R7, R12
 	CMP $4, R4
-	BNE skip71
+	BNE skip77
 	SUBS $4, R12
-	BLT rest70
-loop69:
+	BLT rest76
+loop75:
 	FMOVD (R14), F4
 	ADD R6, R14
 	FMOVQ.P 16(R8), F0
@@ -497,64 +497,64 @@ loop69:
 	WORD $0x4f801890 // fmla v16.4s, v4.4s, v0.s[2]
 	WORD $0x4fa01910 // fmla v16.4s, v8.4s, v0.s[3]
 	SUBS $4, R12
-	BGE loop69
-rest70:
+	BGE loop75
+rest76:
 	ADD $4, R12
-skip71:
-	CBZ R12, done68
-single72:
+skip77:
+	CBZ R12, done74
+single78:
 	FMOVD (R14), F4
 	ADD R6, R14
 	VLD1R.P (R8)(R4), [V0.S4]
 	WORD $0x4e20cc90 // fmla v16.4s, v4.4s, v0.4s
 	SUB $1, R12
-	CBNZ R12, single72
-done68:
+	CBNZ R12, single78
+done74:
 	ADD R20, R8
 	SUB $1, R13
-	CBNZ R13, block67
+	CBNZ R13, block72
 	MOVD R0, R15
 	AND $13, R23, R17
 	CMP $1, R17
-	BNE general73
+	BNE general79
 	FMOVD (R15), F4
 	WORD $0x4e2cce04 // fmla v4.4s, v16.4s, v12.4s
 	FMOVD F4, (R15)
 	ADD R1, R15
-	B end74
-general73:
-	TBZ $1, R23, unset75
+	B end80
+general79:
+	TBZ $1, R23, unset81
 	WORD $0x6e2cde10 // fmul v16.4s, v16.4s, v12.4s
-unset75:
-	TBZ $0, R23, unset76
+unset81:
+	TBZ $0, R23, unset82
 	FMOVD (R15), F4
 	ADD R1, R15
 	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
 	MOVD R0, R15
-unset76:
-	TBZ $3, R23, unset77
+unset82:
+	TBZ $3, R23, unset83
 	FMOVD (R22), F4
 	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
-unset77:
-	TBZ $2, R23, unset78
+unset83:
+	TBZ $2, R23, unset84
 	WORD $0x4e2df610 // fmax v16.4s, v16.4s, v13.4s
-unset78:
+unset84:
 	FMOVD F16, (R15)
 	ADD R1, R15
-end74:
+end80:
 	RET
-narrower66:
-	VMOVI $0, V16.B16
+narrower71:
 	MOVD R2, R8
 	MOVD R5, R14
 	MOVD R19, R13
-block79:
+	VMOVI $0, V16.B16
+block85:
 	MOVD R7, R12
 	CMP $4, R4
-	BNE skip83
+	BNE skip90
 	SUBS $4, R12
-	BLT rest82
-loop81:
+	BLT rest89
+loop88:
 	FMOVS (R14), F4
 	ADD R6, R14
 	FMOVQ.P 16(R8), F0
@@ -569,51 +569,51 @@ loop81:
 	WORD $0x4f801890 // fmla v16.4s, v4.4s, v0.s[2]
 	WORD $0x4fa01910 // fmla v16.4s, v8.4s, v0.s[3]
 	SUBS $4, R12
-	BGE loop81
-rest82:
+	BGE loop88
+rest89:
 	ADD $4, R12
-skip83:
-	CBZ R12, done80
-single84:
+skip90:
+	CBZ R12, done87
+single91:
 	FMOVS (R14), F4
 	ADD R6, R14
 	VLD1R.P (R8)(R4), [V0.S4]
 	WORD $0x4e20cc90 // fmla v16.4s, v4.4s, v0.4s
 	SUB $1, R12
-	CBNZ R12, single84
-done80:
+	CBNZ R12, single91
+done87:
 	ADD R20, R8
 	SUB $1, R13
-	CBNZ R13, block79
+	CBNZ R13, block85
 	MOVD R0, R15
 	AND $13, R23, R17
 	CMP $1, R17
-	BNE general85
+	BNE general92
 	FMOVS (R15), F4
 	WORD $0x4e2cce04 // fmla v4.4s, v16.4s, v12.4s
 	FMOVS F4, (R15)
 	ADD R1, R15
-	B end86
-general85:
-	TBZ $1, R23, unset87
+	B end93
+general92:
+	TBZ $1, R23, unset94
 	WORD $0x6e2cde10 // fmul v16.4s, v16.4s, v12.4s
-unset87:
-	TBZ $0, R23, unset88
+unset94:
+	TBZ $0, R23, unset95
 	FMOVS (R15), F4
 	ADD R1, R15
 	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
 	MOVD R0, R15
-unset88:
-	TBZ $3, R23, unset89
+unset95:
+	TBZ $3, R23, unset96
 	FMOVS (R22), F4
 	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
-unset89:
-	TBZ $2, R23, unset90
+unset96:
+	TBZ $2, R23, unset97
 	WORD $0x4e2df610 // fmax v16.4s, v16.4s, v13.4s
-unset90:
+unset97:
 	FMOVS F16, (R15)
 	ADD R1, R15
-end86:
+end93:
 	RET
 
 // func tile1x4NEON(dst *float32, dstStride int, a *float32, aRow, aCol int, b *float32, bStride int, k, blocks, jump, count int, alpha float32, bias *float32, flags int)
@@ -629,20 +629,20 @@ TEXT ·tile1x4NEON(SB), NOSPLIT, $0-112
 	VDUP V12.S[0], V12.S4
 	VMOVI $0, V13.B16
 next:
+	MOVD R2, R8
+	MOVD R5, R14
+	MOVD R19, R13
 	VMOVI $0, V16.B16
 	VMOVI $0, V17.B16
 	VMOVI $0, V18.B16
 	VMOVI $0, V19.B16
-	MOVD R2, R8
-	MOVD R5, R14
-	MOVD R19, R13
 block1:
 	MOVD R7, R12
 	CMP $4, R4
-	BNE skip5
+	BNE skip6
 	SUBS $4, R12
-	BLT rest4
-loop3:
+	BLT rest5
+loop4:
 	VLD1.P (R14)(R6), [V4.S4, V5.S4, V6.S4, V7.S4]
 	FMOVQ.P 16(R8), F0
 	VLD1.P (R14)(R6), [V8.S4, V9.S4, V10.S4, V11.S4]
@@ -665,12 +665,12 @@ loop3:
 	WORD $0x4fa01952 // fmla v18.4s, v10.4s, v0.s[3]
 	WORD $0x4fa01973 // fmla v19.4s, v11.4s, v0.s[3]
 	SUBS $4, R12
-	BGE loop3
-rest4:
+	BGE loop4
+rest5:
 	ADD $4, R12
-skip5:
-	CBZ R12, done2
-single6:
+skip6:
+	CBZ R12, done3
+single7:
 	VLD1.P (R14)(R6), [V4.S4, V5.S4, V6.S4, V7.S4]
 	VLD1R.P (R8)(R4), [V0.S4]
 	WORD $0x4e20cc90 // fmla v16.4s, v4.4s, v0.4s
@@ -678,52 +678,52 @@ single6:
 	WORD $0x4e20ccd2 // fmla v18.4s, v6.4s, v0.4s
 	WORD $0x4e20ccf3 // fmla v19.4s, v7.4s, v0.4s
 	SUB $1, R12
-	CBNZ R12, single6
-done2:
+	CBNZ R12, single7
+done3:
 	ADD R20, R8
 	SUB $1, R13
 	CBNZ R13, block1
 	MOVD R0, R15
 	AND $13, R23, R17
 	CMP $1, R17
-	BNE general7
+	BNE general8
 	VLD1 (R15), [V4.S4, V5.S4, V6.S4, V7.S4]
 	WORD $0x4e2cce04 // fmla v4.4s, v16.4s, v12.4s
 	WORD $0x4e2cce25 // fmla v5.4s, v17.4s, v12.4s
 	WORD $0x4e2cce46 // fmla v6.4s, v18.4s, v12.4s
 	WORD $0x4e2cce67 // fmla v7.4s, v19.4s, v12.4s
 	VST1.P [V4.S4, V5.S4, V6.S4, V7.S4], (R15)(R1)
-	B end8
-general7:
-	TBZ $1, R23, unset9
+	B end9
+general8:
+	TBZ $1, R23, unset10
 	WORD $0x6e2cde10 // fmul v16.4s, v16.4s, v12.4s
 	WORD $0x6e2cde31 // fmul v17.4s, v17.4s, v12.4s
 	WORD $0x6e2cde52 // fmul v18.4s, v18.4s, v12.4s
 	WORD $0x6e2cde73 // fmul v19.4s, v19.4s, v12.4s
-unset9:
-	TBZ $0, R23, unset10
+unset10:
+	TBZ $0, R23, unset11
 	VLD1.P (R15)(R1), [V4.S4, V5.S4, V6.S4, V7.S4]
 	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
 	WORD $0x4e25d631 // fadd v17.4s, v17.4s, v5.4s
 	WORD $0x4e26d652 // fadd v18.4s, v18.4s, v6.4s
 	WORD $0x4e27d673 // fadd v19.4s, v19.4s, v7.4s
 	MOVD R0, R15
-unset10:
-	TBZ $3, R23, unset11
+unset11:
+	TBZ $3, R23, unset12
 	VLD1 (R22), [V4.S4, V5.S4, V6.S4, V7.S4]
 	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
 	WORD $0x4e25d631 // fadd v17.4s, v17.4s, v5.4s
 	WORD $0x4e26d652 // fadd v18.4s, v18.4s, v6.4s
 	WORD $0x4e27d673 // fadd v19.4s, v19.4s, v7.4s
-unset11:
-	TBZ $2, R23, unset12
+unset12:
+	TBZ $2, R23, unset13
 	WORD $0x4e2df610 // fmax v16.4s, v16.4s, v13.4s
 	WORD $0x4e2df631 // fmax v17.4s, v17.4s, v13.4s
 	WORD $0x4e2df652 // fmax v18.4s, v18.4s, v13.4s
 	WORD $0x4e2df673 // fmax v19.4s, v19.4s, v13.4s
-unset12:
+unset13:
 	VST1.P [V16.S4, V17.S4, V18.S4, V19.S4], (R15)(R1)
-end8:
+end9:
 	ADD $64, R0
 	ADD $64, R5
 	ADD $64, R22
@@ -747,6 +747,9 @@ TEXT ·tile2EdgeNEON(SB), NOSPLIT, $0-112
 	SUB $16, R16
 	CMP $12, R21
 	BLE narrower1
+	MOVD R2, R8
+	MOVD R5, R14
+	MOVD R19, R13
 	VMOVI $0, V16.B16
 	VMOVI $0, V20.B16
 	VMOVI $0, V17.B16
@@ -755,17 +758,14 @@ TEXT ·tile2EdgeNEON(SB), NOSPLIT, $0-112
 	VMOVI $0, V22.B16
 	VMOVI $0, V19.B16
 	VMOVI $0, V23.B16
-	MOVD R2, R8
-	MOVD R5, R14
-	MOVD R19, R13
 block2:
 	MOVD R7, R12
 	ADD R3, R8, R9
 	CMP $4, R4
-	BNE skip6
+	BNE skip7
 	SUBS $4, R12
-	BLT rest5
-loop4:
+	BLT rest6
+loop5:
 	WORD $0x3cf069c7 // ldr q7, [x14, x16]
 	VLD1.P (R14)(R6), [V4.S4, V5.S4, V6.S4]
 	FMOVQ.P 16(R8), F0
@@ -792,6 +792,834 @@ loop4:
 	WORD $0x4fa11177 // fmla v23.4s, v11.4s, v1.s[1]
 	WORD $0x3cf069cb // ldr q11, [x14, x16]
 	VLD1.P (R14)(R6), [V8.S4, V9.S4, V10.S4]
+	WORD $0x4f801890 // fmla v16.4s, v4.4s, v0.s[2]
+	WORD $0x4f811894 // fmla v20.4s, v4.4s, v1.s[2]
+	WORD $0x4f8018b1 // fmla v17.4s, v5.4s, v0.s[2]
+	WORD $0x4f8118b5 // fmla v21.4s, v5.4s, v1.s[2]
+	WORD $0x4f8018d2 // fmla v18.4s, v6.4s, v0.s[2]
+	WORD $0x4f8118d6 // fmla v22.4s, v6.4s, v1.s[2]
+	WORD $0x4f8018f3 // fmla v19.4s, v7.4s, v0.s[2]
+	WORD $0x4f8118f7 // fmla v23.4s, v7.4s, v1.s[2]
+	WORD $0x4fa01910 // fmla v16.4s, v8.4s, v0.s[3]
+	WORD $0x4fa11914 // fmla v20.4s, v8.4s, v1.s[3]
+	WORD $0x4fa01931 // fmla v17.4s, v9.4s, v0.s[3]
+	WORD $0x4fa11935 // fmla v21.4s, v9.4s, v1.s[3]
+	WORD $0x4fa01952 // fmla v18.4s, v10.4s, v0.s[3]
+	WORD $0x4fa11956 // fmla v22.4s, v10.4s, v1.s[3]
+	WORD $0x4fa01973 // fmla v19.4s, v11.4s, v0.s[3]
+	WORD $0x4fa11977 // fmla v23.4s, v11.4s, v1.s[3]
+	SUBS $4, R12
+	BGE loop5
+rest6:
+	ADD $4, R12
+skip7:
+	CBZ R12, done4
+single8:
+	WORD $0x3cf069c7 // ldr q7, [x14, x16]
+	VLD1.P (R14)(R6), [V4.S4, V5.S4, V6.S4]
+	VLD1R.P (R8)(R4), [V0.S4]
+	VLD1R.P (R9)(R4), [V1.S4]
+	WORD $0x4e20cc90 // fmla v16.4s, v4.4s, v0.4s
+	WORD $0x4e21cc94 // fmla v20.4s, v4.4s, v1.4s
+	WORD $0x4e20ccb1 // fmla v17.4s, v5.4s, v0.4s
+	WORD $0x4e21ccb5 // fmla v21.4s, v5.4s, v1.4s
+	WORD $0x4e20ccd2 // fmla v18.4s, v6.4s, v0.4s
+	WORD $0x4e21ccd6 // fmla v22.4s, v6.4s, v1.4s
+	WORD $0x4e20ccf3 // fmla v19.4s, v7.4s, v0.4s
+	WORD $0x4e21ccf7 // fmla v23.4s, v7.4s, v1.4s
+	SUB $1, R12
+	CBNZ R12, single8
+done4:
+	ADD R20, R8
+	SUB $1, R13
+	CBNZ R13, block2
+	MOVD R0, R15
+	AND $13, R23, R17
+	CMP $1, R17
+	BNE general9
+	WORD $0x3cf069e7 // ldr q7, [x15, x16]
+	VLD1 (R15), [V4.S4, V5.S4, V6.S4]
+	WORD $0x4e2cce04 // fmla v4.4s, v16.4s, v12.4s
+	WORD $0x4e2cce25 // fmla v5.4s, v17.4s, v12.4s
+	WORD $0x4e2cce46 // fmla v6.4s, v18.4s, v12.4s
+	WORD $0x4e2cce67 // fmla v7.4s, v19.4s, v12.4s
+	WORD $0x3cb069e7 // str q7, [x15, x16]
+	VST1.P [V4.S4, V5.S4, V6.S4], (R15)(R1)
+	WORD $0x3cf069e7 // ldr q7, [x15, x16]
+	VLD1 (R15), [V4.S4, V5.S4, V6.S4]
+	WORD $0x4e2cce84 // fmla v4.4s, v20.4s, v12.4s
+	WORD $0x4e2ccea5 // fmla v5.4s, v21.4s, v12.4s
+	WORD $0x4e2ccec6 // fmla v6.4s, v22.4s, v12.4s
+	WORD $0x4e2ccee7 // fmla v7.4s, v23.4s, v12.4s
+	WORD $0x3cb069e7 // str q7, [x15, x16]
+	VST1.P [V4.S4, V5.S4, V6.S4], (R15)(R1)
+	B end10
+general9:
+	TBZ $1, R23, unset11
+	WORD $0x6e2cde10 // fmul v16.4s, v16.4s, v12.4s
+	WORD $0x6e2cde94 // fmul v20.4s, v20.4s, v12.4s
+	WORD $0x6e2cde31 // fmul v17.4s, v17.4s, v12.4s
+	WORD $0x6e2cdeb5 // fmul v21.4s, v21.4s, v12.4s
+	WORD $0x6e2cde52 // fmul v18.4s, v18.4s, v12.4s
+	WORD $0x6e2cded6 // fmul v22.4s, v22.4s, v12.4s
+	WORD $0x6e2cde73 // fmul v19.4s, v19.4s, v12.4s
+	WORD $0x6e2cdef7 // fmul v23.4s, v23.4s, v12.4s
+unset11:
+	TBZ $0, R23, unset12
+	WORD $0x3cf069e7 // ldr q7, [x15, x16]
+	VLD1.P (R15)(R1), [V4.S4, V5.S4, V6.S4]
+	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
+	WORD $0x4e25d631 // fadd v17.4s, v17.4s, v5.4s
+	WORD $0x4e26d652 // fadd v18.4s, v18.4s, v6.4s
+	WORD $0x4e27d673 // fadd v19.4s, v19.4s, v7.4s
+	WORD $0x3cf069e7 // ldr q7, [x15, x16]
+	VLD1.P (R15)(R1), [V4.S4, V5.S4, V6.S4]
+	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
+	WORD $0x4e25d6b5 // fadd v21.4s, v21.4s, v5.4s
+	WORD $0x4e26d6d6 // fadd v22.4s, v22.4s, v6.4s
+	WORD $0x4e27d6f7 // fadd v23.4s, v23.4s, v7.4s
+	MOVD R0, R15
+unset12:
+	TBZ $3, R23, unset13
+	WORD $0x3cf06ac7 // ldr q7, [x22, x16]
+	VLD1 (R22), [V4.S4, V5.S4, V6.S4]
+	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
+	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
+	WORD $0x4e25d631 // fadd v17.4s, v17.4s, v5.4s
+	WORD $0x4e25d6b5 // fadd v21.4s, v21.4s, v5.4s
+	WORD $0x4e26d652 // fadd v18.4s, v18.4s, v6.4s
+	WORD $0x4e26d6d6 // fadd v22.4s, v22.4s, v6.4s
+	WORD $0x4e27d673 // fadd v19.4s, v19.4s, v7.4s
+	WORD $0x4e27d6f7 // fadd v23.4s, v23.4s, v7.4s
+unset13:
+	TBZ $2, R23, unset14
+	WORD $0x4e2df610 // fmax v16.4s, v16.4s, v13.4s
+	WORD $0x4e2df694 // fmax v20.4s, v20.4s, v13.4s
+	WORD $0x4e2df631 // fmax v17.4s, v17.4s, v13.4s
+	WORD $0x4e2df6b5 // fmax v21.4s, v21.4s, v13.4s
+	WORD $0x4e2df652 // fmax v18.4s, v18.4s, v13.4s
+	WORD $0x4e2df6d6 // fmax v22.4s, v22.4s, v13.4s
+	WORD $0x4e2df673 // fmax v19.4s, v19.4s, v13.4s
+	WORD $0x4e2df6f7 // fmax v23.4s, v23.4s, v13.4s
+unset14:
+	WORD $0x3cb069f3 // str q19, [x15, x16]
+	VST1.P [V16.S4, V17.S4, V18.S4], (R15)(R1)
+	WORD $0x3cb069f7 // str q23, [x15, x16]
+	VST1.P [V20.S4, V21.S4, V22.S4], (R15)(R1)
+end10:
+	RET
+narrower1:
+	CMP $8, R21
+	BLE narrower15
+	MOVD R2, R8
+	MOVD R5, R14
+	MOVD R19, R13
+	VMOVI $0, V16.B16
+	VMOVI $0, V20.B16
+	VMOVI $0, V17.B16
+	VMOVI $0, V21.B16
+	VMOVI $0, V18.B16
+	VMOVI $0, V22.B16
+block16:
+	MOVD R7, R12
+	ADD R3, R8, R9
+	CMP $4, R4
+	BNE skip21
+	SUBS $4, R12
+	BLT rest20
+loop19:
+	WORD $0x3cf069c6 // ldr q6, [x14, x16]
+	VLD1.P (R14)(R6), [V4.S4, V5.S4]
+	FMOVQ.P 16(R8), F0
+	FMOVQ.P 16(R9), F1
+	WORD $0x3cf069ca // ldr q10, [x14, x16]
+	VLD1.P (R14)(R6), [V8.S4, V9.S4]
+	WORD $0x4f801090 // fmla v16.4s, v4.4s, v0.s[0]
+	WORD $0x4f811094 // fmla v20.4s, v4.4s, v1.s[0]
+	WORD $0x4f8010b1 // fmla v17.4s, v5.4s, v0.s[0]
+	WORD $0x4f8110b5 // fmla v21.4s, v5.4s, v1.s[0]
+	WORD $0x4f8010d2 // fmla v18.4s, v6.4s, v0.s[0]
+	WORD $0x4f8110d6 // fmla v22.4s, v6.4s, v1.s[0]
+	WORD $0x3cf069c6 // ldr q6, [x14, x16]
+	VLD1.P (R14)(R6), [V4.S4, V5.S4]
+	WORD $0x4fa01110 // fmla v16.4s, v8.4s, v0.s[1]
+	WORD $0x4fa11114 // fmla v20.4s, v8.4s, v1.s[1]
+	WORD $0x4fa01131 // fmla v17.4s, v9.4s, v0.s[1]
+	WORD $0x4fa11135 // fmla v21.4s, v9.4s, v1.s[1]
+	WORD $0x4fa01152 // fmla v18.4s, v10.4s, v0.s[1]
+	WORD $0x4fa11156 // fmla v22.4s, v10.4s, v1.s[1]
+	WORD $0x3cf069ca // ldr q10, [x14, x16]
+	VLD1.P (R14)(R6), [V8.S4, V9.S4]
+	WORD $0x4f801890 // fmla v16.4s, v4.4s, v0.s[2]
+	WORD $0x4f811894 // fmla v20.4s, v4.4s, v1.s[2]
+	WORD $0x4f8018b1 // fmla v17.4s, v5.4s, v0.s[2]
+	WORD $0x4f8118b5 // fmla v21.4s, v5.4s, v1.s[2]
+	WORD $0x4f8018d2 // fmla v18.4s, v6.4s, v0.s[2]
+	WORD $0x4f8118d6 // fmla v22.4s, v6.4s, v1.s[2]
+	WORD $0x4fa01910 // fmla v16.4s, v8.4s, v0.s[3]
+	WORD $0x4fa11914 // fmla v20.4s, v8.4s, v1.s[3]
+	WORD $0x4fa01931 // fmla v17.4s, v9.4s, v0.s[3]
+	WORD $0x4fa11935 // fmla v21.4s, v9.4s, v1.s[3]
+	WORD $0x4fa01952 // fmla v18.4s, v10.4s, v0.s[3]
+	WORD $0x4fa11956 // fmla v22.4s, v10.4s, v1.s[3]
+	SUBS $4, R12
+	BGE loop19
+rest20:
+	ADD $4, R12
+skip21:
+	CBZ R12, done18
+single22:
+	WORD $0x3cf069c6 // ldr q6, [x14, x16]
+	VLD1.P (R14)(R6), [V4.S4, V5.S4]
+	VLD1R.P (R8)(R4), [V0.S4]
+	VLD1R.P (R9)(R4), [V1.S4]
+	WORD $0x4e20cc90 // fmla v16.4s, v4.4s, v0.4s
+	WORD $0x4e21cc94 // fmla v20.4s, v4.4s, v1.4s
+	WORD $0x4e20ccb1 // fmla v17.4s, v5.4s, v0.4s
+	WORD $0x4e21ccb5 // fmla v21.4s, v5.4s, v1.4s
+	WORD $0x4e20ccd2 // fmla v18.4s, v6.4s, v0.4s
+	WORD $0x4e21ccd6 // fmla v22.4s, v6.4s, v1.4s
+	SUB $1, R12
+	CBNZ R12, single22
+done18:
+	ADD R20, R8
+	SUB $1, R13
+	CBNZ R13, block16
+	MOVD R0, R15
+	AND $13, R23, R17
+	CMP $1, R17
+	BNE general23
+	WORD $0x3cf069e6 // ldr q6, [x15, x16]
+	VLD1 (R15), [V4.S4, V5.S4]
+	WORD $0x4e2cce04 // fmla v4.4s, v16.4s, v12.4s
+	WORD $0x4e2cce25 // fmla v5.4s, v17.4s, v12.4s
+	WORD $0x4e2cce46 // fmla v6.4s, v18.4s, v12.4s
+	WORD $0x3cb069e6 // str q6, [x15, x16]
+	VST1.P [V4.S4, V5.S4], (R15)(R1)
+	WORD $0x3cf069e6 // ldr q6, [x15, x16]
+	VLD1 (R15), [V4.S4, V5.S4]
+	WORD $0x4e2cce84 // fmla v4.4s, v20.4s, v12.4s
+	WORD $0x4e2ccea5 // fmla v5.4s, v21.4s, v12.4s
+	WORD $0x4e2ccec6 // fmla v6.4s, v22.4s, v12.4s
+	WORD $0x3cb069e6 // str q6, [x15, x16]
+	VST1.P [V4.S4, V5.S4], (R15)(R1)
+	B end24
+general23:
+	TBZ $1, R23, unset25
+	WORD $0x6e2cde10 // fmul v16.4s, v16.4s, v12.4s
+	WORD $0x6e2cde94 // fmul v20.4s, v20.4s, v12.4s
+	WORD $0x6e2cde31 // fmul v17.4s, v17.4s, v12.4s
+	WORD $0x6e2cdeb5 // fmul v21.4s, v21.4s, v12.4s
+	WORD $0x6e2cde52 // fmul v18.4s, v18.4s, v12.4s
+	WORD $0x6e2cded6 // fmul v22.4s, v22.4s, v12.4s
+unset25:
+	TBZ $0, R23, unset26
+	WORD $0x3cf069e6 // ldr q6, [x15, x16]
+	VLD1.P (R15)(R1), [V4.S4, V5.S4]
+	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
+	WORD $0x4e25d631 // fadd v17.4s, v17.4s, v5.4s
+	WORD $0x4e26d652 // fadd v18.4s, v18.4s, v6.4s
+	WORD $0x3cf069e6 // ldr q6, [x15, x16]
+	VLD1.P (R15)(R1), [V4.S4, V5.S4]
+	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
+	WORD $0x4e25d6b5 // fadd v21.4s, v21.4s, v5.4s
+	WORD $0x4e26d6d6 // fadd v22.4s, v22.4s, v6.4s
+	MOVD R0, R15
+unset26:
+	TBZ $3, R23, unset27
+	WORD $0x3cf06ac6 // ldr q6, [x22, x16]
+	VLD1 (R22), [V4.S4, V5.S4]
+	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
+	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
+	WORD $0x4e25d631 // fadd v17.4s, v17.4s, v5.4s
+	WORD $0x4e25d6b5 // fadd v21.4s, v21.4s, v5.4s
+	WORD $0x4e26d652 // fadd v18.4s, v18.4s, v6.4s
+	WORD $0x4e26d6d6 // fadd v22.4s, v22.4s, v6.4s
+unset27:
+	TBZ $2, R23, unset28
+	WORD $0x4e2df610 // fmax v16.4s, v16.4s, v13.4s
+	WORD $0x4e2df694 // fmax v20.4s, v20.4s, v13.4s
+	WORD $0x4e2df631 // fmax v17.4s, v17.4s, v13.4s
+	WORD $0x4e2df6b5 // fmax v21.4s, v21.4s, v13.4s
+	WORD $0x4e2df652 // fmax v18.4s, v18.4s, v13.4s
+	WORD $0x4e2df6d6 // fmax v22.4s, v22.4s, v13.4s
+unset28:
+	WORD $0x3cb069f2 // str q18, [x15, x16]
+	VST1.P [V16.S4, V17.S4], (R15)(R1)
+	WORD $0x3cb069f6 // str q22, [x15, x16]
+	VST1.P [V20.S4, V21.S4], (R15)(R1)
+end24:
+	RET
+narrower15:
+	CMP $4, R21
+	BLE narrower29
+	MOVD R2, R8
+	MOVD R5, R14
+	MOVD R19, R13
+	VMOVI $0, V16.B16
+	VMOVI $0, V20.B16
+	VMOVI $0, V17.B16
+	VMOVI $0, V21.B16
+block30:
+	MOVD R7, R12
+	ADD R3, R8, R9
+	CMP $4, R4
+	BNE skip35
+	SUBS $4, R12
+	BLT rest34
+loop33:
+	WORD $0x3cf069c5 // ldr q5, [x14, x16]
+	VLD1.P (R14)(R6), [V4.S4]
+	FMOVQ.P 16(R8), F0
+	FMOVQ.P 16(R9), F1
+	WORD $0x3cf069c9 // ldr q9, [x14, x16]
+	VLD1.P (R14)(R6), [V8.S4]
+	WORD $0x4f801090 // fmla v16.4s, v4.4s, v0.s[0]
+	WORD $0x4f811094 // fmla v20.4s, v4.4s, v1.s[0]
+	WORD $0x4f8010b1 // fmla v17.4s, v5.4s, v0.s[0]
+	WORD $0x4f8110b5 // fmla v21.4s, v5.4s, v1.s[0]
+	WORD $0x3cf069c5 // ldr q5, [x14, x16]
+	VLD1.P (R14)(R6), [V4.S4]
+	WORD $0x4fa01110 // fmla v16.4s, v8.4s, v0.s[1]
+	WORD $0x4fa11114 // fmla v20.4s, v8.4s, v1.s[1]
+	WORD $0x4fa01131 // fmla v17.4s, v9.4s, v0.s[1]
+	WORD $0x4fa11135 // fmla v21.4s, v9.4s, v1.s[1]
+	WORD $0x3cf069c9 // ldr q9, [x14, x16]
+	VLD1.P (R14)(R6), [V8.S4]
+	WORD $0x4f801890 // fmla v16.4s, v4.4s, v0.s[2]
+	WORD $0x4f811894 // fmla v20.4s, v4.4s, v1.s[2]
+	WORD $0x4f8018b1 // fmla v17.4s, v5.4s, v0.s[2]
+	WORD $0x4f8118b5 // fmla v21.4s, v5.4s, v1.s[2]
+	WORD $0x4fa01910 // fmla v16.4s, v8.4s, v0.s[3]
+	WORD $0x4fa11914 // fmla v20.4s, v8.4s, v1.s[3]
+	WORD $0x4fa01931 // fmla v17.4s, v9.4s, v0.s[3]
+	WORD $0x4fa11935 // fmla v21.4s, v9.4s, v1.s[3]
+	SUBS $4, R12
+	BGE loop33
+rest34:
+	ADD $4, R12
+skip35:
+	CBZ R12, done32
+single36:
+	WORD $0x3cf069c5 // ldr q5, [x14, x16]
+	VLD1.P (R14)(R6), [V4.S4]
+	VLD1R.P (R8)(R4), [V0.S4]
+	VLD1R.P (R9)(R4), [V1.S4]
+	WORD $0x4e20cc90 // fmla v16.4s, v4.4s, v0.4s
+	WORD $0x4e21cc94 // fmla v20.4s, v4.4s, v1.4s
+	WORD $0x4e20ccb1 // fmla v17.4s, v5.4s, v0.4s
+	WORD $0x4e21ccb5 // fmla v21.4s, v5.4s, v1.4s
+	SUB $1, R12
+	CBNZ R12, single36
+done32:
+	ADD R20, R8
+	SUB $1, R13
+	CBNZ R13, block30
+	MOVD R0, R15
+	AND $13, R23, R17
+	CMP $1, R17
+	BNE general37
+	WORD $0x3cf069e5 // ldr q5, [x15, x16]
+	VLD1 (R15), [V4.S4]
+	WORD $0x4e2cce04 // fmla v4.4s, v16.4s, v12.4s
+	WORD $0x4e2cce25 // fmla v5.4s, v17.4s, v12.4s
+	WORD $0x3cb069e5 // str q5, [x15, x16]
+	VST1.P [V4.S4], (R15)(R1)
+	WORD $0x3cf069e5 // ldr q5, [x15, x16]
+	VLD1 (R15), [V4.S4]
+	WORD $0x4e2cce84 // fmla v4.4s, v20.4s, v12.4s
+	WORD $0x4e2ccea5 // fmla v5.4s, v21.4s, v12.4s
+	WORD $0x3cb069e5 // str q5, [x15, x16]
+	VST1.P [V4.S4], (R15)(R1)
+	B end38
+general37:
+	TBZ $1, R23, unset39
+	WORD $0x6e2cde10 // fmul v16.4s, v16.4s, v12.4s
+	WORD $0x6e2cde94 // fmul v20.4s, v20.4s, v12.4s
+	WORD $0x6e2cde31 // fmul v17.4s, v17.4s, v12.4s
+	WORD $0x6e2cdeb5 // fmul v21.4s, v21.4s, v12.4s
+unset39:
+	TBZ $0, R23, unset40
+	WORD $0x3cf069e5 // ldr q5, [x15, x16]
+	VLD1.P (R15)(R1), [V4.S4]
+	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
+	WORD $0x4e25d631 // fadd v17.4s, v17.4s, v5.4s
+	WORD $0x3cf069e5 // ldr q5, [x15, x16]
+	VLD1.P (R15)(R1), [V4.S4]
+	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
+	WORD $0x4e25d6b5 // fadd v21.4s, v21.4s, v5.4s
+	MOVD R0, R15
+unset40:
+	TBZ $3, R23, unset41
+	WORD $0x3cf06ac5 // ldr q5, [x22, x16]
+	VLD1 (R22), [V4.S4]
+	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
+	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
+	WORD $0x4e25d631 // fadd v17.4s, v17.4s, v5.4s
+	WORD $0x4e25d6b5 // fadd v21.4s, v21.4s, v5.4s
+unset41:
+	TBZ $2, R23, unset42
+	WORD $0x4e2df610 // fmax v16.4s, v16.4s, v13.4s
+	WORD $0x4e2df694 // fmax v20.4s, v20.4s, v13.4s
+	WORD $0x4e2df631 // fmax v17.4s, v17.4s, v13.4s
+	WORD $0x4e2df6b5 // fmax v21.4s, v21.4s, v13.4s
+unset42:
+	WORD $0x3cb069f1 // str q17, [x15, x16]
+	VST1.P [V16.S4], (R15)(R1)
+	WORD $0x3cb069f5 // str q21, [x15, x16]
+	VST1.P [V20.S4], (R15)(R1)
+end38:
+	RET
+narrower29:
+	CMP $3, R21
+	BLE narrower43
+	MOVD R2, R8
+	MOVD R5, R14
+	MOVD R19, R13
+	VMOVI $0, V16.B16
+	VMOVI $0, V20.B16
+block44:
+	MOVD R7, R12
+	ADD R3, R8, R9
+	CMP $4, R4
+	BNE skip49
+	SUBS $4, R12
+	BLT rest48
+loop47:
+	VLD1.P (R14)(R6), [V4.S4]
+	FMOVQ.P 16(R8), F0
+	FMOVQ.P 16(R9), F1
+	VLD1.P (R14)(R6), [V8.S4]
+	WORD $0x4f801090 // fmla v16.4s, v4.4s, v0.s[0]
+	WORD $0x4f811094 // fmla v20.4s, v4.4s, v1.s[0]
+	VLD1.P (R14)(R6), [V4.S4]
+	WORD $0x4fa01110 // fmla v16.4s, v8.4s, v0.s[1]
+	WORD $0x4fa11114 // fmla v20.4s, v8.4s, v1.s[1]
+	VLD1.P (R14)(R6), [V8.S4]
+	WORD $0x4f801890 // fmla v16.4s, v4.4s, v0.s[2]
+	WORD $0x4f811894 // fmla v20.4s, v4.4s, v1.s[2]
+	WORD $0x4fa01910 // fmla v16.4s, v8.4s, v0.s[3]
+	WORD $0x4fa11914 // fmla v20.4s, v8.4s, v1.s[3]
+	SUBS $4, R12
+	BGE loop47
+rest48:
+	ADD $4, R12
+skip49:
+	CBZ R12, done46
+single50:
+	VLD1.P (R14)(R6), [V4.S4]
+	VLD1R.P (R8)(R4), [V0.S4]
+	VLD1R.P (R9)(R4), [V1.S4]
+	WORD $0x4e20cc90 // fmla v16.4s, v4.4s, v0.4s
+	WORD $0x4e21cc94 // fmla v20.4s, v4.4s, v1.4s
+	SUB $1, R12
+	CBNZ R12, single50
+done46:
+	ADD R20, R8
+	SUB $1, R13
+	CBNZ R13, block44
+	MOVD R0, R15
+	AND $13, R23, R17
+	CMP $1, R17
+	BNE general51
+	VLD1 (R15), [V4.S4]
+	WORD $0x4e2cce04 // fmla v4.4s, v16.4s, v12.4s
+	VST1.P [V4.S4], (R15)(R1)
+	VLD1 (R15), [V4.S4]
+	WORD $0x4e2cce84 // fmla v4.4s, v20.4s, v12.4s
+	VST1.P [V4.S4], (R15)(R1)
+	B end52
+general51:
+	TBZ $1, R23, unset53
+	WORD $0x6e2cde10 // fmul v16.4s, v16.4s, v12.4s
+	WORD $0x6e2cde94 // fmul v20.4s, v20.4s, v12.4s
+unset53:
+	TBZ $0, R23, unset54
+	VLD1.P (R15)(R1), [V4.S4]
+	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
+	VLD1.P (R15)(R1), [V4.S4]
+	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
+	MOVD R0, R15
+unset54:
+	TBZ $3, R23, unset55
+	VLD1 (R22), [V4.S4]
+	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
+	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
+unset55:
+	TBZ $2, R23, unset56
+	WORD $0x4e2df610 // fmax v16.4s, v16.4s, v13.4s
+	WORD $0x4e2df694 // fmax v20.4s, v20.4s, v13.4s
+unset56:
+	VST1.P [V16.S4], (R15)(R1)
+	VST1.P [V20.S4], (R15)(R1)
+end52:
+	RET
+narrower43:
+	CMP $2, R21
+	BLE narrower57
+	MOVD R2, R8
+	MOVD R5, R14
+	MOVD R19, R13
+	VMOVI $0, V16.B16
+	VMOVI $0, V20.B16
+block58:
+	MOVD R7, R12
+	ADD R3, R8, R9
+	CMP $4, R4
+	BNE skip63
+	SUBS $4, R12
+	BLT rest62
+loop61:
+	FMOVD (R14), F4
+	ADD $8, R14, R17
+	VLD1 (R17), V4.S[2]
+	ADD R6, R14
+	FMOVQ.P 16(R8), F0
+	FMOVQ.P 16(R9), F1
+	FMOVD (R14), F8
+	ADD $8, R14, R17
+	VLD1 (R17), V8.S[2]
+	ADD R6, R14
+	WORD $0x4f801090 // fmla v16.4s, v4.4s, v0.s[0]
+	WORD $0x4f811094 // fmla v20.4s, v4.4s, v1.s[0]
+	FMOVD (R14), F4
+	ADD $8, R14, R17
+	VLD1 (R17), V4.S[2]
+	ADD R6, R14
+	WORD $0x4fa01110 // fmla v16.4s, v8.4s, v0.s[1]
+	WORD $0x4fa11114 // fmla v20.4s, v8.4s, v1.s[1]
+	FMOVD (R14), F8
+	ADD $8, R14, R17
+	VLD1 (R17), V8.S[2]
+	ADD R6, R14
+	WORD $0x4f801890 // fmla v16.4s, v4.4s, v0.s[2]
+	WORD $0x4f811894 // fmla v20.4s, v4.4s, v1.s[2]
+	WORD $0x4fa01910 // fmla v16.4s, v8.4s, v0.s[3]
+	WORD $0x4fa11914 // fmla v20.4s, v8.4s, v1.s[3]
+	SUBS $4, R12
+	BGE loop61
+rest62:
+	ADD $4, R12
+skip63:
+	CBZ R12, done60
+single64:
+	FMOVD (R14), F4
+	ADD $8, R14, R17
+	VLD1 (R17), V4.S[2]
+	ADD R6, R14
+	VLD1R.P (R8)(R4), [V0.S4]
+	VLD1R.P (R9)(R4), [V1.S4]
+	WORD $0x4e20cc90 // fmla v16.4s, v4.4s, v0.4s
+	WORD $0x4e21cc94 // fmla v20.4s, v4.4s, v1.4s
+	SUB $1, R12
+	CBNZ R12, single64
+done60:
+	ADD R20, R8
+	SUB $1, R13
+	CBNZ R13, block58
+	MOVD R0, R15
+	AND $13, R23, R17
+	CMP $1, R17
+	BNE general65
+	FMOVD (R15), F4
+	ADD $8, R15, R17
+	VLD1 (R17), V4.S[2]
+	WORD $0x4e2cce04 // fmla v4.4s, v16.4s, v12.4s
+	FMOVD F4, (R15)
+	ADD $8, R15, R17
+	VST1 V4.S[2], (R17)
+	ADD R1, R15
+	FMOVD (R15), F4
+	ADD $8, R15, R17
+	VLD1 (R17), V4.S[2]
+	WORD $0x4e2cce84 // fmla v4.4s, v20.4s, v12.4s
+	FMOVD F4, (R15)
+	ADD $8, R15, R17
+	VST1 V4.S[2], (R17)
+	ADD R1, R15
+	B end66
+general65:
+	TBZ $1, R23, unset67
+	WORD $0x6e2cde10 // fmul v16.4s, v16.4s, v12.4s
+	WORD $0x6e2cde94 // fmul v20.4s, v20.4s, v12.4s
+unset67:
+	TBZ $0, R23, unset68
+	FMOVD (R15), F4
+	ADD $8, R15, R17
+	VLD1 (R17), V4.S[2]
+	ADD R1, R15
+	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
+	FMOVD (R15), F4
+	ADD $8, R15, R17
+	VLD1 (R17), V4.S[2]
+	ADD R1, R15
+	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
+	MOVD R0, R15
+unset68:
+	TBZ $3, R23, unset69
+	FMOVD (R22), F4
+	ADD $8, R22, R17
+	VLD1 (R17), V4.S[2]
+	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
+	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
+unset69:
+	TBZ $2, R23, unset70
+	WORD $0x4e2df610 // fmax v16.4s, v16.4s, v13.4s
+	WORD $0x4e2df694 // fmax v20.4s, v20.4s, v13.4s
+unset70:
+	FMOVD F16, (R15)
+	ADD $8, R15, R17
+	VST1 V16.S[2], (R17)
+	ADD R1, R15
+	FMOVD F20, (R15)
+	ADD $8, R15, R17
+	VST1 V20.S[2], (R17)
+	ADD R1, R15
+end66:
+	RET
+narrower57:
+	CMP $1, R21
+	BLE narrower71
+	MOVD R2, R8
+	MOVD R5, R14
+	MOVD R19, R13
+	VMOVI $0, V16.B16
+	VMOVI $0, V20.B16
+block72:
+	MOVD R7, R12
+	ADD R3, R8, R9
+	CMP $4, R4
+	BNE skip77
+	SUBS $4, R12
+	BLT rest76
+loop75:
+	FMOVD (R14), F4
+	ADD R6, R14
+	FMOVQ.P 16(R8), F0
+	FMOVQ.P 16(R9), F1
+	FMOVD (R14), F8
+	ADD R6, R14
+	WORD $0x4f801090 // fmla v16.4s, v4.4s, v0.s[0]
+	WORD $0x4f811094 // fmla v20.4s, v4.4s, v1.s[0]
+	FMOVD (R14), F4
+	ADD R6, R14
+	WORD $0x4fa01110 // fmla v16.4s, v8.4s, v0.s[1]
+	WORD $0x4fa11114 // fmla v20.4s, v8.4s, v1.s[1]
+	FMOVD (R14), F8
+	ADD R6, R14
+	WORD $0x4f801890 // fmla v16.4s, v4.4s, v0.s[2]
+	WORD $0x4f811894 // fmla v20.4s, v4.4s, v1.s[2]
+	WORD $0x4fa01910 // fmla v16.4s, v8.4s, v0.s[3]
+	WORD $0x4fa11914 // fmla v20.4s, v8.4s, v1.s[3]
+	SUBS $4, R12
+	BGE loop75
+rest76:
+	ADD $4, R12
+skip77:
+	CBZ R12, done74
+single78:
+	FMOVD (R14), F4
+	ADD R6, R14
+	VLD1R.P (R8)(R4), [V0.S4]
+	VLD1R.P (R9)(R4), [V1.S4]
+	WORD $0x4e20cc90 // fmla v16.4s, v4.4s, v0.4s
+	WORD $0x4e21cc94 // fmla v20.4s, v4.4s, v1.4s
+	SUB $1, R12
+	CBNZ R12, single78
+done74:
+	ADD R20, R8
+	SUB $1, R13
+	CBNZ R13, block72
+	MOVD R0, R15
+	AND $13, R23, R17
+	CMP $1, R17
+	BNE general79
+	FMOVD (R15), F4
+	WORD $0x4e2cce04 // fmla v4.4s, v16.4s, v12.4s
+	FMOVD F4, (R15)
+	ADD R1, R15
+	FMOVD (R15), F4
+	WORD $0x4e2cce84 // fmla v4.4s, v20.4s, v12.4s
+	FMOVD F4, (R15)
+	ADD R1, R15
+	B end80
+general79:
+	TBZ $1, R23, unset81
+	WORD $0x6e2cde10 // fmul v16.4s, v16.4s, v12.4s
+	WORD $0x6e2cde94 // fmul v20.4s, v20.4s, v12.4s
+unset81:
+	TBZ $0, R23, unset82
+	FMOVD (R15), F4
+	ADD R1, R15
+	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
+	FMOVD (R15), F4
+	ADD R1, R15
+	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
+	MOVD R0, R15
+unset82:
+	TBZ $3, R23, unset83
+	FMOVD (R22), F4
+	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
+	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
+unset83:
+	TBZ $2, R23, unset84
+	WORD $0x4e2df610 // fmax v16.4s, v16.4s, v13.4s
+	WORD $0x4e2df694 // fmax v20.4s, v20.4s, v13.4s
+unset84:
+	FMOVD F16, (R15)
+	ADD R1, R15
+	FMOVD F20, (R15)
+	ADD R1, R15
+end80:
+	RET
+narrower71:
+	MOVD R2, R8
+	MOVD R5, R14
+	MOVD R19, R13
+	VMOVI $0, V16.B16
+	VMOVI $0, V20.B16
+block85:
+	MOVD R7, R12
+	ADD R3, R8, R9
+	CMP $4, R4
+	BNE skip90
+	SUBS $4, R12
+	BLT rest89
+loop88:
+	FMOVS (R14), F4
+	ADD R6, R14
+	FMOVQ.P 16(R8), F0
+	FMOVQ.P 16(R9), F1
+	FMOVS (R14), F8
+	ADD R6, R14
+	WORD $0x4f801090 // fmla v16.4s, v4.4s, v0.s[0]
+	WORD $0x4f811094 // fmla v20.4s, v4.4s, v1.s[0]
+	FMOVS (R14), F4
+	ADD R6, R14
+	WORD $0x4fa01110 // fmla v16.4s, v8.4s, v0.s[1]
+	WORD $0x4fa11114 // fmla v20.4s, v8.4s, v1.s[1]
+	FMOVS (R14), F8
+	ADD R6, R14
+	WORD $0x4f801890 // fmla v16.4s, v4.4s, v0.s[2]
+	WORD $0x4f811894 // fmla v20.4s, v4.4s, v1.s[2]
+	WORD $0x4fa01910 // fmla v16.4s, v8.4s, v0.s[3]
+	WORD $0x4fa11914 // fmla v20.4s, v8.4s, v1.s[3]
+	SUBS $4, R12
+	BGE loop88
+rest89:
+	ADD $4, R12
+skip90:
+	CBZ R12, done87
+single91:
+	FMOVS (R14), F4
+	ADD R6, R14
+	VLD1R.P (R8)(R4), [V0.S4]
+	VLD1R.P (R9)(R4), [V1.S4]
+	WORD $0x4e20cc90 // fmla v16.4s, v4.4s, v0.4s
+	WORD $0x4e21cc94 // fmla v20.4s, v4.4s, v1.4s
+	SUB $1, R12
+	CBNZ R12, single91
+done87:
+	ADD R20, R8
+	SUB $1, R13
+	CBNZ R13, block85
+	MOVD R0, R15
+	AND $13, R23, R17
+	CMP $1, R17
+	BNE general92
+	FMOVS (R15), F4
+	WORD $0x4e2cce04 // fmla v4.4s, v16.4s, v12.4s
+	FMOVS F4, (R15)
+	ADD R1, R15
+	FMOVS (R15), F4
+	WORD $0x4e2cce84 // fmla v4.4s, v20.4s, v12.4s
+	FMOVS F4, (R15)
+	ADD R1, R15
+	B end93
+general92:
+	TBZ $1, R23, unset94
+	WORD $0x6e2cde10 // fmul v16.4s, v16.4s, v12.4s
+	WORD $0x6e2cde94 // fmul v20.4s, v20.4s, v12.4s
+unset94:
+	TBZ $0, R23, unset95
+	FMOVS (R15), F4
+	ADD R1, R15
+	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
+	FMOVS (R15), F4
+	ADD R1, R15
+	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
+	MOVD R0, R15
+unset95:
+	TBZ $3, R23, unset96
+	FMOVS (R22), F4
+	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
+	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
+unset96:
+	TBZ $2, R23, unset97
+	WORD $0x4e2df610 // fmax v16.4s, v16.4s, v13.4s
+	WORD $0x4e2df694 // fmax v20.4s, v20.4s, v13.4s
+unset97:
+	FMOVS F16, (R15)
+	ADD R1, R15
+	FMOVS F20, (R15)
+	ADD R1, R15
+end93:
+	RET
+
+// func tile2x4NEON(dst *float32, dstStride int, a *float32, aRow, aCol int, b *float32, bStride int, k, blocks, jump, count int, alpha float32, bias *float32, flags int)
+TEXT ·tile2x4NEON(SB), NOSPLIT, $0-112
+	LDP dst+0(FP), (R0, R1)
+	LDP a+16(FP), (R2, R3)
+	LDP aCol+32(FP), (R4, R5)
+	LDP bStride+48(FP), (R6, R7)
+	LDP blocks+64(FP), (R19, R20)
+	MOVD count+80(FP), R21
+	LDP bias+96(FP), (R22, R23)
+	FMOVS alpha+88(FP), F12
+	VDUP V12.S[0], V12.S4
+	VMOVI $0, V13.B16
+next:
+	MOVD R2, R8
+	MOVD R5, R14
+	MOVD R19, R13
+	VMOVI $0, V16.B16
+	VMOVI $0, V20.B16
+	VMOVI $0, V17.B16
+	VMOVI $0, V21.B16
+	VMOVI $0, V18.B16
+	VMOVI $0, V22.B16
+	VMOVI $0, V19.B16
+	VMOVI $0, V23.B16
+block1:
+	MOVD R7, R12
+	ADD R3, R8, R9
+	CMP $4, R4
+	BNE skip6
+	SUBS $4, R12
+	BLT rest5
+loop4:
+	VLD1.P (R14)(R6), [V4.S4, V5.S4, V6.S4, V7.S4]
+	FMOVQ.P 16(R8), F0
+	FMOVQ.P 16(R9), F1
+	VLD1.P (R14)(R6), [V8.S4, V9.S4, V10.S4, V11.S4]
+	WORD $0x4f801090 // fmla v16.4s, v4.4s, v0.s[0]
+	WORD $0x4f811094 // fmla v20.4s, v4.4s, v1.s[0]
+	WORD $0x4f8010b1 // fmla v17.4s, v5.4s, v0.s[0]
+	WORD $0x4f8110b5 // fmla v21.4s, v5.4s, v1.s[0]
+	WORD $0x4f8010d2 // fmla v18.4s, v6.4s, v0.s[0]
+	WORD $0x4f8110d6 // fmla v22.4s, v6.4s, v1.s[0]
+	WORD $0x4f8010f3 // fmla v19.4s, v7.4s, v0.s[0]
+	WORD $0x4f8110f7 // fmla v23.4s, v7.4s, v1.s[0]
+	VLD1.P (R14)(R6), [V4.S4, V5.S4, V6.S4, V7.S4]
+	WORD $0x4fa01110 // fmla v16.4s, v8.4s, v0.s[1]
+	WORD $0x4fa11114 // fmla v20.4s, v8.4s, v1.s[1]
+	WORD $0x4fa01131 // fmla v17.4s, v9.4s, v0.s[1]
+	WORD $0x4fa11135 // fmla v21.4s, v9.4s, v1.s[1]
+	WORD $0x4fa01152 // fmla v18.4s, v10.4s, v0.s[1]
+	WORD $0x4fa11156 // fmla v22.4s, v10.4s, v1.s[1]
+	WORD $0x4fa01173 // fmla v19.4s, v11.4s, v0.s[1]
+	WORD $0x4fa11177 // fmla v23.4s, v11.4s, v1.s[1]
+	VLD1.P (R14)(R6), [V8.S4, V9.S4, V10.S4, V11.S4]
 	WORD $0x4f801890 // fmla v16.4s, v4.4s, v0.s[2]
 	WORD $0x4f811894 // fmla v20.4s, v4.4s, v1.s[2]
 	WORD $0x4f8018b1 // fmla v17.4s, v5.4s, v0.s[2]
@@ -815,8 +1643,7 @@ rest5:
 skip6:
 	CBZ R12, done3
 single7:
-	WORD $0x3cf069c7 // ldr q7, [x14, x16]
-	VLD1.P (R14)(R6), [V4.S4, V5.S4, V6.S4]
+	VLD1.P (R14)(R6), [V4.S4, V5.S4, V6.S4, V7.S4]
 	VLD1R.P (R8)(R4), [V0.S4]
 	VLD1R.P (R9)(R4), [V1.S4]
 	WORD $0x4e20cc90 // fmla v16.4s, v4.4s, v0.4s
@@ -832,27 +1659,23 @@ single7:
 done3:
 	ADD R20, R8
 	SUB $1, R13
-	CBNZ R13, block2
+	CBNZ R13, block1
 	MOVD R0, R15
 	AND $13, R23, R17
 	CMP $1, R17
 	BNE general8
-	WORD $0x3cf069e7 // ldr q7, [x15, x16]
-	VLD1 (R15), [V4.S4, V5.S4, V6.S4]
+	VLD1 (R15), [V4.S4, V5.S4, V6.S4, V7.S4]
 	WORD $0x4e2cce04 // fmla v4.4s, v16.4s, v12.4s
 	WORD $0x4e2cce25 // fmla v5.4s, v17.4s, v12.4s
 	WORD $0x4e2cce46 // fmla v6.4s, v18.4s, v12.4s
 	WORD $0x4e2cce67 // fmla v7.4s, v19.4s, v12.4s
-	WORD $0x3cb069e7 // str q7, [x15, x16]
-	VST1.P [V4.S4, V5.S4, V6.S4], (R15)(R1)
-	WORD $0x3cf069e7 // ldr q7, [x15, x16]
-	VLD1 (R15), [V4.S4, V5.S4, V6.S4]
+	VST1.P [V4.S4, V5.S4, V6.S4, V7.S4], (R15)(R1)
+	VLD1 (R15), [V4.S4, V5.S4, V6.S4, V7.S4]
 	WORD $0x4e2cce84 // fmla v4.4s, v20.4s, v12.4s
 	WORD $0x4e2ccea5 // fmla v5.4s, v21.4s, v12.4s
 	WORD $0x4e2ccec6 // fmla v6.4s, v22.4s, v12.4s
 	WORD $0x4e2ccee7 // fmla v7.4s, v23.4s, v12.4s
-	WORD $0x3cb069e7 // str q7, [x15, x16]
-	VST1.P [V4.S4, V5.S4, V6.S4], (R15)(R1)
+	VST1.P [V4.S4, V5.S4, V6.S4, V7.S4], (R15)(R1)
 	B end9
 general8:
 	TBZ $1, R23, unset10
@@ -866,14 +1689,12 @@ general8:
 	WORD $0x6e2cdef7 // fmul v23.4s, v23.4s, v12.4s
 unset10:
 	TBZ $0, R23, unset11
-	WORD $0x3cf069e7 // ldr q7, [x15, x16]
-	VLD1.P (R15)(R1), [V4.S4, V5.S4, V6.S4]
+	VLD1.P (R15)(R1), [V4.S4, V5.S4, V6.S4, V7.S4]
 	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
 	WORD $0x4e25d631 // fadd v17.4s, v17.4s, v5.4s
 	WORD $0x4e26d652 // fadd v18.4s, v18.4s, v6.4s
 	WORD $0x4e27d673 // fadd v19.4s, v19.4s, v7.4s
-	WORD $0x3cf069e7 // ldr q7, [x15, x16]
-	VLD1.P (R15)(R1), [V4.S4, V5.S4, V6.S4]
+	VLD1.P (R15)(R1), [V4.S4, V5.S4, V6.S4, V7.S4]
 	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
 	WORD $0x4e25d6b5 // fadd v21.4s, v21.4s, v5.4s
 	WORD $0x4e26d6d6 // fadd v22.4s, v22.4s, v6.4s
@@ -881,8 +1702,7 @@ unset10:
 	MOVD R0, R15
 unset11:
 	TBZ $3, R23, unset12
-	WORD $0x3cf06ac7 // ldr q7, [x22, x16]
-	VLD1 (R22), [V4.S4, V5.S4, V6.S4]
+	VLD1 (R22), [V4.S4, V5.S4, V6.S4, V7.S4]
 	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
 	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
 	WORD $0x4e25d631 // fadd v17.4s, v17.4s, v5.4s
@@ -902,829 +1722,9 @@ unset12:
 	WORD $0x4e2df673 // fmax v19.4s, v19.4s, v13.4s
 	WORD $0x4e2df6f7 // fmax v23.4s, v23.4s, v13.4s
 unset13:
-	WORD $0x3cb069f3 // str q19, [x15, x16]
-	VST1.P [V16.S4, V17.S4, V18.S4], (R15)(R1)
-	WORD $0x3cb069f7 // str q23, [x15, x16]
-	VST1.P [V20.S4, V21.S4, V22.S4], (R15)(R1)
-end9:
-	RET
-narrower1:
-	CMP $8, R21
-	BLE narrower14
-	VMOVI $0, V16.B16
-	VMOVI $0, V20.B16
-	VMOVI $0, V17.B16
-	VMOVI $0, V21.B16
-	VMOVI $0, V18.B16
-	VMOVI $0, V22.B16
-	MOVD R2, R8
-	MOVD R5, R14
-	MOVD R19, R13
-block15:
-	MOVD R7, R12
-	ADD R3, R8, R9
-	CMP $4, R4
-	BNE skip19
-	SUBS $4, R12
-	BLT rest18
-loop17:
-	WORD $0x3cf069c6 // ldr q6, [x14, x16]
-	VLD1.P (R14)(R6), [V4.S4, V5.S4]
-	FMOVQ.P 16(R8), F0
-	FMOVQ.P 16(R9), F1
-	WORD $0x3cf069ca // ldr q10, [x14, x16]
-	VLD1.P (R14)(R6), [V8.S4, V9.S4]
-	WORD $0x4f801090 // fmla v16.4s, v4.4s, v0.s[0]
-	WORD $0x4f811094 // fmla v20.4s, v4.4s, v1.s[0]
-	WORD $0x4f8010b1 // fmla v17.4s, v5.4s, v0.s[0]
-	WORD $0x4f8110b5 // fmla v21.4s, v5.4s, v1.s[0]
-	WORD $0x4f8010d2 // fmla v18.4s, v6.4s, v0.s[0]
-	WORD $0x4f8110d6 // fmla v22.4s, v6.4s, v1.s[0]
-	WORD $0x3cf069c6 // ldr q6, [x14, x16]
-	VLD1.P (R14)(R6), [V4.S4, V5.S4]
-	WORD $0x4fa01110 // fmla v16.4s, v8.4s, v0.s[1]
-	WORD $0x4fa11114 // fmla v20.4s, v8.4s, v1.s[1]
-	WORD $0x4fa01131 // fmla v17.4s, v9.4s, v0.s[1]
-	WORD $0x4fa11135 // fmla v21.4s, v9.4s, v1.s[1]
-	WORD $0x4fa01152 // fmla v18.4s, v10.4s, v0.s[1]
-	WORD $0x4fa11156 // fmla v22.4s, v10.4s, v1.s[1]
-	WORD $0x3cf069ca // ldr q10, [x14, x16]
-	VLD1.P (R14)(R6), [V8.S4, V9.S4]
-	WORD $0x4f801890 // fmla v16.4s, v4.4s, v0.s[2]
-	WORD $0x4f811894 // fmla v20.4s, v4.4s, v1.s[2]
-	WORD $0x4f8018b1 // fmla v17.4s, v5.4s, v0.s[2]
-	WORD $0x4f8118b5 // fmla v21.4s, v5.4s, v1.s[2]
-	WORD $0x4f8018d2 // fmla v18.4s, v6.4s, v0.s[2]
-	WORD $0x4f8118d6 // fmla v22.4s, v6.4s, v1.s[2]
-	WORD $0x4fa01910 // fmla v16.4s, v8.4s, v0.s[3]
-	WORD $0x4fa11914 // fmla v20.4s, v8.4s, v1.s[3]
-	WORD $0x4fa01931 // fmla v17.4s, v9.4s, v0.s[3]
-	WORD $0x4fa11935 // fmla v21.4s, v9.4s, v1.s[3]
-	WORD $0x4fa01952 // fmla v18.4s, v10.4s, v0.s[3]
-	WORD $0x4fa11956 // fmla v22.4s, v10.4s, v1.s[3]
-	SUBS $4, R12
-	BGE loop17
-rest18:
-	ADD $4, R12
-skip19:
-	CBZ R12, done16
-single20:
-	WORD $0x3cf069c6 // ldr q6, [x14, x16]
-	VLD1.P (R14)(R6), [V4.S4, V5.S4]
-	VLD1R.P (R8)(R4), [V0.S4]
-	VLD1R.P (R9)(R4), [V1.S4]
-	WORD $0x4e20cc90 // fmla v16.4s, v4.4s, v0.4s
-	WORD $0x4e21cc94 // fmla v20.4s, v4.4s, v1.4s
-	WORD $0x4e20ccb1 // fmla v17.4s, v5.4s, v0.4s
-	WORD $0x4e21ccb5 // fmla v21.4s, v5.4s, v1.4s
-	WORD $0x4e20ccd2 // fmla v18.4s, v6.4s, v0.4s
-	WORD $0x4e21ccd6 // fmla v22.4s, v6.4s, v1.4s
-	SUB $1, R12
-	CBNZ R12, single20
-done16:
-	ADD R20, R8
-	SUB $1, R13
-	CBNZ R13, block15
-	MOVD R0, R15
-	AND $13, R23, R17
-	CMP $1, R17
-	BNE general21
-	WORD $0x3cf069e6 // ldr q6, [x15, x16]
-	VLD1 (R15), [V4.S4, V5.S4]
-	WORD $0x4e2cce04 // fmla v4.4s, v16.4s, v12.4s
-	WORD $0x4e2cce25 // fmla v5.4s, v17.4s, v12.4s
-	WORD $0x4e2cce46 // fmla v6.4s, v18.4s, v12.4s
-	WORD $0x3cb069e6 // str q6, [x15, x16]
-	VST1.P [V4.S4, V5.S4], (R15)(R1)
-	WORD $0x3cf069e6 // ldr q6, [x15, x16]
-	VLD1 (R15), [V4.S4, V5.S4]
-	WORD $0x4e2cce84 // fmla v4.4s, v20.4s, v12.4s
-	WORD $0x4e2ccea5 // fmla v5.4s, v21.4s, v12.4s
-	WORD $0x4e2ccec6 // fmla v6.4s, v22.4s, v12.4s
-	WORD $0x3cb069e6 // str q6, [x15, x16]
-	VST1.P [V4.S4, V5.S4], (R15)(R1)
-	B end22
-general21:
-	TBZ $1, R23, unset23
-	WORD $0x6e2cde10 // fmul v16.4s, v16.4s, v12.4s
-	WORD $0x6e2cde94 // fmul v20.4s, v20.4s, v12.4s
-	WORD $0x6e2cde31 // fmul v17.4s, v17.4s, v12.4s
-	WORD $0x6e2cdeb5 // fmul v21.4s, v21.4s, v12.4s
-	WORD $0x6e2cde52 // fmul v18.4s, v18.4s, v12.4s
-	WORD $0x6e2cded6 // fmul v22.4s, v22.4s, v12.4s
-unset23:
-	TBZ $0, R23, unset24
-	WORD $0x3cf069e6 // ldr q6, [x15, x16]
-	VLD1.P (R15)(R1), [V4.S4, V5.S4]
-	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
-	WORD $0x4e25d631 // fadd v17.4s, v17.4s, v5.4s
-	WORD $0x4e26d652 // fadd v18.4s, v18.4s, v6.4s
-	WORD $0x3cf069e6 // ldr q6, [x15, x16]
-	VLD1.P (R15)(R1), [V4.S4, V5.S4]
-	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
-	WORD $0x4e25d6b5 // fadd v21.4s, v21.4s, v5.4s
-	WORD $0x4e26d6d6 // fadd v22.4s, v22.4s, v6.4s
-	MOVD R0, R15
-unset24:
-	TBZ $3, R23, unset25
-	WORD $0x3cf06ac6 // ldr q6, [x22, x16]
-	VLD1 (R22), [V4.S4, V5.S4]
-	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
-	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
-	WORD $0x4e25d631 // fadd v17.4s, v17.4s, v5.4s
-	WORD $0x4e25d6b5 // fadd v21.4s, v21.4s, v5.4s
-	WORD $0x4e26d652 // fadd v18.4s, v18.4s, v6.4s
-	WORD $0x4e26d6d6 // fadd v22.4s, v22.4s, v6.4s
-unset25:
-	TBZ $2, R23, unset26
-	WORD $0x4e2df610 // fmax v16.4s, v16.4s, v13.4s
-	WORD $0x4e2df694 // fmax v20.4s, v20.4s, v13.4s
-	WORD $0x4e2df631 // fmax v17.4s, v17.4s, v13.4s
-	WORD $0x4e2df6b5 // fmax v21.4s, v21.4s, v13.4s
-	WORD $0x4e2df652 // fmax v18.4s, v18.4s, v13.4s
-	WORD $0x4e2df6d6 // fmax v22.4s, v22.4s, v13.4s
-unset26:
-	WORD $0x3cb069f2 // str q18, [x15, x16]
-	VST1.P [V16.S4, V17.S4], (R15)(R1)
-	WORD $0x3cb069f6 // str q22, [x15, x16]
-	VST1.P [V20.S4, V21.S4], (R15)(R1)
-end22:
-	RET
-narrower14:
-	CMP $4, R21
-	BLE narrower27
-	VMOVI $0, V16.B16
-	VMOVI $0, V20.B16
-	VMOVI $0, V17.B16
-	VMOVI $0, V21.B16
-	MOVD R2, R8
-	MOVD R5, R14
-	MOVD R19, R13
-block28:
-	MOVD R7, R12
-	ADD R3, R8, R9
-	CMP $4, R4
-	BNE skip32
-	SUBS $4, R12
-	BLT rest31
-loop30:
-	WORD $0x3cf069c5 // ldr q5, [x14, x16]
-	VLD1.P (R14)(R6), [V4.S4]
-	FMOVQ.P 16(R8), F0
-	FMOVQ.P 16(R9), F1
-	WORD $0x3cf069c9 // ldr q9, [x14, x16]
-	VLD1.P (R14)(R6), [V8.S4]
-	WORD $0x4f801090 // fmla v16.4s, v4.4s, v0.s[0]
-	WORD $0x4f811094 // fmla v20.4s, v4.4s, v1.s[0]
-	WORD $0x4f8010b1 // fmla v17.4s, v5.4s, v0.s[0]
-	WORD $0x4f8110b5 // fmla v21.4s, v5.4s, v1.s[0]
-	WORD $0x3cf069c5 // ldr q5, [x14, x16]
-	VLD1.P (R14)(R6), [V4.S4]
-	WORD $0x4fa01110 // fmla v16.4s, v8.4s, v0.s[1]
-	WORD $0x4fa11114 // fmla v20.4s, v8.4s, v1.s[1]
-	WORD $0x4fa01131 // fmla v17.4s, v9.4s, v0.s[1]
-	WORD $0x4fa11135 // fmla v21.4s, v9.4s, v1.s[1]
-	WORD $0x3cf069c9 // ldr q9, [x14, x16]
-	VLD1.P (R14)(R6), [V8.S4]
-	WORD $0x4f801890 // fmla v16.4s, v4.4s, v0.s[2]
-	WORD $0x4f811894 // fmla v20.4s, v4.4s, v1.s[2]
-	WORD $0x4f8018b1 // fmla v17.4s, v5.4s, v0.s[2]
-	WORD $0x4f8118b5 // fmla v21.4s, v5.4s, v1.s[2]
-	WORD $0x4fa01910 // fmla v16.4s, v8.4s, v0.s[3]
-	WORD $0x4fa11914 // fmla v20.4s, v8.4s, v1.s[3]
-	WORD $0x4fa01931 // fmla v17.4s, v9.4s, v0.s[3]
-	WORD $0x4fa11935 // fmla v21.4s, v9.4s, v1.s[3]
-	SUBS $4, R12
-	BGE loop30
-rest31:
-	ADD $4, R12
-skip32:
-	CBZ R12, done29
-single33:
-	WORD $0x3cf069c5 // ldr q5, [x14, x16]
-	VLD1.P (R14)(R6), [V4.S4]
-	VLD1R.P (R8)(R4), [V0.S4]
-	VLD1R.P (R9)(R4), [V1.S4]
-	WORD $0x4e20cc90 // fmla v16.4s, v4.4s, v0.4s
-	WORD $0x4e21cc94 // fmla v20.4s, v4.4s, v1.4s
-	WORD $0x4e20ccb1 // fmla v17.4s, v5.4s, v0.4s
-	WORD $0x4e21ccb5 // fmla v21.4s, v5.4s, v1.4s
-	SUB $1, R12
-	CBNZ R12, single33
-done29:
-	ADD R20, R8
-	SUB $1, R13
-	CBNZ R13, block28
-	MOVD R0, R15
-	AND $13, R23, R17
-	CMP $1, R17
-	BNE general34
-	WORD $0x3cf069e5 // ldr q5, [x15, x16]
-	VLD1 (R15), [V4.S4]
-	WORD $0x4e2cce04 // fmla v4.4s, v16.4s, v12.4s
-	WORD $0x4e2cce25 // fmla v5.4s, v17.4s, v12.4s
-	WORD $0x3cb069e5 // str q5, [x15, x16]
-	VST1.P [V4.S4], (R15)(R1)
-	WORD $0x3cf069e5 // ldr q5, [x15, x16]
-	VLD1 (R15), [V4.S4]
-	WORD $0x4e2cce84 // fmla v4.4s, v20.4s, v12.4s
-	WORD $0x4e2ccea5 // fmla v5.4s, v21.4s, v12.4s
-	WORD $0x3cb069e5 // str q5, [x15, x16]
-	VST1.P [V4.S4], (R15)(R1)
-	B end35
-general34:
-	TBZ $1, R23, unset36
-	WORD $0x6e2cde10 // fmul v16.4s, v16.4s, v12.4s
-	WORD $0x6e2cde94 // fmul v20.4s, v20.4s, v12.4s
-	WORD $0x6e2cde31 // fmul v17.4s, v17.4s, v12.4s
-	WORD $0x6e2cdeb5 // fmul v21.4s, v21.4s, v12.4s
-unset36:
-	TBZ $0, R23, unset37
-	WORD $0x3cf069e5 // ldr q5, [x15, x16]
-	VLD1.P (R15)(R1), [V4.S4]
-	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
-	WORD $0x4e25d631 // fadd v17.4s, v17.4s, v5.4s
-	WORD $0x3cf069e5 // ldr q5, [x15, x16]
-	VLD1.P (R15)(R1), [V4.S4]
-	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
-	WORD $0x4e25d6b5 // fadd v21.4s, v21.4s, v5.4s
-	MOVD R0, R15
-unset37:
-	TBZ $3, R23, unset38
-	WORD $0x3cf06ac5 // ldr q5, [x22, x16]
-	VLD1 (R22), [V4.S4]
-	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
-	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
-	WORD $0x4e25d631 // fadd v17.4s, v17.4s, v5.4s
-	WORD $0x4e25d6b5 // fadd v21.4s, v21.4s, v5.4s
-unset38:
-	TBZ $2, R23, unset39
-	WORD $0x4e2df610 // fmax v16.4s, v16.4s, v13.4s
-	WORD $0x4e2df694 // fmax v20.4s, v20.4s, v13.4s
-	WORD $0x4e2df631 // fmax v17.4s, v17.4s, v13.4s
-	WORD $0x4e2df6b5 // fmax v21.4s, v21.4s, v13.4s
-unset39:
-	WORD $0x3cb069f1 // str q17, [x15, x16]
-	VST1.P [V16.S4], (R15)(R1)
-	WORD $0x3cb069f5 // str q21, [x15, x16]
-	VST1.P [V20.S4], (R15)(R1)
-end35:
-	RET
-narrower27:
-	CMP $3, R21
-	BLE narrower40
-	VMOVI $0, V16.B16
-	VMOVI $0, V20.B16
-	MOVD R2, R8
-	MOVD R5, R14
-	MOVD R19, R13
-block41:
-	MOVD R7, R12
-	ADD R3, R8, R9
-	CMP $4, R4
-	BNE skip45
-	SUBS $4, R12
-	BLT rest44
-loop43:
-	VLD1.P (R14)(R6), [V4.S4]
-	FMOVQ.P 16(R8), F0
-	FMOVQ.P 16(R9), F1
-	VLD1.P (R14)(R6), [V8.S4]
-	WORD $0x4f801090 // fmla v16.4s, v4.4s, v0.s[0]
-	WORD $0x4f811094 // fmla v20.4s, v4.4s, v1.s[0]
-	VLD1.P (R14)(R6), [V4.S4]
-	WORD $0x4fa01110 // fmla v16.4s, v8.4s, v0.s[1]
-	WORD $0x4fa11114 // fmla v20.4s, v8.4s, v1.s[1]
-	VLD1.P (R14)(R6), [V8.S4]
-	WORD $0x4f801890 // fmla v16.4s, v4.4s, v0.s[2]
-	WORD $0x4f811894 // fmla v20.4s, v4.4s, v1.s[2]
-	WORD $0x4fa01910 // fmla v16.4s, v8.4s, v0.s[3]
-	WORD $0x4fa11914 // fmla v20.4s, v8.4s, v1.s[3]
-	SUBS $4, R12
-	BGE loop43
-rest44:
-	ADD $4, R12
-skip45:
-	CBZ R12, done42
-single46:
-	VLD1.P (R14)(R6), [V4.S4]
-	VLD1R.P (R8)(R4), [V0.S4]
-	VLD1R.P (R9)(R4), [V1.S4]
-	WORD $0x4e20cc90 // fmla v16.4s, v4.4s, v0.4s
-	WORD $0x4e21cc94 // fmla v20.4s, v4.4s, v1.4s
-	SUB $1, R12
-	CBNZ R12, single46
-done42:
-	ADD R20, R8
-	SUB $1, R13
-	CBNZ R13, block41
-	MOVD R0, R15
-	AND $13, R23, R17
-	CMP $1, R17
-	BNE general47
-	VLD1 (R15), [V4.S4]
-	WORD $0x4e2cce04 // fmla v4.4s, v16.4s, v12.4s
-	VST1.P [V4.S4], (R15)(R1)
-	VLD1 (R15), [V4.S4]
-	WORD $0x4e2cce84 // fmla v4.4s, v20.4s, v12.4s
-	VST1.P [V4.S4], (R15)(R1)
-	B end48
-general47:
-	TBZ $1, R23, unset49
-	WORD $0x6e2cde10 // fmul v16.4s, v16.4s, v12.4s
-	WORD $0x6e2cde94 // fmul v20.4s, v20.4s, v12.4s
-unset49:
-	TBZ $0, R23, unset50
-	VLD1.P (R15)(R1), [V4.S4]
-	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
-	VLD1.P (R15)(R1), [V4.S4]
-	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
-	MOVD R0, R15
-unset50:
-	TBZ $3, R23, unset51
-	VLD1 (R22), [V4.S4]
-	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
-	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
-unset51:
-	TBZ $2, R23, unset52
-	WORD $0x4e2df610 // fmax v16.4s, v16.4s, v13.4s
-	WORD $0x4e2df694 // fmax v20.4s, v20.4s, v13.4s
-unset52:
-	VST1.P [V16.S4], (R15)(R1)
-	VST1.P [V20.S4], (R15)(R1)
-end48:
-	RET
-narrower40:
-	CMP $2, R21
-	BLE narrower53
-	VMOVI $0, V16.B16
-	VMOVI $0, V20.B16
-	MOVD R2, R8
-	MOVD R5, R14
-	MOVD R19, R13
-block54:
-	MOVD R7, R12
-	ADD R3, R8, R9
-	CMP $4, R4
-	BNE skip58
-	SUBS $4, R12
-	BLT rest57
-loop56:
-	FMOVD (R14), F4
-	ADD $8, R14, R17
-	VLD1 (R17), V4.S[2]
-	ADD R6, R14
-	FMOVQ.P 16(R8), F0
-	FMOVQ.P 16(R9), F1
-	FMOVD (R14), F8
-	ADD $8, R14, R17
-	VLD1 (R17), V8.S[2]
-	ADD R6, R14
-	WORD $0x4f801090 // fmla v16.4s, v4.4s, v0.s[0]
-	WORD $0x4f811094 // fmla v20.4s, v4.4s, v1.s[0]
-	FMOVD (R14), F4
-	ADD $8, R14, R17
-	VLD1 (R17), V4.S[2]
-	ADD R6, R14
-	WORD $0x4fa01110 // fmla v16.4s, v8.4s, v0.s[1]
-	WORD $0x4fa11114 // fmla v20.4s, v8.4s, v1.s[1]
-	FMOVD (R14), F8
-	ADD $8, R14, R17
-	VLD1 (R17), V8.S[2]
-	ADD R6, R14
-	WORD $0x4f801890 // fmla v16.4s, v4.4s, v0.s[2]
-	WORD $0x4f811894 // fmla v20.4s, v4.4s, v1.s[2]
-	WORD $0x4fa01910 // fmla v16.4s, v8.4s, v0.s[3]
-	WORD $0x4fa11914 // fmla v20.4s, v8.4s, v1.s[3]
-	SUBS $4, R12
-	BGE loop56
-rest57:
-	ADD $4, R12
-skip58:
-	CBZ R12, done55
-single59:
-	FMOVD (R14), F4
-	ADD $8, R14, R17
-	VLD1 (R17), V4.S[2]
-	ADD R6, R14
-	VLD1R.P (R8)(R4), [V0.S4]
-	VLD1R.P (R9)(R4), [V1.S4]
-	WORD $0x4e20cc90 // fmla v16.4s, v4.4s, v0.4s
-	WORD $0x4e21cc94 // fmla v20.4s, v4.4s, v1.4s
-	SUB $1, R12
-	CBNZ R12, single59
-done55:
-	ADD R20, R8
-	SUB $1, R13
-	CBNZ R13, block54
-	MOVD R0, R15
-	AND $13, R23, R17
-	CMP $1, R17
-	BNE general60
-	FMOVD (R15), F4
-	ADD $8, R15, R17
-	VLD1 (R17), V4.S[2]
-	WORD $0x4e2cce04 // fmla v4.4s, v16.4s, v12.4s
-	FMOVD F4, (R15)
-	ADD $8, R15, R17
-	VST1 V4.S[2], (R17)
-	ADD R1, R15
-	FMOVD (R15), F4
-	ADD $8, R15, R17
-	VLD1 (R17), V4.S[2]
-	WORD $0x4e2cce84 // fmla v4.4s, v20.4s, v12.4s
-	FMOVD F4, (R15)
-	ADD $8, R15, R17
-	VST1 V4.S[2], (R17)
-	ADD R1, R15
-	B end61
-general60:
-	TBZ $1, R23, unset62
-	WORD $0x6e2cde10 // fmul v16.4s, v16.4s, v12.4s
-	WORD $0x6e2cde94 // fmul v20.4s, v20.4s, v12.4s
-unset62:
-	TBZ $0, R23, unset63
-	FMOVD (R15), F4
-	ADD $8, R15, R17
-	VLD1 (R17), V4.S[2]
-	ADD R1, R15
-	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
-	FMOVD (R15), F4
-	ADD $8, R15, R17
-	VLD1 (R17), V4.S[2]
-	ADD R1, R15
-	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
-	MOVD R0, R15
-unset63:
-	TBZ $3, R23, unset64
-	FMOVD (R22), F4
-	ADD $8, R22, R17
-	VLD1 (R17), V4.S[2]
-	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
-	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
-unset64:
-	TBZ $2, R23, unset65
-	WORD $0x4e2df610 // fmax v16.4s, v16.4s, v13.4s
-	WORD $0x4e2df694 // fmax v20.4s, v20.4s, v13.4s
-unset65:
-	FMOVD F16, (R15)
-	ADD $8, R15, R17
-	VST1 V16.S[2], (R17)
-	ADD R1, R15
-	FMOVD F20, (R15)
-	ADD $8, R15, R17
-	VST1 V20.S[2], (R17)
-	ADD R1, R15
-end61:
-	RET
-narrower53:
-	CMP $1, R21
-	BLE narrower66
-	VMOVI $0, V16.B16
-	VMOVI $0, V20.B16
-	MOVD R2, R8
-	MOVD R5, R14
-	MOVD R19, R13
-block67:
-	MOVD R7, R12
-	ADD R3, R8, R9
-	CMP $4, R4
-	BNE skip71
-	SUBS $4, R12
-	BLT rest70
-loop69:
-	FMOVD (R14), F4
-	ADD R6, R14
-	FMOVQ.P 16(R8), F0
-	FMOVQ.P 16(R9), F1
-	FMOVD (R14), F8
-	ADD R6, R14
-	WORD $0x4f801090 // fmla v16.4s, v4.4s, v0.s[0]
-	WORD $0x4f811094 // fmla v20.4s, v4.4s, v1.s[0]
-	FMOVD (R14), F4
-	ADD R6, R14
-	WORD $0x4fa01110 // fmla v16.4s, v8.4s, v0.s[1]
-	WORD $0x4fa11114 // fmla v20.4s, v8.4s, v1.s[1]
-	FMOVD (R14), F8
-	ADD R6, R14
-	WORD $0x4f801890 // fmla v16.4s, v4.4s, v0.s[2]
-	WORD $0x4f811894 // fmla v20.4s, v4.4s, v1.s[2]
-	WORD $0x4fa01910 // fmla v16.4s, v8.4s, v0.s[3]
-	WORD $0x4fa11914 // fmla v20.4s, v8.4s, v1.s[3]
-	SUBS $4, R12
-	BGE loop69
-rest70:
-	ADD $4, R12
-skip71:
-	CBZ R12, done68
-single72:
-	FMOVD (R14), F4
-	ADD R6, R14
-	VLD1R.P (R8)(R4), [V0.S4]
-	VLD1R.P (R9)(R4), [V1.S4]
-	WORD $0x4e20cc90 // fmla v16.4s, v4.4s, v0.4s
-	WORD $0x4e21cc94 // fmla v20.4s, v4.4s, v1.4s
-	SUB $1, R12
-	CBNZ R12, single72
-done68:
-	ADD R20, R8
-	SUB $1, R13
-	CBNZ R13, block67
-	MOVD R0, R15
-	AND $13, R23, R17
-	CMP $1, R17
-	BNE general73
-	FMOVD (R15), F4
-	WORD $0x4e2cce04 // fmla v4.4s, v16.4s, v12.4s
-	FMOVD F4, (R15)
-	ADD R1, R15
-	FMOVD (R15), F4
-	WORD $0x4e2cce84 // fmla v4.4s, v20.4s, v12.4s
-	FMOVD F4, (R15)
-	ADD R1, R15
-	B end74
-general73:
-	TBZ $1, R23, unset75
-	WORD $0x6e2cde10 // fmul v16.4s, v16.4s, v12.4s
-	WORD $0x6e2cde94 // fmul v20.4s, v20.4s, v12.4s
-unset75:
-	TBZ $0, R23, unset76
-	FMOVD (R15), F4
-	ADD R1, R15
-	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
-	FMOVD (R15), F4
-	ADD R1, R15
-	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
-	MOVD R0, R15
-unset76:
-	TBZ $3, R23, unset77
-	FMOVD (R22), F4
-	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
-	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
-unset77:
-	TBZ $2, R23, unset78
-	WORD $0x4e2df610 // fmax v16.4s, v16.4s, v13.4s
-	WORD $0x4e2df694 // fmax v20.4s, v20.4s, v13.4s
-unset78:
-	FMOVD F16, (R15)
-	ADD R1, R15
-	FMOVD F20, (R15)
-	ADD R1, R15
-end74:
-	RET
-narrower66:
-	VMOVI $0, V16.B16
-	VMOVI $0, V20.B16
-	MOVD R2, R8
-	MOVD R5, R14
-	MOVD R19, R13
-block79:
-	MOVD R7, R12
-	ADD R3, R8, R9
-	CMP $4, R4
-	BNE skip83
-	SUBS $4, R12
-	BLT rest82
-loop81:
-	FMOVS (R14), F4
-	ADD R6, R14
-	FMOVQ.P 16(R8), F0
-	FMOVQ.P 16(R9), F1
-	FMOVS (R14), F8
-	ADD R6, R14
-	WORD $0x4f801090 // fmla v16.4s, v4.4s, v0.s[0]
-	WORD $0x4f811094 // fmla v20.4s, v4.4s, v1.s[0]
-	FMOVS (R14), F4
-	ADD R6, R14
-	WORD $0x4fa01110 // fmla v16.4s, v8.4s, v0.s[1]
-	WORD $0x4fa11114 // fmla v20.4s, v8.4s, v1.s[1]
-	FMOVS (R14), F8
-	ADD R6, R14
-	WORD $0x4f801890 // fmla v16.4s, v4.4s, v0.s[2]
-	WORD $0x4f811894 // fmla v20.4s, v4.4s, v1.s[2]
-	WORD $0x4fa01910 // fmla v16.4s, v8.4s, v0.s[3]
-	WORD $0x4fa11914 // fmla v20.4s, v8.4s, v1.s[3]
-	SUBS $4, R12
-	BGE loop81
-rest82:
-	ADD $4, R12
-skip83:
-	CBZ R12, done80
-single84:
-	FMOVS (R14), F4
-	ADD R6, R14
-	VLD1R.P (R8)(R4), [V0.S4]
-	VLD1R.P (R9)(R4), [V1.S4]
-	WORD $0x4e20cc90 // fmla v16.4s, v4.4s, v0.4s
-	WORD $0x4e21cc94 // fmla v20.4s, v4.4s, v1.4s
-	SUB $1, R12
-	CBNZ R12, single84
-done80:
-	ADD R20, R8
-	SUB $1, R13
-	CBNZ R13, block79
-	MOVD R0, R15
-	AND $13, R23, R17
-	CMP $1, R17
-	BNE general85
-	FMOVS (R15), F4
-	WORD $0x4e2cce04 // fmla v4.4s, v16.4s, v12.4s
-	FMOVS F4, (R15)
-	ADD R1, R15
-	FMOVS (R15), F4
-	WORD $0x4e2cce84 // fmla v4.4s, v20.4s, v12.4s
-	FMOVS F4, (R15)
-	ADD R1, R15
-	B end86
-general85:
-	TBZ $1, R23, unset87
-	WORD $0x6e2cde10 // fmul v16.4s, v16.4s, v12.4s
-	WORD $0x6e2cde94 // fmul v20.4s, v20.4s, v12.4s
-unset87:
-	TBZ $0, R23, unset88
-	FMOVS (R15), F4
-	ADD R1, R15
-	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
-	FMOVS (R15), F4
-	ADD R1, R15
-	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
-	MOVD R0, R15
-unset88:
-	TBZ $3, R23, unset89
-	FMOVS (R22), F4
-	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
-	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
-unset89:
-	TBZ $2, R23, unset90
-	WORD $0x4e2df610 // fmax v16.4s, v16.4s, v13.4s
-	WORD $0x4e2df694 // fmax v20.4s, v20.4s, v13.4s
-unset90:
-	FMOVS F16, (R15)
-	ADD R1, R15
-	FMOVS F20, (R15)
-	ADD R1, R15
-end86:
-	RET
-
-// func tile2x4NEON(dst *float32, dstStride int, a *float32, aRow, aCol int, b *float32, bStride int, k, blocks, jump, count int, alpha float32, bias *float32, flags int)
-TEXT ·tile2x4NEON(SB), NOSPLIT, $0-112
-	LDP dst+0(FP), (R0, R1)
-	LDP a+16(FP), (R2, R3)
-	LDP aCol+32(FP), (R4, R5)
-	LDP bStride+48(FP), (R6, R7)
-	LDP blocks+64(FP), (R19, R20)
-	MOVD count+80(FP), R21
-	LDP bias+96(FP), (R22, R23)
-	FMOVS alpha+88(FP), F12
-	VDUP V12.S[0], V12.S4
-	VMOVI $0, V13.B16
-next:
-	VMOVI $0, V16.B16
-	VMOVI $0, V20.B16
-	VMOVI $0, V17.B16
-	VMOVI $0, V21.B16
-	VMOVI $0, V18.B16
-	VMOVI $0, V22.B16
-	VMOVI $0, V19.B16
-	VMOVI $0, V23.B16
-	MOVD R2, R8
-	MOVD R5, R14
-	MOVD R19, R13
-block1:
-	MOVD R7, R12
-	ADD R3, R8, R9
-	CMP $4, R4
-	BNE skip5
-	SUBS $4, R12
-	BLT rest4
-loop3:
-	VLD1.P (R14)(R6), [V4.S4, V5.S4, V6.S4, V7.S4]
-	FMOVQ.P 16(R8), F0
-	FMOVQ.P 16(R9), F1
-	VLD1.P (R14)(R6), [V8.S4, V9.S4, V10.S4, V11.S4]
-	WORD $0x4f801090 // fmla v16.4s, v4.4s, v0.s[0]
-	WORD $0x4f811094 // fmla v20.4s, v4.4s, v1.s[0]
-	WORD $0x4f8010b1 // fmla v17.4s, v5.4s, v0.s[0]
-	WORD $0x4f8110b5 // fmla v21.4s, v5.4s, v1.s[0]
-	WORD $0x4f8010d2 // fmla v18.4s, v6.4s, v0.s[0]
-	WORD $0x4f8110d6 // fmla v22.4s, v6.4s, v1.s[0]
-	WORD $0x4f8010f3 // fmla v19.4s, v7.4s, v0.s[0]
-	WORD $0x4f8110f7 // fmla v23.4s, v7.4s, v1.s[0]
-	VLD1.P (R14)(R6), [V4.S4, V5.S4, V6.S4, V7.S4]
-	WORD $0x4fa01110 // fmla v16.4s, v8.4s, v0.s[1]
-	WORD $0x4fa11114 // fmla v20.4s, v8.4s, v1.s[1]
-	WORD $0x4fa01131 // fmla v17.4s, v9.4s, v0.s[1]
-	WORD $0x4fa11135 // fmla v21.4s, v9.4s, v1.s[1]
-	WORD $0x4fa01152 // fmla v18.4s, v10.4s, v0.s[1]
-	WORD $0x4fa11156 // fmla v22.4s, v10.4s, v1.s[1]
-	WORD $0x4fa01173 // fmla v19.4s, v11.4s, v0.s[1]
-	WORD $0x4fa11177 // fmla v23.4s, v11.4s, v1.s[1]
-	VLD1.P (R14)(R6), [V8.S4, V9.S4, V10.S4, V11.S4]
-	WORD $0x4f801890 // fmla v16.4s, v4.4s, v0.s[2]
-	WORD $0x4f811894 // fmla v20.4s, v4.4s, v1.s[2]
-	WORD $0x4f8018b1 // fmla v17.4s, v5.4s, v0.s[2]
-	WORD $0x4f8118b5 // fmla v21.4s, v5.4s, v1.s[2]
-	WORD $0x4f8018d2 // fmla v18.4s, v6.4s, v0.s[2]
-	WORD $0x4f8118d6 // fmla v22.4s, v6.4s, v1.s[2]
-	WORD $0x4f8018f3 // fmla v19.4s, v7.4s, v0.s[2]
-	WORD $0x4f8118f7 // fmla v23.4s, v7.4s, v1.s[2]
-	WORD $0x4fa01910 // fmla v16.4s, v8.4s, v0.s[3]
-	WORD $0x4fa11914 // fmla v20.4s, v8.4s, v1.s[3]
-	WORD $0x4fa01931 // fmla v17.4s, v9.4s, v0.s[3]
-	WORD $0x4fa11935 // fmla v21.4s, v9.4s, v1.s[3]
-	WORD $0x4fa01952 // fmla v18.4s, v10.4s, v0.s[3]
-	WORD $0x4fa11956 // fmla v22.4s, v10.4s, v1.s[3]
-	WORD $0x4fa01973 // fmla v19.4s, v11.4s, v0.s[3]
-	WORD $0x4fa11977 // fmla v23.4s, v11.4s, v1.s[3]
-	SUBS $4, R12
-	BGE loop3
-rest4:
-	ADD $4, R12
-skip5:
-	CBZ R12, done2
-single6:
-	VLD1.P (R14)(R6), [V4.S4, V5.S4, V6.S4, V7.S4]
-	VLD1R.P (R8)(R4), [V0.S4]
-	VLD1R.P (R9)(R4), [V1.S4]
-	WORD $0x4e20cc90 // fmla v16.4s, v4.4s, v0.4s
-	WORD $0x4e21cc94 // fmla v20.4s, v4.4s, v1.4s
-	WORD $0x4e20ccb1 // fmla v17.4s, v5.4s, v0.4s
-	WORD $0x4e21ccb5 // fmla v21.4s, v5.4s, v1.4s
-	WORD $0x4e20ccd2 // fmla v18.4s, v6.4s, v0.4s
-	WORD $0x4e21ccd6 // fmla v22.4s, v6.4s, v1.4s
-	WORD $0x4e20ccf3 // fmla v19.4s, v7.4s, v0.4s
-	WORD $0x4e21ccf7 // fmla v23.4s, v7.4s, v1.4s
-	SUB $1, R12
-	CBNZ R12, single6
-done2:
-	ADD R20, R8
-	SUB $1, R13
-	CBNZ R13, block1
-	MOVD R0, R15
-	AND $13, R23, R17
-	CMP $1, R17
-	BNE general7
-	VLD1 (R15), [V4.S4, V5.S4, V6.S4, V7.S4]
-	WORD $0x4e2cce04 // fmla v4.4s, v16.4s, v12.4s
-	WORD $0x4e2cce25 // fmla v5.4s, v17.4s, v12.4s
-	WORD $0x4e2cce46 // fmla v6.4s, v18.4s, v12.4s
-	WORD $0x4e2cce67 // fmla v7.4s, v19.4s, v12.4s
-	VST1.P [V4.S4, V5.S4, V6.S4, V7.S4], (R15)(R1)
-	VLD1 (R15), [V4.S4, V5.S4, V6.S4, V7.S4]
-	WORD $0x4e2cce84 // fmla v4.4s, v20.4s, v12.4s
-	WORD $0x4e2ccea5 // fmla v5.4s, v21.4s, v12.4s
-	WORD $0x4e2ccec6 // fmla v6.4s, v22.4s, v12.4s
-	WORD $0x4e2ccee7 // fmla v7.4s, v23.4s, v12.4s
-	VST1.P [V4.S4, V5.S4, V6.S4, V7.S4], (R15)(R1)
-	B end8
-general7:
-	TBZ $1, R23, unset9
-	WORD $0x6e2cde10 // fmul v16.4s, v16.4s, v12.4s
-	WORD $0x6e2cde94 // fmul v20.4s, v20.4s, v12.4s
-	WORD $0x6e2cde31 // fmul v17.4s, v17.4s, v12.4s
-	WORD $0x6e2cdeb5 // fmul v21.4s, v21.4s, v12.4s
-	WORD $0x6e2cde52 // fmul v18.4s, v18.4s, v12.4s
-	WORD $0x6e2cded6 // fmul v22.4s, v22.4s, v12.4s
-	WORD $0x6e2cde73 // fmul v19.4s, v19.4s, v12.4s
-	WORD $0x6e2cdef7 // fmul v23.4s, v23.4s, v12.4s
-unset9:
-	TBZ $0, R23, unset10
-	VLD1.P (R15)(R1), [V4.S4, V5.S4, V6.S4, V7.S4]
-	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
-	WORD $0x4e25d631 // fadd v17.4s, v17.4s, v5.4s
-	WORD $0x4e26d652 // fadd v18.4s, v18.4s, v6.4s
-	WORD $0x4e27d673 // fadd v19.4s, v19.4s, v7.4s
-	VLD1.P (R15)(R1), [V4.S4, V5.S4, V6.S4, V7.S4]
-	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
-	WORD $0x4e25d6b5 // fadd v21.4s, v21.4s, v5.4s
-	WORD $0x4e26d6d6 // fadd v22.4s, v22.4s, v6.4s
-	WORD $0x4e27d6f7 // fadd v23.4s, v23.4s, v7.4s
-	MOVD R0, R15
-unset10:
-	TBZ $3, R23, unset11
-	VLD1 (R22), [V4.S4, V5.S4, V6.S4, V7.S4]
-	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
-	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
-	WORD $0x4e25d631 // fadd v17.4s, v17.4s, v5.4s
-	WORD $0x4e25d6b5 // fadd v21.4s, v21.4s, v5.4s
-	WORD $0x4e26d652 // fadd v18.4s, v18.4s, v6.4s
-	WORD $0x4e26d6d6 // fadd v22.4s, v22.4s, v6.4s
-	WORD $0x4e27d673 // fadd v19.4s, v19.4s, v7.4s
-	WORD $0x4e27d6f7 // fadd v23.4s, v23.4s, v7.4s
-unset11:
-	TBZ $2, R23, unset12
-	WORD $0x4e2df610 // fmax v16.4s, v16.4s, v13.4s
-	WORD $0x4e2df694 // fmax v20.4s, v20.4s, v13.4s
-	WORD $0x4e2df631 // fmax v17.4s, v17.4s, v13.4s
-	WORD $0x4e2df6b5 // fmax v21.4s, v21.4s, v13.4s
-	WORD $0x4e2df652 // fmax v18.4s, v18.4s, v13.4s
-	WORD $0x4e2df6d6 // fmax v22.4s, v22.4s, v13.4s
-	WORD $0x4e2df673 // fmax v19.4s, v19.4s, v13.4s
-	WORD $0x4e2df6f7 // fmax v23.4s, v23.4s, v13.4s
-unset12:
 	VST1.P [V16.S4, V17.S4, V18.S4, V19.S4], (R15)(R1)
 	VST1.P [V20.S4, V21.S4, V22.S4, V23.S4], (R15)(R1)
-end8:
+end9:
 	ADD $64, R0
 	ADD $64, R5
 	ADD $64, R22
@@ -1748,6 +1748,9 @@ TEXT ·tile3EdgeNEON(SB), NOSPLIT, $0-112
 	SUB $16, R16
 	CMP $12, R21
 	BLE narrower1
+	MOVD R2, R8
+	MOVD R5, R14
+	MOVD R19, R13
 	VMOVI $0, V16.B16
 	VMOVI $0, V20.B16
 	VMOVI $0, V24.B16
@@ -1760,18 +1763,15 @@ TEXT ·tile3EdgeNEON(SB), NOSPLIT, $0-112
 	VMOVI $0, V19.B16
 	VMOVI $0, V23.B16
 	VMOVI $0, V27.B16
-	MOVD R2, R8
-	MOVD R5, R14
-	MOVD R19, R13
 block2:
 	MOVD R7, R12
 	ADD R3, R8, R9
 	ADD R3, R9, R10
 	CMP $4, R4
-	BNE skip6
+	BNE skip7
 	SUBS $4, R12
-	BLT rest5
-loop4:
+	BLT rest6
+loop5:
 	WORD $0x3cf069c7 // ldr q7, [x14, x16]
 	VLD1.P (R14)(R6), [V4.S4, V5.S4, V6.S4]
 	FMOVQ.P 16(R8), F0
@@ -1807,6 +1807,1055 @@ loop4:
 	WORD $0x4fa2117b // fmla v27.4s, v11.4s, v2.s[1]
 	WORD $0x3cf069cb // ldr q11, [x14, x16]
 	VLD1.P (R14)(R6), [V8.S4, V9.S4, V10.S4]
+	WORD $0x4f801890 // fmla v16.4s, v4.4s, v0.s[2]
+	WORD $0x4f811894 // fmla v20.4s, v4.4s, v1.s[2]
+	WORD $0x4f821898 // fmla v24.4s, v4.4s, v2.s[2]
+	WORD $0x4f8018b1 // fmla v17.4s, v5.4s, v0.s[2]
+	WORD $0x4f8118b5 // fmla v21.4s, v5.4s, v1.s[2]
+	WORD $0x4f8218b9 // fmla v25.4s, v5.4s, v2.s[2]
+	WORD $0x4f8018d2 // fmla v18.4s, v6.4s, v0.s[2]
+	WORD $0x4f8118d6 // fmla v22.4s, v6.4s, v1.s[2]
+	WORD $0x4f8218da // fmla v26.4s, v6.4s, v2.s[2]
+	WORD $0x4f8018f3 // fmla v19.4s, v7.4s, v0.s[2]
+	WORD $0x4f8118f7 // fmla v23.4s, v7.4s, v1.s[2]
+	WORD $0x4f8218fb // fmla v27.4s, v7.4s, v2.s[2]
+	WORD $0x4fa01910 // fmla v16.4s, v8.4s, v0.s[3]
+	WORD $0x4fa11914 // fmla v20.4s, v8.4s, v1.s[3]
+	WORD $0x4fa21918 // fmla v24.4s, v8.4s, v2.s[3]
+	WORD $0x4fa01931 // fmla v17.4s, v9.4s, v0.s[3]
+	WORD $0x4fa11935 // fmla v21.4s, v9.4s, v1.s[3]
+	WORD $0x4fa21939 // fmla v25.4s, v9.4s, v2.s[3]
+	WORD $0x4fa01952 // fmla v18.4s, v10.4s, v0.s[3]
+	WORD $0x4fa11956 // fmla v22.4s, v10.4s, v1.s[3]
+	WORD $0x4fa2195a // fmla v26.4s, v10.4s, v2.s[3]
+	WORD $0x4fa01973 // fmla v19.4s, v11.4s, v0.s[3]
+	WORD $0x4fa11977 // fmla v23.4s, v11.4s, v1.s[3]
+	WORD $0x4fa2197b // fmla v27.4s, v11.4s, v2.s[3]
+	SUBS $4, R12
+	BGE loop5
+rest6:
+	ADD $4, R12
+skip7:
+	CBZ R12, done4
+single8:
+	WORD $0x3cf069c7 // ldr q7, [x14, x16]
+	VLD1.P (R14)(R6), [V4.S4, V5.S4, V6.S4]
+	VLD1R.P (R8)(R4), [V0.S4]
+	VLD1R.P (R9)(R4), [V1.S4]
+	VLD1R.P (R10)(R4), [V2.S4]
+	WORD $0x4e20cc90 // fmla v16.4s, v4.4s, v0.4s
+	WORD $0x4e21cc94 // fmla v20.4s, v4.4s, v1.4s
+	WORD $0x4e22cc98 // fmla v24.4s, v4.4s, v2.4s
+	WORD $0x4e20ccb1 // fmla v17.4s, v5.4s, v0.4s
+	WORD $0x4e21ccb5 // fmla v21.4s, v5.4s, v1.4s
+	WORD $0x4e22ccb9 // fmla v25.4s, v5.4s, v2.4s
+	WORD $0x4e20ccd2 // fmla v18.4s, v6.4s, v0.4s
+	WORD $0x4e21ccd6 // fmla v22.4s, v6.4s, v1.4s
+	WORD $0x4e22ccda // fmla v26.4s, v6.4s, v2.4s
+	WORD $0x4e20ccf3 // fmla v19.4s, v7.4s, v0.4s
+	WORD $0x4e21ccf7 // fmla v23.4s, v7.4s, v1.4s
+	WORD $0x4e22ccfb // fmla v27.4s, v7.4s, v2.4s
+	SUB $1, R12
+	CBNZ R12, single8
+done4:
+	ADD R20, R8
+	SUB $1, R13
+	CBNZ R13, block2
+	MOVD R0, R15
+	AND $13, R23, R17
+	CMP $1, R17
+	BNE general9
+	WORD $0x3cf069e7 // ldr q7, [x15, x16]
+	VLD1 (R15), [V4.S4, V5.S4, V6.S4]
+	WORD $0x4e2cce04 // fmla v4.4s, v16.4s, v12.4s
+	WORD $0x4e2cce25 // fmla v5.4s, v17.4s, v12.4s
+	WORD $0x4e2cce46 // fmla v6.4s, v18.4s, v12.4s
+	WORD $0x4e2cce67 // fmla v7.4s, v19.4s, v12.4s
+	WORD $0x3cb069e7 // str q7, [x15, x16]
+	VST1.P [V4.S4, V5.S4, V6.S4], (R15)(R1)
+	WORD $0x3cf069e7 // ldr q7, [x15, x16]
+	VLD1 (R15), [V4.S4, V5.S4, V6.S4]
+	WORD $0x4e2cce84 // fmla v4.4s, v20.4s, v12.4s
+	WORD $0x4e2ccea5 // fmla v5.4s, v21.4s, v12.4s
+	WORD $0x4e2ccec6 // fmla v6.4s, v22.4s, v12.4s
+	WORD $0x4e2ccee7 // fmla v7.4s, v23.4s, v12.4s
+	WORD $0x3cb069e7 // str q7, [x15, x16]
+	VST1.P [V4.S4, V5.S4, V6.S4], (R15)(R1)
+	WORD $0x3cf069e7 // ldr q7, [x15, x16]
+	VLD1 (R15), [V4.S4, V5.S4, V6.S4]
+	WORD $0x4e2ccf04 // fmla v4.4s, v24.4s, v12.4s
+	WORD $0x4e2ccf25 // fmla v5.4s, v25.4s, v12.4s
+	WORD $0x4e2ccf46 // fmla v6.4s, v26.4s, v12.4s
+	WORD $0x4e2ccf67 // fmla v7.4s, v27.4s, v12.4s
+	WORD $0x3cb069e7 // str q7, [x15, x16]
+	VST1.P [V4.S4, V5.S4, V6.S4], (R15)(R1)
+	B end10
+general9:
+	TBZ $1, R23, unset11
+	WORD $0x6e2cde10 // fmul v16.4s, v16.4s, v12.4s
+	WORD $0x6e2cde94 // fmul v20.4s, v20.4s, v12.4s
+	WORD $0x6e2cdf18 // fmul v24.4s, v24.4s, v12.4s
+	WORD $0x6e2cde31 // fmul v17.4s, v17.4s, v12.4s
+	WORD $0x6e2cdeb5 // fmul v21.4s, v21.4s, v12.4s
+	WORD $0x6e2cdf39 // fmul v25.4s, v25.4s, v12.4s
+	WORD $0x6e2cde52 // fmul v18.4s, v18.4s, v12.4s
+	WORD $0x6e2cded6 // fmul v22.4s, v22.4s, v12.4s
+	WORD $0x6e2cdf5a // fmul v26.4s, v26.4s, v12.4s
+	WORD $0x6e2cde73 // fmul v19.4s, v19.4s, v12.4s
+	WORD $0x6e2cdef7 // fmul v23.4s, v23.4s, v12.4s
+	WORD $0x6e2cdf7b // fmul v27.4s, v27.4s, v12.4s
+unset11:
+	TBZ $0, R23, unset12
+	WORD $0x3cf069e7 // ldr q7, [x15, x16]
+	VLD1.P (R15)(R1), [V4.S4, V5.S4, V6.S4]
+	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
+	WORD $0x4e25d631 // fadd v17.4s, v17.4s, v5.4s
+	WORD $0x4e26d652 // fadd v18.4s, v18.4s, v6.4s
+	WORD $0x4e27d673 // fadd v19.4s, v19.4s, v7.4s
+	WORD $0x3cf069e7 // ldr q7, [x15, x16]
+	VLD1.P (R15)(R1), [V4.S4, V5.S4, V6.S4]
+	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
+	WORD $0x4e25d6b5 // fadd v21.4s, v21.4s, v5.4s
+	WORD $0x4e26d6d6 // fadd v22.4s, v22.4s, v6.4s
+	WORD $0x4e27d6f7 // fadd v23.4s, v23.4s, v7.4s
+	WORD $0x3cf069e7 // ldr q7, [x15, x16]
+	VLD1.P (R15)(R1), [V4.S4, V5.S4, V6.S4]
+	WORD $0x4e24d718 // fadd v24.4s, v24.4s, v4.4s
+	WORD $0x4e25d739 // fadd v25.4s, v25.4s, v5.4s
+	WORD $0x4e26d75a // fadd v26.4s, v26.4s, v6.4s
+	WORD $0x4e27d77b // fadd v27.4s, v27.4s, v7.4s
+	MOVD R0, R15
+unset12:
+	TBZ $3, R23, unset13
+	WORD $0x3cf06ac7 // ldr q7, [x22, x16]
+	VLD1 (R22), [V4.S4, V5.S4, V6.S4]
+	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
+	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
+	WORD $0x4e24d718 // fadd v24.4s, v24.4s, v4.4s
+	WORD $0x4e25d631 // fadd v17.4s, v17.4s, v5.4s
+	WORD $0x4e25d6b5 // fadd v21.4s, v21.4s, v5.4s
+	WORD $0x4e25d739 // fadd v25.4s, v25.4s, v5.4s
+	WORD $0x4e26d652 // fadd v18.4s, v18.4s, v6.4s
+	WORD $0x4e26d6d6 // fadd v22.4s, v22.4s, v6.4s
+	WORD $0x4e26d75a // fadd v26.4s, v26.4s, v6.4s
+	WORD $0x4e27d673 // fadd v19.4s, v19.4s, v7.4s
+	WORD $0x4e27d6f7 // fadd v23.4s, v23.4s, v7.4s
+	WORD $0x4e27d77b // fadd v27.4s, v27.4s, v7.4s
+unset13:
+	TBZ $2, R23, unset14
+	WORD $0x4e2df610 // fmax v16.4s, v16.4s, v13.4s
+	WORD $0x4e2df694 // fmax v20.4s, v20.4s, v13.4s
+	WORD $0x4e2df718 // fmax v24.4s, v24.4s, v13.4s
+	WORD $0x4e2df631 // fmax v17.4s, v17.4s, v13.4s
+	WORD $0x4e2df6b5 // fmax v21.4s, v21.4s, v13.4s
+	WORD $0x4e2df739 // fmax v25.4s, v25.4s, v13.4s
+	WORD $0x4e2df652 // fmax v18.4s, v18.4s, v13.4s
+	WORD $0x4e2df6d6 // fmax v22.4s, v22.4s, v13.4s
+	WORD $0x4e2df75a // fmax v26.4s, v26.4s, v13.4s
+	WORD $0x4e2df673 // fmax v19.4s, v19.4s, v13.4s
+	WORD $0x4e2df6f7 // fmax v23.4s, v23.4s, v13.4s
+	WORD $0x4e2df77b // fmax v27.4s, v27.4s, v13.4s
+unset14:
+	WORD $0x3cb069f3 // str q19, [x15, x16]
+	VST1.P [V16.S4, V17.S4, V18.S4], (R15)(R1)
+	WORD $0x3cb069f7 // str q23, [x15, x16]
+	VST1.P [V20.S4, V21.S4, V22.S4], (R15)(R1)
+	WORD $0x3cb069fb // str q27, [x15, x16]
+	VST1.P [V24.S4, V25.S4, V26.S4], (R15)(R1)
+end10:
+	RET
+narrower1:
+	CMP $8, R21
+	BLE narrower15
+	MOVD R2, R8
+	MOVD R5, R14
+	MOVD R19, R13
+	VMOVI $0, V16.B16
+	VMOVI $0, V20.B16
+	VMOVI $0, V24.B16
+	VMOVI $0, V17.B16
+	VMOVI $0, V21.B16
+	VMOVI $0, V25.B16
+	VMOVI $0, V18.B16
+	VMOVI $0, V22.B16
+	VMOVI $0, V26.B16
+block16:
+	MOVD R7, R12
+	ADD R3, R8, R9
+	ADD R3, R9, R10
+	CMP $4, R4
+	BNE skip21
+	SUBS $4, R12
+	BLT rest20
+loop19:
+	WORD $0x3cf069c6 // ldr q6, [x14, x16]
+	VLD1.P (R14)(R6), [V4.S4, V5.S4]
+	FMOVQ.P 16(R8), F0
+	FMOVQ.P 16(R9), F1
+	FMOVQ.P 16(R10), F2
+	WORD $0x3cf069ca // ldr q10, [x14, x16]
+	VLD1.P (R14)(R6), [V8.S4, V9.S4]
+	WORD $0x4f801090 // fmla v16.4s, v4.4s, v0.s[0]
+	WORD $0x4f811094 // fmla v20.4s, v4.4s, v1.s[0]
+	WORD $0x4f821098 // fmla v24.4s, v4.4s, v2.s[0]
+	WORD $0x4f8010b1 // fmla v17.4s, v5.4s, v0.s[0]
+	WORD $0x4f8110b5 // fmla v21.4s, v5.4s, v1.s[0]
+	WORD $0x4f8210b9 // fmla v25.4s, v5.4s, v2.s[0]
+	WORD $0x4f8010d2 // fmla v18.4s, v6.4s, v0.s[0]
+	WORD $0x4f8110d6 // fmla v22.4s, v6.4s, v1.s[0]
+	WORD $0x4f8210da // fmla v26.4s, v6.4s, v2.s[0]
+	WORD $0x3cf069c6 // ldr q6, [x14, x16]
+	VLD1.P (R14)(R6), [V4.S4, V5.S4]
+	WORD $0x4fa01110 // fmla v16.4s, v8.4s, v0.s[1]
+	WORD $0x4fa11114 // fmla v20.4s, v8.4s, v1.s[1]
+	WORD $0x4fa21118 // fmla v24.4s, v8.4s, v2.s[1]
+	WORD $0x4fa01131 // fmla v17.4s, v9.4s, v0.s[1]
+	WORD $0x4fa11135 // fmla v21.4s, v9.4s, v1.s[1]
+	WORD $0x4fa21139 // fmla v25.4s, v9.4s, v2.s[1]
+	WORD $0x4fa01152 // fmla v18.4s, v10.4s, v0.s[1]
+	WORD $0x4fa11156 // fmla v22.4s, v10.4s, v1.s[1]
+	WORD $0x4fa2115a // fmla v26.4s, v10.4s, v2.s[1]
+	WORD $0x3cf069ca // ldr q10, [x14, x16]
+	VLD1.P (R14)(R6), [V8.S4, V9.S4]
+	WORD $0x4f801890 // fmla v16.4s, v4.4s, v0.s[2]
+	WORD $0x4f811894 // fmla v20.4s, v4.4s, v1.s[2]
+	WORD $0x4f821898 // fmla v24.4s, v4.4s, v2.s[2]
+	WORD $0x4f8018b1 // fmla v17.4s, v5.4s, v0.s[2]
+	WORD $0x4f8118b5 // fmla v21.4s, v5.4s, v1.s[2]
+	WORD $0x4f8218b9 // fmla v25.4s, v5.4s, v2.s[2]
+	WORD $0x4f8018d2 // fmla v18.4s, v6.4s, v0.s[2]
+	WORD $0x4f8118d6 // fmla v22.4s, v6.4s, v1.s[2]
+	WORD $0x4f8218da // fmla v26.4s, v6.4s, v2.s[2]
+	WORD $0x4fa01910 // fmla v16.4s, v8.4s, v0.s[3]
+	WORD $0x4fa11914 // fmla v20.4s, v8.4s, v1.s[3]
+	WORD $0x4fa21918 // fmla v24.4s, v8.4s, v2.s[3]
+	WORD $0x4fa01931 // fmla v17.4s, v9.4s, v0.s[3]
+	WORD $0x4fa11935 // fmla v21.4s, v9.4s, v1.s[3]
+	WORD $0x4fa21939 // fmla v25.4s, v9.4s, v2.s[3]
+	WORD $0x4fa01952 // fmla v18.4s, v10.4s, v0.s[3]
+	WORD $0x4fa11956 // fmla v22.4s, v10.4s, v1.s[3]
+	WORD $0x4fa2195a // fmla v26.4s, v10.4s, v2.s[3]
+	SUBS $4, R12
+	BGE loop19
+rest20:
+	ADD $4, R12
+skip21:
+	CBZ R12, done18
+single22:
+	WORD $0x3cf069c6 // ldr q6, [x14, x16]
+	VLD1.P (R14)(R6), [V4.S4, V5.S4]
+	VLD1R.P (R8)(R4), [V0.S4]
+	VLD1R.P (R9)(R4), [V1.S4]
+	VLD1R.P (R10)(R4), [V2.S4]
+	WORD $0x4e20cc90 // fmla v16.4s, v4.4s, v0.4s
+	WORD $0x4e21cc94 // fmla v20.4s, v4.4s, v1.4s
+	WORD $0x4e22cc98 // fmla v24.4s, v4.4s, v2.4s
+	WORD $0x4e20ccb1 // fmla v17.4s, v5.4s, v0.4s
+	WORD $0x4e21ccb5 // fmla v21.4s, v5.4s, v1.4s
+	WORD $0x4e22ccb9 // fmla v25.4s, v5.4s, v2.4s
+	WORD $0x4e20ccd2 // fmla v18.4s, v6.4s, v0.4s
+	WORD $0x4e21ccd6 // fmla v22.4s, v6.4s, v1.4s
+	WORD $0x4e22ccda // fmla v26.4s, v6.4s, v2.4s
+	SUB $1, R12
+	CBNZ R12, single22
+done18:
+	ADD R20, R8
+	SUB $1, R13
+	CBNZ R13, block16
+	MOVD R0, R15
+	AND $13, R23, R17
+	CMP $1, R17
+	BNE general23
+	WORD $0x3cf069e6 // ldr q6, [x15, x16]
+	VLD1 (R15), [V4.S4, V5.S4]
+	WORD $0x4e2cce04 // fmla v4.4s, v16.4s, v12.4s
+	WORD $0x4e2cce25 // fmla v5.4s, v17.4s, v12.4s
+	WORD $0x4e2cce46 // fmla v6.4s, v18.4s, v12.4s
+	WORD $0x3cb069e6 // str q6, [x15, x16]
+	VST1.P [V4.S4, V5.S4], (R15)(R1)
+	WORD $0x3cf069e6 // ldr q6, [x15, x16]
+	VLD1 (R15), [V4.S4, V5.S4]
+	WORD $0x4e2cce84 // fmla v4.4s, v20.4s, v12.4s
+	WORD $0x4e2ccea5 // fmla v5.4s, v21.4s, v12.4s
+	WORD $0x4e2ccec6 // fmla v6.4s, v22.4s, v12.4s
+	WORD $0x3cb069e6 // str q6, [x15, x16]
+	VST1.P [V4.S4, V5.S4], (R15)(R1)
+	WORD $0x3cf069e6 // ldr q6, [x15, x16]
+	VLD1 (R15), [V4.S4, V5.S4]
+	WORD $0x4e2ccf04 // fmla v4.4s, v24.4s, v12.4s
+	WORD $0x4e2ccf25 // fmla v5.4s, v25.4s, v12.4s
+	WORD $0x4e2ccf46 // fmla v6.4s, v26.4s, v12.4s
+	WORD $0x3cb069e6 // str q6, [x15, x16]
+	VST1.P [V4.S4, V5.S4], (R15)(R1)
+	B end24
+general23:
+	TBZ $1, R23, unset25
+	WORD $0x6e2cde10 // fmul v16.4s, v16.4s, v12.4s
+	WORD $0x6e2cde94 // fmul v20.4s, v20.4s, v12.4s
+	WORD $0x6e2cdf18 // fmul v24.4s, v24.4s, v12.4s
+	WORD $0x6e2cde31 // fmul v17.4s, v17.4s, v12.4s
+	WORD $0x6e2cdeb5 // fmul v21.4s, v21.4s, v12.4s
+	WORD $0x6e2cdf39 // fmul v25.4s, v25.4s, v12.4s
+	WORD $0x6e2cde52 // fmul v18.4s, v18.4s, v12.4s
+	WORD $0x6e2cded6 // fmul v22.4s, v22.4s, v12.4s
+	WORD $0x6e2cdf5a // fmul v26.4s, v26.4s, v12.4s
+unset25:
+	TBZ $0, R23, unset26
+	WORD $0x3cf069e6 // ldr q6, [x15, x16]
+	VLD1.P (R15)(R1), [V4.S4, V5.S4]
+	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
+	WORD $0x4e25d631 // fadd v17.4s, v17.4s, v5.4s
+	WORD $0x4e26d652 // fadd v18.4s, v18.4s, v6.4s
+	WORD $0x3cf069e6 // ldr q6, [x15, x16]
+	VLD1.P (R15)(R1), [V4.S4, V5.S4]
+	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
+	WORD $0x4e25d6b5 // fadd v21.4s, v21.4s, v5.4s
+	WORD $0x4e26d6d6 // fadd v22.4s, v22.4s, v6.4s
+	WORD $0x3cf069e6 // ldr q6, [x15, x16]
+	VLD1.P (R15)(R1), [V4.S4, V5.S4]
+	WORD $0x4e24d718 // fadd v24.4s, v24.4s, v4.4s
+	WORD $0x4e25d739 // fadd v25.4s, v25.4s, v5.4s
+	WORD $0x4e26d75a // fadd v26.4s, v26.4s, v6.4s
+	MOVD R0, R15
+unset26:
+	TBZ $3, R23, unset27
+	WORD $0x3cf06ac6 // ldr q6, [x22, x16]
+	VLD1 (R22), [V4.S4, V5.S4]
+	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
+	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
+	WORD $0x4e24d718 // fadd v24.4s, v24.4s, v4.4s
+	WORD $0x4e25d631 // fadd v17.4s, v17.4s, v5.4s
+	WORD $0x4e25d6b5 // fadd v21.4s, v21.4s, v5.4s
+	WORD $0x4e25d739 // fadd v25.4s, v25.4s, v5.4s
+	WORD $0x4e26d652 // fadd v18.4s, v18.4s, v6.4s
+	WORD $0x4e26d6d6 // fadd v22.4s, v22.4s, v6.4s
+	WORD $0x4e26d75a // fadd v26.4s, v26.4s, v6.4s
+unset27:
+	TBZ $2, R23, unset28
+	WORD $0x4e2df610 // fmax v16.4s, v16.4s, v13.4s
+	WORD $0x4e2df694 // fmax v20.4s, v20.4s, v13.4s
+	WORD $0x4e2df718 // fmax v24.4s, v24.4s, v13.4s
+	WORD $0x4e2df631 // fmax v17.4s, v17.4s, v13.4s
+	WORD $0x4e2df6b5 // fmax v21.4s, v21.4s, v13.4s
+	WORD $0x4e2df739 // fmax v25.4s, v25.4s, v13.4s
+	WORD $0x4e2df652 // fmax v18.4s, v18.4s, v13.4s
+	WORD $0x4e2df6d6 // fmax v22.4s, v22.4s, v13.4s
+	WORD $0x4e2df75a // fmax v26.4s, v26.4s, v13.4s
+unset28:
+	WORD $0x3cb069f2 // str q18, [x15, x16]
+	VST1.P [V16.S4, V17.S4], (R15)(R1)
+	WORD $0x3cb069f6 // str q22, [x15, x16]
+	VST1.P [V20.S4, V21.S4], (R15)(R1)
+	WORD $0x3cb069fa // str q26, [x15, x16]
+	VST1.P [V24.S4, V25.S4], (R15)(R1)
+end24:
+	RET
+narrower15:
+	CMP $4, R21
+	BLE narrower29
+	MOVD R2, R8
+	MOVD R5, R14
+	MOVD R19, R13
+	VMOVI $0, V16.B16
+	VMOVI $0, V20.B16
+	VMOVI $0, V24.B16
+	VMOVI $0, V17.B16
+	VMOVI $0, V21.B16
+	VMOVI $0, V25.B16
+block30:
+	MOVD R7, R12
+	ADD R3, R8, R9
+	ADD R3, R9, R10
+	CMP $4, R4
+	BNE skip35
+	SUBS $4, R12
+	BLT rest34
+loop33:
+	WORD $0x3cf069c5 // ldr q5, [x14, x16]
+	VLD1.P (R14)(R6), [V4.S4]
+	FMOVQ.P 16(R8), F0
+	FMOVQ.P 16(R9), F1
+	FMOVQ.P 16(R10), F2
+	WORD $0x3cf069c9 // ldr q9, [x14, x16]
+	VLD1.P (R14)(R6), [V8.S4]
+	WORD $0x4f801090 // fmla v16.4s, v4.4s, v0.s[0]
+	WORD $0x4f811094 // fmla v20.4s, v4.4s, v1.s[0]
+	WORD $0x4f821098 // fmla v24.4s, v4.4s, v2.s[0]
+	WORD $0x4f8010b1 // fmla v17.4s, v5.4s, v0.s[0]
+	WORD $0x4f8110b5 // fmla v21.4s, v5.4s, v1.s[0]
+	WORD $0x4f8210b9 // fmla v25.4s, v5.4s, v2.s[0]
+	WORD $0x3cf069c5 // ldr q5, [x14, x16]
+	VLD1.P (R14)(R6), [V4.S4]
+	WORD $0x4fa01110 // fmla v16.4s, v8.4s, v0.s[1]
+	WORD $0x4fa11114 // fmla v20.4s, v8.4s, v1.s[1]
+	WORD $0x4fa21118 // fmla v24.4s, v8.4s, v2.s[1]
+	WORD $0x4fa01131 // fmla v17.4s, v9.4s, v0.s[1]
+	WORD $0x4fa11135 // fmla v21.4s, v9.4s, v1.s[1]
+	WORD $0x4fa21139 // fmla v25.4s, v9.4s, v2.s[1]
+	WORD $0x3cf069c9 // ldr q9, [x14, x16]
+	VLD1.P (R14)(R6), [V8.S4]
+	WORD $0x4f801890 // fmla v16.4s, v4.4s, v0.s[2]
+	WORD $0x4f811894 // fmla v20.4s, v4.4s, v1.s[2]
+	WORD $0x4f821898 // fmla v24.4s, v4.4s, v2.s[2]
+	WORD $0x4f8018b1 // fmla v17.4s, v5.4s, v0.s[2]
+	WORD $0x4f8118b5 // fmla v21.4s, v5.4s, v1.s[2]
+	WORD $0x4f8218b9 // fmla v25.4s, v5.4s, v2.s[2]
+	WORD $0x4fa01910 // fmla v16.4s, v8.4s, v0.s[3]
+	WORD $0x4fa11914 // fmla v20.4s, v8.4s, v1.s[3]
+	WORD $0x4fa21918 // fmla v24.4s, v8.4s, v2.s[3]
+	WORD $0x4fa01931 // fmla v17.4s, v9.4s, v0.s[3]
+	WORD $0x4fa11935 // fmla v21.4s, v9.4s, v1.s[3]
+	WORD $0x4fa21939 // fmla v25.4s, v9.4s, v2.s[3]
+	SUBS $4, R12
+	BGE loop33
+rest34:
+	ADD $4, R12
+skip35:
+	CBZ R12, done32
+single36:
+	WORD $0x3cf069c5 // ldr q5, [x14, x16]
+	VLD1.P (R14)(R6), [V4.S4]
+	VLD1R.P (R8)(R4), [V0.S4]
+	VLD1R.P (R9)(R4), [V1.S4]
+	VLD1R.P (R10)(R4), [V2.S4]
+	WORD $0x4e20cc90 // fmla v16.4s, v4.4s, v0.4s
+	WORD $0x4e21cc94 // fmla v20.4s, v4.4s, v1.4s
+	WORD $0x4e22cc98 // fmla v24.4s, v4.4s, v2.4s
+	WORD $0x4e20ccb1 // fmla v17.4s, v5.4s, v0.4s
+	WORD $0x4e21ccb5 // fmla v21.4s, v5.4s, v1.4s
+	WORD $0x4e22ccb9 // fmla v25.4s, v5.4s, v2.4s
+	SUB $1, R12
+	CBNZ R12, single36
+done32:
+	ADD R20, R8
+	SUB $1, R13
+	CBNZ R13, block30
+	MOVD R0, R15
+	AND $13, R23, R17
+	CMP $1, R17
+	BNE general37
+	WORD $0x3cf069e5 // ldr q5, [x15, x16]
+	VLD1 (R15), [V4.S4]
+	WORD $0x4e2cce04 // fmla v4.4s, v16.4s, v12.4s
+	WORD $0x4e2cce25 // fmla v5.4s, v17.4s, v12.4s
+	WORD $0x3cb069e5 // str q5, [x15, x16]
+	VST1.P [V4.S4], (R15)(R1)
+	WORD $0x3cf069e5 // ldr q5, [x15, x16]
+	VLD1 (R15), [V4.S4]
+	WORD $0x4e2cce84 // fmla v4.4s, v20.4s, v12.4s
+	WORD $0x4e2ccea5 // fmla v5.4s, v21.4s, v12.4s
+	WORD $0x3cb069e5 // str q5, [x15, x16]
+	VST1.P [V4.S4], (R15)(R1)
+	WORD $0x3cf069e5 // ldr q5, [x15, x16]
+	VLD1 (R15), [V4.S4]
+	WORD $0x4e2ccf04 // fmla v4.4s, v24.4s, v12.4s
+	WORD $0x4e2ccf25 // fmla v5.4s, v25.4s, v12.4s
+	WORD $0x3cb069e5 // str q5, [x15, x16]
+	VST1.P [V4.S4], (R15)(R1)
+	B end38
+general37:
+	TBZ $1, R23, unset39
+	WORD $0x6e2cde10 // fmul v16.4s, v16.4s, v12.4s
+	WORD $0x6e2cde94 // fmul v20.4s, v20.4s, v12.4s
+	WORD $0x6e2cdf18 // fmul v24.4s, v24.4s, v12.4s
+	WORD $0x6e2cde31 // fmul v17.4s, v17.4s, v12.4s
+	WORD $0x6e2cdeb5 // fmul v21.4s, v21.4s, v12.4s
+	WORD $0x6e2cdf39 // fmul v25.4s, v25.4s, v12.4s
+unset39:
+	TBZ $0, R23, unset40
+	WORD $0x3cf069e5 // ldr q5, [x15, x16]
+	VLD1.P (R15)(R1), [V4.S4]
+	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
+	WORD $0x4e25d631 // fadd v17.4s, v17.4s, v5.4s
+	WORD $0x3cf069e5 // ldr q5, [x15, x16]
+	VLD1.P (R15)(R1), [V4.S4]
+	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
+	WORD $0x4e25d6b5 // fadd v21.4s, v21.4s, v5.4s
+	WORD $0x3cf069e5 // ldr q5, [x15, x16]
+	VLD1.P (R15)(R1), [V4.S4]
+	WORD $0x4e24d718 // fadd v24.4s, v24.4s, v4.4s
+	WORD $0x4e25d739 // fadd v25.4s, v25.4s, v5.4s
+	MOVD R0, R15
+unset40:
+	TBZ $3, R23, unset41
+	WORD $0x3cf06ac5 // ldr q5, [x22, x16]
+	VLD1 (R22), [V4.S4]
+	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
+	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
+	WORD $0x4e24d718 // fadd v24.4s, v24.4s, v4.4s
+	WORD $0x4e25d631 // fadd v17.4s, v17.4s, v5.4s
+	WORD $0x4e25d6b5 // fadd v21.4s, v21.4s, v5.4s
+	WORD $0x4e25d739 // fadd v25.4s, v25.4s, v5.4s
+unset41:
+	TBZ $2, R23, unset42
+	WORD $0x4e2df610 // fmax v16.4s, v16.4s, v13.4s
+	WORD $0x4e2df694 // fmax v20.4s, v20.4s, v13.4s
+	WORD $0x4e2df718 // fmax v24.4s, v24.4s, v13.4s
+	WORD $0x4e2df631 // fmax v17.4s, v17.4s, v13.4s
+	WORD $0x4e2df6b5 // fmax v21.4s, v21.4s, v13.4s
+	WORD $0x4e2df739 // fmax v25.4s, v25.4s, v13.4s
+unset42:
+	WORD $0x3cb069f1 // str q17, [x15, x16]
+	VST1.P [V16.S4], (R15)(R1)
+	WORD $0x3cb069f5 // str q21, [x15, x16]
+	VST1.P [V20.S4], (R15)(R1)
+	WORD $0x3cb069f9 // str q25, [x15, x16]
+	VST1.P [V24.S4], (R15)(R1)
+end38:
+	RET
+narrower29:
+	CMP $3, R21
+	BLE narrower43
+	MOVD R2, R8
+	MOVD R5, R14
+	MOVD R19, R13
+	VMOVI $0, V16.B16
+	VMOVI $0, V20.B16
+	VMOVI $0, V24.B16
+block44:
+	MOVD R7, R12
+	ADD R3, R8, R9
+	ADD R3, R9, R10
+	CMP $4, R4
+	BNE skip49
+	SUBS $4, R12
+	BLT rest48
+loop47:
+	VLD1.P (R14)(R6), [V4.S4]
+	FMOVQ.P 16(R8), F0
+	FMOVQ.P 16(R9), F1
+	FMOVQ.P 16(R10), F2
+	VLD1.P (R14)(R6), [V8.S4]
+	WORD $0x4f801090 // fmla v16.4s, v4.4s, v0.s[0]
+	WORD $0x4f811094 // fmla v20.4s, v4.4s, v1.s[0]
+	WORD $0x4f821098 // fmla v24.4s, v4.4s, v2.s[0]
+	VLD1.P (R14)(R6), [V4.S4]
+	WORD $0x4fa01110 // fmla v16.4s, v8.4s, v0.s[1]
+	WORD $0x4fa11114 // fmla v20.4s, v8.4s, v1.s[1]
+	WORD $0x4fa21118 // fmla v24.4s, v8.4s, v2.s[1]
+	VLD1.P (R14)(R6), [V8.S4]
+	WORD $0x4f801890 // fmla v16.4s, v4.4s, v0.s[2]
+	WORD $0x4f811894 // fmla v20.4s, v4.4s, v1.s[2]
+	WORD $0x4f821898 // fmla v24.4s, v4.4s, v2.s[2]
+	WORD $0x4fa01910 // fmla v16.4s, v8.4s, v0.s[3]
+	WORD $0x4fa11914 // fmla v20.4s, v8.4s, v1.s[3]
+	WORD $0x4fa21918 // fmla v24.4s, v8.4s, v2.s[3]
+	SUBS $4, R12
+	BGE loop47
+rest48:
+	ADD $4, R12
+skip49:
+	CBZ R12, done46
+single50:
+	VLD1.P (R14)(R6), [V4.S4]
+	VLD1R.P (R8)(R4), [V0.S4]
+	VLD1R.P (R9)(R4), [V1.S4]
+	VLD1R.P (R10)(R4), [V2.S4]
+	WORD $0x4e20cc90 // fmla v16.4s, v4.4s, v0.4s
+	WORD $0x4e21cc94 // fmla v20.4s, v4.4s, v1.4s
+	WORD $0x4e22cc98 // fmla v24.4s, v4.4s, v2.4s
+	SUB $1, R12
+	CBNZ R12, single50
+done46:
+	ADD R20, R8
+	SUB $1, R13
+	CBNZ R13, block44
+	MOVD R0, R15
+	AND $13, R23, R17
+	CMP $1, R17
+	BNE general51
+	VLD1 (R15), [V4.S4]
+	WORD $0x4e2cce04 // fmla v4.4s, v16.4s, v12.4s
+	VST1.P [V4.S4], (R15)(R1)
+	VLD1 (R15), [V4.S4]
+	WORD $0x4e2cce84 // fmla v4.4s, v20.4s, v12.4s
+	VST1.P [V4.S4], (R15)(R1)
+	VLD1 (R15), [V4.S4]
+	WORD $0x4e2ccf04 // fmla v4.4s, v24.4s, v12.4s
+	VST1.P [V4.S4], (R15)(R1)
+	B end52
+general51:
+	TBZ $1, R23, unset53
+	WORD $0x6e2cde10 // fmul v16.4s, v16.4s, v12.4s
+	WORD $0x6e2cde94 // fmul v20.4s, v20.4s, v12.4s
+	WORD $0x6e2cdf18 // fmul v24.4s, v24.4s, v12.4s
+unset53:
+	TBZ $0, R23, unset54
+	VLD1.P (R15)(R1), [V4.S4]
+	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
+	VLD1.P (R15)(R1), [V4.S4]
+	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
+	VLD1.P (R15)(R1), [V4.S4]
+	WORD $0x4e24d718 // fadd v24.4s, v24.4s, v4.4s
+	MOVD R0, R15
+unset54:
+	TBZ $3, R23, unset55
+	VLD1 (R22), [V4.S4]
+	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
+	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
+	WORD $0x4e24d718 // fadd v24.4s, v24.4s, v4.4s
+unset55:
+	TBZ $2, R23, unset56
+	WORD $0x4e2df610 // fmax v16.4s, v16.4s, v13.4s
+	WORD $0x4e2df694 // fmax v20.4s, v20.4s, v13.4s
+	WORD $0x4e2df718 // fmax v24.4s, v24.4s, v13.4s
+unset56:
+	VST1.P [V16.S4], (R15)(R1)
+	VST1.P [V20.S4], (R15)(R1)
+	VST1.P [V24.S4], (R15)(R1)
+end52:
+	RET
+narrower43:
+	CMP $2, R21
+	BLE narrower57
+	MOVD R2, R8
+	MOVD R5, R14
+	MOVD R19, R13
+	VMOVI $0, V16.B16
+	VMOVI $0, V20.B16
+	VMOVI $0, V24.B16
+block58:
+	MOVD R7, R12
+	ADD R3, R8, R9
+	ADD R3, R9, R10
+	CMP $4, R4
+	BNE skip63
+	SUBS $4, R12
+	BLT rest62
+loop61:
+	FMOVD (R14), F4
+	ADD $8, R14, R17
+	VLD1 (R17), V4.S[2]
+	ADD R6, R14
+	FMOVQ.P 16(R8), F0
+	FMOVQ.P 16(R9), F1
+	FMOVQ.P 16(R10), F2
+	FMOVD (R14), F8
+	ADD $8, R14, R17
+	VLD1 (R17), V8.S[2]
+	ADD R6, R14
+	WORD $0x4f801090 // fmla v16.4s, v4.4s, v0.s[0]
+	WORD $0x4f811094 // fmla v20.4s, v4.4s, v1.s[0]
+	WORD $0x4f821098 // fmla v24.4s, v4.4s, v2.s[0]
+	FMOVD (R14), F4
+	ADD $8, R14, R17
+	VLD1 (R17), V4.S[2]
+	ADD R6, R14
+	WORD $0x4fa01110 // fmla v16.4s, v8.4s, v0.s[1]
+	WORD $0x4fa11114 // fmla v20.4s, v8.4s, v1.s[1]
+	WORD $0x4fa21118 // fmla v24.4s, v8.4s, v2.s[1]
+	FMOVD (R14), F8
+	ADD $8, R14, R17
+	VLD1 (R17), V8.S[2]
+	ADD R6, R14
+	WORD $0x4f801890 // fmla v16.4s, v4.4s, v0.s[2]
+	WORD $0x4f811894 // fmla v20.4s, v4.4s, v1.s[2]
+	WORD $0x4f821898 // fmla v24.4s, v4.4s, v2.s[2]
+	WORD $0x4fa01910 // fmla v16.4s, v8.4s, v0.s[3]
+	WORD $0x4fa11914 // fmla v20.4s, v8.4s, v1.s[3]
+	WORD $0x4fa21918 // fmla v24.4s, v8.4s, v2.s[3]
+	SUBS $4, R12
+	BGE loop61
+rest62:
+	ADD $4, R12
+skip63:
+	CBZ R12, done60
+single64:
+	FMOVD (R14), F4
+	ADD $8, R14, R17
+	VLD1 (R17), V4.S[2]
+	ADD R6, R14
+	VLD1R.P (R8)(R4), [V0.S4]
+	VLD1R.P (R9)(R4), [V1.S4]
+	VLD1R.P (R10)(R4), [V2.S4]
+	WORD $0x4e20cc90 // fmla v16.4s, v4.4s, v0.4s
+	WORD $0x4e21cc94 // fmla v20.4s, v4.4s, v1.4s
+	WORD $0x4e22cc98 // fmla v24.4s, v4.4s, v2.4s
+	SUB $1, R12
+	CBNZ R12, single64
+done60:
+	ADD R20, R8
+	SUB $1, R13
+	CBNZ R13, block58
+	MOVD R0, R15
+	AND $13, R23, R17
+	CMP $1, R17
+	BNE general65
+	FMOVD (R15), F4
+	ADD $8, R15, R17
+	VLD1 (R17), V4.S[2]
+	WORD $0x4e2cce04 // fmla v4.4s, v16.4s, v12.4s
+	FMOVD F4, (R15)
+	ADD $8, R15, R17
+	VST1 V4.S[2], (R17)
+	ADD R1, R15
+	FMOVD (R15), F4
+	ADD $8, R15, R17
+	VLD1 (R17), V4.S[2]
+	WORD $0x4e2cce84 // fmla v4.4s, v20.4s, v12.4s
+	FMOVD F4, (R15)
+	ADD $8, R15, R17
+	VST1 V4.S[2], (R17)
+	ADD R1, R15
+	FMOVD (R15), F4
+	ADD $8, R15, R17
+	VLD1 (R17), V4.S[2]
+	WORD $0x4e2ccf04 // fmla v4.4s, v24.4s, v12.4s
+	FMOVD F4, (R15)
+	ADD $8, R15, R17
+	VST1 V4.S[2], (R17)
+	ADD R1, R15
+	B end66
+general65:
+	TBZ $1, R23, unset67
+	WORD $0x6e2cde10 // fmul v16.4s, v16.4s, v12.4s
+	WORD $0x6e2cde94 // fmul v20.4s, v20.4s, v12.4s
+	WORD $0x6e2cdf18 // fmul v24.4s, v24.4s, v12.4s
+unset67:
+	TBZ $0, R23, unset68
+	FMOVD (R15), F4
+	ADD $8, R15, R17
+	VLD1 (R17), V4.S[2]
+	ADD R1, R15
+	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
+	FMOVD (R15), F4
+	ADD $8, R15, R17
+	VLD1 (R17), V4.S[2]
+	ADD R1, R15
+	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
+	FMOVD (R15), F4
+	ADD $8, R15, R17
+	VLD1 (R17), V4.S[2]
+	ADD R1, R15
+	WORD $0x4e24d718 // fadd v24.4s, v24.4s, v4.4s
+	MOVD R0, R15
+unset68:
+	TBZ $3, R23, unset69
+	FMOVD (R22), F4
+	ADD $8, R22, R17
+	VLD1 (R17), V4.S[2]
+	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
+	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
+	WORD $0x4e24d718 // fadd v24.4s, v24.4s, v4.4s
+unset69:
+	TBZ $2, R23, unset70
+	WORD $0x4e2df610 // fmax v16.4s, v16.4s, v13.4s
+	WORD $0x4e2df694 // fmax v20.4s, v20.4s, v13.4s
+	WORD $0x4e2df718 // fmax v24.4s, v24.4s, v13.4s
+unset70:
+	FMOVD F16, (R15)
+	ADD $8, R15, R17
+	VST1 V16.S[2], (R17)
+	ADD R1, R15
+	FMOVD F20, (R15)
+	ADD $8, R15, R17
+	VST1 V20.S[2], (R17)
+	ADD R1, R15
+	FMOVD F24, (R15)
+	ADD $8, R15, R17
+	VST1 V24.S[2], (R17)
+	ADD R1, R15
+end66:
+	RET
+narrower57:
+	CMP $1, R21
+	BLE narrower71
+	MOVD R2, R8
+	MOVD R5, R14
+	MOVD R19, R13
+	VMOVI $0, V16.B16
+	VMOVI $0, V20.B16
+	VMOVI $0, V24.B16
+block72:
+	MOVD R7, R12
+	ADD R3, R8, R9
+	ADD R3, R9, R10
+	CMP $4, R4
+	BNE skip77
+	SUBS $4, R12
+	BLT rest76
+loop75:
+	FMOVD (R14), F4
+	ADD R6, R14
+	FMOVQ.P 16(R8), F0
+	FMOVQ.P 16(R9), F1
+	FMOVQ.P 16(R10), F2
+	FMOVD (R14), F8
+	ADD R6, R14
+	WORD $0x4f801090 // fmla v16.4s, v4.4s, v0.s[0]
+	WORD $0x4f811094 // fmla v20.4s, v4.4s, v1.s[0]
+	WORD $0x4f821098 // fmla v24.4s, v4.4s, v2.s[0]
+	FMOVD (R14), F4
+	ADD R6, R14
+	WORD $0x4fa01110 // fmla v16.4s, v8.4s, v0.s[1]
+	WORD $0x4fa11114 // fmla v20.4s, v8.4s, v1.s[1]
+	WORD $0x4fa21118 // fmla v24.4s, v8.4s, v2.s[1]
+	FMOVD (R14), F8
+	ADD R6, R14
+	WORD $0x4f801890 // fmla v16.4s, v4.4s, v0.s[2]
+	WORD $0x4f811894 // fmla v20.4s, v4.4s, v1.s[2]
+	WORD $0x4f821898 // fmla v24.4s, v4.4s, v2.s[2]
+	WORD $0x4fa01910 // fmla v16.4s, v8.4s, v0.s[3]
+	WORD $0x4fa11914 // fmla v20.4s, v8.4s, v1.s[3]
+	WORD $0x4fa21918 // fmla v24.4s, v8.4s, v2.s[3]
+	SUBS $4, R12
+	BGE loop75
+rest76:
+	ADD $4, R12
+skip77:
+	CBZ R12, done74
+single78:
+	FMOVD (R14), F4
+	ADD R6, R14
+	VLD1R.P (R8)(R4), [V0.S4]
+	VLD1R.P (R9)(R4), [V1.S4]
+	VLD1R.P (R10)(R4), [V2.S4]
+	WORD $0x4e20cc90 // fmla v16.4s, v4.4s, v0.4s
+	WORD $0x4e21cc94 // fmla v20.4s, v4.4s, v1.4s
+	WORD $0x4e22cc98 // fmla v24.4s, v4.4s, v2.4s
+	SUB $1, R12
+	CBNZ R12, single78
+done74:
+	ADD R20, R8
+	SUB $1, R13
+	CBNZ R13, block72
+	MOVD R0, R15
+	AND $13, R23, R17
+	CMP $1, R17
+	BNE general79
+	FMOVD (R15), F4
+	WORD $0x4e2cce04 // fmla v4.4s, v16.4s, v12.4s
+	FMOVD F4, (R15)
+	ADD R1, R15
+	FMOVD (R15), F4
+	WORD $0x4e2cce84 // fmla v4.4s, v20.4s, v12.4s
+	FMOVD F4, (R15)
+	ADD R1, R15
+	FMOVD (R15), F4
+	WORD $0x4e2ccf04 // fmla v4.4s, v24.4s, v12.4s
+	FMOVD F4, (R15)
+	ADD R1, R15
+	B end80
+general79:
+	TBZ $1, R23, unset81
+	WORD $0x6e2cde10 // fmul v16.4s, v16.4s, v12.4s
+	WORD $0x6e2cde94 // fmul v20.4s, v20.4s, v12.4s
+	WORD $0x6e2cdf18 // fmul v24.4s, v24.4s, v12.4s
+unset81:
+	TBZ $0, R23, unset82
+	FMOVD (R15), F4
+	ADD R1, R15
+	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
+	FMOVD (R15), F4
+	ADD R1, R15
+	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
+	FMOVD (R15), F4
+	ADD R1, R15
+	WORD $0x4e24d718 // fadd v24.4s, v24.4s, v4.4s
+	MOVD R0, R15
+unset82:
+	TBZ $3, R23, unset83
+	FMOVD (R22), F4
+	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
+	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
+	WORD $0x4e24d718 // fadd v24.4s, v24.4s, v4.4s
+unset83:
+	TBZ $2, R23, unset84
+	WORD $0x4e2df610 // fmax v16.4s, v16.4s, v13.4s
+	WORD $0x4e2df694 // fmax v20.4s, v20.4s, v13.4s
+	WORD $0x4e2df718 // fmax v24.4s, v24.4s, v13.4s
+unset84:
+	FMOVD F16, (R15)
+	ADD R1, R15
+	FMOVD F20, (R15)
+	ADD R1, R15
+	FMOVD F24, (R15)
+	ADD R1, R15
+end80:
+	RET
+narrower71:
+	MOVD R2, R8
+	MOVD R5, R14
+	MOVD R19, R13
+	VMOVI $0, V16.B16
+	VMOVI $0, V20.B16
+	VMOVI $0, V24.B16
+block85:
+	MOVD R7, R12
+	ADD R3, R8, R9
+	ADD R3, R9, R10
+	CMP $4, R4
+	BNE skip90
+	SUBS $4, R12
+	BLT rest89
+loop88:
+	FMOVS (R14), F4
+	ADD R6, R14
+	FMOVQ.P 16(R8), F0
+	FMOVQ.P 16(R9), F1
+	FMOVQ.P 16(R10), F2
+	FMOVS (R14), F8
+	ADD R6, R14
+	WORD $0x4f801090 // fmla v16.4s, v4.4s, v0.s[0]
+	WORD $0x4f811094 // fmla v20.4s, v4.4s, v1.s[0]
+	WORD $0x4f821098 // fmla v24.4s, v4.4s, v2.s[0]
+	FMOVS (R14), F4
+	ADD R6, R14
+	WORD $0x4fa01110 // fmla v16.4s, v8.4s, v0.s[1]
+	WORD $0x4fa11114 // fmla v20.4s, v8.4s, v1.s[1]
+	WORD $0x4fa21118 // fmla v24.4s, v8.4s, v2.s[1]
+	FMOVS (R14), F8
+	ADD R6, R14
+	WORD $0x4f801890 // fmla v16.4s, v4.4s, v0.s[2]
+	WORD $0x4f811894 // fmla v20.4s, v4.4s, v1.s[2]
+	WORD $0x4f821898 // fmla v24.4s, v4.4s, v2.s[2]
+	WORD $0x4fa01910 // fmla v16.4s, v8.4s, v0.s[3]
+	WORD $0x4fa11914 // fmla v20.4s, v8.4s, v1.s[3]
+	WORD $0x4fa21918 // fmla v24.4s, v8.4s, v2.s[3]
+	SUBS $4, R12
+	BGE loop88
+rest89:
+	ADD $4, R12
+skip90:
+	CBZ R12, done87
+single91:
+	FMOVS (R14), F4
+	ADD R6, R14
+	VLD1R.P (R8)(R4), [V0.S4]
+	VLD1R.P (R9)(R4), [V1.S4]
+	VLD1R.P (R10)(R4), [V2.S4]
+	WORD $0x4e20cc90 // fmla v16.4s, v4.4s, v0.4s
+	WORD $0x4e21cc94 // fmla v20.4s, v4.4s, v1.4s
+	WORD $0x4e22cc98 // fmla v24.4s, v4.4s, v2.4s
+	SUB $1, R12
+	CBNZ R12, single91
+done87:
+	ADD R20, R8
+	SUB $1, R13
+	CBNZ R13, block85
+	MOVD R0, R15
+	AND $13, R23, R17
+	CMP $1, R17
+	BNE general92
+	FMOVS (R15), F4
+	WORD $0x4e2cce04 // fmla v4.4s, v16.4s, v12.4s
+	FMOVS F4, (R15)
+	ADD R1, R15
+	FMOVS (R15), F4
+	WORD $0x4e2cce84 // fmla v4.4s, v20.4s, v12.4s
+	FMOVS F4, (R15)
+	ADD R1, R15
+	FMOVS (R15), F4
+	WORD $0x4e2ccf04 // fmla v4.4s, v24.4s, v12.4s
+	FMOVS F4, (R15)
+	ADD R1, R15
+	B end93
+general92:
+	TBZ $1, R23, unset94
+	WORD $0x6e2cde10 // fmul v16.4s, v16.4s, v12.4s
+	WORD $0x6e2cde94 // fmul v20.4s, v20.4s, v12.4s
+	WORD $0x6e2cdf18 // fmul v24.4s, v24.4s, v12.4s
+unset94:
+	TBZ $0, R23, unset95
+	FMOVS (R15), F4
+	ADD R1, R15
+	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
+	FMOVS (R15), F4
+	ADD R1, R15
+	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
+	FMOVS (R15), F4
+	ADD R1, R15
+	WORD $0x4e24d718 // fadd v24.4s, v24.4s, v4.4s
+	MOVD R0, R15
+unset95:
+	TBZ $3, R23, unset96
+	FMOVS (R22), F4
+	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
+	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
+	WORD $0x4e24d718 // fadd v24.4s, v24.4s, v4.4s
+unset96:
+	TBZ $2, R23, unset97
+	WORD $0x4e2df610 // fmax v16.4s, v16.4s, v13.4s
+	WORD $0x4e2df694 // fmax v20.4s, v20.4s, v13.4s
+	WORD $0x4e2df718 // fmax v24.4s, v24.4s, v13.4s
+unset97:
+	FMOVS F16, (R15)
+	ADD R1, R15
+	FMOVS F20, (R15)
+	ADD R1, R15
+	FMOVS F24, (R15)
+	ADD R1, R15
+end93:
+	RET
+
+// func tile3x4NEON(dst *float32, dstStride int, a *float32, aRow, aCol int, b *float32, bStride int, k, blocks, jump, count int, alpha float32, bias *float32, flags int)
+TEXT ·tile3x4NEON(SB), NOSPLIT, $0-112
+	LDP dst+0(FP), (R0, R1)
+	LDP a+16(FP), (R2, R3)
+	LDP aCol+32(FP), (R4, R5)
+	LDP bStride+48(FP), (R6, R7)
+	LDP blocks+64(FP), (R19, R20)
+	MOVD count+80(FP), R21
+	LDP bias+96(FP), (R22, R23)
+	FMOVS alpha+88(FP), F12
+	VDUP V12.S[0], V12.S4
+	VMOVI $0, V13.B16
+next:
+	MOVD R2, R8
+	MOVD R5, R14
+	MOVD R19, R13
+	VMOVI $0, V16.B16
+	VMOVI $0, V20.B16
+	VMOVI $0, V24.B16
+	VMOVI $0, V17.B16
+	VMOVI $0, V21.B16
+	VMOVI $0, V25.B16
+	VMOVI $0, V18.B16
+	VMOVI $0, V22.B16
+	VMOVI $0, V26.B16
+	VMOVI $0, V19.B16
+	VMOVI $0, V23.B16
+	VMOVI $0, V27.B16
+block1:
+	MOVD R7, R12
+	ADD R3, R8, R9
+	ADD R3, R9, R10
+	CMP $4, R4
+	BNE skip6
+	SUBS $4, R12
+	BLT rest5
+loop4:
+	VLD1.P (R14)(R6), [V4.S4, V5.S4, V6.S4, V7.S4]
+	FMOVQ.P 16(R8), F0
+	FMOVQ.P 16(R9), F1
+	FMOVQ.P 16(R10), F2
+	VLD1.P (R14)(R6), [V8.S4, V9.S4, V10.S4, V11.S4]
+	WORD $0x4f801090 // fmla v16.4s, v4.4s, v0.s[0]
+	WORD $0x4f811094 // fmla v20.4s, v4.4s, v1.s[0]
+	WORD $0x4f821098 // fmla v24.4s, v4.4s, v2.s[0]
+	WORD $0x4f8010b1 // fmla v17.4s, v5.4s, v0.s[0]
+	WORD $0x4f8110b5 // fmla v21.4s, v5.4s, v1.s[0]
+	WORD $0x4f8210b9 // fmla v25.4s, v5.4s, v2.s[0]
+	WORD $0x4f8010d2 // fmla v18.4s, v6.4s, v0.s[0]
+	WORD $0x4f8110d6 // fmla v22.4s, v6.4s, v1.s[0]
+	WORD $0x4f8210da // fmla v26.4s, v6.4s, v2.s[0]
+	WORD $0x4f8010f3 // fmla v19.4s, v7.4s, v0.s[0]
+	WORD $0x4f8110f7 // fmla v23.4s, v7.4s, v1.s[0]
+	WORD $0x4f8210fb // fmla v27.4s, v7.4s, v2.s[0]
+	VLD1.P (R14)(R6), [V4.S4, V5.S4, V6.S4, V7.S4]
+	WORD $0x4fa01110 // fmla v16.4s, v8.4s, v0.s[1]
+	WORD $0x4fa11114 // fmla v20.4s, v8.4s, v1.s[1]
+	WORD $0x4fa21118 // fmla v24.4s, v8.4s, v2.s[1]
+	WORD $0x4fa01131 // fmla v17.4s, v9.4s, v0.s[1]
+	WORD $0x4fa11135 // fmla v21.4s, v9.4s, v1.s[1]
+	WORD $0x4fa21139 // fmla v25.4s, v9.4s, v2.s[1]
+	WORD $0x4fa01152 // fmla v18.4s, v10.4s, v0.s[1]
+	WORD $0x4fa11156 // fmla v22.4s, v10.4s, v1.s[1]
+	WORD $0x4fa2115a // fmla v26.4s, v10.4s, v2.s[1]
+	WORD $0x4fa01173 // fmla v19.4s, v11.4s, v0.s[1]
+	WORD $0x4fa11177 // fmla v23.4s, v11.4s, v1.s[1]
+	WORD $0x4fa2117b // fmla v27.4s, v11.4s, v2.s[1]
+	VLD1.P (R14)(R6), [V8.S4, V9.S4, V10.S4, V11.S4]
 	WORD $0x4f801890 // fmla v16.4s, v4.4s, v0.s[2]
 	WORD $0x4f811894 // fmla v20.4s, v4.4s, v1.s[2]
 	WORD $0x4f821898 // fmla v24.4s, v4.4s, v2.s[2]
@@ -1838,8 +2887,7 @@ rest5:
 skip6:
 	CBZ R12, done3
 single7:
-	WORD $0x3cf069c7 // ldr q7, [x14, x16]
-	VLD1.P (R14)(R6), [V4.S4, V5.S4, V6.S4]
+	VLD1.P (R14)(R6), [V4.S4, V5.S4, V6.S4, V7.S4]
 	VLD1R.P (R8)(R4), [V0.S4]
 	VLD1R.P (R9)(R4), [V1.S4]
 	VLD1R.P (R10)(R4), [V2.S4]
@@ -1860,35 +2908,29 @@ single7:
 done3:
 	ADD R20, R8
 	SUB $1, R13
-	CBNZ R13, block2
+	CBNZ R13, block1
 	MOVD R0, R15
 	AND $13, R23, R17
 	CMP $1, R17
 	BNE general8
-	WORD $0x3cf069e7 // ldr q7, [x15, x16]
-	VLD1 (R15), [V4.S4, V5.S4, V6.S4]
+	VLD1 (R15), [V4.S4, V5.S4, V6.S4, V7.S4]
 	WORD $0x4e2cce04 // fmla v4.4s, v16.4s, v12.4s
 	WORD $0x4e2cce25 // fmla v5.4s, v17.4s, v12.4s
 	WORD $0x4e2cce46 // fmla v6.4s, v18.4s, v12.4s
 	WORD $0x4e2cce67 // fmla v7.4s, v19.4s, v12.4s
-	WORD $0x3cb069e7 // str q7, [x15, x16]
-	VST1.P [V4.S4, V5.S4, V6.S4], (R15)(R1)
-	WORD $0x3cf069e7 // ldr q7, [x15, x16]
-	VLD1 (R15), [V4.S4, V5.S4, V6.S4]
+	VST1.P [V4.S4, V5.S4, V6.S4, V7.S4], (R15)(R1)
+	VLD1 (R15), [V4.S4, V5.S4, V6.S4, V7.S4]
 	WORD $0x4e2cce84 // fmla v4.4s, v20.4s, v12.4s
 	WORD $0x4e2ccea5 // fmla v5.4s, v21.4s, v12.4s
 	WORD $0x4e2ccec6 // fmla v6.4s, v22.4s, v12.4s
 	WORD $0x4e2ccee7 // fmla v7.4s, v23.4s, v12.4s
-	WORD $0x3cb069e7 // str q7, [x15, x16]
-	VST1.P [V4.S4, V5.S4, V6.S4], (R15)(R1)
-	WORD $0x3cf069e7 // ldr q7, [x15, x16]
-	VLD1 (R15), [V4.S4, V5.S4, V6.S4]
+	VST1.P [V4.S4, V5.S4, V6.S4, V7.S4], (R15)(R1)
+	VLD1 (R15), [V4.S4, V5.S4, V6.S4, V7.S4]
 	WORD $0x4e2ccf04 // fmla v4.4s, v24.4s, v12.4s
 	WORD $0x4e2ccf25 // fmla v5.4s, v25.4s, v12.4s
 	WORD $0x4e2ccf46 // fmla v6.4s, v26.4s, v12.4s
 	WORD $0x4e2ccf67 // fmla v7.4s, v27.4s, v12.4s
-	WORD $0x3cb069e7 // str q7, [x15, x16]
-	VST1.P [V4.S4, V5.S4, V6.S4], (R15)(R1)
+	VST1.P [V4.S4, V5.S4, V6.S4, V7.S4], (R15)(R1)
 	B end9
 general8:
 	TBZ $1, R23, unset10
@@ -1906,20 +2948,17 @@ general8:
 	WORD $0x6e2cdf7b // fmul v27.4s, v27.4s, v12.4s
 unset10:
 	TBZ $0, R23, unset11
-	WORD $0x3cf069e7 // ldr q7, [x15, x16]
-	VLD1.P (R15)(R1), [V4.S4, V5.S4, V6.S4]
+	VLD1.P (R15)(R1), [V4.S4, V5.S4, V6.S4, V7.S4]
 	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
 	WORD $0x4e25d631 // fadd v17.4s, v17.4s, v5.4s
 	WORD $0x4e26d652 // fadd v18.4s, v18.4s, v6.4s
 	WORD $0x4e27d673 // fadd v19.4s, v19.4s, v7.4s
-	WORD $0x3cf069e7 // ldr q7, [x15, x16]
-	VLD1.P (R15)(R1), [V4.S4, V5.S4, V6.S4]
+	VLD1.P (R15)(R1), [V4.S4, V5.S4, V6.S4, V7.S4]
 	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
 	WORD $0x4e25d6b5 // fadd v21.4s, v21.4s, v5.4s
 	WORD $0x4e26d6d6 // fadd v22.4s, v22.4s, v6.4s
 	WORD $0x4e27d6f7 // fadd v23.4s, v23.4s, v7.4s
-	WORD $0x3cf069e7 // ldr q7, [x15, x16]
-	VLD1.P (R15)(R1), [V4.S4, V5.S4, V6.S4]
+	VLD1.P (R15)(R1), [V4.S4, V5.S4, V6.S4, V7.S4]
 	WORD $0x4e24d718 // fadd v24.4s, v24.4s, v4.4s
 	WORD $0x4e25d739 // fadd v25.4s, v25.4s, v5.4s
 	WORD $0x4e26d75a // fadd v26.4s, v26.4s, v6.4s
@@ -1927,8 +2966,7 @@ unset10:
 	MOVD R0, R15
 unset11:
 	TBZ $3, R23, unset12
-	WORD $0x3cf06ac7 // ldr q7, [x22, x16]
-	VLD1 (R22), [V4.S4, V5.S4, V6.S4]
+	VLD1 (R22), [V4.S4, V5.S4, V6.S4, V7.S4]
 	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
 	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
 	WORD $0x4e24d718 // fadd v24.4s, v24.4s, v4.4s
@@ -1956,1048 +2994,10 @@ unset12:
 	WORD $0x4e2df6f7 // fmax v23.4s, v23.4s, v13.4s
 	WORD $0x4e2df77b // fmax v27.4s, v27.4s, v13.4s
 unset13:
-	WORD $0x3cb069f3 // str q19, [x15, x16]
-	VST1.P [V16.S4, V17.S4, V18.S4], (R15)(R1)
-	WORD $0x3cb069f7 // str q23, [x15, x16]
-	VST1.P [V20.S4, V21.S4, V22.S4], (R15)(R1)
-	WORD $0x3cb069fb // str q27, [x15, x16]
-	VST1.P [V24.S4, V25.S4, V26.S4], (R15)(R1)
-end9:
-	RET
-narrower1:
-	CMP $8, R21
-	BLE narrower14
-	VMOVI $0, V16.B16
-	VMOVI $0, V20.B16
-	VMOVI $0, V24.B16
-	VMOVI $0, V17.B16
-	VMOVI $0, V21.B16
-	VMOVI $0, V25.B16
-	VMOVI $0, V18.B16
-	VMOVI $0, V22.B16
-	VMOVI $0, V26.B16
-	MOVD R2, R8
-	MOVD R5, R14
-	MOVD R19, R13
-block15:
-	MOVD R7, R12
-	ADD R3, R8, R9
-	ADD R3, R9, R10
-	CMP $4, R4
-	BNE skip19
-	SUBS $4, R12
-	BLT rest18
-loop17:
-	WORD $0x3cf069c6 // ldr q6, [x14, x16]
-	VLD1.P (R14)(R6), [V4.S4, V5.S4]
-	FMOVQ.P 16(R8), F0
-	FMOVQ.P 16(R9), F1
-	FMOVQ.P 16(R10), F2
-	WORD $0x3cf069ca // ldr q10, [x14, x16]
-	VLD1.P (R14)(R6), [V8.S4, V9.S4]
-	WORD $0x4f801090 // fmla v16.4s, v4.4s, v0.s[0]
-	WORD $0x4f811094 // fmla v20.4s, v4.4s, v1.s[0]
-	WORD $0x4f821098 // fmla v24.4s, v4.4s, v2.s[0]
-	WORD $0x4f8010b1 // fmla v17.4s, v5.4s, v0.s[0]
-	WORD $0x4f8110b5 // fmla v21.4s, v5.4s, v1.s[0]
-	WORD $0x4f8210b9 // fmla v25.4s, v5.4s, v2.s[0]
-	WORD $0x4f8010d2 // fmla v18.4s, v6.4s, v0.s[0]
-	WORD $0x4f8110d6 // fmla v22.4s, v6.4s, v1.s[0]
-	WORD $0x4f8210da // fmla v26.4s, v6.4s, v2.s[0]
-	WORD $0x3cf069c6 // ldr q6, [x14, x16]
-	VLD1.P (R14)(R6), [V4.S4, V5.S4]
-	WORD $0x4fa01110 // fmla v16.4s, v8.4s, v0.s[1]
-	WORD $0x4fa11114 // fmla v20.4s, v8.4s, v1.s[1]
-	WORD $0x4fa21118 // fmla v24.4s, v8.4s, v2.s[1]
-	WORD $0x4fa01131 // fmla v17.4s, v9.4s, v0.s[1]
-	WORD $0x4fa11135 // fmla v21.4s, v9.4s, v1.s[1]
-	WORD $0x4fa21139 // fmla v25.4s, v9.4s, v2.s[1]
-	WORD $0x4fa01152 // fmla v18.4s, v10.4s, v0.s[1]
-	WORD $0x4fa11156 // fmla v22.4s, v10.4s, v1.s[1]
-	WORD $0x4fa2115a // fmla v26.4s, v10.4s, v2.s[1]
-	WORD $0x3cf069ca // ldr q10, [x14, x16]
-	VLD1.P (R14)(R6), [V8.S4, V9.S4]
-	WORD $0x4f801890 // fmla v16.4s, v4.4s, v0.s[2]
-	WORD $0x4f811894 // fmla v20.4s, v4.4s, v1.s[2]
-	WORD $0x4f821898 // fmla v24.4s, v4.4s, v2.s[2]
-	WORD $0x4f8018b1 // fmla v17.4s, v5.4s, v0.s[2]
-	WORD $0x4f8118b5 // fmla v21.4s, v5.4s, v1.s[2]
-	WORD $0x4f8218b9 // fmla v25.4s, v5.4s, v2.s[2]
-	WORD $0x4f8018d2 // fmla v18.4s, v6.4s, v0.s[2]
-	WORD $0x4f8118d6 // fmla v22.4s, v6.4s, v1.s[2]
-	WORD $0x4f8218da // fmla v26.4s, v6.4s, v2.s[2]
-	WORD $0x4fa01910 // fmla v16.4s, v8.4s, v0.s[3]
-	WORD $0x4fa11914 // fmla v20.4s, v8.4s, v1.s[3]
-	WORD $0x4fa21918 // fmla v24.4s, v8.4s, v2.s[3]
-	WORD $0x4fa01931 // fmla v17.4s, v9.4s, v0.s[3]
-	WORD $0x4fa11935 // fmla v21.4s, v9.4s, v1.s[3]
-	WORD $0x4fa21939 // fmla v25.4s, v9.4s, v2.s[3]
-	WORD $0x4fa01952 // fmla v18.4s, v10.4s, v0.s[3]
-	WORD $0x4fa11956 // fmla v22.4s, v10.4s, v1.s[3]
-	WORD $0x4fa2195a // fmla v26.4s, v10.4s, v2.s[3]
-	SUBS $4, R12
-	BGE loop17
-rest18:
-	ADD $4, R12
-skip19:
-	CBZ R12, done16
-single20:
-	WORD $0x3cf069c6 // ldr q6, [x14, x16]
-	VLD1.P (R14)(R6), [V4.S4, V5.S4]
-	VLD1R.P (R8)(R4), [V0.S4]
-	VLD1R.P (R9)(R4), [V1.S4]
-	VLD1R.P (R10)(R4), [V2.S4]
-	WORD $0x4e20cc90 // fmla v16.4s, v4.4s, v0.4s
-	WORD $0x4e21cc94 // fmla v20.4s, v4.4s, v1.4s
-	WORD $0x4e22cc98 // fmla v24.4s, v4.4s, v2.4s
-	WORD $0x4e20ccb1 // fmla v17.4s, v5.4s, v0.4s
-	WORD $0x4e21ccb5 // fmla v21.4s, v5.4s, v1.4s
-	WORD $0x4e22ccb9 // fmla v25.4s, v5.4s, v2.4s
-	WORD $0x4e20ccd2 // fmla v18.4s, v6.4s, v0.4s
-	WORD $0x4e21ccd6 // fmla v22.4s, v6.4s, v1.4s
-	WORD $0x4e22ccda // fmla v26.4s, v6.4s, v2.4s
-	SUB $1, R12
-	CBNZ R12, single20
-done16:
-	ADD R20, R8
-	SUB $1, R13
-	CBNZ R13, block15
-	MOVD R0, R15
-	AND $13, R23, R17
-	CMP $1, R17
-	BNE general21
-	WORD $0x3cf069e6 // ldr q6, [x15, x16]
-	VLD1 (R15), [V4.S4, V5.S4]
-	WORD $0x4e2cce04 // fmla v4.4s, v16.4s, v12.4s
-	WORD $0x4e2cce25 // fmla v5.4s, v17.4s, v12.4s
-	WORD $0x4e2cce46 // fmla v6.4s, v18.4s, v12.4s
-	WORD $0x3cb069e6 // str q6, [x15, x16]
-	VST1.P [V4.S4, V5.S4], (R15)(R1)
-	WORD $0x3cf069e6 // ldr q6, [x15, x16]
-	VLD1 (R15), [V4.S4, V5.S4]
-	WORD $0x4e2cce84 // fmla v4.4s, v20.4s, v12.4s
-	WORD $0x4e2ccea5 // fmla v5.4s, v21.4s, v12.4s
-	WORD $0x4e2ccec6 // fmla v6.4s, v22.4s, v12.4s
-	WORD $0x3cb069e6 // str q6, [x15, x16]
-	VST1.P [V4.S4, V5.S4], (R15)(R1)
-	WORD $0x3cf069e6 // ldr q6, [x15, x16]
-	VLD1 (R15), [V4.S4, V5.S4]
-	WORD $0x4e2ccf04 // fmla v4.4s, v24.4s, v12.4s
-	WORD $0x4e2ccf25 // fmla v5.4s, v25.4s, v12.4s
-	WORD $0x4e2ccf46 // fmla v6.4s, v26.4s, v12.4s
-	WORD $0x3cb069e6 // str q6, [x15, x16]
-	VST1.P [V4.S4, V5.S4], (R15)(R1)
-	B end22
-general21:
-	TBZ $1, R23, unset23
-	WORD $0x6e2cde10 // fmul v16.4s, v16.4s, v12.4s
-	WORD $0x6e2cde94 // fmul v20.4s, v20.4s, v12.4s
-	WORD $0x6e2cdf18 // fmul v24.4s, v24.4s, v12.4s
-	WORD $0x6e2cde31 // fmul v17.4s, v17.4s, v12.4s
-	WORD $0x6e2cdeb5 // fmul v21.4s, v21.4s, v12.4s
-	WORD $0x6e2cdf39 // fmul v25.4s, v25.4s, v12.4s
-	WORD $0x6e2cde52 // fmul v18.4s, v18.4s, v12.4s
-	WORD $0x6e2cded6 // fmul v22.4s, v22.4s, v12.4s
-	WORD $0x6e2cdf5a // fmul v26.4s, v26.4s, v12.4s
-unset23:
-	TBZ $0, R23, unset24
-	WORD $0x3cf069e6 // ldr q6, [x15, x16]
-	VLD1.P (R15)(R1), [V4.S4, V5.S4]
-	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
-	WORD $0x4e25d631 // fadd v17.4s, v17.4s, v5.4s
-	WORD $0x4e26d652 // fadd v18.4s, v18.4s, v6.4s
-	WORD $0x3cf069e6 // ldr q6, [x15, x16]
-	VLD1.P (R15)(R1), [V4.S4, V5.S4]
-	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
-	WORD $0x4e25d6b5 // fadd v21.4s, v21.4s, v5.4s
-	WORD $0x4e26d6d6 // fadd v22.4s, v22.4s, v6.4s
-	WORD $0x3cf069e6 // ldr q6, [x15, x16]
-	VLD1.P (R15)(R1), [V4.S4, V5.S4]
-	WORD $0x4e24d718 // fadd v24.4s, v24.4s, v4.4s
-	WORD $0x4e25d739 // fadd v25.4s, v25.4s, v5.4s
-	WORD $0x4e26d75a // fadd v26.4s, v26.4s, v6.4s
-	MOVD R0, R15
-unset24:
-	TBZ $3, R23, unset25
-	WORD $0x3cf06ac6 // ldr q6, [x22, x16]
-	VLD1 (R22), [V4.S4, V5.S4]
-	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
-	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
-	WORD $0x4e24d718 // fadd v24.4s, v24.4s, v4.4s
-	WORD $0x4e25d631 // fadd v17.4s, v17.4s, v5.4s
-	WORD $0x4e25d6b5 // fadd v21.4s, v21.4s, v5.4s
-	WORD $0x4e25d739 // fadd v25.4s, v25.4s, v5.4s
-	WORD $0x4e26d652 // fadd v18.4s, v18.4s, v6.4s
-	WORD $0x4e26d6d6 // fadd v22.4s, v22.4s, v6.4s
-	WORD $0x4e26d75a // fadd v26.4s, v26.4s, v6.4s
-unset25:
-	TBZ $2, R23, unset26
-	WORD $0x4e2df610 // fmax v16.4s, v16.4s, v13.4s
-	WORD $0x4e2df694 // fmax v20.4s, v20.4s, v13.4s
-	WORD $0x4e2df718 // fmax v24.4s, v24.4s, v13.4s
-	WORD $0x4e2df631 // fmax v17.4s, v17.4s, v13.4s
-	WORD $0x4e2df6b5 // fmax v21.4s, v21.4s, v13.4s
-	WORD $0x4e2df739 // fmax v25.4s, v25.4s, v13.4s
-	WORD $0x4e2df652 // fmax v18.4s, v18.4s, v13.4s
-	WORD $0x4e2df6d6 // fmax v22.4s, v22.4s, v13.4s
-	WORD $0x4e2df75a // fmax v26.4s, v26.4s, v13.4s
-unset26:
-	WORD $0x3cb069f2 // str q18, [x15, x16]
-	VST1.P [V16.S4, V17.S4], (R15)(R1)
-	WORD $0x3cb069f6 // str q22, [x15, x16]
-	VST1.P [V20.S4, V21.S4], (R15)(R1)
-	WORD $0x3cb069fa // str q26, [x15, x16]
-	VST1.P [V24.S4, V25.S4], (R15)(R1)
-end22:
-	RET
-narrower14:
-	CMP $4, R21
-	BLE narrower27
-	VMOVI $0, V16.B16
-	VMOVI $0, V20.B16
-	VMOVI $0, V24.B16
-	VMOVI $0, V17.B16
-	VMOVI $0, V21.B16
-	VMOVI $0, V25.B16
-	MOVD R2, R8
-	MOVD R5, R14
-	MOVD R19, R13
-block28:
-	MOVD R7, R12
-	ADD R3, R8, R9
-	ADD R3, R9, R10
-	CMP $4, R4
-	BNE skip32
-	SUBS $4, R12
-	BLT rest31
-loop30:
-	WORD $0x3cf069c5 // ldr q5, [x14, x16]
-	VLD1.P (R14)(R6), [V4.S4]
-	FMOVQ.P 16(R8), F0
-	FMOVQ.P 16(R9), F1
-	FMOVQ.P 16(R10), F2
-	WORD $0x3cf069c9 // ldr q9, [x14, x16]
-	VLD1.P (R14)(R6), [V8.S4]
-	WORD $0x4f801090 // fmla v16.4s, v4.4s, v0.s[0]
-	WORD $0x4f811094 // fmla v20.4s, v4.4s, v1.s[0]
-	WORD $0x4f821098 // fmla v24.4s, v4.4s, v2.s[0]
-	WORD $0x4f8010b1 // fmla v17.4s, v5.4s, v0.s[0]
-	WORD $0x4f8110b5 // fmla v21.4s, v5.4s, v1.s[0]
-	WORD $0x4f8210b9 // fmla v25.4s, v5.4s, v2.s[0]
-	WORD $0x3cf069c5 // ldr q5, [x14, x16]
-	VLD1.P (R14)(R6), [V4.S4]
-	WORD $0x4fa01110 // fmla v16.4s, v8.4s, v0.s[1]
-	WORD $0x4fa11114 // fmla v20.4s, v8.4s, v1.s[1]
-	WORD $0x4fa21118 // fmla v24.4s, v8.4s, v2.s[1]
-	WORD $0x4fa01131 // fmla v17.4s, v9.4s, v0.s[1]
-	WORD $0x4fa11135 // fmla v21.4s, v9.4s, v1.s[1]
-	WORD $0x4fa21139 // fmla v25.4s, v9.4s, v2.s[1]
-	WORD $0x3cf069c9 // ldr q9, [x14, x16]
-	VLD1.P (R14)(R6), [V8.S4]
-	WORD $0x4f801890 // fmla v16.4s, v4.4s, v0.s[2]
-	WORD $0x4f811894 // fmla v20.4s, v4.4s, v1.s[2]
-	WORD $0x4f821898 // fmla v24.4s, v4.4s, v2.s[2]
-	WORD $0x4f8018b1 // fmla v17.4s, v5.4s, v0.s[2]
-	WORD $0x4f8118b5 // fmla v21.4s, v5.4s, v1.s[2]
-	WORD $0x4f8218b9 // fmla v25.4s, v5.4s, v2.s[2]
-	WORD $0x4fa01910 // fmla v16.4s, v8.4s, v0.s[3]
-	WORD $0x4fa11914 // fmla v20.4s, v8.4s, v1.s[3]
-	WORD $0x4fa21918 // fmla v24.4s, v8.4s, v2.s[3]
-	WORD $0x4fa01931 // fmla v17.4s, v9.4s, v0.s[3]
-	WORD $0x4fa11935 // fmla v21.4s, v9.4s, v1.s[3]
-	WORD $0x4fa21939 // fmla v25.4s, v9.4s, v2.s[3]
-	SUBS $4, R12
-	BGE loop30
-rest31:
-	ADD $4, R12
-skip32:
-	CBZ R12, done29
-single33:
-	WORD $0x3cf069c5 // ldr q5, [x14, x16]
-	VLD1.P (R14)(R6), [V4.S4]
-	VLD1R.P (R8)(R4), [V0.S4]
-	VLD1R.P (R9)(R4), [V1.S4]
-	VLD1R.P (R10)(R4), [V2.S4]
-	WORD $0x4e20cc90 // fmla v16.4s, v4.4s, v0.4s
-	WORD $0x4e21cc94 // fmla v20.4s, v4.4s, v1.4s
-	WORD $0x4e22cc98 // fmla v24.4s, v4.4s, v2.4s
-	WORD $0x4e20ccb1 // fmla v17.4s, v5.4s, v0.4s
-	WORD $0x4e21ccb5 // fmla v21.4s, v5.4s, v1.4s
-	WORD $0x4e22ccb9 // fmla v25.4s, v5.4s, v2.4s
-	SUB $1, R12
-	CBNZ R12, single33
-done29:
-	ADD R20, R8
-	SUB $1, R13
-	CBNZ R13, block28
-	MOVD R0, R15
-	AND $13, R23, R17
-	CMP $1, R17
-	BNE general34
-	WORD $0x3cf069e5 // ldr q5, [x15, x16]
-	VLD1 (R15), [V4.S4]
-	WORD $0x4e2cce04 // fmla v4.4s, v16.4s, v12.4s
-	WORD $0x4e2cce25 // fmla v5.4s, v17.4s, v12.4s
-	WORD $0x3cb069e5 // str q5, [x15, x16]
-	VST1.P [V4.S4], (R15)(R1)
-	WORD $0x3cf069e5 // ldr q5, [x15, x16]
-	VLD1 (R15), [V4.S4]
-	WORD $0x4e2cce84 // fmla v4.4s, v20.4s, v12.4s
-	WORD $0x4e2ccea5 // fmla v5.4s, v21.4s, v12.4s
-	WORD $0x3cb069e5 // str q5, [x15, x16]
-	VST1.P [V4.S4], (R15)(R1)
-	WORD $0x3cf069e5 // ldr q5, [x15, x16]
-	VLD1 (R15), [V4.S4]
-	WORD $0x4e2ccf04 // fmla v4.4s, v24.4s, v12.4s
-	WORD $0x4e2ccf25 // fmla v5.4s, v25.4s, v12.4s
-	WORD $0x3cb069e5 // str q5, [x15, x16]
-	VST1.P [V4.S4], (R15)(R1)
-	B end35
-general34:
-	TBZ $1, R23, unset36
-	WORD $0x6e2cde10 // fmul v16.4s, v16.4s, v12.4s
-	WORD $0x6e2cde94 // fmul v20.4s, v20.4s, v12.4s
-	WORD $0x6e2cdf18 // fmul v24.4s, v24.4s, v12.4s
-	WORD $0x6e2cde31 // fmul v17.4s, v17.4s, v12.4s
-	WORD $0x6e2cdeb5 // fmul v21.4s, v21.4s, v12.4s
-	WORD $0x6e2cdf39 // fmul v25.4s, v25.4s, v12.4s
-unset36:
-	TBZ $0, R23, unset37
-	WORD $0x3cf069e5 // ldr q5, [x15, x16]
-	VLD1.P (R15)(R1), [V4.S4]
-	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
-	WORD $0x4e25d631 // fadd v17.4s, v17.4s, v5.4s
-	WORD $0x3cf069e5 // ldr q5, [x15, x16]
-	VLD1.P (R15)(R1), [V4.S4]
-	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
-	WORD $0x4e25d6b5 // fadd v21.4s, v21.4s, v5.4s
-	WORD $0x3cf069e5 // ldr q5, [x15, x16]
-	VLD1.P (R15)(R1), [V4.S4]
-	WORD $0x4e24d718 // fadd v24.4s, v24.4s, v4.4s
-	WORD $0x4e25d739 // fadd v25.4s, v25.4s, v5.4s
-	MOVD R0, R15
-unset37:
-	TBZ $3, R23, unset38
-	WORD $0x3cf06ac5 // ldr q5, [x22, x16]
-	VLD1 (R22), [V4.S4]
-	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
-	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
-	WORD $0x4e24d718 // fadd v24.4s, v24.4s, v4.4s
-	WORD $0x4e25d631 // fadd v17.4s, v17.4s, v5.4s
-	WORD $0x4e25d6b5 // fadd v21.4s, v21.4s, v5.4s
-	WORD $0x4e25d739 // fadd v25.4s, v25.4s, v5.4s
-unset38:
-	TBZ $2, R23, unset39
-	WORD $0x4e2df610 // fmax v16.4s, v16.4s, v13.4s
-	WORD $0x4e2df694 // fmax v20.4s, v20.4s, v13.4s
-	WORD $0x4e2df718 // fmax v24.4s, v24.4s, v13.4s
-	WORD $0x4e2df631 // fmax v17.4s, v17.4s, v13.4s
-	WORD $0x4e2df6b5 // fmax v21.4s, v21.4s, v13.4s
-	WORD $0x4e2df739 // fmax v25.4s, v25.4s, v13.4s
-unset39:
-	WORD $0x3cb069f1 // str q17, [x15, x16]
-	VST1.P [V16.S4], (R15)(R1)
-	WORD $0x3cb069f5 // str q21, [x15, x16]
-	VST1.P [V20.S4], (R15)(R1)
-	WORD $0x3cb069f9 // str q25, [x15, x16]
-	VST1.P [V24.S4], (R15)(R1)
-end35:
-	RET
-narrower27:
-	CMP $3, R21
-	BLE narrower40
-	VMOVI $0, V16.B16
-	VMOVI $0, V20.B16
-	VMOVI $0, V24.B16
-	MOVD R2, R8
-	MOVD R5, R14
-	MOVD R19, R13
-block41:
-	MOVD R7, R12
-	ADD R3, R8, R9
-	ADD R3, R9, R10
-	CMP $4, R4
-	BNE skip45
-	SUBS $4, R12
-	BLT rest44
-loop43:
-	VLD1.P (R14)(R6), [V4.S4]
-	FMOVQ.P 16(R8), F0
-	FMOVQ.P 16(R9), F1
-	FMOVQ.P 16(R10), F2
-	VLD1.P (R14)(R6), [V8.S4]
-	WORD $0x4f801090 // fmla v16.4s, v4.4s, v0.s[0]
-	WORD $0x4f811094 // fmla v20.4s, v4.4s, v1.s[0]
-	WORD $0x4f821098 // fmla v24.4s, v4.4s, v2.s[0]
-	VLD1.P (R14)(R6), [V4.S4]
-	WORD $0x4fa01110 // fmla v16.4s, v8.4s, v0.s[1]
-	WORD $0x4fa11114 // fmla v20.4s, v8.4s, v1.s[1]
-	WORD $0x4fa21118 // fmla v24.4s, v8.4s, v2.s[1]
-	VLD1.P (R14)(R6), [V8.S4]
-	WORD $0x4f801890 // fmla v16.4s, v4.4s, v0.s[2]
-	WORD $0x4f811894 // fmla v20.4s, v4.4s, v1.s[2]
-	WORD $0x4f821898 // fmla v24.4s, v4.4s, v2.s[2]
-	WORD $0x4fa01910 // fmla v16.4s, v8.4s, v0.s[3]
-	WORD $0x4fa11914 // fmla v20.4s, v8.4s, v1.s[3]
-	WORD $0x4fa21918 // fmla v24.4s, v8.4s, v2.s[3]
-	SUBS $4, R12
-	BGE loop43
-rest44:
-	ADD $4, R12
-skip45:
-	CBZ R12, done42
-single46:
-	VLD1.P (R14)(R6), [V4.S4]
-	VLD1R.P (R8)(R4), [V0.S4]
-	VLD1R.P (R9)(R4), [V1.S4]
-	VLD1R.P (R10)(R4), [V2.S4]
-	WORD $0x4e20cc90 // fmla v16.4s, v4.4s, v0.4s
-	WORD $0x4e21cc94 // fmla v20.4s, v4.4s, v1.4s
-	WORD $0x4e22cc98 // fmla v24.4s, v4.4s, v2.4s
-	SUB $1, R12
-	CBNZ R12, single46
-done42:
-	ADD R20, R8
-	SUB $1, R13
-	CBNZ R13, block41
-	MOVD R0, R15
-	AND $13, R23, R17
-	CMP $1, R17
-	BNE general47
-	VLD1 (R15), [V4.S4]
-	WORD $0x4e2cce04 // fmla v4.4s, v16.4s, v12.4s
-	VST1.P [V4.S4], (R15)(R1)
-	VLD1 (R15), [V4.S4]
-	WORD $0x4e2cce84 // fmla v4.4s, v20.4s, v12.4s
-	VST1.P [V4.S4], (R15)(R1)
-	VLD1 (R15), [V4.S4]
-	WORD $0x4e2ccf04 // fmla v4.4s, v24.4s, v12.4s
-	VST1.P [V4.S4], (R15)(R1)
-	B end48
-general47:
-	TBZ $1, R23, unset49
-	WORD $0x6e2cde10 // fmul v16.4s, v16.4s, v12.4s
-	WORD $0x6e2cde94 // fmul v20.4s, v20.4s, v12.4s
-	WORD $0x6e2cdf18 // fmul v24.4s, v24.4s, v12.4s
-unset49:
-	TBZ $0, R23, unset50
-	VLD1.P (R15)(R1), [V4.S4]
-	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
-	VLD1.P (R15)(R1), [V4.S4]
-	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
-	VLD1.P (R15)(R1), [V4.S4]
-	WORD $0x4e24d718 // fadd v24.4s, v24.4s, v4.4s
-	MOVD R0, R15
-unset50:
-	TBZ $3, R23, unset51
-	VLD1 (R22), [V4.S4]
-	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
-	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
-	WORD $0x4e24d718 // fadd v24.4s, v24.4s, v4.4s
-unset51:
-	TBZ $2, R23, unset52
-	WORD $0x4e2df610 // fmax v16.4s, v16.4s, v13.4s
-	WORD $0x4e2df694 // fmax v20.4s, v20.4s, v13.4s
-	WORD $0x4e2df718 // fmax v24.4s, v24.4s, v13.4s
-unset52:
-	VST1.P [V16.S4], (R15)(R1)
-	VST1.P [V20.S4], (R15)(R1)
-	VST1.P [V24.S4], (R15)(R1)
-end48:
-	RET
-narrower40:
-	CMP $2, R21
-	BLE narrower53
-	VMOVI $0, V16.B16
-	VMOVI $0, V20.B16
-	VMOVI $0, V24.B16
-	MOVD R2, R8
-	MOVD R5, R14
-	MOVD R19, R13
-block54:
-	MOVD R7, R12
-	ADD R3, R8, R9
-	ADD R3, R9, R10
-	CMP $4, R4
-	BNE skip58
-	SUBS $4, R12
-	BLT rest57
-loop56:
-	FMOVD (R14), F4
-	ADD $8, R14, R17
-	VLD1 (R17), V4.S[2]
-	ADD R6, R14
-	FMOVQ.P 16(R8), F0
-	FMOVQ.P 16(R9), F1
-	FMOVQ.P 16(R10), F2
-	FMOVD (R14), F8
-	ADD $8, R14, R17
-	VLD1 (R17), V8.S[2]
-	ADD R6, R14
-	WORD $0x4f801090 // fmla v16.4s, v4.4s, v0.s[0]
-	WORD $0x4f811094 // fmla v20.4s, v4.4s, v1.s[0]
-	WORD $0x4f821098 // fmla v24.4s, v4.4s, v2.s[0]
-	FMOVD (R14), F4
-	ADD $8, R14, R17
-	VLD1 (R17), V4.S[2]
-	ADD R6, R14
-	WORD $0x4fa01110 // fmla v16.4s, v8.4s, v0.s[1]
-	WORD $0x4fa11114 // fmla v20.4s, v8.4s, v1.s[1]
-	WORD $0x4fa21118 // fmla v24.4s, v8.4s, v2.s[1]
-	FMOVD (R14), F8
-	ADD $8, R14, R17
-	VLD1 (R17), V8.S[2]
-	ADD R6, R14
-	WORD $0x4f801890 // fmla v16.4s, v4.4s, v0.s[2]
-	WORD $0x4f811894 // fmla v20.4s, v4.4s, v1.s[2]
-	WORD $0x4f821898 // fmla v24.4s, v4.4s, v2.s[2]
-	WORD $0x4fa01910 // fmla v16.4s, v8.4s, v0.s[3]
-	WORD $0x4fa11914 // fmla v20.4s, v8.4s, v1.s[3]
-	WORD $0x4fa21918 // fmla v24.4s, v8.4s, v2.s[3]
-	SUBS $4, R12
-	BGE loop56
-rest57:
-	ADD $4, R12
-skip58:
-	CBZ R12, done55
-single59:
-	FMOVD (R14), F4
-	ADD $8, R14, R17
-	VLD1 (R17), V4.S[2]
-	ADD R6, R14
-	VLD1R.P (R8)(R4), [V0.S4]
-	VLD1R.P (R9)(R4), [V1.S4]
-	VLD1R.P (R10)(R4), [V2.S4]
-	WORD $0x4e20cc90 // fmla v16.4s, v4.4s, v0.4s
-	WORD $0x4e21cc94 // fmla v20.4s, v4.4s, v1.4s
-	WORD $0x4e22cc98 // fmla v24.4s, v4.4s, v2.4s
-	SUB $1, R12
-	CBNZ R12, single59
-done55:
-	ADD R20, R8
-	SUB $1, R13
-	CBNZ R13, block54
-	MOVD R0, R15
-	AND $13, R23, R17
-	CMP $1, R17
-	BNE general60
-	FMOVD (R15), F4
-	ADD $8, R15, R17
-	VLD1 (R17), V4.S[2]
-	WORD $0x4e2cce04 // fmla v4.4s, v16.4s, v12.4s
-	FMOVD F4, (R15)
-	ADD $8, R15, R17
-	VST1 V4.S[2], (R17)
-	ADD R1, R15
-	FMOVD (R15), F4
-	ADD $8, R15, R17
-	VLD1 (R17), V4.S[2]
-	WORD $0x4e2cce84 // fmla v4.4s, v20.4s, v12.4s
-	FMOVD F4, (R15)
-	ADD $8, R15, R17
-	VST1 V4.S[2], (R17)
-	ADD R1, R15
-	FMOVD (R15), F4
-	ADD $8, R15, R17
-	VLD1 (R17), V4.S[2]
-	WORD $0x4e2ccf04 // fmla v4.4s, v24.4s, v12.4s
-	FMOVD F4, (R15)
-	ADD $8, R15, R17
-	VST1 V4.S[2], (R17)
-	ADD R1, R15
-	B end61
-general60:
-	TBZ $1, R23, unset62
-	WORD $0x6e2cde10 // fmul v16.4s, v16.4s, v12.4s
-	WORD $0x6e2cde94 // fmul v20.4s, v20.4s, v12.4s
-	WORD $0x6e2cdf18 // fmul v24.4s, v24.4s, v12.4s
-unset62:
-	TBZ $0, R23, unset63
-	FMOVD (R15), F4
-	ADD $8, R15, R17
-	VLD1 (R17), V4.S[2]
-	ADD R1, R15
-	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
-	FMOVD (R15), F4
-	ADD $8, R15, R17
-	VLD1 (R17), V4.S[2]
-	ADD R1, R15
-	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
-	FMOVD (R15), F4
-	ADD $8, R15, R17
-	VLD1 (R17), V4.S[2]
-	ADD R1, R15
-	WORD $0x4e24d718 // fadd v24.4s, v24.4s, v4.4s
-	MOVD R0, R15
-unset63:
-	TBZ $3, R23, unset64
-	FMOVD (R22), F4
-	ADD $8, R22, R17
-	VLD1 (R17), V4.S[2]
-	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
-	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
-	WORD $0x4e24d718 // fadd v24.4s, v24.4s, v4.4s
-unset64:
-	TBZ $2, R23, unset65
-	WORD $0x4e2df610 // fmax v16.4s, v16.4s, v13.4s
-	WORD $0x4e2df694 // fmax v20.4s, v20.4s, v13.4s
-	WORD $0x4e2df718 // fmax v24.4s, v24.4s, v13.4s
-unset65:
-	FMOVD F16, (R15)
-	ADD $8, R15, R17
-	VST1 V16.S[2], (R17)
-	ADD R1, R15
-	FMOVD F20, (R15)
-	ADD $8, R15, R17
-	VST1 V20.S[2], (R17)
-	ADD R1, R15
-	FMOVD F24, (R15)
-	ADD $8, R15, R17
-	VST1 V24.S[2], (R17)
-	ADD R1, R15
-end61:
-	RET
-narrower53:
-	CMP $1, R21
-	BLE narrower66
-	VMOVI $0, V16.B16
-	VMOVI $0, V20.B16
-	VMOVI $0, V24.B16
-	MOVD R2, R8
-	MOVD R5, R14
-	MOVD R19, R13
-block67:
-	MOVD R7, R12
-	ADD R3, R8, R9
-	ADD R3, R9, R10
-	CMP $4, R4
-	BNE skip71
-	SUBS $4, R12
-	BLT rest70
-loop69:
-	FMOVD (R14), F4
-	ADD R6, R14
-	FMOVQ.P 16(R8), F0
-	FMOVQ.P 16(R9), F1
-	FMOVQ.P 16(R10), F2
-	FMOVD (R14), F8
-	ADD R6, R14
-	WORD $0x4f801090 // fmla v16.4s, v4.4s, v0.s[0]
-	WORD $0x4f811094 // fmla v20.4s, v4.4s, v1.s[0]
-	WORD $0x4f821098 // fmla v24.4s, v4.4s, v2.s[0]
-	FMOVD (R14), F4
-	ADD R6, R14
-	WORD $0x4fa01110 // fmla v16.4s, v8.4s, v0.s[1]
-	WORD $0x4fa11114 // fmla v20.4s, v8.4s, v1.s[1]
-	WORD $0x4fa21118 // fmla v24.4s, v8.4s, v2.s[1]
-	FMOVD (R14), F8
-	ADD R6, R14
-	WORD $0x4f801890 // fmla v16.4s, v4.4s, v0.s[2]
-	WORD $0x4f811894 // fmla v20.4s, v4.4s, v1.s[2]
-	WORD $0x4f821898 // fmla v24.4s, v4.4s, v2.s[2]
-	WORD $0x4fa01910 // fmla v16.4s, v8.4s, v0.s[3]
-	WORD $0x4fa11914 // fmla v20.4s, v8.4s, v1.s[3]
-	WORD $0x4fa21918 // fmla v24.4s, v8.4s, v2.s[3]
-	SUBS $4, R12
-	BGE loop69
-rest70:
-	ADD $4, R12
-skip71:
-	CBZ R12, done68
-single72:
-	FMOVD (R14), F4
-	ADD R6, R14
-	VLD1R.P (R8)(R4), [V0.S4]
-	VLD1R.P (R9)(R4), [V1.S4]
-	VLD1R.P (R10)(R4), [V2.S4]
-	WORD $0x4e20cc90 // fmla v16.4s, v4.4s, v0.4s
-	WORD $0x4e21cc94 // fmla v20.4s, v4.4s, v1.4s
-	WORD $0x4e22cc98 // fmla v24.4s, v4.4s, v2.4s
-	SUB $1, R12
-	CBNZ R12, single72
-done68:
-	ADD R20, R8
-	SUB $1, R13
-	CBNZ R13, block67
-	MOVD R0, R15
-	AND $13, R23, R17
-	CMP $1, R17
-	BNE general73
-	FMOVD (R15), F4
-	WORD $0x4e2cce04 // fmla v4.4s, v16.4s, v12.4s
-	FMOVD F4, (R15)
-	ADD R1, R15
-	FMOVD (R15), F4
-	WORD $0x4e2cce84 // fmla v4.4s, v20.4s, v12.4s
-	FMOVD F4, (R15)
-	ADD R1, R15
-	FMOVD (R15), F4
-	WORD $0x4e2ccf04 // fmla v4.4s, v24.4s, v12.4s
-	FMOVD F4, (R15)
-	ADD R1, R15
-	B end74
-general73:
-	TBZ $1, R23, unset75
-	WORD $0x6e2cde10 // fmul v16.4s, v16.4s, v12.4s
-	WORD $0x6e2cde94 // fmul v20.4s, v20.4s, v12.4s
-	WORD $0x6e2cdf18 // fmul v24.4s, v24.4s, v12.4s
-unset75:
-	TBZ $0, R23, unset76
-	FMOVD (R15), F4
-	ADD R1, R15
-	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
-	FMOVD (R15), F4
-	ADD R1, R15
-	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
-	FMOVD (R15), F4
-	ADD R1, R15
-	WORD $0x4e24d718 // fadd v24.4s, v24.4s, v4.4s
-	MOVD R0, R15
-unset76:
-	TBZ $3, R23, unset77
-	FMOVD (R22), F4
-	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
-	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
-	WORD $0x4e24d718 // fadd v24.4s, v24.4s, v4.4s
-unset77:
-	TBZ $2, R23, unset78
-	WORD $0x4e2df610 // fmax v16.4s, v16.4s, v13.4s
-	WORD $0x4e2df694 // fmax v20.4s, v20.4s, v13.4s
-	WORD $0x4e2df718 // fmax v24.4s, v24.4s, v13.4s
-unset78:
-	FMOVD F16, (R15)
-	ADD R1, R15
-	FMOVD F20, (R15)
-	ADD R1, R15
-	FMOVD F24, (R15)
-	ADD R1, R15
-end74:
-	RET
-narrower66:
-	VMOVI $0, V16.B16
-	VMOVI $0, V20.B16
-	VMOVI $0, V24.B16
-	MOVD R2, R8
-	MOVD R5, R14
-	MOVD R19, R13
-block79:
-	MOVD R7, R12
-	ADD R3, R8, R9
-	ADD R3, R9, R10
-	CMP $4, R4
-	BNE skip83
-	SUBS $4, R12
-	BLT rest82
-loop81:
-	FMOVS (R14), F4
-	ADD R6, R14
-	FMOVQ.P 16(R8), F0
-	FMOVQ.P 16(R9), F1
-	FMOVQ.P 16(R10), F2
-	FMOVS (R14), F8
-	ADD R6, R14
-	WORD $0x4f801090 // fmla v16.4s, v4.4s, v0.s[0]
-	WORD $0x4f811094 // fmla v20.4s, v4.4s, v1.s[0]
-	WORD $0x4f821098 // fmla v24.4s, v4.4s, v2.s[0]
-	FMOVS (R14), F4
-	ADD R6, R14
-	WORD $0x4fa01110 // fmla v16.4s, v8.4s, v0.s[1]
-	WORD $0x4fa11114 // fmla v20.4s, v8.4s, v1.s[1]
-	WORD $0x4fa21118 // fmla v24.4s, v8.4s, v2.s[1]
-	FMOVS (R14), F8
-	ADD R6, R14
-	WORD $0x4f801890 // fmla v16.4s, v4.4s, v0.s[2]
-	WORD $0x4f811894 // fmla v20.4s, v4.4s, v1.s[2]
-	WORD $0x4f821898 // fmla v24.4s, v4.4s, v2.s[2]
-	WORD $0x4fa01910 // fmla v16.4s, v8.4s, v0.s[3]
-	WORD $0x4fa11914 // fmla v20.4s, v8.4s, v1.s[3]
-	WORD $0x4fa21918 // fmla v24.4s, v8.4s, v2.s[3]
-	SUBS $4, R12
-	BGE loop81
-rest82:
-	ADD $4, R12
-skip83:
-	CBZ R12, done80
-single84:
-	FMOVS (R14), F4
-	ADD R6, R14
-	VLD1R.P (R8)(R4), [V0.S4]
-	VLD1R.P (R9)(R4), [V1.S4]
-	VLD1R.P (R10)(R4), [V2.S4]
-	WORD $0x4e20cc90 // fmla v16.4s, v4.4s, v0.4s
-	WORD $0x4e21cc94 // fmla v20.4s, v4.4s, v1.4s
-	WORD $0x4e22cc98 // fmla v24.4s, v4.4s, v2.4s
-	SUB $1, R12
-	CBNZ R12, single84
-done80:
-	ADD R20, R8
-	SUB $1, R13
-	CBNZ R13, block79
-	MOVD R0, R15
-	AND $13, R23, R17
-	CMP $1, R17
-	BNE general85
-	FMOVS (R15), F4
-	WORD $0x4e2cce04 // fmla v4.4s, v16.4s, v12.4s
-	FMOVS F4, (R15)
-	ADD R1, R15
-	FMOVS (R15), F4
-	WORD $0x4e2cce84 // fmla v4.4s, v20.4s, v12.4s
-	FMOVS F4, (R15)
-	ADD R1, R15
-	FMOVS (R15), F4
-	WORD $0x4e2ccf04 // fmla v4.4s, v24.4s, v12.4s
-	FMOVS F4, (R15)
-	ADD R1, R15
-	B end86
-general85:
-	TBZ $1, R23, unset87
-	WORD $0x6e2cde10 // fmul v16.4s, v16.4s, v12.4s
-	WORD $0x6e2cde94 // fmul v20.4s, v20.4s, v12.4s
-	WORD $0x6e2cdf18 // fmul v24.4s, v24.4s, v12.4s
-unset87:
-	TBZ $0, R23, unset88
-	FMOVS (R15), F4
-	ADD R1, R15
-	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
-	FMOVS (R15), F4
-	ADD R1, R15
-	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
-	FMOVS (R15), F4
-	ADD R1, R15
-	WORD $0x4e24d718 // fadd v24.4s, v24.4s, v4.4s
-	MOVD R0, R15
-unset88:
-	TBZ $3, R23, unset89
-	FMOVS (R22), F4
-	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
-	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
-	WORD $0x4e24d718 // fadd v24.4s, v24.4s, v4.4s
-unset89:
-	TBZ $2, R23, unset90
-	WORD $0x4e2df610 // fmax v16.4s, v16.4s, v13.4s
-	WORD $0x4e2df694 // fmax v20.4s, v20.4s, v13.4s
-	WORD $0x4e2df718 // fmax v24.4s, v24.4s, v13.4s
-unset90:
-	FMOVS F16, (R15)
-	ADD R1, R15
-	FMOVS F20, (R15)
-	ADD R1, R15
-	FMOVS F24, (R15)
-	ADD R1, R15
-end86:
-	RET
-
-// func tile3x4NEON(dst *float32, dstStride int, a *float32, aRow, aCol int, b *float32, bStride int, k, blocks, jump, count int, alpha float32, bias *float32, flags int)
-TEXT ·tile3x4NEON(SB), NOSPLIT, $0-112
-	LDP dst+0(FP), (R0, R1)
-	LDP a+16(FP), (R2, R3)
-	LDP aCol+32(FP), (R4, R5)
-	LDP bStride+48(FP), (R6, R7)
-	LDP blocks+64(FP), (R19, R20)
-	MOVD count+80(FP), R21
-	LDP bias+96(FP), (R22, R23)
-	FMOVS alpha+88(FP), F12
-	VDUP V12.S[0], V12.S4
-	VMOVI $0, V13.B16
-next:
-	VMOVI $0, V16.B16
-	VMOVI $0, V20.B16
-	VMOVI $0, V24.B16
-	VMOVI $0, V17.B16
-	VMOVI $0, V21.B16
-	VMOVI $0, V25.B16
-	VMOVI $0, V18.B16
-	VMOVI $0, V22.B16
-	VMOVI $0, V26.B16
-	VMOVI $0, V19.B16
-	VMOVI $0, V23.B16
-	VMOVI $0, V27.B16
-	MOVD R2, R8
-	MOVD R5, R14
-	MOVD R19, R13
-block1:
-	MOVD R7, R12
-	ADD R3, R8, R9
-	ADD R3, R9, R10
-	CMP $4, R4
-	BNE skip5
-	SUBS $4, R12
-	BLT rest4
-loop3:
-	VLD1.P (R14)(R6), [V4.S4, V5.S4, V6.S4, V7.S4]
-	FMOVQ.P 16(R8), F0
-	FMOVQ.P 16(R9), F1
-	FMOVQ.P 16(R10), F2
-	VLD1.P (R14)(R6), [V8.S4, V9.S4, V10.S4, V11.S4]
-	WORD $0x4f801090 // fmla v16.4s, v4.4s, v0.s[0]
-	WORD $0x4f811094 // fmla v20.4s, v4.4s, v1.s[0]
-	WORD $0x4f821098 // fmla v24.4s, v4.4s, v2.s[0]
-	WORD $0x4f8010b1 // fmla v17.4s, v5.4s, v0.s[0]
-	WORD $0x4f8110b5 // fmla v21.4s, v5.4s, v1.s[0]
-	WORD $0x4f8210b9 // fmla v25.4s, v5.4s, v2.s[0]
-	WORD $0x4f8010d2 // fmla v18.4s, v6.4s, v0.s[0]
-	WORD $0x4f8110d6 // fmla v22.4s, v6.4s, v1.s[0]
-	WORD $0x4f8210da // fmla v26.4s, v6.4s, v2.s[0]
-	WORD $0x4f8010f3 // fmla v19.4s, v7.4s, v0.s[0]
-	WORD $0x4f8110f7 // fmla v23.4s, v7.4s, v1.s[0]
-	WORD $0x4f8210fb // fmla v27.4s, v7.4s, v2.s[0]
-	VLD1.P (R14)(R6), [V4.S4, V5.S4, V6.S4, V7.S4]
-	WORD $0x4fa01110 // fmla v16.4s, v8.4s, v0.s[1]
-	WORD $0x4fa11114 // fmla v20.4s, v8.4s, v1.s[1]
-	WORD $0x4fa21118 // fmla v24.4s, v8.4s, v2.s[1]
-	WORD $0x4fa01131 // fmla v17.4s, v9.4s, v0.s[1]
-	WORD $0x4fa11135 // fmla v21.4s, v9.4s, v1.s[1]
-	WORD $0x4fa21139 // fmla v25.4s, v9.4s, v2.s[1]
-	WORD $0x4fa01152 // fmla v18.4s, v10.4s, v0.s[1]
-	WORD $0x4fa11156 // fmla v22.4s, v10.4s, v1.s[1]
-	WORD $0x4fa2115a // fmla v26.4s, v10.4s, v2.s[1]
-	WORD $0x4fa01173 // fmla v19.4s, v11.4s, v0.s[1]
-	WORD $0x4fa11177 // fmla v23.4s, v11.4s, v1.s[1]
-	WORD $0x4fa2117b // fmla v27.4s, v11.4s, v2.s[1]
-	VLD1.P (R14)(R6), [V8.S4, V9.S4, V10.S4, V11.S4]
-	WORD $0x4f801890 // fmla v16.4s, v4.4s, v0.s[2]
-	WORD $0x4f811894 // fmla v20.4s, v4.4s, v1.s[2]
-	WORD $0x4f821898 // fmla v24.4s, v4.4s, v2.s[2]
-	WORD $0x4f8018b1 // fmla v17.4s, v5.4s, v0.s[2]
-	WORD $0x4f8118b5 // fmla v21.4s, v5.4s, v1.s[2]
-	WORD $0x4f8218b9 // fmla v25.4s, v5.4s, v2.s[2]
-	WORD $0x4f8018d2 // fmla v18.4s, v6.4s, v0.s[2]
-	WORD $0x4f8118d6 // fmla v22.4s, v6.4s, v1.s[2]
-	WORD $0x4f8218da // fmla v26.4s, v6.4s, v2.s[2]
-	WORD $0x4f8018f3 // fmla v19.4s, v7.4s, v0.s[2]
-	WORD $0x4f8118f7 // fmla v23.4s, v7.4s, v1.s[2]
-	WORD $0x4f8218fb // fmla v27.4s, v7.4s, v2.s[2]
-	WORD $0x4fa01910 // fmla v16.4s, v8.4s, v0.s[3]
-	WORD $0x4fa11914 // fmla v20.4s, v8.4s, v1.s[3]
-	WORD $0x4fa21918 // fmla v24.4s, v8.4s, v2.s[3]
-	WORD $0x4fa01931 // fmla v17.4s, v9.4s, v0.s[3]
-	WORD $0x4fa11935 // fmla v21.4s, v9.4s, v1.s[3]
-	WORD $0x4fa21939 // fmla v25.4s, v9.4s, v2.s[3]
-	WORD $0x4fa01952 // fmla v18.4s, v10.4s, v0.s[3]
-	WORD $0x4fa11956 // fmla v22.4s, v10.4s, v1.s[3]
-	WORD $0x4fa2195a // fmla v26.4s, v10.4s, v2.s[3]
-	WORD $0x4fa01973 // fmla v19.4s, v11.4s, v0.s[3]
-	WORD $0x4fa11977 // fmla v23.4s, v11.4s, v1.s[3]
-	WORD $0x4fa2197b // fmla v27.4s, v11.4s, v2.s[3]
-	SUBS $4, R12
-	BGE loop3
-rest4:
-	ADD $4, R12
-skip5:
-	CBZ R12, done2
-single6:
-	VLD1.P (R14)(R6), [V4.S4, V5.S4, V6.S4, V7.S4]
-	VLD1R.P (R8)(R4), [V0.S4]
-	VLD1R.P (R9)(R4), [V1.S4]
-	VLD1R.P (R10)(R4), [V2.S4]
-	WORD $0x4e20cc90 // fmla v16.4s, v4.4s, v0.4s
-	WORD $0x4e21cc94 // fmla v20.4s, v4.4s, v1.4s
-	WORD $0x4e22cc98 // fmla v24.4s, v4.4s, v2.4s
-	WORD $0x4e20ccb1 // fmla v17.4s, v5.4s, v0.4s
-	WORD $0x4e21ccb5 // fmla v21.4s, v5.4s, v1.4s
-	WORD $0x4e22ccb9 // fmla v25.4s, v5.4s, v2.4s
-	WORD $0x4e20ccd2 // fmla v18.4s, v6.4s, v0.4s
-	WORD $0x4e21ccd6 // fmla v22.4s, v6.4s, v1.4s
-	WORD $0x4e22ccda // fmla v26.4s, v6.4s, v2.4s
-	WORD $0x4e20ccf3 // fmla v19.4s, v7.4s, v0.4s
-	WORD $0x4e21ccf7 // fmla v23.4s, v7.4s, v1.4s
-	WORD $0x4e22ccfb // fmla v27.4s, v7.4s, v2.4s
-	SUB $1, R12
-	CBNZ R12, single6
-done2:
-	ADD R20, R8
-	SUB $1, R13
-	CBNZ R13, block1
-	MOVD R0, R15
-	AND $13, R23, R17
-	CMP $1, R17
-	BNE general7
-	VLD1 (R15), [V4.S4, V5.S4, V6.S4, V7.S4]
-	WORD $0x4e2cce04 // fmla v4.4s, v16.4s, v12.4s
-	WORD $0x4e2cce25 // fmla v5.4s, v17.4s, v12.4s
-	WORD $0x4e2cce46 // fmla v6.4s, v18.4s, v12.4s
-	WORD $0x4e2cce67 // fmla v7.4s, v19.4s, v12.4s
-	VST1.P [V4.S4, V5.S4, V6.S4, V7.S4], (R15)(R1)
-	VLD1 (R15), [V4.S4, V5.S4, V6.S4, V7.S4]
-	WORD $0x4e2cce84 // fmla v4.4s, v20.4s, v12.4s
-	WORD $0x4e2ccea5 // fmla v5.4s, v21.4s, v12.4s
-	WORD $0x4e2ccec6 // fmla v6.4s, v22.4s, v12.4s
-	WORD $0x4e2ccee7 // fmla v7.4s, v23.4s, v12.4s
-	VST1.P [V4.S4, V5.S4, V6.S4, V7.S4], (R15)(R1)
-	VLD1 (R15), [V4.S4, V5.S4, V6.S4, V7.S4]
-	WORD $0x4e2ccf04 // fmla v4.4s, v24.4s, v12.4s
-	WORD $0x4e2ccf25 // fmla v5.4s, v25.4s, v12.4s
-	WORD $0x4e2ccf46 // fmla v6.4s, v26.4s, v12.4s
-	WORD $0x4e2ccf67 // fmla v7.4s, v27.4s, v12.4s
-	VST1.P [V4.S4, V5.S4, V6.S4, V7.S4], (R15)(R1)
-	B end8
-general7:
-	TBZ $1, R23, unset9
-	WORD $0x6e2cde10 // fmul v16.4s, v16.4s, v12.4s
-	WORD $0x6e2cde94 // fmul v20.4s, v20.4s, v12.4s
-	WORD $0x6e2cdf18 // fmul v24.4s, v24.4s, v12.4s
-	WORD $0x6e2cde31 // fmul v17.4s, v17.4s, v12.4s
-	WORD $0x6e2cdeb5 // fmul v21.4s, v21.4s, v12.4s
-	WORD $0x6e2cdf39 // fmul v25.4s, v25.4s, v12.4s
-	WORD $0x6e2cde52 // fmul v18.4s, v18.4s, v12.4s
-	WORD $0x6e2cded6 // fmul v22.4s, v22.4s, v12.4s
-	WORD $0x6e2cdf5a // fmul v26.4s, v26.4s, v12.4s
-	WORD $0x6e2cde73 // fmul v19.4s, v19.4s, v12.4s
-	WORD $0x6e2cdef7 // fmul v23.4s, v23.4s, v12.4s
-	WORD $0x6e2cdf7b // fmul v27.4s, v27.4s, v12.4s
-unset9:
-	TBZ $0, R23, unset10
-	VLD1.P (R15)(R1), [V4.S4, V5.S4, V6.S4, V7.S4]
-	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
-	WORD $0x4e25d631 // fadd v17.4s, v17.4s, v5.4s
-	WORD $0x4e26d652 // fadd v18.4s, v18.4s, v6.4s
-	WORD $0x4e27d673 // fadd v19.4s, v19.4s, v7.4s
-	VLD1.P (R15)(R1), [V4.S4, V5.S4, V6.S4, V7.S4]
-	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
-	WORD $0x4e25d6b5 // fadd v21.4s, v21.4s, v5.4s
-	WORD $0x4e26d6d6 // fadd v22.4s, v22.4s, v6.4s
-	WORD $0x4e27d6f7 // fadd v23.4s, v23.4s, v7.4s
-	VLD1.P (R15)(R1), [V4.S4, V5.S4, V6.S4, V7.S4]
-	WORD $0x4e24d718 // fadd v24.4s, v24.4s, v4.4s
-	WORD $0x4e25d739 // fadd v25.4s, v25.4s, v5.4s
-	WORD $0x4e26d75a // fadd v26.4s, v26.4s, v6.4s
-	WORD $0x4e27d77b // fadd v27.4s, v27.4s, v7.4s
-	MOVD R0, R15
-unset10:
-	TBZ $3, R23, unset11
-	VLD1 (R22), [V4.S4, V5.S4, V6.S4, V7.S4]
-	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
-	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
-	WORD $0x4e24d718 // fadd v24.4s, v24.4s, v4.4s
-	WORD $0x4e25d631 // fadd v17.4s, v17.4s, v5.4s
-	WORD $0x4e25d6b5 // fadd v21.4s, v21.4s, v5.4s
-	WORD $0x4e25d739 // fadd v25.4s, v25.4s, v5.4s
-	WORD $0x4e26d652 // fadd v18.4s, v18.4s, v6.4s
-	WORD $0x4e26d6d6 // fadd v22.4s, v22.4s, v6.4s
-	WORD $0x4e26d75a // fadd v26.4s, v26.4s, v6.4s
-	WORD $0x4e27d673 // fadd v19.4s, v19.4s, v7.4s
-	WORD $0x4e27d6f7 // fadd v23.4s, v23.4s, v7.4s
-	WORD $0x4e27d77b // fadd v27.4s, v27.4s, v7.4s
-unset11:
-	TBZ $2, R23, unset12
-	WORD $0x4e2df610 // fmax v16.4s, v16.4s, v13.4s
-	WORD $0x4e2df694 // fmax v20.4s, v20.4s, v13.4s
-	WORD $0x4e2df718 // fmax v24.4s, v24.4s, v13.4s
-	WORD $0x4e2df631 // fmax v17.4s, v17.4s, v13.4s
-	WORD $0x4e2df6b5 // fmax v21.4s, v21.4s, v13.4s
-	WORD $0x4e2df739 // fmax v25.4s, v25.4s, v13.4s
-	WORD $0x4e2df652 // fmax v18.4s, v18.4s, v13.4s
-	WORD $0x4e2df6d6 // fmax v22.4s, v22.4s, v13.4s
-	WORD $0x4e2df75a // fmax v26.4s, v26.4s, v13.4s
-	WORD $0x4e2df673 // fmax v19.4s, v19.4s, v13.4s
-	WORD $0x4e2df6f7 // fmax v23.4s, v23.4s, v13.4s
-	WORD $0x4e2df77b // fmax v27.4s, v27.4s, v13.4s
-unset12:
 	VST1.P [V16.S4, V17.S4, V18.S4, V19.S4], (R15)(R1)
 	VST1.P [V20.S4, V21.S4, V22.S4, V23.S4], (R15)(R1)
 	VST1.P [V24.S4, V25.S4, V26.S4, V27.S4], (R15)(R1)
-end8:
+end9:
 	ADD $64, R0
 	ADD $64, R5
 	ADD $64, R22
@@ -3021,6 +3021,53 @@ TEXT ·tile4EdgeNEON(SB), NOSPLIT, $0-112
 	SUB $16, R16
 	CMP $12, R21
 	BLE narrower1
+	MOVD R2, R8
+	MOVD R5, R14
+	MOVD R19, R13
+	CMP $4, R3
+	BNE clear5
+	SUBS $2, R7, R12
+	BLT clear5
+	VLD1.P (R8)(R4), [V0.S4]
+	WORD $0x3cf069c7 // ldr q7, [x14, x16]
+	VLD1.P (R14)(R6), [V4.S4, V5.S4, V6.S4]
+	VLD1.P (R8)(R4), [V1.S4]
+	WORD $0x3cf069cb // ldr q11, [x14, x16]
+	VLD1.P (R14)(R6), [V8.S4, V9.S4, V10.S4]
+	WORD $0x4f809090 // fmul v16.4s, v4.4s, v0.s[0]
+	WORD $0x4fa09094 // fmul v20.4s, v4.4s, v0.s[1]
+	WORD $0x4f809898 // fmul v24.4s, v4.4s, v0.s[2]
+	WORD $0x4fa0989c // fmul v28.4s, v4.4s, v0.s[3]
+	WORD $0x4f8090b1 // fmul v17.4s, v5.4s, v0.s[0]
+	WORD $0x4fa090b5 // fmul v21.4s, v5.4s, v0.s[1]
+	WORD $0x4f8098b9 // fmul v25.4s, v5.4s, v0.s[2]
+	WORD $0x4fa098bd // fmul v29.4s, v5.4s, v0.s[3]
+	WORD $0x4f8090d2 // fmul v18.4s, v6.4s, v0.s[0]
+	WORD $0x4fa090d6 // fmul v22.4s, v6.4s, v0.s[1]
+	WORD $0x4f8098da // fmul v26.4s, v6.4s, v0.s[2]
+	WORD $0x4fa098de // fmul v30.4s, v6.4s, v0.s[3]
+	WORD $0x4f8090f3 // fmul v19.4s, v7.4s, v0.s[0]
+	WORD $0x4fa090f7 // fmul v23.4s, v7.4s, v0.s[1]
+	WORD $0x4f8098fb // fmul v27.4s, v7.4s, v0.s[2]
+	WORD $0x4fa098ff // fmul v31.4s, v7.4s, v0.s[3]
+	WORD $0x4f811110 // fmla v16.4s, v8.4s, v1.s[0]
+	WORD $0x4fa11114 // fmla v20.4s, v8.4s, v1.s[1]
+	WORD $0x4f811918 // fmla v24.4s, v8.4s, v1.s[2]
+	WORD $0x4fa1191c // fmla v28.4s, v8.4s, v1.s[3]
+	WORD $0x4f811131 // fmla v17.4s, v9.4s, v1.s[0]
+	WORD $0x4fa11135 // fmla v21.4s, v9.4s, v1.s[1]
+	WORD $0x4f811939 // fmla v25.4s, v9.4s, v1.s[2]
+	WORD $0x4fa1193d // fmla v29.4s, v9.4s, v1.s[3]
+	WORD $0x4f811152 // fmla v18.4s, v10.4s, v1.s[0]
+	WORD $0x4fa11156 // fmla v22.4s, v10.4s, v1.s[1]
+	WORD $0x4f81195a // fmla v26.4s, v10.4s, v1.s[2]
+	WORD $0x4fa1195e // fmla v30.4s, v10.4s, v1.s[3]
+	WORD $0x4f811173 // fmla v19.4s, v11.4s, v1.s[0]
+	WORD $0x4fa11177 // fmla v23.4s, v11.4s, v1.s[1]
+	WORD $0x4f81197b // fmla v27.4s, v11.4s, v1.s[2]
+	WORD $0x4fa1197f // fmla v31.4s, v11.4s, v1.s[3]
+	B begun3
+clear5:
 	VMOVI $0, V16.B16
 	VMOVI $0, V20.B16
 	VMOVI $0, V24.B16
@@ -3037,16 +3084,14 @@ TEXT ·tile4EdgeNEON(SB), NOSPLIT, $0-112
 	VMOVI $0, V23.B16
 	VMOVI $0, V27.B16
 	VMOVI $0, V31.B16
-	MOVD R2, R8
-	MOVD R5, R14
-	MOVD R19, R13
 block2:
 	MOVD R7, R12
+begun3:
 	CMP $4, R3
-	BNE skip6
+	BNE skip8
 	SUBS $2, R12
-	BLT rest5
-loop4:
+	BLT rest7
+loop6:
 	VLD1.P (R8)(R4), [V0.S4]
 	WORD $0x3cf069c7 // ldr q7, [x14, x16]
 	VLD1.P (R14)(R6), [V4.S4, V5.S4, V6.S4]
@@ -3086,19 +3131,19 @@ loop4:
 	WORD $0x4f81197b // fmla v27.4s, v11.4s, v1.s[2]
 	WORD $0x4fa1197f // fmla v31.4s, v11.4s, v1.s[3]
 	SUBS $2, R12
-	BGE loop4
-rest5:
+	BGE loop6
+rest7:
 	ADD $2, R12
-skip6:
-	CBZ R12, done3
+skip8:
+	CBZ R12, done4
 	ADD R3, R8, R9
 	ADD R3, R9, R10
 	ADD R3, R10, R11
 	CMP $4, R4
-	BNE skip9
+	BNE skip11
 	SUBS $4, R12
-	BLT rest8
-loop7:
+	BLT rest10
+loop9:
 	WORD $0x3cf069c7 // ldr q7, [x14, x16]
 	VLD1.P (R14)(R6), [V4.S4, V5.S4, V6.S4]
 	FMOVQ.P 16(R8), F0
@@ -3176,12 +3221,12 @@ loop7:
 	WORD $0x4fa2197b // fmla v27.4s, v11.4s, v2.s[3]
 	WORD $0x4fa3197f // fmla v31.4s, v11.4s, v3.s[3]
 	SUBS $4, R12
-	BGE loop7
-rest8:
+	BGE loop9
+rest10:
 	ADD $4, R12
-skip9:
-	CBZ R12, done3
-single10:
+skip11:
+	CBZ R12, done4
+single12:
 	WORD $0x3cf069c7 // ldr q7, [x14, x16]
 	VLD1.P (R14)(R6), [V4.S4, V5.S4, V6.S4]
 	VLD1R.P (R8)(R4), [V0.S4]
@@ -3205,15 +3250,15 @@ single10:
 	WORD $0x4e22ccfb // fmla v27.4s, v7.4s, v2.4s
 	WORD $0x4e23ccff // fmla v31.4s, v7.4s, v3.4s
 	SUB $1, R12
-	CBNZ R12, single10
-done3:
+	CBNZ R12, single12
+done4:
 	ADD R20, R8
 	SUB $1, R13
 	CBNZ R13, block2
 	MOVD R0, R15
 	AND $13, R23, R17
 	CMP $1, R17
-	BNE general11
+	BNE general13
 	WORD $0x3cf069e7 // ldr q7, [x15, x16]
 	VLD1 (R15), [V4.S4, V5.S4, V6.S4]
 	WORD $0x4e2cce04 // fmla v4.4s, v16.4s, v12.4s
@@ -3246,9 +3291,9 @@ done3:
 	WORD $0x4e2ccfe7 // fmla v7.4s, v31.4s, v12.4s
 	WORD $0x3cb069e7 // str q7, [x15, x16]
 	VST1.P [V4.S4, V5.S4, V6.S4], (R15)(R1)
-	B end12
-general11:
-	TBZ $1, R23, unset13
+	B end14
+general13:
+	TBZ $1, R23, unset15
 	WORD $0x6e2cde10 // fmul v16.4s, v16.4s, v12.4s
 	WORD $0x6e2cde94 // fmul v20.4s, v20.4s, v12.4s
 	WORD $0x6e2cdf18 // fmul v24.4s, v24.4s, v12.4s
@@ -3265,8 +3310,8 @@ general11:
 	WORD $0x6e2cdef7 // fmul v23.4s, v23.4s, v12.4s
 	WORD $0x6e2cdf7b // fmul v27.4s, v27.4s, v12.4s
 	WORD $0x6e2cdfff // fmul v31.4s, v31.4s, v12.4s
-unset13:
-	TBZ $0, R23, unset14
+unset15:
+	TBZ $0, R23, unset16
 	WORD $0x3cf069e7 // ldr q7, [x15, x16]
 	VLD1.P (R15)(R1), [V4.S4, V5.S4, V6.S4]
 	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
@@ -3292,8 +3337,8 @@ unset13:
 	WORD $0x4e26d7de // fadd v30.4s, v30.4s, v6.4s
 	WORD $0x4e27d7ff // fadd v31.4s, v31.4s, v7.4s
 	MOVD R0, R15
-unset14:
-	TBZ $3, R23, unset15
+unset16:
+	TBZ $3, R23, unset17
 	WORD $0x3cf06ac7 // ldr q7, [x22, x16]
 	VLD1 (R22), [V4.S4, V5.S4, V6.S4]
 	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
@@ -3312,8 +3357,8 @@ unset14:
 	WORD $0x4e27d6f7 // fadd v23.4s, v23.4s, v7.4s
 	WORD $0x4e27d77b // fadd v27.4s, v27.4s, v7.4s
 	WORD $0x4e27d7ff // fadd v31.4s, v31.4s, v7.4s
-unset15:
-	TBZ $2, R23, unset16
+unset17:
+	TBZ $2, R23, unset18
 	WORD $0x4e2df610 // fmax v16.4s, v16.4s, v13.4s
 	WORD $0x4e2df694 // fmax v20.4s, v20.4s, v13.4s
 	WORD $0x4e2df718 // fmax v24.4s, v24.4s, v13.4s
@@ -3330,7 +3375,7 @@ unset15:
 	WORD $0x4e2df6f7 // fmax v23.4s, v23.4s, v13.4s
 	WORD $0x4e2df77b // fmax v27.4s, v27.4s, v13.4s
 	WORD $0x4e2df7ff // fmax v31.4s, v31.4s, v13.4s
-unset16:
+unset18:
 	WORD $0x3cb069f3 // str q19, [x15, x16]
 	VST1.P [V16.S4, V17.S4, V18.S4], (R15)(R1)
 	WORD $0x3cb069f7 // str q23, [x15, x16]
@@ -3339,11 +3384,50 @@ unset16:
 	VST1.P [V24.S4, V25.S4, V26.S4], (R15)(R1)
 	WORD $0x3cb069ff // str q31, [x15, x16]
 	VST1.P [V28.S4, V29.S4, V30.S4], (R15)(R1)
-end12:
+end14:
 	RET
 narrower1:
 	CMP $8, R21
-	BLE narrower17
+	BLE narrower19
+	MOVD R2, R8
+	MOVD R5, R14
+	MOVD R19, R13
+	CMP $4, R3
+	BNE clear23
+	SUBS $2, R7, R12
+	BLT clear23
+	VLD1.P (R8)(R4), [V0.S4]
+	WORD $0x3cf069c6 // ldr q6, [x14, x16]
+	VLD1.P (R14)(R6), [V4.S4, V5.S4]
+	VLD1.P (R8)(R4), [V1.S4]
+	WORD $0x3cf069ca // ldr q10, [x14, x16]
+	VLD1.P (R14)(R6), [V8.S4, V9.S4]
+	WORD $0x4f809090 // fmul v16.4s, v4.4s, v0.s[0]
+	WORD $0x4fa09094 // fmul v20.4s, v4.4s, v0.s[1]
+	WORD $0x4f809898 // fmul v24.4s, v4.4s, v0.s[2]
+	WORD $0x4fa0989c // fmul v28.4s, v4.4s, v0.s[3]
+	WORD $0x4f8090b1 // fmul v17.4s, v5.4s, v0.s[0]
+	WORD $0x4fa090b5 // fmul v21.4s, v5.4s, v0.s[1]
+	WORD $0x4f8098b9 // fmul v25.4s, v5.4s, v0.s[2]
+	WORD $0x4fa098bd // fmul v29.4s, v5.4s, v0.s[3]
+	WORD $0x4f8090d2 // fmul v18.4s, v6.4s, v0.s[0]
+	WORD $0x4fa090d6 // fmul v22.4s, v6.4s, v0.s[1]
+	WORD $0x4f8098da // fmul v26.4s, v6.4s, v0.s[2]
+	WORD $0x4fa098de // fmul v30.4s, v6.4s, v0.s[3]
+	WORD $0x4f811110 // fmla v16.4s, v8.4s, v1.s[0]
+	WORD $0x4fa11114 // fmla v20.4s, v8.4s, v1.s[1]
+	WORD $0x4f811918 // fmla v24.4s, v8.4s, v1.s[2]
+	WORD $0x4fa1191c // fmla v28.4s, v8.4s, v1.s[3]
+	WORD $0x4f811131 // fmla v17.4s, v9.4s, v1.s[0]
+	WORD $0x4fa11135 // fmla v21.4s, v9.4s, v1.s[1]
+	WORD $0x4f811939 // fmla v25.4s, v9.4s, v1.s[2]
+	WORD $0x4fa1193d // fmla v29.4s, v9.4s, v1.s[3]
+	WORD $0x4f811152 // fmla v18.4s, v10.4s, v1.s[0]
+	WORD $0x4fa11156 // fmla v22.4s, v10.4s, v1.s[1]
+	WORD $0x4f81195a // fmla v26.4s, v10.4s, v1.s[2]
+	WORD $0x4fa1195e // fmla v30.4s, v10.4s, v1.s[3]
+	B begun21
+clear23:
 	VMOVI $0, V16.B16
 	VMOVI $0, V20.B16
 	VMOVI $0, V24.B16
@@ -3356,16 +3440,14 @@ narrower1:
 	VMOVI $0, V22.B16
 	VMOVI $0, V26.B16
 	VMOVI $0, V30.B16
-	MOVD R2, R8
-	MOVD R5, R14
-	MOVD R19, R13
-block18:
+block20:
 	MOVD R7, R12
+begun21:
 	CMP $4, R3
-	BNE skip22
+	BNE skip26
 	SUBS $2, R12
-	BLT rest21
-loop20:
+	BLT rest25
+loop24:
 	VLD1.P (R8)(R4), [V0.S4]
 	WORD $0x3cf069c6 // ldr q6, [x14, x16]
 	VLD1.P (R14)(R6), [V4.S4, V5.S4]
@@ -3397,19 +3479,19 @@ loop20:
 	WORD $0x4f81195a // fmla v26.4s, v10.4s, v1.s[2]
 	WORD $0x4fa1195e // fmla v30.4s, v10.4s, v1.s[3]
 	SUBS $2, R12
-	BGE loop20
-rest21:
+	BGE loop24
+rest25:
 	ADD $2, R12
-skip22:
-	CBZ R12, done19
+skip26:
+	CBZ R12, done22
 	ADD R3, R8, R9
 	ADD R3, R9, R10
 	ADD R3, R10, R11
 	CMP $4, R4
-	BNE skip25
+	BNE skip29
 	SUBS $4, R12
-	BLT rest24
-loop23:
+	BLT rest28
+loop27:
 	WORD $0x3cf069c6 // ldr q6, [x14, x16]
 	VLD1.P (R14)(R6), [V4.S4, V5.S4]
 	FMOVQ.P 16(R8), F0
@@ -3471,12 +3553,12 @@ loop23:
 	WORD $0x4fa2195a // fmla v26.4s, v10.4s, v2.s[3]
 	WORD $0x4fa3195e // fmla v30.4s, v10.4s, v3.s[3]
 	SUBS $4, R12
-	BGE loop23
-rest24:
+	BGE loop27
+rest28:
 	ADD $4, R12
-skip25:
-	CBZ R12, done19
-single26:
+skip29:
+	CBZ R12, done22
+single30:
 	WORD $0x3cf069c6 // ldr q6, [x14, x16]
 	VLD1.P (R14)(R6), [V4.S4, V5.S4]
 	VLD1R.P (R8)(R4), [V0.S4]
@@ -3496,15 +3578,15 @@ single26:
 	WORD $0x4e22ccda // fmla v26.4s, v6.4s, v2.4s
 	WORD $0x4e23ccde // fmla v30.4s, v6.4s, v3.4s
 	SUB $1, R12
-	CBNZ R12, single26
-done19:
+	CBNZ R12, single30
+done22:
 	ADD R20, R8
 	SUB $1, R13
-	CBNZ R13, block18
+	CBNZ R13, block20
 	MOVD R0, R15
 	AND $13, R23, R17
 	CMP $1, R17
-	BNE general27
+	BNE general31
 	WORD $0x3cf069e6 // ldr q6, [x15, x16]
 	VLD1 (R15), [V4.S4, V5.S4]
 	WORD $0x4e2cce04 // fmla v4.4s, v16.4s, v12.4s
@@ -3533,9 +3615,9 @@ done19:
 	WORD $0x4e2ccfc6 // fmla v6.4s, v30.4s, v12.4s
 	WORD $0x3cb069e6 // str q6, [x15, x16]
 	VST1.P [V4.S4, V5.S4], (R15)(R1)
-	B end28
-general27:
-	TBZ $1, R23, unset29
+	B end32
+general31:
+	TBZ $1, R23, unset33
 	WORD $0x6e2cde10 // fmul v16.4s, v16.4s, v12.4s
 	WORD $0x6e2cde94 // fmul v20.4s, v20.4s, v12.4s
 	WORD $0x6e2cdf18 // fmul v24.4s, v24.4s, v12.4s
@@ -3548,8 +3630,8 @@ general27:
 	WORD $0x6e2cded6 // fmul v22.4s, v22.4s, v12.4s
 	WORD $0x6e2cdf5a // fmul v26.4s, v26.4s, v12.4s
 	WORD $0x6e2cdfde // fmul v30.4s, v30.4s, v12.4s
-unset29:
-	TBZ $0, R23, unset30
+unset33:
+	TBZ $0, R23, unset34
 	WORD $0x3cf069e6 // ldr q6, [x15, x16]
 	VLD1.P (R15)(R1), [V4.S4, V5.S4]
 	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
@@ -3571,8 +3653,8 @@ unset29:
 	WORD $0x4e25d7bd // fadd v29.4s, v29.4s, v5.4s
 	WORD $0x4e26d7de // fadd v30.4s, v30.4s, v6.4s
 	MOVD R0, R15
-unset30:
-	TBZ $3, R23, unset31
+unset34:
+	TBZ $3, R23, unset35
 	WORD $0x3cf06ac6 // ldr q6, [x22, x16]
 	VLD1 (R22), [V4.S4, V5.S4]
 	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
@@ -3587,8 +3669,8 @@ unset30:
 	WORD $0x4e26d6d6 // fadd v22.4s, v22.4s, v6.4s
 	WORD $0x4e26d75a // fadd v26.4s, v26.4s, v6.4s
 	WORD $0x4e26d7de // fadd v30.4s, v30.4s, v6.4s
-unset31:
-	TBZ $2, R23, unset32
+unset35:
+	TBZ $2, R23, unset36
 	WORD $0x4e2df610 // fmax v16.4s, v16.4s, v13.4s
 	WORD $0x4e2df694 // fmax v20.4s, v20.4s, v13.4s
 	WORD $0x4e2df718 // fmax v24.4s, v24.4s, v13.4s
@@ -3601,7 +3683,7 @@ unset31:
 	WORD $0x4e2df6d6 // fmax v22.4s, v22.4s, v13.4s
 	WORD $0x4e2df75a // fmax v26.4s, v26.4s, v13.4s
 	WORD $0x4e2df7de // fmax v30.4s, v30.4s, v13.4s
-unset32:
+unset36:
 	WORD $0x3cb069f2 // str q18, [x15, x16]
 	VST1.P [V16.S4, V17.S4], (R15)(R1)
 	WORD $0x3cb069f6 // str q22, [x15, x16]
@@ -3610,11 +3692,42 @@ unset32:
 	VST1.P [V24.S4, V25.S4], (R15)(R1)
 	WORD $0x3cb069fe // str q30, [x15, x16]
 	VST1.P [V28.S4, V29.S4], (R15)(R1)
-end28:
+end32:
 	RET
-narrower17:
+narrower19:
 	CMP $4, R21
-	BLE narrower33
+	BLE narrower37
+	MOVD R2, R8
+	MOVD R5, R14
+	MOVD R19, R13
+	CMP $4, R3
+	BNE clear41
+	SUBS $2, R7, R12
+	BLT clear41
+	VLD1.P (R8)(R4), [V0.S4]
+	WORD $0x3cf069c5 // ldr q5, [x14, x16]
+	VLD1.P (R14)(R6), [V4.S4]
+	VLD1.P (R8)(R4), [V1.S4]
+	WORD $0x3cf069c9 // ldr q9, [x14, x16]
+	VLD1.P (R14)(R6), [V8.S4]
+	WORD $0x4f809090 // fmul v16.4s, v4.4s, v0.s[0]
+	WORD $0x4fa09094 // fmul v20.4s, v4.4s, v0.s[1]
+	WORD $0x4f809898 // fmul v24.4s, v4.4s, v0.s[2]
+	WORD $0x4fa0989c // fmul v28.4s, v4.4s, v0.s[3]
+	WORD $0x4f8090b1 // fmul v17.4s, v5.4s, v0.s[0]
+	WORD $0x4fa090b5 // fmul v21.4s, v5.4s, v0.s[1]
+	WORD $0x4f8098b9 // fmul v25.4s, v5.4s, v0.s[2]
+	WORD $0x4fa098bd // fmul v29.4s, v5.4s, v0.s[3]
+	WORD $0x4f811110 // fmla v16.4s, v8.4s, v1.s[0]
+	WORD $0x4fa11114 // fmla v20.4s, v8.4s, v1.s[1]
+	WORD $0x4f811918 // fmla v24.4s, v8.4s, v1.s[2]
+	WORD $0x4fa1191c // fmla v28.4s, v8.4s, v1.s[3]
+	WORD $0x4f811131 // fmla v17.4s, v9.4s, v1.s[0]
+	WORD $0x4fa11135 // fmla v21.4s, v9.4s, v1.s[1]
+	WORD $0x4f811939 // fmla v25.4s, v9.4s, v1.s[2]
+	WORD $0x4fa1193d // fmla v29.4s, v9.4s, v1.s[3]
+	B begun39
+clear41:
 	VMOVI $0, V16.B16
 	VMOVI $0, V20.B16
 	VMOVI $0, V24.B16
@@ -3623,16 +3736,14 @@ narrower17:
 	VMOVI $0, V21.B16
 	VMOVI $0, V25.B16
 	VMOVI $0, V29.B16
-	MOVD R2, R8
-	MOVD R5, R14
-	MOVD R19, R13
-block34:
+block38:
 	MOVD R7, R12
+begun39:
 	CMP $4, R3
-	BNE skip38
+	BNE skip44
 	SUBS $2, R12
-	BLT rest37
-loop36:
+	BLT rest43
+loop42:
 	VLD1.P (R8)(R4), [V0.S4]
 	WORD $0x3cf069c5 // ldr q5, [x14, x16]
 	VLD1.P (R14)(R6), [V4.S4]
@@ -3656,19 +3767,19 @@ loop36:
 	WORD $0x4f811939 // fmla v25.4s, v9.4s, v1.s[2]
 	WORD $0x4fa1193d // fmla v29.4s, v9.4s, v1.s[3]
 	SUBS $2, R12
-	BGE loop36
-rest37:
+	BGE loop42
+rest43:
 	ADD $2, R12
-skip38:
-	CBZ R12, done35
+skip44:
+	CBZ R12, done40
 	ADD R3, R8, R9
 	ADD R3, R9, R10
 	ADD R3, R10, R11
 	CMP $4, R4
-	BNE skip41
+	BNE skip47
 	SUBS $4, R12
-	BLT rest40
-loop39:
+	BLT rest46
+loop45:
 	WORD $0x3cf069c5 // ldr q5, [x14, x16]
 	VLD1.P (R14)(R6), [V4.S4]
 	FMOVQ.P 16(R8), F0
@@ -3714,12 +3825,12 @@ loop39:
 	WORD $0x4fa21939 // fmla v25.4s, v9.4s, v2.s[3]
 	WORD $0x4fa3193d // fmla v29.4s, v9.4s, v3.s[3]
 	SUBS $4, R12
-	BGE loop39
-rest40:
+	BGE loop45
+rest46:
 	ADD $4, R12
-skip41:
-	CBZ R12, done35
-single42:
+skip47:
+	CBZ R12, done40
+single48:
 	WORD $0x3cf069c5 // ldr q5, [x14, x16]
 	VLD1.P (R14)(R6), [V4.S4]
 	VLD1R.P (R8)(R4), [V0.S4]
@@ -3735,15 +3846,15 @@ single42:
 	WORD $0x4e22ccb9 // fmla v25.4s, v5.4s, v2.4s
 	WORD $0x4e23ccbd // fmla v29.4s, v5.4s, v3.4s
 	SUB $1, R12
-	CBNZ R12, single42
-done35:
+	CBNZ R12, single48
+done40:
 	ADD R20, R8
 	SUB $1, R13
-	CBNZ R13, block34
+	CBNZ R13, block38
 	MOVD R0, R15
 	AND $13, R23, R17
 	CMP $1, R17
-	BNE general43
+	BNE general49
 	WORD $0x3cf069e5 // ldr q5, [x15, x16]
 	VLD1 (R15), [V4.S4]
 	WORD $0x4e2cce04 // fmla v4.4s, v16.4s, v12.4s
@@ -3768,9 +3879,9 @@ done35:
 	WORD $0x4e2ccfa5 // fmla v5.4s, v29.4s, v12.4s
 	WORD $0x3cb069e5 // str q5, [x15, x16]
 	VST1.P [V4.S4], (R15)(R1)
-	B end44
-general43:
-	TBZ $1, R23, unset45
+	B end50
+general49:
+	TBZ $1, R23, unset51
 	WORD $0x6e2cde10 // fmul v16.4s, v16.4s, v12.4s
 	WORD $0x6e2cde94 // fmul v20.4s, v20.4s, v12.4s
 	WORD $0x6e2cdf18 // fmul v24.4s, v24.4s, v12.4s
@@ -3779,8 +3890,8 @@ general43:
 	WORD $0x6e2cdeb5 // fmul v21.4s, v21.4s, v12.4s
 	WORD $0x6e2cdf39 // fmul v25.4s, v25.4s, v12.4s
 	WORD $0x6e2cdfbd // fmul v29.4s, v29.4s, v12.4s
-unset45:
-	TBZ $0, R23, unset46
+unset51:
+	TBZ $0, R23, unset52
 	WORD $0x3cf069e5 // ldr q5, [x15, x16]
 	VLD1.P (R15)(R1), [V4.S4]
 	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
@@ -3798,8 +3909,8 @@ unset45:
 	WORD $0x4e24d79c // fadd v28.4s, v28.4s, v4.4s
 	WORD $0x4e25d7bd // fadd v29.4s, v29.4s, v5.4s
 	MOVD R0, R15
-unset46:
-	TBZ $3, R23, unset47
+unset52:
+	TBZ $3, R23, unset53
 	WORD $0x3cf06ac5 // ldr q5, [x22, x16]
 	VLD1 (R22), [V4.S4]
 	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
@@ -3810,8 +3921,8 @@ unset46:
 	WORD $0x4e25d6b5 // fadd v21.4s, v21.4s, v5.4s
 	WORD $0x4e25d739 // fadd v25.4s, v25.4s, v5.4s
 	WORD $0x4e25d7bd // fadd v29.4s, v29.4s, v5.4s
-unset47:
-	TBZ $2, R23, unset48
+unset53:
+	TBZ $2, R23, unset54
 	WORD $0x4e2df610 // fmax v16.4s, v16.4s, v13.4s
 	WORD $0x4e2df694 // fmax v20.4s, v20.4s, v13.4s
 	WORD $0x4e2df718 // fmax v24.4s, v24.4s, v13.4s
@@ -3820,7 +3931,7 @@ unset47:
 	WORD $0x4e2df6b5 // fmax v21.4s, v21.4s, v13.4s
 	WORD $0x4e2df739 // fmax v25.4s, v25.4s, v13.4s
 	WORD $0x4e2df7bd // fmax v29.4s, v29.4s, v13.4s
-unset48:
+unset54:
 	WORD $0x3cb069f1 // str q17, [x15, x16]
 	VST1.P [V16.S4], (R15)(R1)
 	WORD $0x3cb069f5 // str q21, [x15, x16]
@@ -3829,25 +3940,44 @@ unset48:
 	VST1.P [V24.S4], (R15)(R1)
 	WORD $0x3cb069fd // str q29, [x15, x16]
 	VST1.P [V28.S4], (R15)(R1)
-end44:
+end50:
 	RET
-narrower33:
+narrower37:
 	CMP $3, R21
-	BLE narrower49
+	BLE narrower55
+	MOVD R2, R8
+	MOVD R5, R14
+	MOVD R19, R13
+	CMP $4, R3
+	BNE clear59
+	SUBS $2, R7, R12
+	BLT clear59
+	VLD1.P (R8)(R4), [V0.S4]
+	VLD1.P (R14)(R6), [V4.S4]
+	VLD1.P (R8)(R4), [V1.S4]
+	VLD1.P (R14)(R6), [V8.S4]
+	WORD $0x4f809090 // fmul v16.4s, v4.4s, v0.s[0]
+	WORD $0x4fa09094 // fmul v20.4s, v4.4s, v0.s[1]
+	WORD $0x4f809898 // fmul v24.4s, v4.4s, v0.s[2]
+	WORD $0x4fa0989c // fmul v28.4s, v4.4s, v0.s[3]
+	WORD $0x4f811110 // fmla v16.4s, v8.4s, v1.s[0]
+	WORD $0x4fa11114 // fmla v20.4s, v8.4s, v1.s[1]
+	WORD $0x4f811918 // fmla v24.4s, v8.4s, v1.s[2]
+	WORD $0x4fa1191c // fmla v28.4s, v8.4s, v1.s[3]
+	B begun57
+clear59:
 	VMOVI $0, V16.B16
 	VMOVI $0, V20.B16
 	VMOVI $0, V24.B16
 	VMOVI $0, V28.B16
-	MOVD R2, R8
-	MOVD R5, R14
-	MOVD R19, R13
-block50:
+block56:
 	MOVD R7, R12
+begun57:
 	CMP $4, R3
-	BNE skip54
+	BNE skip62
 	SUBS $2, R12
-	BLT rest53
-loop52:
+	BLT rest61
+loop60:
 	VLD1.P (R8)(R4), [V0.S4]
 	VLD1.P (R14)(R6), [V4.S4]
 	VLD1.P (R8)(R4), [V1.S4]
@@ -3861,19 +3991,19 @@ loop52:
 	WORD $0x4f811918 // fmla v24.4s, v8.4s, v1.s[2]
 	WORD $0x4fa1191c // fmla v28.4s, v8.4s, v1.s[3]
 	SUBS $2, R12
-	BGE loop52
-rest53:
+	BGE loop60
+rest61:
 	ADD $2, R12
-skip54:
-	CBZ R12, done51
+skip62:
+	CBZ R12, done58
 	ADD R3, R8, R9
 	ADD R3, R9, R10
 	ADD R3, R10, R11
 	CMP $4, R4
-	BNE skip57
+	BNE skip65
 	SUBS $4, R12
-	BLT rest56
-loop55:
+	BLT rest64
+loop63:
 	VLD1.P (R14)(R6), [V4.S4]
 	FMOVQ.P 16(R8), F0
 	FMOVQ.P 16(R9), F1
@@ -3899,12 +4029,12 @@ loop55:
 	WORD $0x4fa21918 // fmla v24.4s, v8.4s, v2.s[3]
 	WORD $0x4fa3191c // fmla v28.4s, v8.4s, v3.s[3]
 	SUBS $4, R12
-	BGE loop55
-rest56:
+	BGE loop63
+rest64:
 	ADD $4, R12
-skip57:
-	CBZ R12, done51
-single58:
+skip65:
+	CBZ R12, done58
+single66:
 	VLD1.P (R14)(R6), [V4.S4]
 	VLD1R.P (R8)(R4), [V0.S4]
 	VLD1R.P (R9)(R4), [V1.S4]
@@ -3915,15 +4045,15 @@ single58:
 	WORD $0x4e22cc98 // fmla v24.4s, v4.4s, v2.4s
 	WORD $0x4e23cc9c // fmla v28.4s, v4.4s, v3.4s
 	SUB $1, R12
-	CBNZ R12, single58
-done51:
+	CBNZ R12, single66
+done58:
 	ADD R20, R8
 	SUB $1, R13
-	CBNZ R13, block50
+	CBNZ R13, block56
 	MOVD R0, R15
 	AND $13, R23, R17
 	CMP $1, R17
-	BNE general59
+	BNE general67
 	VLD1 (R15), [V4.S4]
 	WORD $0x4e2cce04 // fmla v4.4s, v16.4s, v12.4s
 	VST1.P [V4.S4], (R15)(R1)
@@ -3936,15 +4066,15 @@ done51:
 	VLD1 (R15), [V4.S4]
 	WORD $0x4e2ccf84 // fmla v4.4s, v28.4s, v12.4s
 	VST1.P [V4.S4], (R15)(R1)
-	B end60
-general59:
-	TBZ $1, R23, unset61
+	B end68
+general67:
+	TBZ $1, R23, unset69
 	WORD $0x6e2cde10 // fmul v16.4s, v16.4s, v12.4s
 	WORD $0x6e2cde94 // fmul v20.4s, v20.4s, v12.4s
 	WORD $0x6e2cdf18 // fmul v24.4s, v24.4s, v12.4s
 	WORD $0x6e2cdf9c // fmul v28.4s, v28.4s, v12.4s
-unset61:
-	TBZ $0, R23, unset62
+unset69:
+	TBZ $0, R23, unset70
 	VLD1.P (R15)(R1), [V4.S4]
 	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
 	VLD1.P (R15)(R1), [V4.S4]
@@ -3954,43 +4084,68 @@ unset61:
 	VLD1.P (R15)(R1), [V4.S4]
 	WORD $0x4e24d79c // fadd v28.4s, v28.4s, v4.4s
 	MOVD R0, R15
-unset62:
-	TBZ $3, R23, unset63
+unset70:
+	TBZ $3, R23, unset71
 	VLD1 (R22), [V4.S4]
 	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
 	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
 	WORD $0x4e24d718 // fadd v24.4s, v24.4s, v4.4s
 	WORD $0x4e24d79c // fadd v28.4s, v28.4s, v4.4s
-unset63:
-	TBZ $2, R23, unset64
+unset71:
+	TBZ $2, R23, unset72
 	WORD $0x4e2df610 // fmax v16.4s, v16.4s, v13.4s
 	WORD $0x4e2df694 // fmax v20.4s, v20.4s, v13.4s
 	WORD $0x4e2df718 // fmax v24.4s, v24.4s, v13.4s
 	WORD $0x4e2df79c // fmax v28.4s, v28.4s, v13.4s
-unset64:
+unset72:
 	VST1.P [V16.S4], (R15)(R1)
 	VST1.P [V20.S4], (R15)(R1)
 	VST1.P [V24.S4], (R15)(R1)
 	VST1.P [V28.S4], (R15)(R1)
-end60:
+end68:
 	RET
-narrower49:
+narrower55:
 	CMP $2, R21
-	BLE narrower65
+	BLE narrower73
+	MOVD R2, R8
+	MOVD R5, R14
+	MOVD R19, R13
+	CMP $4, R3
+	BNE clear77
+	SUBS $2, R7, R12
+	BLT clear77
+	VLD1.P (R8)(R4), [V0.S4]
+	FMOVD (R14), F4
+	ADD $8, R14, R17
+	VLD1 (R17), V4.S[2]
+	ADD R6, R14
+	VLD1.P (R8)(R4), [V1.S4]
+	FMOVD (R14), F8
+	ADD $8, R14, R17
+	VLD1 (R17), V8.S[2]
+	ADD R6, R14
+	WORD $0x4f809090 // fmul v16.4s, v4.4s, v0.s[0]
+	WORD $0x4fa09094 // fmul v20.4s, v4.4s, v0.s[1]
+	WORD $0x4f809898 // fmul v24.4s, v4.4s, v0.s[2]
+	WORD $0x4fa0989c // fmul v28.4s, v4.4s, v0.s[3]
+	WORD $0x4f811110 // fmla v16.4s, v8.4s, v1.s[0]
+	WORD $0x4fa11114 // fmla v20.4s, v8.4s, v1.s[1]
+	WORD $0x4f811918 // fmla v24.4s, v8.4s, v1.s[2]
+	WORD $0x4fa1191c // fmla v28.4s, v8.4s, v1.s[3]
+	B begun75
+clear77:
 	VMOVI $0, V16.B16
 	VMOVI $0, V20.B16
 	VMOVI $0, V24.B16
 	VMOVI $0, V28.B16
-	MOVD R2, R8
-	MOVD R5, R14
-	MOVD R19, R13
-block66:
+block74:
 	MOVD R7, R12
+begun75:
 	CMP $4, R3
-	BNE skip70
+	BNE skip80
 	SUBS $2, R12
-	BLT rest69
-loop68:
+	BLT rest79
+loop78:
 	VLD1.P (R8)(R4), [V0.S4]
 	FMOVD (R14), F4
 	ADD $8, R14, R17
@@ -4010,19 +4165,19 @@ loop68:
 	WORD $0x4f811918 // fmla v24.4s, v8.4s, v1.s[2]
 	WORD $0x4fa1191c // fmla v28.4s, v8.4s, v1.s[3]
 	SUBS $2, R12
-	BGE loop68
-rest69:
+	BGE loop78
+rest79:
 	ADD $2, R12
-skip70:
-	CBZ R12, done67
+skip80:
+	CBZ R12, done76
 	ADD R3, R8, R9
 	ADD R3, R9, R10
 	ADD R3, R10, R11
 	CMP $4, R4
-	BNE skip73
+	BNE skip83
 	SUBS $4, R12
-	BLT rest72
-loop71:
+	BLT rest82
+loop81:
 	FMOVD (R14), F4
 	ADD $8, R14, R17
 	VLD1 (R17), V4.S[2]
@@ -4060,12 +4215,12 @@ loop71:
 	WORD $0x4fa21918 // fmla v24.4s, v8.4s, v2.s[3]
 	WORD $0x4fa3191c // fmla v28.4s, v8.4s, v3.s[3]
 	SUBS $4, R12
-	BGE loop71
-rest72:
+	BGE loop81
+rest82:
 	ADD $4, R12
-skip73:
-	CBZ R12, done67
-single74:
+skip83:
+	CBZ R12, done76
+single84:
 	FMOVD (R14), F4
 	ADD $8, R14, R17
 	VLD1 (R17), V4.S[2]
@@ -4079,15 +4234,15 @@ single74:
 	WORD $0x4e22cc98 // fmla v24.4s, v4.4s, v2.4s
 	WORD $0x4e23cc9c // fmla v28.4s, v4.4s, v3.4s
 	SUB $1, R12
-	CBNZ R12, single74
-done67:
+	CBNZ R12, single84
+done76:
 	ADD R20, R8
 	SUB $1, R13
-	CBNZ R13, block66
+	CBNZ R13, block74
 	MOVD R0, R15
 	AND $13, R23, R17
 	CMP $1, R17
-	BNE general75
+	BNE general85
 	FMOVD (R15), F4
 	ADD $8, R15, R17
 	VLD1 (R17), V4.S[2]
@@ -4120,15 +4275,15 @@ done67:
 	ADD $8, R15, R17
 	VST1 V4.S[2], (R17)
 	ADD R1, R15
-	B end76
-general75:
-	TBZ $1, R23, unset77
+	B end86
+general85:
+	TBZ $1, R23, unset87
 	WORD $0x6e2cde10 // fmul v16.4s, v16.4s, v12.4s
 	WORD $0x6e2cde94 // fmul v20.4s, v20.4s, v12.4s
 	WORD $0x6e2cdf18 // fmul v24.4s, v24.4s, v12.4s
 	WORD $0x6e2cdf9c // fmul v28.4s, v28.4s, v12.4s
-unset77:
-	TBZ $0, R23, unset78
+unset87:
+	TBZ $0, R23, unset88
 	FMOVD (R15), F4
 	ADD $8, R15, R17
 	VLD1 (R17), V4.S[2]
@@ -4150,8 +4305,8 @@ unset77:
 	ADD R1, R15
 	WORD $0x4e24d79c // fadd v28.4s, v28.4s, v4.4s
 	MOVD R0, R15
-unset78:
-	TBZ $3, R23, unset79
+unset88:
+	TBZ $3, R23, unset89
 	FMOVD (R22), F4
 	ADD $8, R22, R17
 	VLD1 (R17), V4.S[2]
@@ -4159,13 +4314,13 @@ unset78:
 	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
 	WORD $0x4e24d718 // fadd v24.4s, v24.4s, v4.4s
 	WORD $0x4e24d79c // fadd v28.4s, v28.4s, v4.4s
-unset79:
-	TBZ $2, R23, unset80
+unset89:
+	TBZ $2, R23, unset90
 	WORD $0x4e2df610 // fmax v16.4s, v16.4s, v13.4s
 	WORD $0x4e2df694 // fmax v20.4s, v20.4s, v13.4s
 	WORD $0x4e2df718 // fmax v24.4s, v24.4s, v13.4s
 	WORD $0x4e2df79c // fmax v28.4s, v28.4s, v13.4s
-unset80:
+unset90:
 	FMOVD F16, (R15)
 	ADD $8, R15, R17
 	VST1 V16.S[2], (R17)
@@ -4182,25 +4337,46 @@ unset80:
 	ADD $8, R15, R17
 	VST1 V28.S[2], (R17)
 	ADD R1, R15
-end76:
+end86:
 	RET
-narrower65:
+narrower73:
 	CMP $1, R21
-	BLE narrower81
+	BLE narrower91
+	MOVD R2, R8
+	MOVD R5, R14
+	MOVD R19, R13
+	CMP $4, R3
+	BNE clear95
+	SUBS $2, R7, R12
+	BLT clear95
+	VLD1.P (R8)(R4), [V0.S4]
+	FMOVD (R14), F4
+	ADD R6, R14
+	VLD1.P (R8)(R4), [V1.S4]
+	FMOVD (R14), F8
+	ADD R6, R14
+	WORD $0x4f809090 // fmul v16.4s, v4.4s, v0.s[0]
+	WORD $0x4fa09094 // fmul v20.4s, v4.4s, v0.s[1]
+	WORD $0x4f809898 // fmul v24.4s, v4.4s, v0.s[2]
+	WORD $0x4fa0989c // fmul v28.4s, v4.4s, v0.s[3]
+	WORD $0x4f811110 // fmla v16.4s, v8.4s, v1.s[0]
+	WORD $0x4fa11114 // fmla v20.4s, v8.4s, v1.s[1]
+	WORD $0x4f811918 // fmla v24.4s, v8.4s, v1.s[2]
+	WORD $0x4fa1191c // fmla v28.4s, v8.4s, v1.s[3]
+	B begun93
+clear95:
 	VMOVI $0, V16.B16
 	VMOVI $0, V20.B16
 	VMOVI $0, V24.B16
 	VMOVI $0, V28.B16
-	MOVD R2, R8
-	MOVD R5, R14
-	MOVD R19, R13
-block82:
+block92:
 	MOVD R7, R12
+begun93:
 	CMP $4, R3
-	BNE skip86
+	BNE skip98
 	SUBS $2, R12
-	BLT rest85
-loop84:
+	BLT rest97
+loop96:
 	VLD1.P (R8)(R4), [V0.S4]
 	FMOVD (R14), F4
 	ADD R6, R14
@@ -4216,19 +4392,19 @@ loop84:
 	WORD $0x4f811918 // fmla v24.4s, v8.4s, v1.s[2]
 	WORD $0x4fa1191c // fmla v28.4s, v8.4s, v1.s[3]
 	SUBS $2, R12
-	BGE loop84
-rest85:
+	BGE loop96
+rest97:
 	ADD $2, R12
-skip86:
-	CBZ R12, done83
+skip98:
+	CBZ R12, done94
 	ADD R3, R8, R9
 	ADD R3, R9, R10
 	ADD R3, R10, R11
 	CMP $4, R4
-	BNE skip89
+	BNE skip101
 	SUBS $4, R12
-	BLT rest88
-loop87:
+	BLT rest100
+loop99:
 	FMOVD (R14), F4
 	ADD R6, R14
 	FMOVQ.P 16(R8), F0
@@ -4258,12 +4434,12 @@ loop87:
 	WORD $0x4fa21918 // fmla v24.4s, v8.4s, v2.s[3]
 	WORD $0x4fa3191c // fmla v28.4s, v8.4s, v3.s[3]
 	SUBS $4, R12
-	BGE loop87
-rest88:
+	BGE loop99
+rest100:
 	ADD $4, R12
-skip89:
-	CBZ R12, done83
-single90:
+skip101:
+	CBZ R12, done94
+single102:
 	FMOVD (R14), F4
 	ADD R6, R14
 	VLD1R.P (R8)(R4), [V0.S4]
@@ -4275,15 +4451,15 @@ single90:
 	WORD $0x4e22cc98 // fmla v24.4s, v4.4s, v2.4s
 	WORD $0x4e23cc9c // fmla v28.4s, v4.4s, v3.4s
 	SUB $1, R12
-	CBNZ R12, single90
-done83:
+	CBNZ R12, single102
+done94:
 	ADD R20, R8
 	SUB $1, R13
-	CBNZ R13, block82
+	CBNZ R13, block92
 	MOVD R0, R15
 	AND $13, R23, R17
 	CMP $1, R17
-	BNE general91
+	BNE general103
 	FMOVD (R15), F4
 	WORD $0x4e2cce04 // fmla v4.4s, v16.4s, v12.4s
 	FMOVD F4, (R15)
@@ -4300,15 +4476,15 @@ done83:
 	WORD $0x4e2ccf84 // fmla v4.4s, v28.4s, v12.4s
 	FMOVD F4, (R15)
 	ADD R1, R15
-	B end92
-general91:
-	TBZ $1, R23, unset93
+	B end104
+general103:
+	TBZ $1, R23, unset105
 	WORD $0x6e2cde10 // fmul v16.4s, v16.4s, v12.4s
 	WORD $0x6e2cde94 // fmul v20.4s, v20.4s, v12.4s
 	WORD $0x6e2cdf18 // fmul v24.4s, v24.4s, v12.4s
 	WORD $0x6e2cdf9c // fmul v28.4s, v28.4s, v12.4s
-unset93:
-	TBZ $0, R23, unset94
+unset105:
+	TBZ $0, R23, unset106
 	FMOVD (R15), F4
 	ADD R1, R15
 	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
@@ -4322,20 +4498,20 @@ unset93:
 	ADD R1, R15
 	WORD $0x4e24d79c // fadd v28.4s, v28.4s, v4.4s
 	MOVD R0, R15
-unset94:
-	TBZ $3, R23, unset95
+unset106:
+	TBZ $3, R23, unset107
 	FMOVD (R22), F4
 	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
 	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
 	WORD $0x4e24d718 // fadd v24.4s, v24.4s, v4.4s
 	WORD $0x4e24d79c // fadd v28.4s, v28.4s, v4.4s
-unset95:
-	TBZ $2, R23, unset96
+unset107:
+	TBZ $2, R23, unset108
 	WORD $0x4e2df610 // fmax v16.4s, v16.4s, v13.4s
 	WORD $0x4e2df694 // fmax v20.4s, v20.4s, v13.4s
 	WORD $0x4e2df718 // fmax v24.4s, v24.4s, v13.4s
 	WORD $0x4e2df79c // fmax v28.4s, v28.4s, v13.4s
-unset96:
+unset108:
 	FMOVD F16, (R15)
 	ADD R1, R15
 	FMOVD F20, (R15)
@@ -4344,23 +4520,44 @@ unset96:
 	ADD R1, R15
 	FMOVD F28, (R15)
 	ADD R1, R15
-end92:
+end104:
 	RET
-narrower81:
+narrower91:
+	MOVD R2, R8
+	MOVD R5, R14
+	MOVD R19, R13
+	CMP $4, R3
+	BNE clear112
+	SUBS $2, R7, R12
+	BLT clear112
+	VLD1.P (R8)(R4), [V0.S4]
+	FMOVS (R14), F4
+	ADD R6, R14
+	VLD1.P (R8)(R4), [V1.S4]
+	FMOVS (R14), F8
+	ADD R6, R14
+	WORD $0x4f809090 // fmul v16.4s, v4.4s, v0.s[0]
+	WORD $0x4fa09094 // fmul v20.4s, v4.4s, v0.s[1]
+	WORD $0x4f809898 // fmul v24.4s, v4.4s, v0.s[2]
+	WORD $0x4fa0989c // fmul v28.4s, v4.4s, v0.s[3]
+	WORD $0x4f811110 // fmla v16.4s, v8.4s, v1.s[0]
+	WORD $0x4fa11114 // fmla v20.4s, v8.4s, v1.s[1]
+	WORD $0x4f811918 // fmla v24.4s, v8.4s, v1.s[2]
+	WORD $0x4fa1191c // fmla v28.4s, v8.4s, v1.s[3]
+	B begun110
+clear112:
 	VMOVI $0, V16.B16
 	VMOVI $0, V20.B16
 	VMOVI $0, V24.B16
 	VMOVI $0, V28.B16
-	MOVD R2, R8
-	MOVD R5, R14
-	MOVD R19, R13
-block97:
+block109:
 	MOVD R7, R12
+begun110:
 	CMP $4, R3
-	BNE skip101
+	BNE skip115
 	SUBS $2, R12
-	BLT rest100
-loop99:
+	BLT rest114
+loop113:
 	VLD1.P (R8)(R4), [V0.S4]
 	FMOVS (R14), F4
 	ADD R6, R14
@@ -4376,19 +4573,19 @@ loop99:
 	WORD $0x4f811918 // fmla v24.4s, v8.4s, v1.s[2]
 	WORD $0x4fa1191c // fmla v28.4s, v8.4s, v1.s[3]
 	SUBS $2, R12
-	BGE loop99
-rest100:
+	BGE loop113
+rest114:
 	ADD $2, R12
-skip101:
-	CBZ R12, done98
+skip115:
+	CBZ R12, done111
 	ADD R3, R8, R9
 	ADD R3, R9, R10
 	ADD R3, R10, R11
 	CMP $4, R4
-	BNE skip104
+	BNE skip118
 	SUBS $4, R12
-	BLT rest103
-loop102:
+	BLT rest117
+loop116:
 	FMOVS (R14), F4
 	ADD R6, R14
 	FMOVQ.P 16(R8), F0
@@ -4418,12 +4615,12 @@ loop102:
 	WORD $0x4fa21918 // fmla v24.4s, v8.4s, v2.s[3]
 	WORD $0x4fa3191c // fmla v28.4s, v8.4s, v3.s[3]
 	SUBS $4, R12
-	BGE loop102
-rest103:
+	BGE loop116
+rest117:
 	ADD $4, R12
-skip104:
-	CBZ R12, done98
-single105:
+skip118:
+	CBZ R12, done111
+single119:
 	FMOVS (R14), F4
 	ADD R6, R14
 	VLD1R.P (R8)(R4), [V0.S4]
@@ -4435,15 +4632,15 @@ single105:
 	WORD $0x4e22cc98 // fmla v24.4s, v4.4s, v2.4s
 	WORD $0x4e23cc9c // fmla v28.4s, v4.4s, v3.4s
 	SUB $1, R12
-	CBNZ R12, single105
-done98:
+	CBNZ R12, single119
+done111:
 	ADD R20, R8
 	SUB $1, R13
-	CBNZ R13, block97
+	CBNZ R13, block109
 	MOVD R0, R15
 	AND $13, R23, R17
 	CMP $1, R17
-	BNE general106
+	BNE general120
 	FMOVS (R15), F4
 	WORD $0x4e2cce04 // fmla v4.4s, v16.4s, v12.4s
 	FMOVS F4, (R15)
@@ -4460,15 +4657,15 @@ done98:
 	WORD $0x4e2ccf84 // fmla v4.4s, v28.4s, v12.4s
 	FMOVS F4, (R15)
 	ADD R1, R15
-	B end107
-general106:
-	TBZ $1, R23, unset108
+	B end121
+general120:
+	TBZ $1, R23, unset122
 	WORD $0x6e2cde10 // fmul v16.4s, v16.4s, v12.4s
 	WORD $0x6e2cde94 // fmul v20.4s, v20.4s, v12.4s
 	WORD $0x6e2cdf18 // fmul v24.4s, v24.4s, v12.4s
 	WORD $0x6e2cdf9c // fmul v28.4s, v28.4s, v12.4s
-unset108:
-	TBZ $0, R23, unset109
+unset122:
+	TBZ $0, R23, unset123
 	FMOVS (R15), F4
 	ADD R1, R15
 	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
@@ -4482,20 +4679,20 @@ unset108:
 	ADD R1, R15
 	WORD $0x4e24d79c // fadd v28.4s, v28.4s, v4.4s
 	MOVD R0, R15
-unset109:
-	TBZ $3, R23, unset110
+unset123:
+	TBZ $3, R23, unset124
 	FMOVS (R22), F4
 	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
 	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
 	WORD $0x4e24d718 // fadd v24.4s, v24.4s, v4.4s
 	WORD $0x4e24d79c // fadd v28.4s, v28.4s, v4.4s
-unset110:
-	TBZ $2, R23, unset111
+unset124:
+	TBZ $2, R23, unset125
 	WORD $0x4e2df610 // fmax v16.4s, v16.4s, v13.4s
 	WORD $0x4e2df694 // fmax v20.4s, v20.4s, v13.4s
 	WORD $0x4e2df718 // fmax v24.4s, v24.4s, v13.4s
 	WORD $0x4e2df79c // fmax v28.4s, v28.4s, v13.4s
-unset111:
+unset125:
 	FMOVS F16, (R15)
 	ADD R1, R15
 	FMOVS F20, (R15)
@@ -4504,7 +4701,7 @@ unset111:
 	ADD R1, R15
 	FMOVS F28, (R15)
 	ADD R1, R15
-end107:
+end121:
 	RET
 
 // func tile4x4NEON(dst *float32, dstStride int, a *float32, aRow, aCol int, b *float32, bStride int, k, blocks, jump, count int, alpha float32, bias *float32, flags int)
@@ -4520,6 +4717,51 @@ TEXT ·tile4x4NEON(SB), NOSPLIT, $0-112
 	VDUP V12.S[0], V12.S4
 	VMOVI $0, V13.B16
 next:
+	MOVD R2, R8
+	MOVD R5, R14
+	MOVD R19, R13
+	CMP $4, R3
+	BNE clear4
+	SUBS $2, R7, R12
+	BLT clear4
+	VLD1.P (R8)(R4), [V0.S4]
+	VLD1.P (R14)(R6), [V4.S4, V5.S4, V6.S4, V7.S4]
+	VLD1.P (R8)(R4), [V1.S4]
+	VLD1.P (R14)(R6), [V8.S4, V9.S4, V10.S4, V11.S4]
+	WORD $0x4f809090 // fmul v16.4s, v4.4s, v0.s[0]
+	WORD $0x4fa09094 // fmul v20.4s, v4.4s, v0.s[1]
+	WORD $0x4f809898 // fmul v24.4s, v4.4s, v0.s[2]
+	WORD $0x4fa0989c // fmul v28.4s, v4.4s, v0.s[3]
+	WORD $0x4f8090b1 // fmul v17.4s, v5.4s, v0.s[0]
+	WORD $0x4fa090b5 // fmul v21.4s, v5.4s, v0.s[1]
+	WORD $0x4f8098b9 // fmul v25.4s, v5.4s, v0.s[2]
+	WORD $0x4fa098bd // fmul v29.4s, v5.4s, v0.s[3]
+	WORD $0x4f8090d2 // fmul v18.4s, v6.4s, v0.s[0]
+	WORD $0x4fa090d6 // fmul v22.4s, v6.4s, v0.s[1]
+	WORD $0x4f8098da // fmul v26.4s, v6.4s, v0.s[2]
+	WORD $0x4fa098de // fmul v30.4s, v6.4s, v0.s[3]
+	WORD $0x4f8090f3 // fmul v19.4s, v7.4s, v0.s[0]
+	WORD $0x4fa090f7 // fmul v23.4s, v7.4s, v0.s[1]
+	WORD $0x4f8098fb // fmul v27.4s, v7.4s, v0.s[2]
+	WORD $0x4fa098ff // fmul v31.4s, v7.4s, v0.s[3]
+	WORD $0x4f811110 // fmla v16.4s, v8.4s, v1.s[0]
+	WORD $0x4fa11114 // fmla v20.4s, v8.4s, v1.s[1]
+	WORD $0x4f811918 // fmla v24.4s, v8.4s, v1.s[2]
+	WORD $0x4fa1191c // fmla v28.4s, v8.4s, v1.s[3]
+	WORD $0x4f811131 // fmla v17.4s, v9.4s, v1.s[0]
+	WORD $0x4fa11135 // fmla v21.4s, v9.4s, v1.s[1]
+	WORD $0x4f811939 // fmla v25.4s, v9.4s, v1.s[2]
+	WORD $0x4fa1193d // fmla v29.4s, v9.4s, v1.s[3]
+	WORD $0x4f811152 // fmla v18.4s, v10.4s, v1.s[0]
+	WORD $0x4fa11156 // fmla v22.4s, v10.4s, v1.s[1]
+	WORD $0x4f81195a // fmla v26.4s, v10.4s, v1.s[2]
+	WORD $0x4fa1195e // fmla v30.4s, v10.4s, v1.s[3]
+	WORD $0x4f811173 // fmla v19.4s, v11.4s, v1.s[0]
+	WORD $0x4fa11177 // fmla v23.4s, v11.4s, v1.s[1]
+	WORD $0x4f81197b // fmla v27.4s, v11.4s, v1.s[2]
+	WORD $0x4fa1197f // fmla v31.4s, v11.4s, v1.s[3]
+	B begun2
+clear4:
 	VMOVI $0, V16.B16
 	VMOVI $0, V20.B16
 	VMOVI $0, V24.B16
@@ -4536,16 +4778,14 @@ next:
 	VMOVI $0, V23.B16
 	VMOVI $0, V27.B16
 	VMOVI $0, V31.B16
-	MOVD R2, R8
-	MOVD R5, R14
-	MOVD R19, R13
 block1:
 	MOVD R7, R12
+begun2:
 	CMP $4, R3
-	BNE skip5
+	BNE skip7
 	SUBS $2, R12
-	BLT rest4
-loop3:
+	BLT rest6
+loop5:
 	VLD1.P (R8)(R4), [V0.S4]
 	VLD1.P (R14)(R6), [V4.S4, V5.S4, V6.S4, V7.S4]
 	VLD1.P (R8)(R4), [V1.S4]
@@ -4583,19 +4823,19 @@ loop3:
 	WORD $0x4f81197b // fmla v27.4s, v11.4s, v1.s[2]
 	WORD $0x4fa1197f // fmla v31.4s, v11.4s, v1.s[3]
 	SUBS $2, R12
-	BGE loop3
-rest4:
+	BGE loop5
+rest6:
 	ADD $2, R12
-skip5:
-	CBZ R12, done2
+skip7:
+	CBZ R12, done3
 	ADD R3, R8, R9
 	ADD R3, R9, R10
 	ADD R3, R10, R11
 	CMP $4, R4
-	BNE skip8
+	BNE skip10
 	SUBS $4, R12
-	BLT rest7
-loop6:
+	BLT rest9
+loop8:
 	VLD1.P (R14)(R6), [V4.S4, V5.S4, V6.S4, V7.S4]
 	FMOVQ.P 16(R8), F0
 	FMOVQ.P 16(R9), F1
@@ -4669,12 +4909,12 @@ loop6:
 	WORD $0x4fa2197b // fmla v27.4s, v11.4s, v2.s[3]
 	WORD $0x4fa3197f // fmla v31.4s, v11.4s, v3.s[3]
 	SUBS $4, R12
-	BGE loop6
-rest7:
+	BGE loop8
+rest9:
 	ADD $4, R12
-skip8:
-	CBZ R12, done2
-single9:
+skip10:
+	CBZ R12, done3
+single11:
 	VLD1.P (R14)(R6), [V4.S4, V5.S4, V6.S4, V7.S4]
 	VLD1R.P (R8)(R4), [V0.S4]
 	VLD1R.P (R9)(R4), [V1.S4]
@@ -4697,15 +4937,15 @@ single9:
 	WORD $0x4e22ccfb // fmla v27.4s, v7.4s, v2.4s
 	WORD $0x4e23ccff // fmla v31.4s, v7.4s, v3.4s
 	SUB $1, R12
-	CBNZ R12, single9
-done2:
+	CBNZ R12, single11
+done3:
 	ADD R20, R8
 	SUB $1, R13
 	CBNZ R13, block1
 	MOVD R0, R15
 	AND $13, R23, R17
 	CMP $1, R17
-	BNE general10
+	BNE general12
 	VLD1 (R15), [V4.S4, V5.S4, V6.S4, V7.S4]
 	WORD $0x4e2cce04 // fmla v4.4s, v16.4s, v12.4s
 	WORD $0x4e2cce25 // fmla v5.4s, v17.4s, v12.4s
@@ -4730,9 +4970,9 @@ done2:
 	WORD $0x4e2ccfc6 // fmla v6.4s, v30.4s, v12.4s
 	WORD $0x4e2ccfe7 // fmla v7.4s, v31.4s, v12.4s
 	VST1.P [V4.S4, V5.S4, V6.S4, V7.S4], (R15)(R1)
-	B end11
-general10:
-	TBZ $1, R23, unset12
+	B end13
+general12:
+	TBZ $1, R23, unset14
 	WORD $0x6e2cde10 // fmul v16.4s, v16.4s, v12.4s
 	WORD $0x6e2cde94 // fmul v20.4s, v20.4s, v12.4s
 	WORD $0x6e2cdf18 // fmul v24.4s, v24.4s, v12.4s
@@ -4749,8 +4989,8 @@ general10:
 	WORD $0x6e2cdef7 // fmul v23.4s, v23.4s, v12.4s
 	WORD $0x6e2cdf7b // fmul v27.4s, v27.4s, v12.4s
 	WORD $0x6e2cdfff // fmul v31.4s, v31.4s, v12.4s
-unset12:
-	TBZ $0, R23, unset13
+unset14:
+	TBZ $0, R23, unset15
 	VLD1.P (R15)(R1), [V4.S4, V5.S4, V6.S4, V7.S4]
 	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
 	WORD $0x4e25d631 // fadd v17.4s, v17.4s, v5.4s
@@ -4772,8 +5012,8 @@ unset12:
 	WORD $0x4e26d7de // fadd v30.4s, v30.4s, v6.4s
 	WORD $0x4e27d7ff // fadd v31.4s, v31.4s, v7.4s
 	MOVD R0, R15
-unset13:
-	TBZ $3, R23, unset14
+unset15:
+	TBZ $3, R23, unset16
 	VLD1 (R22), [V4.S4, V5.S4, V6.S4, V7.S4]
 	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
 	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
@@ -4791,8 +5031,8 @@ unset13:
 	WORD $0x4e27d6f7 // fadd v23.4s, v23.4s, v7.4s
 	WORD $0x4e27d77b // fadd v27.4s, v27.4s, v7.4s
 	WORD $0x4e27d7ff // fadd v31.4s, v31.4s, v7.4s
-unset14:
-	TBZ $2, R23, unset15
+unset16:
+	TBZ $2, R23, unset17
 	WORD $0x4e2df610 // fmax v16.4s, v16.4s, v13.4s
 	WORD $0x4e2df694 // fmax v20.4s, v20.4s, v13.4s
 	WORD $0x4e2df718 // fmax v24.4s, v24.4s, v13.4s
@@ -4809,12 +5049,12 @@ unset14:
 	WORD $0x4e2df6f7 // fmax v23.4s, v23.4s, v13.4s
 	WORD $0x4e2df77b // fmax v27.4s, v27.4s, v13.4s
 	WORD $0x4e2df7ff // fmax v31.4s, v31.4s, v13.4s
-unset15:
+unset17:
 	VST1.P [V16.S4, V17.S4, V18.S4, V19.S4], (R15)(R1)
 	VST1.P [V20.S4, V21.S4, V22.S4, V23.S4], (R15)(R1)
 	VST1.P [V24.S4, V25.S4, V26.S4, V27.S4], (R15)(R1)
 	VST1.P [V28.S4, V29.S4, V30.S4, V31.S4], (R15)(R1)
-end11:
+end13:
 	ADD $64, R0
 	ADD $64, R5
 	ADD $64, R22

@@ -7,7 +7,7 @@ import (
 )
 
 // neonTile is a tile of up to 4 rows by 16 columns. Each element is one chain of fused
-// multiplications and additions in the order of k, so its bits do not depend on the tile's shape.
+// multiplications and additions in the order of k, so its value does not depend on the tile's shape.
 //
 // NEON has no masks. In a tile of 5 to 15 columns the last vector ends at the last column and
 // overlaps its neighbour; both compute the same values there. Narrower tiles load single lanes.
@@ -37,9 +37,15 @@ var (
 )
 
 // fmlaLane multiplies a vector by one lane of another, and adds.
-func fmlaLane(lane int) encoding {
-	return encoding{uint32(0x4f801000 | lane&1<<21 | lane>>1<<11),
-		fmt.Sprintf("fmla v%%d.4s, v%%d.4s, v%%d.s[%d]", lane)}
+func fmlaLane(lane int) encoding { return withLane(0x4f801000, "fmla", lane) }
+
+// fmulLane only multiplies.
+func fmulLane(lane int) encoding { return withLane(0x4f809000, "fmul", lane) }
+
+// withLane completes an instruction whose last operand is one lane.
+func withLane(word uint32, mnemonic string, lane int) encoding {
+	return encoding{word | uint32(lane&1<<21|lane>>1<<11),
+		fmt.Sprintf("%s v%%d.4s, v%%d.4s, v%%d.s[%d]", mnemonic, lane)}
 }
 
 // products emits the tiles, their table, and the kernels that rearrange floats.
@@ -121,15 +127,19 @@ func (t neonTile) each(do func(sum, i, j int)) {
 
 // emit computes the tile once. Within a block, the faster loops take as many steps as they can.
 func (t neonTile) emit() {
-	t.each(func(sum, _, _ int) { t.op("VMOVI $0, V%d.B16", sum) })
 	t.op("MOVD R2, R8")
 	t.op("MOVD R5, R14")
 	t.op("MOVD R19, R13")
-	block, done := t.newLabel("block"), t.newLabel("done")
+	block, begun, done := t.newLabel("block"), t.newLabel("begun"), t.newLabel("done")
+	if t.rows == 4 {
+		t.beginTransposed(begun)
+	}
+	t.each(func(sum, _, _ int) { t.op("VMOVI $0, V%d.B16", sum) })
 	t.label(block)
 	t.op("MOVD R7, R12")
 	if t.rows == 4 {
-		t.adjacent(3, 2, t.twoColumns)
+		t.label(begun)
+		t.adjacent(3, 2, func() { t.twoColumns(fmlaLane) })
 		t.op("CBZ R12, %s", done)
 	}
 	for i := 1; i < t.rows; i++ {
@@ -161,15 +171,27 @@ func (t neonTile) adjacent(stride, steps int, body func()) {
 	t.label(skip)
 }
 
+// beginTransposed takes the first two steps in a transposed a, if it can, and then goes to begun.
+// It saves clearing the sums, which matters in gradients of weights: their depth is only the batch.
+func (t neonTile) beginTransposed(begun string) {
+	otherwise := t.newLabel("clear")
+	t.op("CMP $4, R3")
+	t.op("BNE %s", otherwise)
+	t.op("SUBS $2, R7, R12")
+	t.op("BLT %s", otherwise)
+	t.twoColumns(fmulLane)
+	t.op("B %s", begun)
+	t.label(otherwise)
+}
+
 // twoColumns takes two steps in a transposed a, where one load has a column of all four rows.
-func (t neonTile) twoColumns() {
+func (t neonTile) twoColumns(first func(lane int) encoding) {
 	for step := range 2 {
 		t.op("VLD1.P (R8)(R4), [V%d.S4]", step)
 		t.load(4+4*step, 14, 6)
 	}
-	for step := range 2 {
-		t.each(func(sum, i, j int) { t.word(fmlaLane(i), sum, 4+4*step+j, step) })
-	}
+	t.each(func(sum, i, j int) { t.word(first(i), sum, 4+j, 0) })
+	t.each(func(sum, i, j int) { t.word(fmlaLane(i), sum, 8+j, 1) })
 }
 
 // fourAlongRows takes four steps with one load for each row of a. It loads b a step ahead, since
