@@ -21,7 +21,7 @@ import (
 // demoCommand is `choir demo`.
 type demoCommand struct {
 	Name         string   `arg:"" optional:"" help:"What to show, see above. Default: purchase." placeholder:"NAME"`
-	Keep         string   `help:"Keep all files in DIR, which must be empty or not exist. Default: keep only the page." placeholder:"DIR" type:"path"`
+	Keep         string   `help:"Keep all files in DIR, which must be empty or not exist. The released models are in DIR/models. Default: keep only the page." placeholder:"DIR" type:"path"`
 	Output       string   `short:"o" help:"Output format: ${enum}." enum:"table,json" default:"table"`
 	Rounds       *uint64  `help:"Training rounds. Default: 20 for purchase, what others need in a minute."`
 	Seed         uint64   `help:"Random seed. The same seed gives the same model; keys and timing differ." default:"0"`

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"choir.example/internal/leaf/slow"
+	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
@@ -221,6 +222,15 @@ func TestDemoKeepsVerifiableFiles(t *testing.T) {
 	if report := audit.Verify(bundle, strings.TrimSpace(string(root)), time.Now()); !report.OK ||
 		report.Records != r.Audit.Records {
 		t.Errorf("the bundle does not verify: %+v", report)
+	}
+	for _, v := range r.Released {
+		file, err := os.ReadFile(filepath.Join(cfg.Dir, "models", "purchase-"+v.Name+".safetensors"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if m, err := model.Decode(file); err != nil || m.Variant != v.Name || len(file) != v.Bytes {
+			t.Errorf("the kept file is not the released variant %s: %v", v.Name, err)
+		}
 	}
 	page, err := os.ReadFile(cfg.Report)
 	if err != nil {

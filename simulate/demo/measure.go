@@ -130,6 +130,9 @@ func (d *demo) measure(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("variant %s: %w", v.Name, err)
 		}
+		if err := d.keep(d.spec.Model+"-"+v.Name+".safetensors", body); err != nil {
+			return err
+		}
 		judged, err := d.about.judge([]*model.Model{m}, all)
 		if err != nil {
 			return fmt.Errorf("measure variant %s: %w", v.Name, err)
@@ -157,7 +160,7 @@ func (d *demo) measure(ctx context.Context) error {
 		bytes, updates = bytes+p.Bytes, updates+int64(p.Updates)
 	}
 	d.result.Uplink = bytes / max(updates, 1)
-	return nil
+	return d.keepNames()
 }
 
 // sumsGap is the difference between a model's exact first figure and the one from sums, on rows.
