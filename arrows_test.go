@@ -163,7 +163,9 @@ var arrows = map[string][]string{
 	"internal/answering": {"internal/leaf/kind", "model", "model/task"},
 	"model/predict": {"internal/answering", "internal/leaf/exact", "model", "model/internal/data",
 		"model/task"},
-	"model/recommend": {"internal", "model", "model/data"},
+	"web":                 {},
+	"web/internal/bridge": {"model/predict", "model/task"},
+	"model/recommend":     {"internal", "model", "model/data"},
 
 	"cmd/choir/internal/cli":      {"internal", "privacy/seal"},
 	"cmd/choir/internal/clock":    {},

@@ -2,6 +2,8 @@ package demo
 
 import (
 	"encoding/json"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -21,9 +23,16 @@ func TestDescriptions(t *testing.T) {
 	slow.Proof(t)
 	for _, d := range Descriptions()[1:] {
 		t.Run(d.Name, func(t *testing.T) {
+			var kept string
 			r := runDemo(t, func(c *DemoConfig) {
 				c.Name, c.Nodes, c.Rounds = d.Name, d.Nodes, d.Rounds
+				kept = filepath.Join(c.Dir, "models")
 			})
+			if dir := os.Getenv("CHOIR_DEMO_MODELS"); dir != "" { // for the tests of web/
+				if err := os.CopyFS(dir, os.DirFS(kept)); err != nil {
+					t.Error(err)
+				}
+			}
 			stopwatch.Limit(t, "the demo", time.Duration(r.Seconds*float64(time.Second)), 90*time.Second)
 			text, err := json.Marshal(r)
 			if err != nil {

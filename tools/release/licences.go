@@ -19,6 +19,11 @@ func licences(root string, binaries []binary) ([]byte, error) {
 			modules[m.Path] = true
 		}
 	}
+	return licencesOf(root, modules)
+}
+
+// licencesOf are the licence texts of modules and of Go's library.
+func licencesOf(root string, modules map[string]bool) ([]byte, error) {
 	list := exec.Command("go", append([]string{"list", "-m", "-f", "{{.Path}} {{.Version}}\t{{.Dir}}"},
 		slices.Sorted(maps.Keys(modules))...)...)
 	list.Dir, list.Stderr = root, os.Stderr

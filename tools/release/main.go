@@ -4,10 +4,11 @@
 //	go -C tools run ./release                     into dist/, with the version that git knows
 //	go -C tools run ./release --version v1.2.3
 //	go -C tools run ./release --platform linux_arm64
+//	go -C tools run ./release --npm               only the package for npm
 //
 // These are archives with the binary for each platform, Debian packages, an OCI image for three of
-// them, lists of the modules in each binary, a wheel for Python, and SHA256SUMS. The same commit and
-// the same version of Go give the same bytes.
+// them, lists of the modules in each binary, a wheel for Python, a package for npm, and SHA256SUMS.
+// The same commit and the same version of Go give the same bytes.
 package main
 
 import (
@@ -27,11 +28,18 @@ func main() {
 		"version of the release, such as v1.2.3; default: git's tag, or the commit's date and hash")
 	only := flag.String("platform", "",
 		"platforms to build, with commas, such as linux_amd64,linux_armv7; default: all")
+	npm := flag.Bool("npm", false, "make only the package for npm")
 	flag.Parse()
 	if *out == "" {
 		*out = filepath.Join(*root, "dist")
 	}
-	if err := release(*root, *out, *version, *only); err != nil {
+	var err error
+	if *npm {
+		err = releaseNPM(*root, *out, *version)
+	} else {
+		err = release(*root, *out, *version, *only)
+	}
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "release: error:", err)
 		os.Exit(1)
 	}
@@ -73,6 +81,7 @@ func release(root, out, version, only string) error {
 	}
 	g.Go(func() error { return writeImage(out, work, id, binaries, shared) })
 	g.Go(func() error { return writeWheel(root, out, id) })
+	g.Go(func() error { return writeNPM(root, out, work, id) })
 	if err := g.Wait(); err != nil {
 		return err
 	}

@@ -11,12 +11,15 @@ import (
 
 // releaseFiles returns the files of a release in a directory, but for SHA256SUMS.
 func releaseFiles(dir string) ([]string, error) {
-	wheels, err := filepath.Glob(filepath.Join(dir, "choir-*.whl"))
-	if err != nil {
-		return nil, err
+	var all []string
+	for _, pattern := range []string{"choir-*.whl", "choir-*.tgz", "choir_*"} {
+		paths, err := filepath.Glob(filepath.Join(dir, pattern))
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, paths...)
 	}
-	others, err := filepath.Glob(filepath.Join(dir, "choir_*"))
-	return append(wheels, others...), err
+	return all, nil
 }
 
 // writeSums writes SHA256SUMS, which sha256sum -c reads.

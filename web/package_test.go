@@ -1,0 +1,122 @@
+// Package web tests the package for npm, in Node.js and in Chromium, and the page in examples/web.
+// npm/ has its JavaScript, and wasm/ its Go. The tests need two flags:
+//
+//	go -C tools run ./release --npm
+//	CHOIR_KERNEL=go go test ./web -package $PWD/dist/choir-*.tgz -models DIR
+//
+// DIR has the files that the five demos leave in models/ with --keep. Plain Go kernels round as
+// WebAssembly does, so that near ties among items fall the same way.
+package web
+
+import (
+	"bytes"
+	"compress/gzip"
+	"flag"
+	"image"
+	"image/png"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"choir.example/model"
+	"choir.example/model/data"
+)
+
+var (
+	packed = flag.String("package", "", "the package for npm, choir-VERSION.tgz")
+	models = flag.String("models", "", "directory with the release files of the five demos")
+)
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+func check(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// install sets up a copy of examples/web as its README says, and adds the scripts of testdata.
+func install(t testing.TB) (dir string) {
+	t.Helper()
+	if *packed == "" || *models == "" {
+		t.Skip("needs -package and -models")
+	}
+	dir = t.TempDir()
+	for _, pattern := range []string{"../examples/web/*.*", "testdata/*.mjs"} {
+		for _, path := range must(filepath.Glob(pattern)) {
+			check(t, os.WriteFile(filepath.Join(dir, filepath.Base(path)), must(os.ReadFile(path)), 0o600))
+		}
+	}
+	check(t, os.CopyFS(filepath.Join(dir, "models"), os.DirFS(*models)))
+	run(t, dir, "", "npm", "install", "--prefix", ".", "--no-save", "--offline", "--no-audit", *packed)
+	return dir
+}
+
+// run returns what a program prints.
+func run(t testing.TB, dir, input, program string, args ...string) []byte {
+	t.Helper()
+	var errs bytes.Buffer
+	cmd := exec.CommandContext(t.Context(), program, args...)
+	cmd.Dir, cmd.Stdin, cmd.Stderr = dir, strings.NewReader(input), &errs
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("%s %v: %v\n%s%s", program, args, err, out, &errs)
+	}
+	return out
+}
+
+// A page downloads at most 2 MB for the predictor, at the default level of gzip.
+func TestDownloadIsSmall(t *testing.T) {
+	dir, size := filepath.Join(install(t), "node_modules", "choir"), 0
+	for _, path := range append(must(filepath.Glob(dir+"/*.js")), dir+"/choir.wasm") {
+		var zipped bytes.Buffer
+		z := gzip.NewWriter(&zipped)
+		must(z.Write(must(os.ReadFile(path))))
+		check(t, z.Close())
+		size += zipped.Len()
+	}
+	t.Logf("%d bytes gzipped", size)
+	if size > 2_000_000 {
+		t.Error("want at most 2 MB: keep what predictions do not need out of js builds")
+	}
+	if !bytes.Contains(must(os.ReadFile(dir+"/THIRD_PARTY_LICENSES")), []byte("Go's library")) {
+		t.Error("Go's licence is missing")
+	}
+}
+
+// The module keeps the promises of choir.d.ts.
+func TestModule(t *testing.T) {
+	dir := install(t)
+	ids := (&data.Purchases{Items: make([]string, 3)}).Schema(2)
+	ids.LabelColumn().Categories = []string{"a", "1152921504606847000", "1152921504606847001"}
+	spec := must(model.Head{}.Spec(model.UsualFor(ids), ids.Input(), 4, 4))
+	pets := &data.Schema{Name: "pets", Unit: "image", Label: "cat", Image: []int{2, 2, 3},
+		Columns: []data.Column{{Name: "cat", Kind: data.Boolean}}}
+	pets.Complete()
+	sums := data.Collect(pets, []data.Row{make(data.Row, pets.Values())})
+	linear := must(model.Architecture{Loss: "logistic",
+		Layers: []model.LayerSpec{{Kind: "flatten"}, {Kind: "dense", Units: 1}}}.Spec(pets.Input(), 1))
+	for name, m := range map[string]*model.Model{
+		"ids": {Schema: ids, Statistics: must(data.NewStatistics(ids, []int64{5})),
+			Network: must(spec.Compile())},
+		"pets": {Schema: pets, Statistics: must(data.NewStatistics(pets, sums)),
+			Network: must(linear.Compile())},
+	} {
+		m.Name, m.Variant, m.Params = name, model.VariantFloat32, m.Network.Initial(1)
+		check(t, os.WriteFile(filepath.Join(dir, name+".safetensors"), must(m.Encode()), 0o600))
+	}
+	noise, file := image.NewGray(image.Rect(0, 0, 200, 200)), new(bytes.Buffer)
+	must(rand.NewChaCha8([32]byte{}).Read(noise.Pix))
+	check(t, png.Encode(file, noise))
+	check(t, os.WriteFile(filepath.Join(dir, "noise.png"), file.Bytes(), 0o600))
+	t.Logf("%s", run(t, dir, "", "node", "--expose-gc", "module.mjs"))
+}
