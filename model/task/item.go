@@ -167,18 +167,34 @@ func (t item) Answer(_ model.Thresholds, outputs []float32) []Tensor {
 	n := len(outputs) / ids
 	items := Tensor{Name: "items", Width: width, Texts: make([]string, n*width)}
 	scores := Tensor{Name: "scores", Width: width, Numbers: make([]float64, n*width)}
+	scratch := make([]float32, ids)
 	for i := range n {
 		row := outputs[i*ids : (i+1)*ids]
-		top, sum := slices.Max(row), 0.0
-		for _, z := range row {
-			sum += math.Exp(float64(z - top))
-		}
-		for k, id := range highest(row, width) {
+		best := highest(row, width)
+		softmaxAt(scores.Numbers[i*width:], row, best, scratch)
+		for k, id := range best {
 			items.Texts[i*width+k] = t.name(id)
-			scores.Numbers[i*width+k] = math.Exp(float64(row[id]-top)) / sum
 		}
 	}
 	return []Tensor{items, scores}
+}
+
+// softmaxAt writes the softmax of a row at its best places, the highest first. Only these get an
+// exponential in float64: for a whole catalogue it would take as long as the model.
+func softmaxAt(dst []float64, row []float32, best []int, scratch []float32) {
+	if len(best) == 0 {
+		return
+	}
+	kernel.Softmax(scratch, row)
+	top, unit, sum := row[best[0]], float64(scratch[best[0]]), 0.0
+	for k, id := range best {
+		dst[k], scratch[id] = math.Exp(float64(row[id]-top)), 0
+		sum += dst[k]
+	}
+	sum += float64(kernel.Sum(scratch)) / unit
+	for k := range best {
+		dst[k] /= sum
+	}
 }
 
 // name returns an id as files write it.
@@ -244,7 +260,9 @@ func (p leaving) Predict(x, outputs []float32) {
 	for i := range rows {
 		scores, width := outputs[i*ids:(i+1)*ids], len(x)/rows
 		for k, z := range scores {
-			scores[k] = max(z, -math.MaxFloat32) // a model cannot leave out items by itself
+			if z == leftOut { // a model cannot leave out items by itself
+				scores[k] = -math.MaxFloat32
+			}
 		}
 		for id := range int(p.label.Min) {
 			scores[id] = leftOut

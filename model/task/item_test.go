@@ -66,6 +66,11 @@ func TestItemsByHand(t *testing.T) {
 	if got := strings.Join(answer[0].Texts, " "); got != "4 3 1  " {
 		t.Errorf("items %q, want 4 3 1 and two empty ones", got)
 	}
+	two, _ := WithItems(asked, 2) // the items that are not offered keep their share
+	if p, all := two.Answer(model.Thresholds{}, out)[1].Numbers, answer[1].Numbers; math.Abs(
+		p[0]-all[0])+math.Abs(p[1]-all[1]) > 1e-7 {
+		t.Errorf("scores %v of two items, %v of all", p, all)
+	}
 	if p := answer[1].Numbers; math.Abs(p[0]+p[1]+p[2]-1) > 1e-9 || p[0] <= p[1] || p[3] != 0 {
 		t.Errorf("scores %v", p)
 	}

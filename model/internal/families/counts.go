@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"sync"
 
@@ -195,9 +194,7 @@ func (p *voter) Predict(x, out []float32) {
 		}
 		p.vote(row, x[i*len(p.votes):][:len(p.votes)])
 		kernel.Axpy(row, 1-kernel.Sum(row), base)
-		for k, v := range row {
-			row[k] = float32(math.Log(float64(max(v, rarest))))
-		}
+		logarithms(row)
 	}
 }
 

@@ -1,0 +1,24 @@
+package families
+
+import "math"
+
+// logarithms replaces probabilities by their natural logarithms, of rarest at least. NaN and +Inf
+// stay. In WebAssembly, math.Log and max would take a quarter of a recommender's time.
+func logarithms(row []float32) {
+	const low = 0x3f3504f3 // the bits of √½
+	for k, v := range row {
+		if v < rarest {
+			v = rarest
+		} else if !(v <= math.MaxFloat32) {
+			continue
+		}
+		// v = m·2^e with m in [√½, √2), and log m = 2·atanh s. The series is cut at 1e-12.
+		bits := int32(math.Float32bits(v))
+		e := (bits - low) >> 23
+		m := float64(math.Float32frombits(uint32(bits - e<<23)))
+		s := (m - 1) / (m + 1)
+		q := s * s
+		series := 2 + q*(2./3+q*(2./5+q*(2./7+q*(2./9+q*(2./11+q*(2./13))))))
+		row[k] = float32(float64(e)*math.Ln2 + s*series)
+	}
+}

@@ -1,0 +1,23 @@
+package families
+
+import (
+	"math"
+	"slices"
+	"testing"
+)
+
+// Results are those of math.Log, or the next float32.
+func TestLogarithms(t *testing.T) {
+	values := []float32{1, math.MaxFloat32, float32(math.Inf(1)), float32(math.Inf(-1))}
+	for bits := uint64(0); bits < 1<<32; bits += 40_009 { // zero, negative numbers and NaN, too
+		values = append(values, math.Float32frombits(uint32(bits)))
+	}
+	got := slices.Clone(values)
+	logarithms(got)
+	for i, v := range values {
+		want := float32(math.Log(float64(max(v, rarest))))
+		if math.Nextafter32(got[i], want) != want && (got[i] == got[i] || want == want) {
+			t.Fatalf("log %v = %v, want %v", v, got[i], want)
+		}
+	}
+}
