@@ -136,7 +136,7 @@ func (o *Run) PointText(p simulate.Point) string {
 	if math.IsNaN(p.Accuracy) {
 		return "not measured"
 	}
-	if p.Accuracy == 0 && o.Experiment.Architecture.IsExternal() { // it may count no correct answers
+	if p.Accuracy == 0 && p.AUC == nil { // a trainer may count no correct answers
 		return fmt.Sprintf("loss %.4f", p.Loss)
 	}
 	each, values := report.OfRound(simulate.Measured{Accuracy: p.Accuracy, Loss: p.Loss, AUC: p.AUC})
