@@ -3141,7 +3141,7 @@ skip8:
 	ADD R3, R10, R11
 	CMP $4, R4
 	BNE skip11
-	SUBS $4, R12
+	SUBS $8, R12
 	BLT rest10
 loop9:
 	WORD $0x3cf069c7 // ldr q7, [x14, x16]
@@ -3220,13 +3220,175 @@ loop9:
 	WORD $0x4fa11977 // fmla v23.4s, v11.4s, v1.s[3]
 	WORD $0x4fa2197b // fmla v27.4s, v11.4s, v2.s[3]
 	WORD $0x4fa3197f // fmla v31.4s, v11.4s, v3.s[3]
-	SUBS $4, R12
+	WORD $0x3cf069c7 // ldr q7, [x14, x16]
+	VLD1.P (R14)(R6), [V4.S4, V5.S4, V6.S4]
+	FMOVQ.P 16(R8), F0
+	FMOVQ.P 16(R9), F1
+	FMOVQ.P 16(R10), F2
+	FMOVQ.P 16(R11), F3
+	WORD $0x3cf069cb // ldr q11, [x14, x16]
+	VLD1.P (R14)(R6), [V8.S4, V9.S4, V10.S4]
+	WORD $0x4f801090 // fmla v16.4s, v4.4s, v0.s[0]
+	WORD $0x4f811094 // fmla v20.4s, v4.4s, v1.s[0]
+	WORD $0x4f821098 // fmla v24.4s, v4.4s, v2.s[0]
+	WORD $0x4f83109c // fmla v28.4s, v4.4s, v3.s[0]
+	WORD $0x4f8010b1 // fmla v17.4s, v5.4s, v0.s[0]
+	WORD $0x4f8110b5 // fmla v21.4s, v5.4s, v1.s[0]
+	WORD $0x4f8210b9 // fmla v25.4s, v5.4s, v2.s[0]
+	WORD $0x4f8310bd // fmla v29.4s, v5.4s, v3.s[0]
+	WORD $0x4f8010d2 // fmla v18.4s, v6.4s, v0.s[0]
+	WORD $0x4f8110d6 // fmla v22.4s, v6.4s, v1.s[0]
+	WORD $0x4f8210da // fmla v26.4s, v6.4s, v2.s[0]
+	WORD $0x4f8310de // fmla v30.4s, v6.4s, v3.s[0]
+	WORD $0x4f8010f3 // fmla v19.4s, v7.4s, v0.s[0]
+	WORD $0x4f8110f7 // fmla v23.4s, v7.4s, v1.s[0]
+	WORD $0x4f8210fb // fmla v27.4s, v7.4s, v2.s[0]
+	WORD $0x4f8310ff // fmla v31.4s, v7.4s, v3.s[0]
+	WORD $0x3cf069c7 // ldr q7, [x14, x16]
+	VLD1.P (R14)(R6), [V4.S4, V5.S4, V6.S4]
+	WORD $0x4fa01110 // fmla v16.4s, v8.4s, v0.s[1]
+	WORD $0x4fa11114 // fmla v20.4s, v8.4s, v1.s[1]
+	WORD $0x4fa21118 // fmla v24.4s, v8.4s, v2.s[1]
+	WORD $0x4fa3111c // fmla v28.4s, v8.4s, v3.s[1]
+	WORD $0x4fa01131 // fmla v17.4s, v9.4s, v0.s[1]
+	WORD $0x4fa11135 // fmla v21.4s, v9.4s, v1.s[1]
+	WORD $0x4fa21139 // fmla v25.4s, v9.4s, v2.s[1]
+	WORD $0x4fa3113d // fmla v29.4s, v9.4s, v3.s[1]
+	WORD $0x4fa01152 // fmla v18.4s, v10.4s, v0.s[1]
+	WORD $0x4fa11156 // fmla v22.4s, v10.4s, v1.s[1]
+	WORD $0x4fa2115a // fmla v26.4s, v10.4s, v2.s[1]
+	WORD $0x4fa3115e // fmla v30.4s, v10.4s, v3.s[1]
+	WORD $0x4fa01173 // fmla v19.4s, v11.4s, v0.s[1]
+	WORD $0x4fa11177 // fmla v23.4s, v11.4s, v1.s[1]
+	WORD $0x4fa2117b // fmla v27.4s, v11.4s, v2.s[1]
+	WORD $0x4fa3117f // fmla v31.4s, v11.4s, v3.s[1]
+	WORD $0x3cf069cb // ldr q11, [x14, x16]
+	VLD1.P (R14)(R6), [V8.S4, V9.S4, V10.S4]
+	WORD $0x4f801890 // fmla v16.4s, v4.4s, v0.s[2]
+	WORD $0x4f811894 // fmla v20.4s, v4.4s, v1.s[2]
+	WORD $0x4f821898 // fmla v24.4s, v4.4s, v2.s[2]
+	WORD $0x4f83189c // fmla v28.4s, v4.4s, v3.s[2]
+	WORD $0x4f8018b1 // fmla v17.4s, v5.4s, v0.s[2]
+	WORD $0x4f8118b5 // fmla v21.4s, v5.4s, v1.s[2]
+	WORD $0x4f8218b9 // fmla v25.4s, v5.4s, v2.s[2]
+	WORD $0x4f8318bd // fmla v29.4s, v5.4s, v3.s[2]
+	WORD $0x4f8018d2 // fmla v18.4s, v6.4s, v0.s[2]
+	WORD $0x4f8118d6 // fmla v22.4s, v6.4s, v1.s[2]
+	WORD $0x4f8218da // fmla v26.4s, v6.4s, v2.s[2]
+	WORD $0x4f8318de // fmla v30.4s, v6.4s, v3.s[2]
+	WORD $0x4f8018f3 // fmla v19.4s, v7.4s, v0.s[2]
+	WORD $0x4f8118f7 // fmla v23.4s, v7.4s, v1.s[2]
+	WORD $0x4f8218fb // fmla v27.4s, v7.4s, v2.s[2]
+	WORD $0x4f8318ff // fmla v31.4s, v7.4s, v3.s[2]
+	WORD $0x4fa01910 // fmla v16.4s, v8.4s, v0.s[3]
+	WORD $0x4fa11914 // fmla v20.4s, v8.4s, v1.s[3]
+	WORD $0x4fa21918 // fmla v24.4s, v8.4s, v2.s[3]
+	WORD $0x4fa3191c // fmla v28.4s, v8.4s, v3.s[3]
+	WORD $0x4fa01931 // fmla v17.4s, v9.4s, v0.s[3]
+	WORD $0x4fa11935 // fmla v21.4s, v9.4s, v1.s[3]
+	WORD $0x4fa21939 // fmla v25.4s, v9.4s, v2.s[3]
+	WORD $0x4fa3193d // fmla v29.4s, v9.4s, v3.s[3]
+	WORD $0x4fa01952 // fmla v18.4s, v10.4s, v0.s[3]
+	WORD $0x4fa11956 // fmla v22.4s, v10.4s, v1.s[3]
+	WORD $0x4fa2195a // fmla v26.4s, v10.4s, v2.s[3]
+	WORD $0x4fa3195e // fmla v30.4s, v10.4s, v3.s[3]
+	WORD $0x4fa01973 // fmla v19.4s, v11.4s, v0.s[3]
+	WORD $0x4fa11977 // fmla v23.4s, v11.4s, v1.s[3]
+	WORD $0x4fa2197b // fmla v27.4s, v11.4s, v2.s[3]
+	WORD $0x4fa3197f // fmla v31.4s, v11.4s, v3.s[3]
+	SUBS $8, R12
 	BGE loop9
 rest10:
-	ADD $4, R12
+	ADD $8, R12
 skip11:
+	CMP $4, R4
+	BNE skip14
+	SUBS $4, R12
+	BLT rest13
+loop12:
+	WORD $0x3cf069c7 // ldr q7, [x14, x16]
+	VLD1.P (R14)(R6), [V4.S4, V5.S4, V6.S4]
+	FMOVQ.P 16(R8), F0
+	FMOVQ.P 16(R9), F1
+	FMOVQ.P 16(R10), F2
+	FMOVQ.P 16(R11), F3
+	WORD $0x3cf069cb // ldr q11, [x14, x16]
+	VLD1.P (R14)(R6), [V8.S4, V9.S4, V10.S4]
+	WORD $0x4f801090 // fmla v16.4s, v4.4s, v0.s[0]
+	WORD $0x4f811094 // fmla v20.4s, v4.4s, v1.s[0]
+	WORD $0x4f821098 // fmla v24.4s, v4.4s, v2.s[0]
+	WORD $0x4f83109c // fmla v28.4s, v4.4s, v3.s[0]
+	WORD $0x4f8010b1 // fmla v17.4s, v5.4s, v0.s[0]
+	WORD $0x4f8110b5 // fmla v21.4s, v5.4s, v1.s[0]
+	WORD $0x4f8210b9 // fmla v25.4s, v5.4s, v2.s[0]
+	WORD $0x4f8310bd // fmla v29.4s, v5.4s, v3.s[0]
+	WORD $0x4f8010d2 // fmla v18.4s, v6.4s, v0.s[0]
+	WORD $0x4f8110d6 // fmla v22.4s, v6.4s, v1.s[0]
+	WORD $0x4f8210da // fmla v26.4s, v6.4s, v2.s[0]
+	WORD $0x4f8310de // fmla v30.4s, v6.4s, v3.s[0]
+	WORD $0x4f8010f3 // fmla v19.4s, v7.4s, v0.s[0]
+	WORD $0x4f8110f7 // fmla v23.4s, v7.4s, v1.s[0]
+	WORD $0x4f8210fb // fmla v27.4s, v7.4s, v2.s[0]
+	WORD $0x4f8310ff // fmla v31.4s, v7.4s, v3.s[0]
+	WORD $0x3cf069c7 // ldr q7, [x14, x16]
+	VLD1.P (R14)(R6), [V4.S4, V5.S4, V6.S4]
+	WORD $0x4fa01110 // fmla v16.4s, v8.4s, v0.s[1]
+	WORD $0x4fa11114 // fmla v20.4s, v8.4s, v1.s[1]
+	WORD $0x4fa21118 // fmla v24.4s, v8.4s, v2.s[1]
+	WORD $0x4fa3111c // fmla v28.4s, v8.4s, v3.s[1]
+	WORD $0x4fa01131 // fmla v17.4s, v9.4s, v0.s[1]
+	WORD $0x4fa11135 // fmla v21.4s, v9.4s, v1.s[1]
+	WORD $0x4fa21139 // fmla v25.4s, v9.4s, v2.s[1]
+	WORD $0x4fa3113d // fmla v29.4s, v9.4s, v3.s[1]
+	WORD $0x4fa01152 // fmla v18.4s, v10.4s, v0.s[1]
+	WORD $0x4fa11156 // fmla v22.4s, v10.4s, v1.s[1]
+	WORD $0x4fa2115a // fmla v26.4s, v10.4s, v2.s[1]
+	WORD $0x4fa3115e // fmla v30.4s, v10.4s, v3.s[1]
+	WORD $0x4fa01173 // fmla v19.4s, v11.4s, v0.s[1]
+	WORD $0x4fa11177 // fmla v23.4s, v11.4s, v1.s[1]
+	WORD $0x4fa2117b // fmla v27.4s, v11.4s, v2.s[1]
+	WORD $0x4fa3117f // fmla v31.4s, v11.4s, v3.s[1]
+	WORD $0x3cf069cb // ldr q11, [x14, x16]
+	VLD1.P (R14)(R6), [V8.S4, V9.S4, V10.S4]
+	WORD $0x4f801890 // fmla v16.4s, v4.4s, v0.s[2]
+	WORD $0x4f811894 // fmla v20.4s, v4.4s, v1.s[2]
+	WORD $0x4f821898 // fmla v24.4s, v4.4s, v2.s[2]
+	WORD $0x4f83189c // fmla v28.4s, v4.4s, v3.s[2]
+	WORD $0x4f8018b1 // fmla v17.4s, v5.4s, v0.s[2]
+	WORD $0x4f8118b5 // fmla v21.4s, v5.4s, v1.s[2]
+	WORD $0x4f8218b9 // fmla v25.4s, v5.4s, v2.s[2]
+	WORD $0x4f8318bd // fmla v29.4s, v5.4s, v3.s[2]
+	WORD $0x4f8018d2 // fmla v18.4s, v6.4s, v0.s[2]
+	WORD $0x4f8118d6 // fmla v22.4s, v6.4s, v1.s[2]
+	WORD $0x4f8218da // fmla v26.4s, v6.4s, v2.s[2]
+	WORD $0x4f8318de // fmla v30.4s, v6.4s, v3.s[2]
+	WORD $0x4f8018f3 // fmla v19.4s, v7.4s, v0.s[2]
+	WORD $0x4f8118f7 // fmla v23.4s, v7.4s, v1.s[2]
+	WORD $0x4f8218fb // fmla v27.4s, v7.4s, v2.s[2]
+	WORD $0x4f8318ff // fmla v31.4s, v7.4s, v3.s[2]
+	WORD $0x4fa01910 // fmla v16.4s, v8.4s, v0.s[3]
+	WORD $0x4fa11914 // fmla v20.4s, v8.4s, v1.s[3]
+	WORD $0x4fa21918 // fmla v24.4s, v8.4s, v2.s[3]
+	WORD $0x4fa3191c // fmla v28.4s, v8.4s, v3.s[3]
+	WORD $0x4fa01931 // fmla v17.4s, v9.4s, v0.s[3]
+	WORD $0x4fa11935 // fmla v21.4s, v9.4s, v1.s[3]
+	WORD $0x4fa21939 // fmla v25.4s, v9.4s, v2.s[3]
+	WORD $0x4fa3193d // fmla v29.4s, v9.4s, v3.s[3]
+	WORD $0x4fa01952 // fmla v18.4s, v10.4s, v0.s[3]
+	WORD $0x4fa11956 // fmla v22.4s, v10.4s, v1.s[3]
+	WORD $0x4fa2195a // fmla v26.4s, v10.4s, v2.s[3]
+	WORD $0x4fa3195e // fmla v30.4s, v10.4s, v3.s[3]
+	WORD $0x4fa01973 // fmla v19.4s, v11.4s, v0.s[3]
+	WORD $0x4fa11977 // fmla v23.4s, v11.4s, v1.s[3]
+	WORD $0x4fa2197b // fmla v27.4s, v11.4s, v2.s[3]
+	WORD $0x4fa3197f // fmla v31.4s, v11.4s, v3.s[3]
+	SUBS $4, R12
+	BGE loop12
+rest13:
+	ADD $4, R12
+skip14:
 	CBZ R12, done4
-single12:
+single15:
 	WORD $0x3cf069c7 // ldr q7, [x14, x16]
 	VLD1.P (R14)(R6), [V4.S4, V5.S4, V6.S4]
 	VLD1R.P (R8)(R4), [V0.S4]
@@ -3250,7 +3412,7 @@ single12:
 	WORD $0x4e22ccfb // fmla v27.4s, v7.4s, v2.4s
 	WORD $0x4e23ccff // fmla v31.4s, v7.4s, v3.4s
 	SUB $1, R12
-	CBNZ R12, single12
+	CBNZ R12, single15
 done4:
 	ADD R20, R8
 	SUB $1, R13
@@ -3258,7 +3420,7 @@ done4:
 	MOVD R0, R15
 	AND $13, R23, R17
 	CMP $1, R17
-	BNE general13
+	BNE general16
 	WORD $0x3cf069e7 // ldr q7, [x15, x16]
 	VLD1 (R15), [V4.S4, V5.S4, V6.S4]
 	WORD $0x4e2cce04 // fmla v4.4s, v16.4s, v12.4s
@@ -3291,9 +3453,9 @@ done4:
 	WORD $0x4e2ccfe7 // fmla v7.4s, v31.4s, v12.4s
 	WORD $0x3cb069e7 // str q7, [x15, x16]
 	VST1.P [V4.S4, V5.S4, V6.S4], (R15)(R1)
-	B end14
-general13:
-	TBZ $1, R23, unset15
+	B end17
+general16:
+	TBZ $1, R23, unset18
 	WORD $0x6e2cde10 // fmul v16.4s, v16.4s, v12.4s
 	WORD $0x6e2cde94 // fmul v20.4s, v20.4s, v12.4s
 	WORD $0x6e2cdf18 // fmul v24.4s, v24.4s, v12.4s
@@ -3310,8 +3472,8 @@ general13:
 	WORD $0x6e2cdef7 // fmul v23.4s, v23.4s, v12.4s
 	WORD $0x6e2cdf7b // fmul v27.4s, v27.4s, v12.4s
 	WORD $0x6e2cdfff // fmul v31.4s, v31.4s, v12.4s
-unset15:
-	TBZ $0, R23, unset16
+unset18:
+	TBZ $0, R23, unset19
 	WORD $0x3cf069e7 // ldr q7, [x15, x16]
 	VLD1.P (R15)(R1), [V4.S4, V5.S4, V6.S4]
 	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
@@ -3337,8 +3499,8 @@ unset15:
 	WORD $0x4e26d7de // fadd v30.4s, v30.4s, v6.4s
 	WORD $0x4e27d7ff // fadd v31.4s, v31.4s, v7.4s
 	MOVD R0, R15
-unset16:
-	TBZ $3, R23, unset17
+unset19:
+	TBZ $3, R23, unset20
 	WORD $0x3cf06ac7 // ldr q7, [x22, x16]
 	VLD1 (R22), [V4.S4, V5.S4, V6.S4]
 	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
@@ -3357,8 +3519,8 @@ unset16:
 	WORD $0x4e27d6f7 // fadd v23.4s, v23.4s, v7.4s
 	WORD $0x4e27d77b // fadd v27.4s, v27.4s, v7.4s
 	WORD $0x4e27d7ff // fadd v31.4s, v31.4s, v7.4s
-unset17:
-	TBZ $2, R23, unset18
+unset20:
+	TBZ $2, R23, unset21
 	WORD $0x4e2df610 // fmax v16.4s, v16.4s, v13.4s
 	WORD $0x4e2df694 // fmax v20.4s, v20.4s, v13.4s
 	WORD $0x4e2df718 // fmax v24.4s, v24.4s, v13.4s
@@ -3375,7 +3537,7 @@ unset17:
 	WORD $0x4e2df6f7 // fmax v23.4s, v23.4s, v13.4s
 	WORD $0x4e2df77b // fmax v27.4s, v27.4s, v13.4s
 	WORD $0x4e2df7ff // fmax v31.4s, v31.4s, v13.4s
-unset18:
+unset21:
 	WORD $0x3cb069f3 // str q19, [x15, x16]
 	VST1.P [V16.S4, V17.S4, V18.S4], (R15)(R1)
 	WORD $0x3cb069f7 // str q23, [x15, x16]
@@ -3384,18 +3546,18 @@ unset18:
 	VST1.P [V24.S4, V25.S4, V26.S4], (R15)(R1)
 	WORD $0x3cb069ff // str q31, [x15, x16]
 	VST1.P [V28.S4, V29.S4, V30.S4], (R15)(R1)
-end14:
+end17:
 	RET
 narrower1:
 	CMP $8, R21
-	BLE narrower19
+	BLE narrower22
 	MOVD R2, R8
 	MOVD R5, R14
 	MOVD R19, R13
 	CMP $4, R3
-	BNE clear23
+	BNE clear26
 	SUBS $2, R7, R12
-	BLT clear23
+	BLT clear26
 	VLD1.P (R8)(R4), [V0.S4]
 	WORD $0x3cf069c6 // ldr q6, [x14, x16]
 	VLD1.P (R14)(R6), [V4.S4, V5.S4]
@@ -3426,8 +3588,8 @@ narrower1:
 	WORD $0x4fa11156 // fmla v22.4s, v10.4s, v1.s[1]
 	WORD $0x4f81195a // fmla v26.4s, v10.4s, v1.s[2]
 	WORD $0x4fa1195e // fmla v30.4s, v10.4s, v1.s[3]
-	B begun21
-clear23:
+	B begun24
+clear26:
 	VMOVI $0, V16.B16
 	VMOVI $0, V20.B16
 	VMOVI $0, V24.B16
@@ -3440,14 +3602,14 @@ clear23:
 	VMOVI $0, V22.B16
 	VMOVI $0, V26.B16
 	VMOVI $0, V30.B16
-block20:
+block23:
 	MOVD R7, R12
-begun21:
+begun24:
 	CMP $4, R3
-	BNE skip26
+	BNE skip29
 	SUBS $2, R12
-	BLT rest25
-loop24:
+	BLT rest28
+loop27:
 	VLD1.P (R8)(R4), [V0.S4]
 	WORD $0x3cf069c6 // ldr q6, [x14, x16]
 	VLD1.P (R14)(R6), [V4.S4, V5.S4]
@@ -3479,19 +3641,149 @@ loop24:
 	WORD $0x4f81195a // fmla v26.4s, v10.4s, v1.s[2]
 	WORD $0x4fa1195e // fmla v30.4s, v10.4s, v1.s[3]
 	SUBS $2, R12
-	BGE loop24
-rest25:
+	BGE loop27
+rest28:
 	ADD $2, R12
-skip26:
-	CBZ R12, done22
+skip29:
+	CBZ R12, done25
 	ADD R3, R8, R9
 	ADD R3, R9, R10
 	ADD R3, R10, R11
 	CMP $4, R4
-	BNE skip29
+	BNE skip32
+	SUBS $8, R12
+	BLT rest31
+loop30:
+	WORD $0x3cf069c6 // ldr q6, [x14, x16]
+	VLD1.P (R14)(R6), [V4.S4, V5.S4]
+	FMOVQ.P 16(R8), F0
+	FMOVQ.P 16(R9), F1
+	FMOVQ.P 16(R10), F2
+	FMOVQ.P 16(R11), F3
+	WORD $0x3cf069ca // ldr q10, [x14, x16]
+	VLD1.P (R14)(R6), [V8.S4, V9.S4]
+	WORD $0x4f801090 // fmla v16.4s, v4.4s, v0.s[0]
+	WORD $0x4f811094 // fmla v20.4s, v4.4s, v1.s[0]
+	WORD $0x4f821098 // fmla v24.4s, v4.4s, v2.s[0]
+	WORD $0x4f83109c // fmla v28.4s, v4.4s, v3.s[0]
+	WORD $0x4f8010b1 // fmla v17.4s, v5.4s, v0.s[0]
+	WORD $0x4f8110b5 // fmla v21.4s, v5.4s, v1.s[0]
+	WORD $0x4f8210b9 // fmla v25.4s, v5.4s, v2.s[0]
+	WORD $0x4f8310bd // fmla v29.4s, v5.4s, v3.s[0]
+	WORD $0x4f8010d2 // fmla v18.4s, v6.4s, v0.s[0]
+	WORD $0x4f8110d6 // fmla v22.4s, v6.4s, v1.s[0]
+	WORD $0x4f8210da // fmla v26.4s, v6.4s, v2.s[0]
+	WORD $0x4f8310de // fmla v30.4s, v6.4s, v3.s[0]
+	WORD $0x3cf069c6 // ldr q6, [x14, x16]
+	VLD1.P (R14)(R6), [V4.S4, V5.S4]
+	WORD $0x4fa01110 // fmla v16.4s, v8.4s, v0.s[1]
+	WORD $0x4fa11114 // fmla v20.4s, v8.4s, v1.s[1]
+	WORD $0x4fa21118 // fmla v24.4s, v8.4s, v2.s[1]
+	WORD $0x4fa3111c // fmla v28.4s, v8.4s, v3.s[1]
+	WORD $0x4fa01131 // fmla v17.4s, v9.4s, v0.s[1]
+	WORD $0x4fa11135 // fmla v21.4s, v9.4s, v1.s[1]
+	WORD $0x4fa21139 // fmla v25.4s, v9.4s, v2.s[1]
+	WORD $0x4fa3113d // fmla v29.4s, v9.4s, v3.s[1]
+	WORD $0x4fa01152 // fmla v18.4s, v10.4s, v0.s[1]
+	WORD $0x4fa11156 // fmla v22.4s, v10.4s, v1.s[1]
+	WORD $0x4fa2115a // fmla v26.4s, v10.4s, v2.s[1]
+	WORD $0x4fa3115e // fmla v30.4s, v10.4s, v3.s[1]
+	WORD $0x3cf069ca // ldr q10, [x14, x16]
+	VLD1.P (R14)(R6), [V8.S4, V9.S4]
+	WORD $0x4f801890 // fmla v16.4s, v4.4s, v0.s[2]
+	WORD $0x4f811894 // fmla v20.4s, v4.4s, v1.s[2]
+	WORD $0x4f821898 // fmla v24.4s, v4.4s, v2.s[2]
+	WORD $0x4f83189c // fmla v28.4s, v4.4s, v3.s[2]
+	WORD $0x4f8018b1 // fmla v17.4s, v5.4s, v0.s[2]
+	WORD $0x4f8118b5 // fmla v21.4s, v5.4s, v1.s[2]
+	WORD $0x4f8218b9 // fmla v25.4s, v5.4s, v2.s[2]
+	WORD $0x4f8318bd // fmla v29.4s, v5.4s, v3.s[2]
+	WORD $0x4f8018d2 // fmla v18.4s, v6.4s, v0.s[2]
+	WORD $0x4f8118d6 // fmla v22.4s, v6.4s, v1.s[2]
+	WORD $0x4f8218da // fmla v26.4s, v6.4s, v2.s[2]
+	WORD $0x4f8318de // fmla v30.4s, v6.4s, v3.s[2]
+	WORD $0x4fa01910 // fmla v16.4s, v8.4s, v0.s[3]
+	WORD $0x4fa11914 // fmla v20.4s, v8.4s, v1.s[3]
+	WORD $0x4fa21918 // fmla v24.4s, v8.4s, v2.s[3]
+	WORD $0x4fa3191c // fmla v28.4s, v8.4s, v3.s[3]
+	WORD $0x4fa01931 // fmla v17.4s, v9.4s, v0.s[3]
+	WORD $0x4fa11935 // fmla v21.4s, v9.4s, v1.s[3]
+	WORD $0x4fa21939 // fmla v25.4s, v9.4s, v2.s[3]
+	WORD $0x4fa3193d // fmla v29.4s, v9.4s, v3.s[3]
+	WORD $0x4fa01952 // fmla v18.4s, v10.4s, v0.s[3]
+	WORD $0x4fa11956 // fmla v22.4s, v10.4s, v1.s[3]
+	WORD $0x4fa2195a // fmla v26.4s, v10.4s, v2.s[3]
+	WORD $0x4fa3195e // fmla v30.4s, v10.4s, v3.s[3]
+	WORD $0x3cf069c6 // ldr q6, [x14, x16]
+	VLD1.P (R14)(R6), [V4.S4, V5.S4]
+	FMOVQ.P 16(R8), F0
+	FMOVQ.P 16(R9), F1
+	FMOVQ.P 16(R10), F2
+	FMOVQ.P 16(R11), F3
+	WORD $0x3cf069ca // ldr q10, [x14, x16]
+	VLD1.P (R14)(R6), [V8.S4, V9.S4]
+	WORD $0x4f801090 // fmla v16.4s, v4.4s, v0.s[0]
+	WORD $0x4f811094 // fmla v20.4s, v4.4s, v1.s[0]
+	WORD $0x4f821098 // fmla v24.4s, v4.4s, v2.s[0]
+	WORD $0x4f83109c // fmla v28.4s, v4.4s, v3.s[0]
+	WORD $0x4f8010b1 // fmla v17.4s, v5.4s, v0.s[0]
+	WORD $0x4f8110b5 // fmla v21.4s, v5.4s, v1.s[0]
+	WORD $0x4f8210b9 // fmla v25.4s, v5.4s, v2.s[0]
+	WORD $0x4f8310bd // fmla v29.4s, v5.4s, v3.s[0]
+	WORD $0x4f8010d2 // fmla v18.4s, v6.4s, v0.s[0]
+	WORD $0x4f8110d6 // fmla v22.4s, v6.4s, v1.s[0]
+	WORD $0x4f8210da // fmla v26.4s, v6.4s, v2.s[0]
+	WORD $0x4f8310de // fmla v30.4s, v6.4s, v3.s[0]
+	WORD $0x3cf069c6 // ldr q6, [x14, x16]
+	VLD1.P (R14)(R6), [V4.S4, V5.S4]
+	WORD $0x4fa01110 // fmla v16.4s, v8.4s, v0.s[1]
+	WORD $0x4fa11114 // fmla v20.4s, v8.4s, v1.s[1]
+	WORD $0x4fa21118 // fmla v24.4s, v8.4s, v2.s[1]
+	WORD $0x4fa3111c // fmla v28.4s, v8.4s, v3.s[1]
+	WORD $0x4fa01131 // fmla v17.4s, v9.4s, v0.s[1]
+	WORD $0x4fa11135 // fmla v21.4s, v9.4s, v1.s[1]
+	WORD $0x4fa21139 // fmla v25.4s, v9.4s, v2.s[1]
+	WORD $0x4fa3113d // fmla v29.4s, v9.4s, v3.s[1]
+	WORD $0x4fa01152 // fmla v18.4s, v10.4s, v0.s[1]
+	WORD $0x4fa11156 // fmla v22.4s, v10.4s, v1.s[1]
+	WORD $0x4fa2115a // fmla v26.4s, v10.4s, v2.s[1]
+	WORD $0x4fa3115e // fmla v30.4s, v10.4s, v3.s[1]
+	WORD $0x3cf069ca // ldr q10, [x14, x16]
+	VLD1.P (R14)(R6), [V8.S4, V9.S4]
+	WORD $0x4f801890 // fmla v16.4s, v4.4s, v0.s[2]
+	WORD $0x4f811894 // fmla v20.4s, v4.4s, v1.s[2]
+	WORD $0x4f821898 // fmla v24.4s, v4.4s, v2.s[2]
+	WORD $0x4f83189c // fmla v28.4s, v4.4s, v3.s[2]
+	WORD $0x4f8018b1 // fmla v17.4s, v5.4s, v0.s[2]
+	WORD $0x4f8118b5 // fmla v21.4s, v5.4s, v1.s[2]
+	WORD $0x4f8218b9 // fmla v25.4s, v5.4s, v2.s[2]
+	WORD $0x4f8318bd // fmla v29.4s, v5.4s, v3.s[2]
+	WORD $0x4f8018d2 // fmla v18.4s, v6.4s, v0.s[2]
+	WORD $0x4f8118d6 // fmla v22.4s, v6.4s, v1.s[2]
+	WORD $0x4f8218da // fmla v26.4s, v6.4s, v2.s[2]
+	WORD $0x4f8318de // fmla v30.4s, v6.4s, v3.s[2]
+	WORD $0x4fa01910 // fmla v16.4s, v8.4s, v0.s[3]
+	WORD $0x4fa11914 // fmla v20.4s, v8.4s, v1.s[3]
+	WORD $0x4fa21918 // fmla v24.4s, v8.4s, v2.s[3]
+	WORD $0x4fa3191c // fmla v28.4s, v8.4s, v3.s[3]
+	WORD $0x4fa01931 // fmla v17.4s, v9.4s, v0.s[3]
+	WORD $0x4fa11935 // fmla v21.4s, v9.4s, v1.s[3]
+	WORD $0x4fa21939 // fmla v25.4s, v9.4s, v2.s[3]
+	WORD $0x4fa3193d // fmla v29.4s, v9.4s, v3.s[3]
+	WORD $0x4fa01952 // fmla v18.4s, v10.4s, v0.s[3]
+	WORD $0x4fa11956 // fmla v22.4s, v10.4s, v1.s[3]
+	WORD $0x4fa2195a // fmla v26.4s, v10.4s, v2.s[3]
+	WORD $0x4fa3195e // fmla v30.4s, v10.4s, v3.s[3]
+	SUBS $8, R12
+	BGE loop30
+rest31:
+	ADD $8, R12
+skip32:
+	CMP $4, R4
+	BNE skip35
 	SUBS $4, R12
-	BLT rest28
-loop27:
+	BLT rest34
+loop33:
 	WORD $0x3cf069c6 // ldr q6, [x14, x16]
 	VLD1.P (R14)(R6), [V4.S4, V5.S4]
 	FMOVQ.P 16(R8), F0
@@ -3553,12 +3845,12 @@ loop27:
 	WORD $0x4fa2195a // fmla v26.4s, v10.4s, v2.s[3]
 	WORD $0x4fa3195e // fmla v30.4s, v10.4s, v3.s[3]
 	SUBS $4, R12
-	BGE loop27
-rest28:
+	BGE loop33
+rest34:
 	ADD $4, R12
-skip29:
-	CBZ R12, done22
-single30:
+skip35:
+	CBZ R12, done25
+single36:
 	WORD $0x3cf069c6 // ldr q6, [x14, x16]
 	VLD1.P (R14)(R6), [V4.S4, V5.S4]
 	VLD1R.P (R8)(R4), [V0.S4]
@@ -3578,15 +3870,15 @@ single30:
 	WORD $0x4e22ccda // fmla v26.4s, v6.4s, v2.4s
 	WORD $0x4e23ccde // fmla v30.4s, v6.4s, v3.4s
 	SUB $1, R12
-	CBNZ R12, single30
-done22:
+	CBNZ R12, single36
+done25:
 	ADD R20, R8
 	SUB $1, R13
-	CBNZ R13, block20
+	CBNZ R13, block23
 	MOVD R0, R15
 	AND $13, R23, R17
 	CMP $1, R17
-	BNE general31
+	BNE general37
 	WORD $0x3cf069e6 // ldr q6, [x15, x16]
 	VLD1 (R15), [V4.S4, V5.S4]
 	WORD $0x4e2cce04 // fmla v4.4s, v16.4s, v12.4s
@@ -3615,9 +3907,9 @@ done22:
 	WORD $0x4e2ccfc6 // fmla v6.4s, v30.4s, v12.4s
 	WORD $0x3cb069e6 // str q6, [x15, x16]
 	VST1.P [V4.S4, V5.S4], (R15)(R1)
-	B end32
-general31:
-	TBZ $1, R23, unset33
+	B end38
+general37:
+	TBZ $1, R23, unset39
 	WORD $0x6e2cde10 // fmul v16.4s, v16.4s, v12.4s
 	WORD $0x6e2cde94 // fmul v20.4s, v20.4s, v12.4s
 	WORD $0x6e2cdf18 // fmul v24.4s, v24.4s, v12.4s
@@ -3630,8 +3922,8 @@ general31:
 	WORD $0x6e2cded6 // fmul v22.4s, v22.4s, v12.4s
 	WORD $0x6e2cdf5a // fmul v26.4s, v26.4s, v12.4s
 	WORD $0x6e2cdfde // fmul v30.4s, v30.4s, v12.4s
-unset33:
-	TBZ $0, R23, unset34
+unset39:
+	TBZ $0, R23, unset40
 	WORD $0x3cf069e6 // ldr q6, [x15, x16]
 	VLD1.P (R15)(R1), [V4.S4, V5.S4]
 	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
@@ -3653,8 +3945,8 @@ unset33:
 	WORD $0x4e25d7bd // fadd v29.4s, v29.4s, v5.4s
 	WORD $0x4e26d7de // fadd v30.4s, v30.4s, v6.4s
 	MOVD R0, R15
-unset34:
-	TBZ $3, R23, unset35
+unset40:
+	TBZ $3, R23, unset41
 	WORD $0x3cf06ac6 // ldr q6, [x22, x16]
 	VLD1 (R22), [V4.S4, V5.S4]
 	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
@@ -3669,8 +3961,8 @@ unset34:
 	WORD $0x4e26d6d6 // fadd v22.4s, v22.4s, v6.4s
 	WORD $0x4e26d75a // fadd v26.4s, v26.4s, v6.4s
 	WORD $0x4e26d7de // fadd v30.4s, v30.4s, v6.4s
-unset35:
-	TBZ $2, R23, unset36
+unset41:
+	TBZ $2, R23, unset42
 	WORD $0x4e2df610 // fmax v16.4s, v16.4s, v13.4s
 	WORD $0x4e2df694 // fmax v20.4s, v20.4s, v13.4s
 	WORD $0x4e2df718 // fmax v24.4s, v24.4s, v13.4s
@@ -3683,7 +3975,7 @@ unset35:
 	WORD $0x4e2df6d6 // fmax v22.4s, v22.4s, v13.4s
 	WORD $0x4e2df75a // fmax v26.4s, v26.4s, v13.4s
 	WORD $0x4e2df7de // fmax v30.4s, v30.4s, v13.4s
-unset36:
+unset42:
 	WORD $0x3cb069f2 // str q18, [x15, x16]
 	VST1.P [V16.S4, V17.S4], (R15)(R1)
 	WORD $0x3cb069f6 // str q22, [x15, x16]
@@ -3692,18 +3984,18 @@ unset36:
 	VST1.P [V24.S4, V25.S4], (R15)(R1)
 	WORD $0x3cb069fe // str q30, [x15, x16]
 	VST1.P [V28.S4, V29.S4], (R15)(R1)
-end32:
+end38:
 	RET
-narrower19:
+narrower22:
 	CMP $4, R21
-	BLE narrower37
+	BLE narrower43
 	MOVD R2, R8
 	MOVD R5, R14
 	MOVD R19, R13
 	CMP $4, R3
-	BNE clear41
+	BNE clear47
 	SUBS $2, R7, R12
-	BLT clear41
+	BLT clear47
 	VLD1.P (R8)(R4), [V0.S4]
 	WORD $0x3cf069c5 // ldr q5, [x14, x16]
 	VLD1.P (R14)(R6), [V4.S4]
@@ -3726,8 +4018,8 @@ narrower19:
 	WORD $0x4fa11135 // fmla v21.4s, v9.4s, v1.s[1]
 	WORD $0x4f811939 // fmla v25.4s, v9.4s, v1.s[2]
 	WORD $0x4fa1193d // fmla v29.4s, v9.4s, v1.s[3]
-	B begun39
-clear41:
+	B begun45
+clear47:
 	VMOVI $0, V16.B16
 	VMOVI $0, V20.B16
 	VMOVI $0, V24.B16
@@ -3736,14 +4028,14 @@ clear41:
 	VMOVI $0, V21.B16
 	VMOVI $0, V25.B16
 	VMOVI $0, V29.B16
-block38:
+block44:
 	MOVD R7, R12
-begun39:
+begun45:
 	CMP $4, R3
-	BNE skip44
+	BNE skip50
 	SUBS $2, R12
-	BLT rest43
-loop42:
+	BLT rest49
+loop48:
 	VLD1.P (R8)(R4), [V0.S4]
 	WORD $0x3cf069c5 // ldr q5, [x14, x16]
 	VLD1.P (R14)(R6), [V4.S4]
@@ -3767,19 +4059,117 @@ loop42:
 	WORD $0x4f811939 // fmla v25.4s, v9.4s, v1.s[2]
 	WORD $0x4fa1193d // fmla v29.4s, v9.4s, v1.s[3]
 	SUBS $2, R12
-	BGE loop42
-rest43:
+	BGE loop48
+rest49:
 	ADD $2, R12
-skip44:
-	CBZ R12, done40
+skip50:
+	CBZ R12, done46
 	ADD R3, R8, R9
 	ADD R3, R9, R10
 	ADD R3, R10, R11
 	CMP $4, R4
-	BNE skip47
+	BNE skip53
+	SUBS $8, R12
+	BLT rest52
+loop51:
+	WORD $0x3cf069c5 // ldr q5, [x14, x16]
+	VLD1.P (R14)(R6), [V4.S4]
+	FMOVQ.P 16(R8), F0
+	FMOVQ.P 16(R9), F1
+	FMOVQ.P 16(R10), F2
+	FMOVQ.P 16(R11), F3
+	WORD $0x3cf069c9 // ldr q9, [x14, x16]
+	VLD1.P (R14)(R6), [V8.S4]
+	WORD $0x4f801090 // fmla v16.4s, v4.4s, v0.s[0]
+	WORD $0x4f811094 // fmla v20.4s, v4.4s, v1.s[0]
+	WORD $0x4f821098 // fmla v24.4s, v4.4s, v2.s[0]
+	WORD $0x4f83109c // fmla v28.4s, v4.4s, v3.s[0]
+	WORD $0x4f8010b1 // fmla v17.4s, v5.4s, v0.s[0]
+	WORD $0x4f8110b5 // fmla v21.4s, v5.4s, v1.s[0]
+	WORD $0x4f8210b9 // fmla v25.4s, v5.4s, v2.s[0]
+	WORD $0x4f8310bd // fmla v29.4s, v5.4s, v3.s[0]
+	WORD $0x3cf069c5 // ldr q5, [x14, x16]
+	VLD1.P (R14)(R6), [V4.S4]
+	WORD $0x4fa01110 // fmla v16.4s, v8.4s, v0.s[1]
+	WORD $0x4fa11114 // fmla v20.4s, v8.4s, v1.s[1]
+	WORD $0x4fa21118 // fmla v24.4s, v8.4s, v2.s[1]
+	WORD $0x4fa3111c // fmla v28.4s, v8.4s, v3.s[1]
+	WORD $0x4fa01131 // fmla v17.4s, v9.4s, v0.s[1]
+	WORD $0x4fa11135 // fmla v21.4s, v9.4s, v1.s[1]
+	WORD $0x4fa21139 // fmla v25.4s, v9.4s, v2.s[1]
+	WORD $0x4fa3113d // fmla v29.4s, v9.4s, v3.s[1]
+	WORD $0x3cf069c9 // ldr q9, [x14, x16]
+	VLD1.P (R14)(R6), [V8.S4]
+	WORD $0x4f801890 // fmla v16.4s, v4.4s, v0.s[2]
+	WORD $0x4f811894 // fmla v20.4s, v4.4s, v1.s[2]
+	WORD $0x4f821898 // fmla v24.4s, v4.4s, v2.s[2]
+	WORD $0x4f83189c // fmla v28.4s, v4.4s, v3.s[2]
+	WORD $0x4f8018b1 // fmla v17.4s, v5.4s, v0.s[2]
+	WORD $0x4f8118b5 // fmla v21.4s, v5.4s, v1.s[2]
+	WORD $0x4f8218b9 // fmla v25.4s, v5.4s, v2.s[2]
+	WORD $0x4f8318bd // fmla v29.4s, v5.4s, v3.s[2]
+	WORD $0x4fa01910 // fmla v16.4s, v8.4s, v0.s[3]
+	WORD $0x4fa11914 // fmla v20.4s, v8.4s, v1.s[3]
+	WORD $0x4fa21918 // fmla v24.4s, v8.4s, v2.s[3]
+	WORD $0x4fa3191c // fmla v28.4s, v8.4s, v3.s[3]
+	WORD $0x4fa01931 // fmla v17.4s, v9.4s, v0.s[3]
+	WORD $0x4fa11935 // fmla v21.4s, v9.4s, v1.s[3]
+	WORD $0x4fa21939 // fmla v25.4s, v9.4s, v2.s[3]
+	WORD $0x4fa3193d // fmla v29.4s, v9.4s, v3.s[3]
+	WORD $0x3cf069c5 // ldr q5, [x14, x16]
+	VLD1.P (R14)(R6), [V4.S4]
+	FMOVQ.P 16(R8), F0
+	FMOVQ.P 16(R9), F1
+	FMOVQ.P 16(R10), F2
+	FMOVQ.P 16(R11), F3
+	WORD $0x3cf069c9 // ldr q9, [x14, x16]
+	VLD1.P (R14)(R6), [V8.S4]
+	WORD $0x4f801090 // fmla v16.4s, v4.4s, v0.s[0]
+	WORD $0x4f811094 // fmla v20.4s, v4.4s, v1.s[0]
+	WORD $0x4f821098 // fmla v24.4s, v4.4s, v2.s[0]
+	WORD $0x4f83109c // fmla v28.4s, v4.4s, v3.s[0]
+	WORD $0x4f8010b1 // fmla v17.4s, v5.4s, v0.s[0]
+	WORD $0x4f8110b5 // fmla v21.4s, v5.4s, v1.s[0]
+	WORD $0x4f8210b9 // fmla v25.4s, v5.4s, v2.s[0]
+	WORD $0x4f8310bd // fmla v29.4s, v5.4s, v3.s[0]
+	WORD $0x3cf069c5 // ldr q5, [x14, x16]
+	VLD1.P (R14)(R6), [V4.S4]
+	WORD $0x4fa01110 // fmla v16.4s, v8.4s, v0.s[1]
+	WORD $0x4fa11114 // fmla v20.4s, v8.4s, v1.s[1]
+	WORD $0x4fa21118 // fmla v24.4s, v8.4s, v2.s[1]
+	WORD $0x4fa3111c // fmla v28.4s, v8.4s, v3.s[1]
+	WORD $0x4fa01131 // fmla v17.4s, v9.4s, v0.s[1]
+	WORD $0x4fa11135 // fmla v21.4s, v9.4s, v1.s[1]
+	WORD $0x4fa21139 // fmla v25.4s, v9.4s, v2.s[1]
+	WORD $0x4fa3113d // fmla v29.4s, v9.4s, v3.s[1]
+	WORD $0x3cf069c9 // ldr q9, [x14, x16]
+	VLD1.P (R14)(R6), [V8.S4]
+	WORD $0x4f801890 // fmla v16.4s, v4.4s, v0.s[2]
+	WORD $0x4f811894 // fmla v20.4s, v4.4s, v1.s[2]
+	WORD $0x4f821898 // fmla v24.4s, v4.4s, v2.s[2]
+	WORD $0x4f83189c // fmla v28.4s, v4.4s, v3.s[2]
+	WORD $0x4f8018b1 // fmla v17.4s, v5.4s, v0.s[2]
+	WORD $0x4f8118b5 // fmla v21.4s, v5.4s, v1.s[2]
+	WORD $0x4f8218b9 // fmla v25.4s, v5.4s, v2.s[2]
+	WORD $0x4f8318bd // fmla v29.4s, v5.4s, v3.s[2]
+	WORD $0x4fa01910 // fmla v16.4s, v8.4s, v0.s[3]
+	WORD $0x4fa11914 // fmla v20.4s, v8.4s, v1.s[3]
+	WORD $0x4fa21918 // fmla v24.4s, v8.4s, v2.s[3]
+	WORD $0x4fa3191c // fmla v28.4s, v8.4s, v3.s[3]
+	WORD $0x4fa01931 // fmla v17.4s, v9.4s, v0.s[3]
+	WORD $0x4fa11935 // fmla v21.4s, v9.4s, v1.s[3]
+	WORD $0x4fa21939 // fmla v25.4s, v9.4s, v2.s[3]
+	WORD $0x4fa3193d // fmla v29.4s, v9.4s, v3.s[3]
+	SUBS $8, R12
+	BGE loop51
+rest52:
+	ADD $8, R12
+skip53:
+	CMP $4, R4
+	BNE skip56
 	SUBS $4, R12
-	BLT rest46
-loop45:
+	BLT rest55
+loop54:
 	WORD $0x3cf069c5 // ldr q5, [x14, x16]
 	VLD1.P (R14)(R6), [V4.S4]
 	FMOVQ.P 16(R8), F0
@@ -3825,12 +4215,12 @@ loop45:
 	WORD $0x4fa21939 // fmla v25.4s, v9.4s, v2.s[3]
 	WORD $0x4fa3193d // fmla v29.4s, v9.4s, v3.s[3]
 	SUBS $4, R12
-	BGE loop45
-rest46:
+	BGE loop54
+rest55:
 	ADD $4, R12
-skip47:
-	CBZ R12, done40
-single48:
+skip56:
+	CBZ R12, done46
+single57:
 	WORD $0x3cf069c5 // ldr q5, [x14, x16]
 	VLD1.P (R14)(R6), [V4.S4]
 	VLD1R.P (R8)(R4), [V0.S4]
@@ -3846,15 +4236,15 @@ single48:
 	WORD $0x4e22ccb9 // fmla v25.4s, v5.4s, v2.4s
 	WORD $0x4e23ccbd // fmla v29.4s, v5.4s, v3.4s
 	SUB $1, R12
-	CBNZ R12, single48
-done40:
+	CBNZ R12, single57
+done46:
 	ADD R20, R8
 	SUB $1, R13
-	CBNZ R13, block38
+	CBNZ R13, block44
 	MOVD R0, R15
 	AND $13, R23, R17
 	CMP $1, R17
-	BNE general49
+	BNE general58
 	WORD $0x3cf069e5 // ldr q5, [x15, x16]
 	VLD1 (R15), [V4.S4]
 	WORD $0x4e2cce04 // fmla v4.4s, v16.4s, v12.4s
@@ -3879,9 +4269,9 @@ done40:
 	WORD $0x4e2ccfa5 // fmla v5.4s, v29.4s, v12.4s
 	WORD $0x3cb069e5 // str q5, [x15, x16]
 	VST1.P [V4.S4], (R15)(R1)
-	B end50
-general49:
-	TBZ $1, R23, unset51
+	B end59
+general58:
+	TBZ $1, R23, unset60
 	WORD $0x6e2cde10 // fmul v16.4s, v16.4s, v12.4s
 	WORD $0x6e2cde94 // fmul v20.4s, v20.4s, v12.4s
 	WORD $0x6e2cdf18 // fmul v24.4s, v24.4s, v12.4s
@@ -3890,8 +4280,8 @@ general49:
 	WORD $0x6e2cdeb5 // fmul v21.4s, v21.4s, v12.4s
 	WORD $0x6e2cdf39 // fmul v25.4s, v25.4s, v12.4s
 	WORD $0x6e2cdfbd // fmul v29.4s, v29.4s, v12.4s
-unset51:
-	TBZ $0, R23, unset52
+unset60:
+	TBZ $0, R23, unset61
 	WORD $0x3cf069e5 // ldr q5, [x15, x16]
 	VLD1.P (R15)(R1), [V4.S4]
 	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
@@ -3909,8 +4299,8 @@ unset51:
 	WORD $0x4e24d79c // fadd v28.4s, v28.4s, v4.4s
 	WORD $0x4e25d7bd // fadd v29.4s, v29.4s, v5.4s
 	MOVD R0, R15
-unset52:
-	TBZ $3, R23, unset53
+unset61:
+	TBZ $3, R23, unset62
 	WORD $0x3cf06ac5 // ldr q5, [x22, x16]
 	VLD1 (R22), [V4.S4]
 	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
@@ -3921,8 +4311,8 @@ unset52:
 	WORD $0x4e25d6b5 // fadd v21.4s, v21.4s, v5.4s
 	WORD $0x4e25d739 // fadd v25.4s, v25.4s, v5.4s
 	WORD $0x4e25d7bd // fadd v29.4s, v29.4s, v5.4s
-unset53:
-	TBZ $2, R23, unset54
+unset62:
+	TBZ $2, R23, unset63
 	WORD $0x4e2df610 // fmax v16.4s, v16.4s, v13.4s
 	WORD $0x4e2df694 // fmax v20.4s, v20.4s, v13.4s
 	WORD $0x4e2df718 // fmax v24.4s, v24.4s, v13.4s
@@ -3931,7 +4321,7 @@ unset53:
 	WORD $0x4e2df6b5 // fmax v21.4s, v21.4s, v13.4s
 	WORD $0x4e2df739 // fmax v25.4s, v25.4s, v13.4s
 	WORD $0x4e2df7bd // fmax v29.4s, v29.4s, v13.4s
-unset54:
+unset63:
 	WORD $0x3cb069f1 // str q17, [x15, x16]
 	VST1.P [V16.S4], (R15)(R1)
 	WORD $0x3cb069f5 // str q21, [x15, x16]
@@ -3940,18 +4330,18 @@ unset54:
 	VST1.P [V24.S4], (R15)(R1)
 	WORD $0x3cb069fd // str q29, [x15, x16]
 	VST1.P [V28.S4], (R15)(R1)
-end50:
+end59:
 	RET
-narrower37:
+narrower43:
 	CMP $3, R21
-	BLE narrower55
+	BLE narrower64
 	MOVD R2, R8
 	MOVD R5, R14
 	MOVD R19, R13
 	CMP $4, R3
-	BNE clear59
+	BNE clear68
 	SUBS $2, R7, R12
-	BLT clear59
+	BLT clear68
 	VLD1.P (R8)(R4), [V0.S4]
 	VLD1.P (R14)(R6), [V4.S4]
 	VLD1.P (R8)(R4), [V1.S4]
@@ -3964,20 +4354,20 @@ narrower37:
 	WORD $0x4fa11114 // fmla v20.4s, v8.4s, v1.s[1]
 	WORD $0x4f811918 // fmla v24.4s, v8.4s, v1.s[2]
 	WORD $0x4fa1191c // fmla v28.4s, v8.4s, v1.s[3]
-	B begun57
-clear59:
+	B begun66
+clear68:
 	VMOVI $0, V16.B16
 	VMOVI $0, V20.B16
 	VMOVI $0, V24.B16
 	VMOVI $0, V28.B16
-block56:
+block65:
 	MOVD R7, R12
-begun57:
+begun66:
 	CMP $4, R3
-	BNE skip62
+	BNE skip71
 	SUBS $2, R12
-	BLT rest61
-loop60:
+	BLT rest70
+loop69:
 	VLD1.P (R8)(R4), [V0.S4]
 	VLD1.P (R14)(R6), [V4.S4]
 	VLD1.P (R8)(R4), [V1.S4]
@@ -3991,19 +4381,19 @@ loop60:
 	WORD $0x4f811918 // fmla v24.4s, v8.4s, v1.s[2]
 	WORD $0x4fa1191c // fmla v28.4s, v8.4s, v1.s[3]
 	SUBS $2, R12
-	BGE loop60
-rest61:
+	BGE loop69
+rest70:
 	ADD $2, R12
-skip62:
-	CBZ R12, done58
+skip71:
+	CBZ R12, done67
 	ADD R3, R8, R9
 	ADD R3, R9, R10
 	ADD R3, R10, R11
 	CMP $4, R4
-	BNE skip65
+	BNE skip74
 	SUBS $4, R12
-	BLT rest64
-loop63:
+	BLT rest73
+loop72:
 	VLD1.P (R14)(R6), [V4.S4]
 	FMOVQ.P 16(R8), F0
 	FMOVQ.P 16(R9), F1
@@ -4029,12 +4419,12 @@ loop63:
 	WORD $0x4fa21918 // fmla v24.4s, v8.4s, v2.s[3]
 	WORD $0x4fa3191c // fmla v28.4s, v8.4s, v3.s[3]
 	SUBS $4, R12
-	BGE loop63
-rest64:
+	BGE loop72
+rest73:
 	ADD $4, R12
-skip65:
-	CBZ R12, done58
-single66:
+skip74:
+	CBZ R12, done67
+single75:
 	VLD1.P (R14)(R6), [V4.S4]
 	VLD1R.P (R8)(R4), [V0.S4]
 	VLD1R.P (R9)(R4), [V1.S4]
@@ -4045,15 +4435,15 @@ single66:
 	WORD $0x4e22cc98 // fmla v24.4s, v4.4s, v2.4s
 	WORD $0x4e23cc9c // fmla v28.4s, v4.4s, v3.4s
 	SUB $1, R12
-	CBNZ R12, single66
-done58:
+	CBNZ R12, single75
+done67:
 	ADD R20, R8
 	SUB $1, R13
-	CBNZ R13, block56
+	CBNZ R13, block65
 	MOVD R0, R15
 	AND $13, R23, R17
 	CMP $1, R17
-	BNE general67
+	BNE general76
 	VLD1 (R15), [V4.S4]
 	WORD $0x4e2cce04 // fmla v4.4s, v16.4s, v12.4s
 	VST1.P [V4.S4], (R15)(R1)
@@ -4066,15 +4456,15 @@ done58:
 	VLD1 (R15), [V4.S4]
 	WORD $0x4e2ccf84 // fmla v4.4s, v28.4s, v12.4s
 	VST1.P [V4.S4], (R15)(R1)
-	B end68
-general67:
-	TBZ $1, R23, unset69
+	B end77
+general76:
+	TBZ $1, R23, unset78
 	WORD $0x6e2cde10 // fmul v16.4s, v16.4s, v12.4s
 	WORD $0x6e2cde94 // fmul v20.4s, v20.4s, v12.4s
 	WORD $0x6e2cdf18 // fmul v24.4s, v24.4s, v12.4s
 	WORD $0x6e2cdf9c // fmul v28.4s, v28.4s, v12.4s
-unset69:
-	TBZ $0, R23, unset70
+unset78:
+	TBZ $0, R23, unset79
 	VLD1.P (R15)(R1), [V4.S4]
 	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
 	VLD1.P (R15)(R1), [V4.S4]
@@ -4084,36 +4474,36 @@ unset69:
 	VLD1.P (R15)(R1), [V4.S4]
 	WORD $0x4e24d79c // fadd v28.4s, v28.4s, v4.4s
 	MOVD R0, R15
-unset70:
-	TBZ $3, R23, unset71
+unset79:
+	TBZ $3, R23, unset80
 	VLD1 (R22), [V4.S4]
 	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
 	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
 	WORD $0x4e24d718 // fadd v24.4s, v24.4s, v4.4s
 	WORD $0x4e24d79c // fadd v28.4s, v28.4s, v4.4s
-unset71:
-	TBZ $2, R23, unset72
+unset80:
+	TBZ $2, R23, unset81
 	WORD $0x4e2df610 // fmax v16.4s, v16.4s, v13.4s
 	WORD $0x4e2df694 // fmax v20.4s, v20.4s, v13.4s
 	WORD $0x4e2df718 // fmax v24.4s, v24.4s, v13.4s
 	WORD $0x4e2df79c // fmax v28.4s, v28.4s, v13.4s
-unset72:
+unset81:
 	VST1.P [V16.S4], (R15)(R1)
 	VST1.P [V20.S4], (R15)(R1)
 	VST1.P [V24.S4], (R15)(R1)
 	VST1.P [V28.S4], (R15)(R1)
-end68:
+end77:
 	RET
-narrower55:
+narrower64:
 	CMP $2, R21
-	BLE narrower73
+	BLE narrower82
 	MOVD R2, R8
 	MOVD R5, R14
 	MOVD R19, R13
 	CMP $4, R3
-	BNE clear77
+	BNE clear86
 	SUBS $2, R7, R12
-	BLT clear77
+	BLT clear86
 	VLD1.P (R8)(R4), [V0.S4]
 	FMOVD (R14), F4
 	ADD $8, R14, R17
@@ -4132,20 +4522,20 @@ narrower55:
 	WORD $0x4fa11114 // fmla v20.4s, v8.4s, v1.s[1]
 	WORD $0x4f811918 // fmla v24.4s, v8.4s, v1.s[2]
 	WORD $0x4fa1191c // fmla v28.4s, v8.4s, v1.s[3]
-	B begun75
-clear77:
+	B begun84
+clear86:
 	VMOVI $0, V16.B16
 	VMOVI $0, V20.B16
 	VMOVI $0, V24.B16
 	VMOVI $0, V28.B16
-block74:
+block83:
 	MOVD R7, R12
-begun75:
+begun84:
 	CMP $4, R3
-	BNE skip80
+	BNE skip89
 	SUBS $2, R12
-	BLT rest79
-loop78:
+	BLT rest88
+loop87:
 	VLD1.P (R8)(R4), [V0.S4]
 	FMOVD (R14), F4
 	ADD $8, R14, R17
@@ -4165,19 +4555,19 @@ loop78:
 	WORD $0x4f811918 // fmla v24.4s, v8.4s, v1.s[2]
 	WORD $0x4fa1191c // fmla v28.4s, v8.4s, v1.s[3]
 	SUBS $2, R12
-	BGE loop78
-rest79:
+	BGE loop87
+rest88:
 	ADD $2, R12
-skip80:
-	CBZ R12, done76
+skip89:
+	CBZ R12, done85
 	ADD R3, R8, R9
 	ADD R3, R9, R10
 	ADD R3, R10, R11
 	CMP $4, R4
-	BNE skip83
+	BNE skip92
 	SUBS $4, R12
-	BLT rest82
-loop81:
+	BLT rest91
+loop90:
 	FMOVD (R14), F4
 	ADD $8, R14, R17
 	VLD1 (R17), V4.S[2]
@@ -4215,12 +4605,12 @@ loop81:
 	WORD $0x4fa21918 // fmla v24.4s, v8.4s, v2.s[3]
 	WORD $0x4fa3191c // fmla v28.4s, v8.4s, v3.s[3]
 	SUBS $4, R12
-	BGE loop81
-rest82:
+	BGE loop90
+rest91:
 	ADD $4, R12
-skip83:
-	CBZ R12, done76
-single84:
+skip92:
+	CBZ R12, done85
+single93:
 	FMOVD (R14), F4
 	ADD $8, R14, R17
 	VLD1 (R17), V4.S[2]
@@ -4234,15 +4624,15 @@ single84:
 	WORD $0x4e22cc98 // fmla v24.4s, v4.4s, v2.4s
 	WORD $0x4e23cc9c // fmla v28.4s, v4.4s, v3.4s
 	SUB $1, R12
-	CBNZ R12, single84
-done76:
+	CBNZ R12, single93
+done85:
 	ADD R20, R8
 	SUB $1, R13
-	CBNZ R13, block74
+	CBNZ R13, block83
 	MOVD R0, R15
 	AND $13, R23, R17
 	CMP $1, R17
-	BNE general85
+	BNE general94
 	FMOVD (R15), F4
 	ADD $8, R15, R17
 	VLD1 (R17), V4.S[2]
@@ -4275,15 +4665,15 @@ done76:
 	ADD $8, R15, R17
 	VST1 V4.S[2], (R17)
 	ADD R1, R15
-	B end86
-general85:
-	TBZ $1, R23, unset87
+	B end95
+general94:
+	TBZ $1, R23, unset96
 	WORD $0x6e2cde10 // fmul v16.4s, v16.4s, v12.4s
 	WORD $0x6e2cde94 // fmul v20.4s, v20.4s, v12.4s
 	WORD $0x6e2cdf18 // fmul v24.4s, v24.4s, v12.4s
 	WORD $0x6e2cdf9c // fmul v28.4s, v28.4s, v12.4s
-unset87:
-	TBZ $0, R23, unset88
+unset96:
+	TBZ $0, R23, unset97
 	FMOVD (R15), F4
 	ADD $8, R15, R17
 	VLD1 (R17), V4.S[2]
@@ -4305,8 +4695,8 @@ unset87:
 	ADD R1, R15
 	WORD $0x4e24d79c // fadd v28.4s, v28.4s, v4.4s
 	MOVD R0, R15
-unset88:
-	TBZ $3, R23, unset89
+unset97:
+	TBZ $3, R23, unset98
 	FMOVD (R22), F4
 	ADD $8, R22, R17
 	VLD1 (R17), V4.S[2]
@@ -4314,13 +4704,13 @@ unset88:
 	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
 	WORD $0x4e24d718 // fadd v24.4s, v24.4s, v4.4s
 	WORD $0x4e24d79c // fadd v28.4s, v28.4s, v4.4s
-unset89:
-	TBZ $2, R23, unset90
+unset98:
+	TBZ $2, R23, unset99
 	WORD $0x4e2df610 // fmax v16.4s, v16.4s, v13.4s
 	WORD $0x4e2df694 // fmax v20.4s, v20.4s, v13.4s
 	WORD $0x4e2df718 // fmax v24.4s, v24.4s, v13.4s
 	WORD $0x4e2df79c // fmax v28.4s, v28.4s, v13.4s
-unset90:
+unset99:
 	FMOVD F16, (R15)
 	ADD $8, R15, R17
 	VST1 V16.S[2], (R17)
@@ -4337,18 +4727,18 @@ unset90:
 	ADD $8, R15, R17
 	VST1 V28.S[2], (R17)
 	ADD R1, R15
-end86:
+end95:
 	RET
-narrower73:
+narrower82:
 	CMP $1, R21
-	BLE narrower91
+	BLE narrower100
 	MOVD R2, R8
 	MOVD R5, R14
 	MOVD R19, R13
 	CMP $4, R3
-	BNE clear95
+	BNE clear104
 	SUBS $2, R7, R12
-	BLT clear95
+	BLT clear104
 	VLD1.P (R8)(R4), [V0.S4]
 	FMOVD (R14), F4
 	ADD R6, R14
@@ -4363,20 +4753,20 @@ narrower73:
 	WORD $0x4fa11114 // fmla v20.4s, v8.4s, v1.s[1]
 	WORD $0x4f811918 // fmla v24.4s, v8.4s, v1.s[2]
 	WORD $0x4fa1191c // fmla v28.4s, v8.4s, v1.s[3]
-	B begun93
-clear95:
+	B begun102
+clear104:
 	VMOVI $0, V16.B16
 	VMOVI $0, V20.B16
 	VMOVI $0, V24.B16
 	VMOVI $0, V28.B16
-block92:
+block101:
 	MOVD R7, R12
-begun93:
+begun102:
 	CMP $4, R3
-	BNE skip98
+	BNE skip107
 	SUBS $2, R12
-	BLT rest97
-loop96:
+	BLT rest106
+loop105:
 	VLD1.P (R8)(R4), [V0.S4]
 	FMOVD (R14), F4
 	ADD R6, R14
@@ -4392,19 +4782,19 @@ loop96:
 	WORD $0x4f811918 // fmla v24.4s, v8.4s, v1.s[2]
 	WORD $0x4fa1191c // fmla v28.4s, v8.4s, v1.s[3]
 	SUBS $2, R12
-	BGE loop96
-rest97:
+	BGE loop105
+rest106:
 	ADD $2, R12
-skip98:
-	CBZ R12, done94
+skip107:
+	CBZ R12, done103
 	ADD R3, R8, R9
 	ADD R3, R9, R10
 	ADD R3, R10, R11
 	CMP $4, R4
-	BNE skip101
+	BNE skip110
 	SUBS $4, R12
-	BLT rest100
-loop99:
+	BLT rest109
+loop108:
 	FMOVD (R14), F4
 	ADD R6, R14
 	FMOVQ.P 16(R8), F0
@@ -4434,12 +4824,12 @@ loop99:
 	WORD $0x4fa21918 // fmla v24.4s, v8.4s, v2.s[3]
 	WORD $0x4fa3191c // fmla v28.4s, v8.4s, v3.s[3]
 	SUBS $4, R12
-	BGE loop99
-rest100:
+	BGE loop108
+rest109:
 	ADD $4, R12
-skip101:
-	CBZ R12, done94
-single102:
+skip110:
+	CBZ R12, done103
+single111:
 	FMOVD (R14), F4
 	ADD R6, R14
 	VLD1R.P (R8)(R4), [V0.S4]
@@ -4451,15 +4841,15 @@ single102:
 	WORD $0x4e22cc98 // fmla v24.4s, v4.4s, v2.4s
 	WORD $0x4e23cc9c // fmla v28.4s, v4.4s, v3.4s
 	SUB $1, R12
-	CBNZ R12, single102
-done94:
+	CBNZ R12, single111
+done103:
 	ADD R20, R8
 	SUB $1, R13
-	CBNZ R13, block92
+	CBNZ R13, block101
 	MOVD R0, R15
 	AND $13, R23, R17
 	CMP $1, R17
-	BNE general103
+	BNE general112
 	FMOVD (R15), F4
 	WORD $0x4e2cce04 // fmla v4.4s, v16.4s, v12.4s
 	FMOVD F4, (R15)
@@ -4476,15 +4866,15 @@ done94:
 	WORD $0x4e2ccf84 // fmla v4.4s, v28.4s, v12.4s
 	FMOVD F4, (R15)
 	ADD R1, R15
-	B end104
-general103:
-	TBZ $1, R23, unset105
+	B end113
+general112:
+	TBZ $1, R23, unset114
 	WORD $0x6e2cde10 // fmul v16.4s, v16.4s, v12.4s
 	WORD $0x6e2cde94 // fmul v20.4s, v20.4s, v12.4s
 	WORD $0x6e2cdf18 // fmul v24.4s, v24.4s, v12.4s
 	WORD $0x6e2cdf9c // fmul v28.4s, v28.4s, v12.4s
-unset105:
-	TBZ $0, R23, unset106
+unset114:
+	TBZ $0, R23, unset115
 	FMOVD (R15), F4
 	ADD R1, R15
 	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
@@ -4498,20 +4888,20 @@ unset105:
 	ADD R1, R15
 	WORD $0x4e24d79c // fadd v28.4s, v28.4s, v4.4s
 	MOVD R0, R15
-unset106:
-	TBZ $3, R23, unset107
+unset115:
+	TBZ $3, R23, unset116
 	FMOVD (R22), F4
 	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
 	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
 	WORD $0x4e24d718 // fadd v24.4s, v24.4s, v4.4s
 	WORD $0x4e24d79c // fadd v28.4s, v28.4s, v4.4s
-unset107:
-	TBZ $2, R23, unset108
+unset116:
+	TBZ $2, R23, unset117
 	WORD $0x4e2df610 // fmax v16.4s, v16.4s, v13.4s
 	WORD $0x4e2df694 // fmax v20.4s, v20.4s, v13.4s
 	WORD $0x4e2df718 // fmax v24.4s, v24.4s, v13.4s
 	WORD $0x4e2df79c // fmax v28.4s, v28.4s, v13.4s
-unset108:
+unset117:
 	FMOVD F16, (R15)
 	ADD R1, R15
 	FMOVD F20, (R15)
@@ -4520,16 +4910,16 @@ unset108:
 	ADD R1, R15
 	FMOVD F28, (R15)
 	ADD R1, R15
-end104:
+end113:
 	RET
-narrower91:
+narrower100:
 	MOVD R2, R8
 	MOVD R5, R14
 	MOVD R19, R13
 	CMP $4, R3
-	BNE clear112
+	BNE clear121
 	SUBS $2, R7, R12
-	BLT clear112
+	BLT clear121
 	VLD1.P (R8)(R4), [V0.S4]
 	FMOVS (R14), F4
 	ADD R6, R14
@@ -4544,20 +4934,20 @@ narrower91:
 	WORD $0x4fa11114 // fmla v20.4s, v8.4s, v1.s[1]
 	WORD $0x4f811918 // fmla v24.4s, v8.4s, v1.s[2]
 	WORD $0x4fa1191c // fmla v28.4s, v8.4s, v1.s[3]
-	B begun110
-clear112:
+	B begun119
+clear121:
 	VMOVI $0, V16.B16
 	VMOVI $0, V20.B16
 	VMOVI $0, V24.B16
 	VMOVI $0, V28.B16
-block109:
+block118:
 	MOVD R7, R12
-begun110:
+begun119:
 	CMP $4, R3
-	BNE skip115
+	BNE skip124
 	SUBS $2, R12
-	BLT rest114
-loop113:
+	BLT rest123
+loop122:
 	VLD1.P (R8)(R4), [V0.S4]
 	FMOVS (R14), F4
 	ADD R6, R14
@@ -4573,19 +4963,19 @@ loop113:
 	WORD $0x4f811918 // fmla v24.4s, v8.4s, v1.s[2]
 	WORD $0x4fa1191c // fmla v28.4s, v8.4s, v1.s[3]
 	SUBS $2, R12
-	BGE loop113
-rest114:
+	BGE loop122
+rest123:
 	ADD $2, R12
-skip115:
-	CBZ R12, done111
+skip124:
+	CBZ R12, done120
 	ADD R3, R8, R9
 	ADD R3, R9, R10
 	ADD R3, R10, R11
 	CMP $4, R4
-	BNE skip118
+	BNE skip127
 	SUBS $4, R12
-	BLT rest117
-loop116:
+	BLT rest126
+loop125:
 	FMOVS (R14), F4
 	ADD R6, R14
 	FMOVQ.P 16(R8), F0
@@ -4615,12 +5005,12 @@ loop116:
 	WORD $0x4fa21918 // fmla v24.4s, v8.4s, v2.s[3]
 	WORD $0x4fa3191c // fmla v28.4s, v8.4s, v3.s[3]
 	SUBS $4, R12
-	BGE loop116
-rest117:
+	BGE loop125
+rest126:
 	ADD $4, R12
-skip118:
-	CBZ R12, done111
-single119:
+skip127:
+	CBZ R12, done120
+single128:
 	FMOVS (R14), F4
 	ADD R6, R14
 	VLD1R.P (R8)(R4), [V0.S4]
@@ -4632,15 +5022,15 @@ single119:
 	WORD $0x4e22cc98 // fmla v24.4s, v4.4s, v2.4s
 	WORD $0x4e23cc9c // fmla v28.4s, v4.4s, v3.4s
 	SUB $1, R12
-	CBNZ R12, single119
-done111:
+	CBNZ R12, single128
+done120:
 	ADD R20, R8
 	SUB $1, R13
-	CBNZ R13, block109
+	CBNZ R13, block118
 	MOVD R0, R15
 	AND $13, R23, R17
 	CMP $1, R17
-	BNE general120
+	BNE general129
 	FMOVS (R15), F4
 	WORD $0x4e2cce04 // fmla v4.4s, v16.4s, v12.4s
 	FMOVS F4, (R15)
@@ -4657,15 +5047,15 @@ done111:
 	WORD $0x4e2ccf84 // fmla v4.4s, v28.4s, v12.4s
 	FMOVS F4, (R15)
 	ADD R1, R15
-	B end121
-general120:
-	TBZ $1, R23, unset122
+	B end130
+general129:
+	TBZ $1, R23, unset131
 	WORD $0x6e2cde10 // fmul v16.4s, v16.4s, v12.4s
 	WORD $0x6e2cde94 // fmul v20.4s, v20.4s, v12.4s
 	WORD $0x6e2cdf18 // fmul v24.4s, v24.4s, v12.4s
 	WORD $0x6e2cdf9c // fmul v28.4s, v28.4s, v12.4s
-unset122:
-	TBZ $0, R23, unset123
+unset131:
+	TBZ $0, R23, unset132
 	FMOVS (R15), F4
 	ADD R1, R15
 	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
@@ -4679,20 +5069,20 @@ unset122:
 	ADD R1, R15
 	WORD $0x4e24d79c // fadd v28.4s, v28.4s, v4.4s
 	MOVD R0, R15
-unset123:
-	TBZ $3, R23, unset124
+unset132:
+	TBZ $3, R23, unset133
 	FMOVS (R22), F4
 	WORD $0x4e24d610 // fadd v16.4s, v16.4s, v4.4s
 	WORD $0x4e24d694 // fadd v20.4s, v20.4s, v4.4s
 	WORD $0x4e24d718 // fadd v24.4s, v24.4s, v4.4s
 	WORD $0x4e24d79c // fadd v28.4s, v28.4s, v4.4s
-unset124:
-	TBZ $2, R23, unset125
+unset133:
+	TBZ $2, R23, unset134
 	WORD $0x4e2df610 // fmax v16.4s, v16.4s, v13.4s
 	WORD $0x4e2df694 // fmax v20.4s, v20.4s, v13.4s
 	WORD $0x4e2df718 // fmax v24.4s, v24.4s, v13.4s
 	WORD $0x4e2df79c // fmax v28.4s, v28.4s, v13.4s
-unset125:
+unset134:
 	FMOVS F16, (R15)
 	ADD R1, R15
 	FMOVS F20, (R15)
@@ -4701,7 +5091,7 @@ unset125:
 	ADD R1, R15
 	FMOVS F28, (R15)
 	ADD R1, R15
-end121:
+end130:
 	RET
 
 // func tile4x4NEON(dst *float32, dstStride int, a *float32, aRow, aCol int, b *float32, bStride int, k, blocks, jump, count int, alpha float32, bias *float32, flags int)

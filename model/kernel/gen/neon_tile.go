@@ -145,6 +145,9 @@ func (t neonTile) emit() {
 	for i := 1; i < t.rows; i++ {
 		t.op("ADD R3, R%d, R%d", 7+i, 8+i)
 	}
+	if t.rows == 4 && t.overlaps { // in narrow tiles the loop's own instructions weigh more
+		t.adjacent(4, 8, func() { t.fourAlongRows(); t.fourAlongRows() })
+	}
 	t.adjacent(4, 4, t.fourAlongRows)
 	t.op("CBZ R12, %s", done)
 	t.singleSteps()
