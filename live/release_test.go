@@ -62,7 +62,8 @@ func TestReleaseSums(t *testing.T) {
 
 // The lists of modules agree with the binaries.
 func TestReleaseModules(t *testing.T) {
-	for _, platform := range []string{"linux_amd64", "linux_arm64", "linux_armv7", "darwin_arm64"} {
+	for platform, program := range map[string]string{"linux_amd64": "choir", "linux_arm64": "choir",
+		"linux_armv7": "choir", "darwin_arm64": "choir", "windows_amd64": "choir.exe"} {
 		list := decode[struct {
 			BomFormat, SpecVersion string
 			Metadata               struct {
@@ -73,7 +74,7 @@ func TestReleaseModules(t *testing.T) {
 			}
 			Components []struct{ PURL string }
 		}](t, read(t, releaseFile(t, "choir_*_"+platform+".cdx.json")))
-		binary := unpacked(t, releaseFile(t, "choir_*_"+platform+".tar.gz"), "choir")
+		binary := unpacked(t, releaseFile(t, "choir_*_"+platform+".tar.gz"), program)
 		info, err := buildinfo.Read(bytes.NewReader(binary))
 		if err != nil {
 			t.Fatal(err)

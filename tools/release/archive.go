@@ -19,7 +19,8 @@ func writeArchive(out string, id identity, b binary, shared []file) error {
 	return create(filepath.Join(out, name+".tar.gz"), func(w io.Writer) error {
 		z := gzip.NewWriter(w)
 		t := tar.NewWriter(z)
-		err := add(t, tar.Header{Name: name + "/choir", Mode: 0o755, ModTime: id.time}, program)
+		err := add(t, tar.Header{Name: name + "/" + b.program(), Mode: 0o755, ModTime: id.time},
+			program)
 		for _, f := range shared {
 			err = errors.Join(err,
 				add(t, tar.Header{Name: name + "/" + f.path, Mode: int64(f.mode()), ModTime: id.time}, f.body))

@@ -22,6 +22,14 @@ type binary struct {
 // platform is the binary's platform in file names.
 func (b binary) platform() string { return b.os + "_" + b.arch + b.variant }
 
+// program is the binary's name in its archive.
+func (b binary) program() string {
+	if b.os == "windows" {
+		return "choir.exe"
+	}
+	return "choir"
+}
+
 // platforms are the platforms of a release.
 func platforms() []binary {
 	return []binary{
@@ -29,6 +37,7 @@ func platforms() []binary {
 		{os: "linux", arch: "arm64", debian: "arm64"},
 		{os: "linux", arch: "arm", variant: "v7", debian: "armhf"},
 		{os: "darwin", arch: "arm64"},
+		{os: "windows", arch: "amd64"},
 	}
 }
 

@@ -6,7 +6,7 @@ import (
 )
 
 func TestChoosePlatforms(t *testing.T) {
-	for list, want := range map[string]int{"": 4, "linux_armv7": 1, "linux_amd64,darwin_arm64": 2,
+	for list, want := range map[string]int{"": 5, "linux_armv7": 1, "linux_amd64,darwin_arm64": 2,
 		"linux_amd64,linux_amd64": 1, "linux": 0, "linux_amd64,": 0} {
 		if got, err := choosePlatforms(list); len(got) != want || (err != nil) != (want == 0) {
 			t.Errorf("%q: %v, %v", list, got, err)
