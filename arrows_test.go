@@ -37,7 +37,7 @@ var storeys = map[string][]string{
 }
 
 // arrows says what each room may import of ours directly, beside the leaves and seams that its
-// storey reaches. docs/architecture.md draws it; change both together.
+// storey reaches. docs/explanation/architecture.md draws it; change both together.
 var arrows = map[string][]string{
 	"internal/wire/slowline": {"internal/wire/rpc"},
 	"internal/wire/rpc":      {"proto/choir/v1"},

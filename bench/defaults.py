@@ -1,4 +1,4 @@
-"""Measures jobs without settings on public data, for docs/defaults.md and docs/trees.md.
+"""Measures jobs without settings on public data, for docs/reference/defaults.md and docs/reference/trees.md.
 
     CHOIR_DATA=DIR python3 bench/defaults.py [--choir ./choir] [--trees] [--masked] [--xgboost]
                                              [TABLE ...]

@@ -1,4 +1,4 @@
-// Package examples has small programs that extend choir without changing it. docs/extend.md
+// Package examples has small programs that extend choir without changing it. docs/how-to/extend.md
 // explains them.
 package examples
 
@@ -17,7 +17,7 @@ import (
 // maxLines is the most lines that an example may have.
 var maxLines = map[string]int{"strategy": 39}
 
-// Every example runs, learns, and is as short as docs/extend.md claims.
+// Every example runs, learns, and is as short as docs/how-to/extend.md claims.
 func TestExamplesRun(t *testing.T) {
 	slow.Proof(t)
 	programs, err := filepath.Glob("*/main.go")
@@ -45,9 +45,9 @@ func TestExamplesRun(t *testing.T) {
 	}
 }
 
-// The code in docs/extend.md is that of the examples.
+// The code in docs/how-to/extend.md is that of the examples.
 func TestWalkThroughIsOfTheExamples(t *testing.T) {
-	doc, err := os.ReadFile(filepath.Join("..", "docs", "extend.md"))
+	doc, err := os.ReadFile(filepath.Join("..", "docs", "how-to", "extend.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,13 +60,13 @@ func TestWalkThroughIsOfTheExamples(t *testing.T) {
 		}
 		code.Write(text)
 		if !strings.Contains(string(doc), "examples/"+filepath.Dir(path)) {
-			t.Errorf("docs/extend.md does not speak of examples/%s", filepath.Dir(path))
+			t.Errorf("docs/how-to/extend.md does not speak of examples/%s", filepath.Dir(path))
 		}
 	}
 	blocks := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(string(doc), -1)
 	for _, b := range blocks {
 		if !strings.Contains(code.String(), b[1]) {
-			t.Errorf("docs/extend.md shows what no example has:\n%s", b[1])
+			t.Errorf("docs/how-to/extend.md shows what no example has:\n%s", b[1])
 		}
 	}
 	if len(blocks) < len(programs) {

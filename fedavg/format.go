@@ -8,7 +8,7 @@ import (
 )
 
 // format says how a payload writes its integers. The zero format has all of them, in whole bytes.
-// docs/wire.md describes each.
+// docs/internals/wire.md describes each.
 type format struct {
 	sparse bool // without zeros
 	bits   int  // of each coordinate; 0 for whole bytes

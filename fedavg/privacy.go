@@ -9,7 +9,7 @@ import (
 )
 
 // Privacy says what protects a node's update: the section privacy of a job's file.
-// docs/privacy.md explains its keys and the promise.
+// docs/explanation/differential-privacy.md explains its keys and the promise.
 type Privacy = mechanism.Privacy
 
 // Values of Privacy.Protect.

@@ -20,19 +20,19 @@ type Settings struct {
 	// the model; default: one that suits the schema
 	Architecture model.Architecture `json:"architecture" yaml:"architecture"`
 	// what the model reads of a number: standard (one standardised input), piecewise (ramps between
-	// quantiles), raw (its value), or for trees bins; see docs/data.md
+	// quantiles), raw (its value), or for trees bins; see docs/reference/schema.md
 	Inputs string        `json:"inputs,omitempty" yaml:"inputs"`
 	Local  LocalSettings `json:"local" yaml:"local"` // how a node trains
-	// how updates become the next model; see docs/strategies.md
+	// how updates become the next model; see docs/reference/strategies.md
 	Strategy StrategySettings `json:"strategy" yaml:"strategy"`
-	// an aggregation rule that tolerates Byzantine nodes; see docs/robustness.md
+	// an aggregation rule that tolerates Byzantine nodes; see docs/reference/robustness.md
 	Robust      RobustSettings `json:"robust" yaml:"robust"`
 	Compression Compression    `json:"compression" yaml:"compression"` // how updates are quantised
-	// clipping and differential privacy; see docs/privacy.md
+	// clipping and differential privacy; see docs/explanation/differential-privacy.md
 	Privacy Privacy `json:"privacy" yaml:"privacy"`
 	model.Head
 	// texts, numbers and booleans by name, which the trainers of an external model get; see
-	// docs/trainer.md
+	// docs/how-to/trainer.md
 	ForTrainer map[string]any `json:"settings,omitempty" yaml:"settings"`
 	// parameters that are averaged plainly, whatever the strategy and the grid; FitTo finds them
 	Running []model.Range `json:"running,omitempty" yaml:"-"`
@@ -93,7 +93,7 @@ func (s LocalSettings) check() error {
 
 // Compression says how deltas are rounded to integers.
 type Compression struct {
-	// adaptive: small updates and downloads, with no other setting; see docs/compression.md
+	// adaptive: small updates and downloads, with no other setting; see docs/explanation/compression.md
 	Codec string `json:"codec,omitempty" yaml:"codec"`
 	// largest magnitude of a coordinate; larger ones saturate. With the codec it holds for the
 	// first round, and is 32 without masks; usually 4

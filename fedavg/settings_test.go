@@ -172,7 +172,7 @@ func TestParametersAreFields(t *testing.T) {
 
 // The documentation has a line for each strategy, with its parameters and their defaults.
 func TestStrategiesAreDocumented(t *testing.T) {
-	b, err := os.ReadFile("../docs/strategies.md")
+	b, err := os.ReadFile("../docs/reference/strategies.md")
 	must(t, err)
 	for name, of := range strategies {
 		_, row, found := strings.Cut(string(b), "\n| `"+name+"` |")

@@ -4,7 +4,7 @@
 // use the reader of audit bundles alone.
 //
 //	go test ./live                                       what runs each time
-//	go test ./live -run TestLeaderKilled -kills 20 -v    one of the longer proofs; results in docs/results.md
+//	go test ./live -run TestLeaderKilled -kills 20 -v    one of the longer proofs; results in docs/explanation/measurements.md
 //	go test ./live -run TestKubernetes -kubernetes -v    what deploy/kubernetes describes, as processes
 //	go test ./live -run TestMixedVersions -old BINARY    a federation is upgraded from an earlier binary while it trains
 //	go test ./live -run TestMixedProcessors -arm64 BINARY -arm BINARY    ARM nodes under qemu

@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// The commands of docs/kubernetes.md start the objects of deploy/kubernetes, train a release and
+// The commands of docs/how-to/kubernetes.md start the objects of deploy/kubernetes, train a release and
 // replace a lost volume. The containers run as processes with their commands, files, users and
 // probes.
 func TestKubernetes(t *testing.T) {
@@ -28,7 +28,7 @@ func TestKubernetes(t *testing.T) {
 	move := elsewhere(s)
 	c := newCluster(t, move)
 	script := "set -eu -o pipefail\n"
-	for _, m := range block.FindAllStringSubmatch(read(t, "../docs/kubernetes.md"), -1) {
+	for _, m := range block.FindAllStringSubmatch(read(t, "../docs/how-to/kubernetes.md"), -1) {
 		script += move(m[1])
 	}
 	write(t, s.path("kubernetes.sh"), script)

@@ -12,11 +12,11 @@ import (
 	"choir.example/internal/leaf/slow"
 )
 
-// The commands of docs/audit.md work, and tell what that page says.
+// The commands of docs/how-to/audit.md work, and tell what that page says.
 func TestOfficersYear(t *testing.T) {
 	slow.Proof(t)
 	s := newSite(t)
-	said := s.follow(t, "audit")
+	said := s.follow(t, "how-to/audit")
 	report, err := os.ReadFile(s.path("year.html"))
 	if err != nil {
 		t.Fatal(err)
@@ -57,9 +57,9 @@ func TestOfficersYear(t *testing.T) {
 	}
 }
 
-// Each question in the table of docs/audit.md has one command, which TestOfficersYear runs.
+// Each question in the table of docs/how-to/audit.md has one command, which TestOfficersYear runs.
 func TestEachQuestionHasOneCommand(t *testing.T) {
-	_, table, _ := strings.Cut(read(t, "../docs/audit.md"), "| question | who | command |\n|---|---|---|\n")
+	_, table, _ := strings.Cut(read(t, "../docs/how-to/audit.md"), "| question | who | command |\n|---|---|---|\n")
 	table, _, _ = strings.Cut(table, "\n\n")
 	run := strings.Split(strings.Join(commandsOf(t, "audit"), ""), "\n")
 	command := regexp.MustCompile("`choir ([^`]*)`")

@@ -5,6 +5,7 @@ package live_test
 import (
 	"errors"
 	"os"
+	"path"
 	"regexp"
 	"strconv"
 	"strings"
@@ -44,6 +45,7 @@ func (s *site) follow(t *testing.T, page string) string {
 		script += s.move(b) + "\necho \"done $((" + strconv.Itoa(i+1) + ")) $(date +%s.%N)\"\n"
 	}
 	script += "\nkill $(jobs -p)\nwait\n"
+	page = path.Base(page)
 	write(t, s.path(page+".sh"), script)
 	p := spawn(t, page, s.dir, s.env(), "bash", page+".sh")
 	if code := p.wait(t, 3*time.Minute); code != 0 {
@@ -52,11 +54,11 @@ func (s *site) follow(t *testing.T, page string) string {
 	return p.log.String()
 }
 
-// The commands of docs/quickstart.md work as described.
+// The commands of docs/tutorials/quickstart.md work as described.
 func TestQuickstart(t *testing.T) {
 	slow.Proof(t)
 	s := newSite(t)
-	said := s.follow(t, "quickstart")
+	said := s.follow(t, "tutorials/quickstart")
 	for _, want := range []string{`"model_name":"purchase"`, "coordinators signed the head",
 		"1 example kept"} {
 		if !strings.Contains(said, want) {

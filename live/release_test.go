@@ -203,7 +203,7 @@ func demoRuns(t *testing.T, choir ...string) {
 	}
 }
 
-// stranger runs docs/quickstart.md up to its first prediction, in a directory with the examples, on
+// stranger runs docs/tutorials/quickstart.md up to its first prediction, in a directory with the examples, on
 // free ports. The rest of the page needs curl.
 func stranger(t *testing.T, examples, dir string, shell []string, before string) {
 	t.Helper()
@@ -218,7 +218,7 @@ func stranger(t *testing.T, examples, dir string, shell []string, before string)
 		}
 	}
 	script := "set -eu\n" + before + "\n"
-	page, _, _ := strings.Cut(read(t, "../docs/quickstart.md"), "\n## Ask over HTTP")
+	page, _, _ := strings.Cut(read(t, "../docs/tutorials/quickstart.md"), "\n## Ask over HTTP")
 	for _, m := range block.FindAllStringSubmatch(page, -1) {
 		script += m[1]
 	}

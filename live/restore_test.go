@@ -51,10 +51,10 @@ const (
 	backupFor = "age1kj9gxnphrlhsu6epw5e8tuqgnrqtatnep4z89eqpkp0puszm2cdstm8t0f"
 )
 
-// drill returns the commands of a section of docs/operations.md.
+// drill returns the commands of a section of docs/how-to/backup.md.
 func drill(t *testing.T, section string) (commands [][]string) {
 	t.Helper()
-	_, text, _ := strings.Cut(read(t, "../docs/operations.md"), "\n## "+section+"\n")
+	_, text, _ := strings.Cut(read(t, "../docs/how-to/backup.md"), "\n## "+section+"\n")
 	text, _, _ = strings.Cut(text, "\n## ")
 	for _, m := range block.FindAllStringSubmatch(text, -1) {
 		for line := range strings.Lines(m[1]) {
@@ -67,7 +67,7 @@ func drill(t *testing.T, section string) (commands [][]string) {
 }
 
 // All coordinators are lost some rounds and a release after the backup. With the commands in
-// docs/operations.md, running nodes continue by themselves.
+// docs/how-to/backup.md, running nodes continue by themselves.
 func TestAllCoordinatorsAreLost(t *testing.T) {
 	slow.Proof(t)
 	t.Parallel()

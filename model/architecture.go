@@ -14,8 +14,8 @@ import (
 // Architecture names a well-known architecture or lists layers, as job and experiment files do.
 // Unlike a Spec it does not contain the shape of the examples, which follows from the data.
 type Architecture struct {
-	// one of Architectures; or trees (docs/trees.md); or external, for a model that a trainer trains
-	// (docs/trainer.md)
+	// one of Architectures; or trees (docs/reference/trees.md); or external, for a model that a trainer trains
+	// (docs/how-to/trainer.md)
 	Name string `json:"name,omitempty" yaml:"name"`
 	// widths of the hidden layers of mlp and wide-deep; an empty list means none; default: [200, 200]
 	// for mlp, [64] for wide-deep
@@ -69,7 +69,7 @@ func (a Architecture) UsualOptimiser() (kind string, rate float64) {
 
 // UsualFor returns the architecture for rows of a schema whose job names none, but local or
 // strategy: text for a text column, next-item for a history, cnn for small images, strided for an
-// image column, otherwise a small perceptron. docs/defaults.md has the default of a job that names
+// image column, otherwise a small perceptron. docs/reference/defaults.md has the default of a job that names
 // none of the three.
 func UsualFor(s *data.Schema) Architecture {
 	if slices.ContainsFunc(s.Columns, func(c data.Column) bool { return c.Kind == data.Image }) {

@@ -35,7 +35,7 @@ type ONNXSource struct {
 //
 // The graph gets the schema's raw values, by name or in column order, and pixels in their own range.
 // Its outputs are logits unless it ends in a sigmoid or softmax; for a numeric label its output is
-// the number itself. docs/import.md lists the operators and limits.
+// the number itself. docs/how-to/import-models.md lists the operators and limits.
 //
 // A file of Model.ONNX holds its schema and statistics, and comes back with the same answers. Its
 // int8 weights become float32.

@@ -31,7 +31,7 @@ func newNetwork(c *families.Compiled) *Network {
 }
 
 // Family is the kind of a model. It decides how the model learns and predicts, and what goes with
-// it in a job; see docs/combinations.md.
+// it in a job; see docs/reference/combinations.md.
 type Family = family.Handle
 
 // Family returns the network's family.

@@ -8,7 +8,7 @@ import (
 	"choir.example/model/internal/families"
 )
 
-// TreesName names the architecture of gradient-boosted trees; see docs/trees.md.
+// TreesName names the architecture of gradient-boosted trees; see docs/reference/trees.md.
 const TreesName = families.TreesKind
 
 // named is the layer that the architecture's name and its keys stand for, if the name is a

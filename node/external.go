@@ -16,7 +16,7 @@ import (
 	"choir.example/model"
 )
 
-// TrainerConfig names the program that trains and runs external models; see docs/trainer.md.
+// TrainerConfig names the program that trains and runs external models; see docs/how-to/trainer.md.
 type TrainerConfig = outside.Config
 
 // programs are the processes of a node's trainer. Predictions have their own, so that they do not

@@ -8,7 +8,7 @@
 //
 // The node opens all connections to coordinators itself. No row leaves the machine, only sums and
 // model updates, signed by the node and encrypted for the coordinators. In a private job it noises
-// them first. docs/threat-model.md says what a coordinator can see.
+// them first. docs/explanation/threat-model.md says what a coordinator can see.
 package node
 
 import (

@@ -92,7 +92,7 @@ func (c *client) learnt(ctx context.Context) (all []*choirv1.LearntRelease, err 
 }
 
 // EraseOwner destroys what ShowOwner returns, and keeps the owner's earlier rows out from then on.
-// It returns their numbers. The node need not run. See docs/retention.md for what remains.
+// It returns their numbers. The node need not run. See docs/how-to/retention.md for what remains.
 func (n *Node) EraseOwner(ctx context.Context, id string) (*store.Owned, error) {
 	return n.keeper.Erase(ctx, id)
 }

@@ -19,7 +19,7 @@ import (
 )
 
 // Budget moves a node's privacy ledger to another machine, and takes over that of an old one. See
-// docs/operations.md, "Moving a node".
+// docs/how-to/machines.md#moving-a-node.
 type Budget struct {
 	keeper *succession.Keeper
 	ledger *ledger

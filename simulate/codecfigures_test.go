@@ -72,7 +72,7 @@ func measureCodec(t *testing.T, x Experiment) (f codecFigures) {
 	return f
 }
 
-// TestCodecFigures measures the table of docs/compression.md.
+// TestCodecFigures measures the table of docs/explanation/compression.md.
 func TestCodecFigures(t *testing.T) {
 	dir := os.Getenv("CHOIR_DATA")
 	if *codecSeeds == 0 || dir == "" {

@@ -41,7 +41,7 @@ type coordinatorCommand struct {
 type coordinatorRun struct {
 	client.ContextFlag
 	client.RootFlags
-	Config    string   `help:"Configuration, YAML. docs/reference.md explains the keys." required:"" placeholder:"FILE" type:"path"`
+	Config    string   `help:"Configuration, YAML. docs/reference/configuration.md explains the keys." required:"" placeholder:"FILE" type:"path"`
 	Bootstrap bool     `help:"Found a federation: make the root key and the first operator's credential, then run." xor:"how"`
 	Join      string   `help:"Join a federation with the token in FILE: ask to join, wait until an operator approves, then run. - reads the token from standard input. You can also give the token itself, but others on this machine can then read it in the process list." placeholder:"FILE" xor:"how"`
 	Officers  []string `name:"officer-request" help:"With --bootstrap: a request from choir credential request, for an officer. The certificate is written beside it, and the audit log's first record pins the key. Repeat it for several officers." placeholder:"FILE" type:"path"`

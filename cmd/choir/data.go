@@ -57,11 +57,11 @@ func (dataImport) Help() string {
 a missing value.
 
 If the schema has a key, rows that the table has are skipped, and changed ones are replaced. Without
-a key all rows count: only the same file is skipped, and an overlap gives a warning. See docs/keys.md.
+a key all rows count: only the same file is skipped, and an overlap gives a warning. See docs/how-to/keys.md.
 
 Formats: csv has a header; jsonl has a JSON object in each line; text has a label, a tab and a
 text in each line; idx is the format of MNIST. Texts are stored only as hashed numbers.
-Parquet and .xlsx are known by their content. docs/data.md says which schema each format needs.
+Parquet and .xlsx are known by their content. docs/reference/schema.md says which schema each format needs.
 
 PNG and JPEG files come in a folder with a subfolder for each class, or in a file of rows whose
 column image has their paths. The schema gives their size, such as image: [224, 224, 3].
@@ -279,7 +279,7 @@ func importHint(err error) error {
 	case errors.Is(err, store.ErrOverlap):
 		cure = "--allow-overlap imports the file all the same"
 	case errors.Is(err, store.ErrRepeatedKey):
-		cure = "a key may have several columns; see docs/keys.md"
+		cure = "a key may have several columns; see docs/how-to/keys.md"
 	case cure != "":
 	case errors.Is(err, node.ErrNotImported):
 		cure = "is it the right file, in the right --format, for the right schema?"

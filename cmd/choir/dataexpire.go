@@ -21,7 +21,7 @@ type dataExpire struct {
 func (dataExpire) Help() string {
 	return `With keep in its configuration, a running node destroys old rows by itself. After a jump of the
 clock, or if most of a table would go, it only hides them and waits. This command shows these rows.
-Check the times that it prints, and then add --yes. See docs/retention.md.
+Check the times that it prints, and then add --yes. See docs/how-to/retention.md.
 
 Example: choir data expire --yes`
 }

@@ -225,7 +225,7 @@ type dataErase struct {
 func (dataErase) Help() string {
 	return `Destroys what choir data show shows, with the keys to it, and keeps the customer's earlier
 rows out of later imports and restores. If the node is killed meanwhile, its next start finishes the
-erasure. Older backups still hold the rows, and no trained model changes. See docs/retention.md.
+erasure. Older backups still hold the rows, and no trained model changes. See docs/how-to/retention.md.
 
 Example: choir data erase --owner u247 --yes`
 }

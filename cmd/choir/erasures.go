@@ -44,7 +44,7 @@ lists the answers, and choir privacy erasures does so at any later time.
 --again repeats an order, such as for a node that has succeeded a named one. Give the id again: the
 coordinators no longer have it, and nothing can check that it is the same.
 
-Erasure changes no trained model; choir model recall and retraining do. See docs/retention.md.
+Erasure changes no trained model; choir model recall and retraining do. See docs/how-to/retention.md.
 
 Example: choir privacy erase --owner-file id.txt --nodes n1,n2 --reason ticket-88 --context olga`
 }

@@ -52,7 +52,7 @@ type jobSubmit struct {
 
 // Help is the text of --help.
 func (jobSubmit) Help() string {
-	return `deploy/local/job.yaml is an example, and docs/reference.md explains all keys.
+	return `deploy/local/job.yaml is an example, and docs/reference/configuration.md explains all keys.
 Paths in a job file are relative to the file.
 
 A job that names none of architecture, local and strategy gets settings that suit its schema.

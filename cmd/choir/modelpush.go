@@ -45,7 +45,7 @@ A model that measures worse than the served release is published too, with a war
 If the policy asks for an approval, the job waits for an officer's choir job approve. If it
 requires masks, nodes mask their measurements.
 
-An .onnx file is imported into choir's own layers or trees; see docs/import.md. The graph gets the
+An .onnx file is imported into choir's own layers or trees; see docs/how-to/import-models.md. The graph gets the
 schema's raw values, by name or in column order, and pixels from 0 to 255. Its outputs are logits
 unless it ends in a sigmoid or softmax.
 

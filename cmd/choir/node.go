@@ -47,7 +47,7 @@ type nodeCommand struct {
 // nodeRun is `choir node [run]`.
 type nodeRun struct {
 	client.ContextFlag
-	Config string `help:"Configuration, YAML. docs/reference.md explains the keys. Default: all keys have their defaults." placeholder:"FILE" type:"path"`
+	Config string `help:"Configuration, YAML. docs/reference/configuration.md explains the keys. Default: all keys have their defaults." placeholder:"FILE" type:"path"`
 	Join   string `name:"join-file" help:"Enrol with the token in FILE, then run. - reads it from standard input." placeholder:"FILE"`
 }
 
@@ -92,7 +92,7 @@ type nodeFile struct {
 	Replies string `yaml:"replies"`
 	Hours   string `yaml:"hours"` // local hours in which the node trains, such as 22-6; default: all
 	// memory that the node stays within, such as 64MiB, at least 48MiB; default: half of the
-	// machine's or container's; see docs/memory.md
+	// machine's or container's; see docs/explanation/memory.md
 	Memory string `yaml:"memory"`
 	// most rows of a table that a round trains on, the newest; default: 1048576
 	RoundRows int `yaml:"round_rows"`
@@ -103,15 +103,15 @@ type nodeFile struct {
 	// how long one poll waits for work at a coordinator, 100ms to 30s
 	Poll    time.Duration      `yaml:"poll"`
 	Metrics daemon.MetricsKeys `yaml:"metrics"` // a listener for a Prometheus on another machine
-	// how long rows are kept, such as 90d, at least 1h; 0s: for ever. See docs/retention.md
+	// how long rows are kept, such as 90d, at least 1h; 0s: for ever. See docs/how-to/retention.md
 	Keep time.Duration `yaml:"keep"`
 	// the same for single tables, by name, in place of keep
 	KeepTables map[string]time.Duration `yaml:"keep_tables"`
-	// your protection against wrong erasure orders; see docs/retention.md
+	// your protection against wrong erasure orders; see docs/how-to/retention.md
 	Erasures node.ErasureConfig `yaml:"erasures"`
-	// which jobs the node takes part in; see docs/privacy.md and docs/secure-aggregation.md
+	// which jobs the node takes part in; see docs/explanation/differential-privacy.md and docs/explanation/secure-aggregation.md
 	Policy node.Policy `yaml:"policy"`
-	// your program that trains external models; see docs/trainer.md
+	// your program that trains external models; see docs/how-to/trainer.md
 	Trainer node.TrainerConfig `yaml:"trainer"`
 
 	daemon.LogKeys

@@ -31,7 +31,7 @@ func (nodeLeave) Help() string {
 	return `Withdraws this node from its federation for good, whether it runs or not. The audit log records
 the withdrawal, and no round invites the node again. The node then stops, and destroys its rows,
 models and keys. choir audit verify checks the receipt offline. If the command is interrupted, run
-it again. Leaving changes no trained model. See docs/retention.md.
+it again. Leaving changes no trained model. See docs/how-to/retention.md.
 
 Example: choir node leave --config n1.yaml --yes`
 }

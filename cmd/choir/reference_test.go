@@ -26,14 +26,14 @@ const referenceCommand = "go test ./cmd/choir -run TestReference -rewrite"
 const referenceHead = "# Configuration reference\n\n<!-- Generated from the code by: " +
 	referenceCommand + ` -->
 
-All keys of a [job](#job), a [node](#node) and a [coordinator](#coordinator). [deploy/local](../deploy/local) has an
-example of each. [Schemas](data.md#schema) and [experiments](simulate.md#the-file) have their own pages, and
+All keys of a [job](#job), a [node](#node) and a [coordinator](#coordinator). [deploy/local](../../deploy/local) has an
+example of each. [Schemas](schema.md#schema) and [experiments](experiments.md#the-file) have their own pages, and
 [combinations](combinations.md) says which settings work together.
 
 The files are YAML. An unknown key is an error. Paths are relative to the file. Durations are written as 500ms, 30s, 24h or 90d.
 `
 
-// docs/reference.md has every key with its type, its default and the comment of its field.
+// docs/reference/configuration.md has every key with its type, its default and the comment of its field.
 func TestReference(t *testing.T) {
 	r := &reference{T: t, sections: map[reflect.Type]string{}, packages: map[string][]*ast.File{}}
 	r.page.WriteString(referenceHead)
@@ -43,14 +43,14 @@ func TestReference(t *testing.T) {
 	r.section("## Coordinator", "", "Read by `choir coordinator --config FILE`.",
 		reflect.ValueOf(coordinator))
 
-	path := filepath.Join("..", "..", "docs", "reference.md")
+	path := filepath.Join("..", "..", "docs", "reference", "configuration.md")
 	if *rewrite {
 		if err := os.WriteFile(path, []byte(r.page.String()), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if stored, err := os.ReadFile(path); err != nil || string(stored) != r.page.String() {
-		t.Errorf("docs/reference.md is stale; run: %s", referenceCommand)
+		t.Errorf("docs/reference/configuration.md is stale; run: %s", referenceCommand)
 	}
 }
 
@@ -239,7 +239,7 @@ func (r *reference) source(importPath string) []*ast.File {
 	return r.packages[importPath]
 }
 
-var pageName = regexp.MustCompile(`docs/(([a-z-]+\.md)(#[a-z-]+)?)`)
+var pageName = regexp.MustCompile(`docs/([a-z-]+/([a-z-]+\.md)(#[a-z-]+)?)`)
 
 // markdown turns a comment into a table's cell. It links pages, and spells out the choices where
 // the comment names the function that lists them.
@@ -251,6 +251,7 @@ func markdown(comment string) string {
 		comment = strings.ReplaceAll(comment, "one of "+function,
 			"one of `"+strings.Join(choices, "`, `")+"`")
 	}
-	comment = pageName.ReplaceAllString(comment, "[$2]($1)")
+	comment = pageName.ReplaceAllString(comment, "[$2](../$1)")
+	comment = strings.ReplaceAll(comment, "(../reference/", "(")
 	return strings.NewReplacer("|", `\|`, "*", `\*`).Replace(comment)
 }

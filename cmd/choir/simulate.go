@@ -129,7 +129,7 @@ func listGroups(w io.Writer) error {
 	}
 	_, err := fmt.Fprintln(w,
 		"\nchoir simulate list 'niid-*' lists a group with the figures of its sources. The data sets shoppers,\n"+
-			"loans, trips and fedprox-synthetic are built in; docs/simulate-fleet.md says where to get the files of the others.")
+			"loans, trips and fedprox-synthetic are built in; docs/reference/fleets.md says where to get the files of the others.")
 	return err
 }
 
@@ -157,7 +157,7 @@ type simulateShow struct {
 // Help is the text of --help.
 func (simulateShow) Help() string {
 	return `Prints a built-in experiment as a YAML file for choir simulate run. Keys that are left out have
-their default values, which docs/simulate.md lists. With -o json it prints the same as one object.
+their default values, which docs/reference/experiments.md lists. With -o json it prints the same as one object.
 
 Example: choir simulate show quick > mine.yaml`
 }

@@ -37,7 +37,7 @@ is shown beside every node alone, all rows pooled, and the trivial answer. Nothi
 machine.
 
 It writes three files: schema.yaml, whose comments you should read; job.yaml, which trains the best
-model on real nodes; and report.html, a page with curves. docs/try.md explains the figures and the
+model on real nodes; and report.html, a page with curves. docs/tutorials/try.md explains the figures and the
 keys of -o json.
 
 Example: choir try orders.csv --label returned --nodes-by shop`

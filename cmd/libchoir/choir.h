@@ -1,5 +1,5 @@
 /* libchoir: a whole choir node inside your program. It opens no listener.
- * docs/embed.md says how to build it, and lists the keys of the configuration.
+ * docs/how-to/embed.md says how to build it, and lists the keys of the configuration.
  *
  * Strings   All are UTF-8 and end with NUL. The library copies its arguments and keeps no pointer.
  * Results   Each call returns a choir_result and sets *out: to the message of an error, to the
@@ -59,7 +59,7 @@ choir_result choir_add_rows(choir_node node, const char *table, const char *rows
  *          "outputs": [{"name": "probability", "data": [0.31], ...}], ...} */
 choir_result choir_predict(choir_node node, const char *model, const char *row, char **out);
 
-/* Predicts for a request of the Open Inference Protocol (docs/predict.md), which can have many
+/* Predicts for a request of the Open Inference Protocol (docs/reference/predictions.md), which can have many
  * rows, and ask for reasons or a number of items. The answer is that of choir_predict. */
 choir_result choir_infer(choir_node node, const char *model, const char *request, char **out);
 

@@ -1,5 +1,5 @@
 # An address outside of the cluster for each coordinator, for nodes that cannot reach its pods: machines of KubeEdge, of other
-# clusters, and those without Kubernetes. docs/kubernetes.md says what to change before the federation is founded.
+# clusters, and those without Kubernetes. docs/how-to/kubernetes.md says what to change before the federation is founded.
 apiVersion: v1
 kind: Service
 metadata:

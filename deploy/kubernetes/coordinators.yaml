@@ -1,4 +1,4 @@
-# Three coordinators, which go on while any two of them run. docs/kubernetes.md has the commands before and after
+# Three coordinators, which go on while any two of them run. docs/how-to/kubernetes.md has the commands before and after
 #
 #   kubectl apply -f deploy/kubernetes/coordinators.yaml
 #
@@ -9,7 +9,7 @@ kind: ConfigMap
 metadata:
   name: coordinator
 data:
-  # One file for all of them; CHOIR_NAME and CHOIR_ADDRESS below are what differs. docs/reference.md explains all keys.
+  # One file for all of them; CHOIR_NAME and CHOIR_ADDRESS below are what differs. docs/reference/configuration.md explains all keys.
   coordinator.yaml: |
     cluster: shop
     listen: 0.0.0.0:7101

@@ -1,5 +1,5 @@
 # Takes the first coordinator's directory from the machine on which the federation was founded to that coordinator's volume.
-# docs/kubernetes.md has the commands. The pod is deleted afterwards; the claim stays, and coordinator-0 takes it over by its name.
+# docs/how-to/kubernetes.md has the commands. The pod is deleted afterwards; the claim stays, and coordinator-0 takes it over by its name.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:

@@ -1,4 +1,4 @@
-# A node on each edge machine that has the label choir.example/edge=true. docs/kubernetes.md has the commands, and says what
+# A node on each edge machine that has the label choir.example/edge=true. docs/how-to/kubernetes.md has the commands, and says what
 # is different with KubeEdge. All machines join by one token; each makes its own key, and takes its machine's name.
 #
 #   kubectl label node MACHINE choir.example/edge=true
@@ -10,7 +10,7 @@ kind: ConfigMap
 metadata:
   name: node
 data:
-  # One file for all of them; CHOIR_NAME below is what differs. docs/reference.md explains all keys.
+  # One file for all of them; CHOIR_NAME below is what differs. docs/reference/configuration.md explains all keys.
   node.yaml: |
     dir: /var/lib/choir/node
     http: 127.0.0.1:8080
@@ -29,7 +29,7 @@ spec:
   minReadySeconds: 30 # a version that crashes soon after its start stops the upgrade
   updateStrategy:
     rollingUpdate:
-      maxUnavailable: 10% # machines that are off count, too: see "Upgrading nodes" in docs/kubernetes.md
+      maxUnavailable: 10% # machines that are off count, too: see "Upgrading nodes" in docs/how-to/kubernetes.md
   template:
     metadata:
       labels:

@@ -1,4 +1,4 @@
-# Coordinator 1 of three on one machine. Paths are relative to this file. docs/reference.md explains all keys.
+# Coordinator 1 of three on one machine. Paths are relative to this file. docs/reference/configuration.md explains all keys.
 #
 #   choir coordinator --bootstrap --config c1.yaml     once: makes the federation
 #   choir coordinator --config c1.yaml                 from then on

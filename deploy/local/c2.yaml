@@ -1,4 +1,4 @@
-# Coordinator 2 of three on one machine. Paths are relative to this file. docs/reference.md explains all keys.
+# Coordinator 2 of three on one machine. Paths are relative to this file. docs/reference/configuration.md explains all keys.
 #
 #   choir coordinator --join c2.token --config c2.yaml   once: asks to join; choir cluster approve c2 lets it in
 #   choir coordinator --config c2.yaml                      from then on

@@ -1,4 +1,4 @@
-# Coordinator 3 of three on one machine. Paths are relative to this file. docs/reference.md explains all keys.
+# Coordinator 3 of three on one machine. Paths are relative to this file. docs/reference/configuration.md explains all keys.
 #
 #   choir coordinator --join c3.token --config c3.yaml   once: asks to join; choir cluster approve c3 lets it in
 #   choir coordinator --config c3.yaml                      from then on

@@ -2,7 +2,7 @@
 #
 #   choir job submit job.yaml ; choir job watch purchase
 #
-# Paths are relative to this file. docs/reference.md explains all keys.
+# Paths are relative to this file. docs/reference/configuration.md explains all keys.
 
 # Name of the job, and of the model under which releases appear (default: the job's name).
 name: purchase
@@ -22,7 +22,7 @@ minimum_cohort: 2
 # What is trained, and how. Experiments have the same sections, so choir simulate run can try them first.
 architecture: {name: mlp, hidden: [32]} # widths of the hidden layers
 local: {epochs: 2}                      # passes over a node's data in each round
-strategy: {name: fedavg}                # see docs/strategies.md
-robust: {rule: mean}                    # other rules tolerate Byzantine nodes; see docs/robustness.md
+strategy: {name: fedavg}                # see docs/reference/strategies.md
+robust: {rule: mean}                    # other rules tolerate Byzantine nodes; see docs/reference/robustness.md
 compression: {range: 4}                 # a parameter's change is quantised within [-range, range]
-privacy: {mechanism: none}              # for differential privacy see docs/privacy.md
+privacy: {mechanism: none}              # for differential privacy see docs/explanation/differential-privacy.md

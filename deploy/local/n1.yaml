@@ -1,4 +1,4 @@
-# Node 1 of three on one machine. Paths are relative to this file. docs/reference.md explains all keys.
+# Node 1 of three on one machine. Paths are relative to this file. docs/reference/configuration.md explains all keys.
 #
 #   choir node --join-file n1.token --config n1.yaml   once: enrols it with a token, then runs
 #   choir node --config n1.yaml                        from then on

@@ -1,4 +1,4 @@
-# Node 3 of three on one machine. Paths are relative to this file. docs/reference.md explains all keys.
+# Node 3 of three on one machine. Paths are relative to this file. docs/reference/configuration.md explains all keys.
 #
 #   choir node --join-file n3.token --config n3.yaml   once: enrols it with a token, then runs
 #   choir node --config n3.yaml                        from then on

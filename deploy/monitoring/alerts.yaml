@@ -1,4 +1,4 @@
-# Prometheus alerts for a federation: name this file under rule_files. docs/operations.md, "Monitoring", says how to scrape.
+# Prometheus alerts for a federation: name this file under rule_files. docs/how-to/monitor.md says how to scrape.
 # All coordinators count the same rounds and jobs, so one of them is enough: max, not sum.
 groups:
   - name: choir-coordinators

@@ -1,4 +1,4 @@
-# The coordinator of this machine. docs/reference.md explains all keys.
+# The coordinator of this machine. docs/reference/configuration.md explains all keys.
 
 # Name of this coordinator: another one on each machine. It is in its certificate and cannot change.
 name: c1

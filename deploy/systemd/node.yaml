@@ -1,4 +1,4 @@
-# The node of this machine. docs/reference.md explains all keys.
+# The node of this machine. docs/reference/configuration.md explains all keys.
 
 # Name of this node in the federation. It is in its certificate and cannot change. Left out: the machine's.
 # name: n1

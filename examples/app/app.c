@@ -1,5 +1,5 @@
 /* An app with a choir node inside. It takes one command a line from standard input, and prints one
- * line for each: the result's number, and the answer or the error. docs/embed.md has a session.
+ * line for each: the result's number, and the answer or the error. docs/how-to/embed.md has a session.
  *
  *   cc -I cmd/libchoir examples/app/app.c -L . -lchoir -Wl,-rpath,"$PWD" -o app
  *   ./app '{"name": "till-7", "dir": "till-7"}'

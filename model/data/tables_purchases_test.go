@@ -8,7 +8,7 @@ import (
 	"choir.example/internal/leaf/slow"
 )
 
-// Both splits are those on which the figures of other recommenders in docs/results.md were
+// Both splits are those on which the figures of other recommenders in docs/explanation/measurements.md were
 // measured. The digests are of a line for each customer, with ids from 0.
 func TestSplitsOfPurchases(t *testing.T) {
 	slow.Test(t)

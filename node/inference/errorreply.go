@@ -13,7 +13,7 @@ import (
 // failed request.
 type ErrorReply struct {
 	Error  string `json:"error"`
-	Reason string `json:"reason,omitempty"`  // for programs; docs/wire.md lists all reasons
+	Reason string `json:"reason,omitempty"`  // for programs; docs/internals/wire.md lists all reasons
 	BadRow bool   `json:"bad_row,omitempty"` // the error is a data.BadRow
 }
 

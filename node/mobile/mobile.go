@@ -7,7 +7,7 @@
 //	err = n.TrainNow()
 //	answer, err := n.Predict("purchase", `{"pages": 14}`)
 //
-// Everything is safe for concurrent use. docs/embed.md lists the keys of the configuration.
+// Everything is safe for concurrent use. docs/how-to/embed.md lists the keys of the configuration.
 package mobile
 
 import (

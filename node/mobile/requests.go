@@ -35,7 +35,7 @@ func (n *Node) Predict(model, row string) (string, error) {
 }
 
 // Infer answers a request of the Open Inference Protocol, which can have many rows and parameters.
-// docs/predict.md describes requests and answers.
+// docs/reference/predictions.md describes requests and answers.
 func (n *Node) Infer(model, request string) (string, error) {
 	return n.post("model", model, "infer", request, http.Header{})
 }

@@ -120,7 +120,7 @@ func (m moment) cutoffs(table string) (hide, destroy int64) {
 
 // Expire hides the rows that are older than Keep allows, and shows those again that are not. It
 // destroys hidden rows, with their keys, as far as the sweep allows. It goes on after a table has
-// failed. docs/retention.md says what needs confirmation.
+// failed. docs/how-to/retention.md says what needs confirmation.
 func (t *Tables) Expire(ctx context.Context, how Sweep) ([]Expiry, error) {
 	f := t.forgetting
 	f.sweeping.Lock()

@@ -216,7 +216,7 @@ func (s *DataSettings) checkFiles(d entry) error {
 	if d.files == nil {
 		return nil
 	}
-	want := fmt.Sprintf("want the directory with %s, plain or with .gz; docs/simulate-fleet.md says where to get them", strings.Join(d.files, ", "))
+	want := fmt.Sprintf("want the directory with %s, plain or with .gz; docs/reference/fleets.md says where to get them", strings.Join(d.files, ", "))
 	if s.Path == "" {
 		return setting.At("path", fmt.Errorf("%s needs path: %s", s.Name, want))
 	}

@@ -166,7 +166,7 @@ func relocated(text []byte) []byte {
 // unit is a systemd unit without its comment about installing it.
 func unit(text []byte) []byte {
 	_, body, _ := bytes.Cut(text, []byte("\n[Unit]\n"))
-	return relocated(append([]byte("# How to start it for the first time: docs/install.md\n\n[Unit]\n"), body...))
+	return relocated(append([]byte("# How to start it for the first time: docs/how-to/install.md\n\n[Unit]\n"), body...))
 }
 
 func compressed(text []byte) []byte {

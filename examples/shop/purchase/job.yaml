@@ -2,7 +2,7 @@
 #
 #   choir job submit job.yaml ; choir job watch purchase
 #
-# docs/reference.md explains all keys.
+# docs/reference/configuration.md explains all keys.
 name: purchase
 schema: schema.yaml
 minimum_cohort: 2     # the fewest updates that may make a model

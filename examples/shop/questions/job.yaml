@@ -2,11 +2,11 @@
 #
 #   choir job submit job.yaml ; choir job watch questions
 #
-# docs/reference.md explains all keys.
+# docs/reference/configuration.md explains all keys.
 name: questions
 schema: schema.yaml
 minimum_cohort: 2     # the fewest updates that may make a model
-rounds: 30            # the other settings follow from the schema: docs/defaults.md
+rounds: 30            # the other settings follow from the schema: docs/reference/defaults.md
 release: best
 compression: {codec: adaptive}   # the model has megabytes: send differences of about a bit
 unsure: 0.3           # below this confidence the answer names no intent

@@ -2,7 +2,7 @@
 #
 #   choir job submit job.yaml ; choir job watch recommend
 #
-# docs/reference.md explains all keys.
+# docs/reference/configuration.md explains all keys.
 name: recommend
 schema: schema.yaml
 minimum_cohort: 2     # the fewest updates that may make a model

@@ -1,6 +1,6 @@
 // Package defaults chooses how a job trains if its file does not say so. The choice follows from
 // the schema and consists of ordinary keys, which the job then records. So a change of these rules
-// changes no stored job. docs/defaults.md gives the reasons and the figures.
+// changes no stored job. docs/reference/defaults.md gives the reasons and the figures.
 //
 //	d := defaults.For(schema, settings)
 //	settings, rounds, patience = d.Settings, d.Rounds, d.Patience

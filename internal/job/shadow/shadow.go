@@ -7,7 +7,7 @@
 //	err := shadow.Apply(file, difference)                 // a node; its file is now the server's
 //
 // A shadow is an ordinary model file. Both functions change its numbers in place, with the same
-// bits on every processor. docs/wire.md has the format of a difference.
+// bits on every processor. docs/internals/wire.md has the format of a difference.
 package shadow
 
 import (

@@ -1,5 +1,5 @@
 // Package trainer lets another program on this machine train and run a model, by the protocol in
-// docs/trainer.md. Nodes and experiments use it alike.
+// docs/how-to/trainer.md. Nodes and experiments use it alike.
 //
 //	p := trainer.New(cfg)                    // starts nothing yet
 //	defer p.Close()

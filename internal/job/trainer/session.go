@@ -204,7 +204,7 @@ func (s *Session) Train(
 		case examples < 1 || steps < 1:
 			return errors.New("it did not say on how many examples it trained")
 		case (l.Mu > 0 || l.Shift != nil) && !r.Corrected:
-			return errors.New("it did not apply the strategy's correction of gradients; see docs/trainer.md")
+			return errors.New("it did not apply the strategy's correction of gradients; see docs/how-to/trainer.md")
 		}
 		if err := s.checkUntied(before); err != nil {
 			return err

@@ -1,5 +1,5 @@
 // Package head writes and reads what every payload has after its version, with or without masks.
-// docs/wire.md has the format.
+// docs/internals/wire.md has the format.
 package head
 
 import (

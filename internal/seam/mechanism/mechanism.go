@@ -11,7 +11,7 @@ import (
 	"choir.example/internal/seam/parts"
 )
 
-// Privacy says what protects a node's update. docs/privacy.md explains the promise.
+// Privacy says what protects a node's update. docs/explanation/differential-privacy.md explains the promise.
 type Privacy struct {
 	// only none is accepted; protect switches differential privacy on
 	Mechanism string `json:"mechanism,omitempty" yaml:"mechanism"`
@@ -39,7 +39,7 @@ type Privacy struct {
 	Window     int     `json:"window,omitempty" yaml:"-"`
 	CountNoise float64 `json:"count_noise,omitempty" yaml:"-"`
 
-	// masked is secure aggregation: coordinators see only sums (docs/secure-aggregation.md); or
+	// masked is secure aggregation: coordinators see only sums (docs/explanation/secure-aggregation.md); or
 	// plain; usually plain
 	Updates string `json:"updates,omitempty" yaml:"updates"`
 	// with masks: the fewest honest nodes in a sum, at least 2

@@ -7,7 +7,7 @@
 //		parts.Part{Key: "prune", Needs: parts.Native})
 //	// prune needs a model that choir runs by itself, which an external model does not offer; …
 //
-// docs/combinations.md is generated from its answers.
+// docs/reference/combinations.md is generated from its answers.
 package parts
 
 import (

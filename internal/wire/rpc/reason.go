@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 )
 
-// Reasons; docs/wire.md lists all of them.
+// Reasons; docs/internals/wire.md lists all of them.
 const (
 	NameDeleted = "NAME_DELETED" // a new job has the name of a deleted one
 	// a finished job does not continue if the request names no number of rounds

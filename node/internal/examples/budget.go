@@ -1,6 +1,6 @@
 // Package examples turns a table's rows into what a job learns from, within a budget of memory.
 // Examples that fit are kept between rounds. Others are read from the store again for each pass, a
-// window at a time. docs/memory.md says what that means for each way of learning.
+// window at a time. docs/explanation/memory.md says what that means for each way of learning.
 //
 //	pool := examples.NewPool(budget)
 //	r, err := pool.Round(table, schema)     // one snapshot

@@ -1,5 +1,5 @@
 // The wire protocol of choir: messages between nodes, operators and coordinators, and the commands
-// in the coordinators' replicated log. Fields are only ever added. See docs/wire.md.
+// in the coordinators' replicated log. Fields are only ever added. See docs/internals/wire.md.
 //
 // Models, updates and batches travel as opaque bytes. So does everything that is hashed or signed:
 // the Go package that owns it defines its canonical encoding.

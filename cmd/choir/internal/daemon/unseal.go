@@ -19,7 +19,7 @@ import (
 // UnsealKeys are the configuration keys that say how a daemon opens the keys in its directory.
 type UnsealKeys struct {
 	// what opens the keys in dir at a start: file, systemd-credential or passphrase. Run the command
-	// reseal after a change; see docs/operations.md#what-opens-the-keys
+	// reseal after a change; see docs/how-to/certificates.md#what-opens-the-keys
 	Unseal string `yaml:"unseal"`
 	// for passphrase: a file of mode 0600 whose first line is the passphrase; default: ask on the
 	// terminal

@@ -17,7 +17,7 @@ import (
 	"choir.example/internal/seam/parts"
 )
 
-var rewriteTable = flag.Bool("rewrite", false, "write docs/combinations.md")
+var rewriteTable = flag.Bool("rewrite", false, "write docs/reference/combinations.md")
 
 const private = "privacy: {protect: example, epsilon: 3, user: customer}"
 
@@ -62,13 +62,13 @@ A number in the table names what is missing.
 const tableFoot = `
 Frozen layers go with every setting, so a recurrent network is private if its recurrent layers are frozen.
 
-An [imported forest](import.md#trees-and-linear-models) has no column, because no job trains it. It is served, evaluated and
+An [imported forest](../how-to/import-models.md#trees-and-linear-models) has no column, because no job trains it. It is served, evaluated and
 exported, and can teach a student.
 
 Some settings also rule each other out, whatever the model:
 
 - ` + "`privacy.clip`" + ` does not go with scaffold, feddyn and fednova, whose updates lose their meaning when clipped.
-- [Shared noise](privacy.md#shared-noise) needs masks, one step a round, and a strategy whose nodes send plain gradients.
+- [Shared noise](../explanation/differential-privacy.md#shared-noise) needs masks, one step a round, and a strategy whose nodes send plain gradients.
 - fltrust needs synchronous rounds, and a strategy that keeps no memory on nodes.
 - Asynchronous strategies, fedasync and fedbuff, run only in experiments, and not with the adaptive codec.
 - In experiments, Byzantine nodes (` + "`fleet.liars`" + `) need what robust rules need, and
@@ -77,7 +77,7 @@ Some settings also rule each other out, whatever the model:
 ` + "`go test ./cmd/choir/internal/jobfile -run Combinations -rewrite`" + ` writes this page from the answers of the code.
 `
 
-// TestCombinations submits each pair, and holds docs/combinations.md to the answers.
+// TestCombinations submits each pair, and holds docs/reference/combinations.md to the answers.
 func TestCombinations(t *testing.T) {
 	slow.Test(t)
 	dir, table, missing := filesOfJobs(t), "| setting |", []string{}
@@ -106,13 +106,13 @@ func TestCombinations(t *testing.T) {
 	for i, what := range missing {
 		table += fmt.Sprintf("%d. %s\n", i+1, what)
 	}
-	const path = "../../../../docs/combinations.md"
+	const path = "../../../../docs/reference/combinations.md"
 	page := tableHead + table + tableFoot
 	if *rewriteTable {
 		write(t, path, page)
 	}
 	if have, err := os.ReadFile(path); err != nil || string(have) != page {
-		t.Errorf("docs/combinations.md is stale (%v); run this test with -rewrite", err)
+		t.Errorf("docs/reference/combinations.md is stale (%v); run this test with -rewrite", err)
 	}
 }
 

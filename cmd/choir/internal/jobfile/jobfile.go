@@ -31,15 +31,15 @@ type Overrides struct {
 }
 
 // File is a job's file. The embedded sections are the same as in experiments. The fields' comments
-// become docs/reference.md.
+// become docs/reference/configuration.md.
 type File struct {
 	Name  string `yaml:"name"`  // name of the job: letters, digits, '.', '_' and '-'; required
 	Model string `yaml:"model"` // name under which releases appear; default: the job's name
-	// schema file; see docs/data.md#schema. Nodes need this schema, or one that has grown from it.
+	// schema file; see docs/reference/schema.md#schema. Nodes need this schema, or one that has grown from it.
 	// Only an external model may have none
 	Schema string `yaml:"schema"`
 	// number of training rounds. Default: 20, but a job with default settings, or with trees, trains
-	// until it stops improving; see docs/operations.md#how-long-a-job-trains
+	// until it stops improving; see docs/how-to/run-jobs.md#how-long-a-job-trains
 	Rounds uint64 `yaml:"rounds"`
 
 	fedavg.Settings
@@ -68,10 +68,10 @@ type File struct {
 	BudgetRounds uint32    `yaml:"budget_rounds"`
 	StopEarly    stopEarly `yaml:"stop_early"` // early stopping
 	// train again this long after each release, such as 24h; 0 trains once. See
-	// docs/operations.md#recurring-jobs
+	// docs/how-to/run-jobs.md#recurring-jobs
 	Every time.Duration `yaml:"every"`
 	// a private job reads only the rows that first reached their node in the last days, such as 30d,
-	// and each day's rows have a budget of their own. See docs/privacy.md#jobs-that-recur
+	// and each day's rows have a budget of their own. See docs/explanation/differential-privacy.md#jobs-that-recur
 	Window  string `yaml:"window"`
 	Publish string `yaml:"publish"` // none ends the job after its last round, without a release
 	// which round's model is released: last or best. Default: best if the job trains until it stops

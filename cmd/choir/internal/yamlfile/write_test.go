@@ -114,19 +114,19 @@ func TestSet(t *testing.T) {
 	}
 }
 
-// The experiment in docs/simulate.md is valid, and has every key that docs/reference.md lacks.
+// The experiment in docs/reference/experiments.md is valid, and has every key that docs/reference/configuration.md lacks.
 func TestDocsExplainExperimentKeys(t *testing.T) {
-	doc, err := os.ReadFile(filepath.Join("..", "..", "..", "..", "docs", "simulate.md"))
+	doc, err := os.ReadFile(filepath.FromSlash("../../../../docs/reference/experiments.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, after, _ := strings.Cut(string(doc), "```yaml\n")
 	text, _, ok := strings.Cut(after, "```")
 	if !ok {
-		t.Fatal("no file in docs/simulate.md")
+		t.Fatal("no file in docs/reference/experiments.md")
 	}
 	var x simulate.Experiment
-	w := decoder{"docs/simulate.md", map[string]int{}}
+	w := decoder{"docs/reference/experiments.md", map[string]int{}}
 	if err := w.decode([]byte(text), &x); err != nil {
 		t.Fatal(err)
 	}
@@ -137,7 +137,7 @@ func TestDocsExplainExperimentKeys(t *testing.T) {
 			return
 		}
 		if _, there := w.lines[key]; !there && key != "" {
-			t.Errorf("docs/simulate.md does not show %s", key)
+			t.Errorf("docs/reference/experiments.md does not show %s", key)
 		}
 		if v.Kind() == reflect.Struct {
 			for _, f := range Fields(v) {
