@@ -61,7 +61,7 @@ func TestOfficersYear(t *testing.T) {
 func TestEachQuestionHasOneCommand(t *testing.T) {
 	_, table, _ := strings.Cut(read(t, "../docs/how-to/audit.md"), "| question | who | command |\n|---|---|---|\n")
 	table, _, _ = strings.Cut(table, "\n\n")
-	run := strings.Split(strings.Join(commandsOf(t, "audit"), ""), "\n")
+	run := strings.Split(strings.Join(commandsOf(t, "how-to/audit"), ""), "\n")
 	command := regexp.MustCompile("`choir ([^`]*)`")
 	for _, row := range strings.Split(table, "\n") {
 		found := command.FindAllStringSubmatch(row, -1)
