@@ -112,7 +112,8 @@ func writeBackup(
 			continue // only live blobs are sure to be on some coordinator
 		}
 		err = writePart(w, blob, blob.Size())
-		if blob.Close(); err != nil {
+		blob.Close()
+		if err != nil {
 			return fmt.Errorf("blob %v: %w", id, err)
 		}
 	}

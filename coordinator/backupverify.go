@@ -33,7 +33,8 @@ func VerifyBackup(backup io.Reader) (*BackupSummary, error) {
 	out := &BackupSummary{Cluster: s.Cluster, Root: seal.Fingerprint(s.Root), Records: s.Log.Size(),
 		Nodes: int(enrolled(s)), Jobs: len(s.Jobs)}
 	err = readBlobs(backup, s, func(id state.Digest, _ []byte) error {
-		if out.Blobs++; !named[id] {
+		out.Blobs++
+		if !named[id] {
 			return fmt.Errorf("%w: blob %d has a wrong digest", ErrBadBackup, out.Blobs)
 		}
 		return nil

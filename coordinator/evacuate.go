@@ -31,7 +31,8 @@ func (c operatorsService) quorate(ctx context.Context, s *state.State, leaving s
 		if alive >= stay/2+1 {
 			return nil
 		}
-		if pause.For(within, quorateAgain); within.Err() != nil {
+		pause.For(within, quorateAgain)
+		if within.Err() != nil {
 			return fmt.Errorf("only %d of the %d coordinators that stay answer, a majority is %d; start those that are down, or remove them first",
 				alive, stay, stay/2+1)
 		}
@@ -102,7 +103,8 @@ func liveBlobs(s *state.State) (out []state.Digest) {
 	for _, j := range s.Jobs {
 		add(j.Model, j.Statistics, j.Strategy, j.Best.Model, j.Shadow.Blob)
 		add(schemaBlob(j)) // a job that has ended may be continued
-		if spec := j.MustSpec(); !j.Ended() {
+		spec := j.MustSpec()
+		if !j.Ended() {
 			for _, id := range [][]byte{spec.Validation, spec.Public} {
 				if len(id) == len(state.Digest{}) {
 					add(state.Digest(id))

@@ -134,7 +134,8 @@ func newFleet(t *testing.T, dir string, rng *mathrand.Rand) *fleet {
 		case 1, 2:
 			h.late = .05 + .25*rng.Float64()
 		case 3:
-			if h.empty = between(rng, time.Minute, 12*time.Hour); rng.IntN(3) == 0 {
+			h.empty = between(rng, time.Minute, 12*time.Hour)
+			if rng.IntN(3) == 0 {
 				h.empty = 1000 * day
 			}
 		case 4:
@@ -341,14 +342,16 @@ func (f *fleet) check(seed uint64) {
 		if a.phase == state.PhaseClosed {
 			closed++
 		}
-		if waited = max(waited, a.waited); a.waited > fleetGrace {
+		waited = max(waited, a.waited)
+		if a.waited > fleetGrace {
 			f.t.Errorf("round %d attempt %d was %s, and waited %v for nobody", a.Number, a.Attempt, a.phase,
 				a.waited)
 		}
 		if a.Attempt > 1 || 2*len(a.free) <= len(f.nodes)+1 {
 			continue // it may have waited for others to come
 		}
-		if paused = max(paused, a.paused); a.paused > fleetGrace {
+		paused = max(paused, a.paused)
+		if a.paused > fleetGrace {
 			f.t.Errorf("round %d opened after %v, with %d of %d nodes", a.Number, a.paused, len(a.free),
 				len(f.nodes))
 		}
@@ -390,7 +393,8 @@ func (f *fleet) shares() (least float64) {
 		if want < fleetEnough {
 			continue
 		}
-		if least = min(least, took[name]/want); took[name] < want/2 {
+		least = min(least, took[name]/want)
+		if took[name] < want/2 {
 			f.t.Errorf("%s took part in %.0f rounds, %.0f were expected: %+v", name, took[name], want,
 				f.nodes[name].habits)
 		}

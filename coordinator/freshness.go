@@ -101,7 +101,8 @@ func (c *Coordinator) committed(ctx context.Context) (index uint64, err error) {
 		if index, err = c.askCommitted(ctx); err == nil {
 			return index, nil
 		}
-		if pause.For(ctx, wait); ctx.Err() != nil {
+		pause.For(ctx, wait)
+		if ctx.Err() != nil {
 			return 0, err
 		}
 	}

@@ -99,7 +99,8 @@ func (c headsService) covering(
 	if stale || held.Size < need && (held.err == nil || age >= attestAgain) {
 		// Other nodes wait for this try, so one that hangs up does not end it.
 		h, err := c.signedHead(context.WithoutCancel(ctx), s, s.Majority())
-		if held.tried, held.err = time.Now(), err; err == nil {
+		held.tried, held.err = time.Now(), err
+		if err == nil {
 			held.Head = h
 		}
 	}

@@ -148,7 +148,8 @@ func (u *upkeep) restock(ctx context.Context, s *state.State) (got, lacking int)
 		if ctx.Err() != nil {
 			return got, lacking
 		}
-		if u.inventory.fetched(id, err); err != nil {
+		u.inventory.fetched(id, err)
+		if err != nil {
 			lacking++
 			u.lackSaid(fmt.Errorf("%s: %w", blobTitle(s, id), err))
 		} else {

@@ -47,7 +47,8 @@ func (c *Coordinator) olderNodes(
 		if one.Expires == 0 { // no poll is known: the node is new, or has been off since an upgrade
 			older = n.Spent > 0 || one.Recalled
 		}
-		if speaks := protocol.Of(one.Protocol); older && !n.Revoked {
+		speaks := protocol.Of(one.Protocol)
+		if older && !n.Revoked {
 			names, oldest = append(names, name), min(cmp.Or(oldest, speaks), speaks)
 		}
 	}

@@ -186,7 +186,8 @@ func evaluationStatus(judge task.Task, e state.Evaluation) *choirv1.EvaluationSu
 	}
 	figures := judge.Figures()
 	for i, value := range e.Figures(judge) {
-		if f := figures[i]; value != task.Unknown {
+		f := figures[i]
+		if value != task.Unknown {
 			out.Figures = append(out.Figures,
 				&choirv1.Figure{Key: f.Key, Title: f.Title, Millionths: value, Lower: f.Lower})
 		}

@@ -36,7 +36,8 @@ func TestLargeSchemaIsALiveBlob(t *testing.T) {
 		if slices.Contains(got, name == "small") {
 			t.Errorf("%s: stored, live, public, needs protocol 3, outlined: %v", name, got)
 		}
-		if logged.Name = "again"; name == "large" {
+		logged.Name = "again"
+		if name == "large" {
 			_, err := m.submit(t.Context(), &choirv1.SubmitJobRequest{Spec: logged},
 				func() error { return nil })
 			if err == nil || !strings.Contains(err.Error(), "want the schema itself") {

@@ -408,8 +408,10 @@ func TestMaskedRoundsFollowTheLines(t *testing.T) {
 		var began [6]time.Time
 		far := f.nodes[5]
 		far.before = func(s *maskedSession, step choirv1.Step, _ []byte) error {
-			if round := s.task.Key.Round; step == keysStep {
-				if began[round] = time.Now(); round == 3 {
+			if step == keysStep {
+				round := s.task.Key.Round
+				began[round] = time.Now()
+				if round == 3 {
 					far.line.Set(slowline.Shape{Up: 64, Down: 64, RoundTrip: 600 * time.Millisecond})
 				}
 			}
@@ -449,7 +451,8 @@ func TestMaskedFleetVanishes(t *testing.T) {
 			}
 		}
 		each := time.Since(began) / time.Duration(*maskedRounds)
-		if t.Logf("a round takes %v", each); each > 15*time.Second {
+		t.Logf("a round takes %v", each)
+		if each > 15*time.Second {
 			t.Error("want at most 15 s")
 		}
 	})
@@ -473,7 +476,8 @@ func TestExchangeRefusesGarbage(t *testing.T) {
 		}
 		sender.before = func(s *maskedSession, step choirv1.Step, msg []byte) error {
 			key, flipped := s.task.Key, bytes.Clone(msg)
-			if flipped[len(msg)-1] ^= 1; key.Round == 0 {
+			flipped[len(msg)-1] ^= 1
+			if key.Round == 0 {
 				return nil
 			}
 			for _, bad := range [][]byte{flipped, msg[:len(msg)-1], {0}, make([]byte, 1<<16)} {

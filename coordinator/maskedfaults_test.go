@@ -214,7 +214,8 @@ func TestLeaderReplacedInEachStep(t *testing.T) {
 				if r := j.Closed(1); r == nil || r.Count != 3 || r.Attempt > 2 {
 					t.Fatalf("round 1: %v", f.jobStatus("job"))
 				}
-				if f.sums(j, 2, f.nodes); step == unmaskStep {
+				f.sums(j, 2, f.nodes)
+				if step == unmaskStep {
 					f.sums(j, 1, f.nodes)
 				}
 			})
@@ -234,7 +235,8 @@ func TestLastOpenerOfARoundStays(t *testing.T) {
 		raced := f.member("c1").proposer.Commit(f.ctx(), &choirv1.Command{ // checked before the charge
 			Body: &choirv1.Command_RemoveCoordinator{
 				RemoveCoordinator: &choirv1.RemoveCoordinator{Name: "c1"}}}, nil)
-		if release(); status.Code(err) != codes.FailedPrecondition || !cluster.IsRefusal(raced) {
+		release()
+		if status.Code(err) != codes.FailedPrecondition || !cluster.IsRefusal(raced) {
 			t.Fatalf("removal: %v; in the log: %v", err, raced)
 		}
 		says(t, err.Error(), "round 0 of job job", "choir job stop job")

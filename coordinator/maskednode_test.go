@@ -254,7 +254,8 @@ func (n *maskedNode) live(ctx context.Context) {
 			reply, err = choirv1.NewNodesClient(c).Poll(ctx, req)
 			return err
 		})
-		if req.Declined = nil; err != nil || reply.Task == nil {
+		req.Declined = nil
+		if err != nil || reply.Task == nil {
 			pause.For(ctx, 100*time.Millisecond)
 			continue
 		}
@@ -316,7 +317,8 @@ func (s *maskedSession) run(ctx context.Context) error {
 		case unmaskStep:
 			msg, err = s.prepared.Unmask(question)
 		case probeStep:
-			if msg, _ = node.MaskZeros(); s.miscomputes {
+			msg, _ = node.MaskZeros()
+			if s.miscomputes {
 				msg[len(msg)-8] ^= 1
 			}
 			msg, err = node.SignProbe(msg)

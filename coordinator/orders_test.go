@@ -184,7 +184,8 @@ func (f *testFederation) releaseFor(protocols []uint32) {
 	node.speaks = protocol.Current
 	for i, speaks := range protocols {
 		spec := testJob(f.t, 1)
-		if spec.Name = fmt.Sprint("job", i); speaks > protocol.V1 {
+		spec.Name = fmt.Sprint("job", i)
+		if speaks > protocol.V1 {
 			spec.Protocol = speaks
 		}
 		f.submit(spec)

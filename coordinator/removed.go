@@ -103,7 +103,8 @@ func (c enrolmentService) ended(id seal.Identity) bool {
 func (c *Coordinator) awaitRemoval(ctx context.Context) bool {
 	var asked time.Time
 	for {
-		if pause.For(ctx, removalAgain); ctx.Err() != nil {
+		pause.For(ctx, removalAgain)
+		if ctx.Err() != nil {
 			return false
 		}
 		// a coordinator that is still catching up knows of no restore

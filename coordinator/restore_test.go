@@ -218,7 +218,8 @@ func TestBackupHoldsItsModels(t *testing.T) {
 	if !p.isHeld(a) || p.isHeld(b) {
 		t.Errorf("held: %v %v, want true false", p.isHeld(a), p.isHeld(b))
 	}
-	if second(); p.isHeld(a) {
+	second()
+	if p.isHeld(a) {
 		t.Error("still held")
 	}
 }

@@ -146,7 +146,8 @@ func (u *upkeep) shredSecrets(s *state.State, now time.Time) (failed error) {
 		if id.IsZero() || slices.Contains(needed, id) {
 			continue
 		}
-		if u.past.add(now, id); u.past.is(id, now) && !u.past.isHeld(id) && u.blobs.Has(id) {
+		u.past.add(now, id)
+		if u.past.is(id, now) && !u.past.isHeld(id) && u.blobs.Has(id) {
 			failed = errors.Join(failed,
 				u.blobs.Write(func() error { return disk.Shred(u.blobs.Path(id)) }))
 		}

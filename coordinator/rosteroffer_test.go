@@ -23,7 +23,8 @@ func TestRefusedRosterIsOfferedRarely(t *testing.T) {
 	}
 	offers := 0
 	for range 24 * 60 {
-		if now = now.Add(time.Minute); endsAtOnce(5) {
+		now = now.Add(time.Minute)
+		if endsAtOnce(5) {
 			offers++
 		}
 	}

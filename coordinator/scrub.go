@@ -56,8 +56,9 @@ func (u *upkeep) scrub(ctx context.Context) {
 					u.lackSaid(fmt.Errorf("%s: %w", blobTitle(s, id), err)) // repair goes on asking
 				}
 			}
-			if pause.For(ctx,
-				max(scrubLeast, time.Duration(size)*time.Second/disk.ScrubRate)); ctx.Err() != nil {
+			pause.For(ctx,
+				max(scrubLeast, time.Duration(size)*time.Second/disk.ScrubRate))
+			if ctx.Err() != nil {
 				return
 			}
 		}

@@ -47,7 +47,8 @@ func (c operatorsService) ControlJob(
 	if err := c.proposer.Commit(ctx, cmd, goesOn); err != nil {
 		noRounds := cluster.IsRefusal(err) && req.Action == state.ActionContinue &&
 			was.State == state.JobFinished && req.Rounds == 0
-		if err = rpcError("control job", err); noRounds {
+		err = rpcError("control job", err)
+		if noRounds {
 			err = rpc.WithReason(err, rpc.NoRounds)
 		}
 		return nil, err

@@ -215,7 +215,8 @@ func (c nodesService) task(
 		}
 		t.Keys, t.RemainingMs = epochKeys(s, r), c.rounds.RemainingMs(t.Job, t.Key, speaks)
 		t.Protocol, t.Grouped = min(speaks, protocol.Of(r.Protocol)), rounds.Grouped(r)
-		if t.Next = c.rounds.Next(s, name, r); t.Grouped && !r.Adopted() { // each step has its own time
+		t.Next = c.rounds.Next(s, name, r)
+		if t.Grouped && !r.Adopted() { // each step has its own time
 			t.RemainingMs = max(t.Job.DurationMs, t.Job.LongestMs)
 		}
 		return t, nil

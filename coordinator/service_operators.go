@@ -212,7 +212,8 @@ func (c operatorsService) GetRelease(
 		newest.Version == rel.Version {
 		c.judge(ctx, rel)
 	}
-	if s := c.replica.State(); err == nil && req.Fleet {
+	s := c.replica.State()
+	if err == nil && req.Fleet {
 		rel.Fleet = uptake.Groups(c.nodeStatuses(ctx, s, s.NodeNames(), []string{req.Model}), req.Model)
 	}
 	if err == nil && req.Algorithm && !rel.Deleted {

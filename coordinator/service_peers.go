@@ -215,7 +215,8 @@ func (c *Coordinator) askHeads(
 				}
 				return
 			}
-			if signers[v.Name] = sig; len(signers) >= enough {
+			signers[v.Name] = sig
+			if len(signers) >= enough {
 				cancel()
 			}
 		})

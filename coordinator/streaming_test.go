@@ -82,7 +82,8 @@ func (f *streamed) update(i int, top int32) *attack {
 		p.Vectors[0][k] = int32((k*7919+i)%3-1) * top
 	}
 	p.Sparse, p.Bits, p.Coded = f.shape.Sparse, f.shape.Bits, f.shape.Coded
-	if p.Scalars = make([]int64, f.shape.Scalars); f.shape.Ballots > 0 {
+	p.Scalars = make([]int64, f.shape.Scalars)
+	if f.shape.Ballots > 0 {
 		p.Scalars[len(p.Scalars)-16] = 1
 	}
 	return a
@@ -204,7 +205,8 @@ func (f *streamed) damage(envelope []byte, cut bool) {
 	files, _ := filepath.Glob(filepath.Join(f.member("c1").cfg.Dir, "spool", "*"))
 	for _, path := range files {
 		if b, _ := os.ReadFile(path); bytes.Equal(b, envelope) {
-			if b[len(b)-1] ^= 1; cut {
+			b[len(b)-1] ^= 1
+			if cut {
 				b = b[:len(b)-1]
 			}
 			if err := os.WriteFile(path, b, 0o600); err != nil {

@@ -97,8 +97,11 @@ func (c *Coordinator) roundEnded(job string, r *state.Round) {
 	c.metrics.rounds.WithLabelValues(rpc.KindName(r.Kind), r.Phase).Inc()
 	if m := r.Masks; m != nil && m.Void {
 		c.metrics.void.Inc()
-	} else if t := m.Totals(); r.Phase == state.PhaseClosed {
-		c.metrics.groupsLeftOut.Add(float64(t.Groups - t.GroupsCounted))
+	} else {
+		t := m.Totals()
+		if r.Phase == state.PhaseClosed {
+			c.metrics.groupsLeftOut.Add(float64(t.Groups - t.GroupsCounted))
+		}
 	}
 	defer c.rounds.Openings.Forget(job)
 	if r.Phase == state.PhaseClosed && r.Opened > c.upToDate.start().Index {

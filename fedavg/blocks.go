@@ -49,7 +49,8 @@ func openInts[T codec.Int](r *canon.Reader) *ints[T] {
 func (v *ints[T]) next(block []T) []T {
 	block = block[:min(len(block), v.length-v.read)]
 	if v.decode != nil && len(block) > 0 {
-		if v.last, v.read = v.decode(block), v.read+len(block); v.r.Err() != nil {
+		v.last, v.read = v.decode(block), v.read+len(block)
+		if v.r.Err() != nil {
 			return nil
 		}
 		return block
@@ -120,7 +121,8 @@ func (s *Sum) WriteTo(to io.Writer) (n int64, err error) {
 	write(s.encode(func(w *canon.Writer) {
 		w.Uint(uint64(len(s.Vectors)))
 		for _, v := range s.Vectors {
-			if w.Uint(uint64(len(v))); len(v) == 0 {
+			w.Uint(uint64(len(v)))
+			if len(v) == 0 {
 				continue
 			}
 			width := codec.Width(v)

@@ -55,7 +55,8 @@ func clipShares(lengths []float64, bound float64) []float64 {
 	}
 	shares := make([]float64, len(lengths))
 	for i, l := range lengths {
-		if shares[i] = 1; l > bound {
+		shares[i] = 1
+		if l > bound {
 			shares[i] = bound / l
 		}
 	}

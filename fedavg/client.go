@@ -247,7 +247,8 @@ func (c *Client) quantise(v []float32, q []int32, seed uint64, i int) error {
 			// the lengths are the same
 			return fmt.Errorf("from parameter %d on: %w: %w", r.From, err, model.ErrDiverged)
 		}
-		if c.saturated += saturated; a.follows() {
+		c.saturated += saturated
+		if a.follows() {
 			c.mirrorRounding(i, r.From, part, q[r.From:r.To])
 		}
 	}

@@ -75,7 +75,8 @@ func (c *foreign) begin(w *Work) error {
 	}
 	needs := c.a.Strategy.Needs()
 	c.inPlace = w.Spend && needs.Vectors+needs.Memory+needs.Scalars == 0
-	if c.local.Params = w.Global; !c.inPlace {
+	c.local.Params = w.Global
+	if !c.inPlace {
 		c.local.Params = make([]float32, c.a.Size())
 	}
 	c.q = [][]int32{raw.Ints(c.local.Params)}
@@ -104,13 +105,15 @@ func (c *foreign) train(
 		if l.correction == nil {
 			return done, errors.New("the strategy adjusts gradients in a way that no trainer can be told")
 		}
-		if lesson.Mu = l.correction.mu; l.correction.shifted {
+		lesson.Mu = l.correction.mu
+		if l.correction.shifted {
 			lesson.Shift = make([]float32, len(l.Global))
 			cfg.Adjust(0, l.Global, lesson.Shift)
 		}
 	}
 	done.Steps, l.Examples, err = l.work.Trainer.Train(ctx, lesson, func(at int, trained []float32) {
-		if part := l.Params[at:][:len(trained)]; c.inPlace {
+		part := l.Params[at:][:len(trained)]
+		if c.inPlace {
 			kernel.Axpby(part, 1, trained, -1)
 		} else {
 			copy(part, trained)

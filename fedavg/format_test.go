@@ -98,7 +98,8 @@ func TestBitsAreSentUnlessBytesAreFewer(t *testing.T) {
 	}{{2, 1, 2}, {4, 7, 4}, {4, 1, 4}, {8, 127, 8}, {12, 2047, 12}, {12, 127, 8}, {23, 1 << 21, 23},
 		{4, 100, 8}} {
 		u := drawnPayload(r, 4000, c.limit).Update
-		if u.Bits = c.bits; u.Bytes()/1000 != c.want {
+		u.Bits = c.bits
+		if u.Bytes()/1000 != c.want {
 			t.Errorf("%+v: 8,000 coordinates take %d bytes", c, u.Bytes())
 		}
 	}
@@ -106,7 +107,8 @@ func TestBitsAreSentUnlessBytesAreFewer(t *testing.T) {
 	u.Sparse = true
 	whole := u.Bytes()
 	values := len(slices.DeleteFunc(slices.Concat(u.Vectors...), func(q int32) bool { return q == 0 }))
-	if u.Bits = 4; whole-u.Bytes() < values/2 {
+	u.Bits = 4
+	if whole-u.Bytes() < values/2 {
 		t.Errorf("%d sparse values take %d bytes with 4 bits, and %d without", values, u.Bytes(), whole)
 	}
 }

@@ -87,7 +87,8 @@ func (a *Algorithm) checkUnclipped(name string) error {
 func (a *Algorithm) rulePart() parts.Part {
 	p := parts.Setting("robust.rule", a.Rule != nil, parts.Deltas|parts.SingleUpdates).
 		Or("use rule mean")
-	if p.Name = "robust rule " + cmp.Or(a.written.rule, "of this job"); a.Trusts() {
+	p.Name = "robust rule " + cmp.Or(a.written.rule, "of this job")
+	if a.Trusts() {
 		// the server makes an update itself, which is never stale and has no node's memory
 		p.Needs |= parts.Native | parts.Rounds | parts.NoMemory
 	}

@@ -58,7 +58,8 @@ func (s *Settings) protect(a *Algorithm) error {
 // short, so it has a usual learning rate of its own.
 func (s *Settings) protectExamples(a *Algorithm) error {
 	p, l := s.Privacy, s.Local
-	if a.Privacy = p; p.Clip > 0 && l.LearningRate == 0 && l.Optimiser == (model.Optimiser{}) {
+	a.Privacy = p
+	if p.Clip > 0 && l.LearningRate == 0 && l.Optimiser == (model.Optimiser{}) {
 		a.Local.Rate = mechanism.UsualRate(p)
 	}
 	if _, oneStep := a.Strategy.(FedSGD); oneStep && p.Steps != 1 {

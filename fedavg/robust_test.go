@@ -398,7 +398,8 @@ func TestAroundMedian(t *testing.T) {
 			v = append(v, []int32{x})
 		}
 		out := []float64{0}
-		if aroundMedian(v, c.count, out); out[0] != c.want {
+		aroundMedian(v, c.count, out)
+		if out[0] != c.want {
 			t.Errorf("%d of %v: %v, want %v", c.count, c.values, out, c.want)
 		}
 	}

@@ -74,7 +74,8 @@ func (c *scan) vectors(r *canon.Reader, f format, p *Payload) {
 		c.block = make([]int32, min(blockLength, most+1))
 	}
 	c.misfit = p.checkHead(c.shape)
-	if c.factor = int32(p.Weight); c.into != nil && c.into.summed {
+	c.factor = int32(p.Weight)
+	if c.into != nil && c.into.summed {
 		c.factor = 1
 	}
 	for c.vector = 0; c.vector < len(p.Vectors) && r.Err() == nil; c.vector++ {
@@ -106,7 +107,8 @@ func (c *scan) begin(length int) {
 // check checks the next values of the vector. at is the coordinate of the first, or -1 if that is
 // not known. narrow says that they are known to lie within the shape's limit.
 func (c *scan) check(q []int32, at int, narrow bool) {
-	if limit := c.shape.limit(); !narrow {
+	limit := c.shape.limit()
+	if !narrow {
 		i := slices.IndexFunc(q, func(x int32) bool { return x > limit || x < -limit })
 		if i >= 0 && at < 0 {
 			c.refuse("%s", outside(q[i], limit))
@@ -127,7 +129,8 @@ func (c *scan) adds() bool { return c.into != nil && c.misfit == nil }
 
 // take checks the coordinates from at on, and adds them.
 func (c *scan) take(q []int32, at int, narrow bool) {
-	if c.check(q, at, narrow); c.adds() {
+	c.check(q, at, narrow)
+	if c.adds() {
 		kernel.AddScaled(c.into.Vectors[c.vector][at:at+len(q)], q, c.factor)
 	}
 }
@@ -137,7 +140,8 @@ func (c *scan) dense(v *ints[int32]) int {
 	c.begin(v.length)
 	limit := int64(c.shape.limit())
 	for at, q := range v.blocks(c.block) {
-		if c.take(q, at, v.within(limit)); !c.adds() && c.shape.ClipSquared == 0 {
+		c.take(q, at, v.within(limit))
+		if !c.adds() && c.shape.ClipSquared == 0 {
 			v.skim(limit)
 		}
 	}
@@ -173,7 +177,8 @@ func (c *scan) sparse(r *canon.Reader, f format, most int) int {
 	fit = fit && sums[0]+sums[1] <= int64(length) && sums[1] == int64(values.length)
 	for _, q := range values.blocks(c.block) {
 		fit = fit && !slices.Contains(q, 0)
-		if c.check(q, -1, values.within(int64(c.shape.limit()))); fit && c.adds() {
+		c.check(q, -1, values.within(int64(c.shape.limit())))
+		if fit && c.adds() {
 			place.add(c.into.Vectors[c.vector], q, int64(c.factor))
 		}
 	}

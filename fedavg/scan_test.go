@@ -87,11 +87,13 @@ func TestStreamsOfPackedBits(t *testing.T) {
 			s := scanShape(2*blockLength+3, 0, 5)
 			s.Bits = bits
 			p := scanPayload(s, s.limit(), format)
-			if p.Bits = bits; !agree(t, s, p.Encode(), inPlace) || !agree(t, s, p.Encode(), inPieces) {
+			p.Bits = bits
+			if !agree(t, s, p.Encode(), inPlace) || !agree(t, s, p.Encode(), inPieces) {
 				t.Errorf("%s with %d bits is refused", name, bits)
 			}
 			for _, beyond := range []int32{-s.limit() - 1, s.limit() + 1} {
-				if p.Vectors[2][4] = beyond; agree(t, s, p.Encode(), inPieces) {
+				p.Vectors[2][4] = beyond
+				if agree(t, s, p.Encode(), inPieces) {
 					t.Errorf("%s with %d bits: %d passes", name, bits, beyond)
 				}
 			}

@@ -67,7 +67,8 @@ func TestOnlySparseUpdatesVaryInSize(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if a.Sparse = false; sparse == (u.Check(a.Shape()) == nil) {
+		a.Sparse = false
+		if sparse == (u.Check(a.Shape()) == nil) {
 			t.Errorf("sparse %v in a job of dense updates: %v", sparse, u.Check(a.Shape()))
 		}
 		return u

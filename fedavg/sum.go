@@ -82,7 +82,8 @@ func (s *Sum) fold(u *Update, sign int64, parts []model.Range) error {
 		return fmt.Errorf("fold update: %w", ErrTooMuch)
 	}
 	cut := s.Cut
-	if cut.add(u.Cut, sign); s.Weight+sign*u.Weight < 0 || s.Count+sign < 0 || cut.Updates < 0 ||
+	cut.add(u.Cut, sign)
+	if s.Weight+sign*u.Weight < 0 || s.Count+sign < 0 || cut.Updates < 0 ||
 		cut.Coordinates < 0 {
 		return fmt.Errorf("fold update: it was not in the sum")
 	}

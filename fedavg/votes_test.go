@@ -133,7 +133,8 @@ func TestRangeHoldsForTheFirstRound(t *testing.T) {
 func TestSmallModelsGetFinerSteps(t *testing.T) {
 	for size, ratio := range map[int]float64{256: 1. / 64, 4096: 1. / 4} {
 		v := newVoters(t, size, Settings{})
-		if v.honest(.01); !withinFactor(v.honest(.01), ratio*.01, 1.25) {
+		v.honest(.01)
+		if !withinFactor(v.honest(.01), ratio*.01, 1.25) {
 			t.Errorf("%d parameters: step %v, want %v", size, v.step(), ratio*.01)
 		}
 	}
@@ -143,7 +144,8 @@ func TestSmallModelsGetFinerSteps(t *testing.T) {
 // of zeros, also at the start.
 func TestStepFollowsTheUpdates(t *testing.T) {
 	v, last := newVoters(t, 4096, Settings{}), 0.
-	if v.honest(0); v.steps != nil {
+	v.honest(0)
+	if v.steps != nil {
 		t.Fatalf("steps %v after a first round of zeros", v.steps)
 	}
 	for i, rms := range []float64{1e-3, 3e-3, .01, .03, .003, .002, 0, 0, 0, 0, .002, 2e-4, 2e-5} {

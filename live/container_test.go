@@ -167,7 +167,8 @@ func TestContainerRuns(t *testing.T) {
 			if err != nil {
 				return err
 			}
-			if n++; info.Sys().(*syscall.Stat_t).Uid != 65532 || info.Mode().IsRegular() &&
+			n++
+			if info.Sys().(*syscall.Stat_t).Uid != 65532 || info.Mode().IsRegular() &&
 				info.Mode().Perm() != 0o600 {
 				t.Errorf("%s is of user %d with mode %s", path, info.Sys().(*syscall.Stat_t).Uid, info.Mode())
 			}

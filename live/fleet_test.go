@@ -89,7 +89,8 @@ func (s *site) trainAll(name string, rounds int) {
 	s.t.Logf("%s: %v; c1 had at most %d MB", name, time.Since(began).Round(time.Second),
 		s.procs["c1"].status(s.t, "VmHWM:")/1e6)
 	for _, r := range s.ended(name, time.Minute).Rounds {
-		if s.t.Logf("%+v", r); r.State != "closed" || r.Accepted < *fleetSize*99/100 {
+		s.t.Logf("%+v", r)
+		if r.State != "closed" || r.Accepted < *fleetSize*99/100 {
 			s.t.Fail()
 		}
 	}

@@ -68,7 +68,8 @@ local: {epochs: 5, negatives: 4}
 	t.Log(s.choir("model", "show", "next"))
 	eventually(t, 30*time.Second, "the node offers item 8", func() error {
 		out, errs, _ := s.try("predict", "next", "history=5 6 7", "--url", http)
-		if t.Log(out, errs); !strings.Contains(out, " 8") {
+		t.Log(out, errs)
+		if !strings.Contains(out, " 8") {
 			return fmt.Errorf("%s%s", out, errs)
 		}
 		return nil

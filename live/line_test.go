@@ -208,7 +208,8 @@ func TestLineThatIsIdle(t *testing.T) {
 			_ = pause.For(t.Context(), *idleTime)
 			got := line.Traffic()
 			day := float64(got.Up+got.Down) * 24 / idleTime.Hours() / 1e6
-			if t.Logf("%.2f MB a day; %+v", day, got); day == 0 || day > 3 {
+			t.Logf("%.2f MB a day; %+v", day, got)
+			if day == 0 || day > 3 {
 				t.Error("want some traffic, and at most 3 MB a day")
 			}
 		})

@@ -33,7 +33,8 @@ func TestMain(m *testing.M) {
 	if err := flag.Set("test.parallel", "3"); err != nil { // the command line is read afterwards
 		panic(err)
 	}
-	if flag.Parse(); testing.Short() {
+	flag.Parse()
+	if testing.Short() {
 		return // all tests here start real processes
 	}
 	os.Exit(withBinary(m))

@@ -311,7 +311,8 @@ func (u *upgrade) complete() {
 				gaps++
 				u.t.Logf("from round %d of job %s on, an update is missing", r.Round, r.Job)
 			}
-			if short = r.Count != 3; r.Count < 2 {
+			short = r.Count != 3
+			if r.Count < 2 {
 				u.t.Errorf("round %d of job %s closed with %d of 3 updates", r.Round, r.Job, r.Count)
 			}
 		case *audit.RoundAbandoned:

@@ -56,8 +56,9 @@ func TestCostOfTrainers(t *testing.T) {
 	}
 	slices.Sort(times[0])
 	slices.Sort(times[1])
-	if t.Logf("seconds a round: own %.3f, external %.3f", times[0],
-		times[1]); times[1][3] > times[0][3]+.1 {
+	t.Logf("seconds a round: own %.3f, external %.3f", times[0],
+		times[1])
+	if times[1][3] > times[0][3]+.1 {
 		t.Error("the medians differ by more than .1 s")
 	}
 }
@@ -134,7 +135,8 @@ func TestTrainerOfImages(t *testing.T) {
 	if *fashion != "" {
 		s.submitText("own", job+"architecture: {name: cnn}\npublish: none\n")
 		ours := accuracy("own")
-		if t.Logf("choir: accuracy %.4f", ours); math.Abs(ours-theirs) > .01 {
+		t.Logf("choir: accuracy %.4f", ours)
+		if math.Abs(ours-theirs) > .01 {
 			t.Error("they differ by more than a point")
 		}
 	}

@@ -26,7 +26,8 @@ type workload struct {
 func (w *workload) client(round, slot int) (from, examples int) {
 	const users = 3400
 	user := (round*w.cohort + slot) * 7919 % users
-	if examples = 100 + user*37%101; w.pool < 20_000 {
+	examples = 100 + user*37%101
+	if w.pool < 20_000 {
 		examples = 40 + user*7%21
 	}
 	return user * 131 % (w.pool - 200), examples

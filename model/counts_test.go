@@ -72,7 +72,8 @@ func TestNegativesKeepProbabilities(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 0))
 	x, y := make([]float32, 8000), make([]float32, 8000)
 	for i := range y {
-		if x[i] = 1; i%4 > 0 { // class 0 has a quarter of the examples
+		x[i] = 1
+		if i%4 > 0 { // class 0 has a quarter of the examples
 			y[i] = float32(1 + rng.IntN(199))
 		}
 	}
@@ -81,7 +82,8 @@ func TestNegativesKeepProbabilities(t *testing.T) {
 			Optimiser: Optimiser{Kind: kind}, Schedule: Schedule{Kind: "cosine"}})
 		out := make([]float32, 200)
 		NewPredictor(n, params).Predict(x, out)
-		if kernel.Softmax(out, out); math.Abs(float64(out[0])-.25) > .04 {
+		kernel.Softmax(out, out)
+		if math.Abs(float64(out[0])-.25) > .04 {
 			t.Errorf("%s: class 0 has a probability of %v, want .25", kind, out[0])
 		}
 	}
@@ -96,7 +98,8 @@ func TestWindowLearnsQuantiles(t *testing.T) {
 	}
 	params := fitted(t, n, x, y,
 		TrainConfig{Epochs: 20, Rate: .05, Schedule: Schedule{Kind: "cosine"}})
-	if NewPredictor(n, params).Predict(x, out); distance([]float64{.5, .1, .8}, out) > .02 {
+	NewPredictor(n, params).Predict(x, out)
+	if distance([]float64{.5, .1, .8}, out) > .02 {
 		t.Errorf("mean and quantiles are %v", out)
 	}
 }

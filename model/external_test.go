@@ -130,7 +130,8 @@ for k in 3, 5:
 				t.Fatal(err)
 			}
 			got, want := make([]float32, 2), run.Params[144:]
-			if m.Predictor().Predict(run.Params[:144], got); distance(
+			m.Predictor().Predict(run.Params[:144], got)
+			if distance(
 				[]float64{float64(got[0]), float64(got[1])}, want) > 1e-4 {
 				t.Errorf("%s: %v, want %v", path, got, want)
 			}

@@ -88,7 +88,8 @@ func answersOf(m *Model, rows []data.Row) []float32 {
 	x, _ := m.Statistics.Matrix(rows)
 	out := make([]float32, len(rows)*m.Network.Outputs())
 	m.Predictor().Predict(x, out)
-	if m.Network.Soften(out); m.Schema.LabelColumn().Kind == data.Numeric {
+	m.Network.Soften(out)
+	if m.Schema.LabelColumn().Kind == data.Numeric {
 		shift, scale := m.Statistics.TargetScale()
 		for i, z := range out {
 			out[i] = float32(float64(z)*scale + shift)
@@ -128,7 +129,8 @@ func TestONNXOfForests(t *testing.T) {
 			feeds[column.Name] = floatFeed(x, len(rows), 1)
 		}
 		for i, row := range rows {
-			if names[i] = ""; !math.IsNaN(row[3]) {
+			names[i] = ""
+			if !math.IsNaN(row[3]) {
 				names[i] = cities[int(row[3])]
 			}
 		}

@@ -26,7 +26,8 @@ func (from ONNXSource) exported(g *onnxfile.Graph) (*Model, error) {
 	if from.Schema != nil && (m.Schema == nil || m.Schema.Digest() != from.Schema.Digest()) {
 		return nil, errors.New("choir exported the graph for another schema; leave the schema out")
 	}
-	if m.Variant = VariantFloat32; m.Network.offers(trainerFile) == nil && m.Schema != nil {
+	m.Variant = VariantFloat32
+	if m.Network.offers(trainerFile) == nil && m.Schema != nil {
 		// A trainer's graph is imported as it stands, for its job's features.
 		m.Network, m.Params, err = trainerFormat{m}.importGraph(g)
 		return m, err
@@ -80,7 +81,8 @@ func near(a, b float32) bool {
 
 func sameOperators(g, want *onnxfile.Graph) error {
 	for i, n := range want.Nodes[:min(len(want.Nodes), len(g.Nodes))] {
-		if n.Name = g.Nodes[i].Name; !reflect.DeepEqual(n, g.Nodes[i]) {
+		n.Name = g.Nodes[i].Name
+		if !reflect.DeepEqual(n, g.Nodes[i]) {
 			return fmt.Errorf("operator %s differs", n.Outputs[0])
 		}
 	}

@@ -38,7 +38,8 @@ func treesOf(t *testing.T, kind data.Kind, h Head, rounds int) (*Model, []data.R
 	for i := range rows {
 		price := float64(rng.Float32())
 		y := math.Round(top * (price + float64(i%70%3)/2) / 2)
-		if rows[i] = (data.Row{float64(1 + 9*i), price, float64(i % 70), y}); i%11 == 0 {
+		rows[i] = (data.Row{float64(1 + 9*i), price, float64(i % 70), y})
+		if i%11 == 0 {
 			rows[i][1], rows[i][3] = math.NaN(), top
 		}
 	}
@@ -53,7 +54,8 @@ func treesOf(t *testing.T, kind data.Kind, h Head, rounds int) (*Model, []data.R
 	m.Network = compile(t, spec)
 	m.Params = m.Network.Initial(1)
 	trainer, err := NewTrainer(m.Network, 1)
-	if x, y := m.Statistics.Matrix(rows); err == nil && rounds > 0 {
+	x, y := m.Statistics.Matrix(rows)
+	if err == nil && rounds > 0 {
 		_, err = trainer.Train(t.Context(), m.Params, x, y, TrainConfig{Epochs: rounds})
 	}
 	if err != nil {
@@ -131,7 +133,8 @@ func TestTreesForgetOtherExamples(t *testing.T) {
 	used, _ := NewTrainer(m.Network, 1)
 	fresh, _ := NewTrainer(m.Network, 1)
 	train(used)
-	if y[0] = 1 - y[0]; !slices.Equal(train(used), train(fresh)) {
+	y[0] = 1 - y[0]
+	if !slices.Equal(train(used), train(fresh)) {
 		t.Error("the trainer learnt from the earlier labels")
 	}
 }

@@ -116,7 +116,8 @@ func (c *client) noteFailure(address string) int {
 	defer c.mu.Unlock()
 	memory := failureMemory
 	if i := slices.IndexFunc(c.failed, func(f failure) bool { return f.address == address }); i >= 0 {
-		if memory = c.failed[i].memory; !c.failed[i].isRecent() {
+		memory = c.failed[i].memory
+		if !c.failed[i].isRecent() {
 			memory = min(2*memory, longestFailureMemory)
 		}
 	}

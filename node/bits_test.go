@@ -31,7 +31,8 @@ func TestBitsArePackedFromProtocol3On(t *testing.T) {
 	if err != nil || p.Bits != 4 || len(packed) >= len(old) {
 		t.Fatalf("%d bytes with protocol 3, %d with protocol 2: %v", len(packed), len(old), err)
 	}
-	if p.Bits = 0; old[0] > 5 || !bytes.Equal(old, p.Encode()) {
+	p.Bits = 0
+	if old[0] > 5 || !bytes.Equal(old, p.Encode()) {
 		t.Errorf("protocol 2 gets version %d, or other numbers", old[0])
 	}
 }

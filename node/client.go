@@ -191,7 +191,8 @@ func (c *client) pollAt(
 	if err != nil {
 		return nil, err
 	}
-	if c.reported = sent; req.Report != nil {
+	c.reported = sent
+	if req.Report != nil {
 		c.reported = sentReport{l, l.dials.Load(), req.Report}
 	}
 	c.line.noteBusy(time.Duration(reply.BusyMs) * time.Millisecond)

@@ -129,7 +129,8 @@ func TestOnlySignedAnswersCount(t *testing.T) {
 		if got != nil {
 			t.Errorf("%s: counted as %v", name, got)
 		}
-		if nodetest.WantError(t, err, c.say); err == nil {
+		nodetest.WantError(t, err, c.say)
+		if err == nil {
 			t.Log(name)
 		}
 	}
@@ -181,7 +182,8 @@ func TestRecipientsAreVerified(t *testing.T) {
 	} {
 		good := epochKey(t, cred, "test", "c1", nil)
 		to, err := recipients(id, "test", []*choirv1.EpochKey{good, c.key}, p.deps())
-		if nodetest.WantError(t, err, c.say); err == nil || to != nil {
+		nodetest.WantError(t, err, c.say)
+		if err == nil || to != nil {
 			t.Errorf("%s: %v", name, to)
 		}
 	}
@@ -358,7 +360,8 @@ func TestDeliveryEnds(t *testing.T) {
 		n, task, h, payload, to := p.delivery("c1")
 		start := time.Now()
 		a, err := n.deliver(t.Context(), task, h, payload, to)
-		if nodetest.WantError(t, err, "is not known"); a != nil {
+		nodetest.WantError(t, err, "is not known")
+		if a != nil {
 			t.Errorf("answered by %v", a)
 		}
 		if took := time.Since(start); took < time.Minute+grace || took > time.Minute+grace+2*lastBackoff {

@@ -133,7 +133,8 @@ func (c *clock) borrow(t time.Time) error {
 		return fmt.Errorf("their time is before %s, which this node has verified; "+
 			"set this machine's clock, or theirs", c.floor.was.UTC().Format(time.DateTime))
 	}
-	if c.borrowed = (clockReading{t, time.Now()}); t.After(c.floor.was) {
+	c.borrowed = (clockReading{t, time.Now()})
+	if t.After(c.floor.was) {
 		c.floor = c.borrowed
 	}
 	c.doubted.Store(false)

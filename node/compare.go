@@ -159,7 +159,8 @@ func (n *Node) compareAlone(ctx context.Context, name string) error {
 		return err
 	}
 	others, err := compare.Measure(m, rows)
-	if rows.Close(); err != nil {
+	rows.Close()
+	if err != nil {
 		return err
 	}
 	n.changeWorth(name, func(w *savedWorth) {

@@ -146,7 +146,8 @@ func (n *Node) takeImport(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if o.Overlap = n.cfg.Policy.Overlap(o.Overlap); o.Labels > 0 {
+	o.Overlap = n.cfg.Policy.Overlap(o.Overlap)
+	if o.Labels > 0 {
 		labels, err := readLabels(io.LimitReader(file, o.Labels))
 		if err != nil {
 			return nil, err

@@ -139,7 +139,8 @@ func TestFormatOfARunningNode(t *testing.T) {
 		t.Error("a bad row is not known as one beyond the socket")
 	}
 	_, err = c.Import(t.Context(), strings.NewReader("large\n7\n"), store.Source{Name: "z.csv"})
-	if nodetest.WantError(t, err, "z.csv:1: column", "large"); errors.As(err, new(*data.BadRow)) {
+	nodetest.WantError(t, err, "z.csv:1: column", "large")
+	if errors.As(err, new(*data.BadRow)) {
 		t.Error("a header counts as a bad row")
 	}
 }

@@ -47,7 +47,8 @@ func (c *client) fetch(ctx context.Context, d *download) ([]byte, error) {
 	if len(d.id) != 32 {
 		return nil, fmt.Errorf("fetch blob: id of %d bytes", len(d.id))
 	}
-	if d.body = d.disk.read(d.file()); d.isComplete() {
+	d.body = d.disk.read(d.file())
+	if d.isComplete() {
 		return d.body, nil
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -95,7 +96,8 @@ func (d *download) resume(ctx context.Context, w *watchdog) error {
 		err != nil && status.Code(err) != codes.OutOfRange {
 		return err
 	}
-	if d.restart(); resumed { // the beginning may have been wrong, which is not this coordinator's fault
+	d.restart()
+	if resumed { // the beginning may have been wrong, which is not this coordinator's fault
 		return d.resume(ctx, w)
 	}
 	return errors.New("the coordinator sent another blob than requested")
@@ -119,7 +121,8 @@ func (d *download) receive(ctx context.Context, w *watchdog) error {
 			return err
 		}
 		if first {
-			if total = m.Total; m.Offset == 0 { // older coordinators ignore the offset
+			total = m.Total
+			if m.Offset == 0 { // older coordinators ignore the offset
 				d.restart()
 			}
 			if err := d.admit(total); err != nil {
@@ -140,7 +143,8 @@ func (d *download) receive(ctx context.Context, w *watchdog) error {
 // addTail completes the blob with the end of its tail, and reports whether that is right.
 func (d *download) addTail(bytes int) bool {
 	whole := append(d.body, d.tail[len(d.tail)-bytes:]...)
-	if d.tail = nil; !hasID(whole, d.id) {
+	d.tail = nil
+	if !hasID(whole, d.id) {
 		return false
 	}
 	d.body = whole
@@ -171,12 +175,14 @@ func (d *download) add(chunk []byte, total uint64) error {
 	if len(d.body)%freeEvery+len(chunk) >= freeEvery {
 		memory.Release(freeEvery) // the chunks so far
 	}
-	if d.body = append(d.body, chunk...); time.Since(d.wrote) > keepAfter && size < total {
+	d.body = append(d.body, chunk...)
+	if time.Since(d.wrote) > keepAfter && size < total {
 		d.save()
 	}
 	if len(d.body) > d.most {
 		d.most, d.route.advanced = len(d.body), true
-		if d.giveUp.Reset(fetchTimeout); d.progress != nil {
+		d.giveUp.Reset(fetchTimeout)
+		if d.progress != nil {
 			d.progress(size, total)
 		}
 	}

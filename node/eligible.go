@@ -137,7 +137,8 @@ func (d *duty) set(mode dutyMode) {
 		return
 	}
 	d.now = mode
-	if d.same.end(); mode == dutyPaused {
+	d.same.end()
+	if mode == dutyPaused {
 		d.working.end()
 	}
 }

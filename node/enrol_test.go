@@ -221,7 +221,8 @@ func TestEnrolRefusesBadTokens(t *testing.T) {
 		expired := p.token("c1")
 		expired.Expires = time.Now().Add(-time.Minute)
 		err := Enrol(t.Context(), configIn(dir), p.deps(), expired)
-		if nodetest.WantError(t, err, "enrol node-01", "expired at", "ask the operator"); !errors.Is(err,
+		nodetest.WantError(t, err, "enrol node-01", "expired at", "ask the operator")
+		if !errors.Is(err,
 			seal.ErrExpired) {
 			t.Errorf("%v is not ErrExpired", err)
 		}
@@ -397,14 +398,16 @@ func TestConfigNamesTheField(t *testing.T) {
 	} {
 		cfg := configIn("dir")
 		c.change(&cfg)
-		if nodetest.WantError(t, cfg.Validate(), "node config: ", c.say); t.Failed() {
+		nodetest.WantError(t, cfg.Validate(), "node config: ", c.say)
+		if t.Failed() {
 			t.Log(name)
 		}
 	}
 	for _, address := range []string{"", "127.0.0.1:0", "localhost:8080", "[::1]:8080",
 		"127.9.9.9:1"} {
 		cfg := configIn("dir")
-		if cfg.HTTP = address; cfg.Validate() != nil {
+		cfg.HTTP = address
+		if cfg.Validate() != nil {
 			t.Errorf("%s: %v", address, cfg.Validate())
 		}
 	}

@@ -70,7 +70,8 @@ func TestALyingCoordinatorErasesNothing(t *testing.T) {
 			for _, wait := range []time.Duration{time.Second, 20 * time.Minute} {
 				time.Sleep(wait)
 				synctest.Wait()
-				if storetest.WantCount(t, table, store.Train, want); t.Failed() {
+				storetest.WantCount(t, table, store.Train, want)
+				if t.Failed() {
 					t.Fatalf("lie %q: %s", lie, p.log)
 				}
 			}

@@ -191,7 +191,8 @@ func (n *Node) catchUp(ctx context.Context, t *choirv1.Task) []byte {
 	if ctx.Err() != nil || err == nil && len(chain) == 0 {
 		return nil
 	}
-	if d.disk.remove(d.file()); err == nil {
+	d.disk.remove(d.file())
+	if err == nil {
 		err = shadow.Apply(file, chain)
 	}
 	if err == nil && !hasID(file, t.Model) {
@@ -232,7 +233,8 @@ func (n *Node) catalogues() partials {
 
 // withSchema returns a task whose job has its whole schema.
 func (n *Node) withSchema(ctx context.Context, t *choirv1.Task) (*choirv1.Task, error) {
-	if n.outlined = nil; !jobspec.IsOutline(t.Job) {
+	n.outlined = nil
+	if !jobspec.IsOutline(t.Job) {
 		return t, nil
 	}
 	name := hex.EncodeToString(t.Job.SchemaBlob)

@@ -174,7 +174,8 @@ func (t totals) pay(c charge) totals {
 // node's own share of the noise counts, also after a later consent: peers may not have been pinned.
 func (p Policy) costs(job fedavg.Privacy) (entry, round cost) {
 	entry.alone, round.alone = dp.Prices(mechanism.Alone(job))
-	if entry.honest, round.honest = entry.alone, round.alone; p.trustsPeers() {
+	entry.honest, round.honest = entry.alone, round.alone
+	if p.trustsPeers() {
 		_, round.honest = dp.Prices(job)
 	}
 	return entry, round

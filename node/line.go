@@ -141,7 +141,8 @@ func (c *lineConn) Write(b []byte) (written int, err error) {
 			return written, net.ErrClosed
 		}
 		n, err := c.Conn.Write(part)
-		if written += n; err != nil {
+		written += n
+		if err != nil {
 			return written, err
 		}
 	}

@@ -52,7 +52,8 @@ func (n *Node) work(ctx context.Context, t *choirv1.Task, finished []*choirv1.Ro
 		}
 		stop(errRoundOver)
 	}
-	if wg.Wait(); uploaded || over && n.unanswered {
+	wg.Wait()
+	if uploaded || over && n.unanswered {
 		if err := n.resume(ctx); err != nil && ctx.Err() == nil {
 			n.deps.Log.Warn("spooled updates not settled", "error", err)
 		}
@@ -74,7 +75,8 @@ func (n *Node) listen(
 		reply, err := n.client.poll(current, req)
 		release()
 		cancel()
-		if wait = firstBackoff; err != nil {
+		wait = firstBackoff
+		if err != nil {
 			continue
 		}
 		n.hear(ctx, req, reply)
@@ -83,7 +85,8 @@ func (n *Node) listen(
 			!proto.Equal(reply.Task.Key, key) {
 			return true
 		}
-		if wait = idle(reply); reply.Task != nil {
+		wait = idle(reply)
+		if reply.Task != nil {
 			wait = n.cfg.Poll
 		}
 	}

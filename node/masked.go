@@ -89,7 +89,8 @@ func (w *trainer) demand(job fedavg.Privacy) (d secagg.Demand, err error) {
 	if w.policy.pinned() && job.Noise == mechanism.SharedNoise {
 		m = mechanism.MasksOf(job) // pinned peers must bring the whole noise
 	}
-	if d.HideAmong, d.Colluders = m.HideAmong, m.Colluders; !w.policy.pinned() {
+	d.HideAmong, d.Colluders = m.HideAmong, m.Colluders
+	if !w.policy.pinned() {
 		return d, nil
 	}
 	if d.Peers, err = masking.ReadPeers(w.policy.Peers, w.key); err != nil {
@@ -328,10 +329,12 @@ func (n *Node) settleDoubts(t *choirv1.Task) {
 func (n *Node) uploadMeanwhile(ctx context.Context) (sent bool) {
 	for t := n.sessions.AwaitUpload(ctx); t != nil; t = n.sessions.AwaitUpload(ctx) {
 		err := n.uploadSpooled(ctx, t)
-		if sent = true; err != nil && ctx.Err() != nil {
+		sent = true
+		if err != nil && ctx.Err() != nil {
 			break // Run goes on with it
 		}
-		if n.sessions.Uploaded(t); err != nil {
+		n.sessions.Uploaded(t)
+		if err != nil {
 			n.progress.decline(t, n.deps.Now(), err)
 			n.sessions.Decline(declineFor(t.Key, err))
 		}

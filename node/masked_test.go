@@ -108,14 +108,16 @@ func TestGuardOneAnswerOverRestarts(t *testing.T) {
 
 		second := c.open(c.task(1, 2, 1), stepInput, all[:3]...)
 		c.ask(victim, first.Task, stepUnmask, certificate)
-		if c.restart(victim); first.shares(victim) != nil || second.all(stepInput).Senders() != 0b111 {
+		c.restart(victim)
+		if first.shares(victim) != nil || second.all(stepInput).Senders() != 0b111 {
 			t.Error("it unmasks an attempt after it has uploaded in the next")
 		}
 
 		third := c.open(c.task(1, 3, 1), stepUnmask, all...)
 		shares := third.shares(victim)
 		c.forget(stepUnmask)
-		if c.restart(victim); shares == nil || !bytes.Equal(third.shares(victim), shares) {
+		c.restart(victim)
+		if shares == nil || !bytes.Equal(third.shares(victim), shares) {
 			t.Error("after a restart it returns other shares")
 		}
 	})
@@ -427,7 +429,8 @@ func TestGuardAnswersDuringAnotherJob(t *testing.T) {
 		c.offer(other, all[0])
 		time.Sleep(5 * time.Second)
 		for step := stepShares; step <= stepUnmask; step++ {
-			if a.step(step); a.all(step).Senders() != 0b111 {
+			a.step(step)
+			if a.all(step).Senders() != 0b111 {
 				t.Fatalf("%v: answers of %03b", step, a.all(step).Senders())
 			}
 		}
@@ -518,7 +521,8 @@ func TestSharesWaitForTheDisk(t *testing.T) {
 	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {
 		a, dir := c.open(c.task(1, 1, 1), stepConfirm, all...), filepath.Join(all[0].dir, masking.Dir)
 		c.ok(os.Rename(dir, dir+".away"))
-		if a.step(stepUnmask); a.shares(all[0]) != nil {
+		a.step(stepUnmask)
+		if a.shares(all[0]) != nil {
 			t.Error("shares left without a record")
 		}
 		c.ok(os.Rename(dir+".away", dir))
@@ -567,7 +571,8 @@ func TestStopAtAStep(t *testing.T) {
 		var steps []string
 		m.tune = func(_ *Config, d *Deps) {
 			d.Observe.Step = func(_ string, _ uint64, _ uint32, step string) {
-				if steps = append(steps, step); step == "input" {
+				steps = append(steps, step)
+				if step == "input" {
 					go m.stop()
 					time.Sleep(time.Millisecond)
 				}
@@ -667,7 +672,8 @@ func TestExchangeOnTheLine(t *testing.T) {
 			defer line.Cut(0)
 			defer c.close()
 			took, least := exchange(t, c), 10*time.Second+slowline.Time(36_000, rate)
-			if sent := line.Traffic().Up; len(calls) != 1 || took > least+5*time.Second {
+			sent := line.Traffic().Up
+			if len(calls) != 1 || took > least+5*time.Second {
 				t.Errorf("%d kbit/s: %d calls, %d bytes up, %v", rate, len(calls), sent, took)
 			}
 		})
@@ -684,7 +690,8 @@ func TestPolicyOfMasks(t *testing.T) {
 		{Colluders: mechanism.NoColluders}: "",
 		{Updates: "masked", HideAmong: 63}: "",
 	} {
-		if err := policy.check(); want != "" {
+		err := policy.check()
+		if want != "" {
 			nodetest.WantError(t, err, want)
 		} else if err != nil || policy.masks().On != (policy.Updates != "plain") {
 			t.Errorf("%+v: %v, %+v", policy, err, policy.masks())
@@ -700,7 +707,8 @@ func TestStartChecksPeers(t *testing.T) {
 		if err := os.WriteFile(path, []byte(masking.Fingerprint(public(p.key()))), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if started(t, n)(); p.log.count("can take part in no job", "lists 1, and needs 2") != 1 {
+		started(t, n)()
+		if p.log.count("can take part in no job", "lists 1, and needs 2") != 1 {
 			t.Error(p.log)
 		}
 	})

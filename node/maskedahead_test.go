@@ -87,7 +87,8 @@ func TestGuardPreparedSetupServesOnce(t *testing.T) {
 		grouped.Grouped = true
 		c.offer(grouped, all[0])
 		c.wantDecline(all[1], third, stepShares, "it refuses its group")
-		if c.wantDecline(all[0], third, stepInput, "no longer has its secrets"); c.message(all[0],
+		c.wantDecline(all[0], third, stepInput, "no longer has its secrets")
+		if c.message(all[0],
 			early, stepShares) != nil {
 			t.Error("it dealt shares to a replayed group")
 		}

@@ -172,7 +172,8 @@ func (c *puppet) await(ctx context.Context, ms uint64, ready func() bool) {
 	for ctx.Err() == nil {
 		c.mu.Lock()
 		done, changed := ready(), c.changed
-		if c.mu.Unlock(); done {
+		c.mu.Unlock()
+		if done {
 			return
 		}
 		select {
@@ -419,7 +420,8 @@ func (a *attempt) end(counted ...*member) {
 	a.change(func() {
 		for _, m := range a.in {
 			reply, counts := &choirv1.ExchangeReply{Over: true}, slices.Contains(counted, m)
-			if a.closed[slotOf(m.name, a.Key, 0)] = counts; !counts {
+			a.closed[slotOf(m.name, a.Key, 0)] = counts
+			if !counts {
 				reply.Reason = "its group failed"
 			}
 			for step := stepKeys; step <= stepUnmask; step++ {

@@ -166,7 +166,8 @@ func (n *Node) open(box *seal.Box) (err error) {
 	}
 	n.budget = newBudget(n.id, n.trainer.ledger, n.cfg.Policy, n.tables, n.deps.Now)
 	n.budget.ask = n.client.succeed
-	if n.trainer.ledger.journal = n.journal; n.deps.Lab == nil {
+	n.trainer.ledger.journal = n.journal
+	if n.deps.Lab == nil {
 		n.trainer.epochTimes.now = n.deps.Now
 	}
 	if n.trainer.strategyState, err = openStrategyState(filepath.Join(n.cfg.Dir, "carry"),
@@ -327,7 +328,8 @@ func (n *Node) Run(ctx context.Context) error {
 	defer n.settleClaims(ctx)()
 	stopSessions := n.sessions.Start(ctx)
 	finished, err := n.takeTasks(ctx)
-	if stopSessions(); err != nil {
+	stopSessions()
+	if err != nil {
 		return fmt.Errorf("run node %s: %w", n.id.name, err)
 	}
 	n.sayGoodbye(ctx, finished)

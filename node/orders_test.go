@@ -163,7 +163,8 @@ func TestRecallPassesALiarAndLasts(t *testing.T) {
 		write := func(names ...string) {
 			for _, name := range names {
 				path := filepath.Join(n.cfg.Dir, name)
-				if _ = os.MkdirAll(filepath.Dir(path), 0o700); os.WriteFile(path, saved, 0o600) != nil {
+				_ = os.MkdirAll(filepath.Dir(path), 0o700)
+				if os.WriteFile(path, saved, 0o600) != nil {
 					t.Fatal(path)
 				}
 			}
@@ -190,7 +191,8 @@ func TestRecallPassesALiarAndLasts(t *testing.T) {
 		n = s.follower(s.publisher, n.cfg.Dir, "c1")
 		n.finishRecalls()
 		n.loadReleases()
-		if s.releases["toy"] = again; !n.follow(t.Context(), ref("toy", 2)) {
+		s.releases["toy"] = again
+		if !n.follow(t.Context(), ref("toy", 2)) {
 			t.Errorf("release 2 is not refused for good: %s", s.log)
 		}
 		if _, err := os.Stat(n.releasePath("toy")); err == nil || len(n.server.InUse()) > 0 {

@@ -105,7 +105,8 @@ func (p partials) read(name string) []byte {
 
 // peek is read without a change to the file. damage is where that begins, or -1.
 func (p partials) peek(name string) (body []byte, damage int) {
-	if damage = -1; p.dir == "" {
+	damage = -1
+	if p.dir == "" {
 		return nil, damage
 	}
 	file, _ := os.ReadFile(filepath.Join(p.dir, name))

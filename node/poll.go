@@ -64,7 +64,8 @@ func (n *Node) poll(ctx context.Context, finished []*choirv1.RoundKey) (*choirv1
 	}
 	current, stop := n.untilDataChange(current, req.Unfit)
 	reply, err := n.client.poll(current, req)
-	if stop(); err == nil {
+	stop()
+	if err == nil {
 		n.declined = nil
 		n.hear(ctx, req, reply)
 		n.forgetKept(slices.DeleteFunc(reply.Forget,

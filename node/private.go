@@ -49,7 +49,8 @@ func (private) admit(w *trainer, job *choirv1.JobSpec, p fedavg.Privacy) error {
 	}
 	if !entered {
 		_, round := w.charges(job, p, w.today())
-		if round.price = round.rest; p.Window > 0 && job.EveryMs > 0 { // only later days pay it all
+		round.price = round.rest
+		if p.Window > 0 && job.EveryMs > 0 { // only later days pay it all
 			round.days = dp.Window{From: round.days.To, To: round.days.To + 1}
 		}
 		return w.ledger.affords(round, w.policy)
@@ -67,7 +68,8 @@ func (w *trainer) charges(
 ) (entry, round charge) {
 	entry.price, round.price = w.policy.costs(p)
 	a, entered := w.ledger.read().Jobs[accountKey(job)]
-	if round.rest = round.price.times(max(jobspec.RoundsOfRow(job)-a.Rounds, 0)); !entered {
+	round.rest = round.price.times(max(jobspec.RoundsOfRow(job)-a.Rounds, 0))
+	if !entered {
 		round.rest = round.rest.add(entry.price)
 	}
 	round.days = protect.Window(p, day)
@@ -188,7 +190,8 @@ func (w *trainer) enter(
 			return a.Entry, err
 		}
 	}
-	if a.Model, a.User = t.Job.Model, s.Privacy.User; s.Schema == nil {
+	a.Model, a.User = t.Job.Model, s.Privacy.User
+	if s.Schema == nil {
 		a.Entry = protect.Enter(s.Privacy, len(w.slot.X)/s.Network.Inputs(), nil, w.chance)
 	} else if a.Entry, err = rows.Enter(w.chance); err != nil {
 		return a.Entry, err
@@ -249,7 +252,8 @@ func (w *trainer) beginPrivate(
 			return err
 		}
 	}
-	if work.Global = m.Params; s.Schema == nil {
+	work.Global = m.Params
+	if s.Schema == nil {
 		work.X, work.Y = w.slot.X, w.slot.Y
 		e.Train(work, s.Algorithm, nil, w.chance)
 	} else if err := rows.Train(e, s.Algorithm, m.Statistics, work, w.chance); err != nil {
@@ -270,7 +274,8 @@ func (private) settle(
 	key := accountKey(t.Job)
 	a := w.ledger.read().Jobs[key]
 	_, c := w.charges(t.Job, s.Privacy, dp.Day(t.Day))
-	if a.Rounds++; s.Privacy.Window > 0 {
+	a.Rounds++
+	if s.Privacy.Window > 0 {
 		a.Model, a.User, a.Days = t.Job.Model, s.Privacy.User, a.Days.Add(c.days, 1)
 	}
 	if err := w.ledger.pay(c, key, a); err != nil || outcome == nil {

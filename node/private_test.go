@@ -34,7 +34,8 @@ type privateTrainer struct {
 }
 
 func (b *privateTrainer) ok(err error) {
-	if b.t.Helper(); err != nil {
+	b.t.Helper()
+	if err != nil {
 		b.t.Fatal(err)
 	}
 }
@@ -69,7 +70,8 @@ func (b *privateTrainer) round(round uint64, attempt uint32) *choirv1.Task {
 		if b.settings.Privacy.Updates != "" {
 			t.Job.MinimumCohort = 3
 		}
-		if t.Key.Round, t.Key.Attempt = round, attempt; round == 0 {
+		t.Key.Round, t.Key.Attempt = round, attempt
+		if round == 0 {
 			t.Kind = choirv1.RoundKind_ROUND_KIND_STATISTICS
 		}
 	})
@@ -131,7 +133,8 @@ func TestOneRowMore(t *testing.T) {
 		}
 		before, steps[1].Vectors = steps[0], steps[0].Vectors
 		for _, pair := range [][]*fedavg.Update{sums, steps} {
-			if pair[1].Weight--; !reflect.DeepEqual(pair[0], pair[1]) {
+			pair[1].Weight--
+			if !reflect.DeepEqual(pair[0], pair[1]) {
 				t.Fatalf("a number without a sensitivity differs:\n%+v\n%+v", pair[0], pair[1])
 			}
 		}
@@ -231,7 +234,8 @@ func TestFailedTrainingIsPaidOnce(t *testing.T) {
 	entry, round := dp.Prices(b.settings.Privacy)
 	for attempt := range uint32(3) {
 		b.refuses(b.round(1, attempt), model.ErrDiverged.Error())
-		if b.restart(); b.ledger.read().Spent != entry.Add(round) {
+		b.restart()
+		if b.ledger.read().Spent != entry.Add(round) {
 			t.Errorf("attempt %d: not one round was paid", attempt)
 		}
 	}

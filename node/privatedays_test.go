@@ -68,7 +68,8 @@ func TestRoundsReadAndPayOnlyTheirWindow(t *testing.T) {
 		b.addKey()
 		arrivals := []int{1000, 2000, 0, 0, 0, 0, 500}
 		for day, n := range arrivals {
-			if b.export(n); day == 0 {
+			b.export(n)
+			if day == 0 {
 				b.do(b.on(0, 0))
 			}
 			want := 0
@@ -95,7 +96,8 @@ func TestEmptyDaysPayAlike(t *testing.T) {
 			b := newDailyTrainer(t)
 			b.addKey()
 			_, err := b.store.Delete(b.store.List()[0].ID)
-			if b.ok(err); rows > 0 {
+			b.ok(err)
+			if rows > 0 {
 				b.export(rows)
 			}
 			b.do(b.on(0, 0))

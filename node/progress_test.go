@@ -14,13 +14,15 @@ func TestDownloadsOfATaskAddUp(t *testing.T) {
 		p.begin(&choirv1.Task{Job: &choirv1.JobSpec{}})
 		for i := range uint64(3) {
 			tell := p.in(choirv1.Stage_STAGE_DOWNLOADING)
-			if tell(0, 0); p.of(nil).Done != 100*i {
+			tell(0, 0)
+			if p.of(nil).Done != 100*i {
 				t.Errorf("download %d begins at %v", i, p.of(nil))
 			}
 			tell(100, 100)
 			p.compute()
 		}
-		if p.in(choirv1.Stage_STAGE_UPLOADING)(1, 5); p.of(nil).Total != 5 {
+		p.in(choirv1.Stage_STAGE_UPLOADING)(1, 5)
+		if p.of(nil).Total != 5 {
 			t.Errorf("the upload is at %v", p.of(nil))
 		}
 	}

@@ -26,7 +26,8 @@ func TestReadyWhileCoordinatorsAnswer(t *testing.T) {
 		var calls atomic.Int64
 		s := &service{
 			poll: func(ctx context.Context, r *choirv1.PollRequest) (*choirv1.PollReply, error) {
-				if calls.Add(1); down.Load() {
+				calls.Add(1)
+				if down.Load() {
 					return nil, status.Error(codes.Unavailable, "away")
 				}
 				return hold(ctx, r)

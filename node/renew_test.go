@@ -151,7 +151,8 @@ func TestRenewalTakesOwnCertificatesOnly(t *testing.T) {
 	} {
 		s.renew = c.renew
 		_, err := n.renewed(t.Context(), time.Now())
-		if nodetest.WantError(t, err, c.say); !expires(t, dir).Equal(before) {
+		nodetest.WantError(t, err, c.say)
+		if !expires(t, dir).Equal(before) {
 			t.Errorf("%s: the certificate changed", name)
 		}
 	}

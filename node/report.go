@@ -90,7 +90,8 @@ func (n *Node) modelReport(name string, newer *offer, verified uint64) *choirv1.
 		m.Offered, m.Reason, verified = worse.Release, worseReason, max(verified, worse.Release)
 	}
 	if newer != nil {
-		if m.Offered, m.Reason = newer.Version, ""; newer.err != nil {
+		m.Offered, m.Reason = newer.Version, ""
+		if newer.err != nil {
 			m.Reason = publicReason(newer.err)
 		}
 	}

@@ -35,7 +35,8 @@ func TestReportHidesProtectedRows(t *testing.T) {
 			s.add(t, bad, 2)
 			for _, restarted := range []bool{false, true} {
 				n := s.start(false)
-				if n.trainer.policy.Epsilon = c.epsilon; !restarted {
+				n.trainer.policy.Epsilon = c.epsilon
+				if !restarted {
 					s.offer(t, n, 2)
 				}
 				if r := n.report(); r.Trouble != "" || !proto.Equal(r.Models[0], c.want) {
@@ -64,7 +65,8 @@ func TestNotReadyWithoutReleases(t *testing.T) {
 		}
 		nodetest.WantError(t, n.ready(), "cannot take releases: release 2 of toy")
 		serves(t, n, good, 1)
-		if n.hear(t.Context(), n.request(nil), &choirv1.PollReply{}); n.ready() != nil {
+		n.hear(t.Context(), n.request(nil), &choirv1.PollReply{})
+		if n.ready() != nil {
 			t.Error(n.ready())
 		}
 	})

@@ -87,7 +87,8 @@ func (c *client) once(ctx context.Context, r *route, f func(context.Context, *li
 			tried[address] = true
 			c.noteFailure(address)
 		}
-		if address = c.next(r, tried); r.failed != nil {
+		address = c.next(r, tried)
+		if r.failed != nil {
 			r.failed(err, address == "")
 		}
 		if address == "" {

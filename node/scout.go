@@ -121,7 +121,8 @@ func (s *scout) judge(heard []testimony, f *findings) (more []string, done bool)
 			more = append(more, addressesOf(next)...)
 			err = s.takeRoster(next, t, heard, f)
 		}
-		if done = done || err == nil; err != nil {
+		done = done || err == nil
+		if err != nil {
 			f.rosterErr = err
 		}
 	}
@@ -175,7 +176,8 @@ func (s *scout) takeTime(r audit.Roster, heard []testimony, f *findings) bool {
 	if err == nil {
 		err = c.borrow(agreed)
 	}
-	if f.timeErr = err; !isNear(was, c.Now()) {
+	f.timeErr = err
+	if !isNear(was, c.Now()) {
 		f.clockMoved = true
 		s.deps.Log.Warn("the node takes the time from a majority of the coordinators",
 			"clock", c.now(), "taken", c.Now())

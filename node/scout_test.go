@@ -211,7 +211,8 @@ func TestNodeThatRefusesARosterIsQuiet(t *testing.T) {
 				t.Fatal(err)
 			}
 			got := line.Traffic()
-			if t.Logf("%s: %+v", name, got); got.Up+got.Down > 3e6 || n.trustTrouble() == nil {
+			t.Logf("%s: %+v", name, got)
+			if got.Up+got.Down > 3e6 || n.trustTrouble() == nil {
 				t.Errorf("%s: want at most 3 MB and a reason; it has %v", name, n.trustTrouble())
 			}
 		})

@@ -97,7 +97,8 @@ func (n *Node) Leave(ctx context.Context, how Leaving) error {
 		n.cfg.Dir); err != nil {
 		return err
 	}
-	if n.deps.Log.Warn("the node has left its federation"); quit != nil {
+	n.deps.Log.Warn("the node has left its federation")
+	if quit != nil {
 		(*quit)()
 	}
 	return nil

@@ -89,7 +89,8 @@ func TestGoodbyeIsShort(t *testing.T) {
 						if !r.Leaving {
 							return hold(ctx, r)
 						}
-						if heard.Add(1); !answers {
+						heard.Add(1)
+						if !answers {
 							<-ctx.Done()
 							return nil, ctx.Err() // an answer could come before the node notices
 						}

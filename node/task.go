@@ -249,7 +249,8 @@ func (n *Node) answered(h fedavg.Header, payload []byte, a *answer) error {
 		}
 	}
 	outcome, err := n.journal.answered(h, a.update(), a)
-	if n.metrics.answered(outcome); err != nil {
+	n.metrics.answered(outcome)
+	if err != nil {
 		return err
 	}
 	return n.spool.drop(h)

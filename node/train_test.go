@@ -378,7 +378,8 @@ func TestBadTasksAreRefused(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			u, err := b.work(t.Context(), b.task(c.change))
-			if nodetest.WantError(t, err, c.say); u != nil {
+			nodetest.WantError(t, err, c.say)
+			if u != nil {
 				t.Errorf("an update beside the error: %v", u)
 			}
 		})
@@ -425,7 +426,8 @@ func TestHeaderOfATask(t *testing.T) {
 		task := good()
 		c.change(task)
 		_, err := headerOf(task, id)
-		if nodetest.WantError(t, err, c.say); t.Failed() {
+		nodetest.WantError(t, err, c.say)
+		if t.Failed() {
 			t.Log(name)
 		}
 	}

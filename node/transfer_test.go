@@ -62,7 +62,8 @@ func TestOnlyStoredCiphertextResumes(t *testing.T) {
 	if sealed(payload[1:], to).sent || sealed(payload, others).sent {
 		t.Error("another upload resumes")
 	}
-	if first.disk.write(envelopeFile, 0, first.envelope[:1000]); sealed(payload, to).sent {
+	first.disk.write(envelopeFile, 0, first.envelope[:1000])
+	if sealed(payload, to).sent {
 		t.Error("a cut envelope resumes")
 	}
 }
@@ -127,7 +128,8 @@ func TestRetriesBackOffWithJitter(t *testing.T) {
 			})
 			cancel()
 			c.close()
-			if last[tries[10]] = true; tries[1] > 2*firstBackoff || len(tries) < 100 || len(tries) > 200 {
+			last[tries[10]] = true
+			if tries[1] > 2*firstBackoff || len(tries) < 100 || len(tries) > 200 {
 				t.Errorf("%d tries in an hour, the second after %v", len(tries), tries[1])
 			}
 		}

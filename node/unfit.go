@@ -112,7 +112,8 @@ func (w *trainer) otherSchema(job *choirv1.JobSpec, own, want *data.Schema) erro
 	how := store.SchemaDifference(own, want, "job")
 	text := fmt.Sprintf("job %s is for schema %s, which this node's data do not match: %s",
 		job.Name, want.Name, how)
-	if how = guardOf(job).tell(w, how); masksOf(job).On {
+	how = guardOf(job).tell(w, how)
+	if masksOf(job).On {
 		how = askTheOwner
 	}
 	return &unfitError{text, store.Shorten("its data are of another schema: "+how, maxReason)}

@@ -65,10 +65,12 @@ func (u *upload) identity() string { return fmt.Sprintf("%x %x %q ", u.update, u
 // acknowledged records how much a coordinator has.
 func (u *upload) acknowledged(address string, bytes uint64) {
 	size := uint64(len(u.envelope))
-	if u.progress(bytes, size); !u.resumes {
+	u.progress(bytes, size)
+	if !u.resumes {
 		return
 	}
-	if u.route.first, u.wentBack = address, false; bytes > u.most[address] {
+	u.route.first, u.wentBack = address, false
+	if bytes > u.most[address] {
 		u.most[address], u.route.advanced = bytes, true
 	}
 	if u.saved == address || size-bytes < tlsRecord || time.Since(u.began) < keepAfter {
@@ -163,7 +165,8 @@ func (s *uploadStream) advance(arrived uint64) error {
 	if arrived > s.next {
 		return fmt.Errorf("%d of %d bytes acknowledged", arrived, s.next)
 	}
-	if l := s.watchdog.link; arrived > s.arrived {
+	l := s.watchdog.link
+	if arrived > s.arrived {
 		s.window.acknowledged(arrived-s.arrived, &l.client.line)
 		s.arrived = arrived
 		s.acknowledged(l.address, arrived)
@@ -180,7 +183,8 @@ func (s *uploadStream) fill() {
 		if s.stream.Send(&choirv1.UploadRequest{Body: body}) != nil {
 			return
 		}
-		if s.next = end; end == s.size {
+		s.next = end
+		if end == s.size {
 			_ = s.stream.CloseSend()
 		}
 	}

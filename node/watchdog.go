@@ -34,7 +34,8 @@ func (l *link) call(
 	ctx context.Context, within, attended time.Duration, f func(context.Context, *watchdog) error,
 ) error {
 	w := &watchdog{link: l, began: time.Now(), attended: attended}
-	if w.expect(within, "the coordinator does not answer"); l.client.ignoreSilence {
+	w.expect(within, "the coordinator does not answer")
+	if l.client.ignoreSilence {
 		w.attended = 0
 	}
 	watched, cancel := context.WithCancelCause(ctx)

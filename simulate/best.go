@@ -129,7 +129,8 @@ func (t *trial) compareRound(ctx context.Context, round int, params []float32) (
 		return false, nil
 	}
 	if n := len(v.Curve); n > 0 && v.Curve[n-1].Examples > 0 {
-		if v.Worse++; t.stop.Better(t.task(), v.Curve[n-1], v.Best) {
+		v.Worse++
+		if t.stop.Better(t.task(), v.Curve[n-1], v.Best) {
 			v.Best, v.Models.Best, v.Worse = v.Curve[n-1], v.Models.Last, 0
 		}
 	}
@@ -172,7 +173,8 @@ func (t *trial) release(ctx context.Context) error {
 			}
 		}
 	}
-	if r.ReleasedRound = int(chosen.Round); chosen.Examples > 0 {
+	r.ReleasedRound = int(chosen.Round)
+	if chosen.Examples > 0 {
 		r.Validated = new(validationOf(chosen))
 	}
 	trend, evidence := stopping.TrendOf(t.task(), v.Curve)

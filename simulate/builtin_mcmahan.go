@@ -118,7 +118,8 @@ func fashionBuiltins(kind string) (all []Builtin) {
 			}
 		}
 		for i, accuracy := range r.after {
-			if round := []int{10, 50, 100, 200}[i]; accuracy > 0 {
+			round := []int{10, 50, 100, 200}[i]
+			if accuracy > 0 {
 				b.Expected = append(b.Expected, after(round, accuracy/100, "numpy, seed 0"))
 			} else {
 				b.Rounds = 100

@@ -33,7 +33,8 @@ func accuracies(
 		if err != nil {
 			t.Fatalf("%s, seed %d: %v", x.Strategy.Name, seed, err)
 		}
-		if found[seed] = r.Final.Accuracy; seed == 0 {
+		found[seed] = r.Final.Accuracy
+		if seed == 0 {
 			sent = r.BytesUp
 		}
 	}

@@ -38,7 +38,8 @@ func learnsAsWell(t *testing.T, x Experiment) (fewer float64) {
 	what := fmt.Sprintf("accuracy %.3f and loss %.4f, without the codec %.3f and %.4f; %.1f times "+
 		"fewer bytes", coded.Final.Accuracy, coded.Final.Loss, exact.Final.Accuracy,
 		exact.Final.Loss, fewer)
-	if t.Log(what); coded.Final.Loss > exact.Final.Loss+.02 || coded.Saturated > 0 ||
+	t.Log(what)
+	if coded.Final.Loss > exact.Final.Loss+.02 || coded.Saturated > 0 ||
 		coded.ModelDigest == exact.ModelDigest {
 		t.Fail()
 	}

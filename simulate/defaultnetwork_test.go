@@ -187,7 +187,8 @@ func TestDefaultsBearOddTables(t *testing.T) {
 			})
 		x.Rounds, x.Release = 25, "best"
 		r, _ := releasedBy(t, x, Math)
-		if t.Logf("%s: loss %.3f", name, r.Final.Loss); !(r.Final.Loss <= c.most) {
+		t.Logf("%s: loss %.3f", name, r.Final.Loss)
+		if !(r.Final.Loss <= c.most) {
 			t.Errorf("%s: want a loss of at most %v", name, c.most)
 		}
 	}

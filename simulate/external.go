@@ -166,7 +166,8 @@ func (t *trial) withSession(
 	p *trainer.Program, params []float32, node int, round uint64, use func(*trainer.Session) error,
 ) error {
 	m, who := *t.trainers.first, trainer.Who{Job: jobName, Round: round}
-	if m.Params = params; node != nobody {
+	m.Params = params
+	if node != nobody {
 		who.Node = t.names[node]
 	}
 	s, err := p.Open(&m, who)
@@ -246,7 +247,8 @@ func (t *trial) encodeModel(params []float32) ([]byte, error) {
 		return model.EncodeTrained(t.algorithm.Network, params, t.data.Schema, t.data.Statistics)
 	}
 	m := *t.trainers.first
-	if m.Params = params; t.data.Schema != nil {
+	m.Params = params
+	if t.data.Schema != nil {
 		m.Name, m.Variant = t.data.Schema.Name, model.VariantFloat32
 		m.Schema, m.Statistics = t.data.Schema, t.data.Statistics
 	}

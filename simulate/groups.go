@@ -55,7 +55,8 @@ func (c *maskedCarrier) settle(m *participation) error {
 	}
 	counts := func(g int) bool { return stay[g] >= roster.Groups[g].Threshold() }
 	for g := range roster.Groups {
-		if m.groups++; counts(g) {
+		m.groups++
+		if counts(g) {
 			m.groupsCounted++
 		}
 	}

@@ -59,7 +59,8 @@ func TestMaskedExperimentsWithholdEvaluations(t *testing.T) {
 		trial := &trial{x: new(maskedShoppers(c.nodes, 1))}
 		nodes, each := make([]participant, c.nodes), make([]model.Evaluation, c.nodes)
 		for i := range nodes {
-			if nodes[i].name = string(rune('a' + i)); i >= c.silent {
+			nodes[i].name = string(rune('a' + i))
+			if i >= c.silent {
 				each[i] = some
 			}
 		}

@@ -162,7 +162,8 @@ func (m *mathRound) run(
 			return nil, err
 		}
 	}
-	if c.Each = m.each; t.algorithm.Trusts() {
+	c.Each = m.each
+	if t.algorithm.Trusts() {
 		work := fedavg.Work{Global: m.global, Shared: m.shared, Steps: m.steps,
 			Seed: seeds.Derive("choir/trusted/v1", m.seed, "", uint64(m.number))}
 		if c.Trusted, err = workers[0].trusted(ctx, work); err != nil {
@@ -184,7 +185,8 @@ func (m *mathRound) addCollected(t *trial) (*fedavg.Sum, error) {
 		}
 	}
 	sum, sent, err := t.carrier.add(m)
-	if t.sent.Add(sent); !t.algorithm.Each() {
+	t.sent.Add(sent)
+	if !t.algorithm.Each() {
 		m.each = nil
 	}
 	return sum, err

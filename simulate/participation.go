@@ -201,8 +201,10 @@ func (c *sampler) drawNext() {
 	}
 	c.noteDrawn(&m)
 	c.drawFailures(&m, seed, drawn)
-	if c.decideOutcomes(&m, goal, seed); m.skipped == "" {
-		if m.impossible = t.carrier.settle(&m); m.groups > 0 {
+	c.decideOutcomes(&m, goal, seed)
+	if m.skipped == "" {
+		m.impossible = t.carrier.settle(&m)
+		if m.groups > 0 {
 			m.skipped = c.tooFew(len(m.drawn), len(m.counted()))
 		}
 	}
@@ -260,7 +262,8 @@ func (c *sampler) decideOutcomes(m *participation, goal int, seed uint64) {
 	if s.Deadline > 0 && len(arrivals) < min(goal, len(m.drawn)) {
 		took = s.Deadline // the round waits for the missing ones
 	}
-	if m.skipped = c.tooFew(len(m.drawn), len(arrivals)); len(m.drawn) < max(s.Least, 1) &&
+	m.skipped = c.tooFew(len(m.drawn), len(arrivals))
+	if len(m.drawn) < max(s.Least, 1) &&
 		!s.Availability.always() {
 		took = max(took, 3600-math.Mod(m.begin, 3600)) // the next hour may bring other nodes
 	}
@@ -295,7 +298,8 @@ func (c *sampler) drawFailures(m *participation, seed uint64, drawn []string) {
 	}
 	for _, slow := range c.selection.stragglers(m.number, seed, drawn, s.Stragglers,
 		c.trial.algorithm.Local.Epochs) {
-		if d := of(slow.name); s.Partial {
+		d := of(slow.name)
+		if s.Partial {
 			d.epochs = slow.epochs
 		} else {
 			d.outcome, d.sends = late, false

@@ -53,14 +53,16 @@ func (t *trial) resolve() error {
 	if p.Stop.MinGain > 0 && p.Stop.Patience == 0 {
 		return setting.Errorf("stop_early.min_gain", " needs stop_early.patience")
 	}
-	if x.Architecture.LeafRows = p.Architecture.LeafRows; schema != nil {
+	x.Architecture.LeafRows = p.Architecture.LeafRows
+	if schema != nil {
 		x.setSettings(&p.Settings)
 	}
 	if schema != nil || p.Stop.MinGain != gain {
 		x.Rounds, x.Release = int(p.Rounds), p.Release
 		x.StopEarly = StopEarly{int(p.Stop.Patience), float64(p.Stop.MinGain) / 1e6}
 	}
-	if t.stop = p.Stop; x.Rounds > 0 {
+	t.stop = p.Stop
+	if x.Rounds > 0 {
 		t.rounds = x.Rounds
 	}
 	return nil

@@ -289,7 +289,8 @@ func (t *trial) finishRound(
 		}
 	}
 	// The digest of a large model can cost more than its round, so it waits until somebody sees it.
-	if t.lastModel = params; measured || t.cfg.Progress != nil || t.cfg.Keep != nil {
+	t.lastModel = params
+	if measured || t.cfg.Progress != nil || t.cfg.Keep != nil {
 		p.Digest = digestOf(params)
 	}
 	r := t.result

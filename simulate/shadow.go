@@ -21,7 +21,8 @@ func (e *engine) startFromShadow(m *mathRound) (file []byte, err error) {
 func (e *engine) moveShadow(round int, file []byte) error {
 	t := e.trial
 	e.shadow = nil
-	if t.noteDifference(round, 0); file == nil {
+	t.noteDifference(round, 0)
+	if file == nil {
 		return nil
 	}
 	exact, err := t.roundFile(e.global)

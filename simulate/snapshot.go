@@ -256,7 +256,8 @@ func (t *trial) keep(s *Snapshot) (err error) {
 		return err
 	}
 	s.differences = t.differences
-	if s.Result = *t.timedResult(); t.validator != nil {
+	s.Result = *t.timedResult()
+	if t.validator != nil {
 		s.compared = new(t.validator.comparison)
 	}
 	if err := t.cfg.Keep(s); err != nil {

@@ -163,7 +163,8 @@ func FuzzReadSnapshot(f *testing.F) {
 		f.Add(append(body, sum[:]...))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if sum := sha256.Sum256(b); len(b) > 100 { // otherwise most inputs would fail at the checksum
+		sum := sha256.Sum256(b)
+		if len(b) > 100 { // otherwise most inputs would fail at the checksum
 			_, _ = ReadSnapshot(bytes.NewReader(append(bytes.Clone(b), sum[:]...)))
 		}
 		_, _ = ReadSnapshot(bytes.NewReader(b))

@@ -387,7 +387,8 @@ func (s *systemRun) roundClosed(ctx context.Context, r *choirv1.RoundStatus, blo
 	if err != nil {
 		return err
 	}
-	if s.roundDone(round, reached); reached && round < t.rounds {
+	s.roundDone(round, reached)
+	if reached && round < t.rounds {
 		return s.stop(ctx)
 	}
 	if reached || s.dir.run == "" {

@@ -36,7 +36,8 @@ func (t *trial) dealValidation() ([]validationSet, error) {
 	for node := 0; node < len(sets) && !d.ByBatch(); node++ {
 		s := &sets[node]
 		s.x, s.y = d.Statistics.Matrix(s.rows)
-		if s.rows = nil; t.distorter != nil {
+		s.rows = nil
+		if t.distorter != nil {
 			t.distort("validation", node, s.x)
 		}
 	}

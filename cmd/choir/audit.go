@@ -119,7 +119,8 @@ func (c *verifyCommand) compare(
 			if len(c.Since) > 1 {
 				x.Detail += " (" + path + ")"
 			}
-			if all = append(all, x); !x.OK() {
+			all = append(all, x)
+			if !x.OK() {
 				failed[x.Verdict] = path
 			}
 			r.Checks = append(r.Checks, audit.Check{Name: "since", OK: x.OK(), Detail: x.Detail})

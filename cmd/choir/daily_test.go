@@ -206,7 +206,8 @@ func (d *daily) submit() {
 	d.must(err)
 	settings, err := jobspec.Settings(file.Spec)
 	d.must(err)
-	if d.privacy = settings.Privacy; !d.private {
+	d.privacy = settings.Privacy
+	if !d.private {
 		d.write("job.yaml", job+"rounds: %d\n", file.Spec.Rounds)
 	}
 	d.choir("job submit ./job.yaml")

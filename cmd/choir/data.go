@@ -193,7 +193,8 @@ func (c *dataImport) load(
 	if err != nil {
 		return importHint(cmp.Or(rowsfile.PipeError(file), err))
 	}
-	if rowsfile.PrintSkipped(t, got.Skipped); got.Overlap != "" {
+	rowsfile.PrintSkipped(t, got.Skipped)
+	if got.Overlap != "" {
 		fmt.Fprintln(t.Err, "warning:", got.Overlap)
 	}
 	return c.report(ctx, t, h, schema.Name, got)

@@ -153,7 +153,8 @@ func (l *life) listJobs() (busy bool) {
 	old := l.states
 	l.states = map[string]lifeJobState{}
 	for _, j := range list.Jobs {
-		if l.states[j.Name] = j; j != old[j.Name] && j.Reason != "" {
+		l.states[j.Name] = j
+		if j != old[j.Name] && j.Reason != "" {
 			l.tell("   job %s is %s: %s", j.Name, j.State, j.Reason)
 			l.counts["jobs "+j.State]++
 		}
@@ -169,7 +170,8 @@ func (l *life) listJobs() (busy bool) {
 // listReleases learns of new and promoted releases. Each needs its approval.
 func (l *life) listReleases() {
 	var list struct{ Releases []lifeRelease }
-	if l.read(&list, (&modelList{l.flags()}).Run); len(list.Releases) < len(l.releases) {
+	l.read(&list, (&modelList{l.flags()}).Run)
+	if len(list.Releases) < len(l.releases) {
 		l.failf(rulePrinted, "%d of %d releases are left", len(list.Releases), len(l.releases))
 	}
 	slices.SortFunc(list.Releases, func(a, b lifeRelease) int { return cmp.Compare(a.Version, b.Version) })
@@ -195,7 +197,8 @@ func (l *life) checkApproved(r lifeRelease) {
 // withOrigin adds to a new release the rows on which it was measured, and what it must beat.
 func (l *life) withOrigin(r lifeRelease) lifeRelease {
 	job := l.jobs[r.Job]
-	if r.rows = job.public; r.From > 0 {
+	r.rows = job.public
+	if r.From > 0 {
 		r.rows = l.release(r.From).rows
 		return r
 	}
@@ -333,7 +336,8 @@ func (l *life) collectAnswers() {
 func (l *life) metric(digest string, rows []*rawRow) (value float64, ok bool) {
 	var answers []servedAnswer
 	for _, r := range rows {
-		if answers = append(answers, l.answers[digest][r]); l.answers[digest][r] == nil {
+		answers = append(answers, l.answers[digest][r])
+		if l.answers[digest][r] == nil {
 			return 0, false
 		}
 	}
@@ -370,7 +374,8 @@ func (l *life) checkBetter(r lifeRelease) {
 		return
 	}
 	l.checked[fmt.Sprint(r.Version)] = true
-	if l.counts["recurrences compared"]++; l.kind.sign*(now-before) < -metricSlack {
+	l.counts["recurrences compared"]++
+	if l.kind.sign*(now-before) < -metricSlack {
 		l.failf(ruleBetter, "release %d has %s %.3f, the one before %.3f", r.Version, l.kind.metric, now,
 			before)
 	}

@@ -30,7 +30,8 @@ func (l *life) orderErasure() bool {
 	s.train = slices.DeleteFunc(s.train, func(r *rawRow) bool { return r.customer == gone.customer })
 	s.erased = gone
 	l.until("the order arrives", func() bool { return len(l.pending(s)) > 0 })
-	if l.checkRows(s); l.rng.IntN(2) == 0 {
+	l.checkRows(s)
+	if l.rng.IntN(2) == 0 {
 		_, err := s.node.CancelErasures(l.t.Context(), []uint64{order})
 		l.must(err)
 		s.train, s.notes = train, notes
@@ -44,7 +45,8 @@ func (l *life) orderErasure() bool {
 		}
 	}
 	for i := 0; l.outstanding(order) != ""; i++ {
-		if l.wait(); i == 6 {
+		l.wait()
+		if i == 6 {
 			l.failf(rulePrinted, "%s is outstanding", l.outstanding(order))
 		}
 	}
@@ -87,7 +89,8 @@ func (l *life) outstanding(order uint64) string {
 func (l *life) until(what string, holds func() bool) {
 	for end := time.Now().Add(time.Minute); ; {
 		done := holds()
-		if time.Sleep(time.Second); done {
+		time.Sleep(time.Second)
+		if done {
 			return
 		}
 		if time.Now().After(end) {
@@ -148,7 +151,8 @@ func (l *life) wantLetters(s *lifeShop, id string, visible, stored int) {
 	status, err := s.node.Status()
 	l.must(err)
 	owned, err := s.node.ShowOwner(l.t.Context(), id)
-	if l.must(err); status.Rows[store.Held] != visible || owned.Count() != stored {
+	l.must(err)
+	if status.Rows[store.Held] != visible || owned.Count() != stored {
 		l.failf(rulePrinted, "%s uses %d letters and stores %d of the customer, want %d and %d", s.name,
 			status.Rows[store.Held], owned.Count(), visible, stored)
 	}

@@ -25,8 +25,11 @@ func (l *life) compareHeads() bool {
 	for _, s := range l.shops {
 		if kept, err := node.ReadHeads(l.path(s.name)); errors.Is(err, os.ErrNotExist) {
 			continue
-		} else if l.must(err); len(kept.Fork) > 0 {
-			l.failf(ruleOneHistory, "%s has seen a fork", s.name)
+		} else {
+			l.must(err)
+			if len(kept.Fork) > 0 {
+				l.failf(ruleOneHistory, "%s has seen a fork", s.name)
+			}
 		}
 		l.choir("node head ./head --force --config ./%s.yaml", s.name)
 		l.expectHistory("head")

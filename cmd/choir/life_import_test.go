@@ -85,7 +85,8 @@ func withImportedModel(t *testing.T, f func(l *life)) {
 		l := newLife(t, 0)
 		defer l.end()
 		if fault := faultOf(func() {
-			if l.found(); !l.pushONNX() {
+			l.found()
+			if !l.pushONNX() {
 				l.failf(ruleWorks, "the push is refused")
 			}
 			l.settle()
@@ -112,7 +113,8 @@ func (l *life) trainOn(name string, from int, keys string) (changed string, gain
 	job := l.jobs[name]
 	job.public = public
 	l.jobs[name] = job
-	if l.settle(); len(l.releases) == releases || !l.releases[releases].isPublished() {
+	l.settle()
+	if len(l.releases) == releases || !l.releases[releases].isPublished() {
 		l.failf(ruleWorks, "job %s has released nothing: %v", name, l.states[name])
 	}
 	const pull = "model pull m --variant float32 --version %d"
@@ -157,7 +159,8 @@ func TestImportedModelTrainsOn(t *testing.T) {
 			if strings.Contains(c.keys, "protect") { // its noise has no seed; it must not wreck the model
 				least = -.02
 			}
-			if t.Logf("%q gains %.3f", c.keys, gain); changed != c.changed || !(gain > least) {
+			t.Logf("%q gains %.3f", c.keys, gain)
+			if changed != c.changed || !(gain > least) {
 				t.Errorf("%q changes %s, want %s and a gain above %v", c.keys, changed, c.changed, least)
 			}
 		}

@@ -24,7 +24,8 @@ func (l *life) recall() bool {
 		pick(l, "", "--context ./olga")); !ok {
 		return false
 	}
-	if l.listReleases(); !l.release(version).Recalled {
+	l.listReleases()
+	if !l.release(version).Recalled {
 		l.failf(rulePrinted, "release %d is not recalled", version)
 	}
 	return true
@@ -118,7 +119,8 @@ func TestRecallReachesEveryNode(t *testing.T) {
 		l.choir("model pull m --version 2 --variant float32 --to ./two")
 		l.settle()
 		off, two := l.shops[0], l.release(2).digest()
-		if l.switchOff(off); !l.hasFile(off.name, two) || !l.hasFile("c1", two) {
+		l.switchOff(off)
+		if !l.hasFile(off.name, two) || !l.hasFile("c1", two) {
 			l.failf(ruleWorks, "the search finds no file of release 2")
 		}
 
@@ -129,7 +131,8 @@ func TestRecallReachesEveryNode(t *testing.T) {
 		l.switchOn(off)
 		time.Sleep(10 * time.Second)
 		l.allServe(5)
-		if l.settle(); l.hasFile("c1", two) {
+		l.settle()
+		if l.hasFile("c1", two) {
 			l.failf(ruleRecalled, "the coordinator has release 2")
 		}
 		l.expect(l.recalled(2, ""), "outstanding []")

@@ -150,7 +150,8 @@ func (l *life) drawRows(n, growth int, wrong bool) (rows []*rawRow, file string)
 func (l *life) export(rows []*rawRow) string {
 	var b strings.Builder
 	for _, r := range rows {
-		if fmt.Fprintf(&b, "%d,%d,%d,", r.id, r.customer, r.at); l.kind.label != nil {
+		fmt.Fprintf(&b, "%d,%d,%d,", r.id, r.customer, r.at)
+		if l.kind.label != nil {
 			fmt.Fprintf(&b, "%v,%v,%s,", r.x, r.z, r.way)
 		}
 		fmt.Fprintln(&b, r.label)

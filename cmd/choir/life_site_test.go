@@ -102,7 +102,8 @@ func (l *life) end() {
 // tell adds a line to the story that a failure prints.
 func (l *life) tell(format string, args ...any) {
 	line := strings.ReplaceAll(fmt.Sprintf(format, args...), l.dir+"/", "")
-	if l.story = append(l.story, line); *lifeOnly != "" {
+	l.story = append(l.story, line)
+	if *lifeOnly != "" {
 		l.t.Log(line)
 	}
 }
@@ -310,7 +311,8 @@ func (l *life) setSchema(s *lifeShop) {
 
 func (l *life) importRows(s *lifeShop, part store.Part, n int, wrong bool) {
 	rows, text := l.drawRows(n, s.growth, wrong)
-	if done := l.importFile(s, l.table(), part, text); part == store.Train {
+	done := l.importFile(s, l.table(), part, text)
+	if part == store.Train {
 		s.train, s.imports = append(s.train, rows...), append(s.imports, lifeImport{done.Import.ID, rows})
 	} else {
 		s.validation = append(s.validation, rows...)
@@ -348,7 +350,8 @@ func (l *life) send(s *lifeShop, route string, text []byte, into any) (refusal s
 	l.must(err)
 	defer reply.Body.Close()
 	text, err = io.ReadAll(reply.Body)
-	if l.must(err); reply.StatusCode != http.StatusOK {
+	l.must(err)
+	if reply.StatusCode != http.StatusOK {
 		return string(text)
 	}
 	l.must(json.Unmarshal(text, into))

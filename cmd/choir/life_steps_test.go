@@ -78,7 +78,8 @@ func operationNamed(name string) lifeOperation {
 
 // pick returns one of some things, or the zero value.
 func pick[T any](l *life, of ...T) (one T) {
-	if draw := l.rng.Float64(); len(of) > 0 {
+	draw := l.rng.Float64()
+	if len(of) > 0 {
 		one = of[int(draw*float64(len(of)))]
 	}
 	return one
@@ -114,7 +115,8 @@ func (l *life) submitAs(name string, growth int, keys string) bool {
 		job.replaces = r.digest()
 	}
 	l.jobs[name] = job
-	if l.listJobs(); l.states[name].State == "" {
+	l.listJobs()
+	if l.states[name].State == "" {
 		l.failf(rulePrinted, "job %s is not listed", name)
 	}
 	l.mostlyApprove(name)
@@ -157,7 +159,8 @@ func (l *life) deleteImport() bool {
 	}
 	i := 1 + l.rng.IntN(len(s.imports)-1)
 	gone := s.imports[i]
-	if l.tell("   %d rows at %s", len(gone.rows), s.name); s.node == nil {
+	l.tell("   %d rows at %s", len(gone.rows), s.name)
+	if s.node == nil {
 		l.choir("data delete --config ./%s.yaml --table %s --yes %s", s.name, l.table(), gone.id)
 	} else {
 		_, err := s.node.Store().Delete(gone.id)
@@ -210,8 +213,11 @@ func (l *life) pushAs(job lifeJob, arguments string) bool {
 	}
 	if ok {
 		l.printedRelease(out)
-	} else if l.listReleases(); pushed != "" { // its release must not precede the approval
-		l.mostlyApprove(pushed)
+	} else {
+		l.listReleases()
+		if pushed != "" { // its release must not precede the approval
+			l.mostlyApprove(pushed)
+		}
 	}
 	return ok
 }
@@ -254,7 +260,8 @@ func (l *life) promote() bool {
 func (l *life) deleteRelease() bool {
 	version := l.someVersion()
 	_, ok := l.try("model delete m --version %d --yes", version)
-	if l.listReleases(); ok && !l.release(version).Deleted {
+	l.listReleases()
+	if ok && !l.release(version).Deleted {
 		l.failf(rulePrinted, "release %d is not deleted", version)
 	}
 	return ok
@@ -292,7 +299,8 @@ func (l *life) decide(decision, job string) bool {
 // anotherLike returns a row for feedback. Only a recommender is told whose it is.
 func (l *life) anotherLike(s *lifeShop) rawRow {
 	row := *pick(l, s.train...)
-	if row.id, row.at = 0, 0; l.kind.label != nil {
+	row.id, row.at = 0, 0
+	if l.kind.label != nil {
 		row.customer = 0
 	}
 	return row
@@ -311,7 +319,8 @@ func (l *life) feedback() bool {
 	reply, _ := l.ask(s, []*rawRow{&row}, true)
 	refusal := l.post(s, "feedback",
 		map[string]any{"prediction_id": reply.Parameters.Prediction, "outcome": row.label}, new(any))
-	if l.tell("   %+v at %s %s", row, s.name, refusal); refusal == "" {
+	l.tell("   %+v at %s %s", row, s.name, refusal)
+	if refusal == "" {
 		s.train = append(s.train, &row)
 	}
 	return refusal == ""
@@ -324,7 +333,8 @@ func (l *life) switchNode() bool {
 		l.rng.IntN(3) > 0 {
 		s = l.shops[i]
 	}
-	if l.tell("   %s, on: %v", s.name, s.node == nil); s.node == nil {
+	l.tell("   %s, on: %v", s.name, s.node == nil)
+	if s.node == nil {
 		l.switchOn(s)
 		return true
 	}

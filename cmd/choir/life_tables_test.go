@@ -34,7 +34,8 @@ func (l *life) exportAgain() bool {
 	if l.keyed() {
 		known = slices.DeleteFunc(slices.Clone(s.train[l.rng.IntN(len(s.train)/2):]),
 			func(r *rawRow) bool { return r.id == 0 })
-		if want.Unchanged = len(known); l.kind.label != nil {
+		want.Unchanged = len(known)
+		if l.kind.label != nil {
 			known[0].z, want.Replaced, want.Unchanged = l.rng.Float64(), 1, len(known)-1
 		}
 	}
@@ -73,7 +74,8 @@ func (l *life) fillAnotherTable() bool {
 	s := pick(l, l.shops...)
 	path := l.write("notes.yaml", `{name: notes, unit: note, label: kind, columns: [
   {name: who, owner: true}, {name: stars, kind: numeric, max: 1}, {name: kind, kind: boolean}]}`)
-	if l.tell("   at %s", s.name); s.node == nil {
+	l.tell("   at %s", s.name)
+	if s.node == nil {
 		l.choir("data schema --config ./%s.yaml %s", s.name, path)
 	} else {
 		schema, err := rowsfile.ReadTableSchema(path)

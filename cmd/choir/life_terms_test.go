@@ -175,7 +175,8 @@ func TestAnApprovalHasLimits(t *testing.T) {
 		approve := func(flags string, releases int) {
 			l.choir("job approve j --context ./olga %s", flags)
 			l.decisions["j"] = "approve"
-			if l.settle(); len(l.releases) != releases {
+			l.settle()
+			if len(l.releases) != releases {
 				l.failf(ruleWorks, "%d releases, want %d", len(l.releases), releases)
 			}
 		}

@@ -45,7 +45,8 @@ func TestLife(t *testing.T) {
 	var mu sync.Mutex // guards counts
 	counts := map[string]int{}
 	t.Cleanup(func() {
-		if t.Log(counts); *lives < 40 || t.Failed() {
+		t.Log(counts)
+		if *lives < 40 || t.Failed() {
 			return
 		}
 		for _, op := range lifeOperations {
@@ -133,7 +134,8 @@ func runLife(t *testing.T, seed uint64, steps []lifeStep) (l *life) {
 			l.found()
 			for _, s := range steps {
 				l.taken, l.rng = append(l.taken, s), rand.New(rand.NewPCG(seed, uint64(s.number)+1))
-				if l.tell("%d. %s", s.number, s.name); s.do(l) {
+				l.tell("%d. %s", s.number, s.name)
+				if s.do(l) {
 					l.counts[s.name]++
 				}
 				l.settle()

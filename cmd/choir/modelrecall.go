@@ -242,7 +242,8 @@ func (v *recallView) print(w io.Writer) {
 		v.Order, v.Reason)
 	var names []string
 	for _, n := range v.Outstanding {
-		if names = append(names, n.Name); n.Revoked {
+		names = append(names, n.Name)
+		if n.Revoked {
 			names[len(names)-1] += " (revoked)"
 		}
 	}

@@ -76,7 +76,8 @@ func (c *privacyPlan) Run(ctx context.Context, t *cli.Terminal) error {
 		p := cmp.Or(r.Privacy, &simulate.PrivacySpent{})
 		runs = append(runs, plannedRun{epsilon, p.NoiseMultiplier, r.Figures, r.Decides, p.Alone})
 	}
-	if shown.Finish(); c.JSON() {
+	shown.Finish()
+	if c.JSON() {
 		return cli.PrintJSON(t.Out, map[string]any{"runs": runs})
 	}
 	return drawPlan(t.Out, runs)
@@ -102,7 +103,8 @@ func (c *privacyPlan) experimentOfJob(
 	x = simulate.Experiment{Name: job.Spec.Name, Rounds: int(rounds), Head: s.Head, Inputs: s.Inputs,
 		Architecture: s.Architecture, Local: s.Local, Strategy: named.Strategy, Robust: s.Robust,
 		Compression: s.Compression, Privacy: s.Privacy}
-	if x.Privacy.Window = window; window > 0 {
+	x.Privacy.Window = window
+	if window > 0 {
 		x.Rounds = int(jobspec.RoundsOfRow(job.Spec))
 		if x.Local.Optimiser == (model.Optimiser{}) { // the job's default suits only its own epsilon
 			x.Local.LearningRate = named.Local.LearningRate
@@ -110,7 +112,8 @@ func (c *privacyPlan) experimentOfJob(
 		fmt.Fprintf(talk, "choir: note: %s\nchoir: note: simulating the %d rounds that read one row, "+
 			"with the data as one window; the noise is that of each run\n", job.WindowNote(), x.Rounds)
 	}
-	if x.Cohort.Nodes = int(job.Spec.Goal); c.Data != "" {
+	x.Cohort.Nodes = int(job.Spec.Goal)
+	if c.Data != "" {
 		x.Data.Schema = job.SchemaFile
 		return x, nil
 	}
@@ -129,7 +132,8 @@ func atEpsilon(x simulate.Experiment, epsilon float64) simulate.Experiment {
 	if x.Privacy.Protects() != (epsilon > 0) {
 		x.Privacy, x.Local.Epochs, x.Local.Batch = fedavg.Privacy{}, 0, 0
 	}
-	if p := &x.Privacy; epsilon > 0 {
+	p := &x.Privacy
+	if epsilon > 0 {
 		p.Protect, p.Epsilon, p.NoiseMultiplier, p.StatisticsNoise = fedavg.ProtectExample, epsilon, 0, 0
 	}
 	return x

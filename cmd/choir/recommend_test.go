@@ -32,7 +32,8 @@ func (l *life) train(keys string) (job string) {
 	l.write("job.yaml", "name: %s\nmodel: m\nschema: schema-%d.yaml\n%s\n", job, l.growth(), keys)
 	l.choir("job submit ./job.yaml")
 	l.jobs[job] = lifeJob{growth: l.growth()}
-	if l.settle(); l.release(l.serving(l.shops[0]).Version).Job != job {
+	l.settle()
+	if l.release(l.serving(l.shops[0]).Version).Job != job {
 		l.failf(ruleServes, "job %s is not served: %+v", job, l.states[job])
 	}
 	return job
@@ -84,7 +85,8 @@ func TestRecommendersTrainOnWhenTheCatalogueGrows(t *testing.T) {
 				l.importRows(s, store.Train, 160, false)
 			}
 			l.train(keys + "start: m\nrounds: 3")
-			if l.wantOrder(); l.offers(item)[0] != "v0" || !slices.Contains(
+			l.wantOrder()
+			if l.offers(item)[0] != "v0" || !slices.Contains(
 				l.offers(fmt.Sprint("v", 14+i), fmt.Sprint("v", 15+i))[:2], any(item)) {
 				l.failf(ruleWorks, "%s has not learnt %s", how, item)
 			}

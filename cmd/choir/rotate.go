@@ -207,7 +207,8 @@ func (c *clusterRenew) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	var names []string
 	for _, e := range list.Coordinators {
-		if names = append(names, e.Name); e.Name != c.Name {
+		names = append(names, e.Name)
+		if e.Name != c.Name {
 			continue
 		}
 		root, err := c.OpenRoot(t, f)

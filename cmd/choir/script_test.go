@@ -54,11 +54,13 @@ func TestScripts(t *testing.T) {
 			env.Setenv("USER", "ada")
 			env.Setenv("SAMPLES", samples)
 			graphs, err := filepath.Abs("testdata/onnx")
-			if env.Setenv("ONNX", graphs); err != nil {
+			env.Setenv("ONNX", graphs)
+			if err != nil {
 				return err
 			}
 			examples, err := filepath.Abs("../../examples")
-			if env.Setenv("EXAMPLES", examples); err != nil {
+			env.Setenv("EXAMPLES", examples)
+			if err != nil {
 				return err
 			}
 			return os.WriteFile(env.WorkDir+"/pass", []byte("many voices, one song\n"), 0o600)

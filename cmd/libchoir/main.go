@@ -48,7 +48,8 @@ func answer(out **C.char, texts args, f func([]string) (string, error)) C.choir_
 		text = err.Error()
 	}
 	if out != nil {
-		if *out = nil; text != "" {
+		*out = nil
+		if text != "" {
 			*out = C.CString(text)
 		}
 	}

@@ -74,7 +74,8 @@ func (j *Job) compareRound(spec *choirv1.JobSpec, r *Round) {
 	}
 	e, judge := r.Evaluation[0], jobspec.Task(spec)
 	latest, best := e.point(judge, j.Trained), j.Best.Evaluation.point(judge, j.Best.Round)
-	if best.Rarest = j.Best.Rarest; !jobspec.Stop(spec).Better(judge, latest, best) {
+	best.Rarest = j.Best.Rarest
+	if !jobspec.Stop(spec).Better(judge, latest, best) {
 		j.Best.Worse++
 		return
 	}

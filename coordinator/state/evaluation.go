@@ -74,7 +74,8 @@ func (t *transition) readEvaluation(
 	if s.Updates > 0 {
 		err = checkNodes(s, updates, minimum)
 	} else {
-		if most = int64(updates) * fedavg.MaxExamples; updates == 0 {
+		most = int64(updates) * fedavg.MaxExamples
+		if updates == 0 {
 			most = int64(fedavg.MaxUpdates) * fedavg.MaxExamples
 		}
 		if s.Nodes != uint64(updates) {

@@ -48,7 +48,8 @@ func TestSurvivorsBecomeAFixedGroupWhenTheyAreCharged(t *testing.T) {
 		t.Errorf("fixed groups %s", got)
 	}
 	other := newFleet(t, "masked", "")
-	if other.round(0); other.job().Fixed != nil {
+	other.round(0)
+	if other.job().Fixed != nil {
 		t.Errorf("a network has the fixed groups %v", other.job().Fixed)
 	}
 }
@@ -56,7 +57,8 @@ func TestSurvivorsBecomeAFixedGroupWhenTheyAreCharged(t *testing.T) {
 func TestAJobWaitsForItsFixedGroupsWithoutUsingUpAttempts(t *testing.T) {
 	f := grove(t, "max_attempts: 2")
 	err := f.open("abcfgh")
-	if f.refuses(err, "wait for 2 of their nodes, first d, e"); !errors.Is(err, state.ErrCohort) {
+	f.refuses(err, "wait for 2 of their nodes, first d, e")
+	if !errors.Is(err, state.ErrCohort) {
 		t.Errorf("%v is final", err)
 	}
 	for range 3 {

@@ -242,7 +242,8 @@ func (m masked) charge(c *choirv1.Charge) (nodes []string, err error) {
 				ErrCohort, i+1)
 		}
 		survivors := g.Names(g.Survivors)
-		if nodes, record.Survivors[i] = append(nodes, survivors...), g.Survivors; fixes {
+		nodes, record.Survivors[i] = append(nodes, survivors...), g.Survivors
+		if fixes {
 			m.j.fix(survivors)
 		}
 	}

@@ -401,12 +401,14 @@ func TestMaskedJobsInviteWhatOneCommandCanGroup(t *testing.T) {
 	spec := &choirv1.JobSpec{Algorithm: []byte(maskedAlgorithms["masked"])}
 	c := &choirv1.FixGroups{Key: &choirv1.RoundKey{Job: strings.Repeat("j", 63)}, Blob: digestOf("")}
 	for i := range uint32(state.Invite(spec)) {
-		if c.GroupOf = append(c.GroupOf, i/8+1); i%8 == 0 { // far smaller groups than usual
+		c.GroupOf = append(c.GroupOf, i/8+1)
+		if i%8 == 0 { // far smaller groups than usual
 			c.Groups = append(c.Groups, &choirv1.GroupTerms{Threshold: 5, HideAmong: 2, Colluders: 1})
 		}
 	}
 	_, err := state.Encode(&choirv1.Command{Body: &choirv1.Command_FixGroups{FixGroups: c}})
-	if spec.Goal = 1 << 16; err != nil || state.Invite(spec) != 16384 {
+	spec.Goal = 1 << 16
+	if err != nil || state.Invite(spec) != 16384 {
 		t.Errorf("%d invited: %v", state.Invite(spec), err)
 	}
 }

@@ -96,7 +96,8 @@ func (t *transition) decide(c *choirv1.Decide) error {
 	case audit.DecideApprove:
 		j.obey(d)
 	case audit.DecideHalt:
-		if j.obey(d); !j.Ended() {
+		j.obey(d)
+		if !j.Ended() {
 			return t.controlJob(&choirv1.ControlJob{Job: j.Name, Action: ActionStop})
 		}
 	}

@@ -67,7 +67,8 @@ func (t *transition) giveOrder(c *choirv1.GiveOrder) error {
 	}
 	t.date(c.TimeMs)
 	t.record(o)
-	if t.Orders = t.Orders.With(o, t.Log.Size()-1, t.NodeNames()); recalls {
+	t.Orders = t.Orders.With(o, t.Log.Size()-1, t.NodeNames())
+	if recalls {
 		return t.recall(o, cmp.Or(c.Oldest, protocol.V3))
 	}
 	return nil

@@ -106,7 +106,8 @@ func TestNewKeysOfASchemaNeedAProtocol(t *testing.T) {
 		if err := s.checkProtocol(c); errors.Is(err, ErrProtocol) != (want > protocol.V1) {
 			t.Errorf("%s in protocol 1: %v", column, err)
 		}
-		if s.Protocol = protocol.V2; (s.checkProtocol(c) != nil) != (want > protocol.V2) {
+		s.Protocol = protocol.V2
+		if (s.checkProtocol(c) != nil) != (want > protocol.V2) {
 			t.Errorf("%s in protocol 2: %v", column, s.checkProtocol(c))
 		}
 	}

@@ -341,7 +341,8 @@ func (l *life) begin(j *state.Job) *choirv1.Command {
 	}
 	switch kind {
 	case choirv1.RoundKind_ROUND_KIND_TRAIN:
-		if c.Model = j.Model[:]; j.Model.IsZero() {
+		c.Model = j.Model[:]
+		if j.Model.IsZero() {
 			c.Model = l.fresh()
 		}
 		if !j.Strategy.IsZero() {
@@ -470,7 +471,8 @@ func (l *life) spoil(m protoreflect.Message) {
 		m.Clear(f)
 	case f.IsList():
 		list := m.Mutable(f).List()
-		if i := l.IntN(list.Len()); f.Message() != nil && l.IntN(2) == 0 {
+		i := l.IntN(list.Len())
+		if f.Message() != nil && l.IntN(2) == 0 {
 			l.spoil(list.Get(i).Message())
 		} else if l.IntN(2) == 0 {
 			list.Append(list.Get(i))
@@ -560,7 +562,8 @@ func TestRandomLives(t *testing.T) {
 					best++
 				}
 			}
-			if l.s = next; l.IntN(int(length/30)) == 0 {
+			l.s = next
+			if l.IntN(int(length/30)) == 0 {
 				l.s = restore(t, snap(t, next)) // and go on as a replica that was away
 			}
 		}

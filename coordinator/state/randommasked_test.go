@@ -26,7 +26,8 @@ func (l *life) nextMasked() *choirv1.Command {
 		spec.Algorithm, spec.Protocol = []byte(maskedAlgorithms[algorithm]), protocol.V3
 		spec.MinimumCohort, spec.Rounds, spec.MaxAttempts = 3, 1+l.Uint64N(4), 3
 		l.results(spec)
-		if spec.CanaryPercent = 0; l.IntN(2) == 0 {
+		spec.CanaryPercent = 0
+		if l.IntN(2) == 0 {
 			spec.Validation = digestOf("public set")
 		}
 		return &choirv1.Command{Body: &choirv1.Command_SubmitJob{SubmitJob: &choirv1.SubmitJob{
@@ -54,7 +55,8 @@ func (l *life) maskedStep(j *state.Job, r *state.Round) *choirv1.Command {
 	count := 0
 	for _, g := range m.Groups {
 		in := g.Viable && (g.Confirmed || r.Phase == state.PhaseCut) && l.IntN(5) > 0
-		if some = append(some, in); in {
+		some = append(some, in)
+		if in {
 			count += bits.OnesCount64(g.Survivors)
 		}
 	}
@@ -186,7 +188,8 @@ func TestRandomMaskedLives(t *testing.T) {
 			if err != nil {
 				t.Fatalf("seed %d, entry %d, %v → %v: %v", seed, i, c, refused, err)
 			}
-			if l.s, e.index = next, e.index+1; l.IntN(100) == 0 {
+			l.s, e.index = next, e.index+1
+			if l.IntN(100) == 0 {
 				l.s = restore(t, snap(t, next))
 			}
 		}

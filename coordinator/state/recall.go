@@ -146,7 +146,8 @@ func (t *transition) endRecalled(name string, o *audit.Order) error {
 	if err != nil {
 		return err
 	}
-	if j.Final, j.Shadow = why, (Shadow{}); !j.Ended() {
+	j.Final, j.Shadow = why, (Shadow{})
+	if !j.Ended() {
 		t.end(j, JobFailed, why)
 	}
 	return nil

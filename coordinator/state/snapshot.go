@@ -134,7 +134,8 @@ func (s *State) checkRound(r *Round) error {
 		return errors.New("its cohort is not a sorted list of nodes")
 	}
 	leftOut := uint32(0)
-	if t := r.Masks.Totals(); r.Phase == PhaseClosed {
+	t := r.Masks.Totals()
+	if r.Phase == PhaseClosed {
 		leftOut = t.Survivors - t.Counted
 	}
 	if int(r.Count+leftOut) != len(r.Accepted) {

@@ -84,7 +84,8 @@ func curves(judge task.Task, rounds []*state.Round) (charts []template.HTML) {
 			continue
 		}
 		for i, value := range shownValues(judge, e) {
-			if l := &lines[i]; value != task.Unknown {
+			l := &lines[i]
+			if value != task.Unknown {
 				l.X, l.Y = append(l.X, float64(r.Number)), append(l.Y, float64(value)/1e6)
 			}
 		}

@@ -45,7 +45,8 @@ func Acts(records []audit.Record) []Act {
 			if i+1 < len(records) {
 				after = records[i+1]
 			}
-			if a.Text = plaintext.Line(describe(record, after, holders)); a.By == "" {
+			a.Text = plaintext.Line(describe(record, after, holders))
+			if a.By == "" {
 				a.By = plaintext.Line(olderPerson(record, after))
 			}
 			acts = append(acts, a)

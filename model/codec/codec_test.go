@@ -92,7 +92,8 @@ func TestClipAtTheEdges(t *testing.T) {
 		{nil, 1, nil},
 	} {
 		q := slices.Clone(c.q)
-		if Clip(q, c.bound); !slices.Equal(q, c.want) {
+		Clip(q, c.bound)
+		if !slices.Equal(q, c.want) {
 			t.Errorf("Clip(%v, %d) = %v, want %v", c.q, c.bound, q, c.want)
 		}
 	}

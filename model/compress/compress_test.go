@@ -256,7 +256,8 @@ func TestDistilFromMeagreStatistics(t *testing.T) {
 					t.Fatal(err)
 				}
 				z := make([]float32, 3)
-				if again.Predictor().Predict(x, z); !model.Finite(z) {
+				again.Predictor().Predict(x, z)
+				if !model.Finite(z) {
 					t.Errorf("%s answers %v", m.Variant, z)
 				}
 			}

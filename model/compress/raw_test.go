@@ -59,7 +59,8 @@ func TestRawInputsSurviveInt8AndPruning(t *testing.T) {
 	m, rows := rawModel(t)
 	naive := *m
 	naive.Quantised, _ = model.Quantise(m.Network, m.Params)
-	if naive.Params = nil; distance(m, &naive, rows) < 1 {
+	naive.Params = nil
+	if distance(m, &naive, rows) < 1 {
 		t.Fatal("plain rounding does no harm here, so the test shows nothing")
 	}
 	for name, make := range map[string]func() (*model.Model, error){
@@ -134,7 +135,8 @@ func TestPruningSparesAScaledLayer(t *testing.T) {
 	}
 	m := &model.Model{Network: n, Params: n.Initial(1)}
 	for i := range m.Params {
-		if m.Params[i] *= 100; i < n.Layers()[0].Parameters {
+		m.Params[i] *= 100
+		if i < n.Layers()[0].Parameters {
 			m.Params[i] /= 10_000
 		}
 	}

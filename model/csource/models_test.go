@@ -75,7 +75,8 @@ func rowsOf(s *data.Schema, rng *rand.Rand) (rows []data.Row) {
 		var row data.Row
 		for i := range s.Columns {
 			c := &s.Columns[i]
-			if row = append(row, draw(c, rng)); !c.Required && c.Name != s.Label && rng.IntN(8) == 0 {
+			row = append(row, draw(c, rng))
+			if !c.Required && c.Name != s.Label && rng.IntN(8) == 0 {
 				row[i] = math.NaN()
 			}
 		}

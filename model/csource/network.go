@@ -57,7 +57,8 @@ func (p *program) network(m *model.Model, x vector) (y vector, _ error) {
 			left -= len(tensors[0].Floats) + len(tensors[0].Weights)
 		}
 		p.do("/* %s */", quoted(info.Name))
-		if y = add(p, l); l.Activation != "" {
+		y = add(p, l)
+		if l.Activation != "" {
 			p.do("for (long i = 0; i < %[1]d; i++) %[2]s[i] = $act_%[3]s(%[2]s[i]);", y.len, y.name,
 				strings.ReplaceAll(l.Activation, "-", "_"))
 			y.zero = nil

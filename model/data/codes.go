@@ -97,7 +97,8 @@ func scattered(counts map[float64]float64) bool {
 	pairs, apart := 0, 0
 	for x, a := range counts {
 		if b := counts[x+1]; b > 0 && a+b >= 20 && !round(x) && !round(x+1) {
-			if pairs++; max(a, b) > 3*min(a, b) {
+			pairs++
+			if max(a, b) > 3*min(a, b) {
 				apart++
 			}
 		}

@@ -173,7 +173,8 @@ func (d *drafting) decide() error {
 		if err := o.settled(); err != nil {
 			doubts = append(doubts, fmt.Errorf("%s: column %s: %w", d.name, o.name, err))
 		}
-		if o.decide(d.rows); o.headless() {
+		o.decide(d.rows)
+		if o.headless() {
 			return fmt.Errorf("%s begins with a row of data, which holds %s; "+
 				"put a line with the columns' names above it", d.name, o.personal)
 		}

@@ -64,7 +64,8 @@ func TestDraft(t *testing.T) {
 	}
 	for _, c := range s.Columns {
 		w := want[c.Name]
-		if w.Name = c.Name; fmt.Sprint(c) != fmt.Sprint(w) {
+		w.Name = c.Name
+		if fmt.Sprint(c) != fmt.Sprint(w) {
 			t.Errorf("%+v, want %+v", c, w)
 		}
 	}
@@ -322,7 +323,8 @@ func FuzzDraftOfTables(f *testing.F) {
 			object := map[string]any{}
 			for i, name := range header {
 				value := pools[i][r.IntN(len(pools[i]))]
-				if row, object[name] = append(row, value), value; json.Valid([]byte(value)) {
+				row, object[name] = append(row, value), value
+				if json.Valid([]byte(value)) {
 					object[name] = json.RawMessage(value)
 				}
 			}

@@ -50,7 +50,8 @@ func (d *drafting) settings() (CSV, bool) {
 	var doubts error
 	for _, o := range d.columns {
 		doubts = errors.Join(doubts, o.settled())
-		if s := o.spelling; !o.trial(Numeric).out {
+		s := o.spelling
+		if !o.trial(Numeric).out {
 			all.decimalComma += s.decimalComma
 			all.decimalPoint += s.decimalPoint
 			all.commas, all.points = all.commas+s.commas, all.points+s.points

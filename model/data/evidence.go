@@ -26,7 +26,8 @@ func newTarget(label *observed) *target {
 		sorted := sortedNumbers(numbers)
 		for i, x := range numbers {
 			rank, _ := slices.BinarySearch(sorted, x)
-			if t.value[i] = float64(rank) / float64(len(numbers)); math.IsNaN(x) {
+			t.value[i] = float64(rank) / float64(len(numbers))
+			if math.IsNaN(x) {
 				t.class[i] = -1
 			}
 		}
@@ -83,7 +84,8 @@ func numberGroups(numbers []float64) []int {
 	groups := make([]int, len(numbers))
 	for i, x := range numbers {
 		at, found := slices.BinarySearch(starts, x)
-		if groups[i] = at; found {
+		groups[i] = at
+		if found {
 			groups[i]++
 		}
 	}

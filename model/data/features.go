@@ -35,7 +35,8 @@ func (d *drafting) features(label *observed, out *Draft) {
 		func(o *observed) bool { return o.plain() || o.column.Kind == Text })
 	for _, o := range others {
 		explained := target.explainedBy(o)
-		if o.choose(explained, enough, when); o.ignored == "" {
+		o.choose(explained, enough, when)
+		if o.ignored == "" {
 			o.warn(explained, label, out)
 		}
 	}
@@ -107,7 +108,8 @@ func (d *drafting) parts(when *observed, out *Draft) {
 	var first, last time.Time
 	hours := false
 	for i, x := range sortedNumbers(when.sampled(Time)) {
-		if last, _ = core.TimeOf(x); i == 0 {
+		last, _ = core.TimeOf(x)
+		if i == 0 {
 			first = last
 		}
 		hours = hours || last.Hour() != first.Hour()

@@ -80,7 +80,8 @@ func (f *fields) read(s *Schema, k int, text string, into []float64) error {
 	}
 	err = core.FromText(c, text, into)
 	if c.Open && text != "" && !isMissingWord(text) {
-		if f.open[k][0]++; math.IsNaN(into[0]) {
+		f.open[k][0]++
+		if math.IsNaN(into[0]) {
 			f.open[k][1]++
 		}
 	}

@@ -24,7 +24,8 @@ func keysIn(t *testing.T, s *Schema, file string) (keys [][16]byte) {
 	}
 	_, err := Format("").Read(strings.NewReader(file), "f", s, CSV{}, func(_ int, row Row) error {
 		key, ok := NewKeys(s).Of(row)
-		if keys = append(keys, key); !ok {
+		keys = append(keys, key)
+		if !ok {
 			t.Errorf("row %v has no key", row)
 		}
 		return s.Check(row)
@@ -112,7 +113,8 @@ func TestLossyKeysAreRefused(t *testing.T) {
 		}
 	}
 	s := ordersWith()
-	if s.Columns[1].Key = true; s.Validate() == nil {
+	s.Columns[1].Key = true
+	if s.Validate() == nil {
 		t.Error("a boolean label is part of the key")
 	}
 }

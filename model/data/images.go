@@ -108,7 +108,8 @@ func matchImage(
 	}
 	columns, err = matchHeader(&short, header, unlabelled)
 	for i, k := range columns {
-		if columns[i] = -1; k > 0 {
+		columns[i] = -1
+		if k > 0 {
 			columns[i] = core.ColumnIndex(s, short.Columns[k].Name)
 		}
 	}

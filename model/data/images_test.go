@@ -86,7 +86,8 @@ func TestLargeImagesHaveOneColumnAndNoStatistics(t *testing.T) {
 	}
 	row := make(Row, s.Values())
 	for _, x := range []float64{-1, .5, 1 << 48} {
-		if row[7] = x; s.Check(row) == nil {
+		row[7] = x
+		if s.Check(row) == nil {
 			t.Errorf("%v counts as pixels", x)
 		}
 	}

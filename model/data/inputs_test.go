@@ -126,7 +126,8 @@ func TestRowFeatures(t *testing.T) {
 	all[7] = 5 // old content must be overwritten
 	stats.RowFeatures(rows[:100], all)
 	for i, row := range rows[:100] {
-		if stats.Features(row, one); !slices.Equal(one, all[i*width:(i+1)*width]) {
+		stats.Features(row, one)
+		if !slices.Equal(one, all[i*width:(i+1)*width]) {
 			t.Fatalf("row %d: %v, want %v", i, all[i*width:(i+1)*width], one)
 		}
 	}

@@ -133,7 +133,8 @@ func (d *drafting) recommender(item *observed, out *Draft) bool {
 	for o, n := range map[*observed]int{
 		customer: d.rows - customer.values, when: when.missing(d.rows),
 	} {
-		if lacking += n; n > 0 {
+		lacking += n
+		if n > 0 {
 			o.note = fmt.Sprintf("%d rows have none, which --skip-bad leaves out", n)
 		}
 	}

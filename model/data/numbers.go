@@ -126,7 +126,8 @@ func (n *numbers) plain(text string) (string, error) {
 	}
 	n.seen++
 	if sign := rune(",."[point]); inGroups(text, sign) {
-		if n.like++; n.as == "" {
+		n.like++
+		if n.as == "" {
 			n.as = text
 		}
 	}

@@ -18,7 +18,8 @@ func TestShortNumbers(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	for range 200_000 {
 		text := strconv.FormatInt(rng.Int64N(int64(tens[1+rng.IntN(15)])), 10)
-		if at := rng.IntN(len(text) + 1); rng.IntN(4) > 0 {
+		at := rng.IntN(len(text) + 1)
+		if rng.IntN(4) > 0 {
 			text = text[:at] + "." + text[at:]
 		}
 		want, err := strconv.ParseFloat(text, 64)

@@ -326,7 +326,8 @@ func (f *reading) skip(bad *BadRow, err error) error {
 	case f.skipped.Rows >= f.most:
 		return f.tooMany(err)
 	}
-	if f.skipped.Rows++; len(f.skipped.First) < firstBad {
+	f.skipped.Rows++
+	if len(f.skipped.First) < firstBad {
 		f.skipped.First = append(f.skipped.First, err.Error())
 	}
 	return nil

@@ -401,7 +401,8 @@ func FuzzGather(f *testing.F) {
 				if err := core.CheckRow(s, row); err != nil || seen[line] {
 					t.Fatalf("line %d: %v: %v", line, row, err)
 				}
-				if seen[line] = true; row[1] < at {
+				seen[line] = true
+				if row[1] < at {
 					t.Fatalf("line %d: time %v comes after %v", line, row[1], at)
 				}
 				if !math.IsNaN(row[1]) {
@@ -488,7 +489,8 @@ func TestOwnerIsNoFeature(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if stats.Features(asked[0], x[:2]); !slices.Equal(x[:2], []float32{3, 1}) {
+	stats.Features(asked[0], x[:2])
+	if !slices.Equal(x[:2], []float32{3, 1}) {
 		t.Errorf("features %v of a request", x[:2])
 	}
 	for csv, want := range map[string]string{

@@ -82,7 +82,8 @@ func Tabular(
 
 // Sets returns the parts as examples, standardised by the statistics of the training part.
 func (p Parts) Sets(s *Schema) (train, validation, test Set, stats *Statistics, err error) {
-	if all := len(p.Train) + len(p.Validation) + len(p.Held); len(p.Train) == 0 {
+	all := len(p.Train) + len(p.Validation) + len(p.Held)
+	if len(p.Train) == 0 {
 		return Set{}, Set{}, Set{}, nil,
 			fmt.Errorf("%d rows leave none to learn from, want 10 or more", all)
 	}

@@ -131,7 +131,8 @@ func TestBANKING77(t *testing.T) {
 	}
 	want := make([]float32, 4)
 	for i, text := range []string{"Lost, my card", "What fee?", "Where?"} {
-		if tok.IDs(text, want); !slices.Equal(train.X[4*i:4*i+4], want) {
+		tok.IDs(text, want)
+		if !slices.Equal(train.X[4*i:4*i+4], want) {
 			t.Errorf("%s: %v, want %v", text, train.X[4*i:4*i+4], want)
 		}
 	}

@@ -31,7 +31,8 @@ func (s *Source) Begin(rng *rand.Rand) {
 			s.order = append(s.order, int32(i))
 		}
 	}
-	if order := s.order; rng != nil {
+	order := s.order
+	if rng != nil {
 		rng.Shuffle(len(order), func(i, j int) { order[i], order[j] = order[j], order[i] })
 	}
 	s.left = s.order

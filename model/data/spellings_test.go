@@ -150,7 +150,8 @@ func TestBareQuotes(t *testing.T) {
 		records := newRecords(quotes, ',')
 		for _, row := range want {
 			got, err := records.Read()
-			if quotes.restore(got); (err != nil) != (row == nil) || err == nil && !slices.Equal(got, row) {
+			quotes.restore(got)
+			if (err != nil) != (row == nil) || err == nil && !slices.Equal(got, row) {
 				t.Errorf("%q, %v; want %q", got, err, row)
 			}
 		}

@@ -146,7 +146,8 @@ func (t *table) separatorLine(text *bufio.Reader) {
 		return
 	}
 	skipLine(text)
-	if t.before++; t.comma == 0 {
+	t.before++
+	if t.comma == 0 {
 		t.comma = rune(start[4])
 	}
 }

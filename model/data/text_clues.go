@@ -147,7 +147,8 @@ func notWestern(text []byte) (high, odd int) {
 		if end < len(text) {
 			after = text[end]
 		}
-		if high += end - start; end > start && !western(before, text[start:end], after) {
+		high += end - start
+		if end > start && !western(before, text[start:end], after) {
 			odd += end - start
 		}
 		start = end

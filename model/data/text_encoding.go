@@ -104,7 +104,8 @@ func (c CSV) text(in io.Reader, head []byte, name string) (*bufio.Reader, error)
 		in = seen
 	}
 	text := bufio.NewReaderSize(in, readAhead)
-	if head, _ = text.Peek(readAhead); seen.err != nil {
+	head, _ = text.Peek(readAhead)
+	if seen.err != nil {
 		return nil, fmt.Errorf("%s: %w", name, seen.err)
 	}
 	if bytes.HasPrefix(head, mark) {

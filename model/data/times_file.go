@@ -73,7 +73,8 @@ func (f *fileTimes) see(x float64) {
 		return
 	}
 	f.mixed = f.mixed || !f.latest.IsZero() && unit != f.unit
-	if f.unit = unit; t.After(f.latest) {
+	f.unit = unit
+	if t.After(f.latest) {
 		f.latest = t
 	}
 }

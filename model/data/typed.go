@@ -236,7 +236,8 @@ func (t *table) rounded() []int {
 func (t *table) describe(columns []*observed) {
 	for i := 0; t.typed != nil && i < len(t.typed.columns); i++ {
 		c := t.typed.columns[i]
-		if columns[i].lists = c.List; c.Unreadable != "" {
+		columns[i].lists = c.List
+		if c.Unreadable != "" {
 			columns[i].mixed = "it holds " + c.Unreadable
 		}
 	}

@@ -10,7 +10,8 @@ import (
 func onGrid(rng *rand.Rand, n int) []int32 {
 	q := make([]int32, n)
 	for i := range q {
-		if q[i] = int32(rng.IntN(1<<24+1) - 1<<23); rng.IntN(4) == 0 {
+		q[i] = int32(rng.IntN(1<<24+1) - 1<<23)
+		if rng.IntN(4) == 0 {
 			q[i] = int32(rng.IntN(2)*2-1) << 23
 		}
 	}

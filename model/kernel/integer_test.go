@@ -18,7 +18,8 @@ func fixedPoints(rng *rand.Rand, n int) []float32 {
 		float32(math.Inf(-1)), float32(math.NaN()), -1e-40}
 	x := make([]float32, n)
 	for i := range x {
-		if x[i] = float32(rng.NormFloat64() * 60); rng.IntN(3) == 0 {
+		x[i] = float32(rng.NormFloat64() * 60)
+		if rng.IntN(3) == 0 {
 			x[i] = edges[rng.IntN(len(edges))]
 		}
 	}
@@ -34,7 +35,8 @@ func TestToFixed(t *testing.T) {
 			x := fixedPoints(rng, n+1)[1:]
 			random := make([]uint32, n)
 			for i := range random {
-				if random[i] = rng.Uint32(); rng.IntN(4) == 0 {
+				random[i] = rng.Uint32()
+				if rng.IntN(4) == 0 {
 					random[i] = uint32(rng.IntN(2)) - 1 // 0 or the largest uint32
 				}
 			}

@@ -386,7 +386,8 @@ func TestSoftmax(t *testing.T) {
 			}
 			at := rng.IntN(n)
 			x[at] = float32(math.Inf(-1))
-			if Softmax(x, x); n > 1 && x[at] != 0 || n == 1 && x[at] == x[at] {
+			Softmax(x, x)
+			if n > 1 && x[at] != 0 || n == 1 && x[at] == x[at] {
 				t.Fatalf("n %d: of -Inf comes %v", n, x[at])
 			}
 		}
@@ -599,7 +600,8 @@ func TestSoftmaxOfManyClasses(t *testing.T) {
 				x := slices.Repeat([]float32{float32(low)}, n)
 				x[0] = 0
 				want := 1 / (1 + float64(n-1)*math.Exp(float64(float32(low))))
-				if Softmax(x, x); math.Abs(float64(x[0])/want-1) > 1e-6 {
+				Softmax(x, x)
+				if math.Abs(float64(x[0])/want-1) > 1e-6 {
 					t.Errorf("%s: 0 beside %d of %v comes to %v, want %v", p.name, n-1, low, x[0], want)
 				}
 			}

@@ -26,7 +26,8 @@ func sortedColumns(tile []int32) []int32 {
 func randomTile(rng *rand.Rand, rows int) []int32 {
 	tile := make([]int32, rows*Lanes)
 	for i := range tile {
-		if tile[i] = int32(rng.Uint32()); i%3 == 0 {
+		tile[i] = int32(rng.Uint32())
+		if i%3 == 0 {
 			tile[i] = int32(rng.IntN(5)) - 2
 		}
 	}

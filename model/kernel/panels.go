@@ -64,7 +64,8 @@ func (b Panels) Product(dst, a Matrix, m int, alpha float32, e Epilogue) {
 	const near = 1 << 15 // floats of a that stay in the second-level cache while all panels pass
 	tall, width := max(1, near/max(b.k, 1)/MaxEvenRows)*MaxEvenRows, panelWidth()
 	for i := 0; i < m; i += tall {
-		if p.m = min(tall, m-i); b.k > 0 {
+		p.m = min(tall, m-i)
+		if b.k > 0 {
 			p.a = a.Data[i*a.Stride:]
 		}
 		for at := 0; at < b.n; at += width {

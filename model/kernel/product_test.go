@@ -340,7 +340,8 @@ func TestColumnSums(t *testing.T) {
 	onPaths(t, func(t *testing.T) {
 		rng := rand.New(rand.NewPCG(4, 4))
 		bad, sums := []float32{1, 2, 3, 4, float32(math.NaN()), 6, 7, 8, 9}, make([]float32, 3)
-		if AddColumnSums(sums, bad, 3, 3, 1); sums[0] != 12 || sums[1] == sums[1] || sums[2] != 18 {
+		AddColumnSums(sums, bad, 3, 3, 1)
+		if sums[0] != 12 || sums[1] == sums[1] || sums[2] != 18 {
 			t.Errorf("of a column with NaN comes %v, of the others %v and %v", sums[1], sums[0], sums[2])
 		}
 		for _, s := range [][2]int{{0, 5}, {1, 1}, {3, 0}, {10, 200}, {33, 67}, {5000, 19}} {

@@ -22,7 +22,8 @@ type Scorer struct {
 
 // Compile makes the network that scores. spec describes the network that learnt.
 func (s *Scorer) Compile(spec model.Spec, network *model.Network) error {
-	if s.network = network; s.pairs {
+	s.network = network
+	if s.pairs {
 		return nil
 	}
 	learnt, all := columns(spec.Input[0]-1), columns(s.items)

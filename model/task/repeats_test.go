@@ -20,7 +20,8 @@ func TestRepeatsOnRetail(t *testing.T) {
 		t.Skip("CHOIR_DATA names no directory with data sets")
 	}
 	check := func(err error) {
-		if t.Helper(); err != nil {
+		t.Helper()
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -160,7 +160,8 @@ func TestCheckRefusesSumsOfACategory(t *testing.T) {
 		"102 examples is outside":          func(e *model.Evaluation) { e.Examples = 102 },
 	} {
 		e := asked.Measure(out, y)
-		if e.Examples++; asked.Check(&e, 101) != nil {
+		e.Examples++
+		if asked.Check(&e, 101) != nil {
 			t.Fatal("an example without sums, as older nodes send it, is refused")
 		}
 		change(&e)

@@ -40,7 +40,8 @@ func BenchmarkRows(b *testing.B) {
 					r.Header.Set(binaryHeader, strconv.Itoa(c.size))
 				}
 				w := discard{http.Header{}, 200}
-				if h.ServeHTTP(&w, r); w.code != 200 {
+				h.ServeHTTP(&w, r)
+				if w.code != 200 {
 					b.Fatal(w.code)
 				}
 			}

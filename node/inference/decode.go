@@ -289,7 +289,8 @@ func (q *fastParser) number() (float64, bool) {
 		return 0, false
 	}
 	if i < len(q.text) && q.text[i] == '.' {
-		if i++; digits() == 0 {
+		i++
+		if digits() == 0 {
 			return 0, false
 		}
 	}

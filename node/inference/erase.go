@@ -49,7 +49,8 @@ func (m *recentPredictions) erase(of func(*model.Model) bool) {
 		if !of(m.models[r.model].model) {
 			continue
 		}
-		if delete(m.order, id); r.width > 0 {
+		delete(m.order, id)
+		if r.width > 0 {
 			clear(m.values(&r))
 		}
 	}

@@ -58,7 +58,8 @@ func (m *recentPredictions) search(o *store.Owned, now time.Time, erase bool) {
 		}
 		k, values := m.models[r.model], m.values(r)
 		schema := k.model.Schema
-		if k.live = 0; k.wider != nil { // it knows owners that the release does not
+		k.live = 0
+		if k.wider != nil { // it knows owners that the release does not
 			schema, values = k.wider, values[r.count*r.width:]
 		}
 		if tests[k] == nil {

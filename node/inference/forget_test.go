@@ -74,7 +74,8 @@ func TestErasureReachesHistoriesAndRememberedPredictions(t *testing.T) {
 	his, _ := recommend(t, s, "7")
 	other, _ := recommend(t, s, "8")
 	shown, _ := s.deps.Tables.FindOwner(t.Context(), "7", true)
-	if s.FindOwner(shown); len(shown.Predictions) != 1 || shown.Predictions[0].Rows[0].From != his ||
+	s.FindOwner(shown)
+	if len(shown.Predictions) != 1 || shown.Predictions[0].Rows[0].From != his ||
 		fmt.Sprint(shown.Predictions[0].Rows[0].Values["history"]) != "[b c]" ||
 		shown.Predictions[0].Rows[0].Values["item"] != nil {
 		t.Errorf("shown: %+v", shown.Predictions)
@@ -157,7 +158,8 @@ func TestRowsThatComeDuringTheDelayAreNotUsed(t *testing.T) {
 			t.Errorf("feedback of %s: %d judged, then %d", customer, before, after)
 		}
 		shown, _ := s.deps.Tables.FindOwner(t.Context(), customer, true)
-		if s.FindOwner(shown); shown.Predictions[0].Rows[0].Hidden == counts {
+		s.FindOwner(shown)
+		if shown.Predictions[0].Rows[0].Hidden == counts {
 			t.Errorf("the prediction of %s is shown as %+v", customer, shown.Predictions[0].Rows[0])
 		}
 	}

@@ -50,7 +50,8 @@ func publicMessages(t *testing.T) protoreflect.FileDescriptor {
 		if messages[name] == nil {
 			outer, inner, nested := strings.Cut(name, ".")
 			m := &descriptorpb.DescriptorProto{Name: proto.String(outer)}
-			if messages[name] = m; nested {
+			messages[name] = m
+			if nested {
 				m.Name = proto.String(inner)
 				messages[outer].NestedType = append(messages[outer].NestedType, m)
 			} else {
@@ -314,7 +315,8 @@ func TestGRPCBeyondLoopback(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	if plain.conn = conn; plain.ask(t.Context(), t, "ServerLive", `{}`, &any) == nil {
+	plain.conn = conn
+	if plain.ask(t.Context(), t, "ServerLive", `{}`, &any) == nil {
 		t.Error("it answers without TLS")
 	}
 	cfg.GRPC, cfg.Certificate, cfg.Key = "0.0.0.0:8081", "", ""

@@ -124,7 +124,8 @@ func (h *histories) complete(
 	defer h.mu.Unlock()
 	for i, row := range rows {
 		items, stranger := h.holdings.Complete(row, float64(now.Unix()))
-		if has = append(has, items); stranger {
+		has = append(has, items)
+		if stranger {
 			odd.Add(h.holdings.Owner, i, "this node has no rows of it that the model knows",
 				"answered without a history")
 		}
@@ -144,7 +145,8 @@ func (h *histories) stored(table *store.Store, own *data.Schema, taken store.Tak
 	if h.table != table || h.revision != before || table.Revision() != before+1 {
 		return
 	}
-	if h.revision++; terms == nil {
+	h.revision++
+	if terms == nil {
 		return
 	}
 	for _, row := range taken.Before {

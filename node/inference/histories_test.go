@@ -23,7 +23,8 @@ func shopServer(t testing.TB) *Server { return shopOf(t, 1, "a", "b", "c", "d", 
 func shopOf(t testing.TB, length int, items ...string) *Server {
 	t.Helper()
 	check := func(err error) {
-		if t.Helper(); err != nil {
+		t.Helper()
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

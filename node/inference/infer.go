@@ -221,7 +221,8 @@ func (r *release) features(
 	in inputs, now time.Time, odd *answering.Warnings, space *scratch,
 ) (x []float32, rows []data.Row, n int, err error) {
 	m := r.model
-	if space.has = nil; isMatrix(m, in.tensors) {
+	space.has = nil
+	if isMatrix(m, in.tensors) {
 		x, n, err = matrix(m, in, space)
 		return x, nil, n, err
 	}

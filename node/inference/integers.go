@@ -17,7 +17,8 @@ func keepDigits(body []byte, decoded any) (err error) {
 	outcome := new(any)
 	switch v := decoded.(type) {
 	case *inferRequest:
-		if inputs = v.Inputs; v.Parameters != nil {
+		inputs = v.Inputs
+		if v.Parameters != nil {
 			err = keepDigitsOfItems(body, v.Parameters)
 		}
 	case *Feedback:

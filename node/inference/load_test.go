@@ -121,7 +121,8 @@ func load(
 					return
 				}
 				took[i] = append(took[i], time.Since(due))
-				if due = time.Now(); rate > 0 {
+				due = time.Now()
+				if rate > 0 {
 					due = start.Add(time.Duration(float64(len(took[i])*connections+i) / rate * float64(time.Second)))
 				}
 			}
@@ -184,7 +185,8 @@ func BenchmarkPurchaseInfer(b *testing.B) {
 			bytes.NewReader(body))
 		r.Header.Set("Content-Type", "application/json")
 		w := discard{http.Header{}, 0}
-		if h.ServeHTTP(&w, r); w.code != 200 {
+		h.ServeHTTP(&w, r)
+		if w.code != 200 {
 			b.Fatal(w.code)
 		}
 	}

@@ -188,7 +188,8 @@ var spoils = map[string]func(s *Server, c *call){
 		if strings.HasSuffix(c.path, "/feedback") {
 			ask(s.handler(), "POST", c.path, c.body, s.token.show)
 		}
-		if c.header.Set("Idempotency-Key", "1"); strings.HasSuffix(c.path, "/rows") {
+		c.header.Set("Idempotency-Key", "1")
+		if strings.HasSuffix(c.path, "/rows") {
 			ask(s.handler(), "POST", c.path, nodetest.CSV(1), func(r *http.Request) { r.Header = c.header })
 		}
 	},

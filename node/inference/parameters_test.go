@@ -56,7 +56,8 @@ func TestItemsInRequests(t *testing.T) {
 		var items []string
 		sum := 0.0
 		for i, item := range got.Outputs[0].Data {
-			if sum += got.Outputs[1].Data[i].(float64); item != "" {
+			sum += got.Outputs[1].Data[i].(float64)
+			if item != "" {
 				items = append(items, item.(string))
 			}
 		}

@@ -79,7 +79,8 @@ func TestPredictAnswersLikeTheNode(t *testing.T) {
 			for _, values := range c.rows {
 				for _, o := range []predict.Options{{}, {Items: 2, Reasons: true}, {Items: 101}} {
 					got, want := fromFile(release, values, o), fromNode(t, s, c.model.Name, values, o)
-					if all += got; got != want {
+					all += got
+					if got != want {
 						t.Errorf("%v, %+v:\n%s\nbut the node answers\n%s", values, o, got, want)
 					}
 				}
@@ -97,7 +98,8 @@ func TestPredictAnswersLikeTheNode(t *testing.T) {
 func visitModel(t *testing.T, label string, head model.Head) *model.Model {
 	t.Helper()
 	check := func(err error) {
-		if t.Helper(); err != nil {
+		t.Helper()
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

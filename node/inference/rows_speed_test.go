@@ -63,7 +63,8 @@ func newFeed(b *testing.B, name string) *feed {
 		m, asked = shopOf(b, 20, items...).models()["toy"].model, []byte(askCustomer+"}")
 		m.Schema.Columns[0].Hashed, m.Schema.Columns[0].Max = true, 1e15
 	}
-	if f.schema, f.model, f.asked = m.Schema, m.Name, string(asked); name[len(name)-1] == 'y' {
+	f.schema, f.model, f.asked = m.Schema, m.Name, string(asked)
+	if name[len(name)-1] == 'y' {
 		f.schema = withKey(m.Schema)
 	}
 	withTables(b, f.s, b.TempDir(), f.schema)
@@ -125,7 +126,8 @@ func (f *feed) phase(rate float64) (rows, cpu, p99 float64) {
 	go func() {
 		defer close(done)
 		for rate >= 0 && ctx.Err() == nil && !f.b.Failed() {
-			if f.post(f.batch()); rate > 0 {
+			f.post(f.batch())
+			if rate > 0 {
 				due := time.Duration(float64(f.made-made) / rate * float64(time.Second))
 				time.Sleep(due - time.Since(start))
 			}

@@ -104,7 +104,8 @@ func TestHistoriesFollowRows(t *testing.T) {
 	}
 	done := s.feederOf(m.model.Schema).write()
 	storetest.Import(t, m.histories.table, store.Train, "id,customer,order,item\n3,7,3,d\n")
-	if wantItems(t, s, askCustomer+"}", `"d"`); m.histories.holdings != read {
+	wantItems(t, s, askCustomer+"}", `"d"`)
+	if m.histories.holdings != read {
 		t.Error("the table was read again")
 	}
 	done()

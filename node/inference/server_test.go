@@ -663,7 +663,8 @@ func BenchmarkInfer(b *testing.B) {
 		r := httptest.NewRequest("POST", "http://localhost"+inferPath, bytes.NewReader(body))
 		r.Header.Set("Content-Type", "application/json")
 		w := httptest.NewRecorder()
-		if h.ServeHTTP(w, r); w.Code != 200 {
+		h.ServeHTTP(w, r)
+		if w.Code != 200 {
 			b.Fatal(w.Body)
 		}
 	}

@@ -66,7 +66,8 @@ func TestServings(t *testing.T) {
 	counts(9, version+1, 1, 0, 0)
 	s.Measure(map[string]uint64{"toy": 10})
 	counts(10, version+1, 0, 0, 0)
-	if s.Measure(nil); len(s.Servings()) > 0 {
+	s.Measure(nil)
+	if len(s.Servings()) > 0 {
 		t.Error("it goes on counting after the canary")
 	}
 }

@@ -46,7 +46,8 @@ func (w *widerSchema) of(release, own *data.Schema) *data.Schema {
 			continue
 		}
 		old := &release.Columns[i]
-		if c.Key = old.Key; c.Covers(old) && !old.Covers(&c) {
+		c.Key = old.Key
+		if c.Covers(old) && !old.Covers(&c) {
 			wider.Columns[i], w.wider = c, &wider
 		}
 	}
@@ -89,7 +90,8 @@ func (s *Server) forRelease(m *release, in inputs) inputs {
 		if wider != nil && further(t) && hasColumn(wider, t.Name) {
 			continue
 		}
-		if rest.tensors = append(rest.tensors, t); in.packed != nil {
+		rest.tensors = append(rest.tensors, t)
+		if in.packed != nil {
 			rest.packed = append(rest.packed, in.packed[i])
 		}
 	}

@@ -139,7 +139,8 @@ func (s *shop) await(what string, within time.Duration, holds func(node.Status) 
 	for {
 		var status node.Status
 		text, err := s.apps[0].Status()
-		if s.ok(errors.Join(err, json.Unmarshal([]byte(text), &status))); holds(status) {
+		s.ok(errors.Join(err, json.Unmarshal([]byte(text), &status)))
+		if holds(status) {
 			return
 		}
 		if pause.For(ctx, 10*time.Millisecond) != nil {

@@ -53,7 +53,8 @@ func TestStoreDoesNotOutgrowTheMachine(t *testing.T) {
 	}
 	importCSV(t, s, Train, nodetest.CSV(4000))
 	rows, err := s.Rows(Train)
-	if s.largest = 1; err == nil {
+	s.largest = 1
+	if err == nil {
 		err = s.AddExample("id", rows[0], time.Now())
 	}
 	if !errors.Is(err, ErrTooLarge) {

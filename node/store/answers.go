@@ -200,7 +200,8 @@ func (m *mending) write(tx *bbolt.Tx) (err error) {
 			k = nil
 		}
 		order := -1 // of the bucket's hint and the wanted one
-		if m.from = k; len(m.want) > 0 {
+		m.from = k
+		if len(m.want) > 0 {
 			if order = bytes.Compare(k, m.want[0].answer[:]); k == nil || order > 0 {
 				order, m.from = 1, m.want[0].answer[:]
 			}

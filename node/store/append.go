@@ -86,7 +86,8 @@ type arrivals struct {
 // read reads the rows before the change starts, so that a slow sender holds up nobody.
 func (b *arrivals) read(ctx context.Context, r io.Reader, s *Store) (err error) {
 	schema := s.Schema()
-	if b.schema = schema; schema == nil {
+	b.schema = schema
+	if schema == nil {
 		return fmt.Errorf("%w; set one first", ErrNoSchema)
 	}
 	if b.shares, err = b.src.shares(); err != nil {
@@ -104,7 +105,8 @@ func (b *arrivals) read(ctx context.Context, r io.Reader, s *Store) (err error) 
 	if err == nil {
 		_, err = io.Copy(io.Discard, in)
 	}
-	if b.digest = in.digest(); err == nil && len(b.rows) == 0 {
+	b.digest = in.digest()
+	if err == nil && len(b.rows) == 0 {
 		return noRows(b.src.Name, b.Skipped)
 	}
 	return err
@@ -214,7 +216,8 @@ func (b *arrivals) merge(ctx context.Context, c *change) error {
 	defer u.close()
 	u.row = func(n int) (data.Row, error) { return b.rows[n], nil }
 	u.replaced = func(before, after data.Row, wasHidden bool) {
-		if b.After = append(b.After, after); !wasHidden {
+		b.After = append(b.After, after)
+		if !wasHidden {
 			b.Before = append(b.Before, before)
 		}
 	}

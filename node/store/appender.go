@@ -109,7 +109,8 @@ func (a *appender) addUnchecked(row data.Row, m Meta) (place uint64, err error) 
 	}
 	m.Arrived = cmp.Or(m.Arrived, a.now)
 	m.FirstSeen = cmp.Or(m.FirstSeen, m.Arrived)
-	if a.rows.add(row, m); a.rows.Len() >= a.limit() {
+	a.rows.add(row, m)
+	if a.rows.Len() >= a.limit() {
 		a.settle()
 	}
 	return a.place, a.err
@@ -128,7 +129,8 @@ func (a *appender) limit() int {
 func (a *appender) start() error {
 	if last := a.c.block(a.place); last != nil && last.rows() < a.limit() {
 		err := a.c.read(a.place, &a.rows)
-		if a.open = err == nil; !errors.As(err, new(*rowError)) {
+		a.open = err == nil
+		if !errors.As(err, new(*rowError)) {
 			return err
 		}
 	}
@@ -154,7 +156,8 @@ func (a *appender) deal(ctx context.Context) error {
 		if b.owner != a.record.ID {
 			continue
 		}
-		if n += b.rows(); b.visible()+int(b.hidden) == b.rows() {
+		n += b.rows()
+		if b.visible()+int(b.hidden) == b.rows() {
 			continue
 		}
 		if err := cmp.Or(ctx.Err(), a.c.read(b.place, &rows)); err != nil {

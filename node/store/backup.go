@@ -67,7 +67,8 @@ func (s *Store) writeBackup(
 	}
 	done, all := int64(0), sn.rows()
 	return sn.writeTable(ctx, plain, func(rows int64) {
-		if done += rows; progress != nil {
+		done += rows
+		if progress != nil {
 			progress(done, all)
 		}
 	})

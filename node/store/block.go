@@ -32,7 +32,8 @@ func (b *block) describe(meta []Meta) {
 	b.marks = marksOf(meta)
 	for i := range meta {
 		m := &meta[i]
-		if code := m.Part.code(); m.Hidden != 0 {
+		code := m.Part.code()
+		if m.Hidden != 0 {
 			b.hidden++
 		} else if code >= 0 && code < len(b.counts) {
 			b.counts[code]++

@@ -147,7 +147,8 @@ func (m *listModel) step(c *change, rng *rand.Rand) error {
 		return edit(func(_ *float64, m *Meta) { m.Hidden = uint8(x) }, c.hide)
 	case 3:
 		name := fmt.Sprint("v", x)
-		if m.values[name] = bytes.Repeat([]byte{byte(from)}, 100*rng.IntN(3)); every == 1 {
+		m.values[name] = bytes.Repeat([]byte{byte(from)}, 100*rng.IntN(3))
+		if every == 1 {
 			delete(m.values, name)
 			c.remove(name)
 			return nil
@@ -184,11 +185,13 @@ func TestChangesAgainstAList(t *testing.T) {
 		})
 		must(t, errors.Join(onlyIf(step%7 != 6, err), s.collect(1)))
 		if before.Err() == nil {
-			if survived++; !slices.Equal(listOf(t, before), m.visible()) {
+			survived++
+			if !slices.Equal(listOf(t, before), m.visible()) {
 				t.Fatalf("seed %d, step %d: a snapshot has changed", seed, step)
 			}
 		}
-		if before.Close(); err == nil {
+		before.Close()
+		if err == nil {
 			m = next
 		}
 		switch step % 10 {

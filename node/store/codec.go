@@ -104,7 +104,8 @@ func formOf(column []float64) byte {
 
 func appendColumn(out []byte, column []float64) []byte {
 	form := formOf(column)
-	if out = append(out, form); form == formConstant {
+	out = append(out, form)
+	if form == formConstant {
 		return binary.LittleEndian.AppendUint64(out, math.Float64bits(column[0]))
 	}
 	for _, x := range column {

@@ -80,7 +80,8 @@ func (s *Store) finishDestruction() error {
 // nextState returns the state after the change. The root's sum is still the old one.
 func (c *change) nextState() (*state, error) {
 	for _, a := range c.appenders {
-		if a.settle(); a.err != nil {
+		a.settle()
+		if a.err != nil {
 			return nil, a.err
 		}
 	}
@@ -159,7 +160,8 @@ func merge[K cmp.Ordered, E any](list []*E, changes map[K]*E, compare func(*E, K
 	for _, key := range slices.Sorted(maps.Keys(changes)) {
 		i, found := slices.BinarySearchFunc(list, key, compare)
 		merged = append(merged, list[:i]...)
-		if list = list[i:]; found {
+		list = list[i:]
+		if found {
 			list = list[1:]
 		}
 		if e := changes[key]; e != nil {

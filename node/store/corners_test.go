@@ -60,7 +60,8 @@ func TestCopiesKeepTheirKeyWhenTheFirstIsDeleted(t *testing.T) {
 	_, err = s.Delete(first.ID)
 	must(t, err)
 	got = importOrders(t, s, ordersFrom(0, 130), Source{})
-	if wantImported(t, got, 10, 0, 120, 0); got.Overlap != "" || len(ordersIn(t, s)) != 130 {
+	wantImported(t, got, 10, 0, 120, 0)
+	if got.Overlap != "" || len(ordersIn(t, s)) != 130 {
 		t.Errorf("it says %q", got.Overlap)
 	}
 }

@@ -206,7 +206,8 @@ func TestOldFileGivesNothingWithTheKeysAfterAnErasure(t *testing.T) {
 		f.add("a", "77@-3=1 5@-2=2")
 		old, err := os.ReadFile(filepath.Join(f.dir, FileName))
 		f.ok(err)
-		if f.add("a", "6@-1=3"); erase {
+		f.add("a", "6@-1=3")
+		if erase {
 			f.erase("77")
 		}
 		f.ok(f.Close())
@@ -294,7 +295,8 @@ func TestErasureGoesOnBesideAFailure(t *testing.T) {
 	}
 	_, err := f.named("b").Delete(f.named("b").List()[1].ID)
 	f.ok(err)
-	if f.restart(); f.Erasing() || f.owner("77").Count() > 0 {
+	f.restart()
+	if f.Erasing() || f.owner("77").Count() > 0 {
 		t.Error("the next start has not finished the erasure")
 	}
 }
@@ -350,7 +352,8 @@ func TestTombstoneBlocksOnlyEarlierRows(t *testing.T) {
 			name := fmt.Sprint("new", i, k)
 			f.table(name, who)
 			got := f.add(name, export)
-			if f.want(name, step.want); got.Blocked != 6-got.Added {
+			f.want(name, step.want)
+			if got.Blocked != 6-got.Added {
 				t.Errorf("%s: %s", name, got)
 			}
 		}

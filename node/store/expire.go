@@ -245,8 +245,11 @@ func (e *expiring) count(v *sieve) error {
 		e.oldest, e.wrong = min(e.oldest, at), e.wrong || at < hide != (m.Hidden&hiddenExpired != 0)
 		if at >= hide {
 			e.Rows++
-		} else if e.Hidden++; at < destroy {
-			e.due++
+		} else {
+			e.Hidden++
+			if at < destroy {
+				e.due++
+			}
 		}
 	})
 }
@@ -254,7 +257,8 @@ func (e *expiring) count(v *sieve) error {
 // release updates the hold, and returns the time before which rows are destroyed now.
 func (e *expiring) release(cutoff int64) int64 {
 	if e.due == 0 || e.how.Confirm {
-		if e.hold = (forget.Hold{}); e.due == 0 {
+		e.hold = (forget.Hold{})
+		if e.due == 0 {
 			return forget.Never
 		}
 		return cutoff

@@ -152,7 +152,8 @@ func TestExpiredRowsLeaveHistories(t *testing.T) {
 		{90, "[0 0 0] [0 0 1] [0 1 9] [1 9 2] [9 2 3]"},
 		{65, "[0 0 0] [0 0 2] [0 2 3]"},
 	} {
-		if f.keeping(step.keep); histories() != step.want {
+		f.keeping(step.keep)
+		if histories() != step.want {
 			t.Errorf("keep %dd: histories %s, want %s", step.keep, histories(), step.want)
 		}
 	}
@@ -173,7 +174,8 @@ func TestReplacedRowAgesAnew(t *testing.T) {
 	f.want("a", "3")
 	f.run(80) // it is all that the table has, so it is only hidden
 	got, err := f.named("a").Append(t.Context(), strings.NewReader(f.csv("5@170=4")), Source{}, "")
-	if f.want("a", "4"); err != nil || got.Replaced != 1 || len(got.Before) != 0 {
+	f.want("a", "4")
+	if err != nil || got.Replaced != 1 || len(got.Before) != 0 {
 		t.Errorf("%+v, %v; want a replaced row that histories did not have", got, err)
 	}
 }

@@ -174,7 +174,8 @@ func (s *Store) load(
 	if err == nil && f.file.rows+f.gate.Expired+f.gate.Blocked == 0 {
 		err = noRows(src.Name, skipped)
 	}
-	if done.Skipped = skipped; err == nil && f.file.rows > 0 {
+	done.Skipped = skipped
+	if err == nil && f.file.rows > 0 {
 		done, err = f.commit(ctx, digest(), skipped)
 	}
 	if err != nil {

@@ -54,7 +54,8 @@ func (f *feedbackKeys) others(
 	}
 	at := f.c.schema.LabelPlace()
 	for _, row := range o.Rows {
-		if label := row[at]; len(known) > 0 { // it will get their inputs
+		if len(known) > 0 { // it will get their inputs
+			label := row[at]
 			row = slices.Clone(known[len(known)-1].row)
 			row[at] = label
 		}

@@ -187,7 +187,8 @@ func (u *upsert) adopt(
 	copies, err = m.Pairs(chosen, func(n, stored uint64) error {
 		return pairs.Add(sorter.Record{stored, n})
 	})
-	if m.Close(); err != nil {
+	m.Close()
+	if err != nil {
 		return 0, err
 	}
 	err = pairs.Each(func(r *sorter.Record) error {

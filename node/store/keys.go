@@ -167,7 +167,8 @@ func (k *keyFile) write(keys map[string][]byte) error {
 	if err := osfile.SyncDir(filepath.Dir(k.path)); err != nil {
 		return diskError(err)
 	}
-	if k.keys = keys; before == nil {
+	k.keys = keys
+	if before == nil {
 		return nil
 	}
 	return diskError(before.Overwrite())

@@ -18,7 +18,8 @@ func TestReadersReleaseTheMapping(t *testing.T) {
 		if err == nil {
 			err = s.update(func(tx *bbolt.Tx) error { return putBlob(tx, b.id, sealed) })
 		}
-		if blobs[i] = b; err != nil {
+		blobs[i] = b
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

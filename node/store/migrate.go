@@ -308,7 +308,8 @@ func (m *move) add(to *appender, n int, sealed []byte) error {
 
 // addDamaged adds a block of one row that cannot be read.
 func (a *appender) addDamaged(m Meta) error {
-	if a.settle(); a.err != nil {
+	a.settle()
+	if a.err != nil {
 		return a.err
 	}
 	body, err := a.c.stage(nil)

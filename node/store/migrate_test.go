@@ -149,7 +149,8 @@ func putOld(t *testing.T, tx *bbolt.Tx, r *record, box *seal.Box, schema *data.S
 	for n := 1; n <= r.Rows; n++ {
 		plain, err := schema.EncodeRow(oldRow(r, n))
 		must(t, errors.Join(err, rows.Put(numberKey(uint64(n)), box.Seal(oldRowPlace(r.ID, n), plain))))
-		if d := answerKey(fmt.Sprint(n)); r.Feedback {
+		d := answerKey(fmt.Sprint(n))
+		if r.Feedback {
 			must(t, tx.Bucket(oldAnswers).Put(d[:], numberKey(uint64(n))))
 		}
 	}

@@ -166,7 +166,8 @@ func (p *feedbackPlan) add(o Outcome, known []answer, replace bool) error {
 		inputs = o.Rows[0]
 	}
 	for _, a := range known {
-		if inputs, meta = a.row, a.meta; !replace {
+		inputs, meta = a.row, a.meta
+		if !replace {
 			labels = append(labels, a.row[at])
 		}
 	}
@@ -252,7 +253,8 @@ func (p *feedbackPlan) store(to *appender, a answer) error {
 	if err != nil {
 		return err
 	}
-	if a.meta.FirstSeen = cmp.Or(first, a.meta.FirstSeen, to.now); a.place == 0 {
+	a.meta.FirstSeen = cmp.Or(first, a.meta.FirstSeen, to.now)
+	if a.place == 0 {
 		a.meta.answer = a.key
 		if a.place, err = to.addUnchecked(a.row, a.meta); err != nil {
 			return err

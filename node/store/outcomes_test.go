@@ -42,7 +42,8 @@ func TestOutcomesAgainstAList(t *testing.T) {
 		if errors.Is(err, ErrAnswered) != known || !known && err != nil {
 			t.Fatalf("step %d: %v, known: %v", step, err, known)
 		}
-		if baskets[customer] = want; step%10 == 9 {
+		baskets[customer] = want
+		if step%10 == 9 {
 			s = reopen(t, s)
 		}
 		rows, err := s.Rows(Train)

@@ -140,7 +140,8 @@ func (o *Owned) search(v *sieve, found *OwnedRows, values bool, now int64) error
 		if m.Part != Held && (found.Since.IsZero() || first.Before(found.Since)) {
 			found.Since = first
 		}
-		if o.latest = max(o.latest, times.Latest(row, m.Arrived, now)); values {
+		o.latest = max(o.latest, times.Latest(row, m.Arrived, now))
+		if values {
 			found.Rows = append(found.Rows, OwnedRow{From: v.base.state.byID(b.owner).File, Part: m.Part,
 				Arrived: time.Unix(m.Arrived, 0).UTC(), Hidden: m.Hidden != 0,
 				Values: describer.Values(row)})

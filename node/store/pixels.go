@@ -32,7 +32,8 @@ func (b *Batch) readPixels(r *canon.Reader, from, most int) int {
 		return most
 	}
 	for i := 0; i < b.Len() && r.Err() == nil; i++ {
-		if pixels := r.Fixed(n * imagefile.Packed); r.Err() == nil {
+		pixels := r.Fixed(n * imagefile.Packed)
+		if r.Err() == nil {
 			imagefile.Pack(pixels, b.Row(i)[from:from+n])
 		}
 	}

@@ -220,7 +220,8 @@ func (re *restorer) takeImport(body []byte) error {
 	}
 	if re.to != nil { // only the newest import needs an appender, and its memory
 		re.to.settle()
-		if re.c.appenders = nil; re.to.err != nil {
+		re.c.appenders = nil
+		if re.to.err != nil {
 			return re.to.err
 		}
 	}
@@ -242,7 +243,8 @@ func (re *restorer) takeBlock(body []byte) error {
 		return fmt.Errorf("the rows after row %d of import %s are malformed", re.got, re.to.record.File)
 	}
 	for i, m := range rows.Meta {
-		if re.got++; re.lenient.Check(rows.Row(i)) != nil || m.Part.check() != nil {
+		re.got++
+		if re.lenient.Check(rows.Row(i)) != nil || m.Part.check() != nil {
 			return re.unfit()
 		}
 		if m.answer != (digest{}) {

@@ -67,7 +67,8 @@ func (d *damages) in(st *state) map[string]damagedRows {
 	}
 	found, before := map[string]damagedRows{}, map[string]int{}
 	for _, b := range st.blocks {
-		if bad := found[b.owner]; d.blobs[b.body.id] {
+		bad := found[b.owner]
+		if d.blobs[b.body.id] {
 			found[b.owner] = damagedRows{cmp.Or(bad.first, before[b.owner]+1), bad.count + b.rows()}
 		}
 		before[b.owner] += b.rows()

@@ -143,7 +143,8 @@ func (v *sieve) removeRows(gone choice) (removed int, err error) {
 	err = v.each(v.blocks(), func(b *block, rows *Batch) error {
 		before := rows.Len()
 		rows.deleteFunc(func(i int) bool { return gone(rows.Row(i), &rows.Meta[i]) })
-		if removed += before - rows.Len(); !blank(histories, rows, 0) && rows.Len() == before {
+		removed += before - rows.Len()
+		if !blank(histories, rows, 0) && rows.Len() == before {
 			return nil
 		}
 		if rows.Len() == 0 && !slices.Contains(touched, b.owner) {

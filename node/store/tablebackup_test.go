@@ -149,7 +149,8 @@ func TestAKilledRestoreLeavesAllTablesOrNone(t *testing.T) {
 		after := &shop{t: t, dir: dir}
 		staged = max(staged, len(after.dirs("?")))
 		after.Tables = storetest.Tables(t, dir)
-		if after.want("a 0"); len(after.dirs("*")) > 0 {
+		after.want("a 0")
+		if len(after.dirs("*")) > 0 {
 			t.Errorf("left are %q", after.dirs("*"))
 		}
 	}

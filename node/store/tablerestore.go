@@ -175,8 +175,10 @@ func (p *pieceReader) next() error {
 
 // restore restores the wanted tables. The caller holds mu.
 func (t *Tables) restore(b *tableBackup, only string) error {
-	if b.wanted = b.names; only != "" {
-		if b.wanted = []string{only}; !slices.Contains(b.names, only) {
+	b.wanted = b.names
+	if only != "" {
+		b.wanted = []string{only}
+		if !slices.Contains(b.names, only) {
 			return kind.Of(fmt.Errorf("the backup has no table %q; it has: %s", short(only),
 				strings.Join(b.names, ", ")), ErrNoTable)
 		}

@@ -35,7 +35,8 @@ func newShop(t *testing.T, names ...string) *shop {
 }
 
 func (s *shop) ok(err error) {
-	if s.t.Helper(); err != nil {
+	s.t.Helper()
+	if err != nil {
 		s.t.Fatal(err)
 	}
 }
@@ -43,7 +44,8 @@ func (s *shop) ok(err error) {
 func (s *shop) add(name string, rows int) {
 	s.t.Helper()
 	table, err := s.SetSchema(name, nodetest.Schema(s.t))
-	if s.ok(err); rows > 0 {
+	s.ok(err)
+	if rows > 0 {
 		storetest.Import(s.t, table, store.Train, nodetest.CSV(rows))
 	}
 }
@@ -51,7 +53,8 @@ func (s *shop) add(name string, rows int) {
 // restart closes the tables, lets a test change their files, and opens them again.
 func (s *shop) restart(meanwhile func()) {
 	s.t.Helper()
-	if s.ok(s.Close()); meanwhile != nil {
+	s.ok(s.Close())
+	if meanwhile != nil {
 		meanwhile()
 	}
 	s.Tables = storetest.Tables(s.t, s.dir)
@@ -69,7 +72,8 @@ func (s *shop) want(want string) {
 		found, err := s.Find(table.Name)
 		s.ok(err)
 		rows, err := found.Rows(store.Train)
-		if s.ok(err); len(rows) != table.Rows[store.Train] {
+		s.ok(err)
+		if len(rows) != table.Rows[store.Train] {
 			s.t.Errorf("%s lists %v, and has %d rows", table.Name, table.Rows, len(rows))
 		}
 		got = append(got, fmt.Sprint(table.Name, " ", len(rows)))
@@ -94,7 +98,8 @@ func named(t *testing.T, name string) *data.Schema {
 
 func wantIs(t *testing.T, err, kind error, texts ...string) {
 	t.Helper()
-	if nodetest.WantError(t, err, texts...); !errors.Is(err, kind) {
+	nodetest.WantError(t, err, texts...)
+	if !errors.Is(err, kind) {
 		t.Errorf("%v, want %v", err, kind)
 	}
 }
@@ -174,7 +179,8 @@ func TestDropDestroysOneTable(t *testing.T) {
 		table, err := s.Find(name)
 		s.ok(err)
 		gone, err := s.Drop(name)
-		if s.ok(err); gone.Name != name || gone.Rows[store.Train] == 0 {
+		s.ok(err)
+		if gone.Name != name || gone.Rows[store.Train] == 0 {
 			t.Errorf("dropped %+v", gone)
 		}
 		if b, err := os.ReadFile(keys); err != nil || strings.Trim(string(b), "\x00") != "" {

@@ -125,7 +125,8 @@ func (u *upsert) lookUp(known *sorter.Sorter) error {
 				lines = pair
 			}
 		}
-		if last, seen = *r, seen+1; repeats > 0 {
+		last, seen = *r, seen+1
+		if repeats > 0 {
 			return nil
 		}
 		e, found, err := u.index.Find(key)
@@ -157,7 +158,8 @@ func (u *upsert) compare(group []sorter.Record, rows *Batch) error {
 			if arriving != key || u.has(n) {
 				continue
 			}
-			if u.mark(n); u.content.hash(rows.Row(i))[0] == group[at][3] && !u.revives(rows, i) {
+			u.mark(n)
+			if u.content.hash(rows.Row(i))[0] == group[at][3] && !u.revives(rows, i) {
 				u.counts.unchanged++
 			} else {
 				u.counts.replaced++
@@ -220,7 +222,8 @@ func (u *upsert) replace(newKeys bool) error {
 			if u.replaced != nil {
 				u.replaced(slices.Clone(rows.Row(r.i)), r.row, rows.Meta[r.i].Hidden != 0)
 			}
-			if copy(rows.Row(r.i), r.row); newKeys {
+			copy(rows.Row(r.i), r.row)
+			if newKeys {
 				key, _ := rowKeyOf(u.keys, r.row)
 				err = u.index.note(key, place, rows.Meta[r.i].FirstSeen)
 			} else {

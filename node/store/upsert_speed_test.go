@@ -73,7 +73,8 @@ func BenchmarkKeyed(b *testing.B) {
 		for range batches {
 			got, err := s.Append(b.Context(), bytes.NewBufferString(ordersFrom(rows, rows+100)), Source{},
 				fmt.Sprint(rows))
-			if rows += 100; err != nil || got.Added != 100 {
+			rows += 100
+			if err != nil || got.Added != 100 {
 				b.Fatal(got.Added, err)
 			}
 		}

@@ -175,7 +175,8 @@ func TestKeyedTableIsAMap(t *testing.T) {
 				o, has := want[n]
 				switch {
 				case !has:
-					if counts[0]++; first[n] == 0 {
+					counts[0]++
+					if first[n] == 0 {
 						first[n] = now
 					}
 					o, from[n] = storedOrder{part: part, first: first[n]}, id

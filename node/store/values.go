@@ -31,7 +31,8 @@ func (v *value) content() blob { return v.body }
 func (v *value) encode() []byte {
 	var w canon.Writer
 	w.String(v.name)
-	if w.Bool(v.body.id != 0); v.body.id != 0 {
+	w.Bool(v.body.id != 0)
+	if v.body.id != 0 {
 		v.body.encode(&w)
 	} else {
 		w.Bytes(v.inline)

@@ -175,7 +175,8 @@ func (a *Account) pay(s standing, total *dp.Account, bills ...bill) standing {
 			continue
 		}
 		n := max(min(b.rounds, a.Most-s.Rounds), 0)
-		if total.Debit(b.window, &a.Round, n); b.entry {
+		total.Debit(b.window, &a.Round, n)
+		if b.entry {
 			total.Debit(b.window, &a.Entry, 1)
 		}
 		s.Rounds += n

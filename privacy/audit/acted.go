@@ -65,7 +65,8 @@ func (r *Acted) Check(act Record) error {
 	case *Acted, *Dated:
 		return errors.New("no act follows the person")
 	case *Decision:
-		if named = x.Officer; role != seal.RoleOfficer || seal.KeyFingerprint(x.Key) != r.Key {
+		named = x.Officer
+		if role != seal.RoleOfficer || seal.KeyFingerprint(x.Key) != r.Key {
 			return errors.New("its person is not the officer who signed it")
 		}
 	case *Order:

@@ -63,7 +63,8 @@ func TestNewCertificatesDateTheLog(t *testing.T) {
 	later := noon.Add(3 * month)
 	story := f.story()
 	r := f.verify(f.bundle(append(story, f.restores(1, story, "z", later)), "z"))
-	if _, details := failed(r); !r.OK || !r.AsOf.Equal(later) {
+	_, details := failed(r)
+	if !r.OK || !r.AsOf.Equal(later) {
 		t.Errorf("as of %v: %s", r.AsOf, details)
 	}
 }
@@ -78,7 +79,8 @@ func TestReleasedBundlesOutlastTheirCertificates(t *testing.T) {
 		genesis := mustDecode(b.Records[0]).(*Genesis)
 		for _, years := range []time.Duration{10, 25} { // the root lasts 20
 			r := Verify(file, seal.Fingerprint(b.Root), time.UnixMilli(genesis.TimeMS).Add(years*aYear))
-			if _, details := failed(r); !r.OK || r.AsOf.UnixMilli() < genesis.TimeMS {
+			_, details := failed(r)
+			if !r.OK || r.AsOf.UnixMilli() < genesis.TimeMS {
 				t.Errorf("%s after %d years, as of %v: %s", release, years, r.AsOf, details)
 			}
 		}

@@ -65,7 +65,8 @@ func (r *Decision) addition(v visitor) {
 		return
 	}
 	r.Masks.visit(v)
-	if v.bool(&r.LiftsMasks); v.more(r.Limits != Limits{}) {
+	v.bool(&r.LiftsMasks)
+	if v.more(r.Limits != Limits{}) {
 		r.Limits.visit(v)
 	} else if !r.DecidesMasks() {
 		v.fail("an empty decision on masks")

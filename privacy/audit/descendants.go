@@ -43,7 +43,8 @@ type descent struct {
 func (d *descent) read(record Record) (one Descendant) {
 	switch r := record.(type) {
 	case *StartModel:
-		if d.jobs[r.Job] = d.releases[releaseKey{r.Model, r.Version}]; r.Model == "" {
+		d.jobs[r.Job] = d.releases[releaseKey{r.Model, r.Version}]
+		if r.Model == "" {
 			d.jobs[r.Job] = d.rounds[r.Blob]
 			d.startFrom(r.Job, r.Blob)
 		}
@@ -74,7 +75,8 @@ func (d *descent) startFrom(job string, model [32]byte) {
 
 func (d *descent) release(r *Released) Descendant {
 	one, again := Descendant{Released: r, Parent: d.jobs[r.Job]}, d.again
-	if d.again = false; len(r.Variants) == 0 {
+	d.again = false
+	if len(r.Variants) == 0 {
 		return Descendant{}
 	}
 	blob := r.Variants[0].Blob
@@ -86,7 +88,8 @@ func (d *descent) release(r *Released) Descendant {
 	if one.Parent != nil {
 		descends = r
 	}
-	if d.releases[releaseKey{r.Model, r.Version}] = descends; !known {
+	d.releases[releaseKey{r.Model, r.Version}] = descends
+	if !known {
 		d.files[blob] = descends
 	}
 	if !again {

@@ -50,10 +50,12 @@ func TestTheVerifierChecksWithdrawals(t *testing.T) {
 	h := &history{genesis: &Genesis{Cluster: "test"}, revoked: map[string]bool{},
 		nodes: map[string]*Enrolled{"a": {Key: public}}}
 	w := &Withdrawn{Cluster: "test", Node: "a"}
-	if w.Sign(other); h.withdraw(w) == nil || h.revoked["a"] {
+	w.Sign(other)
+	if h.withdraw(w) == nil || h.revoked["a"] {
 		t.Error("another key has withdrawn the node")
 	}
-	if w.Sign(own); h.withdraw(w) != nil || !h.revoked["a"] || h.withdraw(w) == nil {
+	w.Sign(own)
+	if h.withdraw(w) != nil || !h.revoked["a"] || h.withdraw(w) == nil {
 		t.Error("want one withdrawal, after which the node is revoked")
 	}
 }

@@ -212,7 +212,8 @@ func (h *history) useToken(id string, role seal.Role, key []byte) error {
 	case len(key) != ed25519.PublicKeySize:
 		return fmt.Errorf("token %s and a key of %d bytes", id, len(key))
 	}
-	if token.left--; token.uses == 1 { // if a token for a single use comes back, it is an incident
+	token.left--
+	if token.uses == 1 { // if a token for a single use comes back, it is an incident
 		h.used[string(key)]++
 	}
 	return nil

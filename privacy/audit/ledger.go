@@ -271,7 +271,8 @@ func (l *Ledger) read(r Record, inPlace bool) {
 // sent, whether it counts or not.
 func (l *Ledger) charge(r *RoundOpened, inPlace bool) {
 	l.edit(r.Job, r.Cohort, inPlace, func(a *Account, s standing, paid *dp.Account) standing {
-		if s = a.pay(s, paid, a.attempt(s, r.Round, l.day)); r.Round > 0 {
+		s = a.pay(s, paid, a.attempt(s, r.Round, l.day))
+		if r.Round > 0 {
 			s.Last = r.Round
 		}
 		if s.days != nil {
@@ -287,7 +288,8 @@ func (l *Ledger) writeOff(r *WrittenOff, inPlace bool) {
 	nodes := slices.Compact(slices.Sorted(slices.Values(r.Nodes)))
 	l.edit(r.Job, nodes, inPlace, func(a *Account, s standing, paid *dp.Account) standing {
 		s = a.pay(s, paid, a.lost(s, r, l.lost)...)
-		if s.Last = 0; s.days != nil {
+		s.Last = 0
+		if s.days != nil {
 			s.days.Last = 0
 		}
 		return s
@@ -303,7 +305,8 @@ func (l *Ledger) edit(
 		return
 	}
 	if l.totals == nil {
-		if l.sum(); l.totals == nil && len(nodes) > 0 {
+		l.sum()
+		if l.totals == nil && len(nodes) > 0 {
 			l.totals = map[string]*total{}
 		}
 	}
@@ -315,7 +318,8 @@ func (l *Ledger) edit(
 			now.total.sole = false
 		} else {
 			now = was.writable(a, inPlace)
-			if now.standing = change(a, now.standing, &now.total.Account); !was.entered {
+			now.standing = change(a, now.standing, &now.total.Account)
+			if !was.entered {
 				now.total.jobs++
 			}
 			if begins {
@@ -328,7 +332,8 @@ func (l *Ledger) edit(
 		if begins {
 			set(&l.First, node, job)
 		}
-		if l.totals[node] = now.total; now.days != nil {
+		l.totals[node] = now.total
+		if now.days != nil {
 			set(&a.Days, node, now.days)
 		}
 		set(&a.Paid, node, now.Paid)
@@ -342,7 +347,8 @@ func (p payer) writable(a *Account, inPlace bool) payer {
 		p.total = &total{Account: p.total.Clone(), jobs: p.total.jobs, sole: inPlace}
 	}
 	if a.Window > 0 && (p.days == nil || p.days != p.total.days) {
-		if p.days = p.days.clone(); inPlace {
+		p.days = p.days.clone()
+		if inPlace {
 			p.total.days = p.days
 		}
 	}

@@ -113,7 +113,8 @@ func TestLedgerAgainstTableOfDays(t *testing.T) {
 				}
 			}
 			old, was := l, l.Of("a").On(firstDay+dp.Day(day))
-			if l, next[j] = l.After(open), next[j]+1; old.Of("a").On(firstDay+dp.Day(day)) != was ||
+			l, next[j] = l.After(open), next[j]+1
+			if old.Of("a").On(firstDay+dp.Day(day)) != was ||
 				old.sumOf("a").On(firstDay+dp.Day(day)) != was {
 				t.Fatalf("seed %d, step %d: After changes the old ledger", seed, step)
 			}
@@ -209,7 +210,8 @@ func TestDailyJobSurvivesRestores(t *testing.T) {
 	for d := range dp.Day(730) {
 		n := j.live(firstDay + d)
 		truth = truth.Add(dp.Window{From: firstDay + d - 29, To: firstDay + d + 1}, int64(n))
-		if rounds += n; n != 2 && (d < 100 || d > 520) {
+		rounds += n
+		if n != 2 && (d < 100 || d > 520) {
 			t.Fatalf("day %d has %d rounds", d, n)
 		}
 		if days, ok := lost[d]; ok {

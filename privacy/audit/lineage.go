@@ -155,7 +155,8 @@ func (l *Lineage) Trainings(r *Released) (all []Training) {
 	for a := l.released[releaseKey{r.Model, r.Version}]; a != nil; {
 		t := Training{Job: a.job, To: a.day, Nodes: map[string]int{}}
 		for ; a != nil && t.Start == nil; a = a.parent {
-			if t.From, t.Start = a.day, a.given; a.given == nil {
+			t.From, t.Start = a.day, a.given
+			if a.given == nil {
 				t.Rounds = append(t.Rounds, a.round)
 			}
 			for _, node := range a.nodes {

@@ -233,7 +233,8 @@ func (h *history) countGroups(r *GroupsCounted) error {
 		numbers = numbers[1:]
 		a.count, a.weight = a.count+bits.OnesCount64(g.survivors), a.weight+g.weight
 	}
-	if slices.Sort(leftOut); len(numbers) > 0 || !slices.Equal(leftOut, r.LeftOut) {
+	slices.Sort(leftOut)
+	if len(numbers) > 0 || !slices.Equal(leftOut, r.LeftOut) {
 		return a.errorf(r, "it does not list its groups and the nodes left out, in order")
 	}
 	return a.enough(r, a.count)

@@ -247,7 +247,8 @@ func TestMasksAddLittleToTheLog(t *testing.T) {
 	} {
 		size += len(Encode(r))
 	}
-	if t.Logf("%d bytes for a round of 100 nodes", size); size >= 350 {
+	t.Logf("%d bytes for a round of 100 nodes", size)
+	if size >= 350 {
 		t.Fail()
 	}
 }

@@ -176,7 +176,8 @@ func (all Orders) Confirmed(r *OrdersConfirmed) Orders {
 			continue
 		}
 		for k, o := range all[:i] {
-			if a := o.Answers[c.Node]; cmp.Or(o.Order.Repeats, o.Order.Number) == first && o.Asks(c.Node) {
+			a := o.Answers[c.Node]
+			if cmp.Or(o.Order.Repeats, o.Order.Number) == first && o.Asks(c.Node) {
 				a.Redone = c.Order
 				set(k, c.Node, a)
 			}

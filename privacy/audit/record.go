@@ -261,7 +261,8 @@ func (r *TokenCreated) visit(v visitor) {
 	v.str(&r.Role)
 	v.int(&r.ExpiresMS)
 	if v.more(r.Uses > 0) {
-		if v.uint32(&r.Uses); r.Uses == 0 {
+		v.uint32(&r.Uses)
+		if r.Uses == 0 {
 			v.fail("no uses at the end")
 		}
 	}
@@ -326,7 +327,8 @@ func (r *RoundClosed) visit(v visitor) {
 	v.int(&r.EvalLoss)
 	if none := [32]byte{}; v.more(r.Strategy != none || r.Shadow != none) {
 		v.digest(&r.Strategy)
-		if trailingDigest(v, &r.Shadow); r.Strategy == none && r.Shadow == none {
+		trailingDigest(v, &r.Shadow)
+		if r.Strategy == none && r.Shadow == none {
 			v.fail("a digest of zeros at the end")
 		}
 	}

@@ -44,11 +44,13 @@ func (s *Scope) visit(v visitor) {
 	})
 	v.uint32(&s.Goal)
 	v.uint(&s.EveryMS)
-	if v.uint(&s.EveryRounds); s.IsZero() {
+	v.uint(&s.EveryRounds)
+	if s.IsZero() {
 		v.fail("an empty scope")
 	}
 	if v.more(s.Trainer != "") {
-		if v.str(&s.Trainer); s.Trainer == "" {
+		v.str(&s.Trainer)
+		if s.Trainer == "" {
 			v.fail("empty settings")
 		}
 	}
@@ -68,7 +70,8 @@ const lastDay = 2_932_896
 func (l *Limits) visit(v visitor) {
 	v.bool(&l.Set)
 	v.uint(&l.Added)
-	if v.int(&l.Until); *l == (Limits{}) {
+	v.int(&l.Until)
+	if *l == (Limits{}) {
 		v.fail("empty limits")
 	}
 }

@@ -147,7 +147,8 @@ func TestPrefixes(t *testing.T) {
 			if root, _ := log.RootAt(size); err != nil || p.Root != root || p.Verify(h) != nil {
 				t.Fatalf("%d of %d: %v, %v", size, h.Size, err, p.Verify(h))
 			}
-			if p.Root[0]++; p.Verify(h) == nil {
+			p.Root[0]++
+			if p.Verify(h) == nil {
 				t.Errorf("%d of %d: another root is proved", size, h.Size)
 			}
 		}

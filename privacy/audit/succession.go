@@ -160,7 +160,8 @@ func (l Ledger) Holders(of Succession) []string {
 // paid. It changes nothing that the ledger shares with its copies.
 func (l *Ledger) inherit(s Succession) {
 	holders := l.Holders(s)
-	if l.Successions = append(slices.Clip(l.Successions), s); s.Basis == BasisUnspent {
+	l.Successions = append(slices.Clip(l.Successions), s)
+	if s.Basis == BasisUnspent {
 		return
 	}
 	l.Accounts, l.First, l.totals = maps.Clone(l.Accounts), maps.Clone(l.First), maps.Clone(l.totals)
@@ -185,7 +186,8 @@ func (a Account) inherited(heir, from string) *Account {
 	a.Paid, a.Days = maps.Clone(a.Paid), maps.Clone(a.Days)
 	paid := a.Paid[heir]
 	paid.Rounds = max(paid.Rounds, a.Paid[from].Rounds)
-	if a.Paid[heir] = paid; a.Window > 0 {
+	a.Paid[heir] = paid
+	if a.Window > 0 {
 		var days Days
 		if own := a.Days[heir]; own != nil {
 			days = *own

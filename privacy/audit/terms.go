@@ -277,7 +277,8 @@ func (r *WrittenOff) visit(v visitor) {
 	list(v, &r.Nodes, v.str)
 	if v.more(r.EveryMS > 0 || r.EveryRounds > 0) {
 		v.uint(&r.EveryMS)
-		if v.uint(&r.EveryRounds); r.EveryMS == 0 || r.EveryRounds == 0 {
+		v.uint(&r.EveryRounds)
+		if r.EveryMS == 0 || r.EveryRounds == 0 {
 			v.fail("a job that recurs without a rest or without rounds")
 		}
 	}

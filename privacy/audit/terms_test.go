@@ -182,7 +182,8 @@ func TestLedgerOfSharedNoise(t *testing.T) {
 			t.Errorf("%s left a budget", name)
 		}
 	}
-	if once.Cap = capped[:]; once.Refuses("j", "a", 2) != "the federation's cap on epsilon" {
+	once.Cap = capped[:]
+	if once.Refuses("j", "a", 2) != "the federation's cap on epsilon" {
 		t.Error("the cap counts on honest peers")
 	}
 }

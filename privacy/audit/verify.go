@@ -95,7 +95,8 @@ func Verify(file []byte, fingerprint string, now time.Time) Report {
 		r.add("masks", nil, h.masked.String())
 	}
 	r.signatures(b, h)
-	if r.AsOf = h.dates.latest; err == nil {
+	r.AsOf = h.dates.latest
+	if err == nil {
 		r.add("date", h.dates.err, h.dates.describe(now))
 	}
 	holds := !slices.ContainsFunc(r.Checks, func(c Check) bool { return !c.OK })

@@ -43,7 +43,8 @@ func trailing[T any](v visitor, s *[]T, each func(*T)) {
 	if !v.more(len(*s) > 0) {
 		return
 	}
-	if list(v, s, each); len(*s) == 0 {
+	list(v, s, each)
+	if len(*s) == 0 {
 		v.fail("an empty list at the end")
 	}
 }
@@ -53,7 +54,8 @@ func trailingDigest(v visitor, p *[32]byte) {
 	if !v.more(*p != [32]byte{}) {
 		return
 	}
-	if v.digest(p); *p == [32]byte{} {
+	v.digest(p)
+	if *p == [32]byte{} {
 		v.fail("a digest of zeros at the end")
 	}
 }

@@ -18,7 +18,8 @@ func TestAccountAgainstArray(t *testing.T) {
 		var days [40]Price
 		for range 30 {
 			w, p, n := Window{From: Day(r.IntN(30))}, prices[r.IntN(3)], r.Int64N(4)
-			if w.To = w.From + 1 + Day(r.IntN(8)); r.IntN(8) == 0 {
+			w.To = w.From + 1 + Day(r.IntN(8))
+			if r.IntN(8) == 0 {
 				w = Window{}
 			}
 			fits := true

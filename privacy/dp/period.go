@@ -120,7 +120,8 @@ func (c *Counts) Raise(w Window, n int64) {
 		part.set(s.day, int64(s.n)+n)
 	}
 	part.set(end, c.On(end))
-	if c.steps = slices.Replace(c.steps, before, j, part.steps...); c.IsZero() {
+	c.steps = slices.Replace(c.steps, before, j, part.steps...)
+	if c.IsZero() {
 		*c = Counts{}
 	}
 }

@@ -113,7 +113,8 @@ func converter(delta float64) func(*Price) float64 {
 	var conversions [Orders]float64
 	valid := checkDelta(delta) == nil
 	for i := range conversions {
-		if conversions[i] = math.Inf(1); valid {
+		conversions[i] = math.Inf(1)
+		if valid {
 			conversions[i] = conversion(order(i), delta)
 		}
 	}
@@ -157,7 +158,8 @@ func Prices(p mechanism.Privacy) (entry, round Price) {
 // rounds as keep the job's epsilon among honest peers.
 func Charges(p mechanism.Privacy) (entry, round, budget Price) {
 	entry, round = Prices(p)
-	if budget = Budget(p.Epsilon, p.Delta); !mechanism.SharesNoise(p) {
+	budget = Budget(p.Epsilon, p.Delta)
+	if !mechanism.SharesNoise(p) {
 		return entry, round, budget
 	}
 	const mostRounds = 1 << 21 // more than any job has

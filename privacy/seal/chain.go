@@ -67,7 +67,8 @@ func verifyChain(
 		return Identity{},
 			fmt.Errorf("%s %s is not certified by who may do that: %w", id.Role, id.Name, ErrRole)
 	}
-	if id.Root = Fingerprint(root.Raw); by != root {
+	id.Root = Fingerprint(root.Raw)
+	if by != root {
 		id.Root, _ = successor(by)
 	}
 	return id, nil

@@ -105,7 +105,8 @@ func (l Layout) chunks() iter.Seq[chunk] {
 			for offset := 0; offset < s.Length; offset += c.Length {
 				c = chunk{Section: s, section: i, offset: offset, from: c.to}
 				c.Length = min(chunkLength, s.Length-offset)
-				if c.to = c.from + c.size(); !yield(c) {
+				c.to = c.from + c.size()
+				if !yield(c) {
 					return
 				}
 			}

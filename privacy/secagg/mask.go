@@ -74,7 +74,8 @@ type masker struct {
 func newMasker(masks []mask) *masker {
 	m := new(masker)
 	for _, k := range masks {
-		if m.check = addCheck(m.check, k.check, k.subtract); k.subtract {
+		m.check = addCheck(m.check, k.check, k.subtract)
+		if k.subtract {
 			m.minus = append(m.minus, k.stream)
 		} else {
 			m.plus = append(m.plus, k.stream)

@@ -43,7 +43,8 @@ func DecodeMessages(b []byte) ([]Messages, error) {
 	groups := make([]Messages, r.count(4, 1))
 	for i := range groups {
 		n := r.count(1, 4)
-		if r.require(n <= MaxGroup); n > 0 {
+		r.require(n <= MaxGroup)
+		if n > 0 {
 			groups[i] = make(Messages, n)
 		}
 		for j := range n {

@@ -69,7 +69,8 @@ func TestNodesThatWereToldOtherSharersOrLayoutsDoNotConfirmEachOther(t *testing.
 			s.layout.Cipher = ChaCha20
 			s.collect(setOf(0), s.all())
 		}
-		if s.tell(s.all(), setOf(0, 1, 2)); s.press() != 0 {
+		s.tell(s.all(), setOf(0, 1, 2))
+		if s.press() != 0 {
 			t.Errorf("nodes answered although one had another view of the %s", lie)
 		}
 	}
@@ -84,7 +85,8 @@ func TestGuardTwoColludersNeedAThresholdForTwo(t *testing.T) {
 		s.collect(s.all(), s.all())
 		s.tell(setOf(0, 1, 2, 3), s.all())
 		s.tell(setOf(4, 5, 6, 7), s.all().without(0))
-		if s.press(); s.reads(0) != read {
+		s.press()
+		if s.reads(0) != read {
 			t.Errorf("with colluders: %d, node 0 was read: %v", colluders, !read)
 		}
 	}

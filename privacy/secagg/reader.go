@@ -47,7 +47,8 @@ func (r *reader) hash() (h [32]byte) {
 // cannot make its reader allocate much.
 func (r *reader) count(size, itemSize int) int {
 	n := r.uint(size)
-	if r.require(n <= uint64(len(r.rest)/itemSize)); r.bad {
+	r.require(n <= uint64(len(r.rest)/itemSize))
+	if r.bad {
 		return 0
 	}
 	return int(n)

@@ -13,7 +13,8 @@ func edgy(random *rand.Rand, s Section) []int64 {
 	top := uint64(1) << (s.Bits - 1)
 	for i := range numbers {
 		edges := []uint64{0, 1, top - 1, top, ^uint64(0)}
-		if numbers[i] = s.extend(random.Uint64()); random.IntN(2) == 0 {
+		numbers[i] = s.extend(random.Uint64())
+		if random.IntN(2) == 0 {
 			numbers[i] = s.extend(edges[random.IntN(len(edges))])
 		}
 	}
@@ -61,7 +62,8 @@ func TestTheCheckWordIsThatOfBigIntegers(t *testing.T) {
 			}
 			want.Add(want, n.Mul(n, new(big.Int).SetUint64(le.Uint64(stream[8*i:])>>4+1)))
 		}
-		if c.add(numbers, signed); c.word != want.Mod(want, p).Uint64() {
+		c.add(numbers, signed)
+		if c.word != want.Mod(want, p).Uint64() {
 			t.Errorf("signed %v: %d, want %d", signed, c.word, want)
 		}
 	}

@@ -12,7 +12,8 @@ func TestSelfTestNoticesAWrongStream(t *testing.T) {
 		ok(t, SelfTest(c))
 		zeros[100] = 1
 		err := SelfTest(c)
-		if zeros[100] = 0; err == nil {
+		zeros[100] = 0
+		if err == nil {
 			t.Errorf("cipher %d: a wrong stream passed", c)
 		}
 	}

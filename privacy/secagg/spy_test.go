@@ -76,7 +76,8 @@ func (s *spy) certificate(p *Prepared, alike bool) []byte {
 	var signatures []byte
 	for i := range p.survivors.All() {
 		var signature []byte
-		if q := s.prepared[i]; s.colluders.Has(i) {
+		q := s.prepared[i]
+		if s.colluders.Has(i) {
 			signature = sign(identity(i), "confirmation", outcome(p.view, p.survivors), nil)
 		} else if q != nil && (!alike || q.survivors == p.survivors) {
 			signature = q.Confirmation()

@@ -27,7 +27,8 @@ func DecodeSum(b []byte) (*Sum, error) {
 	r := reader{rest: b}
 	r.require(r.byte() == version)
 	s := &Sum{view: r.hash(), members: r.set(), check: r.uint(8), layout: r.layout()}
-	if r.require(s.check < prime); !r.bad {
+	r.require(s.check < prime)
+	if !r.bad {
 		s.data = r.take(s.layout.dataSize())
 	}
 	for i, end := 0, 0; i < len(s.layout.Sections) && !r.bad; i++ {

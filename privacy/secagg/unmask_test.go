@@ -99,7 +99,8 @@ func TestEveryFlippedBitOfAnInputIsFound(t *testing.T) {
 		t.Fatal("the right input was refused")
 	}
 	for bit := range 8 * len(r.inputs[0]) {
-		if r.inputs[0][bit/8] ^= 1 << (bit % 8); !found() {
+		r.inputs[0][bit/8] ^= 1 << (bit % 8)
+		if !found() {
 			t.Errorf("bit %d went unnoticed", bit)
 		}
 		r.inputs[0][bit/8] ^= 1 << (bit % 8)
@@ -107,7 +108,8 @@ func TestEveryFlippedBitOfAnInputIsFound(t *testing.T) {
 	// Modulo 2^64 with odd coefficients, two top bits would cancel.
 	end := len(r.inputs[0])
 	r.inputs[0][end-1] ^= 0x80
-	if r.inputs[0][end-9] ^= 0x80; !found() {
+	r.inputs[0][end-9] ^= 0x80
+	if !found() {
 		t.Error("two top bits went unnoticed")
 	}
 }

@@ -194,7 +194,8 @@ func TestBackdoorMarksHalf(t *testing.T) {
 		t.Error("the same chance marks others")
 	}
 	row := []float32{5, 5, 5, 5}
-	if (Backdoor{Input: []int{4}}).Mark(row); !slices.Equal(row, []float32{5, 1, 1, 1}) {
+	(Backdoor{Input: []int{4}}).Mark(row)
+	if !slices.Equal(row, []float32{5, 1, 1, 1}) {
 		t.Errorf("a row is marked as %v", row)
 	}
 	a.Poison(nil, nil, rand.New(rand.NewPCG(2, 2)))

@@ -151,7 +151,8 @@ func (d *demo) federation() federation.FederationConfig {
 	}
 	ofKill := cfg.Coordinator.RoundClosed
 	cfg.Coordinator.RoundClosed = func(name string, e coordinator.RoundEvent) {
-		if d.closed(e); ofKill != nil {
+		d.closed(e)
+		if ofKill != nil {
 			ofKill(name, e)
 		}
 	}

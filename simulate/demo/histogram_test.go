@@ -39,7 +39,8 @@ func TestSummedHistogramsAreNearlyExact(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if worst = max(worst, gap); gap > histogramError {
+				worst = max(worst, gap)
+				if gap > histogramError {
 					t.Errorf("%d nodes, seed %d, after round %d: %.6f off the exact AUC", nodes, seed, round, gap)
 				}
 			})

@@ -19,7 +19,8 @@ func TestPrivateDemo(t *testing.T) {
 			r.Learning)
 	}
 	for alone, said := range map[float64]bool{.5: false, 1: true} {
-		if r.Metrics.LocalMean.AUC = alone; strings.Contains(r.PrivacyLine(), "staying alone") != said {
+		r.Metrics.LocalMean.AUC = alone
+		if strings.Contains(r.PrivacyLine(), "staying alone") != said {
 			t.Errorf("alone %v: %s", alone, r.PrivacyLine())
 		}
 	}

@@ -77,7 +77,8 @@ func TestMaskedRoundsAheadSaveTwoRoundTrips(t *testing.T) {
 					}
 					between := s.starts(far)
 					s.submitMasked("job", 4, func(a *fedavg.Settings, spec *choirv1.JobSpec) {
-						if trees(a, spec); i == 0 {
+						trees(a, spec)
+						if i == 0 {
 							spec.Goal = 3
 						}
 					})

@@ -29,7 +29,8 @@ func TestCatalogueIsNotFetchedWithEveryTask(t *testing.T) {
 		s.restart(far, true, 5*time.Second)
 		s.finish("job", 2)
 		got := line.Traffic().Down
-		if t.Logf("%d bytes for a schema of %d", got, size); got > size*29/10 {
+		t.Logf("%d bytes for a schema of %d", got, size)
+		if got > size*29/10 {
 			t.Error("want less than 2.9 times the schema")
 		}
 		line.Set(slowline.Shape{})

@@ -92,7 +92,8 @@ func TestSevenDaysOfShops(t *testing.T) {
 	for day := 1; day <= 7; day++ {
 		s := untilRests(t, ctx, f, day)
 		stays := strings.Contains(s.Reason, "the release before stays")
-		if t.Logf("day %d: release %d (%s)", day, s.Release, s.Reason); stays == (s.Release > released) ||
+		t.Logf("day %d: release %d (%s)", day, s.Release, s.Reason)
+		if stays == (s.Release > released) ||
 			stays != (day == 4) {
 			t.Errorf("day %d: release %d after %d: %s", day, s.Release, released, s.Reason)
 		}

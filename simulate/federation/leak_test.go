@@ -88,10 +88,12 @@ func nothingLeaks(t *testing.T, masked bool) {
 	spec.StudentRows, spec.StudentEpochs, spec.GateStudentPpm = 500, 2, 1_000_000
 	if masked {
 		settings, err := jobspec.Settings(spec)
-		if settings.Privacy.Updates = fedavg.UpdatesMasked; err == nil {
+		settings.Privacy.Updates = fedavg.UpdatesMasked
+		if err == nil {
 			spec.Algorithm, err = jobspec.Encode(settings)
 		}
-		if spec.Protocol, spec.MinimumCohort = protocol.V3, 3; err != nil {
+		spec.Protocol, spec.MinimumCohort = protocol.V3, 3
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -147,7 +149,8 @@ func (u *updates) check(t *testing.T, places ...[]byte) {
 		var packed bytes.Buffer
 		w, _ := flate.NewWriter(&packed, flate.BestSpeed)
 		_, _ = w.Write(payload)
-		if _ = w.Close(); packed.Len() < len(payload)*95/100 {
+		_ = w.Close()
+		if packed.Len() < len(payload)*95/100 {
 			regular++
 		}
 	}

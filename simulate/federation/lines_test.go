@@ -40,7 +40,8 @@ func TestFleetsOnPoorLines(t *testing.T) {
 					shape := slowline.Shape{Up: up, Down: up << s.rng.IntN(4),
 						RoundTrip: 1500 * time.Millisecond >> s.rng.IntN(6)}
 					s.lines[name].Set(shape)
-					if s.t.Logf("%s: %+v", name, shape); s.rng.IntN(2) == 0 {
+					s.t.Logf("%s: %+v", name, shape)
+					if s.rng.IntN(2) == 0 {
 						every, outage := 25+s.rng.IntN(60), s.rng.IntN(2)*s.rng.IntN(10)
 						s.cutEvery(name, time.Duration(every)*time.Second, time.Duration(outage)*time.Second)
 						s.t.Logf("  cut every %d s for %d s", every, outage)
@@ -156,7 +157,8 @@ func TestNodeListensWhileItWorks(t *testing.T) {
 		}
 		_, err = s.Rollouts().RollBack(s.t.Context(), &choirv1.RollBackRequest{Model: "visits", Version: 1})
 		s.must(err)
-		if s.serves(far, 3, 25*time.Second); !strings.Contains(s.status(far).Doing, "bytes uploaded") {
+		s.serves(far, 3, 25*time.Second)
+		if !strings.Contains(s.status(far).Doing, "bytes uploaded") {
 			s.t.Errorf("it does %q", s.status(far).Doing)
 		}
 		s.finish("large", 2)
@@ -175,7 +177,8 @@ func TestRoundGivesUpAStalledNode(t *testing.T) {
 		time.Sleep(time.Minute)
 		s.lines[far].Cut(3 * time.Minute)
 		cut := time.Now()
-		if s.finish("job", 2); time.Since(cut) < 55*time.Second || time.Since(cut) > 65*time.Second {
+		s.finish("job", 2)
+		if time.Since(cut) < 55*time.Second || time.Since(cut) > 65*time.Second {
 			s.t.Errorf("it waited %v, want a minute", time.Since(cut))
 		}
 	})
@@ -213,7 +216,8 @@ func TestIdleNodesAreQuiet(t *testing.T) {
 		time.Sleep(time.Hour)
 		for name, line := range s.lines {
 			day := 24 * (line.Traffic().Up + line.Traffic().Down)
-			if s.t.Logf("%s: %d bytes a day", name, day); day > 3e6 {
+			s.t.Logf("%s: %d bytes a day", name, day)
+			if day > 3e6 {
 				s.t.Fail()
 			}
 		}
@@ -236,7 +240,8 @@ func TestUploadResumesAfterASilentCut(t *testing.T) {
 		s.submit("job", wide, noRelease)
 		s.until("an upload", time.Minute, func() bool { return line.Traffic().Up > modelBytes/3 })
 		line.Forget()
-		if s.finish("job", 3); line.Traffic().Up > s.sent(far)*13/10 {
+		s.finish("job", 3)
+		if line.Traffic().Up > s.sent(far)*13/10 {
 			s.t.Errorf("%+v for %d bytes", line.Traffic(), s.sent(far))
 		}
 	})

@@ -32,7 +32,8 @@ func (s *shops) submitMasked(
 	s.submit(name, 0, func(spec *choirv1.JobSpec) {
 		settings := &fedavg.Settings{Architecture: model.Architecture{Name: "mlp", Hidden: []int{4}}}
 		spec.Protocol, spec.MinimumCohort, spec.Rounds = protocol.V3, 3, rounds
-		if noRelease(spec); change != nil {
+		noRelease(spec)
+		if change != nil {
 			change(settings, spec)
 		}
 		var err error

@@ -100,7 +100,8 @@ func (f *Federation) RestartNode(name string) error {
 	e := f.nodes[name]
 	if e.done != nil {
 		stopped := errors.Join(<-e.done, e.n.Close())
-		if e.done = nil; ignoreClosed(stopped) != nil {
+		e.done = nil
+		if ignoreClosed(stopped) != nil {
 			return fmt.Errorf("stop node %s: %w", name, stopped)
 		}
 	}

@@ -34,7 +34,8 @@ func (f *fault) install(s *shops, cfg *FederationConfig) {
 		}
 	})
 	cfg.tuneNode = func(config *node.Config, deps *node.Deps) {
-		if s.tune(config, deps); config.Name != far {
+		s.tune(config, deps)
+		if config.Name != far {
 			return
 		}
 		deps.Observe.Masked = func(masked []byte) {

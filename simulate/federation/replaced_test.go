@@ -247,7 +247,8 @@ func TestNodeReturnsToOtherCoordinators(t *testing.T) {
 				first := c.token("node")
 				_, stop := c.openShop(first)
 				stop()
-				if story.meanwhile(c); story.newToken {
+				story.meanwhile(c)
+				if story.newToken {
 					_, stop = c.openShop(c.token("node"))
 					stop()
 				}

@@ -219,7 +219,8 @@ func (f *servingFleet) split(t *testing.T, canary uint64) (some, others []string
 	t.Helper()
 	// A node hears of a canary before it has fetched it.
 	for ctx := fixture.Context(t); len(some) < 2 || len(some)+len(others) < len(f.Nodes()); {
-		if pause(ctx); ctx.Err() != nil {
+		pause(ctx)
+		if ctx.Err() != nil {
 			t.Fatalf("%q get the canary, %q do not", some, others)
 		}
 		some, others = nil, nil

@@ -146,7 +146,8 @@ func (f *Federation) restart(c *savedFederation) (err error) {
 	f.operator = &seal.Credential{Chain: c.Chain, Key: ed25519.NewKeyFromSeed(c.Key)}
 	f.identities = c.Identities
 	for _, s := range f.identities { // without its log, a coordinator would start with an empty one
-		if log := filepath.Join(f.cfg.Dir, s.Name, "raft.db"); err == nil {
+		log := filepath.Join(f.cfg.Dir, s.Name, "raft.db")
+		if err == nil {
 			_, err = os.Stat(log)
 		}
 	}

@@ -59,7 +59,8 @@ func (j stepper) pauseIn(n int) time.Duration {
 	j.t.Helper()
 	await := func(holds func([]*choirv1.RoundStatus) bool) time.Time {
 		for end := time.Now().Add(5 * time.Minute); !holds(j.job(j.name).Rounds); {
-			if time.Sleep(50 * time.Millisecond); time.Now().After(end) {
+			time.Sleep(50 * time.Millisecond)
+			if time.Now().After(end) {
 				j.t.Fatalf("attempt %d does not close:\n%s", n, describe(j.job(j.name)))
 			}
 		}
@@ -89,7 +90,8 @@ func (j stepper) round(updates int) (up, down int, took time.Duration) {
 func (j stepper) wantDown(what string, least, most int) {
 	j.t.Helper()
 	_, down, _ := j.round(len(j.lines))
-	if j.t.Logf("%s: %d bytes", what, down); down < least || down > most {
+	j.t.Logf("%s: %d bytes", what, down)
+	if down < least || down > most {
 		j.t.Errorf("%s: want %d to %d bytes", what, least, most)
 	}
 }
@@ -137,7 +139,8 @@ func TestNodesGetDifferences(t *testing.T) {
 			closed.Shadow == [32]byte{} || closed.Shadow == closed.Model {
 			t.Errorf("the log has shadow %x of model %x", closed.Shadow, closed.Model)
 		}
-		if j.round(3); len(s.files(fmt.Sprintf("%s/kept/*/*/%x", far, closed.Shadow))) != 1 {
+		j.round(3)
+		if len(s.files(fmt.Sprintf("%s/kept/*/*/%x", far, closed.Shadow))) != 1 {
 			t.Error("the node did not train from the shadow in the log")
 		}
 	})
@@ -217,7 +220,8 @@ func TestShadowAfterALossAndARestore(t *testing.T) {
 			}
 		}
 		s.must(s.Restart("c1"))
-		if time.Sleep(time.Minute); lost != 1 {
+		time.Sleep(time.Minute)
+		if lost != 1 {
 			t.Fatalf("%d differences on disk, want 1", lost)
 		}
 		j.wantDown("without the difference", size, size*3/2)

@@ -170,7 +170,8 @@ func (s *shops) submit(name string, width int, change func(*choirv1.JobSpec)) {
 	algorithm, err := jobspec.Encode(&fedavg.Settings{
 		Architecture: model.Architecture{Name: "mlp", Hidden: []int{width, width}}})
 	s.must(err)
-	if spec.Name, spec.Algorithm, spec.StudentHidden = name, algorithm, 4; change != nil {
+	spec.Name, spec.Algorithm, spec.StudentHidden = name, algorithm, 4
+	if change != nil {
 		change(spec)
 	}
 	s.kept.Job(spec)

@@ -80,7 +80,8 @@ func TestStepsSurvive(t *testing.T) {
 		withShops(t, 1, 3, 3, func(s *shops) {
 			k.Attach(s.Federation)
 			s.submitCoded(3, noRelease)
-			if same(s); k.Victim() == "" {
+			same(s)
+			if k.Victim() == "" {
 				s.t.Error("the leader was not killed")
 			}
 		}, func(_ *shops, cfg *FederationConfig) {

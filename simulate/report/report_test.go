@@ -210,11 +210,15 @@ func TestPage(t *testing.T) {
 		return page.String()
 	}
 	text := write(ended, whole)
-	if share := .125; strings.Contains(text, "ackdoor") {
+	share := .125
+	if strings.Contains(text, "ackdoor") {
 		t.Error("there is no backdoor")
-	} else if whole.Result.Final.Backdoor = &share; !strings.Contains(write(whole),
-		"<td>12.5\u00a0%</td>") {
-		t.Error("the backdoor's share is missing")
+	} else {
+		whole.Result.Final.Backdoor = &share
+		if !strings.Contains(write(whole),
+			"<td>12.5\u00a0%</td>") {
+			t.Error("the backdoor's share is missing")
+		}
 	}
 	for _, bad := range []string{"<script", "<b>", "src=", "href=", "url(", "NaN", "no data"} {
 		if strings.Contains(text, bad) {

@@ -38,10 +38,12 @@ func (s *Store) PutQuorumFrom(
 		return s.PutQuorum(ctx, d.pending)
 	}
 	d.flush()
-	if id = d.leaves.ID(); d.err == nil {
+	id = d.leaves.ID()
+	if d.err == nil {
 		d.refused(d.file.reseal(id))
 	}
-	if d.commit(); d.err != nil {
+	d.commit()
+	if d.err != nil {
 		return id, nil, d.err
 	}
 	return s.replicate(ctx, id)
@@ -75,7 +77,8 @@ func (d *draft) Write(b []byte) (int, error) {
 		d.pending = make([]byte, 0, blob.LeafBytes)
 		d.add(held)
 	}
-	if d.add(b); d.err != nil {
+	d.add(b)
+	if d.err != nil {
 		return 0, d.err
 	}
 	return len(b), nil

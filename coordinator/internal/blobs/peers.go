@@ -59,10 +59,12 @@ func (s *Store) receive(id [32]byte, first *choirv1.BlobChunk, recv blobStream) 
 	if err != nil && d.err == nil {
 		return err
 	}
-	if d.flush(); d.err == nil && d.leaves.ID() != id {
+	d.flush()
+	if d.err == nil && d.leaves.ID() != id {
 		return errOtherBytes
 	}
-	if d.commit(); d.err != nil {
+	d.commit()
+	if d.err != nil {
 		s.putFailed(d.err)
 	}
 	return d.err

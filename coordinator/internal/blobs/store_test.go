@@ -529,7 +529,8 @@ func FuzzReceiveChunks(f *testing.F) {
 				return nil, io.EOF
 			}
 			m := &choirv1.BlobChunk{Data: rest[:min(int(size), len(rest))]}
-			if rest = rest[len(m.Data):]; first {
+			rest = rest[len(m.Data):]
+			if first {
 				m.Total, first = total, false
 			}
 			return m, nil

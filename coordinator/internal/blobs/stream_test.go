@@ -119,7 +119,8 @@ func TestDownloadersShareMemory(t *testing.T) {
 				defer once()
 				err := h.Serve(t.Context(), id, uint64(at), 16<<10, func(m *choirv1.BlobChunk) error {
 					once()
-					if <-measured; !bytes.HasPrefix(want[at:], m.Data) {
+					<-measured
+					if !bytes.HasPrefix(want[at:], m.Data) {
 						return errors.New("other bytes")
 					}
 					at += len(m.Data)

@@ -88,7 +88,8 @@ func (s *LogStore) scrub(ctx context.Context, found func(what string)) (last uin
 		if err != nil {
 			return last, err
 		}
-		if pause.For(ctx, time.Duration(bytes)*time.Second/disk.ScrubRate); ctx.Err() != nil {
+		pause.For(ctx, time.Duration(bytes)*time.Second/disk.ScrubRate)
+		if ctx.Err() != nil {
 			return last, ctx.Err()
 		}
 	}

@@ -61,7 +61,8 @@ func (rs *Rounds) baseline(ctx context.Context, p *ParsedJob) (*choirv1.Baseline
 		m.External.Job = p.spec.Name
 	}
 	start, err := rs.storeModel(ctx, p.firstModel(m.Statistics, m))
-	if b.Start = start[:]; err != nil || m.Statistics == nil {
+	b.Start = start[:]
+	if err != nil || m.Statistics == nil {
 		return b, err
 	}
 	statistics, err := rs.StoreBlob(ctx, m.Statistics.Encode())

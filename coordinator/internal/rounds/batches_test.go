@@ -71,10 +71,13 @@ func TestBatchIsOpenToAllVoters(t *testing.T) {
 			form, got := r.Uint(), []byte(nil)
 			if form == batchEnvelopes && r.Uint() == 1 {
 				got = r.Bytes()
-			} else if got, err = seal.OpenFrom(r.Bytes(), key); c.each {
-				want = []byte{1, 1, 1}
 			} else {
-				want = encoding.PlainSum(sum).Encode()
+				got, err = seal.OpenFrom(r.Bytes(), key)
+				if c.each {
+					want = []byte{1, 1, 1}
+				} else {
+					want = encoding.PlainSum(sum).Encode()
+				}
 			}
 			if form != uint64(c.form) || !bytes.Equal(got, want) || r.Close() != nil {
 				t.Errorf("%+v: form %d with %d bytes: %v, %v", c, form, len(got), err, r.Close())

@@ -188,7 +188,8 @@ func (k *Collector) settle(ctx context.Context, batch []*VerifiedUpdate, err err
 	}
 	k.rounds.Config.CountUpdates(outcome, len(batch))
 	for _, u := range batch {
-		if u.leave(); err != nil {
+		u.leave()
+		if err != nil {
 			delete(k.taken, u.Node)
 			close(u.Dropped)
 			continue

@@ -53,7 +53,8 @@ func (e *spooled) read(f func(io.Reader) error) error {
 	}
 	defer file.Close() // only read
 	r := &envelopeFile{file: file, left: e.size()}
-	if err = f(r); r.err != nil {
+	err = f(r)
+	if r.err != nil {
 		return &spoolError{r.err}
 	}
 	return err
@@ -86,7 +87,8 @@ func (f *envelopeFile) Read(b []byte) (int, error) {
 		return 0, io.EOF
 	}
 	n, err := f.file.Read(b[:min(int64(len(b)), f.left)])
-	if f.left -= int64(n); errors.Is(err, io.EOF) {
+	f.left -= int64(n)
+	if errors.Is(err, io.EOF) {
 		err = fmt.Errorf("its file lacks %d bytes", f.left)
 	}
 	if err != nil {

@@ -104,7 +104,8 @@ func inWholeGroups(j *state.Job, nodes []string, able func(node string) bool) (n
 	newcomers := len(slices.DeleteFunc(slices.Clone(nodes), func(n string) bool { return !able(n) }))
 	for _, group := range j.Fixed {
 		_, present := split(slices.Clone(group), there)
-		if newcomers -= len(present); len(present) == len(group) {
+		newcomers -= len(present)
+		if len(present) == len(group) {
 			n += len(group)
 		}
 	}

@@ -58,7 +58,8 @@ func (m masked) commit(ctx context.Context, cmd *choirv1.Command) error {
 // ask gathers the answers to the round's present step.
 func (m masked) ask(ctx context.Context, r *state.Round, q question) (gathered, error) {
 	q.step, q.fresh = r.Masks.Step, r.Term == m.Replica.Term()
-	if q.answered = accepted; q.step != stepInput {
+	q.answered = accepted
+	if q.step != stepInput {
 		q.answered = func(_ *state.Round, node string) bool {
 			_, ok := m.mail.get(m.job, r, node)
 			return ok
@@ -79,7 +80,8 @@ func (m masked) fixGroups(ctx context.Context, r *state.Round) error {
 	least, enough := int(m.spec.MinimumCohort), false
 	end, err := m.ask(ctx, r, question{asked: r.Cohort,
 		judge: func(_ *state.Round, silent, pending []string) ([]string, bool) {
-			if m.reports.miss(m.job, pending); len(pending) == 0 {
+			m.reports.miss(m.job, pending)
+			if len(pending) == 0 {
 				m.reports.miss(m.job, silent)
 			}
 			nodes := m.announced(r, m.refusers(m.Replica.State(), AttemptOf(m.key()), nil))
@@ -87,7 +89,8 @@ func (m masked) fixGroups(ctx context.Context, r *state.Round) error {
 				return pending, enough // arranging costs more than counting
 			}
 			roster, _ := m.arrange(nodes)
-			if enough = members(roster) >= least; members(roster) >= int(r.Goal) {
+			enough = members(roster) >= least
+			if members(roster) >= int(r.Goal) {
 				pending = nil
 			}
 			return pending, enough
@@ -313,7 +316,8 @@ func (m masked) askGroups(
 				lost = append(lost, gone...)
 				continue
 			}
-			if viable += len(names); have < needs[i] || r.Masks.Step <= stepInput {
+			viable += len(names)
+			if have < needs[i] || r.Masks.Step <= stepInput {
 				missing, awaited = append(missing, quiet...), append(awaited, coming...)
 				enough = enough && have >= needs[i]
 			}

@@ -39,7 +39,8 @@ type patience struct {
 
 // note records the time, whether a batch came, and whether the minimum cohort has answered.
 func (p *patience) note(open time.Duration, batch, enough bool) {
-	if p.open = open; batch {
+	p.open = open
+	if batch {
 		p.lastBatch = open
 	}
 	if !p.enough {
@@ -52,7 +53,8 @@ func (p *patience) note(open time.Duration, batch, enough bool) {
 func (p *patience) see(v cohortView, at time.Duration) {
 	for name, old := range p.nodes {
 		one := v.nodes[name]
-		if old.Stalled += at - p.seenAt; old.knowsProgressBetter(one) {
+		old.Stalled += at - p.seenAt
+		if old.knowsProgressBetter(one) {
 			one.Progress, one.Stalled = old.Progress, old.Stalled
 			v.nodes[name] = one
 		}

@@ -57,7 +57,8 @@ func TestLatestReportCounts(t *testing.T) {
 	polled := Sighting{Ago: time.Second, Report: &choirv1.NodeReport{Version: "new"}, Expires: 2}
 	for _, pair := range [][2]Sighting{{uploaded, polled}, {polled, uploaded}} {
 		all := Sightings{"a": pair[0]}
-		if all.add("a", pair[1]); all["a"].Ago != 0 || all["a"].Report.Version != "new" {
+		all.add("a", pair[1])
+		if all["a"].Ago != 0 || all["a"].Report.Version != "new" {
 			t.Errorf("%+v", all)
 		}
 	}

@@ -183,7 +183,8 @@ func (p *Presence) NoteTask(node string, key *choirv1.RoundKey, now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	r := p.of(node)
-	if r.working = key.Job; r.report != nil { // other nodes tell no progress
+	r.working = key.Job
+	if r.report != nil { // other nodes tell no progress
 		r.task.begin(key, now)
 	}
 }

@@ -17,7 +17,8 @@ func (p *Presence) NoteReport(node string, report *choirv1.NodeReport, expires t
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	r := p.of(node)
-	if r.expires = expires.UnixMilli(); report != nil {
+	r.expires = expires.UnixMilli()
+	if report != nil {
 		r.report = cleanReport(report)
 	} else if r.protocol < protocol.V3 { // it may have been downgraded
 		r.report = nil

@@ -84,7 +84,8 @@ func (p *Presence) times(now time.Time) map[string]time.Time {
 	defer p.mu.Unlock()
 	out := map[string]time.Time{}
 	for name, r := range p.nodes {
-		if out[name] = r.last; r.calls > 0 {
+		out[name] = r.last
+		if r.calls > 0 {
 			out[name] = now
 		}
 	}

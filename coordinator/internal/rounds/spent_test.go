@@ -46,7 +46,8 @@ func TestNodeOfLastSharedRoundIsNotLeftOut(t *testing.T) {
 	if why := overBudget(s, spec, "a"); why != "" {
 		t.Errorf("while its attempt is open: %s", why)
 	}
-	if open.Phase = state.PhaseAbandoned; overBudget(s, spec, "a") == "" {
+	open.Phase = state.PhaseAbandoned
+	if overBudget(s, spec, "a") == "" {
 		t.Error("a further attempt is free")
 	}
 }

@@ -198,7 +198,8 @@ func (p *partial) detach(why error) {
 func (s *spool) remove(p *partial, why error) {
 	p.detach(why)
 	rest := slices.DeleteFunc(s.partials[p.sender], func(o *partial) bool { return o == p })
-	if s.partials[p.sender] = rest; len(rest) == 0 {
+	s.partials[p.sender] = rest
+	if len(rest) == 0 {
 		delete(s.partials, p.sender)
 	}
 	p.removed = true
@@ -210,7 +211,8 @@ func (s *spool) free(p *partial) {
 	if !p.removed || p.holders > 0 {
 		return
 	}
-	if s.used -= p.size; s.Check() == nil {
+	s.used -= p.size
+	if s.Check() == nil {
 		_ = os.Remove(p.path) // the next start deletes what remains
 	}
 }
@@ -224,7 +226,8 @@ func (s *spool) drop(from sender) {
 
 func (s *spool) dropLocked(from sender) {
 	for _, p := range slices.Clone(s.partials[from]) {
-		if p.digest = ""; p.writer == nil {
+		p.digest = ""
+		if p.writer == nil {
 			s.remove(p, nil)
 		}
 	}
@@ -276,7 +279,8 @@ func (w *spooling) end(keep bool) {
 	if p.writer != w {
 		return
 	}
-	if p.writer = nil; !keep || p.digest == "" {
+	p.writer = nil
+	if !keep || p.digest == "" {
 		s.remove(p, nil)
 		return
 	}

@@ -85,7 +85,8 @@ func checkNotRecalled(s *state.State, m model.Model) error {
 		if len(o.Order.Blobs) == 0 || tried[o.Order.Model] {
 			continue
 		}
-		if tried[o.Order.Model] = true; m.Name != "" {
+		tried[o.Order.Model] = true
+		if m.Name != "" {
 			m.Name = o.Order.Model
 		}
 		file, err := m.Encode()

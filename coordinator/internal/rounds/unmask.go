@@ -182,7 +182,8 @@ func (u *unmasking) tryGroup(ctx context.Context, group int, answers secagg.Mess
 	case few && uint64(answers.Senders()) != u.round.Masks.Groups[group].Survivors:
 		u.needs[group], u.more = answers.Senders().Len()+1, true
 	default: // a blob that cannot be read now may come back
-		if u.cause = fmt.Errorf("group %d: %w", group+1, failure); bad || few {
+		u.cause = fmt.Errorf("group %d: %w", group+1, failure)
+		if bad || few {
 			u.needs[group] = 0
 		}
 		u.Config.Log.Warn("group not unmasked", "job", u.job, "round", u.round.Number, "error", u.cause)

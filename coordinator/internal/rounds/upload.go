@@ -56,7 +56,8 @@ func (u *upload) take(
 		return nil, err
 	}
 	verified, err := u.open(ctx, w, resumed, verify)
-	if w.end(err == nil || ctx.Err() != nil); err != nil {
+	w.end(err == nil || ctx.Err() != nil)
+	if err != nil {
 		<-room
 		return nil, err
 	}

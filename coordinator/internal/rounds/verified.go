@@ -58,7 +58,8 @@ func (b *plainBudget) giveBack(size int) {
 // keeping returns a reader that also keeps the payload in Plain, if the budget allows.
 func (u *VerifiedUpdate) keeping(read payloadReader) payloadReader {
 	return func(r io.Reader, size int64) (*fedavg.Payload, error) {
-		if u.size = size; !u.budget.take(size) {
+		u.size = size
+		if !u.budget.take(size) {
 			return read(r, size)
 		}
 		u.Plain = make([]byte, size)

@@ -154,7 +154,8 @@ func (p Plan) withLength(bound uint64, patience uint32) Plan {
 		// its tallies come at fixed distances, so runs must be equally long
 		bound, patience = FixedRounds, 0
 	}
-	if p.Rounds = bound; patience == 0 {
+	p.Rounds = bound
+	if patience == 0 {
 		return p
 	}
 	p.Stop = stopping.Rule{Patience: cmp.Or(p.Stop.Patience, patience),

@@ -17,7 +17,8 @@ func delta(length int, spread, unread float64) []float32 {
 	var scale, squares float64
 	for i := range x {
 		if i%64 == 0 {
-			if scale = math.Exp(spread * r.NormFloat64()); r.Float64() < unread {
+			scale = math.Exp(spread * r.NormFloat64())
+			if r.Float64() < unread {
 				scale = 0
 			}
 		}
@@ -50,7 +51,8 @@ var codedCases = []codedCase{
 // encode rounds x into q, and returns its payload.
 func (c codedCase) encode(t testing.TB, x []float32, q []int32) []byte {
 	var err error
-	if grid := (codec.Grid{Range: c.step * codec.MaxQ}); c.name == "difference" {
+	grid := (codec.Grid{Range: c.step * codec.MaxQ})
+	if c.name == "difference" {
 		_, err = grid.Quantise(x, q) // on the way down, to the nearest
 	} else {
 		_, err = grid.QuantiseRandomly(x, q, rand.NewPCG(3, 4))
@@ -71,7 +73,8 @@ func TestBitsOfCodedUpdates(t *testing.T) {
 		for n := len(x) / 2; n <= len(x); n += 5000 {
 			worst = max(worst, 8*float64(len(c.encode(t, x[:n], make([]int32, n))))/float64(n))
 		}
-		if t.Logf("%s: at most %.3f bits", c.name, worst); worst > c.bits {
+		t.Logf("%s: at most %.3f bits", c.name, worst)
+		if worst > c.bits {
 			t.Errorf("%s: want at most %v bits a coordinate", c.name, c.bits)
 		}
 	}

@@ -109,7 +109,8 @@ func tallied(p family.Span, bounds func(uint64) (least, most int64)) field {
 		read: func(u *reading, offset int, dst []int64) {
 			for k := range dst {
 				at := p.At + (offset+k)*p.Stride
-				if dst[k] = int64(u.Vectors[0][at]); p.High > 0 {
+				dst[k] = int64(u.Vectors[0][at])
+				if p.High > 0 {
 					dst[k] += int64(u.Vectors[0][p.High+at]) << lowBits
 				}
 			}
@@ -117,7 +118,8 @@ func tallied(p family.Span, bounds func(uint64) (least, most int64)) field {
 		write: func(s *fedavg.Sum, offset int, src []int64) {
 			for k, x := range src {
 				at := p.At + (offset+k)*p.Stride
-				if s.Vectors[0][at] = x; p.High > 0 {
+				s.Vectors[0][at] = x
+				if p.High > 0 {
 					low := int64(int16(x))
 					s.Vectors[0][at], s.Vectors[0][p.High+at] = low, (x-low)>>lowBits
 				}

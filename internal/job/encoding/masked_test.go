@@ -166,7 +166,8 @@ func TestGuardALoneEvaluationIsNotSent(t *testing.T) {
 	for evaluating, want := range map[int]int64{0: 0, 1: 0, 3: 0, 4: 4, 5: 5} {
 		updates := drawn(r, 3, 5, 6, 7, 8, 9)
 		for i, u := range updates {
-			if u.Evaluations = []model.Evaluation{{}}; i < evaluating {
+			u.Evaluations = []model.Evaluation{{}}
+			if i < evaluating {
 				u.Evaluations[0] = some
 			}
 		}
@@ -302,7 +303,8 @@ func TestANodeRefusesWhatCouldWrapOrShowItsWeight(t *testing.T) {
 			t.Errorf("%v, want %q", err, want)
 		}
 	}
-	if r.Shape.WeightCap = 9; r.CheckWeight(10) == nil || r.CheckWeight(0) == nil {
+	r.Shape.WeightCap = 9
+	if r.CheckWeight(10) == nil || r.CheckWeight(0) == nil {
 		t.Error("a weight outside the cap may be announced")
 	}
 }
@@ -375,7 +377,8 @@ func FuzzMaskedPayload(f *testing.F) {
 			}
 			must(secagg.DecodeSum(encoded(sum)[2:]))(t) // it passes when it is read whole, too
 		}
-		if sum.Clear(); sum.MergeFrom(stream(b)) == nil {
+		sum.Clear()
+		if sum.MergeFrom(stream(b)) == nil {
 			if !bytes.Equal(encoded(sum), b) || sum.Weight() > 17 {
 				t.Error("the sum is not what was read")
 			}

@@ -94,7 +94,8 @@ func (r Round) rotated(i int, unit uint64) field {
 			}
 		},
 		write: func(s *fedavg.Sum, offset int, src []int64) {
-			if copy(s.Vectors[i][offset:], src); offset+len(src) == len(s.Vectors[i]) {
+			copy(s.Vectors[i][offset:], src)
+			if offset+len(src) == len(s.Vectors[i]) {
 				restore(s.Vectors[i], r.rotation(i), step, float64(s.Weight*fedavg.MaxQ))
 			}
 		}}

@@ -20,7 +20,8 @@ import (
 func Variants(spec *choirv1.JobSpec) []string {
 	names := []string{model.VariantFloat32}
 	if family := Declare(spec).Family; family.Has(parts.Compression) {
-		if names = append(names, model.VariantInt8); spec.PrunePercent > 0 {
+		names = append(names, model.VariantInt8)
+		if spec.PrunePercent > 0 {
 			names = append(names, model.VariantPrunedInt8)
 		}
 	} else if !onlyTeaches(family) {

@@ -48,10 +48,12 @@ func TestWorkDigestIsTheSameForAnOutline(t *testing.T) {
 		t.Fatal(err)
 	}
 	outlined := WorkDigest(task)
-	if Fill(task.Job, []byte(schema)); WorkDigest(task) != outlined {
+	Fill(task.Job, []byte(schema))
+	if WorkDigest(task) != outlined {
 		t.Error("Fill changes the digest")
 	}
-	if Fill(task.Job, []byte(schema+" ")); WorkDigest(task) == outlined {
+	Fill(task.Job, []byte(schema+" "))
+	if WorkDigest(task) == outlined {
 		t.Error("another schema has the same digest")
 	}
 }

@@ -100,7 +100,8 @@ func TestGuardNothingRoundsAfterSharedNoise(t *testing.T) {
 		var moved float64
 		for i, q := range u.Vectors[0] {
 			d := int64(q - noise.Vectors[0][i])
-			if moved = math.Hypot(moved, float64(d)); i == 0 && rows > 1 && d != -s.grid.Sum ||
+			moved = math.Hypot(moved, float64(d))
+			if i == 0 && rows > 1 && d != -s.grid.Sum ||
 				(i == 1 || i == 2) && d != 0 {
 				t.Errorf("%d rows move coordinate %d by %d", rows, i, d)
 			}

@@ -69,7 +69,8 @@ func TestShadowFollows(t *testing.T) {
 				m.Params[i] += float32(c.draw(i) * 1e-3)
 			}
 			d := follow(t, file, m)
-			if chain = append(chain, d...); len(d) > Budget(len(m.Params))+16 || lag(file, m) > c.lag*1e-3 {
+			chain = append(chain, d...)
+			if len(d) > Budget(len(m.Params))+16 || lag(file, m) > c.lag*1e-3 {
 				t.Errorf("%s, round %d: %d bytes of %d, and a lag of %.3g", c.name, round, len(d),
 					Budget(len(m.Params)), lag(file, m))
 			}

@@ -31,7 +31,8 @@ func train(r Rule, measure func(round int) Point) (curve []Point) {
 	best, worse := Point{}, uint32(0)
 	for round := 1; round <= 200 && !r.Ends(judge, curve, worse); round++ {
 		p := measure(round)
-		if curve, worse = append(curve, p), worse+1; r.Better(judge, p, best) {
+		curve, worse = append(curve, p), worse+1
+		if r.Better(judge, p, best) {
 			best, worse = p, 0
 		}
 	}

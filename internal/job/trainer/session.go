@@ -81,7 +81,8 @@ func (s *Session) Job() string { return s.who.Job }
 func (s *Session) request(do string, rows int) *request {
 	q := &request{Do: do, Who: s.who, Model: s.file.Name(), body: s.Personal,
 		Settings: s.Settings, NodeSettings: s.program.nodeSettings(s.who.Node)}
-	if n := s.model.Network; rows > 0 {
+	n := s.model.Network
+	if rows > 0 {
 		q.Rows, q.Input, q.Outputs, q.Loss = rows, n.Spec().Input, n.Outputs(), n.Spec().Loss
 	}
 	return q

@@ -53,7 +53,8 @@ func TestTrainerOfScikitLearn(t *testing.T) {
 			before := m.Network.LossOf(predicted(t, p, m, x...), y)
 			for round := range uint64(3) {
 				s, err := p.Open(m, Who{Round: round + 1})
-				if s.X, s.Y = x, y; err == nil {
+				s.X, s.Y = x, y
+				if err == nil {
 					_, _, err = s.Train(t.Context(), fedavg.Lesson{Epochs: 3, Batch: 20},
 						func(at int, part []float32) { copy(m.Params[at:], part) })
 				}
@@ -70,7 +71,8 @@ func TestTrainerOfScikitLearn(t *testing.T) {
 				t.Fatalf("in choir's layers: %v", err)
 			} else if err == nil {
 				got := make([]float32, len(want))
-				if native.Predictor().Predict(x, got); !near(got, want) {
+				native.Predictor().Predict(x, got)
+				if !near(got, want) {
 					t.Errorf("choir answers %v, want %v", got[:3], want[:3])
 				}
 			}
@@ -91,7 +93,8 @@ func learnable(features, outputs int, loss string) (x, y []float32) {
 				best = i
 			}
 		}
-		if y = append(y, float32(best)); loss == "squared" {
+		y = append(y, float32(best))
+		if loss == "squared" {
 			y[len(y)-1] = row[0] - row[1]
 		}
 	}

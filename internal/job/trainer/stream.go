@@ -44,7 +44,8 @@ func (s *stream) read(r read, to io.Writer) (net.Buffers, error) {
 	for _, values := range [][]float32{s.x, s.y} {
 		width := len(values) / s.rows
 		for i := range r.Count {
-			if i += r.From; r.Epoch > 0 {
+			i += r.From
+			if r.Epoch > 0 {
 				i = s.order[i]
 			}
 			s.buffer = append(s.buffer, values[i*width:][:width]...)
@@ -61,7 +62,8 @@ func announce(values int64) []byte { return fmt.Appendf(nil, `{"bytes":%d}`+"\n"
 func (s *stream) readSource(r read, to io.Writer) (net.Buffers, error) {
 	if s.next == 0 || r.Epoch != s.epoch || r.From < s.next {
 		s.source.Begin(nil)
-		if s.epoch, s.next = r.Epoch, 0; r.Epoch > 0 {
+		s.epoch, s.next = r.Epoch, 0
+		if r.Epoch > 0 {
 			s.source.Begin(rand.New(rand.NewPCG(s.seed, r.Epoch)))
 		}
 	}
@@ -76,7 +78,8 @@ func (s *stream) readSource(r read, to io.Writer) (net.Buffers, error) {
 		if err := s.readChunk(end); err != nil {
 			return nil, err
 		}
-		if out = append(out, raw.Bytes(s.buffer)); s.next == end {
+		out = append(out, raw.Bytes(s.buffer))
+		if s.next == end {
 			return append(out, raw.Bytes(s.labels)), nil
 		}
 		if _, err := out.WriteTo(to); err != nil {

@@ -83,7 +83,8 @@ func TestCopiesAndOtherTensorsAreRefused(t *testing.T) {
 			model.Architecture{Model: start, Personal: []string{"v"}})
 		_, sent, err := trained(t.Context(), p, m, `model["v"][0] = model["w"][0] = 5`,
 			fedavg.Lesson{Epochs: 1})
-		if wantError(t, err, want); sent != nil {
+		wantError(t, err, want)
+		if sent != nil {
 			t.Errorf("sent %v", sent)
 		}
 	}

@@ -201,7 +201,8 @@ choir.serve(net)`)
 	if err != nil || !near(got, []float32{7. / 12, 8. / 12, 1. / 12}) {
 		t.Fatalf("%v, %v", got, err)
 	}
-	if m.Params = got; !near(predicted(t, p, m, 1, 2), []float32{2}) {
+	m.Params = got
+	if !near(predicted(t, p, m, 1, 2), []float32{2}) {
 		t.Errorf("it predicts %v, want 2", predicted(t, p, m, 1, 2))
 	}
 }

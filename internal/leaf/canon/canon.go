@@ -80,7 +80,8 @@ func (r *Reader) Fail(format string, args ...any) {
 
 // Uint reads a minimal varint.
 func (r *Reader) Uint() uint64 {
-	if r.Peek(binary.MaxVarintLen64); r.err != nil {
+	r.Peek(binary.MaxVarintLen64)
+	if r.err != nil {
 		return 0
 	}
 	v, n := binary.Uvarint(r.buf)

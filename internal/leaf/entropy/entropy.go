@@ -69,7 +69,8 @@ func Size[T int32 | int64](v []T) (n int) {
 
 func appendBlock[T int32 | int64](dst []byte, v []T, s *scratch) []byte {
 	n := gather(v, s.runs[:], s.values[:])
-	if dst = binary.AppendUvarint(dst, uint64(n)); n == 0 {
+	dst = binary.AppendUvarint(dst, uint64(n))
+	if n == 0 {
 		return dst
 	}
 	dst = slices.Grow(dst, Bound[T](len(v))+8)
@@ -130,7 +131,8 @@ func decodeBlock[T int32 | int64](dst []T, b []byte, s *scratch) (size int, ok b
 	if size <= 0 || n > uint64(len(dst)) {
 		return 0, false
 	}
-	if clear(dst); n == 0 {
+	clear(dst)
+	if n == 0 {
 		return size, true
 	}
 	r := reader{buf: b, at: 8 * uint(size)}

@@ -78,7 +78,8 @@ func choose(u []uint64, sum uint64, width uint) (code int, k uint) {
 }
 
 func (w *writer) packed(u []uint64, width uint) {
-	if w.put(uint64(width), 6); width == 0 {
+	w.put(uint64(width), 6)
+	if width == 0 {
 		return
 	}
 	for _, x := range u {
@@ -102,7 +103,8 @@ func (w *writer) rice(u []uint64, k uint) {
 		q, low := uint(x>>(k&63)), x&mask
 		if used+q+1+k > word {
 			w.put(codes, used)
-			if codes, used = 0, 0; q+1+k > word {
+			codes, used = 0, 0
+			if q+1+k > word {
 				w.unary(uint64(q))
 				w.put(low, k)
 				continue
@@ -123,7 +125,8 @@ func (w *writer) gamma(u []uint64, k uint) {
 		q, low := top-k, (x+offset)^1<<(top&63)
 		if used+q+1+top > word {
 			w.put(codes, used)
-			if codes, used = 0, 0; q+1+top > word {
+			codes, used = 0, 0
+			if q+1+top > word {
 				w.unary(uint64(q))
 				w.put(low, top)
 				continue
@@ -202,7 +205,8 @@ func (r *reader) rice(u []uint64) {
 			codes >>= (q + 1) & 63
 			u[i], codes, left = uint64(q)<<k|codes&mask, codes>>k, left-(q+1+k)
 		}
-		if r.at += word - left; left == word {
+		r.at += word - left
+		if left == word {
 			u[i] = r.unary()<<k | r.take(k) // a block has fewer than 2^18 bits
 			i++
 		}
@@ -223,7 +227,8 @@ func (r *reader) gamma(u []uint64) {
 			high := offset << (q & 63)
 			u[i], codes, left = codes>>((q+1)&63)&(high-1)+high-offset, codes>>(n&63), left-n
 		}
-		if r.at += word - left; left == word {
+		r.at += word - left
+		if left == word {
 			top := uint(r.unary()) + k
 			if top > word {
 				r.bad = true

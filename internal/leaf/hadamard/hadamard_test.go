@@ -31,7 +31,8 @@ func TestTransformIsSylvestersMatrix(t *testing.T) {
 				want[i] += x * float32(1-2*(bits.OnesCount(uint(i&k))%2))
 			}
 		}
-		if transform(v); !slices.Equal(v, want) {
+		transform(v)
+		if !slices.Equal(v, want) {
 			t.Errorf("length %d: got %v, want %v", n, v, want)
 		}
 	}
@@ -40,7 +41,8 @@ func TestTransformIsSylvestersMatrix(t *testing.T) {
 func TestRestoreUndoesRotate(t *testing.T) {
 	for _, n := range []int{0, 1, 2, 3, 7, 64, 4097, 8191, 50000} {
 		v, want := normal(n), normal(n)
-		if Rotate(v, 5); math.Abs(squares(v)-squares(want)) > 1e-5*squares(want) {
+		Rotate(v, 5)
+		if math.Abs(squares(v)-squares(want)) > 1e-5*squares(want) {
 			t.Errorf("length %d: squared norm %g, want %g", n, squares(v), squares(want))
 		}
 		Restore(v, 5)

@@ -29,7 +29,8 @@ func (f *File) readSegments() error {
 			return nil
 		}
 		mark := b[at+1]
-		if b = b[at+1:]; mark == 0 || mark == 0xff || mark >= markFirstRestart && mark < markStart {
+		b = b[at+1:]
+		if mark == 0 || mark == 0xff || mark >= markFirstRestart && mark < markStart {
 			continue
 		}
 		end := min(1+max(int(binary.BigEndian.Uint16(b[1:])), 2), len(b))

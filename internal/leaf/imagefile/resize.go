@@ -13,7 +13,8 @@ func resize(m image.Image, to Size) []byte {
 	across, read, line := filters(w, to.Width), lineReader(m), make([]byte, 3*w)
 	narrow := make([]byte, 0, h*to.Width*c)
 	for y := range h {
-		if read(y, line); c == 1 {
+		read(y, line)
+		if c == 1 {
 			toGrey(line)
 		}
 		for _, f := range across {

@@ -28,7 +28,8 @@ func TestPace(t *testing.T) {
 		for range 10_000 {
 			runtime.GC()
 			runtime.Gosched()
-			if metrics.Read(percent); wanted(percent[0].Value.Uint64()) {
+			metrics.Read(percent)
+			if wanted(percent[0].Value.Uint64()) {
 				return
 			}
 		}

@@ -80,7 +80,7 @@ func TestScratchLeavesNothing(t *testing.T) {
 	_, err = f.WriteString("body")
 	must(t, err)
 	got := make([]byte, 4)
-	if _, err := f.ReadAt(got, 0); string(got) != "body" {
+	if _, err := f.ReadAt(got, 0); err != nil || string(got) != "body" {
 		t.Errorf("%q, %v", got, err)
 	}
 	must(t, f.Close())

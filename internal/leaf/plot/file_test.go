@@ -26,7 +26,8 @@ func TestFile(t *testing.T) {
 			t.Fatalf("%v\n%s", err, file)
 		}
 		if start, ok := token.(xml.StartElement); ok && first {
-			if first = false; start.Name != (xml.Name{Space: "http://www.w3.org/2000/svg", Local: "svg"}) {
+			first = false
+			if start.Name != (xml.Name{Space: "http://www.w3.org/2000/svg", Local: "svg"}) {
 				t.Errorf("it begins with %v", start.Name)
 			}
 		}

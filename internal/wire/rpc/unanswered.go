@@ -57,7 +57,8 @@ func (o *oneCall) watched(config *tls.Config) *tls.Config {
 		err := verify(cs)
 		o.mu.Lock()
 		defer o.mu.Unlock()
-		if o.why = err; err == nil {
+		o.why = err
+		if err == nil {
 			o.why = ErrClosed // if no answer follows
 		}
 		return err

@@ -73,13 +73,15 @@ func (l *Line) Carry(near, far net.Conn) {
 		l.cuts = map[net.Conn]context.CancelFunc{}
 	}
 	l.cuts[near] = cut
-	if l.traffic.Connections++; time.Now().Before(l.down) {
+	l.traffic.Connections++
+	if time.Now().Before(l.down) {
 		cut()
 	}
 	handshake := l.shape.RoundTrip
 	l.mu.Unlock()
 	var wg sync.WaitGroup
-	if pause.For(ctx, handshake); ctx.Err() == nil {
+	pause.For(ctx, handshake)
+	if ctx.Err() == nil {
 		for way, ends := range [][2]net.Conn{{near, far}, {far, near}} {
 			flying := make(chan flight, 1024)
 			wg.Go(func() { l.send(ctx, way, ends[0], flying) })

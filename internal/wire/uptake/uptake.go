@@ -133,7 +133,8 @@ func (t *tally) add(n *choirv1.NodeStatus, u *choirv1.Uptake) {
 			VerifiedOnly: k.verified, Unreported: k.unreported, State: k.state, Reason: k.reason}}
 		t.groups[k], t.all = g, append(t.all, g)
 	}
-	if g.Nodes++; !n.Present {
+	g.Nodes++
+	if !n.Present {
 		g.Away++
 	}
 	if len(g.Names) < mostNames {

@@ -100,7 +100,8 @@ func (h halving) narrowLayer(i, channels int) {
 	if l.Kind == "shuffle" && l.Groups == 1 {
 		l.Groups = channels // leaves the order as it is
 	}
-	if before := h.before[info.From[0]]; l.Spans != nil {
+	before := h.before[info.From[0]]
+	if l.Spans != nil {
 		var spans [][]int
 		for _, s := range l.Spans {
 			first := int(int64(s[0]) * int64(channels) / int64(before))

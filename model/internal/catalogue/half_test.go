@@ -76,7 +76,8 @@ func invertedResiduals(act string) nn.Spec {
 				gate := v.then(nn.LayerSpec{Kind: "dense", Units: wide, Activation: "hardsigmoid"})
 				v.then(nn.LayerSpec{Kind: "multiply"}, y, gate)
 			}
-			if y = v.conv(stage[1], 1, 1, 1, ""); block > 0 {
+			y = v.conv(stage[1], 1, 1, 1, "")
+			if block > 0 {
 				y = v.then(nn.LayerSpec{Kind: "add"}, x, y)
 			}
 			x, width = y, stage[1]

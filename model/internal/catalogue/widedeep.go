@@ -44,8 +44,11 @@ func (b *builder) wideDeep(s *data.Schema, hidden []int, outputs int) {
 	plain := []string{"input"}
 	if s != nil && len(s.Tables()) > 0 {
 		tables, plain = b.readColumns(s.FeatureColumns(), s.Classes())
-	} else if b.flat(); len(b.spec.Layers) > 0 {
-		plain = []string{b.mark("plain")}
+	} else {
+		b.flat()
+		if len(b.spec.Layers) > 0 {
+			plain = []string{b.mark("plain")}
+		}
 	}
 	wide := slices.Concat(tables, plain)
 	if len(hidden) > 0 {

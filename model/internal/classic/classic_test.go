@@ -90,7 +90,8 @@ func (s sample) numbers() bool { return strings.HasSuffix(s.name, "number") }
 
 func (s sample) inputs() (x []float32) {
 	for _, v := range slices.Concat(s.Rows...) {
-		if x = append(x, missing); v != nil {
+		x = append(x, missing)
+		if v != nil {
 			x[len(x)-1] = *v
 		}
 	}
@@ -166,7 +167,8 @@ func agree(t *testing.T, dir string) {
 					worst, size = max(worst, math.Abs(got-want[k])), max(size, math.Abs(want[k]))
 				}
 			}
-			if t.Logf("%.1e of the largest answer", worst/size); !(worst <= 1e-4*size) {
+			t.Logf("%.1e of the largest answer", worst/size)
+			if !(worst <= 1e-4*size) {
 				t.Error("want at most 1e-4")
 			}
 		})

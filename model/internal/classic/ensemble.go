@@ -157,7 +157,8 @@ func (r *reader) listed(n *onnxfile.Node, x value, prefix string, count int64) (
 	}
 	places := make(map[[2]int64]int, len(ids)) // from 1
 	for i, tree := range trees {
-		if places[[2]int64{tree, ids[i]}] = i + 1; i == 0 || tree != trees[i-1] {
+		places[[2]int64{tree, ids[i]}] = i + 1
+		if i == 0 || tree != trees[i-1] {
 			e.roots = append(e.roots, i)
 		}
 	}
@@ -275,7 +276,8 @@ func (e *ensemble) sharesOne() bool {
 	for _, n := range e.nodes {
 		var sum float64
 		for _, v := range n.votes {
-			if sum += float64(v.weight); v.weight < 0 {
+			sum += float64(v.weight)
+			if v.weight < 0 {
 				return false
 			}
 		}

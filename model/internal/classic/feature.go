@@ -50,7 +50,8 @@ func (f feature) of(x float32) float32 {
 			}
 		case equals:
 			same := x == s.by || x != x && s.by != s.by
-			if x = 0; same {
+			x = 0
+			if same {
 				x = 1
 			}
 		}

@@ -39,7 +39,8 @@ func CutUnit(text string) (number, unit string) {
 // isCurrency reports whether a text is a currency's sign, perhaps with its country, or its code.
 func isCurrency(text string) bool {
 	sign, size := utf8.DecodeLastRuneInString(text)
-	if country := text[:len(text)-size]; unicode.Is(unicode.Sc, sign) {
+	country := text[:len(text)-size]
+	if unicode.Is(unicode.Sc, sign) {
 		return len(country) <= 3 && strings.TrimFunc(country, unicode.IsUpper) == ""
 	}
 	for _, code := range currencies {

@@ -38,7 +38,8 @@ func (s *Schema) Covers(older *Schema) bool {
 // matter.
 func (c *Column) Covers(older *Column) bool {
 	grown := *older
-	if grown.Key = older.Key || c.Key; c.Owner {
+	grown.Key = older.Key || c.Key
+	if c.Owner {
 		grown.Required = c.Required // see After
 	}
 	switch {

@@ -276,7 +276,8 @@ func FuzzHistograms(f *testing.F) {
 		lies := make([]int64, histogramLen)
 		for ; len(b) >= 4; b = b[4:] {
 			x := math.Float32frombits(uint32(b[0]) | uint32(b[1])<<8 | uint32(b[2])<<16 | uint32(b[3])<<24)
-			if rows = append(rows, Row{min(max(float64(x), low), high), 0}); x == x {
+			rows = append(rows, Row{min(max(float64(x), low), high), 0})
+			if x == x {
 				countIn(lies, x*float32(math.Inf(1)))
 			}
 		}

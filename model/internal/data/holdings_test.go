@@ -19,7 +19,8 @@ func purchases() *Schema {
 func TestHashedOwnersStayApart(t *testing.T) {
 	s := purchases()
 	s.Columns[0].Hashed, s.Columns[0].Max = true, 0
-	if s.Complete(); s.Validate() != nil {
+	s.Complete()
+	if s.Validate() != nil {
 		t.Fatal(s.Validate())
 	}
 	rows := make([]Row, 100_000)
@@ -47,7 +48,8 @@ func TestFeedbackIsTheNewestRow(t *testing.T) {
 		row[h.time] = stored
 		h.Add(row)
 		row[h.time] = math.NaN()
-		if h.Complete(row, 1583400000); !(stored < row[h.time] && row[h.time] < later) {
+		h.Complete(row, 1583400000)
+		if !(stored < row[h.time] && row[h.time] < later) {
 			t.Errorf("feedback after %f has the time %f", stored, row[h.time])
 		}
 	}

@@ -101,7 +101,8 @@ func (s *Schema) ReadInputs(
 		if given[i] {
 			return nil, fmt.Errorf("input %s: given twice", name)
 		}
-		if given[i] = true; name == s.Label {
+		given[i] = true
+		if name == s.Label {
 			continue
 		}
 		column, err := s.numbered(&s.Columns[i], column, unseen)

@@ -158,7 +158,8 @@ func (p *Pieces) writeRows(v view, rows []Row, from int, x []float32, width int)
 		case v.bins > 0:
 			x[0] = float32(k + 1)
 		default:
-			if copy(x, p.atEdges[k*ramps:][:ramps]); k < ramps {
+			copy(x, p.atEdges[k*ramps:][:ramps])
+			if k < ramps {
 				x[k] = p.ramp(k, value)
 			}
 		}

@@ -13,7 +13,8 @@ func TestRampsOfManyRowsAreThoseOfEach(t *testing.T) {
 		for _, at := range []float32{edge - 500, edge - .01, edge, edge + .01, edge + 500} {
 			var got, want [17]float32
 			p.writeRows(v, []Row{{float64(at)}}, 0, got[:], len(got))
-			if p.write(v, at, want[:]); got != want {
+			p.write(v, at, want[:])
+			if got != want {
 				t.Errorf("at %v: %v, want %v", at, got, want)
 			}
 		}

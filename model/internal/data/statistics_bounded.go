@@ -62,7 +62,8 @@ func (s *Schema) Users(rows []Row, column string) [][]int32 {
 func CollectBounded(s *Schema, rows []Row, users [][]int32) *Bounded {
 	b, counts, columns := &Bounded{Sums: make([]int64, s.StatLen())}, []int(nil), 0.
 	s.eachStat(func(c *Column, at int) {
-		if columns++; c.Kind != Category {
+		columns++
+		if c.Kind != Category {
 			counts = append(counts, at)
 		}
 		for k := range c.statLen() {

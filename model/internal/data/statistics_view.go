@@ -31,7 +31,8 @@ func (s *Schema) histogramsLen() int {
 // collectView adds rows to the sums behind the standard ones.
 func (s *Schema) collectView(sums []int64, rows []Row) {
 	places, classes := s.places(), s.classLen()
-	if label := places[s.label()]; classes > 0 {
+	label := places[s.label()]
+	if classes > 0 {
 		for _, row := range rows {
 			sums[int(row[label])]++
 		}
@@ -55,7 +56,8 @@ func (s *Schema) collectView(sums []int64, rows []Row) {
 func (t *Statistics) setClasses(counts []int64) error {
 	var total int64
 	for _, n := range counts {
-		if total += n; n < 0 || n > t.rows {
+		total += n
+		if n < 0 || n > t.rows {
 			return fmt.Errorf("a class has %d of %d rows", n, t.rows)
 		}
 		t.labelShares = append(t.labelShares, float64(n)/float64(t.rows))
@@ -77,7 +79,8 @@ func (t *Statistics) cutColumns(next func(c *Column, values int64) (*Pieces, err
 		if err != nil {
 			return fmt.Errorf("statistics of column %s: %w", c.Name, err)
 		}
-		if p.Origin, cs.pieces = c.origin(), p; cs.values < t.rows {
+		p.Origin, cs.pieces = c.origin(), p
+		if cs.values < t.rows {
 			p.Missing = 1
 		}
 	}

@@ -93,7 +93,8 @@ func (t *Terms) Keep() bool {
 			return false
 		}
 		from := t.from.Columns[k]
-		if from.Key = false; c.Required && !from.Required || !c.Covers(&from) {
+		from.Key = false
+		if c.Required && !from.Required || !c.Covers(&from) {
 			return false
 		}
 	}

@@ -146,7 +146,8 @@ func FuzzTokeniser(f *testing.F) {
 			}
 		}
 		again := make([]float32, room)
-		if tok.IDs(strings.ToUpper(text), again); isASCII(text) && !slices.Equal(ids, again) {
+		tok.IDs(strings.ToUpper(text), again)
+		if isASCII(text) && !slices.Equal(ids, again) {
 			t.Fatalf("%q has other ids in upper case", text)
 		}
 		c := Column{Kind: Text, Length: max(int(room), 1), Buckets: buckets, Words: int(words),

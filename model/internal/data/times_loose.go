@@ -57,7 +57,8 @@ func strictTime(text string) string {
 		if hour > 12 {
 			return ""
 		}
-		if hour %= 12; half == "PM" || half == "下午" {
+		hour %= 12
+		if half == "PM" || half == "下午" {
 			hour += 12
 		}
 	}

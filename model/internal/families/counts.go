@@ -113,7 +113,8 @@ func newCounts(s nn.Spec) (*counts, error) {
 }
 
 func (c *counts) Init(params []float32, seed uint64) {
-	if clear(params); c.base != nil {
+	clear(params)
+	if c.base != nil {
 		c.base.Init(params, seed)
 	}
 }

@@ -63,7 +63,8 @@ func (c *Compiled) withoutItems() nn.Spec {
 	}
 	for i := range s.Layers {
 		l := &s.Layers[i]
-		if l.Rows, l.Repeats = make([]int, len(l.Rows)), false; i >= scores {
+		l.Rows, l.Repeats = make([]int, len(l.Rows)), false
+		if i >= scores {
 			l.Units, l.Dim = 0, 0
 		}
 	}

@@ -56,7 +56,8 @@ func TreesLayer(l nn.LayerSpec, s *data.Schema) (_ nn.LayerSpec, loss string) {
 // binsOf returns the number of bins of each input, and the inputs that are categories.
 func binsOf(s *data.Schema) (counts, categories []int) {
 	for i, b := range s.Bins() {
-		if counts = append(counts, b.Count); b.Count > 0 && !b.Ordered {
+		counts = append(counts, b.Count)
+		if b.Count > 0 && !b.Ordered {
 			categories = append(categories, i)
 		}
 	}

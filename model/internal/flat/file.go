@@ -216,7 +216,8 @@ func (t Tensor) fromFile(params []float32, file []byte) error {
 	if !t.Weight {
 		return unpackFinite(body, file)
 	}
-	if transpose(body, raw.Floats(file), t.Outputs()); !Finite(body) {
+	transpose(body, raw.Floats(file), t.Outputs())
+	if !Finite(body) {
 		return ErrNaN
 	}
 	return nil

@@ -45,7 +45,8 @@ func grown(rng *rand.Rand, trees, depth, width, sums int, stop float64) *Forest 
 // values are coarse, so that many equal a threshold, and both zeros occur.
 func values(rng *rand.Rand, n int, missing float64) (x []float32) {
 	for i := range n {
-		if x = append(x, float32(math.Round(4*rng.NormFloat64())/4)); rng.Float64() < missing {
+		x = append(x, float32(math.Round(4*rng.NormFloat64())/4))
+		if rng.Float64() < missing {
 			x[i] = nan
 		}
 	}

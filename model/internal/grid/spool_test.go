@@ -23,7 +23,8 @@ func TestSpoolKeepsNothingInClear(t *testing.T) {
 	defer s.Close()
 	for rest := text; len(rest) > 0; {
 		n, err := s.Write(rest[:min(len(rest), r.IntN(2*spoolBlock))])
-		if rest = rest[n:]; err != nil {
+		rest = rest[n:]
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

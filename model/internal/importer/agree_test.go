@@ -176,7 +176,8 @@ func TestFullSizeRandomGraphsAreNeverMisread(t *testing.T) {
 			t.Errorf("%s: relative error %.1e", path, d)
 		}
 	}
-	if t.Logf("%d of %d graphs imported", imported, len(paths)); imported <= len(paths)/4 {
+	t.Logf("%d of %d graphs imported", imported, len(paths))
+	if imported <= len(paths)/4 {
 		t.Error("too few to prove anything")
 	}
 }

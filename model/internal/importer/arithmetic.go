@@ -29,7 +29,8 @@ func arithmetic(c *call) (value, error) {
 	if !slices.Equal(a.withRank(len(shape)).shape, shape) {
 		return value{}, unsupported("broadcasting the shape %v to %v", a.shape, shape)
 	}
-	if a.shape, a.rows = shape, rows; b.layer != nil {
+	a.shape, a.rows = shape, rows
+	if b.layer != nil {
 		return c.combined(a, b)
 	}
 	return c.withConstant(a, b, swapped)
@@ -100,7 +101,8 @@ func (c *call) combined(a, b value) (value, error) {
 // withRank returns v with axes of length 1 in front, up to a rank.
 func (v value) withRank(rank int) value {
 	more := max(0, rank-len(v.shape))
-	if v.shape = append(slices.Repeat([]int{1}, more), v.shape...); v.rows != noAxis {
+	v.shape = append(slices.Repeat([]int{1}, more), v.shape...)
+	if v.rows != noAxis {
 		v.rows += more
 	}
 	return v

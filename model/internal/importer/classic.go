@@ -33,7 +33,8 @@ func (r Result) mapForest(n int, to []output) (Result, error) {
 	}
 	weights, bias := make([]float32, n*len(to)), make([]float32, len(to))
 	for i, o := range to {
-		if bias[i] = o.shift; o.plus >= 0 {
+		bias[i] = o.shift
+		if o.plus >= 0 {
 			weights[o.plus*len(to)+i] += o.scale
 		}
 		if o.minus >= 0 {

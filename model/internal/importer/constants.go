@@ -12,7 +12,8 @@ func shapeOf(c *call) (value, error) {
 	v := c.args[0]
 	lengths := make([]int64, len(v.shape))
 	for axis, length := range v.shape {
-		if lengths[axis] = int64(length); axis == v.rows {
+		lengths[axis] = int64(length)
+		if axis == v.rows {
 			lengths[axis] = c.batch
 		}
 	}

@@ -173,8 +173,10 @@ func pool(c *call) (value, error) {
 	if err != nil {
 		return value{}, err
 	}
-	if spec.Kind = "maxpool"; c.Op == "AveragePool" {
-		if spec.Kind = "avgpool"; spec.Padding > 0 && c.Int("count_include_pad", 0) == 0 {
+	spec.Kind = "maxpool"
+	if c.Op == "AveragePool" {
+		spec.Kind = "avgpool"
+		if spec.Padding > 0 && c.Int("count_include_pad", 0) == 0 {
 			return value{}, unsupported("padding without count_include_pad")
 		}
 	}

@@ -197,7 +197,8 @@ func TestFoldingIsBounded(t *testing.T) {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
 		s.refused(t, "too many values")
-		if runtime.ReadMemStats(&after); after.TotalAlloc-before.TotalAlloc > 64<<20 {
+		runtime.ReadMemStats(&after)
+		if after.TotalAlloc-before.TotalAlloc > 64<<20 {
 			t.Errorf("%s: allocated %d bytes", name, after.TotalAlloc-before.TotalAlloc)
 		}
 	}

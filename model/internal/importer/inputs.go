@@ -32,7 +32,8 @@ func (b *builder) bindInputs() error {
 		if !named {
 			own := c
 			c = Column{At: next, Width: b.widthAt(next, in)}
-			if next += c.Width; len(inputs) > 1 && own.Width > 0 && own.At != c.At {
+			next += c.Width
+			if len(inputs) > 1 && own.Width > 0 && own.At != c.At {
 				return fmt.Errorf("input %.80q is named after a column, but others are not; "+
 					"name all of the graph's inputs after columns", in.Name)
 			}
@@ -85,7 +86,8 @@ func (b *builder) bind(in onnxfile.Value, c Column) error {
 	for i := range v.places {
 		v.places[i] += int32(c.At)
 	}
-	if v.float = in.Type.IsFloat(); channelsFirst {
+	v.float = in.Type.IsFloat()
+	if channelsFirst {
 		v, err = b.moved(v, 3, 1)
 	}
 	b.values[in.Name] = v
@@ -101,7 +103,8 @@ func (b *builder) rowsOf(in onnxfile.Value) (axis int, err error) {
 	if b.batch != 0 && b.batch != batch {
 		return 0, unsupported("a first axis that differs from that of other inputs")
 	}
-	if b.batch = batch; batch == 1 {
+	b.batch = batch
+	if batch == 1 {
 		return noAxis, nil
 	}
 	return 0, nil

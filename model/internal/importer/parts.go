@@ -48,7 +48,8 @@ func gather(c *call) (value, error) {
 		}
 	}
 	v, err = c.along(v, axis, indices)
-	if v.shape = shape; v.rows > axis {
+	v.shape = shape
+	if v.rows > axis {
 		v.rows += len(at.shape) - 1
 	}
 	return v, err
@@ -157,12 +158,14 @@ func splitToSequence(c *call) (value, error) {
 	if err != nil {
 		return value{}, err
 	}
-	if n := int64(v.shape[axis]); len(c.args[1].shape) == 0 && lengths[0] > 0 {
+	n := int64(v.shape[axis])
+	if len(c.args[1].shape) == 0 && lengths[0] > 0 {
 		each := lengths[0]
 		if n/each > maxRuns {
 			return value{}, unsupported("a sequence of %d tensors", n/each)
 		}
-		if lengths = slices.Repeat(lengths, int(n/each)); n%each != 0 {
+		lengths = slices.Repeat(lengths, int(n/each))
+		if n%each != 0 {
 			lengths = append(lengths, n%each)
 		}
 	}

@@ -49,7 +49,8 @@ func recurrent(c *call) ([]value, error) {
 	}
 	l := newLayer(nn.LayerSpec{Name: c.module(), Kind: strings.ToLower(c.Op), Units: units},
 		[]int{units}, from)
-	if l.tensors = tensors; steps > 1 {
+	l.tensors = tensors
+	if steps > 1 {
 		l.Sequence, l.shape = true, []int{steps, units}
 	}
 	all, err := c.viewOf(l, []int{steps, 1, 1, units}, noAxis)

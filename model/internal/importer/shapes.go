@@ -16,7 +16,8 @@ func reshape(c *call) (value, error) {
 	list = slices.Clone(list)
 	for axis, length := range list {
 		if length == 0 && c.Int("allowzero", 0) == 0 && axis < len(v.shape) {
-			if list[axis] = int64(v.shape[axis]); axis == v.rows {
+			list[axis] = int64(v.shape[axis])
+			if axis == v.rows {
 				list[axis] = c.batch
 			}
 		}
@@ -158,7 +159,8 @@ func unsqueeze(c *call) (value, error) {
 	slices.Sort(axes)
 	v.shape = slices.Clone(v.shape)
 	for _, axis := range axes {
-		if v.shape = slices.Insert(v.shape, axis, 1); axis <= v.rows {
+		v.shape = slices.Insert(v.shape, axis, 1)
+		if axis <= v.rows {
 			v.rows++
 		}
 	}

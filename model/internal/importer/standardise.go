@@ -96,7 +96,8 @@ func standardise(in []data.Spread, dense []float32) (scale []float32) {
 	units := len(dense) / (len(in) + 1)
 	scale, shift := make([]float32, 2*len(in)), make([]float64, units)
 	for i, s := range in {
-		if scale[i] = 1; !isRaw(s) {
+		scale[i] = 1
+		if !isRaw(s) {
 			continue
 		}
 		scale[i], scale[len(in)+i] = float32(1/s.Deviation), float32(-s.Mean/s.Deviation)

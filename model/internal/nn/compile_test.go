@@ -48,14 +48,16 @@ func FuzzSpec(f *testing.F) {
 			t.Fatalf("%s: %v", b, err)
 		}
 		out := slices.Repeat([]float32{float32(math.NaN())}, examples*n.Outputs())
-		if NewPredictor(n, params).Predict(x, out); !flat.Finite(out) {
+		NewPredictor(n, params).Predict(x, out)
+		if !flat.Finite(out) {
 			t.Fatalf("%s answers %v", b, out)
 		}
 		tensors, err := n.Tensors().Quantise(params)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if NewInt8Predictor(n, tensors).Predict(x, out); !flat.Finite(out) {
+		NewInt8Predictor(n, tensors).Predict(x, out)
+		if !flat.Finite(out) {
 			t.Fatalf("%s answers %v in int8", b, out)
 		}
 	})

@@ -20,7 +20,8 @@ func TestConvAgainstLoops(t *testing.T) {
 			for _, channels := range []int{1, 6} {
 				l.Kind, l.Filters, l.Groups = "conv", filters, 1
 				checkConv(t, l, 8, 12, channels)
-				if l.Groups = 2; filters%2 == 0 && channels%2 == 0 {
+				l.Groups = 2
+				if filters%2 == 0 && channels%2 == 0 {
 					checkConv(t, l, 7, 9, channels)
 				}
 			}

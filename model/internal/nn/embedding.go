@@ -131,7 +131,8 @@ func tableTensors(tables []int, dim int) []flat.Tensor {
 
 // init draws rows with a length of about 1, unless they start as zeros.
 func (e *embedding) init(params []float32, rng *rand.Rand) {
-	if clear(params); !e.zeros {
+	clear(params)
+	if !e.zeros {
 		glorot(params, e.dim, e.dim, 1, rng)
 	}
 }

@@ -60,7 +60,8 @@ func newEmbeddingBag(l LayerSpec, in [][]int) (layer, error) {
 	if b.votes, err = RecencyVotes(b.bag, l.Recency); err != nil {
 		return nil, err
 	}
-	if b.least = b.votes[0]; b.pool == "sqrt" {
+	b.least = b.votes[0]
+	if b.pool == "sqrt" {
 		b.least = 0
 		for _, vote := range b.votes {
 			b.least += vote
@@ -92,7 +93,8 @@ func (b *embeddingBag) rows() (rows, length int) { return b.count, b.dim }
 func (b *embeddingBag) tensors() []flat.Tensor   { return tableTensors([]int{b.count}, b.dim) }
 
 func (b *embeddingBag) init(params []float32, rng *rand.Rand) {
-	if clear(params); !b.zeros {
+	clear(params)
+	if !b.zeros {
 		glorot(params[b.dim:], b.dim, b.dim, 1, rng)
 	}
 }
@@ -191,7 +193,8 @@ func (b *embeddingBag) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
 	sum := g.Binary("MatMul", counts, rows)
 	if b.pool != "sum" {
 		n := g.Op("ReduceSum", []string{counts, g.Ints(2)}, onnx.IntAttribute("keepdims", 1))
-		if n = g.Binary("Max", n, g.Scalar(b.least)); b.pool == "sqrt" {
+		n = g.Binary("Max", n, g.Scalar(b.least))
+		if b.pool == "sqrt" {
 			n = g.Unary("Sqrt", n)
 		}
 		sum = g.Binary("Div", sum, n)

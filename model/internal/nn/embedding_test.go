@@ -193,7 +193,8 @@ func TestSqrtPoolKeepsShortBagsQuiet(t *testing.T) {
 		[]LayerSpec{{Kind: "embedding-bag", Rows: []int{2}, Dim: 1, Pool: "sqrt", Gain: 3}}, "squared"})
 	x, out := make([]float32, 32), make([]float32, 2)
 	copy(x[15:], slices.Repeat([]float32{1}, 10))
-	if NewPredictor(n, []float32{0, 1}).Predict(x, out); !slices.Equal(out, []float32{1.5, 9}) {
+	NewPredictor(n, []float32{0, 1}).Predict(x, out)
+	if !slices.Equal(out, []float32{1.5, 9}) {
 		t.Errorf("%v, want 3·1/√4 and 3·9/√9", out)
 	}
 }

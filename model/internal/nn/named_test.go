@@ -171,7 +171,8 @@ func TestArchitecturesAreShared(t *testing.T) {
 				callers.Go(func() {
 					got := make([]float32, outputs)
 					for range 10 {
-						if p.Predict(x[i*width:][:width], got); !slices.Equal(got, want[i*outputs:][:outputs]) {
+						p.Predict(x[i*width:][:width], got)
+						if !slices.Equal(got, want[i*outputs:][:outputs]) {
 							t.Errorf("%s: caller %d gets another answer than alone", name, i)
 						}
 					}

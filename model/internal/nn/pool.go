@@ -60,7 +60,8 @@ func (p pool) each(image int, f func(out, in int)) {
 
 // clearUnless zeroes an image's gradient unless another layer has already written to it.
 func (p pool) clearUnless(q *pass, image int) {
-	if size := p.height * p.width * p.channels; !q.add[0] {
+	size := p.height * p.width * p.channels
+	if !q.add[0] {
 		clear(q.din[0][image*size:][:size])
 	}
 }

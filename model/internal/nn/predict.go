@@ -179,7 +179,8 @@ func (n *Network) outputBuffers(batch int) [][]float32 {
 		memory[slot] = make([]float32, size)
 	}
 	for i := range n.nodes {
-		if size := batch * n.nodes[i].width; n.root(i) == i {
+		size := batch * n.nodes[i].width
+		if n.root(i) == i {
 			outs[i] = memory[slots[i]][:size:size]
 		}
 	}

@@ -28,7 +28,8 @@ func TestPackedPredictor(t *testing.T) {
 		{[]int{5, 5, 300}, LayerSpec{Filters: 120, Kernel: 1, Stride: 2}, panels},
 		{[]int{700}, LayerSpec{Units: 390, Activation: "relu"}, "*nn.packedDense"},
 	} {
-		if c.layer.Kind = "conv"; c.layer.Units > 0 {
+		c.layer.Kind = "conv"
+		if c.layer.Units > 0 {
 			c.layer.Kind = "dense"
 		}
 		n, err := Spec{c.input, []LayerSpec{c.layer, {Kind: "flatten"}}, "squared"}.Compile()
@@ -45,7 +46,8 @@ func checkPacked(t *testing.T, n *Network, step string) {
 	want, got := make([]float32, 2*n.Outputs()), make([]float32, 2*n.Outputs())
 	NewPredictor(n, params).Predict(x, want)
 	p := NewPredictor(n, params)
-	if p.Pack(); fmt.Sprintf("%T", p.steps[0]) != step {
+	p.Pack()
+	if fmt.Sprintf("%T", p.steps[0]) != step {
 		t.Fatalf("the step is a %T, want %s", p.steps[0], step)
 	}
 	p.Predict(x, got)

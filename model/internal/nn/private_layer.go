@@ -113,7 +113,8 @@ func (l *clippedLayer) passDeltas(p *pass) {
 	switch v := l.layer.(type) {
 	case lookup:
 	case *dense:
-		if kernel.ActivationGrad(p.dout, p.out, v.act); p.din[0] != nil {
+		kernel.ActivationGrad(p.dout, p.out, v.act)
+		if p.din[0] != nil {
 			kernel.NN(matrix(p.din[0], v.inputs), matrix(p.dout, v.outputs),
 				matrix(l.transposed, v.inputs), p.n*v.positions, v.inputs, v.outputs,
 				kernel.Epilogue{Beta: p.beta(0)})
@@ -121,11 +122,13 @@ func (l *clippedLayer) passDeltas(p *pass) {
 	case *conv:
 		v.backwardInputs(p, l.transposed, p.work)
 	case *depthwise:
-		if kernel.ActivationGrad(p.dout, p.out, v.act); p.din[0] != nil {
+		kernel.ActivationGrad(p.dout, p.out, v.act)
+		if p.din[0] != nil {
 			v.backwardInput(p)
 		}
 	case *scale:
-		if kernel.ActivationGrad(p.dout, p.out, v.act); p.din[0] != nil {
+		kernel.ActivationGrad(p.dout, p.out, v.act)
+		if p.din[0] != nil {
 			v.backwardInput(p)
 		}
 	default:

@@ -56,7 +56,8 @@ func newClipper(n *Network) *clipper {
 
 // begin prepares a training.
 func (c *clipper) begin(params []float32, examples int, p *Private) error {
-	if c.clip, c.units = p.Clip, examples; p.Units != nil {
+	c.clip, c.units = p.Clip, examples
+	if p.Units != nil {
 		c.units = len(p.Units)
 	}
 	if !c.distinct(examples, p.Units...) {

@@ -29,7 +29,8 @@ type lookup interface {
 
 // ID returns v as a row number below rows, or -1.
 func ID(v float32, rows int) int {
-	if i := int(v); v >= 0 && v < float32(rows) {
+	i := int(v)
+	if v >= 0 && v < float32(rows) {
 		return i
 	}
 	return -1

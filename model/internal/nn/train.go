@@ -147,7 +147,8 @@ func (t *Trainer) connect(i int) {
 	if n.learns {
 		p.dout = make([]float32, t.batch*n.width)
 	}
-	if p.frozen = n.frozen; n.frozen && n.learns {
+	p.frozen = n.frozen
+	if n.frozen && n.learns {
 		p.grad = make([]float32, n.size()) // for layers that compute it on the way to din
 	}
 	for _, from := range n.from {
@@ -210,7 +211,8 @@ func (t *Trainer) remember(params, start []float32) {
 	differs := func(r flat.Range) bool {
 		return !bytes.Equal(raw.Bytes(params[r.From:r.To]), raw.Bytes(start[r.From:r.To]))
 	}
-	if t.before = start; len(start) != len(params) || len(start) > 0 && &start[0] == &params[0] ||
+	t.before = start
+	if len(start) != len(params) || len(start) > 0 && &start[0] == &params[0] ||
 		slices.ContainsFunc(t.touched, differs) {
 		if t.copied == nil {
 			t.copied = make([]float32, len(params))
@@ -274,7 +276,8 @@ func (t *Trainer) begin(params []float32, examples int, counts []int, cfg *Train
 	if l, ok := t.loss.(losses.Softmax); ok && cfg.LogitAdjustment {
 		t.loss = l.Adjust(counts)
 	}
-	if t.sampled = nil; cfg.Negatives > 0 {
+	t.sampled = nil
+	if cfg.Negatives > 0 {
 		t.sampled = newSampledOutput(t.network.last().layer.(*dense), cfg.Negatives, t.batch,
 			examples, counts)
 	}
@@ -283,10 +286,12 @@ func (t *Trainer) begin(params []float32, examples int, counts []int, cfg *Train
 	}
 	for i := range t.passes {
 		n := &t.network.nodes[i]
-		if t.passes[i].params = n.of(params); n.frozen {
+		t.passes[i].params = n.of(params)
+		if n.frozen {
 			continue
 		}
-		if t.passes[i].grad = nil; !cfg.fused() {
+		t.passes[i].grad = nil
+		if !cfg.fused() {
 			t.passes[i].grad = n.of(t.grad)
 		}
 	}

@@ -80,13 +80,15 @@ func (c *checking) Read(x, y []float32) error {
 	if err := t.checkExamples(c.read, x, y); err != nil {
 		return err
 	}
-	if c.read += len(x) / t.network.Inputs(); !c.touching {
+	c.read += len(x) / t.network.Inputs()
+	if !c.touching {
 		return nil
 	}
 	c.touching = c.read < c.Len()
 	for i := range t.network.nodes {
 		if l := t.network.nodes[i].table; l != nil {
-			if l.read(x, &t.tables[i].training); !c.touching {
+			l.read(x, &t.tables[i].training)
+			if !c.touching {
 				slices.Sort(t.tables[i].training.list)
 			}
 		}
@@ -115,7 +117,8 @@ func (m *inMemory) release() { m.x, m.y = nil, nil }
 func (m *inMemory) Len() int { return len(m.x) / m.width }
 
 func (m *inMemory) Begin(rng *rand.Rand) {
-	if order := m.order; rng == nil {
+	order := m.order
+	if rng == nil {
 		m.order = inOrder(order, m.Len())
 	} else {
 		rng.Shuffle(len(order), func(i, j int) { order[i], order[j] = order[j], order[i] })

@@ -64,7 +64,8 @@ func (v window) turn(dst, image []float32) turned {
 	if v.padding > 0 {
 		clear(t.data)
 	}
-	if to := v.inner(t.data); v.channels == 1 {
+	to := v.inner(t.data)
+	if v.channels == 1 {
 		kernel.Transpose(kernel.Matrix{Data: to.Data, Stride: to.Column},
 			kernel.Matrix{Data: image, Stride: v.width}, v.height, v.width)
 	} else {

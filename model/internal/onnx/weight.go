@@ -127,7 +127,8 @@ func Weights(l flat.Layout, params []float32, quantised []flat.Int8Tensor) []Wei
 	all := make([]Weight, len(l))
 	for i, t := range l {
 		w := &all[i]
-		if w.Name, w.Shape = t.Name, flat.FileShape(t); quantised == nil {
+		w.Name, w.Shape = t.Name, flat.FileShape(t)
+		if quantised == nil {
 			w.Floats = flat.ToFile(t, params)
 		} else {
 			w.Floats, w.int8s, w.scales = quantised[i].Floats, quantised[i].Weights, quantised[i].Scales

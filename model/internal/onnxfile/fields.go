@@ -31,7 +31,8 @@ func (r *reader) fields(b []byte) iter.Seq[field] {
 			if kind == protowire.BytesType {
 				f.data, _ = protowire.ConsumeBytes(f.data)
 			}
-			if b = b[tag+size:]; !yield(f) {
+			b = b[tag+size:]
+			if !yield(f) {
 				return
 			}
 		}

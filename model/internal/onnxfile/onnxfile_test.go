@@ -102,7 +102,8 @@ func TestElementsAreConverted(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if c.want.Type, c.want.Shape = c.of, []int{2}; !reflect.DeepEqual(*g.Constants["w"], c.want) {
+		c.want.Type, c.want.Shape = c.of, []int{2}
+		if !reflect.DeepEqual(*g.Constants["w"], c.want) {
 			t.Errorf("got %v, want %v", g.Constants["w"], c.want)
 		}
 	}

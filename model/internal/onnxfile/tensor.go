@@ -105,7 +105,8 @@ func (r *reader) tensor(b []byte) (name string, t *Tensor) {
 	if external && r.err == nil {
 		raw = r.external(where, int64(count)*int64(widths[t.Type]))
 	}
-	if r.fill(t, raw, count); r.err != nil {
+	r.fill(t, raw, count)
+	if r.err != nil {
 		r.err = fmt.Errorf("tensor %.80q: %w", name, r.err)
 	}
 	return name, t

@@ -61,13 +61,15 @@ func (w *Matrix) multiply(
 		each.Activation = kernel.ReLU
 	}
 	repeat := kernel.Repeat{Times: lines, Dst: rows * w.columns, A: down}
-	if to := (kernel.Matrix{Data: dst, Stride: w.columns}); w.plain == nil {
+	to := (kernel.Matrix{Data: dst, Stride: w.columns})
+	if w.plain == nil {
 		w.panels.Products(repeat, to, a, rows, each)
 	} else {
 		kernel.Products(repeat, to, a, kernel.Matrix{Data: w.plain, Stride: w.columns}, rows,
 			w.columns, w.depth, 1, each)
 	}
-	if all := dst[:lines*rows*w.columns]; e.Activation != each.Activation {
+	all := dst[:lines*rows*w.columns]
+	if e.Activation != each.Activation {
 		kernel.Activate(all, all, e.Activation)
 	}
 }

@@ -154,7 +154,8 @@ func decimal(v value, whole bool, scale int) grid.Cell {
 		return text("a decimal of more than 64 bytes") // no column reads this as a number
 	}
 	if !whole { // two's complement, the highest byte first
-		if x.SetBytes(v.b); len(v.b) > 0 && v.b[0] >= 0x80 {
+		x.SetBytes(v.b)
+		if len(v.b) > 0 && v.b[0] >= 0x80 {
 			x.Sub(x, new(big.Int).Lsh(big.NewInt(1), uint(8*len(v.b))))
 		}
 	}

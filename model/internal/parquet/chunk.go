@@ -78,7 +78,8 @@ func (c *chunk) list() (grid.Cell, error) {
 		if all.Len() > 0 && item.Text != "" {
 			all.WriteByte(' ')
 		}
-		if all.WriteString(item.Text); all.Len() > grid.MaxRow {
+		all.WriteString(item.Text)
+		if all.Len() > grid.MaxRow {
 			return grid.Cell{}, grid.ErrLongRow
 		}
 	}
@@ -115,7 +116,8 @@ func (c *chunk) fill() error {
 		var h format.PageHeader
 		memory := c.r.memory
 		length, err := c.r.decode(c.at, &h)
-		if c.r.memory = memory; err != nil {
+		c.r.memory = memory
+		if err != nil {
 			return err
 		}
 		packed, size := int64(h.CompressedPageSize), int64(h.UncompressedPageSize)
@@ -131,7 +133,8 @@ func (c *chunk) fill() error {
 		if err := c.r.readAt(c.r.packed, c.at+length); err != nil {
 			return err
 		}
-		if c.at += length + packed; h.CRC != 0 && uint32(h.CRC) != crc32.ChecksumIEEE(c.r.packed) {
+		c.at += length + packed
+		if h.CRC != 0 && uint32(h.CRC) != crc32.ChecksumIEEE(c.r.packed) {
 			return grid.ErrDamaged
 		}
 		if err := c.take(&h, c.r.packed); err != nil {
@@ -228,7 +231,8 @@ func (c *chunk) takeDictionary(packed []byte, size, words int) error {
 	if err := c.r.decompress(c.codec, packed, c.dictionary); err != nil {
 		return err
 	}
-	if c.words = words; words < 0 || words > size/max(c.field.width, 1) {
+	c.words = words
+	if words < 0 || words > size/max(c.field.width, 1) {
 		return grid.ErrDamaged
 	}
 	if c.field.width > 0 {

@@ -217,7 +217,8 @@ func (d *deltas) next() (int64, error) {
 		d.left, d.src = 0, nil
 		return 0, grid.ErrDamaged
 	}
-	if d.left--; !d.begun {
+	d.left--
+	if !d.begun {
 		d.begun = true
 		return d.last, nil
 	}

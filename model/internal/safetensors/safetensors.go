@@ -66,7 +66,8 @@ func Read(b []byte) (*File, error) {
 			return nil, fmt.Errorf("tensor %.60q: %w", name, err)
 		}
 		from, to := h.Offsets[0], h.Offsets[1]
-		if f.Tensors = append(f.Tensors, Tensor{name, h.DType, h.Shape, f.Body[from:to]}); to > from {
+		f.Tensors = append(f.Tensors, Tensor{name, h.DType, h.Shape, f.Body[from:to]})
+		if to > from {
 			places = append(places, place{name, from, to})
 		}
 	}

@@ -54,7 +54,8 @@ func (m *model) fitLeaves(t total) (weight float64) {
 	shrink := shrinkage(weight / float64(k))
 	for i := k; i < len(sums); i++ {
 		parent := i/k/2*k + i%k // 0 for the root
-		if steps[i] = steps[parent]; sums[i] != sums[parent] {
+		steps[i] = steps[parent]
+		if sums[i] != sums[parent] {
 			steps[i] -= (sums[i].g + float64(steps[parent]*sums[i].h)) / (sums[i].h + shrink)
 		}
 	}

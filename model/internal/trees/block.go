@@ -17,7 +17,8 @@ func (b *block) fill(e *Ensemble, x []float32) int {
 		for i := range column {
 			v := x[i*width+input]
 			bin := int32(v)
-			if column[i] = uint16(bin); uint32(bin) > top || float32(bin) != v {
+			column[i] = uint16(bin)
+			if uint32(bin) > top || float32(bin) != v {
 				return i*width + input
 			}
 		}

@@ -120,7 +120,8 @@ func (w *workspace) begin(m *model, p plan) {
 func (w *workspace) holdOut(outputs int, held []bool) {
 	sums := w.leaves[len(w.leaves)-2*outputs:]
 	for i, d := range w.derivatives {
-		if k := i % outputs; held[i/outputs] {
+		k := i % outputs
+		if held[i/outputs] {
 			sums[2*k], sums[2*k+1] = sums[2*k]+int64(d.g), sums[2*k+1]+int64(d.h)
 			w.derivatives[i] = derivative{}
 		}

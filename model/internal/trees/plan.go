@@ -103,7 +103,8 @@ func (m *model) plan() plan {
 	}
 	for k := range p.groups {
 		p.groups[k] = k % m.searched
-		if other := below(k + 1); m.outputs > m.searched {
+		other := below(k + 1)
+		if m.outputs > m.searched {
 			p.groups[k], p.groups[other] = p.groups[other], p.groups[k]
 		}
 	}

@@ -74,7 +74,8 @@ func madeUp(n int) (*data.Schema, []data.Row) {
 		for k := 0; k < rivalColumns/2; k += 2 {
 			logit += (math.Sin(2*row[k]) + row[k]*row[k+1]) * 4 / float64(4+k)
 		}
-		if rows[i] = row; rng.Float64() < 1/(1+math.Exp(-logit)) {
+		rows[i] = row
+		if rng.Float64() < 1/(1+math.Exp(-logit)) {
 			row[rivalColumns] = 1
 		}
 	}

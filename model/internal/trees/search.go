@@ -115,7 +115,8 @@ func (s *search) threshold(h histogram, most float64) (best split, gain float64)
 	var left, with sides
 	missing := s.move(&with, 0)
 	for cell := 1; cell < h.cells; cell++ {
-		if s.move(&with, cell); !s.move(&left, cell) {
+		s.move(&with, cell)
+		if !s.move(&left, cell) {
 			continue
 		}
 		for _, side := range []*sides{&left, &with} {

@@ -151,7 +151,8 @@ func TestRememberedRowsGiveTheSameVector(t *testing.T) {
 			t.Fatalf("step %d: rows that remember give another vector", step)
 		}
 		r.Advance(r.params, r.sum(present...))
-		if past = append(past, slices.Clone(r.params)); step%7 == 6 {
+		past = append(past, slices.Clone(r.params))
+		if step%7 == 6 {
 			r.params = slices.Clone(past[step-3])
 			for range 3 { // so that the model is as long as before, but another
 				r.Advance(r.params, r.sum(nodes[1]))
@@ -372,7 +373,8 @@ func TestUnknownIsNotMissing(t *testing.T) {
 	})
 	r, row := start(t, Squared{}, 2, 40).train(40, all), all.rows(0, 1).x
 	for bin, want := range map[float32]float64{0: 1, 9: 0, float32(math.NaN()): .4} {
-		if row[0] = bin; math.Abs(float64(r.predict(row)[0])-want) > .1 {
+		row[0] = bin
+		if math.Abs(float64(r.predict(row)[0])-want) > .1 {
 			t.Errorf("bin %v gives %v, want %v", bin, r.predict(row), want)
 		}
 	}

@@ -26,7 +26,8 @@ type digits struct {
 func (d *digits) add(at int, v int64) {
 	v += int64(d.low[at])
 	low := int16(v)
-	if d.low[at] = int32(low); int64(low) != v {
+	d.low[at] = int32(low)
+	if int64(low) != v {
 		high := int64(d.high[at]) + (v-int64(low))>>digitBits
 		d.high[at], d.overflow = int32(high), d.overflow || high > maxDigit || high < -maxDigit
 	}

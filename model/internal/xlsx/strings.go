@@ -32,7 +32,8 @@ func (r *Reader) readStrings(name string) error {
 		err = r.shared.add("") // the first start
 	}
 	for err == nil {
-		if err = p.next(); p.start != "si" {
+		err = p.next()
+		if p.start != "si" {
 			continue
 		}
 		var text string

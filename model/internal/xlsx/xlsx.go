@@ -179,7 +179,8 @@ func (r *Reader) choose(name string) (sheet, error) {
 func (r *Reader) hasValues(s sheet) (bool, error) {
 	p, err := r.open(s.part)
 	for err == nil {
-		if err = p.next(); p.start == "v" || p.start == "is" {
+		err = p.next()
+		if p.start == "v" || p.start == "is" {
 			return true, nil
 		}
 	}

@@ -137,7 +137,8 @@ func (w *laneWalk) registers() {
 		return
 	}
 	for c := range w.copies {
-		if r := w.register("total", c); w.total.start == "" {
+		r := w.register("total", c)
+		if w.total.start == "" {
 			w.lanewise("eor.16b", r, r, r)
 		} else {
 			w.declare(w.total.start)

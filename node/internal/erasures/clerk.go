@@ -87,7 +87,8 @@ func (c *Clerk) Open(dir string, box *seal.Box) error {
 
 // now returns the running time. c.mu must be held.
 func (c *Clerk) now() time.Duration {
-	if now := time.Now(); !c.counted.IsZero() {
+	now := time.Now()
+	if !c.counted.IsZero() {
 		c.book.Ran, c.counted = c.book.Ran+now.Sub(c.counted), now
 	}
 	return c.book.Ran

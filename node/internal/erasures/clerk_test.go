@@ -66,7 +66,8 @@ func (s *shop) tell(what string) error {
 func (s *shop) Suspend(_ context.Context, ids, fresh []string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.hidden = ids; s.cannotHide != nil {
+	s.hidden = ids
+	if s.cannotHide != nil {
 		return s.cannotHide
 	}
 	s.forgotten = append(s.forgotten, fresh...)

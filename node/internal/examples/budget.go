@@ -50,7 +50,8 @@ func NewBudget(size string, rows int) (b Budget, err error) {
 		return b, err
 	}
 	all, known := memory.Available()
-	if b.Memory = max(all/2, LeastMemory); !known {
+	b.Memory = max(all/2, LeastMemory)
+	if !known {
 		b.Memory = unknownMachine
 	}
 	if strconv.IntSize == 32 {
@@ -104,7 +105,8 @@ func (b Budget) short(what string, need, enough int64, otherwise string) *ShortE
 // rounds.
 func (b Budget) CheckModel(bytes, held int64) error {
 	what := "the model and its update"
-	if bytes += held; held > 0 {
+	bytes += held
+	if held > 0 {
 		what += ", with " + memory.Size(held) + " for updates that wait for their masks"
 	}
 	enough, has := program+(bytes/11+1)*16, b.Memory

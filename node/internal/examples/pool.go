@@ -107,7 +107,8 @@ func (r *Reader) keptFor(stats *data.Statistics) *kept {
 	}
 	changes, cache, streamed := key == k.key, k.cache, k.streamed
 	r.release()
-	if k.key, k.revision, k.changes = key, revision, changes; changes && streamed {
+	k.key, k.revision, k.changes = key, revision, changes
+	if changes && streamed {
 		k.cache, k.streamed = cache, true
 	}
 	return k

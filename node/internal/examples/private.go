@@ -139,7 +139,8 @@ func (p *Private) drawRows(stats *data.Statistics, sample func(int) []int32) fun
 			}
 			if err := p.read(block, func(row data.Row, _ bool) {
 				if at++; len(drawn) > 0 && drawn[0] == at {
-					if drawn = drawn[1:]; w.add(row) {
+					drawn = drawn[1:]
+					if w.add(row) {
 						flush()
 					}
 				}

@@ -89,7 +89,8 @@ func TestUsersAreSampledWhole(t *testing.T) {
 				if now[got[0]] || !slices.Equal(got, users[got[0]]) {
 					t.Fatalf("a user comes twice, or with rows %v", got)
 				}
-				if now[got[0]], drawn = true, drawn+1; last[got[0]] {
+				now[got[0]], drawn = true, drawn+1
+				if last[got[0]] {
 					again++
 				}
 			}

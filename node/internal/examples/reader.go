@@ -107,7 +107,8 @@ func (r *Reader) Statistics(most int64) (sums []int64, summed int64, err error) 
 		return nil, 0, err
 	}
 	all, at := int64(s.n), int64(0)
-	if most = min(most, all); all <= UsualRows || r.schema.LabelColumn().Kind == data.ID {
+	most = min(most, all)
+	if all <= UsualRows || r.schema.LabelColumn().Kind == data.ID {
 		all = most
 	}
 	sums = make([]int64, r.schema.StatLen())
@@ -168,7 +169,8 @@ func (r *Reader) Train(stats *data.Statistics, work *fedavg.Work, tally bool) er
 		return err
 	}
 	k.sets[store.Train], k.streamed = kept, false
-	if work.X, work.Y, work.Cache = kept.x, kept.y, &k.cache; kept.rows != nil {
+	work.X, work.Y, work.Cache = kept.x, kept.y, &k.cache
+	if kept.rows != nil {
 		work.Source = data.NewSource(stats, kept.rows)
 	}
 	return nil

@@ -182,7 +182,8 @@ func TestStreamedSumsAreExact(t *testing.T) {
 	l := lessonOf(t, sales(t, 3000, 1000), network("fedavg"))
 	for _, most := range []int64{1234, 5000} {
 		sums, n, err := l.reader(poolOf(50_000)).Statistics(most)
-		if check(t, err); n != min(most, 3000) ||
+		check(t, err)
+		if n != min(most, 3000) ||
 			!slices.Equal(sums, data.Collect(l.Schema, l.rows(store.Train)[:n])) {
 			t.Errorf("other statistics of %d rows, at most %d", n, most)
 		}
@@ -336,7 +337,8 @@ func TestTablesShareTheBudgetAndErasureDropsExamples(t *testing.T) {
 			t.Error("examples are not kept between rounds")
 		}
 		other := lessonOf(t, sales(t, 1000, 0), network("fedavg"))
-		if other.work(p, 1); p.Bytes() != bytes {
+		other.work(p, 1)
+		if p.Bytes() != bytes {
 			t.Errorf("two tables keep %d bytes, and there is room for %d", p.Bytes(), bytes)
 		}
 		r := other.reader(p)
@@ -344,7 +346,8 @@ func TestTablesShareTheBudgetAndErasureDropsExamples(t *testing.T) {
 		defer stop()
 		_, err := other.table.Delete(other.table.List()[0].ID)
 		check(t, err)
-		if synctest.Wait(); p.Bytes() != 0 || ctx.Err() == nil || !errors.Is(r.Err(), store.ErrErased) {
+		synctest.Wait()
+		if p.Bytes() != 0 || ctx.Err() == nil || !errors.Is(r.Err(), store.ErrErased) {
 			t.Errorf("after an erasure: %d bytes, %v, %v", p.Bytes(), ctx.Err(), r.Err())
 		}
 	})

@@ -53,7 +53,8 @@ func (s *stream) Begin(rng *rand.Rand) {
 	}
 	largest := 0
 	for block, n := range s.counts {
-		if largest = max(largest, int(n)); n > 0 {
+		largest = max(largest, int(n))
+		if n > 0 {
 			s.blocks = append(s.blocks, int32(block))
 		}
 	}
@@ -118,7 +119,8 @@ func (s *stream) fill() error {
 	default:
 		return errMiscounted(s.n)
 	}
-	if rows := s.left; s.rng != nil {
+	rows := s.left
+	if s.rng != nil {
 		s.rng.Shuffle(len(rows), func(i, j int) { rows[i], rows[j] = rows[j], rows[i] })
 	}
 	return nil

@@ -64,7 +64,8 @@ func (v *view) take(reply *choirv1.ProveHeadReply, offered *audit.KeptHead) erro
 			return err
 		}
 	}
-	if v.advance(next); offered == nil {
+	v.advance(next)
+	if offered == nil {
 		return nil
 	}
 	err = extends(h, offered.Head, reply)

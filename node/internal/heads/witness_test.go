@@ -102,7 +102,8 @@ func (r *rig) restore(by *seal.Root, backup string) {
 func (r *rig) ask(
 	_ context.Context, req *choirv1.ProveHeadRequest, take func(*choirv1.ProveHeadReply) error,
 ) error {
-	if r.asked++; r.protocol == 0 {
+	r.asked++
+	if r.protocol == 0 {
 		return take(nil)
 	}
 	h, sizes := r.head(), req.Sizes
@@ -129,7 +130,8 @@ func (r *rig) ask(
 func (r *rig) admit(h audit.Head, want error, records uint64, forked bool) {
 	r.t.Helper()
 	err := r.Admit(context.Background(), h, false)
-	if r.restart(); !errors.Is(err, want) && (want != errAny || err == nil) ||
+	r.restart()
+	if !errors.Is(err, want) && (want != errAny || err == nil) ||
 		r.Records() != records || (r.Fork() != "") != forked {
 		r.t.Fatalf("%v, %d records, fork %q; want %v, %d, %v", err, r.Records(), r.Fork(), want, records,
 			forked)
@@ -144,7 +146,8 @@ func TestHeadsMustExtendEachOther(t *testing.T) {
 	r.admit(r.tell("abc"), nil, 3, false)
 	r.admit(r.tell("abcde"), nil, 5, false)
 	r.admit(old, nil, 5, false)
-	if r.admit(r.head(), nil, 5, false); r.asked != 2 {
+	r.admit(r.head(), nil, 5, false)
+	if r.asked != 2 {
 		t.Errorf("%d requests; the first head and a known one need none", r.asked)
 	}
 	r.admit(r.tell("abcd"), errBehind, 5, false) // a lagging coordinator
@@ -211,7 +214,8 @@ func TestOnlyTheRootExcusesAFork(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t)
 			r.admit(r.tell("abcd"), nil, 4, false)
-			if c.restore(r); c.want != nil {
+			c.restore(r)
+			if c.want != nil {
 				r.admit(r.tell(c.history), c.want, 4, true)
 				return
 			}
@@ -230,7 +234,8 @@ func TestARestoreEndsAFork(t *testing.T) {
 	r.admit(r.tell("abc"), nil, 3, false)
 	r.admit(r.tell("abXd"), errFork, 3, true)
 	r.restore(r.root, "abc")
-	if r.admit(r.tell("abcR"), nil, 4, false); len(must(Read(r.dir)).Lost) != 2 {
+	r.admit(r.tell("abcR"), nil, 4, false)
+	if len(must(Read(r.dir)).Lost) != 2 {
 		t.Error("the evidence is gone")
 	}
 }
@@ -273,11 +278,13 @@ func TestPollsCostLittle(t *testing.T) {
 				time.Sleep(30 * time.Second)
 			}
 		}
-		if hour(true); r.asked != 6 || r.bytes > 1000 {
+		hour(true)
+		if r.asked != 6 || r.bytes > 1000 {
 			t.Errorf("%d requests, the last reply of %d bytes", r.asked, r.bytes)
 		}
 		hour(false)
-		if hour(false); r.asked != 7 || r.Records() != r.log.Size() {
+		hour(false)
+		if r.asked != 7 || r.Records() != r.log.Size() {
 			t.Errorf("%d requests, and a head of %d of %d records", r.asked, r.Records(), r.log.Size())
 		}
 	})
@@ -300,7 +307,8 @@ func TestHeadsOfAnotherFederationAreIgnored(t *testing.T) {
 	r := newRig(t)
 	r.admit(r.tell("abc"), nil, 3, false)
 	r.root = must(seal.NewRoot("shop", time.Now(), r.random))
-	if r.restart(); r.Records() != 0 {
+	r.restart()
+	if r.Records() != 0 {
 		t.Errorf("%d records", r.Records())
 	}
 }

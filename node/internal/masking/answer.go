@@ -36,7 +36,8 @@ func sumOf(t *choirv1.Task, survivors []ed25519.PublicKey) (s sum) {
 	case d.FixedGroups:
 		w.String("all rounds")
 	case d.Repeats(t.Kind, t.Key.Round):
-		if w.Int(int64(t.Kind)); t.Job.EveryMs > 0 {
+		w.Int(int64(t.Kind))
+		if t.Job.EveryMs > 0 {
 			w.Uint(t.Key.Round)
 		}
 		for _, id := range append([][]byte{t.Model, t.Statistics}, t.Candidates...) {

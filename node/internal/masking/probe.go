@@ -21,7 +21,8 @@ func (s *session) probe(ctx context.Context, node *secagg.Node, bytes int64) err
 	}
 	s.all.deps.Masked(zeros)
 	message, err := node.SignProbe(zeros)
-	if s.all.locked(func() { s.held = 0 }); err == nil {
+	s.all.locked(func() { s.held = 0 })
+	if err == nil {
 		_, err = s.ask(ctx, message)
 	}
 	return err

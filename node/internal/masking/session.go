@@ -223,7 +223,8 @@ func (s *session) confirmOnce(ctx context.Context) error {
 		return &Refusal{fmt.Errorf("it refuses to unmask: %w", err)}
 	}
 	sealed, err := seal.SealTo(shares, s.answer.to)
-	if clear(shares); err != nil {
+	clear(shares)
+	if err != nil {
 		return err
 	}
 	if err := s.all.deps.Records.use(s.answer); err != nil {

@@ -66,7 +66,8 @@ func (f *Follower) Open(dir string, box *seal.Box) (err error) {
 func (f *Follower) Hear(news *choirv1.OrderNews) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.news = news; news != nil {
+	f.news = news
+	if news != nil {
 		f.signal()
 	}
 }
@@ -219,7 +220,8 @@ func (f *Follower) step(ctx context.Context, req *choirv1.SyncOrdersRequest, rep
 			return err
 		}
 		first := !held
-		if held = true; len(read) > 0 {
+		held = true
+		if len(read) > 0 {
 			got = read
 		}
 		f.Hear(reply.News)
@@ -312,7 +314,8 @@ func (f *Follower) obey(ctx context.Context, d delivery) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	before := *e
-	if e.Taken = true; outcome != "" {
+	e.Taken = true
+	if outcome != "" {
 		f.answer(e, outcome)
 	}
 	if err = f.book.save(); err != nil {

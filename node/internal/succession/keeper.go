@@ -148,7 +148,8 @@ func (k *Keeper) TakeFinal(final []byte) error {
 		err = k.change(func(b *Books) error {
 			key := s.Key
 			if find(b.Estate.Holds, key) < 0 && find(b.Estate.Lifted, key) < 0 {
-				if key = nil; find(b.Estate.Holds, nil) < 0 { // of a backup that names no node
+				key = nil
+				if find(b.Estate.Holds, nil) < 0 { // of a backup that names no node
 					return fmt.Errorf("no backup by its key, of a node %.64q, was restored here", s.Node)
 				}
 			}

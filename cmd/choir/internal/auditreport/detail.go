@@ -22,7 +22,8 @@ var errTooLong = errors.New("the page is too long; narrow the period, or use -o 
 type sheet struct{ b bytes.Buffer }
 
 func (s *sheet) Write(p []byte) (int, error) {
-	if s.b.Write(plaintext.ShowBidi(p)); s.b.Len() > mostBytes {
+	s.b.Write(plaintext.ShowBidi(p))
+	if s.b.Len() > mostBytes {
 		return 0, errTooLong
 	}
 	return len(p), nil

@@ -68,7 +68,8 @@ func (all Maskings) at(job, step string) *Masking {
 	if m == nil {
 		return nil
 	}
-	if m.Step = step; step == "" {
+	m.Step = step
+	if step == "" {
 		m.group = nil
 	}
 	return m

@@ -67,7 +67,8 @@ func curve(j *Job) template.HTML {
 	const points = 200
 	step := len(j.Rounds)/points + 1
 	for i, r := range j.Rounds {
-		if most = max(most, r.most); i%step == 0 || i == len(j.Rounds)-1 {
+		most = max(most, r.most)
+		if i%step == 0 || i == len(j.Rounds)-1 {
 			line.X, line.Y = append(line.X, float64(r.Round)), append(line.Y, most)
 		}
 	}

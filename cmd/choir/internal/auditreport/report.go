@@ -155,7 +155,8 @@ func New(records []audit.Record, from, to string) *Report {
 	end, day, dated := 0, dayOf(genesis.TimeMS), false
 	for i, record := range records { // a wrong clock may have put a later day in between
 		if d, ok := record.(*audit.Dated); ok {
-			if day = dayOf(d.TimeMS); !dated {
+			day = dayOf(d.TimeMS)
+			if !dated {
 				r.inside, dated = from <= day, true
 			}
 		}

@@ -40,7 +40,8 @@ func (s *Set) ByChance(done *Result) bool {
 	}
 	figures, auc := map[string]float64{}, (*float64)(nil)
 	for _, x := range m {
-		if figures[x.Name] = x.Value; x.Name == "auc" {
+		figures[x.Name] = x.Value
+		if x.Name == "auc" {
 			auc = &x.Value
 		}
 	}

@@ -37,7 +37,8 @@ func Boost(ctx context.Context, progress io.Writer, network *model.Network, para
 		if err != nil {
 			return nil, explained(err)
 		}
-		if grown += learnt.Steps; trees == 0 {
+		grown += learnt.Steps
+		if trees == 0 {
 			loss := lossOf(network, growing, set.Validation.X, set.Validation.Y)
 			if loss >= least {
 				continue

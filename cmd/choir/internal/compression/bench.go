@@ -115,7 +115,8 @@ func (b *bench) measure(m *model.Model, gate int64) (v variant, err error) {
 func qualityOf(judge task.Task, sums *model.Evaluation) quality.Quality {
 	q, figures := quality.Quality{Examples: float64(sums.Examples)}, judge.Figures()
 	for i, value := range task.Values(judge, sums) {
-		if f := figures[i]; value != task.Unknown {
+		f := figures[i]
+		if value != task.Unknown {
 			q.Figures = append(q.Figures,
 				&choirv1.Figure{Key: f.Key, Title: f.Title, Millionths: value, Lower: f.Lower})
 		}

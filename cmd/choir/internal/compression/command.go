@@ -62,7 +62,8 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	r, err := w.run(ctx, stages, c.keep)
-	if stages.End(); err != nil {
+	stages.End()
+	if err != nil {
 		return err
 	}
 	if c.JSON() {

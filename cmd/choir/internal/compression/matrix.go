@@ -114,7 +114,8 @@ func (m *matrix) takeHeader(classes []string) {
 func numbers(fields []string) (row []float32, bad []string) {
 	for _, text := range fields {
 		v, err := strconv.ParseFloat(strings.TrimSpace(text), 64)
-		if row = append(row, float32(v)); err != nil {
+		row = append(row, float32(v))
+		if err != nil {
 			bad = append(bad, text)
 		}
 	}

@@ -41,7 +41,8 @@ func (f *StudentFlags) Distil(
 		student = m
 		return "", nil
 	})
-	if stages.End(); err != nil {
+	stages.End()
+	if err != nil {
 		return nil, err
 	}
 	if err := r.print(t.Err); err != nil {
@@ -171,7 +172,8 @@ func untrained(s *data.Schema, rows []data.Row) (m *model.Model, err error) {
 
 // clamped returns an answer as a label that the schema allows.
 func clamped(s *data.Schema, answer float32) float64 {
-	if label := s.LabelColumn(); numeric(s) {
+	label := s.LabelColumn()
+	if numeric(s) {
 		return min(max(float64(answer), label.Min), label.Max)
 	}
 	return float64(answer)

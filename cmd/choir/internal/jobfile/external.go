@@ -38,7 +38,8 @@ func (s *source) readExternal(j *File, talk io.Writer) ([]byte, error) {
 		return nil, err
 	}
 	s.decideImport(j, *m, talk)
-	if j.Architecture = m.Network.Architecture(); j.Start != "" {
+	j.Architecture = m.Network.Architecture()
+	if j.Start != "" {
 		return nil, nil
 	}
 	return m.Encode()

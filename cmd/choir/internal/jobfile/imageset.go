@@ -77,7 +77,8 @@ func asJPEG(set []byte, column string, quality int) ([]byte, error) {
 	var file, out bytes.Buffer
 	for _, row := range rows[1:] {
 		m, err := png.Decode(base64.NewDecoder(base64.StdEncoding, strings.NewReader(row[at])))
-		if file.Reset(); err == nil {
+		file.Reset()
+		if err == nil {
 			err = jpeg.Encode(&file, m, &jpeg.Options{Quality: quality})
 		}
 		if err != nil {

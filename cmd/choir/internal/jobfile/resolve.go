@@ -65,7 +65,8 @@ func (s *source) completed(complete completion) (File, error) {
 	p := defaults.Plan{Settings: j.Settings, Rounds: j.Rounds, Release: j.Release, Start: s.start,
 		Stop: stopping.Rule{Patience: j.StopEarly.Patience, MinGain: gain}, Recurs: j.Every != 0}
 	p = complete(p, s.schema)
-	if j.Settings = p.Settings; s.lines["rounds"] == 0 {
+	j.Settings = p.Settings
+	if s.lines["rounds"] == 0 {
 		j.Rounds = p.Rounds
 		if s.lines["stop_early.patience"] == 0 {
 			j.StopEarly.Patience = p.Stop.Patience

@@ -59,7 +59,8 @@ func Embed(
 	go func() {
 		defer close(e.done)
 		rows, skipped, err := format.Plain(file, name, s, how, in)
-		if e.skipped = skipped; err == nil && rows == 0 && skipped.Rows > 0 {
+		e.skipped = skipped
+		if err == nil && rows == 0 && skipped.Rows > 0 {
 			err = fmt.Errorf("all rows of %s are bad, the first because %s", name, skipped.First[0])
 		}
 		e.err = err
@@ -71,7 +72,8 @@ func Embed(
 // End stops the conversion. It returns the rows that were left out, and the error about the file.
 func (e *Embedded) End() (data.Skipped, error) {
 	e.Close()
-	if <-e.done; errors.Is(e.err, io.ErrClosedPipe) { // the reader has its own error
+	<-e.done
+	if errors.Is(e.err, io.ErrClosedPipe) { // the reader has its own error
 		return e.skipped, nil
 	}
 	return e.skipped, e.err
@@ -100,7 +102,8 @@ func WithResized(values []string, input, shape string) ([]string, error) {
 	s := &data.Schema{Name: "s", Unit: "u", Label: "l",
 		Columns: []data.Column{{Name: "l", Kind: data.Boolean}}}
 	err := json.Unmarshal([]byte(shape), &s.Image)
-	if s.Complete(); err != nil || s.Validate() != nil {
+	s.Complete()
+	if err != nil || s.Validate() != nil {
 		return nil, fmt.Errorf("the model's images have the shape %.40q, which is not valid", shape)
 	}
 	return WithImage(values, input, s.Image)

@@ -36,7 +36,8 @@ func (f *Flags) options(format string) data.Options {
 // How returns the format and its settings. Errors name the flag.
 func (f *Flags) How(format string) (data.Format, data.CSV, error) {
 	found, how, err := f.options(format).How()
-	if how.DecimalComma = f.DecimalComma; err == nil {
+	how.DecimalComma = f.DecimalComma
+	if err == nil {
 		err = how.Check()
 	}
 	if wrong := (*setting.Error)(nil); errors.As(err, &wrong) {

@@ -49,7 +49,8 @@ func widened(c data.Column, draft *data.Column) data.Column {
 			c.Max = float64(len(c.Categories))
 		}
 	case c.Kind == data.Numeric || c.Kind == data.ID:
-		if c.Max = max(c.Max, draft.Max); !c.LongTail || draft.Min >= 0 {
+		c.Max = max(c.Max, draft.Max)
+		if !c.LongTail || draft.Min >= 0 {
 			c.Min = min(c.Min, draft.Min)
 		}
 	}

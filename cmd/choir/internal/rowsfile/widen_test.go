@@ -12,7 +12,8 @@ func TestWidenOnlyAdds(t *testing.T) {
 		s := &data.Schema{Name: name, Unit: "row", Label: "item", Columns: append(columns,
 			data.Column{Name: "user", Kind: data.ID, Hashed: true, Owner: true},
 			data.Column{Name: "at", Kind: data.Time})}
-		if s.Complete(); s.Validate() != nil {
+		s.Complete()
+		if s.Validate() != nil {
 			t.Fatal(s.Validate())
 		}
 		return s

@@ -95,7 +95,8 @@ func (o *Run) Do(ctx context.Context, talk io.Writer) (*simulate.Result, error) 
 	}
 	o.points = d.points
 	p, failed := simulate.Picture(o.Experiment, simulate.RunConfig{Seed: cfg.Seed, Loader: o.Loader})
-	if err = errors.Join(err, failed); failed == nil {
+	err = errors.Join(err, failed)
+	if failed == nil {
 		o.picture = &p
 	}
 	if o.Dir != "" {

@@ -211,7 +211,8 @@ func (l *Log) Node(node string) (*Node, error) {
 	n := &Node{Name: node, Epsilon: l.ledger.Of(node).Epsilon(delta), Delta: delta,
 		Jobs: l.jobsOf(node), Releases: []string{}, Recalled: []string{}}
 	for _, r := range l.lineage.LearntFrom(node) {
-		if n.Releases = append(n.Releases, name(r.Model, r.Version)); l.recalled(r.Released) {
+		n.Releases = append(n.Releases, name(r.Model, r.Version))
+		if l.recalled(r.Released) {
 			n.Recalled = append(n.Recalled, name(r.Model, r.Version))
 		}
 	}

@@ -53,7 +53,8 @@ func deal(c Config) (*fleet, error) {
 	}
 	f := &fleet{data: d, nodes: make([]node, min(groups, most))}
 	for i := range f.nodes {
-		if f.nodes[i].name = fmt.Sprintf("node %d", i+1); named && groups <= most {
+		f.nodes[i].name = fmt.Sprintf("node %d", i+1)
+		if named && groups <= most {
 			f.nodes[i].name = cmp.Or(d.GroupName(d.Natural, int32(i)), f.nodes[i].name)
 		}
 	}

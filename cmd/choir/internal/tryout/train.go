@@ -138,7 +138,8 @@ func (t *trial) runAlone(ctx context.Context, i int) error {
 func (t *trial) report(change func()) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if change(); t.Progress != nil {
+	change()
+	if t.Progress != nil {
 		t.Progress(t.name, t.done, len(t.nodes)+2, t.round)
 	}
 }

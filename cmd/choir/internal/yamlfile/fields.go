@@ -34,7 +34,8 @@ func Fields(v reflect.Value) (fields []Field) {
 // find returns the field with a key, and all keys. The field is nil if there is none.
 func find(fields []Field, key string) (found *Field, keys []string) {
 	for i, f := range fields {
-		if keys = append(keys, f.Key); f.Key == key {
+		keys = append(keys, f.Key)
+		if f.Key == key {
 			found = &fields[i]
 		}
 	}

@@ -57,7 +57,8 @@ func CheckZeros(from, assignment string, of any) error {
 			return nil
 		}
 		f, _ := find(Fields(v), key)
-		if at = joinKeys(at, key); f.Usual != "" && f.Value.Kind() == reflect.Struct && f.Value.IsZero() {
+		at = joinKeys(at, key)
+		if f.Usual != "" && f.Value.Kind() == reflect.Struct && f.Value.IsZero() {
 			return cli.Usage(fmt.Sprintf("%s %s: %s", from, at, zeroError(f.Usual)), "")
 		}
 		v = f.Value

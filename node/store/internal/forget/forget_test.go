@@ -94,7 +94,8 @@ func TestOnlyRunningTimeConfirmsAJump(t *testing.T) {
 
 func TestHoldConfirmsOnlyWhatItHeld(t *testing.T) {
 	h, upTo := Hold{}.Release(today, true)
-	if h.Waited = HoldTime - 1; upTo != Never {
+	h.Waited = HoldTime - 1
+	if upTo != Never {
 		t.Errorf("destroys up to %d at once", upTo)
 	}
 	if _, upTo := h.Release(today+HoldTime, false); upTo != Never {

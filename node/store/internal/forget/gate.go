@@ -90,7 +90,8 @@ func (g *Gate) Admit(row data.Row, undated bool) bool {
 	}
 	at, dated := g.matcher.times.Of(row, g.now)
 	for t := range g.matcher.of(row) {
-		if g.histories.Note(row); t.blocks(at, dated && !undated) {
+		g.histories.Note(row)
+		if t.blocks(at, dated && !undated) {
 			g.Blocked++
 			return false
 		}

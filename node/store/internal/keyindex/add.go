@@ -33,7 +33,8 @@ func (x *Index) Add(n int, each func(add func(Entry) error) error) error {
 	if err := w.finish(); err != nil {
 		return err
 	}
-	if x.runs = x.runs[:stay]; w.run.entries > 0 {
+	x.runs = x.runs[:stay]
+	if w.run.entries > 0 {
 		x.runs = append(x.runs, w.run)
 	}
 	var list []byte
@@ -116,7 +117,8 @@ func (w *writer) write(e Entry) error {
 		w.page = make([]byte, 0, pageEntries*entryBytes)
 	}
 	w.page, w.last = e.append(w.page), e.Key
-	if w.run.entries++; len(w.page) < pageEntries*entryBytes {
+	w.run.entries++
+	if len(w.page) < pageEntries*entryBytes {
 		return nil
 	}
 	return w.flush()

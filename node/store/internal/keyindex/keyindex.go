@@ -112,7 +112,8 @@ func Open(values Values, name string) (*Index, error) {
 	x := &Index{values: values, name: name}
 	for ; len(b) >= 16; b = b[16:] {
 		r := &run{number: binary.BigEndian.Uint64(b), entries: binary.BigEndian.Uint64(b[8:])}
-		if x.runs = append(x.runs, r); r.entries == 0 || r.entries > 1<<40 {
+		x.runs = append(x.runs, r)
+		if r.entries == 0 || r.entries > 1<<40 {
 			return nil, ErrDamaged
 		}
 	}

@@ -53,7 +53,8 @@ const File = -1
 // Add adds the next row of the file or of an import. Pairs reports it by ref.
 func (f *Finder) Add(of int, h Hash, ref uint64) error {
 	s, number := &f.sides[of+1], uint64(of+1)
-	if s.rows++; s.window == nil {
+	s.rows++
+	if s.window == nil {
 		s.window = &window{}
 	}
 	if stretch, telling := s.window.add(h[0]); telling {
@@ -153,7 +154,8 @@ func (f *Finder) count(records *sorter.Sorter) ([]tally, error) {
 	}
 	err := records.Each(func(r *sorter.Record) error {
 		if same := sameValue(r, &last); !same || r[wordRest] != last[wordRest] {
-			if end(); !same {
+			end()
+			if !same {
 				inFile = 0
 			}
 			last, n = *r, 0

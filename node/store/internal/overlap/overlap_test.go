@@ -58,7 +58,8 @@ func TestOverlapsAreToldFromChance(t *testing.T) {
 					t.Errorf("%d values: %d new rows overlap", values, n)
 				}
 				slices.Sort(a)
-				if slices.Sort(b); judged(t, a, b).Overlaps {
+				slices.Sort(b)
+				if judged(t, a, b).Overlaps {
 					t.Errorf("%d values: %d new sorted rows overlap", values, n)
 				}
 			}

@@ -28,7 +28,8 @@ func (w *window) add(row uint64) (hash uint64, telling bool) {
 	if w.n < stretch {
 		w.leaving *= base
 	}
-	if w.changes <<= 1; row != w.rows[(w.n+stretch-1)%stretch] {
+	w.changes <<= 1
+	if row != w.rows[(w.n+stretch-1)%stretch] {
 		w.changes |= 1
 	}
 	at := &w.rows[w.n%stretch]
