@@ -13,7 +13,7 @@ import (
 
 	"choir.example/coordinator/internal/blobs"
 	"choir.example/coordinator/state"
-	"choir.example/internal/wire/rpc"
+	"choir.example/internal/rpc"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 

@@ -6,7 +6,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
-	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/protocol"
 )
 
 // A node may have stored its payload in whole bytes before an upgrade. That counts beside a packed

@@ -13,7 +13,7 @@ import (
 
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/state"
-	"choir.example/internal/leaf/pause"
+	"choir.example/internal/pause"
 	"choir.example/privacy/seal"
 )
 

@@ -16,9 +16,9 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/leaf/memory"
-	"choir.example/internal/leaf/scrape"
-	"choir.example/internal/leaf/setting"
+	"choir.example/internal/metrics/scrape"
+	"choir.example/internal/platform/memory"
+	"choir.example/internal/setting"
 	"choir.example/privacy/seal"
 )
 

@@ -36,9 +36,9 @@ import (
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/internal/tasks"
 	"choir.example/coordinator/state"
-	"choir.example/internal/leaf/osfile"
-	"choir.example/internal/leaf/scrape"
-	"choir.example/internal/wire/rpc"
+	"choir.example/internal/metrics/scrape"
+	"choir.example/internal/platform/osfile"
+	"choir.example/internal/rpc"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/wire/uptake"
+	"choir.example/internal/present/rollout"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -46,7 +46,7 @@ func (m fleetMetrics) Collect(out chan<- prometheus.Metric) {
 	gauges(out).ofNodes(nodes, m.now())
 	models := modelNames(s)
 	for _, model := range models[:min(len(models), mostModels)] {
-		gauges(out).ofModel(s, model, uptake.Groups(nodes, model))
+		gauges(out).ofModel(s, model, rollout.Groups(nodes, model))
 	}
 }
 
@@ -65,7 +65,7 @@ func (g gauges) ofNodes(nodes []*choirv1.NodeStatus, now time.Time) {
 	for _, n := range nodes {
 		present += oneIf(n.Present)
 		blocked += oneIf(n.Report.GetTrouble() != "" || slices.ContainsFunc(n.Uptake,
-			func(u *choirv1.Uptake) bool { return u.State == uptake.Blocked }))
+			func(u *choirv1.Uptake) bool { return u.State == rollout.Blocked }))
 		expiring += oneIf(n.CertificateExpiresMs > 0 &&
 			n.CertificateExpiresMs < now.Add(expiresSoon).UnixMilli())
 		for name, d := range spans {
@@ -90,12 +90,12 @@ func (g gauges) ofNodes(nodes []*choirv1.NodeStatus, now time.Time) {
 }
 
 func (g gauges) ofModel(s *state.State, model string, groups []*choirv1.UptakeGroup) {
-	states := map[string]float64{uptake.Current: 0, uptake.Behind: 0, uptake.Blocked: 0,
-		uptake.Withdrawn: 0, uptake.Unused: 0, uptake.Unknown: 0}
+	states := map[string]float64{rollout.Current: 0, rollout.Behind: 0, rollout.Blocked: 0,
+		rollout.Withdrawn: 0, rollout.Unused: 0, rollout.Unknown: 0}
 	releases := map[string]float64{}
 	for _, group := range groups {
 		states[group.Uptake.State] += float64(group.Nodes)
-		releases[uptake.Release(group.Uptake)] += float64(group.Nodes)
+		releases[rollout.Release(group.Uptake)] += float64(group.Nodes)
 	}
 	for name, n := range states {
 		g.set("choir_coordinator_nodes_by_uptake",

@@ -13,8 +13,8 @@ import (
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/fedavg"
 	"choir.example/internal/job/encoding"
-	"choir.example/internal/leaf/pause"
-	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/pause"
+	"choir.example/internal/protocol"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 

@@ -8,8 +8,8 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/protect"
-	"choir.example/internal/leaf/protocol"
-	"choir.example/internal/wire/uptake"
+	"choir.example/internal/present/rollout"
+	"choir.example/internal/protocol"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -77,26 +77,26 @@ func uptakeOf(s *state.State, model string, n *choirv1.NodeStatus) *choirv1.Upta
 		VerifiedOnly: said.GetVerifiedOnly(), Unreported: !known}
 	switch lost := lostRecall(s, model, said); {
 	case lost > 0:
-		u.State, u.Reason = uptake.Blocked, fmt.Sprintf("a restore lost the recall of release %d; "+
+		u.State, u.Reason = rollout.Blocked, fmt.Sprintf("a restore lost the recall of release %d; "+
 			"repeat choir model recall %s --version %[1]d", lost, model)
 	case n.Report != nil && !n.Report.Predicts:
-		u.State = uptake.Unused
+		u.State = rollout.Unused
 	case len(n.Report.GetOnlyModels()) > 0 && !slices.Contains(n.Report.OnlyModels, model):
-		u.State, u.Reason = uptake.Unused, "serves other models only, by its configuration"
+		u.State, u.Reason = rollout.Unused, "serves other models only, by its configuration"
 	case n.Present && protocol.Of(due.Protocol) > n.Protocol:
-		u.State, u.Reason = uptake.Blocked, "its program is too old for this release; upgrade it"
+		u.State, u.Reason = rollout.Blocked, "its program is too old for this release; upgrade it"
 	case !known:
-		u.State = uptake.Unknown
+		u.State = rollout.Unknown
 	case u.Version == u.Due:
-		u.State = uptake.Current
+		u.State = rollout.Current
 	case u.Version > u.Due:
-		u.State = uptake.Withdrawn
+		u.State = rollout.Withdrawn
 	case n.Report.Trouble != "":
-		u.State, u.Reason = uptake.Blocked, n.Report.Trouble
+		u.State, u.Reason = rollout.Blocked, n.Report.Trouble
 	case said.GetOffered() >= u.Due && said.GetReason() != "":
-		u.State, u.Reason = uptake.Blocked, said.Reason
+		u.State, u.Reason = rollout.Blocked, said.Reason
 	default:
-		u.State = uptake.Behind
+		u.State = rollout.Behind
 	}
 	return u
 }

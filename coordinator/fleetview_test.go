@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/leaf/protocol"
-	"choir.example/internal/wire/uptake"
+	"choir.example/internal/present/rollout"
+	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -54,7 +54,7 @@ func TestUptakeOfANode(t *testing.T) {
 	} {
 		u := uptakeOf(toyReleases(), "toy",
 			&choirv1.NodeStatus{Name: "a", Present: true, Protocol: c.speaks, Report: c.report})
-		if got := uptake.Release(u) + " " + u.State + " " + uptake.Why(u); !strings.HasPrefix(got,
+		if got := rollout.Release(u) + " " + u.State + " " + rollout.Why(u); !strings.HasPrefix(got,
 			c.want) {
 			t.Errorf("%q, want %q", got, c.want)
 		}

@@ -20,12 +20,12 @@ import (
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/internal/disk"
 	"choir.example/coordinator/state"
-	"choir.example/internal/leaf/kind"
-	"choir.example/internal/leaf/osfile"
-	"choir.example/internal/leaf/pause"
-	"choir.example/internal/leaf/protocol"
-	"choir.example/internal/leaf/setting"
-	"choir.example/internal/wire/rpc"
+	"choir.example/internal/errkind"
+	"choir.example/internal/pause"
+	"choir.example/internal/platform/osfile"
+	"choir.example/internal/protocol"
+	"choir.example/internal/rpc"
+	"choir.example/internal/setting"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -142,7 +142,7 @@ func Join(ctx context.Context, cfg Config, deps Deps, token *seal.Token) error {
 		return nil // Open checks it
 	}
 	if token.Role != seal.RoleCoordinator {
-		return kind.Of(fmt.Errorf("join: the token is for a %s; an operator makes one for a coordinator with: choir token create --role coordinator", token.Role), seal.ErrUnfitToken)
+		return errkind.Of(fmt.Errorf("join: the token is for a %s; an operator makes one for a coordinator with: choir token create --role coordinator", token.Role), seal.ErrUnfitToken)
 	}
 	box, unlock, err := openFresh(cfg, deps)
 	if err != nil {
@@ -166,7 +166,7 @@ func Join(ctx context.Context, cfg Config, deps Deps, token *seal.Token) error {
 		id.Voters = append(id.Voters, cluster.Voter{Name: v.Name, Address: v.Address, Chain: v.Chain})
 	}
 	if cfg.Cluster != "" && cfg.Cluster != id.Cluster {
-		return kind.Of(fmt.Errorf("join: the token leads to federation %s, the configuration says %s",
+		return errkind.Of(fmt.Errorf("join: the token leads to federation %s, the configuration says %s",
 			id.Cluster, cfg.Cluster), seal.ErrUnfitToken)
 	}
 	if _, err := id.check(deps.Now()); err != nil {

@@ -13,8 +13,8 @@ import (
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/internal/fixture"
 	"choir.example/coordinator/state"
-	"choir.example/internal/leaf/freeport"
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/freeport"
+	"choir.example/internal/testutil/slow"
 	"choir.example/privacy/seal"
 )
 

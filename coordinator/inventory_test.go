@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/leaf/freeport"
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/freeport"
+	"choir.example/internal/testutil/slow"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -8,7 +8,7 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/protocol"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )

@@ -6,7 +6,7 @@ import (
 	"choir.example/coordinator/internal/blobs"
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/grpc/codes"

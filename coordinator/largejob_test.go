@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/leaf/blob"
-	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/canon/blob"
+	"choir.example/internal/protocol"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )

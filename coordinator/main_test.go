@@ -3,7 +3,7 @@ package coordinator
 import (
 	"testing"
 
-	"choir.example/internal/leaf/leak"
+	"choir.example/internal/testutil/leak"
 )
 
 // Most tests here wait, for elections, retries and time-outs, rather than compute: more of them run

@@ -7,7 +7,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
-	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/protocol"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
 

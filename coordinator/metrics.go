@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/leaf/scrape"
-	"choir.example/internal/wire/rpc"
+	"choir.example/internal/metrics/scrape"
+	"choir.example/internal/rpc"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"github.com/prometheus/client_golang/prometheus"

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/leaf/pause"
+	"choir.example/internal/pause"
 )
 
 const reconcileAgain = time.Second

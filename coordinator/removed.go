@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/cluster"
-	"choir.example/internal/leaf/pause"
-	"choir.example/internal/wire/rpc"
+	"choir.example/internal/pause"
+	"choir.example/internal/rpc"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"

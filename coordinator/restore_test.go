@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/leaf/slow"
-	"choir.example/internal/wire/rpc"
+	"choir.example/internal/rpc"
+	"choir.example/internal/testutil/slow"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"

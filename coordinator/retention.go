@@ -10,7 +10,7 @@ import (
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/internal/disk"
 	"choir.example/coordinator/state"
-	"choir.example/internal/leaf/pause"
+	"choir.example/internal/pause"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 	"choir.example/coordinator/internal/disk"
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
-	"choir.example/internal/leaf/freeport"
+	"choir.example/internal/testutil/freeport"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 

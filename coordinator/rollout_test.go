@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/protocol"
 )
 
 // A node hears of the newest release that it can serve: not of one that was withheld or deleted,

@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/leaf/freeport"
+	"choir.example/internal/testutil/freeport"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

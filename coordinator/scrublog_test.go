@@ -8,7 +8,7 @@ import (
 
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/state"
-	"choir.example/internal/leaf/freeport"
+	"choir.example/internal/testutil/freeport"
 
 	"go.etcd.io/bbolt"
 )

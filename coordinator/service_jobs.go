@@ -9,7 +9,7 @@ import (
 
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/state"
-	"choir.example/internal/wire/rpc"
+	"choir.example/internal/rpc"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/grpc/codes"

@@ -11,11 +11,11 @@ import (
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/leaf/memory"
-	"choir.example/internal/leaf/protocol"
-	"choir.example/internal/seam/mechanism"
-	"choir.example/internal/wire/rpc"
-	"choir.example/internal/wire/uptake"
+	"choir.example/internal/mechanism"
+	"choir.example/internal/platform/memory"
+	"choir.example/internal/present/rollout"
+	"choir.example/internal/protocol"
+	"choir.example/internal/rpc"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -214,7 +214,7 @@ func (c operatorsService) GetRelease(
 	}
 	s := c.replica.State()
 	if err == nil && req.Fleet {
-		rel.Fleet = uptake.Groups(c.nodeStatuses(ctx, s, s.NodeNames(), []string{req.Model}), req.Model)
+		rel.Fleet = rollout.Groups(c.nodeStatuses(ctx, s, s.NodeNames(), []string{req.Model}), req.Model)
 	}
 	if err == nil && req.Algorithm && !rel.Deleted {
 		if rel.Algorithm, err = c.algorithmOf(ctx, rel); err != nil {

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/leaf/blob"
+	"choir.example/internal/canon/blob"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"

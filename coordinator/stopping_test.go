@@ -9,7 +9,7 @@ import (
 
 	"choir.example/coordinator/internal/fixture"
 	"choir.example/coordinator/state"
-	"choir.example/internal/leaf/pause"
+	"choir.example/internal/pause"
 	choirv1 "choir.example/proto/choir/v1"
 	"github.com/hashicorp/raft"
 	"google.golang.org/protobuf/encoding/protowire"

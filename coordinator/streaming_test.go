@@ -17,7 +17,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/job/encoding"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/protocol"
 	"choir.example/model"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/cluster"
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 	"choir.example/privacy/seal"
 
 	"google.golang.org/grpc/test/bufconn"

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"choir.example/internal/wire/rpc"
+	"choir.example/internal/rpc"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
-	"choir.example/internal/wire/rpc"
+	"choir.example/internal/rpc"
 )
 
 // watch follows the applied state. It tells the observer what changed, in the order of the log as

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/leaf/freeport"
+	"choir.example/internal/testutil/freeport"
 )
 
 // syncBuffer is a log that is written while it is read.

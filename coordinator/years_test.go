@@ -19,11 +19,11 @@ import (
 
 	"choir.example/coordinator/internal/fixture"
 	"choir.example/coordinator/state"
-	"choir.example/internal/leaf/freeport"
-	"choir.example/internal/leaf/protocol"
-	"choir.example/internal/leaf/race"
-	"choir.example/internal/leaf/slow"
-	"choir.example/internal/leaf/stopwatch"
+	"choir.example/internal/protocol"
+	"choir.example/internal/testutil/freeport"
+	"choir.example/internal/testutil/race"
+	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/stopwatch"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 

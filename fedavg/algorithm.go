@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/leaf/setting"
-	"choir.example/internal/seam/mechanism"
+	"choir.example/internal/mechanism"
+	"choir.example/internal/setting"
 	"choir.example/model"
 	"choir.example/model/codec"
 	"choir.example/model/data"

@@ -7,9 +7,9 @@ import (
 	"iter"
 	"slices"
 
-	"choir.example/internal/leaf/canon"
-	"choir.example/internal/leaf/entropy"
-	"choir.example/internal/leaf/packed"
+	"choir.example/internal/canon"
+	"choir.example/internal/intcodec/entropy"
+	"choir.example/internal/intcodec/packed"
 	"choir.example/model/codec"
 )
 

@@ -5,7 +5,7 @@ import (
 	"math"
 	"math/rand/v2"
 
-	"choir.example/internal/leaf/setting"
+	"choir.example/internal/setting"
 	"choir.example/model/kernel"
 )
 

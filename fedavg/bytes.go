@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"encoding/binary"
 
-	"choir.example/internal/leaf/canon"
-	"choir.example/internal/leaf/entropy"
-	"choir.example/internal/seam/family"
+	"choir.example/internal/canon"
+	"choir.example/internal/family"
+	"choir.example/internal/intcodec/entropy"
 	"choir.example/model/codec"
 )
 

@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"choir.example/internal/leaf/raw"
-	"choir.example/internal/seam/mechanism"
+	"choir.example/internal/mechanism"
+	"choir.example/internal/raw"
 	"choir.example/model"
 	"choir.example/model/kernel"
 )

@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 
-	"choir.example/internal/leaf/raw"
+	"choir.example/internal/raw"
 	"choir.example/model"
 	"choir.example/model/kernel"
 )

@@ -3,7 +3,7 @@ package fedavg
 import (
 	"math"
 
-	"choir.example/internal/leaf/setting"
+	"choir.example/internal/setting"
 )
 
 // FedAsync is asynchronous federated optimization (Xie et al. 2019, Algorithm 1): each arriving

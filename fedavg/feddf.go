@@ -3,7 +3,7 @@ package fedavg
 import (
 	"context"
 
-	"choir.example/internal/leaf/setting"
+	"choir.example/internal/setting"
 	"choir.example/model"
 )
 

@@ -3,8 +3,8 @@ package fedavg
 import (
 	"slices"
 
-	"choir.example/internal/leaf/canon"
-	"choir.example/internal/leaf/entropy"
+	"choir.example/internal/canon"
+	"choir.example/internal/intcodec/entropy"
 )
 
 // format says how a payload writes its integers. The zero format has all of them, in whole bytes.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/leaf/entropy"
+	"choir.example/internal/intcodec/entropy"
 	"choir.example/model"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"choir.example/internal/leaf/raw"
+	"choir.example/internal/raw"
 	"choir.example/model"
 	"choir.example/model/data"
 )

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/seam/family"
-	"choir.example/internal/seam/mechanism"
+	"choir.example/internal/family"
+	"choir.example/internal/mechanism"
 	"choir.example/model"
 )
 

@@ -3,9 +3,9 @@ package fedavg
 import (
 	"cmp"
 
-	"choir.example/internal/seam/family"
-	"choir.example/internal/seam/mechanism"
-	"choir.example/internal/seam/parts"
+	"choir.example/internal/capability"
+	"choir.example/internal/family"
+	"choir.example/internal/mechanism"
 	"choir.example/model"
 )
 
@@ -19,78 +19,78 @@ type written struct {
 // checkParts refuses parts of the algorithm that do not go together.
 func (a *Algorithm) checkParts() error {
 	l := a.Local
-	return parts.Check(
+	return capability.Check(
 		family.Part(a.Network.Family()), mechanism.Of(a.Privacy).Part, a.strategyPart(), a.rulePart(),
 		mechanism.MasksOf(a.Privacy).Part(),
-		parts.Setting("compression.sparse", a.Sparse, parts.OwnLengths),
-		parts.Setting("privacy.clip", a.Clip > 0, parts.Deltas),
-		parts.Setting("running", len(a.running) > 0, parts.Trainer|parts.Rounds),
-		parts.Setting("settings", a.written.settings, parts.Trainer),
-		parts.Setting("local", a.written.local, parts.LocalSteps),
-		parts.Setting("local.clip", l.Clip > 0, parts.Native|parts.OwnSteps),
-		parts.Setting("local.schedule", l.Schedule != model.Schedule{}, parts.Native|parts.OwnSteps),
-		parts.Setting("local.optimiser", l.Optimiser != model.Optimiser{}, parts.Native|parts.OwnSteps),
-		parts.Setting("compression", a.written.compression, parts.OwnSteps),
+		capability.Setting("compression.sparse", a.Sparse, capability.OwnLengths),
+		capability.Setting("privacy.clip", a.Clip > 0, capability.Deltas),
+		capability.Setting("running", len(a.running) > 0, capability.Trainer|capability.Rounds),
+		capability.Setting("settings", a.written.settings, capability.Trainer),
+		capability.Setting("local", a.written.local, capability.LocalSteps),
+		capability.Setting("local.clip", l.Clip > 0, capability.Native|capability.OwnSteps),
+		capability.Setting("local.schedule", l.Schedule != model.Schedule{}, capability.Native|capability.OwnSteps),
+		capability.Setting("local.optimiser", l.Optimiser != model.Optimiser{}, capability.Native|capability.OwnSteps),
+		capability.Setting("compression", a.written.compression, capability.OwnSteps),
 		// updates that arrive together may have begun with different steps, and would not add up
-		parts.Setting("compression.codec", a.Adaptive, parts.Rounds),
-		parts.Setting("local.logit_adjustment", l.LogitAdjustment, parts.Native|parts.ExactMetrics),
-		parts.Setting("local.negatives", l.Negatives > 0,
-			parts.Gradients|parts.Native|parts.ExactMetrics),
-		parts.Setting("local.epochs", a.written.epochs, parts.Epochs).Or("set privacy.steps"),
-		parts.Setting("local.batch", a.written.batch, parts.Epochs).Or("set privacy.sample_rate"),
+		capability.Setting("compression.codec", a.Adaptive, capability.Rounds),
+		capability.Setting("local.logit_adjustment", l.LogitAdjustment, capability.Native|capability.ExactMetrics),
+		capability.Setting("local.negatives", l.Negatives > 0,
+			capability.Gradients|capability.Native|capability.ExactMetrics),
+		capability.Setting("local.epochs", a.written.epochs, capability.Epochs).Or("set privacy.steps"),
+		capability.Setting("local.batch", a.written.batch, capability.Epochs).Or("set privacy.sample_rate"),
 	)
 }
 
-func (a *Algorithm) strategyPart() parts.Part {
-	p := parts.Part{Role: parts.Strategy, Key: "strategy.name", Instead: "use strategy fedavg",
+func (a *Algorithm) strategyPart() capability.Part {
+	p := capability.Part{Role: capability.Strategy, Key: "strategy.name", Instead: "use strategy fedavg",
 		Name:  "strategy " + cmp.Or(a.written.strategy, "of this job"),
-		Needs: parts.Gradients, Offers: parts.Rounds | parts.NoMemory}
+		Needs: capability.Gradients, Offers: capability.Rounds | capability.NoMemory}
 	needs := a.Strategy.Needs()
 	if _, ok := a.Strategy.(FedAvg); ok {
 		p.Needs = 0 // rounds that tally are what it would do
 	}
 	if _, ok := a.Strategy.(Personal); ok {
-		p.Needs, p.Instead = p.Needs|parts.Native, "name a trainer's tensors in architecture.personal"
+		p.Needs, p.Instead = p.Needs|capability.Native, "name a trainer's tensors in architecture.personal"
 	}
 	if _, ok := a.Strategy.(Asynchronous); ok {
-		p.Needs, p.Offers = p.Needs|parts.Deltas, p.Offers&^parts.Rounds
+		p.Needs, p.Offers = p.Needs|capability.Deltas, p.Offers&^capability.Rounds
 	}
 	if needs.Each {
-		p.Needs |= parts.Deltas | parts.SingleUpdates
+		p.Needs |= capability.Deltas | capability.SingleUpdates
 	}
 	if needs.Public { // it trains on the server
-		p.Needs |= parts.Native
+		p.Needs |= capability.Native
 	}
 	switch a.Strategy.(type) {
 	case FedAvg, FedSGD, FedAvgM, FedAdagrad, FedAdam, FedYogi:
-		if needs.Uniform && mechanism.Of(a.Privacy).Part.Needs&parts.OneGradient != 0 {
+		if needs.Uniform && mechanism.Of(a.Privacy).Part.Needs&capability.OneGradient != 0 {
 			p.Instead = "leave strategy.uniform out"
 		} else {
-			p.Offers |= parts.OneGradient
+			p.Offers |= capability.OneGradient
 		}
 	}
 	if needs.Memory > 0 {
-		p.Offers &^= parts.NoMemory
+		p.Offers &^= capability.NoMemory
 	}
 	if _, ok := a.Strategy.(QFedAvg); ok { // it weighs a node by its loss, and weights are public
-		p.Needs |= parts.ExactMetrics | parts.SingleReports
+		p.Needs |= capability.ExactMetrics | capability.SingleReports
 	}
 	return p
 }
 
-// checkUnclipped is the check of a strategy that does not offer parts.Clipping.
+// checkUnclipped is the check of a strategy that does not offer capability.Clipping.
 func (a *Algorithm) checkUnclipped(name string) error {
-	return parts.Check(parts.Setting("privacy.clip", a.Clip > 0, parts.Clipping),
-		parts.Part{Role: parts.Strategy, Name: "strategy " + name, Instead: "use strategy fedavg"})
+	return capability.Check(capability.Setting("privacy.clip", a.Clip > 0, capability.Clipping),
+		capability.Part{Role: capability.Strategy, Name: "strategy " + name, Instead: "use strategy fedavg"})
 }
 
-func (a *Algorithm) rulePart() parts.Part {
-	p := parts.Setting("robust.rule", a.Rule != nil, parts.Deltas|parts.SingleUpdates).
+func (a *Algorithm) rulePart() capability.Part {
+	p := capability.Setting("robust.rule", a.Rule != nil, capability.Deltas|capability.SingleUpdates).
 		Or("use rule mean")
 	p.Name = "robust rule " + cmp.Or(a.written.rule, "of this job")
 	if a.Trusts() {
 		// the server makes an update itself, which is never stale and has no node's memory
-		p.Needs |= parts.Native | parts.Rounds | parts.NoMemory
+		p.Needs |= capability.Native | capability.Rounds | capability.NoMemory
 	}
 	return p
 }

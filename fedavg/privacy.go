@@ -3,8 +3,8 @@ package fedavg
 import (
 	"cmp"
 
-	"choir.example/internal/leaf/setting"
-	"choir.example/internal/seam/mechanism"
+	"choir.example/internal/mechanism"
+	"choir.example/internal/setting"
 	"choir.example/model"
 )
 

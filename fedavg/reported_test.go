@@ -5,7 +5,7 @@ import (
 	"reflect"
 	"testing"
 
-	"choir.example/internal/leaf/reported"
+	"choir.example/internal/metrics/reported"
 	"choir.example/model"
 )
 

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/leaf/nearest"
-	"choir.example/internal/leaf/setting"
+	"choir.example/internal/setting"
+	"choir.example/internal/setting/nearest"
 )
 
 // RobustSettings name a robust rule that replaces the mean.

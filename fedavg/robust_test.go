@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 )
 
 // combineBy runs a rule on vectors, after the rule's own check of their number.

@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"choir.example/internal/leaf/steps"
+	"choir.example/internal/intcodec/steps"
 )
 
 // along returns how far got goes in the direction of want, as a share of want, and the length of

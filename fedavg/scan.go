@@ -7,7 +7,7 @@ import (
 	"io"
 	"slices"
 
-	"choir.example/internal/leaf/canon"
+	"choir.example/internal/canon"
 	"choir.example/model/kernel"
 )
 

@@ -5,11 +5,11 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/internal/leaf/setting"
-	"choir.example/internal/leaf/steps"
-	"choir.example/internal/seam/family"
-	"choir.example/internal/seam/mechanism"
-	"choir.example/internal/seam/parts"
+	"choir.example/internal/capability"
+	"choir.example/internal/family"
+	"choir.example/internal/intcodec/steps"
+	"choir.example/internal/mechanism"
+	"choir.example/internal/setting"
 	"choir.example/model"
 	"choir.example/model/codec"
 )
@@ -175,7 +175,7 @@ func (s *Settings) Algorithm(input []int, outputs int, ids ...int) (*Algorithm, 
 		return nil, setting.In("architecture", err)
 	}
 	a.Sparse = a.Sparse || family.Part(a.Network.Family()).Sparse &&
-		mechanism.MasksOf(s.Privacy).Part().Has(parts.OwnLengths)
+		mechanism.MasksOf(s.Privacy).Part().Has(capability.OwnLengths)
 	if a.Grid, err = s.Compression.grid(); err != nil {
 		return nil, err
 	}

@@ -3,7 +3,7 @@ package fedavg
 import (
 	"slices"
 
-	"choir.example/internal/leaf/canon"
+	"choir.example/internal/canon"
 )
 
 // A sparse vector is encoded as its length, the lengths of its runs, and its values without the

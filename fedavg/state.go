@@ -3,8 +3,8 @@ package fedavg
 import (
 	"fmt"
 
-	"choir.example/internal/leaf/canon"
-	"choir.example/internal/leaf/raw"
+	"choir.example/internal/canon"
+	"choir.example/internal/raw"
 )
 
 // stateVersion is the first value of an encoded state.

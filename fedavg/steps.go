@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"math"
 
-	"choir.example/internal/leaf/steps"
-	"choir.example/internal/seam/mechanism"
+	"choir.example/internal/intcodec/steps"
+	"choir.example/internal/mechanism"
 	"choir.example/model/codec"
 )
 

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/leaf/nearest"
-	"choir.example/internal/leaf/setting"
+	"choir.example/internal/setting"
+	"choir.example/internal/setting/nearest"
 )
 
 // StrategySettings name a strategy and its parameters. A parameter that is absent or zero has the

@@ -9,8 +9,8 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/internal/leaf/canon"
-	"choir.example/internal/leaf/reported"
+	"choir.example/internal/canon"
+	"choir.example/internal/metrics/reported"
 	"choir.example/model"
 	"choir.example/model/codec"
 	"choir.example/model/kernel"

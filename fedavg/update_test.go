@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/leaf/canon"
+	"choir.example/internal/canon"
 	"choir.example/model"
 )
 

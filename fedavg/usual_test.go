@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/leaf/setting"
+	"choir.example/internal/setting"
 	"choir.example/model"
 )
 

@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/internal/leaf/steps"
+	"choir.example/internal/intcodec/steps"
 )
 
 // Nodes vote on the next round's steps. For each vector an update ends its scalars with a ballot:

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/leaf/steps"
+	"choir.example/internal/intcodec/steps"
 	"choir.example/model"
 )
 

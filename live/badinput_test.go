@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/leaf/freeport"
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/freeport"
+	"choir.example/internal/testutil/slow"
 )
 
 // A second process on the same directory, or with a port that is in use, is refused.

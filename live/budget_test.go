@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 )
 
 // Two jobs at once use up one budget, while the leader dies. Both end with a release.

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 )
 
 // skewed is choir with a wrong clock.

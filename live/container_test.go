@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 )
 
 // builder is buildah with its own store. It uses no daemon and no namespaces, because a container

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 )
 
 // request finds the commands of an example's page that ask for a prediction, up to a comment or the

@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/leaf/tunnel"
+	"choir.example/internal/rpc/tunnel"
 	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/node/store"

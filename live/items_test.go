@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/leaf/freeport"
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/freeport"
+	"choir.example/internal/testutil/slow"
 	"choir.example/model/data"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/leaf/stopwatch"
+	"choir.example/internal/testutil/stopwatch"
 )
 
 // A new node gets from its token to its first receipt, including an import, while a job runs.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/leaf/stopwatch"
+	"choir.example/internal/testutil/stopwatch"
 )
 
 // When the leader is killed again and again during uploads, every round commits and each receipt

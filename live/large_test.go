@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/leaf/freeport"
+	"choir.example/internal/testutil/freeport"
 )
 
 var (

@@ -15,9 +15,9 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/leaf/freeport"
-	"choir.example/internal/leaf/pause"
-	"choir.example/internal/wire/slowline"
+	"choir.example/internal/pause"
+	"choir.example/internal/testutil/freeport"
+	"choir.example/internal/testutil/slowline"
 )
 
 var (

@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/leaf/freeport"
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/freeport"
+	"choir.example/internal/testutil/slow"
 )
 
 // series are the samples of a process's metrics by name and labels, as Prometheus writes them.

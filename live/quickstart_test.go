@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 )
 
 // block matches the code blocks of the quickstart that are meant to be typed.

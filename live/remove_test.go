@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 )
 
 // Three coordinators become two and then one. A removed coordinator ends and says why, even if it

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 )
 
 // root is the fingerprint of the federation's root as the cluster tells it.

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/leaf/freeport"
+	"choir.example/internal/testutil/freeport"
 )
 
 // site is a directory with a copy of deploy/local on free ports, and the processes that were

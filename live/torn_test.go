@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 )
 
 // fails checks that a process ends by itself with exit code 1 and a text.

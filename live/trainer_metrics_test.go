@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/leaf/freeport"
-	"choir.example/internal/leaf/python"
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/freeport"
+	"choir.example/internal/testutil/python"
+	"choir.example/internal/testutil/slow"
 )
 
 // Nodes of 1, 2 and 3 examples report 3, 6 and 9, so the mean is 42/6. Masks keep that on the nodes.

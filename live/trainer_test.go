@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/leaf/freeport"
-	"choir.example/internal/leaf/python"
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/freeport"
+	"choir.example/internal/testutil/python"
+	"choir.example/internal/testutil/slow"
 )
 
 // external is the architecture of the script that withTrainer saves.

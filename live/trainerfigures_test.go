@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/leaf/python"
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/python"
+	"choir.example/internal/testutil/slow"
 	"choir.example/model"
 )
 

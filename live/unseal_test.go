@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 )
 
 // A node and a coordinator whose keys are sealed anew under a passphrase start with it, by

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 )
 
 // The owner of a node sees what a released model is worth, also while the node does not run.

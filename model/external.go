@@ -8,7 +8,7 @@ import (
 	"os"
 	"slices"
 
-	"choir.example/internal/leaf/setting"
+	"choir.example/internal/setting"
 	"choir.example/model/internal/data"
 	"choir.example/model/internal/external"
 	"choir.example/model/internal/families"

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/leaf/python"
-	"choir.example/internal/leaf/raw"
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/raw"
+	"choir.example/internal/testutil/python"
+	"choir.example/internal/testutil/slow"
 	"choir.example/model/internal/external"
 	"choir.example/model/internal/onnx"
 	"choir.example/model/internal/safetensors"

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 
-	"choir.example/internal/seam/parts"
+	"choir.example/internal/capability"
 	"choir.example/model/internal/data"
 	"choir.example/model/internal/external"
 	"choir.example/model/internal/safetensors"
@@ -25,10 +25,10 @@ type format interface {
 
 // What each format needs of a model's family.
 var (
-	ownFile = parts.Part{Name: "a file without the names of a trainer's tensors",
-		Needs: parts.Native, Instead: "take the file of a release"}
-	trainerFile = parts.Part{Name: "a file of a trainer's tensors",
-		Needs: parts.Trainer, Instead: "encode it without them"}
+	ownFile = capability.Part{Name: "a file without the names of a trainer's tensors",
+		Needs: capability.Native, Instead: "take the file of a release"}
+	trainerFile = capability.Part{Name: "a file of a trainer's tensors",
+		Needs: capability.Trainer, Instead: "encode it without them"}
 )
 
 func (m *Model) format() format {
@@ -119,8 +119,8 @@ func CheckFile(b []byte) error {
 
 // offers returns an error unless the network's family has what a format needs. The error is about
 // a file, so it names no key of a job.
-func (n *Network) offers(format parts.Part) error {
-	return errors.Unwrap(parts.Check(format, n.c.Part))
+func (n *Network) offers(format capability.Part) error {
+	return errors.Unwrap(capability.Check(format, n.c.Part))
 }
 
 // ownFormat is the format of models that choir runs by itself.

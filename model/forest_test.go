@@ -11,8 +11,8 @@ import (
 	"slices"
 	"testing"
 
-	"choir.example/internal/leaf/raw"
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/raw"
+	"choir.example/internal/testutil/slow"
 	"choir.example/model/data"
 )
 

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"slices"
 
-	"choir.example/internal/leaf/setting"
-	"choir.example/internal/seam/family"
+	"choir.example/internal/family"
+	"choir.example/internal/setting"
 	"choir.example/model/internal/catalogue"
 	"choir.example/model/internal/data"
 	"choir.example/model/internal/families"

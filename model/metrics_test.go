@@ -4,7 +4,7 @@ import (
 	"math"
 	"testing"
 
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 	"choir.example/model/data"
 )
 

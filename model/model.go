@@ -18,7 +18,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"choir.example/internal/leaf/setting"
+	"choir.example/internal/setting"
 	"choir.example/model/internal/data"
 	"choir.example/model/internal/flat"
 )

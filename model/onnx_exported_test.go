@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/leaf/raw"
+	"choir.example/internal/raw"
 	"choir.example/model/data"
 	"choir.example/model/internal/flat"
 )

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/leaf/raw"
+	"choir.example/internal/raw"
 	"choir.example/model/data"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/safetensors"

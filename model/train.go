@@ -9,9 +9,9 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"choir.example/internal/leaf/raw"
-	"choir.example/internal/seam/family"
-	"choir.example/internal/seam/parts"
+	"choir.example/internal/capability"
+	"choir.example/internal/family"
+	"choir.example/internal/raw"
 	"choir.example/model/internal/families"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/nn"
@@ -226,7 +226,7 @@ func (n *Network) CheckNegatives() error {
 
 // CheckPrivate returns an error that names the first layer that private training does not support.
 func (n *Network) CheckPrivate() error {
-	return parts.Check(n.c.Part, parts.Part{Name: "private training", Needs: parts.ExampleGradients,
+	return capability.Check(n.c.Part, capability.Part{Name: "private training", Needs: capability.ExampleGradients,
 		Instead: "train without it"})
 }
 

@@ -3,7 +3,7 @@ package model
 import (
 	"cmp"
 
-	"choir.example/internal/leaf/setting"
+	"choir.example/internal/setting"
 	"choir.example/model/internal/data"
 	"choir.example/model/internal/families"
 )

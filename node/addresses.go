@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/internal/leaf/seeds"
+	"choir.example/internal/canon/seeds"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -8,12 +8,12 @@ import (
 	"time"
 
 	"choir.example/fedavg"
+	"choir.example/internal/capability"
+	"choir.example/internal/family"
 	"choir.example/internal/job/jobspec"
 	outside "choir.example/internal/job/trainer"
-	"choir.example/internal/leaf/protocol"
-	"choir.example/internal/leaf/reported"
-	"choir.example/internal/seam/family"
-	"choir.example/internal/seam/parts"
+	"choir.example/internal/metrics/reported"
+	"choir.example/internal/protocol"
 	"choir.example/model"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
@@ -42,7 +42,7 @@ type runner interface {
 }
 
 func backendOf(job *choirv1.JobSpec) backend {
-	if jobspec.Declare(job).Family.Has(parts.Trainer) {
+	if jobspec.Declare(job).Family.Has(capability.Trainer) {
 		return byTrainer{}
 	}
 	return byChoir{}
@@ -83,8 +83,8 @@ func (byChoir) trained() []reported.Metric { return nil }
 func (byChoir) close()                     {}
 
 func (byChoir) open(_ *trainer, _ *choirv1.Task, _ *parsedJob, m *model.Model) (runner, error) {
-	return byChoir{m}, parts.Check(family.Part(m.Network.Family()),
-		parts.Part{Name: "this job", Needs: parts.Native, Instead: "evaluate it in a job of its own"})
+	return byChoir{m}, capability.Check(family.Part(m.Network.Family()),
+		capability.Part{Name: "this job", Needs: capability.Native, Instead: "evaluate it in a job of its own"})
 }
 
 func (r byChoir) predictor(context.Context) func(x, out []float32) error {
@@ -123,7 +123,7 @@ func (byTrainer) bound(ctx context.Context, t *choirv1.Task) (context.Context, c
 }
 
 func (byTrainer) open(w *trainer, t *choirv1.Task, s *parsedJob, m *model.Model) (runner, error) {
-	if len(t.Candidates) > 0 && t.Job.Imported && family.Part(m.Network.Family()).Has(parts.Native) {
+	if len(t.Candidates) > 0 && t.Job.Imported && family.Part(m.Network.Family()).Has(capability.Native) {
 		return byChoir{m}, nil // a variant of the trainer's model
 	}
 	if err := s.fits(t.Model, m.Network); err != nil {

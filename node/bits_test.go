@@ -6,7 +6,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/encoding"
-	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/protocol"
 )
 
 // Coordinators before protocol 3 read coordinates only in whole bytes.

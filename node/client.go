@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"choir.example/internal/leaf/pause"
+	"choir.example/internal/pause"
 	"choir.example/node/internal/masking"
 	choirv1 "choir.example/proto/choir/v1"
 

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"choir.example/fedavg"
-	"choir.example/internal/leaf/blob"
-	"choir.example/internal/leaf/pause"
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/canon/blob"
+	"choir.example/internal/pause"
+	"choir.example/internal/testutil/slow"
 	"choir.example/node/internal/nodetest"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"

@@ -10,10 +10,10 @@ import (
 	"fmt"
 	"time"
 
+	"choir.example/internal/capability"
 	"choir.example/internal/job/footprint"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/leaf/pause"
-	"choir.example/internal/seam/parts"
+	"choir.example/internal/pause"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/node/inference"
@@ -106,7 +106,7 @@ func (n *Node) changeWorth(model string, how func(*savedWorth)) {
 // keepJob remembers the job that trains a model, to train one alone by it.
 func (n *Node) keepJob(spec *choirv1.JobSpec) {
 	if n.server == nil || !n.cfg.Alone || len(spec.Schema) == 0 || !jobspec.Publishes(spec) ||
-		spec.Rounds == 0 || jobspec.Declare(spec).Check(parts.Part{Needs: parts.Native}) != nil {
+		spec.Rounds == 0 || jobspec.Declare(spec).Check(capability.Part{Needs: capability.Native}) != nil {
 		return // only others know how such a model is trained
 	}
 	body, err := proto.MarshalOptions{Deterministic: true}.Marshal(spec)

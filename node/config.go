@@ -15,8 +15,8 @@ import (
 
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/protect"
-	"choir.example/internal/leaf/scrape"
-	"choir.example/internal/leaf/setting"
+	"choir.example/internal/metrics/scrape"
+	"choir.example/internal/setting"
 	"choir.example/model"
 	"choir.example/node/inference"
 	"choir.example/node/internal/examples"

@@ -14,8 +14,8 @@ import (
 	"runtime"
 	"time"
 
-	"choir.example/internal/leaf/osfile"
-	"choir.example/internal/leaf/sockets"
+	"choir.example/internal/platform/osfile"
+	"choir.example/internal/platform/sockets"
 	"choir.example/model/data"
 	"choir.example/node/inference"
 )

@@ -12,7 +12,7 @@ import (
 	"net/url"
 	"strings"
 
-	"choir.example/internal/leaf/kind"
+	"choir.example/internal/errkind"
 	"choir.example/model/data"
 	"choir.example/node/inference"
 	"choir.example/node/store"
@@ -302,7 +302,7 @@ func (c *Controller) ImportIDX(
 	}
 	if len(b) == 0 {
 		return store.Imported{},
-			kind.Of(fmt.Errorf("import %s: the label file %s is empty", src.Name, src.Labels),
+			errkind.Of(fmt.Errorf("import %s: the label file %s is empty", src.Name, src.Labels),
 				store.ErrNotImported)
 	}
 	return c.transfer(ctx, io.MultiReader(bytes.NewReader(b), io.LimitReader(images, length)), src,

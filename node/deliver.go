@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"choir.example/fedavg"
-	"choir.example/internal/leaf/pause"
-	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/pause"
+	"choir.example/internal/protocol"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"choir.example/internal/leaf/memory"
+	"choir.example/internal/platform/memory"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"choir.example/internal/leaf/power"
+	"choir.example/internal/platform/power"
 )
 
 // hours is the part of the day in which a node trains, from the first hour up to but excluding the

@@ -13,10 +13,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"choir.example/internal/leaf/canon"
-	"choir.example/internal/leaf/kind"
-	"choir.example/internal/leaf/pause"
-	"choir.example/internal/wire/rpc"
+	"choir.example/internal/canon"
+	"choir.example/internal/errkind"
+	"choir.example/internal/pause"
+	"choir.example/internal/rpc"
 	"choir.example/node/internal/leaving"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -149,7 +149,7 @@ func Enrol(ctx context.Context, cfg Config, deps Deps, token *seal.Token) error 
 		return id.takeToken(ctx, cfg, deps, box, token)
 	}
 	if token.Role != seal.RoleNode {
-		return kind.Of(fmt.Errorf("enrol %s: the token is for the role %s, not node: %w", cfg.Name,
+		return errkind.Of(fmt.Errorf("enrol %s: the token is for the role %s, not node: %w", cfg.Name,
 			token.Role, seal.ErrRole), seal.ErrUnfitToken)
 	}
 	if id == nil {
@@ -261,7 +261,7 @@ func (id *identity) enrolAt(
 	}
 	root := present.Load()
 	if !bytes.Equal(reply.Root, root.Raw) {
-		return kind.Of(errors.New("the reply's root is neither the token's nor a successor"),
+		return errkind.Of(errors.New("the reply's root is neither the token's nor a successor"),
 			seal.ErrUnfitToken)
 	}
 	id.root, id.roots = root, nil
@@ -298,7 +298,7 @@ func (id *identity) pinned(
 }
 
 func foreignToken(id *identity, token *seal.Token) error {
-	return kind.Of(fmt.Errorf("this directory belongs to a node of federation %s (root %.16s), and the token is of another (root %.16s); use another directory; if only the federation's root has changed, start the node without the token to learn the new one: %w",
+	return errkind.Of(fmt.Errorf("this directory belongs to a node of federation %s (root %.16s), and the token is of another (root %.16s); use another directory; if only the federation's root has changed, start the node without the token to learn the new one: %w",
 		id.root.Subject.CommonName, seal.Fingerprint(id.trusted().Raw), token.Root, seal.ErrForeign),
 		seal.ErrUnfitToken)
 }

@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/internal/leaf/blob"
-	"choir.example/internal/wire/ownerid"
+	"choir.example/internal/canon/blob"
+	"choir.example/internal/rpc/ownerid"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/store"
 	"choir.example/privacy/audit"

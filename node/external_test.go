@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/leaf/python"
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/python"
+	"choir.example/internal/testutil/slow"
 	"choir.example/model"
 	"choir.example/node/internal/nodetest"
 )

@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/leaf/pause"
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/pause"
+	"choir.example/internal/testutil/slow"
 	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/privacy/audit"

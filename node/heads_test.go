@@ -6,7 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/protocol"
 	"choir.example/node/internal/nodetest"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"

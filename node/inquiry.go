@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"choir.example/internal/wire/rpc"
+	"choir.example/internal/rpc"
 )
 
 // An inquiry is a call without a client certificate, on a connection of its own: for rosters, the

@@ -14,8 +14,8 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/seam/mechanism"
-	"choir.example/internal/wire/rpc"
+	"choir.example/internal/mechanism"
+	"choir.example/internal/rpc"
 	"choir.example/node/internal/masking"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"

@@ -13,10 +13,10 @@ import (
 	"slices"
 	"unicode/utf8"
 
+	"choir.example/internal/canon/blob"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/shadow"
-	"choir.example/internal/leaf/blob"
-	"choir.example/internal/leaf/diskspace"
+	"choir.example/internal/platform/diskspace"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 

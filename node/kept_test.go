@@ -9,9 +9,9 @@ import (
 	"testing/synctest"
 
 	"choir.example/fedavg"
+	"choir.example/internal/canon/blob"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/shadow"
-	"choir.example/internal/leaf/blob"
 	"choir.example/node/internal/nodetest"
 	choirv1 "choir.example/proto/choir/v1"
 )

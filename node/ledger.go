@@ -11,8 +11,8 @@ import (
 	"sync"
 
 	"choir.example/fedavg"
-	"choir.example/internal/leaf/setting"
-	"choir.example/internal/seam/mechanism"
+	"choir.example/internal/mechanism"
+	"choir.example/internal/setting"
 	"choir.example/node/internal/succession"
 	"choir.example/node/store"
 	"choir.example/privacy/dp"

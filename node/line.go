@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"choir.example/internal/wire/rpc"
+	"choir.example/internal/rpc"
 
 	"golang.org/x/time/rate"
 )

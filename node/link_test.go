@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/internal/leaf/blob"
+	"choir.example/internal/canon/blob"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 )

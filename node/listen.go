@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"choir.example/internal/leaf/pause"
+	"choir.example/internal/pause"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/protobuf/proto"

@@ -18,7 +18,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/job/encoding"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/leaf/pause"
+	"choir.example/internal/pause"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/store"

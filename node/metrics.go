@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"choir.example/internal/leaf/scrape"
-	"choir.example/internal/wire/rpc"
+	"choir.example/internal/metrics/scrape"
+	"choir.example/internal/rpc"
 	"choir.example/node/inference"
 	"choir.example/node/internal/masking"
 	"choir.example/node/store"

@@ -20,8 +20,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"choir.example/internal/leaf/scrape"
-	"choir.example/internal/leaf/sockets"
+	"choir.example/internal/metrics/scrape"
+	"choir.example/internal/platform/sockets"
 	"choir.example/node/inference"
 	"choir.example/node/internal/erasures"
 	"choir.example/node/internal/examples"

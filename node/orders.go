@@ -11,7 +11,7 @@ import (
 	"strings"
 	"sync"
 
-	"choir.example/internal/wire/rpc"
+	"choir.example/internal/rpc"
 	"choir.example/node/internal/orders"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/internal/leaf/pause"
-	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/pause"
+	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/protobuf/proto"

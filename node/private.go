@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"choir.example/fedavg"
+	"choir.example/internal/canon"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/protect"
-	"choir.example/internal/leaf/canon"
-	"choir.example/internal/seam/mechanism"
+	"choir.example/internal/mechanism"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/node/internal/examples"

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"choir.example/internal/wire/rpc"
+	"choir.example/internal/rpc"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"choir.example/internal/leaf/pause"
-	"choir.example/internal/wire/rpc"
+	"choir.example/internal/pause"
+	"choir.example/internal/rpc"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 )

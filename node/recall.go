@@ -13,7 +13,7 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/leaf/shred"
+	"choir.example/internal/platform/shred"
 	"choir.example/privacy/audit"
 )
 

@@ -12,8 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/internal/leaf/blob"
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/canon/blob"
+	"choir.example/internal/testutil/slow"
 	"choir.example/model"
 	"choir.example/node/inference"
 	"choir.example/node/internal/nodetest"

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 	"choir.example/node/internal/nodetest"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"

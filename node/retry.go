@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/internal/leaf/pause"
-	"choir.example/internal/leaf/seeds"
-	"choir.example/internal/wire/rpc"
+	"choir.example/internal/canon/seeds"
+	"choir.example/internal/pause"
+	"choir.example/internal/rpc"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"choir.example/internal/leaf/canon"
+	"choir.example/internal/canon"
 	"choir.example/privacy/seal"
 )
 

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"choir.example/internal/wire/rpc"
+	"choir.example/internal/rpc"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"choir.example/internal/leaf/pause"
+	"choir.example/internal/pause"
 )
 
 const (

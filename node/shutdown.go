@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/internal/wire/rpc"
+	"choir.example/internal/rpc"
 	"choir.example/node/internal/leaving"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"

@@ -12,7 +12,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/leaf/pause"
+	"choir.example/internal/pause"
 	"choir.example/model"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"

@@ -12,7 +12,7 @@ import (
 	"sync"
 
 	"choir.example/fedavg"
-	"choir.example/internal/leaf/shred"
+	"choir.example/internal/platform/shred"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 )

@@ -9,7 +9,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/encoding"
-	"choir.example/internal/leaf/memory"
+	"choir.example/internal/platform/memory"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"choir.example/internal/job/footprint"
-	"choir.example/internal/leaf/pause"
+	"choir.example/internal/pause"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/node/internal/masking"

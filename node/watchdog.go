@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"choir.example/internal/leaf/pause"
+	"choir.example/internal/pause"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"

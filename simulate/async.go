@@ -12,8 +12,8 @@ import (
 	"sync/atomic"
 
 	"choir.example/fedavg"
-	"choir.example/internal/leaf/seeds"
-	"choir.example/internal/leaf/setting"
+	"choir.example/internal/canon/seeds"
+	"choir.example/internal/setting"
 	"choir.example/simulate/federation"
 
 	"golang.org/x/sync/errgroup"

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/leaf/seeds"
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/canon/seeds"
+	"choir.example/internal/testutil/slow"
 	"choir.example/simulate/attack"
 	"choir.example/simulate/federation"
 )

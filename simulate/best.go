@@ -5,11 +5,11 @@ import (
 	"slices"
 
 	"choir.example/fedavg"
+	"choir.example/internal/capability"
 	"choir.example/internal/job/defaults"
 	"choir.example/internal/job/stopping"
-	"choir.example/internal/leaf/setting"
-	"choir.example/internal/seam/mechanism"
-	"choir.example/internal/seam/parts"
+	"choir.example/internal/mechanism"
+	"choir.example/internal/setting"
 	"choir.example/model"
 	"choir.example/model/task"
 
@@ -75,7 +75,7 @@ func (t *trial) setUpValidator() (err error) {
 		return setting.Errorf(key,
 			" needs synchronous rounds; leave it out and set rounds, or use another strategy")
 	}
-	if err := parts.Check(parts.Setting(key, true, parts.Evaluations),
+	if err := capability.Check(capability.Setting(key, true, capability.Evaluations),
 		mechanism.Of(t.x.Privacy).Part); err != nil {
 		return err
 	}

@@ -10,7 +10,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/defaults"
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 	"choir.example/model"
 	"choir.example/simulate/dataset"
 )

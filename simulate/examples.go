@@ -4,8 +4,8 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"choir.example/internal/leaf/seeds"
-	"choir.example/internal/leaf/setting"
+	"choir.example/internal/canon/seeds"
+	"choir.example/internal/setting"
 	"choir.example/simulate/partition"
 )
 

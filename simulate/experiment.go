@@ -3,7 +3,7 @@ package simulate
 import (
 	"choir.example/fedavg"
 	"choir.example/internal/job/defaults"
-	"choir.example/internal/leaf/setting"
+	"choir.example/internal/setting"
 	"choir.example/model"
 	"choir.example/simulate/attack"
 	"choir.example/simulate/dataset"

@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"choir.example/fedavg"
+	"choir.example/internal/capability"
+	"choir.example/internal/family"
 	"choir.example/internal/job/trainer"
-	"choir.example/internal/leaf/reported"
-	"choir.example/internal/leaf/setting"
-	"choir.example/internal/seam/family"
-	"choir.example/internal/seam/parts"
+	"choir.example/internal/metrics/reported"
+	"choir.example/internal/setting"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"
@@ -94,11 +94,11 @@ func (x *Experiment) placeholders() (*dataset.Dataset, error) {
 // setUpTrainers reads the model that an external architecture starts from. It starts no process.
 func (t *trial) setUpTrainers() error {
 	a, cfg := t.x.Architecture, t.x.Trainer
-	alone := parts.Setting("trainer", !cfg.IsSet(), parts.Native).
+	alone := capability.Setting("trainer", !cfg.IsSet(), capability.Native).
 		Or("set trainer: {command: [python3, train.py]}")
 	alone.Name = "an experiment without a trainer"
-	unfit := parts.Check(family.Part(t.x.Head.Family(a)), alone,
-		parts.Setting("trainer", cfg.IsSet(), parts.Trainer))
+	unfit := capability.Check(family.Part(t.x.Head.Family(a)), alone,
+		capability.Setting("trainer", cfg.IsSet(), capability.Trainer))
 	switch {
 	case unfit != nil:
 		return unfit

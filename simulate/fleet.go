@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"math"
 
-	"choir.example/internal/leaf/setting"
+	"choir.example/internal/setting"
 	"choir.example/simulate/attack"
 )
 

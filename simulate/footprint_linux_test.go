@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/leaf/race"
-	"choir.example/internal/leaf/slow"
-	"choir.example/internal/leaf/stopwatch"
+	"choir.example/internal/testutil/race"
+	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/stopwatch"
 	"choir.example/model"
 )
 

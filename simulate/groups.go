@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/leaf/setting"
-	"choir.example/internal/seam/family"
+	"choir.example/internal/family"
+	"choir.example/internal/setting"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

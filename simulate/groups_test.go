@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 	"choir.example/model"
 	"choir.example/simulate/attack"
 	"choir.example/simulate/internal/fixture"

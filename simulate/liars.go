@@ -6,10 +6,10 @@ import (
 	"math/rand/v2"
 
 	"choir.example/fedavg"
-	"choir.example/internal/leaf/seeds"
-	"choir.example/internal/leaf/setting"
-	"choir.example/internal/seam/family"
-	"choir.example/internal/seam/parts"
+	"choir.example/internal/canon/seeds"
+	"choir.example/internal/capability"
+	"choir.example/internal/family"
+	"choir.example/internal/setting"
 	"choir.example/model/codec"
 	"choir.example/simulate/attack"
 	"choir.example/simulate/federation"
@@ -30,8 +30,8 @@ func (t *trial) setUpAttack() (err error) {
 	if t.attack == nil {
 		return nil
 	}
-	if err := parts.Check(family.Part(t.algorithm.Network.Family()),
-		parts.Setting("fleet.liars", true, parts.Deltas)); err != nil {
+	if err := capability.Check(family.Part(t.algorithm.Network.Family()),
+		capability.Setting("fleet.liars", true, capability.Deltas)); err != nil {
 		return err
 	}
 	if _, marks := t.attack.(attack.Triggered); marks && set.Targets != 1 {

@@ -3,7 +3,7 @@ package simulate
 import (
 	"testing"
 
-	"choir.example/internal/leaf/leak"
+	"choir.example/internal/testutil/leak"
 )
 
 // Federations mostly wait for elections and rounds, so a few tests run at the same time. Tests that

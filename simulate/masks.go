@@ -8,9 +8,9 @@ import (
 	"sync"
 
 	"choir.example/fedavg"
+	"choir.example/internal/canon/seeds"
 	"choir.example/internal/job/encoding"
-	"choir.example/internal/leaf/seeds"
-	"choir.example/internal/seam/mechanism"
+	"choir.example/internal/mechanism"
 	"choir.example/model"
 	"choir.example/privacy/secagg"
 )

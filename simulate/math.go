@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 
 	"choir.example/fedavg"
+	"choir.example/internal/canon/seeds"
 	"choir.example/internal/job/trainer"
-	"choir.example/internal/leaf/seeds"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/privacy/secagg"

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"choir.example/internal/seam/family"
+	"choir.example/internal/family"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"choir.example/fedavg"
-	"choir.example/internal/leaf/seeds"
-	"choir.example/internal/leaf/setting"
+	"choir.example/internal/canon/seeds"
+	"choir.example/internal/setting"
 	"choir.example/simulate/federation"
 )
 

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 
 	"choir.example/fedavg"
-	"choir.example/internal/leaf/seeds"
+	"choir.example/internal/canon/seeds"
 	"choir.example/model/task"
 	"choir.example/simulate/federation"
 

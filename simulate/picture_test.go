@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 	"choir.example/model"
 	"choir.example/simulate/dataset"
 	"choir.example/simulate/internal/fixture"

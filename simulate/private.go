@@ -3,8 +3,8 @@ package simulate
 import (
 	"choir.example/fedavg"
 	"choir.example/internal/job/protect"
-	"choir.example/internal/leaf/setting"
-	"choir.example/internal/seam/mechanism"
+	"choir.example/internal/mechanism"
+	"choir.example/internal/setting"
 	"choir.example/model/data"
 	"choir.example/privacy/dp"
 )

@@ -7,7 +7,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/job/defaults"
 	"choir.example/internal/job/stopping"
-	"choir.example/internal/leaf/setting"
+	"choir.example/internal/setting"
 	"choir.example/model"
 	"choir.example/model/data"
 )

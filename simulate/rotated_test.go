@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/leaf/python"
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/python"
+	"choir.example/internal/testutil/slow"
 	"choir.example/simulate/partition"
 )
 

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"choir.example/internal/leaf/lockdir"
+	"choir.example/internal/platform/lockdir"
 	"choir.example/simulate/federation"
 )
 

@@ -21,7 +21,7 @@ import (
 	"time"
 
 	"choir.example/fedavg"
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 	"choir.example/simulate/attack"
 	"choir.example/simulate/federation"
 	"choir.example/simulate/internal/fixture"

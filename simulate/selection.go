@@ -5,8 +5,8 @@ import (
 	"math/bits"
 
 	"choir.example/fedavg"
-	"choir.example/internal/leaf/seeds"
-	"choir.example/internal/leaf/setting"
+	"choir.example/internal/canon/seeds"
+	"choir.example/internal/setting"
 
 	"gonum.org/v1/gonum/mathext/prng"
 )

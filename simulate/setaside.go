@@ -5,8 +5,8 @@ import (
 	"math/rand/v2"
 
 	"choir.example/fedavg"
-	"choir.example/internal/leaf/seeds"
-	"choir.example/internal/leaf/setting"
+	"choir.example/internal/canon/seeds"
+	"choir.example/internal/setting"
 	"choir.example/simulate/federation"
 )
 

@@ -9,13 +9,13 @@ import (
 	"time"
 
 	"choir.example/fedavg"
+	"choir.example/internal/canon/seeds"
+	"choir.example/internal/capability"
+	"choir.example/internal/family"
 	"choir.example/internal/job/defaults"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/stopping"
-	"choir.example/internal/leaf/seeds"
-	"choir.example/internal/leaf/setting"
-	"choir.example/internal/seam/family"
-	"choir.example/internal/seam/parts"
+	"choir.example/internal/setting"
 	"choir.example/model"
 	"choir.example/simulate/attack"
 	"choir.example/simulate/dataset"
@@ -165,8 +165,8 @@ func (t *trial) buildAlgorithm() (err error) {
 	if t.x.Own.Rule != nil {
 		t.algorithm.Rule = t.x.Own.Rule
 	}
-	return cmp.Or(t.algorithm.Check(), parts.Check(family.Part(t.algorithm.Network.Family()),
-		parts.Setting("evaluation.personal.epochs", t.x.Evaluation.Personal.Epochs > 0, parts.Native)))
+	return cmp.Or(t.algorithm.Check(), capability.Check(family.Part(t.algorithm.Network.Family()),
+		capability.Setting("evaluation.personal.epochs", t.x.Evaluation.Personal.Epochs > 0, capability.Native)))
 }
 
 // setUpSampler makes the sampler that draws the cohorts.

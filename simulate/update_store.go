@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"choir.example/fedavg"
-	"choir.example/internal/leaf/osfile"
+	"choir.example/internal/platform/osfile"
 )
 
 // updateStore keeps the updates of a round with liars in files, from before they are sent until the

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"math/rand/v2"
 
-	"choir.example/internal/leaf/seeds"
-	"choir.example/internal/leaf/setting"
+	"choir.example/internal/canon/seeds"
+	"choir.example/internal/setting"
 	"choir.example/model/data"
 	"choir.example/simulate/partition"
 )

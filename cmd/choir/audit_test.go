@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 )

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/oversight"
+	"choir.example/internal/present/oversight"
 )
 
 // auditActs is `choir audit log`.

@@ -21,7 +21,7 @@ import (
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/coordinator"
 	"choir.example/coordinator/state"
-	"choir.example/internal/leaf/osfile"
+	"choir.example/internal/platform/osfile"
 	"choir.example/node"
 	"choir.example/privacy/seal"
 )

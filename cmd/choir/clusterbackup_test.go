@@ -12,7 +12,7 @@ import (
 
 	"choir.example/coordinator"
 	"choir.example/coordinator/state"
-	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/protocol"
 )
 
 // emptyBackup is the backup of a federation without jobs.

@@ -9,7 +9,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
-	"choir.example/internal/wire/uptake"
+	"choir.example/internal/present/rollout"
 	"choir.example/node"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -82,7 +82,7 @@ func (c *clusterNodes) Run(ctx context.Context, t *cli.Terminal) error {
 		cells: func(n nodeRow) []any {
 			return []any{n.Name, n.State, n.tookPart(), n.Spent, formatProtocol(n.Protocol),
 				n.Version, n.LastContact, n.Expires, fmt.Sprintf("%.2f", n.Epsilon),
-				strings.Join(uptake.Serves(n.status), ", "),
+				strings.Join(rollout.Serves(n.status), ", "),
 				cli.Pairs(n.Labels)}
 		},
 	}.print(ctx, t, c.listFlags)
@@ -102,13 +102,13 @@ func printNodeNotes(w io.Writer, nodes []nodeRow) {
 		for _, job := range n.LeftOut {
 			fmt.Fprintf(w, "%s is left out of %s: %s\n", n.Name, job.Job, job.Reason)
 		}
-		for _, problem := range uptake.Problems(n.status) {
+		for _, problem := range rollout.Problems(n.status) {
 			fmt.Fprintf(w, "%s: %s\n", n.Name, problem)
 		}
 		verified = verified || slices.ContainsFunc(n.status.Uptake, (*choirv1.Uptake).GetVerifiedOnly)
 	}
 	if verified {
-		fmt.Fprintln(w, uptake.VerifiedNote)
+		fmt.Fprintln(w, rollout.VerifiedNote)
 	}
 	for _, line := range describePeriods(spending...) {
 		fmt.Fprintln(w, line)

@@ -24,9 +24,9 @@ import (
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/coordinator"
 	"choir.example/coordinator/state"
-	"choir.example/internal/leaf/osfile"
-	"choir.example/internal/leaf/scrape"
-	"choir.example/internal/leaf/setting"
+	"choir.example/internal/metrics/scrape"
+	"choir.example/internal/platform/osfile"
+	"choir.example/internal/setting"
 	"choir.example/privacy/seal"
 )
 

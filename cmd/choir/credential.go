@@ -18,8 +18,8 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/clock"
-	"choir.example/internal/leaf/osfile"
-	"choir.example/internal/leaf/pause"
+	"choir.example/internal/pause"
+	"choir.example/internal/platform/osfile"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 )

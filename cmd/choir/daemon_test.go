@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/daemon"
-	"choir.example/internal/leaf/setting"
+	"choir.example/internal/setting"
 )
 
 // SIGHUP reloads the configuration.

@@ -12,7 +12,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/rowsfile"
-	"choir.example/internal/leaf/kind"
+	"choir.example/internal/errkind"
 	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/node/store"
@@ -242,7 +242,7 @@ func (c *dataImport) listBad(
 	src.CSV.Bad = bad.Of(src.Name)
 	_, err = src.Format.Check(file, src.Name, schema, src.CSV)
 	if err != nil {
-		err = kind.Of(err, node.ErrNotImported)
+		err = errkind.Of(err, node.ErrNotImported)
 	}
 	if err = bad.Close(err); err != nil {
 		return err

@@ -6,7 +6,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/rowsfile"
-	"choir.example/internal/leaf/kind"
+	"choir.example/internal/errkind"
 	"choir.example/model/data"
 	"choir.example/node"
 )
@@ -47,7 +47,7 @@ func (e embedding) Import(
 	got, err := e.nodeData.Import(ctx, rows, src)
 	skipped, refused := rows.End()
 	if refused != nil {
-		return got, kind.Of(refused, node.ErrNotImported)
+		return got, errkind.Of(refused, node.ErrNotImported)
 	}
 	got.Skipped = skipped
 	return got, err

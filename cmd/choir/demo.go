@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/leaf/osfile"
+	"choir.example/internal/platform/osfile"
 	"choir.example/privacy/secagg"
 	"choir.example/simulate/demo"
 )

@@ -11,8 +11,8 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
-	"choir.example/internal/leaf/pause"
-	"choir.example/internal/oversight"
+	"choir.example/internal/pause"
+	"choir.example/internal/present/oversight"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )

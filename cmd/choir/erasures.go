@@ -13,9 +13,9 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
-	"choir.example/internal/leaf/blob"
-	"choir.example/internal/oversight"
-	"choir.example/internal/wire/ownerid"
+	"choir.example/internal/canon/blob"
+	"choir.example/internal/present/oversight"
+	"choir.example/internal/rpc/ownerid"
 	"choir.example/node"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"

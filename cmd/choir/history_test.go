@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 	"choir.example/model"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"

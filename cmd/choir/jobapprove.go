@@ -8,8 +8,8 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/clock"
-	"choir.example/internal/leaf/protocol"
-	"choir.example/internal/oversight"
+	"choir.example/internal/present/oversight"
+	"choir.example/internal/protocol"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/dp"
 )

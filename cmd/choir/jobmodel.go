@@ -8,7 +8,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
-	"choir.example/internal/wire/jobwatch"
+	"choir.example/internal/present/jobwatch"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 )
 
 // comeBack lets a node leave with its rows, and enrols another name in its directory.

@@ -11,9 +11,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/internal/leaf/raw"
-	"choir.example/internal/leaf/slow"
-	"choir.example/internal/wire/slowline"
+	"choir.example/internal/raw"
+	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/slowline"
 	"choir.example/model"
 )
 

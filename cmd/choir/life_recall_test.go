@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 )
 
 const ruleRecalled = "no node that has been in contact serves or keeps a recalled release"

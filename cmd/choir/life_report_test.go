@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/auditreport"
-	"choir.example/internal/oversight"
+	"choir.example/internal/present/oversight"
 	"choir.example/privacy/audit"
 )
 

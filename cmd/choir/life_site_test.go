@@ -25,7 +25,7 @@ import (
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/coordinator"
-	"choir.example/internal/wire/slowline"
+	"choir.example/internal/testutil/slowline"
 	"choir.example/node"
 	"choir.example/node/store"
 	"choir.example/simulate/federation"

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"choir.example/internal/wire/slowline"
+	"choir.example/internal/testutil/slowline"
 	"choir.example/node/store"
 )
 

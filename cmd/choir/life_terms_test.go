@@ -18,8 +18,8 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
-	"choir.example/internal/leaf/slow"
-	"choir.example/internal/oversight"
+	"choir.example/internal/present/oversight"
+	"choir.example/internal/testutil/slow"
 	"choir.example/privacy/seal"
 )
 

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 )
 
 // This is a model-based test of a federation's life. A seed draws a kind of label and a sequence of

@@ -15,8 +15,8 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/yamlfile"
-	"choir.example/internal/leaf/memory"
-	"choir.example/internal/leaf/plaintext"
+	"choir.example/internal/format/plaintext"
+	"choir.example/internal/platform/memory"
 	"choir.example/model/kernel"
 	"choir.example/privacy/seal"
 	"github.com/alecthomas/kong"

@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"testing"
 
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 	"choir.example/model"
 )
 

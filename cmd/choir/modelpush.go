@@ -13,7 +13,7 @@ import (
 	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/cmd/choir/internal/rowsfile"
-	"choir.example/internal/seam/mechanism"
+	"choir.example/internal/mechanism"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
 	"google.golang.org/grpc/codes"

@@ -13,7 +13,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/clock"
 	"choir.example/cmd/choir/internal/daemon"
-	"choir.example/internal/seam/mechanism"
+	"choir.example/internal/mechanism"
 	"choir.example/node"
 )
 

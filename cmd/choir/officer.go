@@ -13,7 +13,7 @@ import (
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/clock"
 	"choir.example/internal/job/protect"
-	"choir.example/internal/seam/mechanism"
+	"choir.example/internal/mechanism"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"choir.example/cmd/choir/internal/auditreport"
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/dp"
 

@@ -23,7 +23,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/cmd/choir/internal/rowsfile"
-	"choir.example/internal/leaf/pause"
+	"choir.example/internal/pause"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/predict"

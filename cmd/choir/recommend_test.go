@@ -7,7 +7,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 	"choir.example/node/store"
 )
 

@@ -18,8 +18,8 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/leaf/freeport"
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/freeport"
+	"choir.example/internal/testutil/slow"
 
 	"github.com/rogpeppe/go-internal/testscript"
 )

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"choir.example/cmd/choir/internal/rowsfile"
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 	"choir.example/model/data"
 )
 

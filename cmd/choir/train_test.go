@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 )
 
 // trainAndTest trains in one place and returns the figures of the test part.

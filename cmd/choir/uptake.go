@@ -5,7 +5,7 @@ import (
 	"io"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/wire/uptake"
+	"choir.example/internal/present/rollout"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -42,14 +42,14 @@ func printFleet(w io.Writer, groups []*choirv1.UptakeGroup) error {
 	}
 	tab, verified := cli.NewTable("SERVES", "NODES", "AWAY", "NAMES", "REMARK"), false
 	for _, g := range groups {
-		tab.Add(uptake.Release(g.Uptake), g.Nodes, g.Away, uptake.Names(g), uptake.Why(g.Uptake))
+		tab.Add(rollout.Release(g.Uptake), g.Nodes, g.Away, rollout.Names(g), rollout.Why(g.Uptake))
 		verified = verified || g.Uptake.VerifiedOnly
 	}
 	fmt.Fprintln(w)
 	if err := tab.Print(w, ""); err != nil || !verified {
 		return err
 	}
-	_, err := fmt.Fprintln(w, uptake.VerifiedNote)
+	_, err := fmt.Fprintln(w, rollout.VerifiedNote)
 	return err
 }
 

@@ -6,7 +6,7 @@ import (
 	"runtime/debug"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/protocol"
 	"choir.example/model/kernel"
 )
 

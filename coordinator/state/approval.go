@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"choir.example/internal/capability"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/seam/parts"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -49,7 +49,7 @@ func scopeOf(c *choirv1.SubmitJob) audit.Scope {
 	s := audit.Scope{Model: spec.Model, Table: reads.Table, Columns: reads.Columns,
 		MoreColumns: reads.MoreColumns, Label: reads.Label, Goal: spec.Goal,
 		EveryMS: spec.EveryMs, EveryRounds: spec.EveryRounds}
-	if d := jobspec.Declare(spec); d.Family.Has(parts.Trainer) {
+	if d := jobspec.Declare(spec); d.Family.Has(capability.Trainer) {
 		s.Trainer = cmp.Or(d.Settings, "{}")
 	}
 	for _, m := range spec.Where {

@@ -3,8 +3,8 @@ package state
 import (
 	"fmt"
 
+	"choir.example/internal/capability"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/seam/parts"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -18,7 +18,7 @@ func MeasuresMadeUp(spec *choirv1.JobSpec) bool { return jobspec.Declare(spec).S
 func Mechanism(spec *choirv1.JobSpec) string { return jobspec.Declare(spec).Protection.Noise }
 
 // checkNeeds refuses settings that the job's family or protection cannot serve.
-func checkNeeds(s *choirv1.JobSpec, settings ...parts.Part) error {
+func checkNeeds(s *choirv1.JobSpec, settings ...capability.Part) error {
 	if err := jobspec.Declare(s).Check(settings...); err != nil {
 		return fmt.Errorf("job %s: %w", s.Name, err)
 	}

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"choir.example/fedavg"
-	"choir.example/internal/leaf/protocol"
-	"choir.example/internal/leaf/reported"
+	"choir.example/internal/metrics/reported"
+	"choir.example/internal/protocol"
 	"choir.example/model"
 	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"

@@ -3,7 +3,7 @@ package state
 import (
 	"testing"
 
-	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/protocol"
 	"choir.example/model/data"
 )
 

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"choir.example/fedavg"
+	"choir.example/internal/capability"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/leaf/protocol"
-	"choir.example/internal/leaf/setting"
-	"choir.example/internal/seam/parts"
+	"choir.example/internal/protocol"
+	"choir.example/internal/setting"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"
@@ -420,8 +420,8 @@ func start(c *choirv1.SubmitJob) (model, statistics Digest, err error) {
 		return model, statistics, err
 	}
 	if spec.Start == nil && len(spec.StartStatistics) == 0 { // a round gathers them, if there are rows
-		bare := parts.Part{Key: "start_model", Name: "start_model without start_statistics",
-			Needs: parts.Trainer}
+		bare := capability.Part{Key: "start_model", Name: "start_model without start_statistics",
+			Needs: capability.Trainer}
 		if err := jobspec.Declare(spec).Check(bare); err != nil {
 			return model, statistics, fmt.Errorf("%w: %w", ErrFormat, err)
 		}

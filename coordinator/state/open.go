@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"choir.example/fedavg"
+	"choir.example/internal/canon"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/leaf/canon"
-	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/protocol"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/dp"
 	choirv1 "choir.example/proto/choir/v1"

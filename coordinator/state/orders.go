@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/protocol"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )

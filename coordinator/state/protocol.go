@@ -8,7 +8,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/protocol"
 	"choir.example/model/data"
 	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"

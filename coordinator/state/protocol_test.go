@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/protobuf/reflect/protoreflect"

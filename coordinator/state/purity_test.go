@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

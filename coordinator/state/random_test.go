@@ -14,8 +14,8 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/leaf/protocol"
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/protocol"
+	"choir.example/internal/testutil/slow"
 	"choir.example/model"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"

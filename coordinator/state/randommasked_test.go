@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/leaf/protocol"
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/protocol"
+	"choir.example/internal/testutil/slow"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/protocol"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"

@@ -7,8 +7,8 @@ import (
 	"maps"
 	"slices"
 
-	"choir.example/internal/leaf/canon"
-	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/canon"
+	"choir.example/internal/protocol"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )

@@ -6,9 +6,9 @@ import (
 	"maps"
 	"slices"
 
+	"choir.example/internal/capability"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/leaf/protocol"
-	"choir.example/internal/seam/parts"
+	"choir.example/internal/protocol"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -212,8 +212,8 @@ func (t *transition) evaluations(
 	}
 	judge, out := jobspec.Task(spec), make([]Evaluation, len(sums))
 	for i, s := range sums {
-		err := checkNeeds(spec, parts.Setting("examples", s.Examples != 0 || len(s.Reported) > 0,
-			parts.Evaluations))
+		err := checkNeeds(spec, capability.Setting("examples", s.Examples != 0 || len(s.Reported) > 0,
+			capability.Evaluations))
 		if err != nil {
 			return nil, fmt.Errorf("%w: an evaluation by nodes, which the job's protection hides", ErrFormat)
 		}

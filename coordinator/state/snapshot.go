@@ -12,7 +12,7 @@ import (
 	"regexp"
 	"slices"
 
-	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/protocol"
 	"choir.example/privacy/dp"
 )
 

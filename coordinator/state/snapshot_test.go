@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 )
 
 // framed puts the line with the digest above a state's JSON, as Encode does.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/leaf/steps"
+	"choir.example/internal/intcodec/steps"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/leaf/plot"
+	"choir.example/internal/plot"
 	"choir.example/model/task"
 )
 

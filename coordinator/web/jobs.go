@@ -11,8 +11,8 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/oversight"
-	"choir.example/internal/wire/groups"
+	"choir.example/internal/present/groups"
+	"choir.example/internal/present/oversight"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

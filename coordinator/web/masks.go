@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/wire/groups"
+	"choir.example/internal/present/groups"
 	"choir.example/privacy/audit"
 )
 

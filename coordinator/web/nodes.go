@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/wire/uptake"
+	"choir.example/internal/present/rollout"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -35,7 +35,7 @@ func (c *console) nodes(r *http.Request, s *state.State) (view, error) {
 		case n.Present:
 			b.Present++
 		}
-		if len(uptake.Problems(n)) > 0 {
+		if len(rollout.Problems(n)) > 0 {
 			b.Lacking++
 		}
 	}
@@ -63,7 +63,7 @@ func (c *console) statuses(ctx context.Context, s *state.State) (all []*choirv1.
 func verifiedNote(nodes []*choirv1.NodeStatus) string {
 	for _, n := range nodes {
 		if slices.ContainsFunc(n.Uptake, (*choirv1.Uptake).GetVerifiedOnly) {
-			return uptake.VerifiedNote
+			return rollout.VerifiedNote
 		}
 	}
 	return ""

@@ -8,7 +8,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/protect"
-	"choir.example/internal/oversight"
+	"choir.example/internal/present/oversight"
 	"choir.example/privacy/audit"
 )
 

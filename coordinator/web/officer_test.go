@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/oversight"
-	"choir.example/internal/seam/mechanism"
+	"choir.example/internal/mechanism"
+	"choir.example/internal/present/oversight"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/dp"
 )

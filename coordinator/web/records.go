@@ -12,7 +12,7 @@ import (
 	"unicode"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/oversight"
+	"choir.example/internal/present/oversight"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"

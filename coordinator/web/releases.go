@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/wire/uptake"
+	"choir.example/internal/present/rollout"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -87,7 +87,7 @@ func (c *console) release(r *http.Request, s *state.State) (view, error) {
 		body.Rows = append(body.Rows, variantRow{v, figures(rel.Task(), v.Evaluation)})
 	}
 	nodes := c.statuses(r.Context(), s)
-	body.Fleet, body.Note = uptake.Groups(nodes, model), verifiedNote(nodes)
+	body.Fleet, body.Note = rollout.Groups(nodes, model), verifiedNote(nodes)
 	if source, ok := c.source.(Canaries); ok && rel.IsCanary() {
 		c, err := source.Canary(r.Context(), model, version)
 		if err != nil {

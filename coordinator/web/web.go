@@ -21,8 +21,8 @@ import (
 	"strings"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/leaf/plaintext"
-	"choir.example/internal/leaf/plot"
+	"choir.example/internal/format/plaintext"
+	"choir.example/internal/plot"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

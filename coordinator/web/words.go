@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"choir.example/internal/oversight"
-	"choir.example/internal/wire/uptake"
+	"choir.example/internal/present/oversight"
+	"choir.example/internal/present/rollout"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -29,11 +29,11 @@ var words = template.FuncMap{
 	"minute": minute,
 
 	"epsilon":  oversight.Epsilon,
-	"release":  uptake.Release,
-	"why":      uptake.Why,
-	"names":    uptake.Names,
-	"serves":   uptake.Serves,
-	"problems": uptake.Problems,
+	"release":  rollout.Release,
+	"why":      rollout.Why,
+	"names":    rollout.Names,
+	"serves":   rollout.Serves,
+	"problems": rollout.Problems,
 }
 
 // num formats a number with thin spaces between thousands.

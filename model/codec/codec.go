@@ -14,7 +14,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"choir.example/internal/leaf/packed"
+	"choir.example/internal/intcodec/packed"
 	"choir.example/model/kernel"
 )
 

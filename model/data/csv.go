@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/leaf/kind"
-	"choir.example/internal/leaf/setting"
+	"choir.example/internal/errkind"
+	"choir.example/internal/setting"
 	core "choir.example/model/internal/data"
 	"choir.example/model/internal/grid"
 )
@@ -266,7 +266,7 @@ func unknownColumns(s *Schema, names []string, found int) error {
 	if found == 0 {
 		hint = "; no line names any column of the schema: is there a header?"
 	}
-	return kind.Of(fmt.Errorf("%s not in schema %s, nor in its ignore%s",
+	return errkind.Of(fmt.Errorf("%s not in schema %s, nor in its ignore%s",
 		text, s.Name, hint), ErrUnknownColumn)
 }
 

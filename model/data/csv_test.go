@@ -11,8 +11,8 @@ import (
 	"testing/iotest"
 	"time"
 
-	"choir.example/internal/leaf/slow"
-	"choir.example/internal/leaf/stopwatch"
+	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/stopwatch"
 )
 
 const visitsHeader = "age,spent,day,member,shop,bought\n"

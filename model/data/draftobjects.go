@@ -10,7 +10,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"choir.example/internal/leaf/exact"
+	"choir.example/internal/format/exact"
 	core "choir.example/model/internal/data"
 )
 

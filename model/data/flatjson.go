@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"strconv"
 
-	"choir.example/internal/leaf/exact"
+	"choir.example/internal/format/exact"
 )
 
 // jsonMember is a key of an object and its value, as exact.Next returns it.

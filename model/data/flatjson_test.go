@@ -7,7 +7,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	"choir.example/internal/leaf/exact"
+	"choir.example/internal/format/exact"
 )
 
 // What flatMembers accepts, a decoder reads in the same way.

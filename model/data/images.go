@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/leaf/imagefile"
+	"choir.example/internal/imagefile"
 	core "choir.example/model/internal/data"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/leaf/imagefile"
+	"choir.example/internal/imagefile"
 )
 
 func petSchema(shape []int, more ...Column) *Schema {

@@ -11,8 +11,8 @@ import (
 	"strconv"
 	"unicode/utf8"
 
-	"choir.example/internal/leaf/exact"
-	"choir.example/internal/leaf/kind"
+	"choir.example/internal/errkind"
+	"choir.example/internal/format/exact"
 	core "choir.example/model/internal/data"
 )
 
@@ -85,7 +85,7 @@ func (c CSV) openLines(r io.Reader, name string, s *Schema) (*lineFile, error) {
 		array: openArray(text)}, nil
 }
 
-var errNotUTF8 = kind.Of(errors.New("the line is not UTF-8"), ErrEncoding)
+var errNotUTF8 = errkind.Of(errors.New("the line is not UTF-8"), ErrEncoding)
 
 // next parses the next line. After a BadRow the file can be read further; any other error is final.
 func (f *lineFile) next(parse func(line []byte, row Row) error) (int, Row, error) {
@@ -211,7 +211,7 @@ func (f *lineFile) setMember(name string, v any, row Row, given []bool) error {
 	case k < 0 && slices.Contains(f.schema.Ignore, name):
 		return nil
 	case k < 0:
-		return kind.Of(fmt.Errorf("key %s is not in schema %s, nor in its ignore", core.Quoted(name),
+		return errkind.Of(fmt.Errorf("key %s is not in schema %s, nor in its ignore", core.Quoted(name),
 			f.schema.Name), ErrUnknownColumn)
 	case given[k]:
 		return fmt.Errorf("key %s is given twice", core.Quoted(name))

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/leaf/meaning"
+	"choir.example/model/internal/coltype"
 )
 
 // A log has a row for each item that a customer chose at some time. Its draft is that of a
@@ -34,7 +34,7 @@ func (o *observed) repeats() bool {
 // saysItem reports whether the column's name, or the prefix of its ids, says that it holds items.
 func (o *observed) saysItem() bool {
 	return o.header.Item ||
-		shareOf(o.distinct(fewIDs), func(id string) bool { return meaning.Prefix(id).Item }) > .5
+		shareOf(o.distinct(fewIDs), func(id string) bool { return coltype.Prefix(id).Item }) > .5
 }
 
 // item returns the items of a log, or nil if the file is none. It does not guess between two

@@ -3,7 +3,7 @@ package data
 import (
 	"fmt"
 
-	"choir.example/internal/leaf/memory"
+	"choir.example/internal/platform/memory"
 	core "choir.example/model/internal/data"
 )
 

@@ -10,14 +10,14 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"choir.example/internal/leaf/meaning"
+	"choir.example/model/internal/coltype"
 	core "choir.example/model/internal/data"
 )
 
 // observed holds what is known about a column whose kind is not yet decided.
 type observed struct {
 	name     string
-	header   meaning.Header
+	header   coltype.Header
 	fields   fields
 	sampler  *sampler
 	sample   []string // its values in the sample's rows; empty if missing
@@ -83,7 +83,7 @@ const (
 )
 
 func newObserved(name string, how CSV, among int, s *sampler) *observed {
-	o := &observed{name: name, header: meaning.Of(name), sampler: s, words: map[string]int{},
+	o := &observed{name: name, header: coltype.Of(name), sampler: s, words: map[string]int{},
 		room: min(roomOfOne, roomOfAll/among), unique: true, whole: true, rising: true, bare: true,
 		low: math.Inf(1), high: math.Inf(-1), last: math.Inf(-1)}
 	for _, c := range []Column{
@@ -150,7 +150,7 @@ func (o *observed) count(text string) {
 	}
 	for _, r := range text {
 		o.runes++
-		if meaning.Unspaced(r) {
+		if coltype.Unspaced(r) {
 			o.unspaced++
 		}
 	}

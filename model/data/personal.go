@@ -7,7 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"choir.example/internal/leaf/meaning"
+	"choir.example/model/internal/coltype"
 )
 
 // A schema reaches every node and coordinator, so a draft lists no value that may be about one
@@ -41,7 +41,7 @@ func (o *observed) personalValues() string {
 	if o.header.Thing() || o.unspaced > 0 {
 		enough = .65
 	}
-	if !o.header.Item && shareOf(values, meaning.Named) >= enough {
+	if !o.header.Item && shareOf(values, coltype.Named) >= enough {
 		return "names"
 	}
 	return ""
@@ -49,7 +49,7 @@ func (o *observed) personalValues() string {
 
 // personalValue says what kind of personal value a word is; empty if none.
 func (o *observed) personalValue(word string) string {
-	if what := meaning.Personal(word); what != meaning.Phones || !o.header.Item {
+	if what := coltype.Personal(word); what != coltype.Phones || !o.header.Item {
 		return what
 	}
 	return "" // a bar code
@@ -59,7 +59,7 @@ func (o *observed) personalValue(word string) string {
 // people.
 func (o *observed) saysWho() bool {
 	return o.header.Person || o.header.Contact || !o.header.Thing() &&
-		shareOf(o.distinct(fewIDs), func(id string) bool { return meaning.Prefix(id).Person }) > .5
+		shareOf(o.distinct(fewIDs), func(id string) bool { return coltype.Prefix(id).Person }) > .5
 }
 
 // suspect reports whether the column's words could be names or keys of people, for all that its
@@ -69,27 +69,27 @@ func (o *observed) suspect() bool {
 	switch {
 	case o.header.Thing():
 		return false
-	case shareOf(values, meaning.Opaque) > .5:
+	case shareOf(values, coltype.Opaque) > .5:
 		return true
 	case len(values) > fewIDs && (o.header.Empty || o.header.ID || 2*o.digits > o.values):
 		return true
 	case o.header.Empty && len(values) > fewWords && o.digits == 0:
 		return shareOf(values, func(word string) bool { return len(word) > 3 }) > .5
 	}
-	return shareOf(values, meaning.LikeName) > .8 &&
+	return shareOf(values, coltype.LikeName) > .8 &&
 		(len(values) > fewWords || o.header.Name || o.header.Empty)
 }
 
 // listable reports whether a schema may show a word of a column that is not personal as a whole.
 func (o *observed) listable(word string) bool {
 	switch {
-	case o.personalValue(word) != "", !o.header.Item && meaning.FullName(word):
+	case o.personalValue(word) != "", !o.header.Item && coltype.FullName(word):
 		return false
 	case o.header.Thing():
 		return true
 	}
 	// Most Chinese words of two characters that begin like a name are none.
-	return !meaning.Opaque(word) && !(meaning.Named(word) && utf8.RuneCountInString(word) > 2)
+	return !coltype.Opaque(word) && !(coltype.Named(word) && utf8.RuneCountInString(word) > 2)
 }
 
 // rare returns the number of rows below which a value may point to somebody.
@@ -156,11 +156,11 @@ func (o *observed) longNumbers() bool {
 // harmless reports whether a comment may quote a word that stands among numbers.
 func harmless(word string) bool {
 	return len(word) <= 20 && strings.Trim(word, "abcdefghijklmnopqrstuvwxyz ?-./") == "" &&
-		!meaning.Named(word)
+		!coltype.Named(word)
 }
 
 // headless reports whether the column's name is one of its personal values.
 func (o *observed) headless() bool {
 	return o.personal != "" && !o.header.Person && !o.header.Contact &&
-		(meaning.Personal(o.name) == o.personal || o.personal == "names" && meaning.Named(o.name))
+		(coltype.Personal(o.name) == o.personal || o.personal == "names" && coltype.Named(o.name))
 }

@@ -8,7 +8,7 @@ import (
 	"math"
 	"strings"
 
-	"choir.example/internal/leaf/kind"
+	"choir.example/internal/errkind"
 	core "choir.example/model/internal/data"
 )
 
@@ -181,7 +181,7 @@ func (f *reading) answer(value float64, err error) error {
 	if err == nil {
 		f.answers[int(value)]++
 	} else if errors.Is(err, core.ErrNotBoolean) {
-		err = kind.Of(err, ErrLabelWords)
+		err = errkind.Of(err, ErrLabelWords)
 		f.word = cmp.Or(f.word, err)
 	}
 	return err
@@ -236,7 +236,7 @@ func (f *reading) doubt() error {
 		return nil
 	}
 	if len(doubts) > 0 {
-		return kind.Of(fmt.Errorf("%s: %s", f.name, doubts[0]), ErrThousands)
+		return errkind.Of(fmt.Errorf("%s: %s", f.name, doubts[0]), ErrThousands)
 	}
 	return nil
 }

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"testing"
 
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 )
 
 // Both splits are those on which the figures of other recommenders in docs/explanation/measurements.md were

@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"io"
 
-	"choir.example/internal/leaf/kind"
+	"choir.example/internal/errkind"
 	"choir.example/model/internal/grid"
 
 	"golang.org/x/text/encoding"
@@ -93,7 +93,7 @@ func (c CSV) text(in io.Reader, head []byte, name string) (*bufio.Reader, error)
 	switch from := c.encodingOf(head); from {
 	case EncodingUTF16:
 		if !hasMark16(head) && bytes.IndexByte(head, 0) < 0 { // each line's end has a zero
-			return nil, kind.Of(fmt.Errorf("%s: the text is not utf-16", name), ErrEncoding)
+			return nil, errkind.Of(fmt.Errorf("%s: the text is not utf-16", name), ErrEncoding)
 		}
 		in = unicode.UTF16(byteOrder(head), unicode.UseBOM).NewDecoder().Reader(in)
 	case EncodingWindows:
@@ -164,7 +164,7 @@ func otherFile(head []byte) error {
 		"\xfd7zXZ":         "compressed with xz; decompress it first, or compress it with gzip",
 	} {
 		if bytes.HasPrefix(head, []byte(start)) {
-			return kind.Of(fmt.Errorf("the file is %s", is), ErrOtherFile)
+			return errkind.Of(fmt.Errorf("the file is %s", is), ErrOtherFile)
 		}
 	}
 	return nil

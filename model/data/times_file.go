@@ -3,7 +3,7 @@ package data
 import (
 	"time"
 
-	"choir.example/internal/leaf/setting"
+	"choir.example/internal/setting"
 	core "choir.example/model/internal/data"
 )
 

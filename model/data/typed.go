@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/leaf/kind"
+	"choir.example/internal/errkind"
 	core "choir.example/model/internal/data"
 	"choir.example/model/internal/grid"
 	"choir.example/model/internal/parquet"
@@ -221,7 +221,7 @@ func (r *typedRows) read(row *typedRow) error {
 }
 
 func (r *typedRows) wrong(err error) error {
-	return kind.Of(fmt.Errorf("%s: %w", r.name, err), ErrOtherFile)
+	return errkind.Of(fmt.Errorf("%s: %w", r.name, err), ErrOtherFile)
 }
 
 // rounded returns the indexes of the last row's numbers that have lost digits.

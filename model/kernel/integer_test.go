@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 )
 
 // fixedPoints are the values where rounding and clamping change: halves, limits, values beyond

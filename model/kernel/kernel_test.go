@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 )
 
 // onPaths runs the test on each path of this processor. The tests of this package are not parallel,

@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 )
 
 // poolCase is a pool over an image with gaps after its rows. The values are small whole numbers, so

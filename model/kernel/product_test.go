@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 )
 
 // order is one of the three products, with how it stores a and b and how to call it.

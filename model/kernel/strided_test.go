@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 )
 
 // stridedCase is a product with a matrix whose columns are in blocks that may overlap. It is

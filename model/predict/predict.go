@@ -15,7 +15,7 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/internal/answering"
+	"choir.example/internal/predictor"
 	"choir.example/model"
 	"choir.example/model/internal/data"
 	"choir.example/model/task"
@@ -31,7 +31,7 @@ type Release struct {
 	Image   string   // name of the input that takes a PNG or JPEG file; empty if there is none
 
 	model   *model.Model
-	answers *answering.Release
+	answers *predictor.Release
 	nobody  *data.Holdings // empty; nil unless the model reads the histories of owners
 }
 
@@ -48,7 +48,7 @@ func Load(file []byte) (*Release, error) {
 	}
 	r := &Release{Name: m.Name, Variant: m.Variant, model: m, nobody: data.NewHoldings(m.Schema, nil),
 		Labels: slices.Clone(m.Schema.LabelColumn().Categories), Image: m.Schema.ImageInput()}
-	if r.answers, err = answering.New(m); err != nil {
+	if r.answers, err = predictor.New(m); err != nil {
 		return nil, err
 	}
 	for _, c := range m.Schema.Columns {
@@ -95,12 +95,12 @@ type Answer struct {
 // An unknown category or id counts as missing, and a number out of range as the nearest bound. Both
 // give a warning, or an error if the release's job said "unseen: refuse".
 func (r *Release) Predict(values map[string]any, o Options) (Answer, error) {
-	var warnings answering.Warnings
+	var warnings predictor.Warnings
 	rows, err := r.read(values, &warnings)
 	if err != nil {
 		return Answer{}, err
 	}
-	q := answering.Question{Features: make([]float32, r.model.Network.Inputs()), Reasons: o.Reasons}
+	q := predictor.Question{Features: make([]float32, r.model.Network.Inputs()), Reasons: o.Reasons}
 	r.model.Statistics.RowFeatures(rows, q.Features)
 	if o.Items != 0 {
 		q.Items = o.Items
@@ -122,7 +122,7 @@ func (r *Release) Predict(values map[string]any, o Options) (Answer, error) {
 }
 
 // read converts values to a single row, in the order of their names.
-func (r *Release) read(values map[string]any, w *answering.Warnings) ([]data.Row, error) {
+func (r *Release) read(values map[string]any, w *predictor.Warnings) ([]data.Row, error) {
 	if len(values) == 0 {
 		return nil, errors.New("inputs: none given")
 	}

@@ -7,7 +7,7 @@ import (
 	"reflect"
 	"strconv"
 
-	"choir.example/internal/leaf/exact"
+	"choir.example/internal/format/exact"
 )
 
 // asJSON converts a Go value to what a node decodes from the JSON of a request.

@@ -1,7 +1,7 @@
 package task
 
 import (
-	"choir.example/internal/seam/family"
+	"choir.example/internal/family"
 	"choir.example/model"
 )
 

@@ -16,7 +16,7 @@ import (
 	"fmt"
 	"sync/atomic"
 
-	"choir.example/internal/seam/family"
+	"choir.example/internal/family"
 	"choir.example/model"
 	"choir.example/model/internal/data"
 )

@@ -7,7 +7,7 @@ import (
 	"math"
 	"strconv"
 
-	"choir.example/internal/leaf/float16"
+	"choir.example/internal/raw/float16"
 	"choir.example/model/data"
 )
 

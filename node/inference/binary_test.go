@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"testing"
 
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 	"choir.example/model/data"
 )
 

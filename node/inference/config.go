@@ -8,7 +8,7 @@ import (
 	"net"
 	"time"
 
-	"choir.example/internal/leaf/setting"
+	"choir.example/internal/setting"
 	"choir.example/model/data"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"sync"
 
-	"choir.example/internal/leaf/exact"
+	"choir.example/internal/format/exact"
 )
 
 // decodeStrict decodes a JSON object. It refuses unknown fields and text after the object.

@@ -3,7 +3,7 @@ package inference
 import (
 	"errors"
 
-	"choir.example/internal/leaf/kind"
+	"choir.example/internal/errkind"
 	"choir.example/model/data"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
@@ -68,7 +68,7 @@ func (e ErrorReply) Err() error {
 	err := errors.New(e.Error)
 	for _, r := range reasons {
 		if r.name == e.Reason {
-			err = kind.Of(err, r.err)
+			err = errkind.Of(err, r.err)
 		}
 	}
 	if e.BadRow {

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/internal/answering"
+	"choir.example/internal/predictor"
 	"choir.example/model/data"
 	"choir.example/node/store"
 )
@@ -155,7 +155,7 @@ func (s *Server) predicted(f Feedback, id [16]byte, now time.Time) (*prediction,
 	if !ok {
 		return nil, fmt.Errorf("model %q is not here: %w", f.Model, errNoModel)
 	}
-	all, odd := inputs{tensors: f.Inputs}, &answering.Warnings{}
+	all, odd := inputs{tensors: f.Inputs}, &predictor.Warnings{}
 	in := s.forRelease(m, all)
 	done, err := s.images.reserve(m.model.Schema, in)
 	if err != nil {

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"choir.example/internal/leaf/exact"
+	"choir.example/internal/format/exact"
 	"choir.example/model/data"
 	"choir.example/proto/inference"
 

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"choir.example/internal/answering"
+	"choir.example/internal/predictor"
 	"choir.example/model/data"
 	"choir.example/node/store"
 )
@@ -112,7 +112,7 @@ func (h *histories) read() error {
 
 // complete fills in missing histories and times. It returns all items that each row's owner has.
 func (h *histories) complete(
-	rows []data.Row, now time.Time, odd *answering.Warnings,
+	rows []data.Row, now time.Time, odd *predictor.Warnings,
 ) (has [][]int32, err error) {
 	if h == nil {
 		return nil, nil

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/leaf/imagefile"
+	"choir.example/internal/imagefile"
 	"choir.example/model/data"
 
 	"golang.org/x/sync/semaphore"

@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"time"
 
-	"choir.example/internal/answering"
+	"choir.example/internal/predictor"
 	"choir.example/model/data"
 )
 
@@ -155,7 +155,7 @@ func (s *Server) answer(m *release, req *inferRequest) (*inferReply, error) {
 	if err != nil {
 		return nil, failed(failedOutputs, err)
 	}
-	var odd answering.Warnings
+	var odd predictor.Warnings
 	space := scratches.Get().(*scratch)
 	defer space.free()
 	all := inputs{req.Inputs, req.packed}
@@ -218,7 +218,7 @@ func (in *inputs) values(i int, into *data.Values) (err error) {
 // features converts inputs to the features of n rows. Inputs are tensors named after columns, or
 // one tensor "features", for which rows is nil. Both results are in scratch memory.
 func (r *release) features(
-	in inputs, now time.Time, odd *answering.Warnings, space *scratch,
+	in inputs, now time.Time, odd *predictor.Warnings, space *scratch,
 ) (x []float32, rows []data.Row, n int, err error) {
 	m := r.model
 	space.has = nil
@@ -239,7 +239,7 @@ func (r *release) features(
 
 // rows converts inputs named after columns to rows in scratch memory. Values that the schema does
 // not know become warnings, or an error if the model wants that.
-func (r *release) rows(in inputs, odd *answering.Warnings, space *scratch) ([]data.Row, error) {
+func (r *release) rows(in inputs, odd *predictor.Warnings, space *scratch) ([]data.Row, error) {
 	return readRows(r.model.Schema, in, r.answers.Unseen(odd), space)
 }
 

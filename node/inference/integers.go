@@ -6,8 +6,8 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/internal/answering"
-	"choir.example/internal/leaf/exact"
+	"choir.example/internal/format/exact"
+	"choir.example/internal/predictor"
 	"choir.example/model/data"
 )
 
@@ -52,7 +52,7 @@ func keepDigits(body []byte, decoded any) (err error) {
 
 // keepDigitsOfItems is keepDigits for the lists of items among a request's parameters.
 func keepDigitsOfItems(body []byte, parameters any) (err error) {
-	for _, name := range []string{answering.Exclude, answering.Candidates} {
+	for _, name := range []string{predictor.Exclude, predictor.Candidates} {
 		if !exact.Rounded(parameter(parameters, name)) {
 			continue
 		}

@@ -15,8 +15,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/internal/leaf/slow"
-	"choir.example/internal/leaf/stopwatch"
+	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/stopwatch"
 	"choir.example/model"
 	"choir.example/model/data"
 )

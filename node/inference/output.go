@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"choir.example/internal/answering"
+	"choir.example/internal/predictor"
 	"choir.example/model/data"
 	"choir.example/model/task"
 )
@@ -45,7 +45,7 @@ func (r *inferRequest) choose(known []task.Tensor) (all []choice, err error) {
 	}
 	for _, o := range r.Outputs {
 		if !slices.ContainsFunc(known, func(t task.Tensor) bool { return t.Name == o.Name }) &&
-			o.Name != answering.Reasons {
+			o.Name != predictor.Reasons {
 			return nil, fmt.Errorf("output %.100q: the model has %s", o.Name, named(known))
 		}
 		if slices.ContainsFunc(all, func(c choice) bool { return c.name == o.Name }) {
@@ -71,17 +71,17 @@ func named(known []task.Tensor) string {
 	for _, t := range known {
 		names = append(names, t.Name)
 	}
-	return strings.Join(names, ", ") + " and " + answering.Reasons
+	return strings.Join(names, ", ") + " and " + predictor.Reasons
 }
 
 // outputs answers a question with the chosen outputs. Only requests that name reasons get them.
 func (m *release) outputs(
-	q answering.Question, chosen []choice, odd *answering.Warnings, space *scratch,
+	q predictor.Question, chosen []choice, odd *predictor.Warnings, space *scratch,
 ) ([]output, error) {
 	q.Reasons = slices.ContainsFunc(chosen,
-		func(c choice) bool { return c.name == answering.Reasons })
+		func(c choice) bool { return c.name == predictor.Reasons })
 	answer, err := m.answers.Answer(q, odd, &space.logits)
-	if errors.Is(err, answering.ErrQuestion) {
+	if errors.Is(err, predictor.ErrQuestion) {
 		return nil, failed(failedOutputs, err)
 	} else if err != nil {
 		return nil, err

@@ -4,25 +4,25 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/answering"
-	"choir.example/internal/leaf/nearest"
+	"choir.example/internal/predictor"
+	"choir.example/internal/setting/nearest"
 )
 
 // knownParameters are the parameters of a request that get no warning. Clients of MLServer send the
 // last two with every request; they have no effect.
-var knownParameters = []string{"k", answering.Exclude, answering.Candidates, "binary_data_output",
+var knownParameters = []string{"k", predictor.Exclude, predictor.Candidates, "binary_data_output",
 	"content_type", "headers"}
 
 // question returns what a request's parameters ask of a model.
-func (r *inferRequest) question() answering.Question {
-	return answering.Question{Items: parameter(r.Parameters, "k"),
-		Exclude:    parameter(r.Parameters, answering.Exclude),
-		Candidates: parameter(r.Parameters, answering.Candidates)}
+func (r *inferRequest) question() predictor.Question {
+	return predictor.Question{Items: parameter(r.Parameters, "k"),
+		Exclude:    parameter(r.Parameters, predictor.Exclude),
+		Candidates: parameter(r.Parameters, predictor.Candidates)}
 }
 
 // warnOfParameters notes parameters that have no effect. They are no error, because the protocol
 // lets clients and proxies add their own, and earlier versions took any.
-func (r *inferRequest) warnOfParameters(w *answering.Warnings) {
+func (r *inferRequest) warnOfParameters(w *predictor.Warnings) {
 	object, ok := r.Parameters.(map[string]any)
 	if list, isList := r.Parameters.([]any); !ok && r.Parameters != nil && (!isList || len(list) > 0) {
 		w.Note("parameters: not an object; ignored")

@@ -3,7 +3,7 @@ package inference
 import (
 	"slices"
 
-	"choir.example/internal/answering"
+	"choir.example/internal/predictor"
 	"choir.example/model/data"
 	"choir.example/model/task"
 )
@@ -33,7 +33,7 @@ func (r Replies) add(answer []task.Tensor) []task.Tensor {
 		return answer
 	}
 	for _, t := range answer {
-		if t.Texts == nil || t.Name == answering.Reasons {
+		if t.Texts == nil || t.Name == predictor.Reasons {
 			continue
 		}
 		reply := task.Tensor{Name: "reply", Texts: make([]string, len(t.Texts))}

@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/leaf/kind"
+	"choir.example/internal/errkind"
 	"choir.example/model/data"
 	"choir.example/node/store"
 )
@@ -66,13 +66,13 @@ func (s *Server) takeRows(w http.ResponseWriter, r *http.Request) {
 func (d *Deps) named(name string) (*store.Store, error) {
 	if d.Tables == nil {
 		if d.Store == nil || d.Store.Schema() == nil || d.Store.Schema().Name != name {
-			return nil, kind.Of(fmt.Errorf("there is no table %.40q", name), store.ErrNoTable)
+			return nil, errkind.Of(fmt.Errorf("there is no table %.40q", name), store.ErrNoTable)
 		}
 		return d.Store, nil
 	}
 	table, err := d.Tables.For(&data.Schema{Name: name})
 	if err != nil && !errors.Is(err, store.ErrNoTable) {
-		err = kind.Of(err, store.ErrNotStored)
+		err = errkind.Of(err, store.ErrNotStored)
 	}
 	return table, err
 }

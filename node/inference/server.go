@@ -23,7 +23,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"choir.example/internal/answering"
+	"choir.example/internal/predictor"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"
@@ -62,7 +62,7 @@ type release struct {
 	version   uint64
 	digest    string
 	mark      [audit.MarkSize]byte // begins the ids of its predictions
-	answers   *answering.Release
+	answers   *predictor.Release
 	replies   Replies
 	histories *histories
 	known     []task.Tensor      // its outputs, without data
@@ -268,7 +268,7 @@ func (s *Server) InUse() []ModelInUse {
 
 // SelfTest checks that a release answers synthetic rows with numbers.
 func (s *Server) SelfTest(m *model.Model) error {
-	r, err := answering.New(m)
+	r, err := predictor.New(m)
 	if err != nil {
 		return err
 	}
@@ -279,7 +279,7 @@ func (s *Server) SelfTest(m *model.Model) error {
 func (s *Server) Swap(m *model.Model, version uint64, id [32]byte) {
 	release := &release{model: m, version: version, digest: hex.EncodeToString(id[:]),
 		replies: s.deps.Replies, mark: audit.Mark(m.Name, version)}
-	release.answers, _ = answering.New(m) // SelfTest returns its error
+	release.answers, _ = predictor.New(m) // SelfTest returns its error
 	release.known = s.deps.Replies.add(release.answers.Outputs())
 	// last, because rows that arrive before the release is in use make it read all again
 	release.histories = newHistories(m.Schema, &s.deps, s.feederOf(m.Schema))

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/answering"
+	"choir.example/internal/predictor"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/store"
@@ -88,7 +88,7 @@ func TestLargeIDsKeepTheirDigits(t *testing.T) {
 
 	read := func(datatype string, v data.Values) ([]data.Row, error) {
 		in := inputs{[]Tensor{{Name: "customer", Datatype: datatype, Shape: []int{1}}}, []data.Values{v}}
-		return s.models()["toy"].rows(in, &answering.Warnings{}, new(scratch))
+		return s.models()["toy"].rows(in, &predictor.Warnings{}, new(scratch))
 	}
 	want, _ := read("BYTES", data.Values{Texts: []string{fmt.Sprint(id)}})
 	for _, datatype := range []string{"INT64", "UINT64"} {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sync"
 
-	"choir.example/internal/answering"
+	"choir.example/internal/predictor"
 	"choir.example/model/data"
 )
 
@@ -101,7 +101,7 @@ func (s *Server) forRelease(m *release, in inputs) inputs {
 // readWider reads all inputs of a prediction again, if the release has read only some, or if the
 // store may know values that were replaced. It returns an error for a bad key or owner.
 func (s *Server) readWider(
-	p *prediction, m *release, all, read inputs, odd *answering.Warnings,
+	p *prediction, m *release, all, read inputs, odd *predictor.Warnings,
 ) error {
 	further := len(all.tensors) > len(read.tensors)
 	if p.rows == nil || odd.Empty() && !further {
@@ -111,7 +111,7 @@ func (s *Server) readWider(
 	if schema == nil {
 		return nil
 	}
-	rows, err := readRows(schema, all, new(answering.Warnings).Add, new(scratch))
+	rows, err := readRows(schema, all, new(predictor.Warnings).Add, new(scratch))
 	if err == nil {
 		p.wider, p.widerRows = schema, rows
 	} else if further {

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"choir.example/internal/leaf/tunnel"
+	"choir.example/internal/rpc/tunnel"
 	"choir.example/node"
 )
 

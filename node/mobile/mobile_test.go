@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"choir.example/fedavg"
-	"choir.example/internal/leaf/pause"
-	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/pause"
+	"choir.example/internal/protocol"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/node"

@@ -11,7 +11,7 @@ import (
 	"io"
 	"time"
 
-	"choir.example/internal/leaf/kind"
+	"choir.example/internal/errkind"
 	"choir.example/model/data"
 	"choir.example/node/store/internal/keyindex"
 )
@@ -62,11 +62,11 @@ func (s *Store) Append(
 	if err == nil {
 		if err = b.store(ctx, s); err != nil && !errors.Is(err, ErrRepeatedKey) &&
 			!errors.Is(err, ErrTokenReused) {
-			err = kind.Of(err, ErrNotStored) // the rows are not to blame
+			err = errkind.Of(err, ErrNotStored) // the rows are not to blame
 		}
 	}
 	if err != nil {
-		return Appended{}, kind.Of(fmt.Errorf("add rows to %s: %w", s.path, err), ErrNotImported)
+		return Appended{}, errkind.Of(fmt.Errorf("add rows to %s: %w", s.path, err), ErrNotImported)
 	}
 	return b.Appended, nil
 }
@@ -127,7 +127,7 @@ func (b *arrivals) store(ctx context.Context, s *Store) error {
 	}
 	defer c.abort()
 	if c.schema != b.schema {
-		return kind.Of(errors.New("the schema changed meanwhile; send the rows again"), ErrNotStored)
+		return errkind.Of(errors.New("the schema changed meanwhile; send the rows again"), ErrNotStored)
 	}
 	b.From, b.To = c.base.state.revision, c.base.state.revision
 	seen, err := b.openTokens(c)

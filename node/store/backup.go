@@ -9,7 +9,7 @@ import (
 	"io"
 	"strings"
 
-	"choir.example/internal/leaf/canon"
+	"choir.example/internal/canon"
 	"choir.example/privacy/seal"
 )
 

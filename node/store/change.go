@@ -7,7 +7,7 @@ import (
 	"maps"
 	"slices"
 
-	"choir.example/internal/leaf/kind"
+	"choir.example/internal/errkind"
 	"choir.example/model/data"
 	"choir.example/node/store/internal/forget"
 
@@ -280,7 +280,7 @@ func (c *change) flush(then func(tx *bbolt.Tx) error) error {
 		return then(tx)
 	})
 	if err != nil {
-		return kind.Of(err, ErrNotStored)
+		return errkind.Of(err, ErrNotStored)
 	}
 	clear(c.pending)
 	c.bytes, c.garbage = 0, nil

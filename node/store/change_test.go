@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 )

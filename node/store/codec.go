@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/internal/leaf/canon"
+	"choir.example/internal/canon"
 )
 
 // The plaintext of a block is the number of its rows and then its columns: part, arrival, first

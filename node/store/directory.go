@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/leaf/canon"
+	"choir.example/internal/canon"
 	"choir.example/model/data"
 
 	"go.etcd.io/bbolt"

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"choir.example/internal/leaf/kind"
+	"choir.example/internal/errkind"
 	"choir.example/model/data"
 	"choir.example/node/store/internal/forget"
 )
@@ -149,7 +149,7 @@ func (s *Store) importedBefore(ctx context.Context, r io.Reader) (*Import, error
 func (s *Store) alreadyImported(old *Import, src Source, err error) (Imported, error) {
 	if err != nil {
 		return Imported{},
-			kind.Of(fmt.Errorf("import %s into %s: %w", src.Name, s.path, err), ErrNotImported)
+			errkind.Of(fmt.Errorf("import %s into %s: %w", src.Name, s.path, err), ErrNotImported)
 	}
 	return Imported{Import: *old, Already: true}, nil
 }
@@ -165,7 +165,7 @@ func (s *Store) load(
 	f, err := s.beginImport(src)
 	if err != nil {
 		return Imported{},
-			kind.Of(fmt.Errorf("import %s into %s: %w", src.Name, s.path, err), ErrNotImported)
+			errkind.Of(fmt.Errorf("import %s into %s: %w", src.Name, s.path, err), ErrNotImported)
 	}
 	defer f.close()
 	skipped, err := read(f.add)
@@ -179,7 +179,7 @@ func (s *Store) load(
 		done, err = f.commit(ctx, digest(), skipped)
 	}
 	if err != nil {
-		return Imported{}, kind.Of(fmt.Errorf("import into %s: %w", s.path, err), ErrNotImported)
+		return Imported{}, errkind.Of(fmt.Errorf("import into %s: %w", s.path, err), ErrNotImported)
 	}
 	if !done.Already {
 		done.Expired, done.Blocked = f.gate.Expired, f.gate.Blocked

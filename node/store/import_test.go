@@ -18,8 +18,8 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/leaf/race"
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/race"
+	"choir.example/internal/testutil/slow"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 	"choir.example/privacy/seal"

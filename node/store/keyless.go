@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/leaf/kind"
+	"choir.example/internal/errkind"
 	"choir.example/model/data"
 	"choir.example/node/store/internal/overlap"
 	"choir.example/node/store/internal/sorter"
@@ -100,7 +100,7 @@ func (c *change) checkOverlap(ctx context.Context, file *stagedRows, src *Source
 	const cure = "; give the column that identifies a row key: true in the schema, " +
 		"or export only new rows"
 	if src.Overlap == OverlapRefuse {
-		return "", kind.Of(errors.New(text+", and each copy of a row would cost privacy again"+cure),
+		return "", errkind.Of(errors.New(text+", and each copy of a row would cost privacy again"+cure),
 			ErrOverlap)
 	}
 	return text + ", and count twice now" + cure, nil

@@ -11,10 +11,10 @@ import (
 	"strconv"
 	"strings"
 
-	"choir.example/internal/leaf/canon"
-	"choir.example/internal/leaf/kind"
-	"choir.example/internal/leaf/osfile"
-	"choir.example/internal/leaf/shred"
+	"choir.example/internal/canon"
+	"choir.example/internal/errkind"
+	"choir.example/internal/platform/osfile"
+	"choir.example/internal/platform/shred"
 	"choir.example/privacy/seal"
 )
 
@@ -162,7 +162,7 @@ func (k *keyFile) write(keys map[string][]byte) error {
 		defer before.Release()
 	}
 	if err := k.replace(k.box.Seal([]byte("keys"), w.Buf)); err != nil {
-		return errors.Join(kind.Of(diskError(err), errKeysAsBefore), shred.File(k.newPath()))
+		return errors.Join(errkind.Of(diskError(err), errKeysAsBefore), shred.File(k.newPath()))
 	}
 	if err := osfile.SyncDir(filepath.Dir(k.path)); err != nil {
 		return diskError(err)

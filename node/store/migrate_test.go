@@ -18,8 +18,8 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/leaf/canon"
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/canon"
+	"choir.example/internal/testutil/slow"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 	"choir.example/privacy/seal"

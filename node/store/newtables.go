@@ -7,7 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"choir.example/internal/leaf/osfile"
+	"choir.example/internal/platform/osfile"
 )
 
 // unfinishedFile, with an extension, says that the directories in TablesDir with that extension are

@@ -12,9 +12,9 @@ import (
 	"path/filepath"
 	"time"
 
-	"choir.example/internal/leaf/kind"
-	"choir.example/internal/leaf/osfile"
-	"choir.example/internal/leaf/shred"
+	"choir.example/internal/errkind"
+	"choir.example/internal/platform/osfile"
+	"choir.example/internal/platform/shred"
 	"choir.example/privacy/seal"
 
 	"go.etcd.io/bbolt"
@@ -68,7 +68,7 @@ func (s *Store) start() error {
 func openError(path string, err error) error {
 	switch {
 	case errors.Is(err, berrors.ErrTimeout):
-		return kind.Of(fmt.Errorf("open store %s: another process uses this directory; "+
+		return errkind.Of(fmt.Errorf("open store %s: another process uses this directory; "+
 			"stop that process, or use another directory", path), berrors.ErrTimeout)
 	case isTooLarge(err):
 		return fmt.Errorf("open store %s: %w; %s", path, diskError(err), tooLargeCure)

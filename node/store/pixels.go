@@ -4,8 +4,8 @@ import (
 	"encoding/binary"
 	"math"
 
-	"choir.example/internal/leaf/canon"
-	"choir.example/internal/leaf/imagefile"
+	"choir.example/internal/canon"
+	"choir.example/internal/imagefile"
 )
 
 // formPixels stands for all columns of an image at once. Their number follows, and then the pixels

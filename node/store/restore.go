@@ -11,7 +11,7 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/internal/leaf/canon"
+	"choir.example/internal/canon"
 	"choir.example/model/data"
 	"choir.example/privacy/seal"
 )

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"choir.example/internal/leaf/pause"
+	"choir.example/internal/pause"
 
 	"go.etcd.io/bbolt"
 )

@@ -7,7 +7,7 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/internal/leaf/canon"
+	"choir.example/internal/canon"
 	"choir.example/model/data"
 )
 

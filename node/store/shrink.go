@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/internal/leaf/osfile"
+	"choir.example/internal/platform/osfile"
 
 	"go.etcd.io/bbolt"
 	berrors "go.etcd.io/bbolt/errors"

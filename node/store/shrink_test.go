@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 

@@ -19,7 +19,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"choir.example/internal/leaf/diskspace"
+	"choir.example/internal/platform/diskspace"
 	"choir.example/model/data"
 	"choir.example/privacy/seal"
 

@@ -19,8 +19,8 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/leaf/slow"
-	"choir.example/internal/leaf/stopwatch"
+	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/stopwatch"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 	"choir.example/privacy/seal"

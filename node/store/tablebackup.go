@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"io"
 
-	"choir.example/internal/leaf/canon"
+	"choir.example/internal/canon"
 	"choir.example/privacy/seal"
 )
 

@@ -15,9 +15,9 @@ import (
 	"strings"
 	"time"
 
-	"choir.example/internal/leaf/lockdir"
-	"choir.example/internal/leaf/osfile"
-	"choir.example/internal/leaf/shred"
+	"choir.example/internal/platform/lockdir"
+	"choir.example/internal/platform/osfile"
+	"choir.example/internal/platform/shred"
 	"choir.example/privacy/seal"
 
 	berrors "go.etcd.io/bbolt/errors"

@@ -11,8 +11,8 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/leaf/canon"
-	"choir.example/internal/leaf/kind"
+	"choir.example/internal/canon"
+	"choir.example/internal/errkind"
 	"choir.example/model/data"
 	"choir.example/privacy/seal"
 )
@@ -179,7 +179,7 @@ func (t *Tables) restore(b *tableBackup, only string) error {
 	if only != "" {
 		b.wanted = []string{only}
 		if !slices.Contains(b.names, only) {
-			return kind.Of(fmt.Errorf("the backup has no table %q; it has: %s", short(only),
+			return errkind.Of(fmt.Errorf("the backup has no table %q; it has: %s", short(only),
 				strings.Join(b.names, ", ")), ErrNoTable)
 		}
 	}

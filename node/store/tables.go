@@ -12,7 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"choir.example/internal/leaf/kind"
+	"choir.example/internal/errkind"
 	"choir.example/model/data"
 	"choir.example/privacy/seal"
 )
@@ -131,7 +131,7 @@ func (t *Tables) find(name string) (*slot, error) {
 	all := t.tables()
 	switch latest := t.named(*t.latest.Load()); {
 	case name != "":
-		return nil, kind.Of(fmt.Errorf("there is no table %q; the node has: %s", short(name),
+		return nil, errkind.Of(fmt.Errorf("there is no table %q; the node has: %s", short(name),
 			namesOf(all)), ErrNoTable)
 	case len(all) == 0:
 		return nil, ErrNoSchema
@@ -141,7 +141,7 @@ func (t *Tables) find(name string) (*slot, error) {
 		!slices.ContainsFunc(all, func(s *slot) bool { return s != latest && s.hasRows() }):
 		return latest, nil
 	}
-	return nil, kind.Of(fmt.Errorf("the node has several tables: %s", namesOf(all)), ErrWhichTable)
+	return nil, errkind.Of(fmt.Errorf("the node has several tables: %s", namesOf(all)), ErrWhichTable)
 }
 
 // Main returns what Find does for an empty name, or else the store that Open would open. It is nil
@@ -264,7 +264,7 @@ func (t *Tables) SetSchema(name string, schema *data.Schema) (*Store, error) {
 	all, known := t.tables(), t.named(renamed.Name)
 	empty := !slices.ContainsFunc(all, (*slot).hasRows)
 	if twins := twinsOf(schema, all); known == nil && name == "" && !empty && len(twins) > 0 {
-		return nil, kind.Of(fmt.Errorf("schema %s would start a new table with the columns of table %s",
+		return nil, errkind.Of(fmt.Errorf("schema %s would start a new table with the columns of table %s",
 			short(schema.Name), namesOf(twins)), ErrWhichTable)
 	}
 	s, err := t.set(known, &renamed)
@@ -382,7 +382,7 @@ func (t *Tables) DropEmpty(ctx context.Context, name string) (Table, error) {
 	}
 	defer c.abort()
 	if len(c.allImports()) > 0 {
-		return Table{}, kind.Of(fmt.Errorf("table %s holds rows", short(c.schema.Name)), ErrHoldsRows)
+		return Table{}, errkind.Of(fmt.Errorf("table %s holds rows", short(c.schema.Name)), ErrHoldsRows)
 	}
 	return t.drop(t.named(c.schema.Name))
 }

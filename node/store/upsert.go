@@ -9,7 +9,7 @@ import (
 	"sort"
 	"strings"
 
-	"choir.example/internal/leaf/kind"
+	"choir.example/internal/errkind"
 	"choir.example/model/data"
 	"choir.example/node/store/internal/forget"
 	"choir.example/node/store/internal/keyindex"
@@ -138,7 +138,7 @@ func (u *upsert) lookUp(known *sorter.Sorter) error {
 	if err != nil || repeats == 0 {
 		return err
 	}
-	return kind.Of(fmt.Errorf("%s: lines %d and %d have the same key (%s), and %d of its rows repeat "+
+	return errkind.Of(fmt.Errorf("%s: lines %d and %d have the same key (%s), and %d of its rows repeat "+
 		"a key; give key: true to a further column that tells such rows apart, or remove the copies",
 		u.name, lines[0], lines[1], strings.Join(u.index.Columns, ", "), repeats), ErrRepeatedKey)
 }

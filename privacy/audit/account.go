@@ -4,7 +4,7 @@ import (
 	"sort"
 	"time"
 
-	"choir.example/internal/seam/mechanism"
+	"choir.example/internal/mechanism"
 	"choir.example/privacy/dp"
 )
 

@@ -10,8 +10,8 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"choir.example/internal/leaf/canon"
-	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/canon"
+	"choir.example/internal/protocol"
 	"choir.example/privacy/dp"
 	"choir.example/privacy/seal"
 )

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/internal/leaf/protocol"
-	"choir.example/internal/seam/mechanism"
+	"choir.example/internal/mechanism"
+	"choir.example/internal/protocol"
 	"choir.example/privacy/dp"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/internal/leaf/canon"
+	"choir.example/internal/canon"
 	"choir.example/privacy/dp"
 )
 

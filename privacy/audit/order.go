@@ -12,7 +12,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"choir.example/internal/leaf/canon"
+	"choir.example/internal/canon"
 	"choir.example/privacy/seal"
 )
 

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"math/bits"
 
-	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/protocol"
 )
 
 // ProtocolAdopted says that the rules of a protocol version hold from here on. It is recorded from

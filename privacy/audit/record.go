@@ -13,7 +13,7 @@ package audit
 import (
 	"fmt"
 
-	"choir.example/internal/leaf/canon"
+	"choir.example/internal/canon"
 )
 
 // Record is one leaf of the log.

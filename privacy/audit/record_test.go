@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/leaf/canon"
+	"choir.example/internal/canon"
 )
 
 // dig returns a digest that repeats one byte.

@@ -3,7 +3,7 @@ package audit
 import (
 	"fmt"
 
-	"choir.example/internal/leaf/canon"
+	"choir.example/internal/canon"
 )
 
 // Domains of signatures over the encodings in this package.

@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/internal/seam/mechanism"
+	"choir.example/internal/mechanism"
 	"choir.example/privacy/dp"
 )
 

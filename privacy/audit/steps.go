@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/leaf/steps"
+	"choir.example/internal/intcodec/steps"
 )
 
 // RoundSteps follows the opening of a training round whose updates are rounded by the adaptive

@@ -7,7 +7,7 @@ import (
 	"maps"
 	"slices"
 
-	"choir.example/internal/leaf/canon"
+	"choir.example/internal/canon"
 	"choir.example/privacy/dp"
 	"choir.example/privacy/seal"
 )

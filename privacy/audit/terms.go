@@ -9,8 +9,8 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/internal/seam/mechanism"
-	"choir.example/internal/seam/parts"
+	"choir.example/internal/capability"
+	"choir.example/internal/mechanism"
 	"choir.example/privacy/dp"
 )
 
@@ -241,14 +241,14 @@ func (h *history) permit(j *jobHistory, r *RoundOpened) error {
 		return err
 	}
 	p, _ := j.terms.Mechanism() // setTerms has read it
-	evaluation := parts.Setting("round", r.RoundKind == roundEvaluation, parts.Evaluations)
+	evaluation := capability.Setting("round", r.RoundKind == roundEvaluation, capability.Evaluations)
 	masks, _ := j.terms.Masking()
 	switch {
 	case !masks.Meets(h.masks):
 		return fmt.Errorf("it has %v, and an officer requires %v", masks, h.masks)
 	case j.terms != nil && r.MinimumCohort != j.terms.MinimumCohort:
 		return errors.New("its minimum cohort is not that of the job's terms")
-	case parts.Check(mechanism.Of(p).Part, evaluation) != nil:
+	case capability.Check(mechanism.Of(p).Part, evaluation) != nil:
 		return errors.New("nodes of a private job evaluate nothing")
 	case len(h.uncharged) > 0:
 		return errors.New("rounds that a restore may have lost are not written off")

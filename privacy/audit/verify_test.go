@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/leaf/race"
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/race"
+	"choir.example/internal/testutil/slow"
 	"choir.example/privacy/seal"
 )
 

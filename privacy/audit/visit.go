@@ -3,7 +3,7 @@ package audit
 import (
 	"bytes"
 
-	"choir.example/internal/leaf/canon"
+	"choir.example/internal/canon"
 )
 
 // visitor receives each field of a value in the order of its encoding. One description thus serves

@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"time"
 
-	"choir.example/internal/leaf/canon"
+	"choir.example/internal/canon"
 	"choir.example/privacy/seal"
 )
 

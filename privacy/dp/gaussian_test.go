@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 )
 
 var millions = flag.Int("millions", 2, "millions of draws for each chi-square test")

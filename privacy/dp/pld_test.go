@@ -5,7 +5,7 @@ import (
 	"math"
 	"testing"
 
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 )
 
 func TestPLDPublished(t *testing.T) {

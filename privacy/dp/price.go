@@ -5,7 +5,7 @@ import (
 	"math/bits"
 	"sort"
 
-	"choir.example/internal/seam/mechanism"
+	"choir.example/internal/mechanism"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 	"net/url"
 	"time"
 
-	"choir.example/internal/leaf/canon"
+	"choir.example/internal/canon"
 )
 
 // issuerExtension marks an issuing certificate, which may only certify nodes. It is critical, so

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 )
 
 func TestVerifyChainNamesTheHolder(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"choir.example/internal/leaf/canon"
+	"choir.example/internal/canon"
 )
 
 // Credential is a certificate chain, leaf first and without the root, with its private key.

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/leaf/canon"
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/canon"
+	"choir.example/internal/testutil/slow"
 
 	"filippo.io/age"
 )

@@ -4,7 +4,7 @@ import (
 	"crypto/ed25519"
 	"fmt"
 
-	"choir.example/internal/leaf/canon"
+	"choir.example/internal/canon"
 
 	"filippo.io/age"
 )

@@ -7,7 +7,7 @@ import (
 	"os"
 	"unsafe"
 
-	"choir.example/internal/leaf/osfile"
+	"choir.example/internal/platform/osfile"
 
 	"golang.org/x/sys/windows"
 )

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/leaf/osfile"
+	"choir.example/internal/platform/osfile"
 
 	"golang.org/x/sys/windows"
 )

@@ -6,8 +6,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"choir.example/internal/leaf/osfile"
-	"choir.example/internal/leaf/shred"
+	"choir.example/internal/platform/osfile"
+	"choir.example/internal/platform/shred"
 )
 
 // WriteFile writes a file of mode 0600 atomically, even in case of a power failure: by a temporary

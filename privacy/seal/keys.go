@@ -10,8 +10,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"choir.example/internal/leaf/osfile"
-	"choir.example/internal/leaf/shred"
+	"choir.example/internal/platform/osfile"
+	"choir.example/internal/platform/shred"
 
 	"filippo.io/age"
 	"golang.org/x/crypto/chacha20poly1305"

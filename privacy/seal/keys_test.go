@@ -11,7 +11,7 @@ import (
 
 	"filippo.io/age"
 
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 )
 
 func openKeys(t *testing.T, dir string) *Box {

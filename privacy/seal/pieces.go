@@ -8,7 +8,7 @@ import (
 	"hash"
 	"io"
 
-	"choir.example/internal/leaf/canon"
+	"choir.example/internal/canon"
 
 	"filippo.io/age"
 )

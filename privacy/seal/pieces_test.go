@@ -9,7 +9,7 @@ import (
 	"slices"
 	"testing"
 
-	"choir.example/internal/leaf/canon"
+	"choir.example/internal/canon"
 )
 
 func twoEpochKeys(t testing.TB) (ours, other *EpochKey) {

@@ -6,7 +6,7 @@ import (
 	"crypto/x509"
 	"fmt"
 
-	"choir.example/internal/leaf/canon"
+	"choir.example/internal/canon"
 
 	"filippo.io/age"
 )

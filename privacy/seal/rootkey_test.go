@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 )
 
 func TestRootKeyFile(t *testing.T) {

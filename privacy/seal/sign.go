@@ -3,7 +3,7 @@ package seal
 import (
 	"crypto/ed25519"
 
-	"choir.example/internal/leaf/canon"
+	"choir.example/internal/canon"
 )
 
 // signed returns the signed message: the domain with its length, followed by msg. Messages of

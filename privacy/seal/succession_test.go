@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 )
 
 // dynasty returns a root and its successors, each certified by the one before.

@@ -3,7 +3,7 @@ package seal
 import (
 	"crypto/ed25519"
 
-	"choir.example/internal/leaf/canon"
+	"choir.example/internal/canon"
 )
 
 const domainTime = "choir/time/v1"

@@ -14,8 +14,8 @@ import (
 	"strings"
 	"time"
 
-	"choir.example/internal/leaf/canon"
-	"choir.example/internal/leaf/kind"
+	"choir.example/internal/canon"
+	"choir.example/internal/errkind"
 )
 
 var (
@@ -88,7 +88,7 @@ func (t *Token) validate() error {
 // Check returns an error that wraps ErrExpired and ErrUnfitToken if the token has expired.
 func (t *Token) Check(now time.Time) error {
 	if !now.Before(t.Expires) {
-		return kind.Of(fmt.Errorf("token %s expired at %s; ask the operator for a new one: %w",
+		return errkind.Of(fmt.Errorf("token %s expired at %s; ask the operator for a new one: %w",
 			t.ID, t.Expires.UTC().Format(time.DateTime), ErrExpired), ErrUnfitToken)
 	}
 	return nil

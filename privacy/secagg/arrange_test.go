@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 )
 
 // A fleet is owners' demands by node. Its keys are only distinct bytes, which is all Arrange needs.

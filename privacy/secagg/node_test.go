@@ -9,7 +9,7 @@ import (
 	"testing"
 	"testing/iotest"
 
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 )
 
 func TestGuardAnotherModelIsDeclined(t *testing.T) {

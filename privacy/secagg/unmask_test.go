@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 )
 
 func TestTheSumIsExactWhenNodesAreLostInEveryStep(t *testing.T) {

@@ -22,8 +22,8 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/leaf/nearest"
-	"choir.example/internal/leaf/setting"
+	"choir.example/internal/setting"
+	"choir.example/internal/setting/nearest"
 )
 
 // Attack is what all liars of a fleet do together. It keeps nothing from round to round.

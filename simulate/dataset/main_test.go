@@ -3,7 +3,7 @@ package dataset
 import (
 	"testing"
 
-	"choir.example/internal/leaf/leak"
+	"choir.example/internal/testutil/leak"
 )
 
 // After all tests no goroutine may be left.

@@ -6,7 +6,7 @@ import (
 	"io"
 	"slices"
 
-	"choir.example/internal/leaf/setting"
+	"choir.example/internal/setting"
 	"choir.example/model/data"
 )
 

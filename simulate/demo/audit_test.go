@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 
 	"choir.example/fedavg"
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	"choir.example/simulate/federation"

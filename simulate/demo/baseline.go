@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"runtime"
 
+	"choir.example/internal/canon/seeds"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/leaf/seeds"
 	"choir.example/model"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"

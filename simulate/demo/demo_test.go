@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/privacy/audit"

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"choir.example/fedavg"
-	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/protocol"
 	"choir.example/model"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"

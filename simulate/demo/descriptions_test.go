@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/leaf/slow"
-	"choir.example/internal/leaf/stopwatch"
+	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/stopwatch"
 )
 
 // floors are the least and the largest values of each demo's first figure.

@@ -4,9 +4,9 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
+	"choir.example/internal/canon/seeds"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/leaf/seeds"
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 	"choir.example/model"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 )
 
 var masksCost = flag.Bool("masks", false, "run TestCostOfMasks, which takes twenty minutes")

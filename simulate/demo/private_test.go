@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 )
 
 var privacyCost = flag.Bool("privacy", false, "run TestCostOfPrivacy, which takes two minutes")

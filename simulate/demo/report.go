@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/leaf/plot"
+	"choir.example/internal/plot"
 )
 
 //go:embed report.html

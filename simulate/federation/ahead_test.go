@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"choir.example/fedavg"
-	"choir.example/internal/leaf/slow"
-	"choir.example/internal/wire/slowline"
+	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/slowline"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/node"

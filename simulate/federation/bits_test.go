@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
+	"choir.example/internal/intcodec/entropy"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/leaf/entropy"
 	"choir.example/model"
 	"choir.example/node"
 	choirv1 "choir.example/proto/choir/v1"

@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/internal/leaf/slow"
-	"choir.example/internal/wire/slowline"
+	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/slowline"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )

@@ -13,7 +13,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/node"

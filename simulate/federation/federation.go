@@ -27,7 +27,7 @@ import (
 	"choir.example/coordinator"
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/leaf/osfile"
+	"choir.example/internal/platform/osfile"
 	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/privacy/seal"

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 	"choir.example/simulate/internal/fixture"

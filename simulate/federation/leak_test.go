@@ -11,8 +11,8 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/leaf/protocol"
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/protocol"
+	"choir.example/internal/testutil/slow"
 	"choir.example/node"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"

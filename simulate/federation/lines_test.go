@@ -11,8 +11,8 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/leaf/slow"
-	"choir.example/internal/wire/slowline"
+	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/slowline"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

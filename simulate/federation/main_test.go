@@ -3,7 +3,7 @@ package federation
 import (
 	"testing"
 
-	"choir.example/internal/leaf/leak"
+	"choir.example/internal/testutil/leak"
 )
 
 // Federations mostly wait for elections and rounds, so two tests run at the same time. More would

@@ -3,7 +3,7 @@ package federation
 import (
 	"testing"
 
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 	"choir.example/simulate/internal/fixture"
 )
 

@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"choir.example/coordinator"
-	"choir.example/internal/leaf/slow"
-	"choir.example/internal/wire/rpc"
+	"choir.example/internal/rpc"
+	"choir.example/internal/testutil/slow"
 	"choir.example/node"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"

@@ -19,8 +19,8 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/leaf/slow"
-	"choir.example/internal/wire/rpc"
+	"choir.example/internal/rpc"
+	"choir.example/internal/testutil/slow"
 	"choir.example/model"
 	"choir.example/model/compress"
 	"choir.example/model/data"

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"choir.example/fedavg"
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )

@@ -11,8 +11,8 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
-	wait "choir.example/internal/leaf/pause"
-	"choir.example/internal/wire/slowline"
+	wait "choir.example/internal/pause"
+	"choir.example/internal/testutil/slowline"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/node"

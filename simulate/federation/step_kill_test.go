@@ -14,8 +14,8 @@ import (
 
 	"choir.example/coordinator"
 	"choir.example/fedavg"
-	"choir.example/internal/leaf/slow"
-	"choir.example/internal/wire/slowline"
+	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/slowline"
 	"choir.example/model"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"

@@ -8,8 +8,8 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/leaf/protocol"
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/protocol"
+	"choir.example/internal/testutil/slow"
 	"choir.example/model"
 	"choir.example/node"
 	"choir.example/privacy/audit"

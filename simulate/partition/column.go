@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/leaf/nearest"
-	"choir.example/internal/leaf/setting"
+	"choir.example/internal/setting"
+	"choir.example/internal/setting/nearest"
 )
 
 // Column gives each node the examples of one value of a column, such as a region, a user or a

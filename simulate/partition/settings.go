@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/leaf/nearest"
-	"choir.example/internal/leaf/setting"
+	"choir.example/internal/setting"
+	"choir.example/internal/setting/nearest"
 )
 
 // Settings name a partition and its parameters, as experiment files write them. The zero value of a

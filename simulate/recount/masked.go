@@ -7,9 +7,9 @@ import (
 	"slices"
 
 	"choir.example/fedavg"
+	"choir.example/internal/canon/seeds"
 	"choir.example/internal/job/encoding"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/leaf/seeds"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"

@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/internal/leaf/plot"
+	"choir.example/internal/plot"
 	"choir.example/simulate"
 )
 

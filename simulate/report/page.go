@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"strings"
 
-	"choir.example/internal/leaf/plot"
+	"choir.example/internal/plot"
 )
 
 //go:embed page.html

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/leaf/plot"
+	"choir.example/internal/plot"
 	"choir.example/simulate"
 	"choir.example/simulate/partition"
 )

@@ -7,7 +7,7 @@ import (
 	"io"
 	"slices"
 
-	"choir.example/internal/wire/rpc"
+	"choir.example/internal/rpc"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/disk"
-	"choir.example/internal/leaf/blob"
+	"choir.example/internal/canon/blob"
 )
 
 // diskSpace remembers whether the disk accepted the last blob.

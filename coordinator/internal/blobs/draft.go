@@ -11,8 +11,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"choir.example/internal/leaf/blob"
-	"choir.example/internal/leaf/osfile"
+	"choir.example/internal/canon/blob"
+	"choir.example/internal/platform/osfile"
 	"choir.example/privacy/seal"
 )
 

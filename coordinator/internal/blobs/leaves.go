@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sync"
 
-	"choir.example/internal/leaf/blob"
+	"choir.example/internal/canon/blob"
 	"choir.example/privacy/seal"
 )
 

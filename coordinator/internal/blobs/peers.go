@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/internal/leaf/blob"
+	"choir.example/internal/canon/blob"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/grpc/codes"

@@ -8,8 +8,8 @@ import (
 	"io"
 	"os"
 
-	"choir.example/internal/leaf/blob"
-	"choir.example/internal/leaf/osfile"
+	"choir.example/internal/canon/blob"
+	"choir.example/internal/platform/osfile"
 	"choir.example/privacy/seal"
 )
 

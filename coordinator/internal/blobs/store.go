@@ -18,8 +18,8 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/disk"
-	"choir.example/internal/leaf/blob"
-	"choir.example/internal/leaf/osfile"
+	"choir.example/internal/canon/blob"
+	"choir.example/internal/platform/osfile"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 )

@@ -21,8 +21,8 @@ import (
 	"choir.example/coordinator/internal/disk"
 	"choir.example/coordinator/internal/fixture"
 	"choir.example/coordinator/internal/tasks"
-	"choir.example/internal/leaf/blob"
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/canon/blob"
+	"choir.example/internal/testutil/slow"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/grpc"

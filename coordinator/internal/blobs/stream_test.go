@@ -11,7 +11,7 @@ import (
 	"sync"
 	"testing"
 
-	"choir.example/internal/leaf/blob"
+	"choir.example/internal/canon/blob"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

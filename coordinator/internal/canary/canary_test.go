@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/leaf/latency"
+	"choir.example/internal/metrics/latency"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/leaf/latency"
+	"choir.example/internal/metrics/latency"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -3,7 +3,7 @@ package cluster
 import (
 	"net"
 
-	"choir.example/internal/leaf/sockets"
+	"choir.example/internal/platform/sockets"
 )
 
 // turnConn lets a handshake compute only during its turn, so that thousands of handshakes leave

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/disk"
-	"choir.example/internal/leaf/osfile"
+	"choir.example/internal/platform/osfile"
 	"choir.example/privacy/seal"
 
 	"github.com/hashicorp/raft"

@@ -16,7 +16,7 @@ import (
 
 	"choir.example/coordinator/internal/disk"
 	"choir.example/coordinator/internal/fixture"
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 	"choir.example/privacy/seal"
 
 	"github.com/hashicorp/raft"

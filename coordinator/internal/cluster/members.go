@@ -13,8 +13,8 @@ import (
 	"sync"
 	"time"
 
-	"choir.example/internal/leaf/canon"
-	"choir.example/internal/leaf/pause"
+	"choir.example/internal/canon"
+	"choir.example/internal/pause"
 
 	"github.com/hashicorp/memberlist"
 )

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"choir.example/coordinator/internal/fixture"
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 
 	"github.com/hashicorp/memberlist"
 )

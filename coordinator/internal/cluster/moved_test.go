@@ -13,7 +13,7 @@ import (
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
 	"choir.example/coordinator/internal/fixture"
-	"choir.example/internal/leaf/freeport"
+	"choir.example/internal/testutil/freeport"
 )
 
 // again is a voter's wire on a machine that it moves to.

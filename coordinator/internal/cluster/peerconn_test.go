@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/fixture"
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/health"

@@ -4,7 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 
-	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/protocol"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 )

@@ -20,7 +20,7 @@ import (
 	"choir.example/coordinator/internal/disk"
 	"choir.example/coordinator/internal/fixture"
 	"choir.example/coordinator/state"
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/disk"
-	"choir.example/internal/leaf/pause"
+	"choir.example/internal/pause"
 
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"

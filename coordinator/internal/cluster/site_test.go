@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/fixture"
-	"choir.example/internal/leaf/freeport"
+	"choir.example/internal/testutil/freeport"
 	"choir.example/privacy/seal"
 )
 

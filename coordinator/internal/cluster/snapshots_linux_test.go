@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"choir.example/coordinator/internal/fixture"
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

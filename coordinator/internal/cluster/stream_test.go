@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/fixture"
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 
 	"github.com/hashicorp/raft"
 )

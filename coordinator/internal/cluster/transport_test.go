@@ -7,7 +7,7 @@ import (
 
 	"choir.example/coordinator/internal/fixture"
 	"choir.example/coordinator/state"
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 
 	"github.com/hashicorp/raft"
 )

@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"choir.example/internal/wire/rpc"
+	"choir.example/internal/rpc"
 	"choir.example/privacy/seal"
 
 	"google.golang.org/grpc"

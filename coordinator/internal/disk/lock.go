@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"choir.example/internal/leaf/lockdir"
+	"choir.example/internal/platform/lockdir"
 )
 
 // Lock keeps other coordinators out of a directory until unlock is called or the process ends.

@@ -6,8 +6,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"choir.example/internal/leaf/osfile"
-	"choir.example/internal/leaf/shred"
+	"choir.example/internal/platform/osfile"
+	"choir.example/internal/platform/shred"
 )
 
 // Shred destroys a file durably. Copies that the file system keeps are sealed under the data key.

@@ -3,8 +3,8 @@ package rounds
 import (
 	"context"
 
-	"choir.example/internal/seam/family"
-	"choir.example/internal/seam/parts"
+	"choir.example/internal/capability"
+	"choir.example/internal/family"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -46,7 +46,7 @@ func (rs *Rounds) baseline(ctx context.Context, p *ParsedJob) (*choirv1.Baseline
 	sameSchema := p.Schema == nil && m.Schema == nil || otherSchema(p.Schema, m.Schema) == ""
 	sameNetwork := sameParameters(p.Network, m.Network)
 	// a trainer runs only its own architecture
-	b.Comparable = sameSchema && (sameNetwork || parts.Check(parts.Part{Needs: parts.Native},
+	b.Comparable = sameSchema && (sameNetwork || capability.Check(capability.Part{Needs: capability.Native},
 		family.Part(p.Network.Family()), family.Part(m.Network.Family())) == nil)
 	if p.Network.Repeats() != m.Network.Repeats() { // they are measured on different purchases
 		b.Comparable = false

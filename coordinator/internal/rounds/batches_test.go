@@ -6,8 +6,8 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/canon"
 	"choir.example/internal/job/encoding"
-	"choir.example/internal/leaf/canon"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 )

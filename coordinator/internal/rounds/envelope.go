@@ -7,7 +7,7 @@ import (
 	"io"
 	"os"
 
-	"choir.example/internal/leaf/osfile"
+	"choir.example/internal/platform/osfile"
 )
 
 // spooled is a complete envelope in the spool. Its file stays as it is until release is called.

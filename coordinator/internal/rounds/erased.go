@@ -3,8 +3,8 @@ package rounds
 import (
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
-	"choir.example/internal/leaf/protocol"
-	"choir.example/internal/seam/family"
+	"choir.example/internal/family"
+	"choir.example/internal/protocol"
 )
 
 // erasedIn returns CloseRound.erased_ppm of a training round. Only rounding to the nearest integer

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/protocol"
 )
 
 // A coordinator that joins within a masked round may know a node only by its exchanges. Status must

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/protocol"
 	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
 )

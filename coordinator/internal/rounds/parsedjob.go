@@ -11,10 +11,10 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/canon/seeds"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/leaf/memory"
-	"choir.example/internal/leaf/protocol"
-	"choir.example/internal/leaf/seeds"
+	"choir.example/internal/platform/memory"
+	"choir.example/internal/protocol"
 	"choir.example/model"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"

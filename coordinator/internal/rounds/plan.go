@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/leaf/protocol"
-	"choir.example/internal/leaf/seeds"
+	"choir.example/internal/canon/seeds"
+	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/leaf/imagefile"
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/imagefile"
+	"choir.example/internal/testutil/slow"
 	"choir.example/model/data"
 )
 

@@ -6,8 +6,8 @@ import (
 	"fmt"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/canon/blob"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/leaf/blob"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )

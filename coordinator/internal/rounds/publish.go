@@ -7,10 +7,10 @@ import (
 	"slices"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/canon/seeds"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/stopping"
-	"choir.example/internal/leaf/memory"
-	"choir.example/internal/leaf/seeds"
+	"choir.example/internal/platform/memory"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"

@@ -12,9 +12,9 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/job/encoding"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/leaf/memory"
-	"choir.example/internal/leaf/protocol"
-	"choir.example/internal/leaf/reported"
+	"choir.example/internal/metrics/reported"
+	"choir.example/internal/platform/memory"
+	"choir.example/internal/protocol"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
 )

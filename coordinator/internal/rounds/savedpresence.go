@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/disk"
-	"choir.example/internal/leaf/pause"
+	"choir.example/internal/pause"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 )

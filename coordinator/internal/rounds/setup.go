@@ -8,9 +8,9 @@ import (
 	"sync"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/canon"
 	"choir.example/internal/job/encoding"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/leaf/canon"
 	"choir.example/privacy/secagg"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/shadow"
-	"choir.example/internal/leaf/memory"
+	"choir.example/internal/platform/memory"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/disk"
-	"choir.example/internal/leaf/osfile"
-	"choir.example/internal/wire/rpc"
+	"choir.example/internal/platform/osfile"
+	"choir.example/internal/rpc"
 	choirv1 "choir.example/proto/choir/v1"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"

@@ -9,11 +9,11 @@ import (
 	"slices"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/canon/blob"
+	"choir.example/internal/capability"
+	"choir.example/internal/family"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/leaf/blob"
-	"choir.example/internal/leaf/setting"
-	"choir.example/internal/seam/family"
-	"choir.example/internal/seam/parts"
+	"choir.example/internal/setting"
 	"choir.example/model"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
@@ -27,7 +27,7 @@ func (rs *Rounds) StartFromRelease(ctx context.Context, spec *choirv1.JobSpec) e
 		return errors.New("start_model and start_statistics are filled in by the coordinator; name a release in start")
 	}
 	if spec.GetStart() == nil {
-		return jobspec.Declare(spec).Check(parts.Part{Key: "architecture", Needs: parts.Native,
+		return jobspec.Declare(spec).Check(capability.Part{Key: "architecture", Needs: capability.Native,
 			Name:    "a job without a first model",
 			Instead: "name the file that it starts from, as in {name: external, model: FILE}"})
 	}
@@ -102,7 +102,7 @@ func checkNotRecalled(s *state.State, m model.Model) error {
 
 // startExternal stores the tensors that an external model starts from. It has no statistics yet.
 func (rs *Rounds) startExternal(ctx context.Context, spec *choirv1.JobSpec, m *model.Model) error {
-	if err := parts.Check(family.Part(m.Network.Family()), jobspec.WithoutSchema); err != nil {
+	if err := capability.Check(family.Part(m.Network.Family()), jobspec.WithoutSchema); err != nil {
 		return fmt.Errorf("model file: %w: it has no schema: %w", model.ErrFormat, err)
 	}
 	p, err := ParseJob(spec, &rs.Config)

@@ -8,7 +8,7 @@ import (
 	"io/fs"
 	"time"
 
-	"choir.example/internal/wire/rpc"
+	"choir.example/internal/rpc"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 	"google.golang.org/grpc/codes"

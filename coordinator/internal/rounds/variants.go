@@ -6,7 +6,7 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/variants"
-	"choir.example/internal/leaf/memory"
+	"choir.example/internal/platform/memory"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 	"google.golang.org/protobuf/proto"
 )

@@ -13,8 +13,8 @@ import (
 	"slices"
 
 	"choir.example/fedavg"
-	"choir.example/internal/seam/mechanism"
-	"choir.example/internal/seam/parts"
+	"choir.example/internal/capability"
+	"choir.example/internal/mechanism"
 	"choir.example/model"
 	"choir.example/model/data"
 )
@@ -62,7 +62,7 @@ func For(schema *data.Schema, named fedavg.Settings) Job {
 // its own parameters, so for DP-SGD the network of an image column keeps them as they begin.
 func usualFor(schema *data.Schema, p fedavg.Privacy) model.Architecture {
 	a := model.UsualFor(schema)
-	if mechanism.Of(p).Part.Needs&parts.ExampleGradients != 0 &&
+	if mechanism.Of(p).Part.Needs&capability.ExampleGradients != 0 &&
 		slices.ContainsFunc(schema.Columns, isImage) {
 		a.Frozen = []string{"groupnorm*"}
 	}
@@ -75,7 +75,7 @@ func isImage(c data.Column) bool { return c.Kind == data.Image }
 // steps, it chooses the server's.
 func WithOptimiser(s fedavg.Settings) fedavg.Settings {
 	switch {
-	case mechanism.Of(s.Privacy).Part.Has(parts.OwnSteps):
+	case mechanism.Of(s.Privacy).Part.Has(capability.OwnSteps):
 		s.Local = s.Local.UsualFor(s.Architecture, s.Strategy.Name)
 	case reflect.DeepEqual(s.Architecture, model.Architecture{}), // not chosen yet
 		!reflect.ValueOf(s.Strategy).IsZero(), s.Local.LearningRate != 0:
@@ -101,8 +101,8 @@ const fullRateRounds = 15
 // with the root of the rounds, too, so the steps of a window add up to about the same length.
 func RecurringRate(s fedavg.Settings, runs, rounds int) float64 {
 	p, l, part := s.Privacy, s.Local, mechanism.Of(s.Privacy).Part
-	if runs < 2 || rounds <= fullRateRounds || part.Has(parts.Rereading) ||
-		!part.Has(parts.OwnSteps) || l.LearningRate != 0 || l.Optimiser != (model.Optimiser{}) {
+	if runs < 2 || rounds <= fullRateRounds || part.Has(capability.Rereading) ||
+		!part.Has(capability.OwnSteps) || l.LearningRate != 0 || l.Optimiser != (model.Optimiser{}) {
 		return l.LearningRate
 	}
 	return mechanism.UsualRate(p) * math.Sqrt(fullRateRounds/float64(rounds))
@@ -129,7 +129,7 @@ func (j *Job) readTable(schema *data.Schema) {
 	if len(schema.Tables()) == 0 {
 		return
 	}
-	if mechanism.MasksOf(j.Privacy).Part().Has(parts.OwnLengths) && j.Compression.Codec == "" {
+	if mechanism.MasksOf(j.Privacy).Part().Has(capability.OwnLengths) && j.Compression.Codec == "" {
 		j.Compression.Sparse = true // a node changes only the embeddings of its own ids and words
 	}
 	if _, plain := schema.IDColumn(); plain < 0 && len(schema.Tables()) == 1 {

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"choir.example/fedavg"
-	"choir.example/internal/seam/mechanism"
-	"choir.example/internal/seam/parts"
+	"choir.example/internal/capability"
+	"choir.example/internal/mechanism"
 	"choir.example/model"
 	"choir.example/model/data"
 )
@@ -35,7 +35,7 @@ func (p Plan) completeImported(schema *data.Schema) Plan {
 	}
 	p.inherit()
 	rate := tableRate
-	if schema.Image != nil || !mechanism.Of(p.Privacy).Part.Has(parts.ExactMetrics) {
+	if schema.Image != nil || !mechanism.Of(p.Privacy).Part.Has(capability.ExactMetrics) {
 		rate = smallRate
 	}
 	if p.Local.LearningRate == 0 {
@@ -48,7 +48,7 @@ func (p Plan) completeImported(schema *data.Schema) Plan {
 func fineTuning(s fedavg.Settings, rate float64) fedavg.Settings {
 	l := &s.Local
 	switch kind := l.Optimiser.Kind; {
-	case !mechanism.Of(s.Privacy).Part.Has(parts.OwnSteps): // the server takes them, one a round
+	case !mechanism.Of(s.Privacy).Part.Has(capability.OwnSteps): // the server takes them, one a round
 		if reflect.ValueOf(s.Strategy).IsZero() {
 			s.Strategy = fedavg.StrategySettings{Name: "fedadagrad", ServerRate: 10 * rate, Tau: .025}
 		}

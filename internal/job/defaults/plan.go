@@ -6,11 +6,11 @@ import (
 	"slices"
 
 	"choir.example/fedavg"
+	"choir.example/internal/capability"
+	"choir.example/internal/family"
 	"choir.example/internal/job/stopping"
-	"choir.example/internal/leaf/setting"
-	"choir.example/internal/seam/family"
-	"choir.example/internal/seam/mechanism"
-	"choir.example/internal/seam/parts"
+	"choir.example/internal/mechanism"
+	"choir.example/internal/setting"
 	"choir.example/model"
 	"choir.example/model/data"
 )
@@ -75,7 +75,7 @@ func (p Plan) Complete(schema *data.Schema) Plan {
 	p.inherit()
 	p.hideRows()
 	j := For(schema, p.Settings)
-	if family.Part(p.Family(p.Architecture)).Has(parts.Gradients | parts.Native) {
+	if family.Part(p.Family(p.Architecture)).Has(capability.Gradients | capability.Native) {
 		p.Local, p.Strategy, p.Compression = j.Local, j.Strategy, j.Compression
 	}
 	return p.withLength(j.Rounds, j.Patience)
@@ -142,15 +142,15 @@ func (p Plan) withLength(bound uint64, patience uint32) Plan {
 	}
 	f := family.Part(p.Family(p.Architecture))
 	// Stopping early needs evaluations. Without them a refusal would name a key that nobody set.
-	if f.UsualRounds > 0 && mechanism.Of(p.Privacy).Part.Has(parts.Evaluations) {
+	if f.UsualRounds > 0 && mechanism.Of(p.Privacy).Part.Has(capability.Evaluations) {
 		bound, patience = f.UsualRounds, f.Patience
 	}
 	switch {
 	case f.Rounds > 0 && f.Rounds < bound:
 		bound, patience = f.Rounds, 0
-	case p.Recurs && !mechanism.Of(p.Privacy).Part.Has(parts.Rereading):
+	case p.Recurs && !mechanism.Of(p.Privacy).Part.Has(capability.Rereading):
 		bound = Rounds(p.Privacy) / runsOfJob
-	case p.Recurs && f.Has(parts.Gradients) && !f.Has(parts.Deltas):
+	case p.Recurs && f.Has(capability.Gradients) && !f.Has(capability.Deltas):
 		// its tallies come at fixed distances, so runs must be equally long
 		bound, patience = FixedRounds, 0
 	}

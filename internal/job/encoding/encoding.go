@@ -13,7 +13,7 @@ package encoding
 
 import (
 	"choir.example/fedavg"
-	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/protocol"
 )
 
 // Encoding writes the updates of a round without masks, as its shape says: in whole bytes or in

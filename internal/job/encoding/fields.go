@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"choir.example/fedavg"
-	"choir.example/internal/seam/family"
+	"choir.example/internal/family"
 	"choir.example/model"
 	"choir.example/model/task"
 )

@@ -4,7 +4,7 @@ import (
 	"math"
 
 	"choir.example/fedavg"
-	"choir.example/internal/leaf/steps"
+	"choir.example/internal/intcodec/steps"
 )
 
 // Under masks, a round's steps say how large its sums are expected to be: each is the root mean

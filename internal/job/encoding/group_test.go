@@ -11,7 +11,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/encoding"
-	"choir.example/internal/seam/mechanism"
+	"choir.example/internal/mechanism"
 	"choir.example/privacy/secagg"
 )
 

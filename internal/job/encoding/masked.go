@@ -7,7 +7,7 @@ import (
 	"io"
 
 	"choir.example/fedavg"
-	"choir.example/internal/leaf/canon"
+	"choir.example/internal/canon"
 	"choir.example/privacy/secagg"
 )
 

@@ -4,8 +4,8 @@ import (
 	"fmt"
 
 	"choir.example/fedavg"
-	"choir.example/internal/leaf/canon"
-	"choir.example/internal/leaf/head"
+	"choir.example/internal/canon"
+	"choir.example/internal/intcodec/head"
 )
 
 // versionMasked begins a masked payload or sum. Those of package fedavg begin with other numbers.

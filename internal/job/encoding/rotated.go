@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"choir.example/fedavg"
-	"choir.example/internal/leaf/hadamard"
-	"choir.example/internal/leaf/seeds"
-	"choir.example/internal/leaf/steps"
+	"choir.example/internal/canon/seeds"
+	"choir.example/internal/intcodec/hadamard"
+	"choir.example/internal/intcodec/steps"
 	"choir.example/privacy/secagg"
 )
 

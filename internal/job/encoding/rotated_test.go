@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
+	"choir.example/internal/intcodec/steps"
 	"choir.example/internal/job/encoding"
-	"choir.example/internal/leaf/steps"
 	"choir.example/privacy/secagg"
 )
 

@@ -5,8 +5,8 @@ import (
 	"math/bits"
 
 	"choir.example/fedavg"
-	"choir.example/internal/seam/family"
-	"choir.example/internal/seam/mechanism"
+	"choir.example/internal/family"
+	"choir.example/internal/mechanism"
 	"choir.example/privacy/secagg"
 )
 

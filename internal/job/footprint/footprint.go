@@ -8,9 +8,9 @@ package footprint
 
 import (
 	"choir.example/fedavg"
-	"choir.example/internal/seam/family"
-	"choir.example/internal/seam/mechanism"
-	"choir.example/internal/seam/parts"
+	"choir.example/internal/capability"
+	"choir.example/internal/family"
+	"choir.example/internal/mechanism"
 )
 
 // sizes are the bytes of one copy, at four bytes a value.
@@ -23,7 +23,7 @@ type sizes struct {
 
 func sizesOf(a *fedavg.Algorithm, round uint64) sizes {
 	s, needs := sizes{model: 4 * int64(a.Network.Size())}, a.Strategy.Needs()
-	if offers(a, parts.Gradients) {
+	if offers(a, capability.Gradients) {
 		s.trained = 4 * int64(a.Size())
 	}
 	for _, n := range a.ShapeIn(round).Vectors {
@@ -36,7 +36,7 @@ func sizesOf(a *fedavg.Algorithm, round uint64) sizes {
 	return s
 }
 
-func offers(a *fedavg.Algorithm, t parts.Traits) bool {
+func offers(a *fedavg.Algorithm, t capability.Traits) bool {
 	return family.Part(a.Network.Family()).Has(t)
 }
 
@@ -55,7 +55,7 @@ func Node(a *fedavg.Algorithm, round uint64) int64 {
 
 // training is what a client holds.
 func training(a *fedavg.Algorithm, s sizes) int64 {
-	needs, native := a.Strategy.Needs(), offers(a, parts.Native)
+	needs, native := a.Strategy.Needs(), offers(a, capability.Native)
 	// A further vector has its integers. Memory is read, changed, encoded and sealed.
 	copies := 2*needs.Vectors + 5*needs.Memory
 	bytes, frozen := s.model, 4*int64(a.Network.Frozen())

@@ -5,9 +5,9 @@ import (
 	"math"
 
 	"choir.example/fedavg"
-	"choir.example/internal/seam/family"
-	"choir.example/internal/seam/mechanism"
-	"choir.example/internal/seam/parts"
+	"choir.example/internal/capability"
+	"choir.example/internal/family"
+	"choir.example/internal/mechanism"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -15,7 +15,7 @@ import (
 // Declared is what a job's family and protection declare. It follows from a specification of any
 // version without compiling a model, so the rules of the agreed state may use it.
 type Declared struct {
-	Family     parts.Part
+	Family     capability.Part
 	Protection mechanism.Kind
 	Privacy    fedavg.Privacy // only Protect and Window are set
 	Terms      string         // the privacy settings as the job's terms state them
@@ -68,10 +68,10 @@ func Declare(spec *choirv1.JobSpec) Declared {
 }
 
 // familyOf returns what a family offers in a job. An imported model has weights that choir knows.
-func familyOf(spec *choirv1.JobSpec, f model.Family) parts.Part {
+func familyOf(spec *choirv1.JobSpec, f model.Family) capability.Part {
 	p := family.Part(f)
 	if spec.GetImported() {
-		p.Offers |= parts.Compression
+		p.Offers |= capability.Compression
 	}
 	return p
 }
@@ -79,30 +79,30 @@ func familyOf(spec *choirv1.JobSpec, f model.Family) parts.Part {
 // Repeats reports whether nodes would send the same numbers if a round were done again under
 // another number. Two masked sums of such a round reveal a node that is missing from one.
 func (d Declared) Repeats(kind choirv1.RoundKind, round uint64) bool {
-	return kind != choirv1.RoundKind_ROUND_KIND_TRAIN || d.exact || !d.Family.Has(parts.Gradients) ||
+	return kind != choirv1.RoundKind_ROUND_KIND_TRAIN || d.exact || !d.Family.Has(capability.Gradients) ||
 		d.Family.Recounts && family.Recounts(round, d.period)
 }
 
 // Check refuses the first setting that needs what the family or the protection does not offer.
-func (d Declared) Check(settings ...parts.Part) error {
+func (d Declared) Check(settings ...capability.Part) error {
 	d.Protection.Part.Needs = 0 // only a compiled model can meet them
-	return parts.Check(append(settings, d.Family, d.Protection.Part)...)
+	return capability.Check(append(settings, d.Family, d.Protection.Part)...)
 }
 
 // WithoutSchema is a model that is released although no schema describes its inputs.
-var WithoutSchema = parts.Part{Key: "schema", Name: "a release without a schema",
-	Needs: parts.Trainer, Instead: "name a schema"}
+var WithoutSchema = capability.Part{Key: "schema", Name: "a release without a schema",
+	Needs: capability.Trainer, Instead: "name a schema"}
 
 // Evaluated returns the settings that depend on evaluations. Apply refuses by them, so their needs
 // must never change.
-func Evaluated(spec *choirv1.JobSpec) []parts.Part {
-	best := parts.Setting("release", ReleasesBest(spec), parts.Evaluations)
+func Evaluated(spec *choirv1.JobSpec) []capability.Part {
+	best := capability.Setting("release", ReleasesBest(spec), capability.Evaluations)
 	best.Name = "release: best"
-	return []parts.Part{
-		parts.Setting("canary", spec.CanaryPercent > 0, parts.Evaluations),
-		parts.Setting("stop_early", spec.Patience > 0, parts.Evaluations),
+	return []capability.Part{
+		capability.Setting("canary", spec.CanaryPercent > 0, capability.Evaluations),
+		capability.Setting("stop_early", spec.Patience > 0, capability.Evaluations),
 		best,
-		parts.Setting("every", spec.EveryMs > 0 && Declare(spec).Privacy.Window == 0, parts.Rereading).
+		capability.Setting("every", spec.EveryMs > 0 && Declare(spec).Privacy.Window == 0, capability.Rereading).
 			Or("add a window, such as window: 30d"),
 	}
 }

@@ -7,10 +7,10 @@ import (
 	"strings"
 
 	"choir.example/fedavg"
-	"choir.example/internal/leaf/setting"
-	"choir.example/internal/seam/family"
-	"choir.example/internal/seam/mechanism"
-	"choir.example/internal/seam/parts"
+	"choir.example/internal/capability"
+	"choir.example/internal/family"
+	"choir.example/internal/mechanism"
+	"choir.example/internal/setting"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -30,15 +30,15 @@ func View(s *fedavg.Settings, schema *data.Schema) (*data.Schema, error) {
 	if err != nil {
 		return nil, err
 	}
-	needs := parts.Part{Key: "inputs", Name: "inputs: " + view.Inputs(),
-		Needs: parts.Histograms | parts.Native, Instead: "use inputs: standard"}
+	needs := capability.Part{Key: "inputs", Name: "inputs: " + view.Inputs(),
+		Needs: capability.Histograms | capability.Native, Instead: "use inputs: standard"}
 	switch inputs := view.Inputs(); {
 	case inputs == f.Inputs && inputs == data.InputsRawNaN:
 		return view, nil
 	case inputs == f.Inputs:
-		needs = parts.Part{Key: f.Key, Name: f.Name, Needs: parts.Histograms, Instead: f.Instead}
+		needs = capability.Part{Key: f.Key, Name: f.Name, Needs: capability.Histograms, Instead: f.Instead}
 	case f.Inputs != "":
-		return nil, setting.At("inputs", &parts.Refusal{Part: needs.Or(""), Other: f,
+		return nil, setting.At("inputs", &capability.Refusal{Part: needs.Or(""), Other: f,
 			Missing: "a model that reads other inputs than " + f.Inputs})
 	case inputs == data.InputsBins || inputs == data.InputsRawNaN:
 		return nil, setting.Errorf("inputs",

@@ -6,7 +6,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/encoding"
-	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/protocol"
 	"choir.example/model"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"

@@ -5,12 +5,12 @@ import (
 	"fmt"
 
 	"choir.example/fedavg"
+	"choir.example/internal/capability"
+	"choir.example/internal/family"
 	"choir.example/internal/job/encoding"
 	"choir.example/internal/job/protect"
-	"choir.example/internal/leaf/setting"
-	"choir.example/internal/seam/family"
-	"choir.example/internal/seam/mechanism"
-	"choir.example/internal/seam/parts"
+	"choir.example/internal/mechanism"
+	"choir.example/internal/setting"
 	"choir.example/model/data"
 	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"
@@ -57,16 +57,16 @@ func Parse(spec *choirv1.JobSpec, build Builder) (j Job, err error) {
 
 // checkParts compares the job's settings with the parts of its algorithm.
 func (j Job) checkParts(spec *choirv1.JobSpec) error {
-	return parts.Check(append(Evaluated(spec),
+	return capability.Check(append(Evaluated(spec),
 		familyOf(spec, j.Network.Family()), mechanism.Of(j.Privacy).Part, j.Masks().Part(),
-		parts.Setting("imported", spec.Imported, parts.Trainer),
-		parts.Setting("rounds", spec.Rounds > 0, parts.Learning).Or("serve the release as it is"),
-		parts.Setting("canary", spec.CanaryPercent > 0, parts.SingleReports),
-		parts.Setting("prune", spec.PrunePercent > 0, parts.Compression),
-		parts.Setting("student", len(spec.Student) > 0 && !onlyTeaches(Declare(spec).Family),
-			parts.Compression),
-		parts.Setting("validation", len(spec.Validation) > 0, parts.Native),
-		parts.Setting("public", len(spec.Public) > 0 && !spec.Imported, parts.Native))...)
+		capability.Setting("imported", spec.Imported, capability.Trainer),
+		capability.Setting("rounds", spec.Rounds > 0, capability.Learning).Or("serve the release as it is"),
+		capability.Setting("canary", spec.CanaryPercent > 0, capability.SingleReports),
+		capability.Setting("prune", spec.PrunePercent > 0, capability.Compression),
+		capability.Setting("student", len(spec.Student) > 0 && !onlyTeaches(Declare(spec).Family),
+			capability.Compression),
+		capability.Setting("validation", len(spec.Validation) > 0, capability.Native),
+		capability.Setting("public", len(spec.Public) > 0 && !spec.Imported, capability.Native))...)
 }
 
 // At returns the job for a round with the given steps of the adaptive codec.
@@ -81,8 +81,8 @@ func (j Job) Masks() mechanism.Masks { return mechanism.MasksOf(j.Privacy) }
 // Reports says whether updates may have a trainer's own metrics. Masks would not hide a metric that
 // one node alone reports, and noise does not cover any.
 func (j Job) Reports() bool {
-	return family.Part(j.Network.Family()).Has(parts.Trainer) && !j.Masks().On &&
-		mechanism.Of(j.Privacy).Part.Has(parts.ExactMetrics)
+	return family.Part(j.Network.Family()).Has(capability.Trainer) && !j.Masks().On &&
+		mechanism.Of(j.Privacy).Part.Has(capability.ExactMetrics)
 }
 
 // CheckCohort refuses a minimum cohort or a goal with which masks cannot hide a node.
@@ -105,7 +105,7 @@ func (j Job) ShapeOf(kind choirv1.RoundKind, round uint64, candidates int) fedav
 	case choirv1.RoundKind_ROUND_KIND_STATISTICS:
 		return fedavg.Shape{WeightCap: j.WeightCap, Scalars: j.Schema.StatLen(), Coded: j.Adaptive,
 			// histograms are mostly zeros
-			Sparse: j.Schema.Inputs() != data.InputsStandard && j.Masks().Part().Has(parts.OwnLengths)}
+			Sparse: j.Schema.Inputs() != data.InputsStandard && j.Masks().Part().Has(capability.OwnLengths)}
 	case choirv1.RoundKind_ROUND_KIND_TRAIN:
 		shape := j.ShapeIn(round)
 		shape.Evaluations, shape.Task, shape.Reported = 1, j.Task, j.Reports()

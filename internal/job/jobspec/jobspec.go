@@ -14,12 +14,12 @@ import (
 	"fmt"
 
 	"choir.example/fedavg"
+	"choir.example/internal/family"
 	"choir.example/internal/job/protect"
 	"choir.example/internal/job/stopping"
-	"choir.example/internal/leaf/protocol"
-	"choir.example/internal/leaf/setting"
-	"choir.example/internal/seam/family"
-	"choir.example/internal/seam/mechanism"
+	"choir.example/internal/mechanism"
+	"choir.example/internal/protocol"
+	"choir.example/internal/setting"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )

@@ -1,8 +1,8 @@
 package jobspec
 
 import (
-	"choir.example/internal/leaf/blob"
-	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/canon/blob"
+	"choir.example/internal/protocol"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"choir.example/fedavg"
-	"choir.example/internal/leaf/setting"
+	"choir.example/internal/setting"
 	"choir.example/model"
 	"choir.example/model/codec"
 	"choir.example/model/data"

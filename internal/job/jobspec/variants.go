@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/leaf/setting"
-	"choir.example/internal/seam/parts"
+	"choir.example/internal/capability"
+	"choir.example/internal/setting"
 	"choir.example/model"
 	"choir.example/model/compress"
 	"choir.example/model/data"
@@ -19,7 +19,7 @@ import (
 // published.
 func Variants(spec *choirv1.JobSpec) []string {
 	names := []string{model.VariantFloat32}
-	if family := Declare(spec).Family; family.Has(parts.Compression) {
+	if family := Declare(spec).Family; family.Has(capability.Compression) {
 		names = append(names, model.VariantInt8)
 		if spec.PrunePercent > 0 {
 			names = append(names, model.VariantPrunedInt8)
@@ -34,7 +34,7 @@ func Variants(spec *choirv1.JobSpec) []string {
 }
 
 // onlyTeaches reports whether a family has a student, though no weights to round: imported forests.
-func onlyTeaches(family parts.Part) bool { return family.Inputs == data.InputsRawNaN }
+func onlyTeaches(family capability.Part) bool { return family.Inputs == data.InputsRawNaN }
 
 // TeachesOnPublic reports whether a job's student learns from its public rows. Beside synthetic
 // rows it does so only in a job of no rounds, where they serve nothing else.

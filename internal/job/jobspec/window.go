@@ -3,9 +3,9 @@ package jobspec
 import (
 	"time"
 
-	"choir.example/internal/leaf/setting"
-	"choir.example/internal/seam/mechanism"
-	"choir.example/internal/seam/parts"
+	"choir.example/internal/capability"
+	"choir.example/internal/mechanism"
+	"choir.example/internal/setting"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -30,7 +30,7 @@ func RoundsOfRow(spec *choirv1.JobSpec) int64 {
 func CheckWindow(spec *choirv1.JobSpec) error {
 	switch d := Declare(spec); {
 	case d.Privacy.Window == 0:
-	case d.Protection.Part.Has(parts.Rereading):
+	case d.Protection.Part.Has(capability.Rereading):
 		return setting.Errorf("window", " divides a privacy budget, and the job has none; set "+
 			"privacy.protect, or let old rows expire with keep in the nodes' configuration")
 	case len(spec.Schema) == 0:
@@ -45,7 +45,7 @@ func CheckWindow(spec *choirv1.JobSpec) error {
 // CheckJudged refuses a recurring private job that has nothing to compare its releases on.
 // validated says whether the job has public validation rows.
 func CheckJudged(spec *choirv1.JobSpec, validated bool) error {
-	if spec.EveryMs > 0 && !validated && !Declare(spec).Protection.Part.Has(parts.Evaluations) {
+	if spec.EveryMs > 0 && !validated && !Declare(spec).Protection.Part.Has(capability.Evaluations) {
 		return setting.Errorf("every", " compares each new model with the served one, and nodes of a "+
 			"private job measure nothing; name a file of public rows as validation")
 	}

@@ -3,8 +3,8 @@ package jobspec
 import (
 	"crypto/sha256"
 
-	"choir.example/internal/leaf/blob"
-	"choir.example/internal/leaf/canon"
+	"choir.example/internal/canon"
+	"choir.example/internal/canon/blob"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/protobuf/proto"

@@ -9,8 +9,8 @@ import (
 	"slices"
 
 	"choir.example/fedavg"
-	"choir.example/internal/leaf/seeds"
-	"choir.example/internal/seam/mechanism"
+	"choir.example/internal/canon/seeds"
+	"choir.example/internal/mechanism"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/privacy/dp"

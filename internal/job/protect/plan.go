@@ -16,8 +16,8 @@ import (
 	"sort"
 
 	"choir.example/fedavg"
-	"choir.example/internal/leaf/setting"
-	"choir.example/internal/seam/mechanism"
+	"choir.example/internal/mechanism"
+	"choir.example/internal/setting"
 	"choir.example/model/data"
 	"choir.example/privacy/dp"
 )

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/leaf/slow"
-	"choir.example/internal/seam/mechanism"
+	"choir.example/internal/mechanism"
+	"choir.example/internal/testutil/slow"
 	"choir.example/model"
 	"choir.example/model/data"
 )

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"choir.example/fedavg"
-	"choir.example/internal/seam/mechanism"
+	"choir.example/internal/mechanism"
 	"choir.example/model/data"
 	"choir.example/privacy/dp"
 )

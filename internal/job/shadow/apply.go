@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"math"
 
-	"choir.example/internal/leaf/entropy"
-	"choir.example/internal/leaf/raw"
+	"choir.example/internal/intcodec/entropy"
+	"choir.example/internal/raw"
 )
 
 const (

@@ -5,8 +5,8 @@ import (
 	"math"
 	"sort"
 
-	"choir.example/internal/leaf/entropy"
-	"choir.example/internal/leaf/raw"
+	"choir.example/internal/intcodec/entropy"
+	"choir.example/internal/raw"
 	"choir.example/model"
 )
 

@@ -15,8 +15,8 @@ import (
 	"encoding/binary"
 
 	"choir.example/fedavg"
-	"choir.example/internal/seam/family"
-	"choir.example/internal/seam/parts"
+	"choir.example/internal/capability"
+	"choir.example/internal/family"
 	"choir.example/model"
 )
 
@@ -46,7 +46,7 @@ func Follow(file, exact []byte, network *model.Network) (difference []byte, ok b
 		return nil, false
 	}
 	var running []model.Range
-	if family.Part(network.Family()).Has(parts.Trainer) {
+	if family.Part(network.Family()).Has(capability.Trainer) {
 		m, err := model.DecodeAny(exact)
 		if err != nil {
 			return nil, false

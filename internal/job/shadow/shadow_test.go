@@ -10,8 +10,8 @@ import (
 	"slices"
 	"testing"
 
-	"choir.example/internal/leaf/entropy"
-	"choir.example/internal/leaf/raw"
+	"choir.example/internal/intcodec/entropy"
+	"choir.example/internal/raw"
 	"choir.example/model"
 )
 

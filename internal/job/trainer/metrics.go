@@ -6,7 +6,7 @@ import (
 	"strings"
 	"sync"
 
-	"choir.example/internal/leaf/reported"
+	"choir.example/internal/metrics/reported"
 )
 
 // metricsOf returns the metrics of a reply, if the session reports any.

@@ -27,8 +27,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"choir.example/internal/leaf/reported"
-	"choir.example/internal/leaf/setting"
+	"choir.example/internal/metrics/reported"
+	"choir.example/internal/setting"
 )
 
 // Config says where a trainer is. It has a command or a socket.

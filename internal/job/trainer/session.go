@@ -11,9 +11,9 @@ import (
 	"os"
 
 	"choir.example/fedavg"
-	"choir.example/internal/leaf/raw"
-	"choir.example/internal/leaf/reported"
-	"choir.example/internal/seam/family"
+	"choir.example/internal/family"
+	"choir.example/internal/metrics/reported"
+	"choir.example/internal/raw"
 	"choir.example/model"
 )
 

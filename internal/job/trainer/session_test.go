@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"choir.example/fedavg"
-	"choir.example/internal/leaf/python"
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/python"
+	"choir.example/internal/testutil/slow"
 	"choir.example/model"
 )
 

@@ -6,8 +6,8 @@ import (
 	"math/rand/v2"
 	"net"
 
-	"choir.example/internal/leaf/raw"
-	"choir.example/internal/seam/family"
+	"choir.example/internal/family"
+	"choir.example/internal/raw"
 	"choir.example/model"
 )
 

@@ -8,8 +8,8 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/canon/seeds"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/leaf/seeds"
 	"choir.example/model"
 	"choir.example/model/compress"
 	"choir.example/model/data"

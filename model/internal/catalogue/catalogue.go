@@ -9,8 +9,8 @@ import (
 	"maps"
 	"slices"
 
-	"choir.example/internal/leaf/nearest"
-	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/protocol"
+	"choir.example/internal/setting/nearest"
 	"choir.example/model/internal/nn"
 )
 

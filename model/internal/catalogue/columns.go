@@ -1,7 +1,7 @@
 package catalogue
 
 import (
-	"choir.example/internal/leaf/setting"
+	"choir.example/internal/setting"
 	"choir.example/model/internal/data"
 )
 

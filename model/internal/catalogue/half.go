@@ -3,7 +3,7 @@ package catalogue
 import (
 	"slices"
 
-	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/protocol"
 	"choir.example/model/internal/nn"
 )
 

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/seam/family"
+	"choir.example/internal/family"
 	"choir.example/model/internal/families"
 	"choir.example/model/internal/onnxfile"
 )

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"unicode"
 
-	"choir.example/internal/leaf/exact"
+	"choir.example/internal/format/exact"
 )
 
 // Callers name several items in a list, or in one text, because tensors and parameters of the

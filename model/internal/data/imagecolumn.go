@@ -6,7 +6,7 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/internal/leaf/imagefile"
+	"choir.example/internal/imagefile"
 )
 
 // A column of kind Image holds all pixels of an image, as imagefile.Pack writes them. So code that

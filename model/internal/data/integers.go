@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"choir.example/internal/leaf/exact"
+	"choir.example/internal/format/exact"
 )
 
 // fromDigits reads a number that a float64 may not hold. A name keeps all its digits.

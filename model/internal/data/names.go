@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/leaf/exact"
+	"choir.example/internal/format/exact"
 )
 
 // Ids may be texts, such as u247 or SKU-12. Either the schema lists them, and the position is the

@@ -20,9 +20,9 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"choir.example/internal/leaf/imagefile"
-	"choir.example/internal/leaf/kind"
-	"choir.example/internal/leaf/setting"
+	"choir.example/internal/errkind"
+	"choir.example/internal/imagefile"
+	"choir.example/internal/setting"
 )
 
 // MaxFeatures is the largest length of a feature vector that is no image. It keeps a schema from an
@@ -583,7 +583,7 @@ func parseBoolean(text string) (float64, error) {
 		"non", "não", "nao", "нет", "否", "假", "无", "いいえ", "아니오":
 		return 0, nil
 	}
-	return 0, kind.Of(fmt.Errorf("%s is not true or false", Quoted(text)), ErrNotBoolean)
+	return 0, errkind.Of(fmt.Errorf("%s is not true or false", Quoted(text)), ErrNotBoolean)
 }
 
 func (c *Column) missing() (float64, error) {

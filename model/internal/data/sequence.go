@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"choir.example/internal/leaf/setting"
+	"choir.example/internal/setting"
 )
 
 // A sequence holds the ids of earlier events, the newest last, with 0 in front if there are fewer

@@ -7,7 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"choir.example/internal/leaf/canon"
+	"choir.example/internal/canon"
 )
 
 // StatGrid is the fixed-point unit of statistics: a value is scaled to [0, 1] by its column's range

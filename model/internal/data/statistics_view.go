@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"choir.example/internal/leaf/canon"
+	"choir.example/internal/canon"
 )
 
 // The statistics of a view have more sums behind the standard ones: the count of each class of a

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"choir.example/internal/leaf/setting"
+	"choir.example/internal/setting"
 )
 
 // A job chooses how columns become a model's inputs. Nodes store their schema without that choice,

@@ -11,8 +11,8 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/leaf/raw"
-	"choir.example/internal/leaf/setting"
+	"choir.example/internal/raw"
+	"choir.example/internal/setting"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/nn"
 	"choir.example/model/internal/safetensors"

@@ -7,8 +7,8 @@ import (
 	"maps"
 	"slices"
 
-	"choir.example/internal/leaf/raw"
-	"choir.example/internal/leaf/setting"
+	"choir.example/internal/raw"
+	"choir.example/internal/setting"
 	"choir.example/model/internal/safetensors"
 )
 

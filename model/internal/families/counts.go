@@ -7,9 +7,9 @@ import (
 	"slices"
 	"sync"
 
-	"choir.example/internal/leaf/protocol"
-	"choir.example/internal/seam/family"
-	"choir.example/internal/seam/parts"
+	"choir.example/internal/capability"
+	"choir.example/internal/family"
+	"choir.example/internal/protocol"
 	"choir.example/model/internal/data"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/nn"
@@ -41,11 +41,11 @@ type counts struct {
 }
 
 var (
-	countsPart = parts.Part{Role: parts.Family, Key: "recommend", Name: "recommend: counts",
-		Offers:   parts.Learning | parts.Native | parts.LocalSteps | parts.Compression,
+	countsPart = capability.Part{Role: capability.Family, Key: "recommend", Name: "recommend: counts",
+		Offers:   capability.Learning | capability.Native | capability.LocalSteps | capability.Compression,
 		Protocol: protocol.V2, Rounds: 1, Instead: "use recommend: neural"}
-	mixedPart = parts.Part{Role: parts.Family, Key: "recommend", Name: "recommend: both",
-		Offers: countsPart.Offers | parts.Gradients, Protocol: protocol.V2, Recounts: true,
+	mixedPart = capability.Part{Role: capability.Family, Key: "recommend", Name: "recommend: both",
+		Offers: countsPart.Offers | capability.Gradients, Protocol: protocol.V2, Recounts: true,
 		Instead: countsPart.Instead}
 )
 

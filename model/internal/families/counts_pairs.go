@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/seam/family"
+	"choir.example/internal/family"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/nn"
 )

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"math"
 
-	"choir.example/internal/leaf/protocol"
-	"choir.example/internal/seam/family"
-	"choir.example/internal/seam/parts"
+	"choir.example/internal/capability"
+	"choir.example/internal/family"
+	"choir.example/internal/protocol"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/nn"
 )
@@ -22,8 +22,8 @@ var ErrExternal = errors.New("only its trainer can run an external model")
 // computes. The architecture says only how many parameters and outputs there are.
 type external struct{}
 
-var externalPart = parts.Part{Role: parts.Family, Key: "architecture", Name: "an external model",
-	Offers:   parts.Learning | parts.Gradients | parts.Deltas | parts.Trainer | parts.LocalSteps,
+var externalPart = capability.Part{Role: capability.Family, Key: "architecture", Name: "an external model",
+	Offers:   capability.Learning | capability.Gradients | capability.Deltas | capability.Trainer | capability.LocalSteps,
 	Protocol: protocol.V2, Instead: "use one of choir's own architectures"}
 
 func compileExternal(s nn.Spec) (*Compiled, error) {

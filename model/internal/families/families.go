@@ -12,10 +12,10 @@ import (
 	"maps"
 	"slices"
 
-	"choir.example/internal/leaf/nearest"
-	"choir.example/internal/leaf/setting"
-	"choir.example/internal/seam/family"
-	"choir.example/internal/seam/parts"
+	"choir.example/internal/capability"
+	"choir.example/internal/family"
+	"choir.example/internal/setting"
+	"choir.example/internal/setting/nearest"
 	"choir.example/model/internal/data"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/losses"
@@ -27,7 +27,7 @@ import (
 type row struct {
 	kind    string // of the last layer, by which architectures name the family
 	fields  string // fields of that layer beside name, kind and from
-	part    parts.Part
+	part    capability.Part
 	compile func(s nn.Spec) (*Compiled, error)
 }
 
@@ -53,7 +53,7 @@ func rowOf(layers []nn.LayerSpec) (r row, layer int) {
 }
 
 // Part returns what the family of an architecture offers at most.
-func Part(layers []nn.LayerSpec) parts.Part {
+func Part(layers []nn.LayerSpec) capability.Part {
 	r, layer := rowOf(layers)
 	if layer >= 0 && layers[layer].Trees > 0 { // a round makes a tree
 		r.part.UsualRounds = uint64(layers[layer].Trees)
@@ -86,7 +86,7 @@ type Compiled struct {
 	Spec nn.Spec
 	Loss losses.Loss
 	Size int
-	Part parts.Part
+	Part capability.Part
 }
 
 // Compile checks an architecture and compiles it. Its errors wrap an nn.SpecError.
@@ -163,7 +163,7 @@ type (
 	structured interface {
 		checkParams(params []float32) error
 	}
-	// quantised predicts with int8 weights. A family that offers parts.Compression must.
+	// quantised predicts with int8 weights. A family that offers capability.Compression must.
 	quantised interface {
 		int8Predictor(tensors []flat.Int8Tensor) family.Predictor
 	}

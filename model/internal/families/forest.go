@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/leaf/protocol"
-	"choir.example/internal/seam/family"
-	"choir.example/internal/seam/parts"
+	"choir.example/internal/capability"
+	"choir.example/internal/family"
+	"choir.example/internal/protocol"
 	"choir.example/model/internal/data"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/forest"
@@ -19,8 +19,8 @@ import (
 // ForestKind names the only layer of trees that another program has grown.
 const ForestKind = "forest"
 
-var forestPart = parts.Part{Role: parts.Family, Key: "architecture", Name: "an imported forest",
-	Offers: parts.Native, Protocol: protocol.V3, Inputs: data.InputsRawNaN,
+var forestPart = capability.Part{Role: capability.Family, Key: "architecture", Name: "an imported forest",
+	Offers: capability.Native, Protocol: protocol.V3, Inputs: data.InputsRawNaN,
 	Instead: "grow new trees with architecture: {name: trees}"}
 
 // fixed is the family of such trees. No round changes them.

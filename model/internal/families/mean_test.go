@@ -3,16 +3,16 @@ package families
 import (
 	"math"
 
-	"choir.example/internal/seam/family"
-	"choir.example/internal/seam/parts"
+	"choir.example/internal/capability"
+	"choir.example/internal/family"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/nn"
 )
 
 // This file and this row are all that a new family takes.
 func init() {
-	table = append(table, row{kind: "mean", compile: compileMean, part: parts.Part{Role: parts.Family,
-		Key: "architecture", Name: "the mean", Offers: parts.Native | parts.Learning, Rounds: 1}})
+	table = append(table, row{kind: "mean", compile: compileMean, part: capability.Part{Role: capability.Family,
+		Key: "architecture", Name: "the mean", Offers: capability.Native | capability.Learning, Rounds: 1}})
 }
 
 // mean predicts the mean of a yes-or-no label, whatever the row. Its one parameter is a logit.

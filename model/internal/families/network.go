@@ -3,8 +3,8 @@ package families
 import (
 	"fmt"
 
-	"choir.example/internal/seam/family"
-	"choir.example/internal/seam/parts"
+	"choir.example/internal/capability"
+	"choir.example/internal/family"
 	"choir.example/model/internal/data"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/nn"
@@ -14,9 +14,9 @@ import (
 // network is the family of neural networks. Every round learns by gradients.
 type network struct{ net *nn.Network }
 
-var networkPart = parts.Part{Role: parts.Family, Key: "architecture", Name: "a neural network",
-	Offers: parts.Learning | parts.Gradients | parts.Deltas | parts.Native | parts.Compression |
-		parts.LocalSteps | parts.ExampleGradients, Instead: "use architecture external"}
+var networkPart = capability.Part{Role: capability.Family, Key: "architecture", Name: "a neural network",
+	Offers: capability.Learning | capability.Gradients | capability.Deltas | capability.Native | capability.Compression |
+		capability.LocalSteps | capability.ExampleGradients, Instead: "use architecture external"}
 
 func compileNetwork(s nn.Spec) (*Compiled, error) {
 	net, err := s.Compile()
@@ -30,9 +30,9 @@ func compileNetwork(s nn.Spec) (*Compiled, error) {
 }
 
 // withLayers takes from a family's offers what the layers of a network rule out.
-func withLayers(p parts.Part, net *nn.Network) parts.Part {
-	if l := net.Unclippable(); l != nil && p.Has(parts.ExampleGradients) {
-		p.Offers &^= parts.ExampleGradients
+func withLayers(p capability.Part, net *nn.Network) capability.Part {
+	if l := net.Unclippable(); l != nil && p.Has(capability.ExampleGradients) {
+		p.Offers &^= capability.ExampleGradients
 		p.Name = fmt.Sprintf("layer %s of kind %s", l.Name, l.Kind)
 		p.Instead = "freeze it with architecture.frozen, or use dense, conv, scale, embedding, " +
 			"embedding-bag and layers without parameters"

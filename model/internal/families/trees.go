@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/leaf/protocol"
-	"choir.example/internal/leaf/setting"
-	"choir.example/internal/seam/family"
-	"choir.example/internal/seam/parts"
+	"choir.example/internal/capability"
+	"choir.example/internal/family"
+	"choir.example/internal/protocol"
+	"choir.example/internal/setting"
 	"choir.example/model/internal/data"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/losses"
@@ -21,8 +21,8 @@ import (
 // TreesKind names gradient-boosted trees, as an architecture and as its only layer.
 const TreesKind = "trees"
 
-var treesPart = parts.Part{Role: parts.Family, Key: "architecture", Name: "architecture trees",
-	Offers: parts.Native | parts.Learning, Protocol: protocol.V3, Inputs: data.InputsBins,
+var treesPart = capability.Part{Role: capability.Family, Key: "architecture", Name: "architecture trees",
+	Offers: capability.Native | capability.Learning, Protocol: protocol.V3, Inputs: data.InputsBins,
 	Sparse: true, FixedGroups: true, UsualRounds: 400, Patience: 20,
 	Instead: "use a neural network"}
 

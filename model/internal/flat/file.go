@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/leaf/raw"
+	"choir.example/internal/raw"
 	"choir.example/model/internal/safetensors"
 	"choir.example/model/kernel"
 )

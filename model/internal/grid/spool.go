@@ -12,7 +12,7 @@ import (
 	"runtime/debug"
 	"strconv"
 
-	"choir.example/internal/leaf/osfile"
+	"choir.example/internal/platform/osfile"
 )
 
 // Room says where Parquet files and workbooks may put what they must hold while they are read.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"choir.example/internal/leaf/raw"
+	"choir.example/internal/raw"
 	"choir.example/model/internal/data"
 	"choir.example/model/internal/nn"
 	"choir.example/model/kernel"

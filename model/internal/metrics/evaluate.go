@@ -10,7 +10,7 @@ import (
 	"math/big"
 	"slices"
 
-	"choir.example/internal/leaf/reported"
+	"choir.example/internal/metrics/reported"
 )
 
 // Bins is the number of bins of a score histogram.

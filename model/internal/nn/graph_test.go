@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 	"choir.example/model/internal/flat"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/protocol"
 )
 
 func TestMultiplyGradient(t *testing.T) {

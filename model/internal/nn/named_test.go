@@ -11,7 +11,7 @@ import (
 	"sync"
 	"testing"
 
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 	"choir.example/model/internal/flat"
 )
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"math"
 
-	"choir.example/internal/leaf/setting"
+	"choir.example/internal/setting"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/onnx"
 	"choir.example/model/kernel"

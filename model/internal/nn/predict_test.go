@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/onnx"
 )

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"math"
 
-	"choir.example/internal/leaf/setting"
+	"choir.example/internal/setting"
 	"choir.example/model/kernel"
 )
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"math"
 
-	"choir.example/internal/leaf/setting"
+	"choir.example/internal/setting"
 )
 
 // Schedule says how the learning rate changes during training. The zero value keeps it constant.

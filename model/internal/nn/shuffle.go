@@ -1,7 +1,7 @@
 package nn
 
 import (
-	"choir.example/internal/leaf/setting"
+	"choir.example/internal/setting"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/onnx"
 )

@@ -14,8 +14,8 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/leaf/protocol"
-	"choir.example/internal/leaf/setting"
+	"choir.example/internal/protocol"
+	"choir.example/internal/setting"
 	"choir.example/model/internal/losses"
 )
 

@@ -3,7 +3,7 @@ package nn
 import (
 	"fmt"
 
-	"choir.example/internal/leaf/raw"
+	"choir.example/internal/raw"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/onnx"
 	"choir.example/model/internal/safetensors"

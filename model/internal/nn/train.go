@@ -10,9 +10,9 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"choir.example/internal/leaf/raw"
-	"choir.example/internal/leaf/setting"
-	"choir.example/internal/seam/family"
+	"choir.example/internal/family"
+	"choir.example/internal/raw"
+	"choir.example/internal/setting"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/losses"
 )

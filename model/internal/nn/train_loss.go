@@ -3,7 +3,7 @@ package nn
 import (
 	"fmt"
 
-	"choir.example/internal/seam/family"
+	"choir.example/internal/family"
 	"choir.example/model/internal/flat"
 )
 

@@ -7,7 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"choir.example/internal/seam/family"
+	"choir.example/internal/family"
 	"choir.example/model/internal/losses"
 )
 

@@ -17,7 +17,7 @@ import (
 	"fmt"
 	"strings"
 
-	"choir.example/internal/leaf/raw"
+	"choir.example/internal/raw"
 	"choir.example/model/kernel"
 )
 

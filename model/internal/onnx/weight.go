@@ -4,7 +4,7 @@ import (
 	"encoding/base64"
 	"slices"
 
-	"choir.example/internal/leaf/raw"
+	"choir.example/internal/raw"
 	"choir.example/model/internal/flat"
 )
 

@@ -6,8 +6,8 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/internal/leaf/float16"
-	"choir.example/internal/leaf/raw"
+	"choir.example/internal/raw"
+	"choir.example/internal/raw/float16"
 )
 
 // sizes has the number of bytes in a value of each type.

@@ -15,8 +15,8 @@ import (
 	"syscall"
 	"testing"
 
-	"choir.example/internal/leaf/python"
-	"choir.example/internal/leaf/raw"
+	"choir.example/internal/raw"
+	"choir.example/internal/testutil/python"
 	"choir.example/model"
 	"choir.example/model/data"
 )

@@ -5,7 +5,7 @@ import (
 	"hash/maphash"
 	"slices"
 
-	"choir.example/internal/leaf/raw"
+	"choir.example/internal/raw"
 )
 
 // Rows are examples that are ready for steps. They remember their outputs, so a step evaluates only

@@ -3,8 +3,8 @@ package trees
 import (
 	"hash/maphash"
 
-	"choir.example/internal/leaf/raw"
-	"choir.example/internal/seam/family"
+	"choir.example/internal/family"
+	"choir.example/internal/raw"
 )
 
 // Scores takes steps on examples that are read anew for each step. It remembers their outputs chunk

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 )
 
 // table is made-up examples.

@@ -17,8 +17,8 @@ import (
 	"sync"
 	"time"
 
-	"choir.example/internal/leaf/setting"
-	"choir.example/internal/wire/ownerid"
+	"choir.example/internal/rpc/ownerid"
+	"choir.example/internal/setting"
 	"choir.example/node/store"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"

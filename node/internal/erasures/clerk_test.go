@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/internal/wire/ownerid"
+	"choir.example/internal/rpc/ownerid"
 	"choir.example/node/store"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"

@@ -15,7 +15,7 @@ import (
 	"strconv"
 
 	"choir.example/fedavg"
-	"choir.example/internal/leaf/memory"
+	"choir.example/internal/platform/memory"
 )
 
 const (

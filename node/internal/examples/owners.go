@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/internal/leaf/memory"
+	"choir.example/internal/platform/memory"
 	"choir.example/model/data"
 )
 

@@ -2,8 +2,8 @@ package examples
 
 import (
 	"choir.example/fedavg"
+	"choir.example/internal/family"
 	"choir.example/internal/job/protect"
-	"choir.example/internal/seam/family"
 	"choir.example/model/data"
 )
 

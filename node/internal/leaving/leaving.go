@@ -14,9 +14,9 @@ import (
 	"syscall"
 	"time"
 
-	"choir.example/internal/leaf/lockdir"
-	"choir.example/internal/leaf/pause"
-	"choir.example/internal/leaf/shred"
+	"choir.example/internal/pause"
+	"choir.example/internal/platform/lockdir"
+	"choir.example/internal/platform/shred"
 	"choir.example/privacy/seal"
 )
 

@@ -10,9 +10,9 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/canon"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/leaf/canon"
-	"choir.example/internal/leaf/shred"
+	"choir.example/internal/platform/shred"
 	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
 )

@@ -11,9 +11,9 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"choir.example/internal/leaf/canon"
-	"choir.example/internal/leaf/osfile"
-	"choir.example/internal/leaf/shred"
+	"choir.example/internal/canon"
+	"choir.example/internal/platform/osfile"
+	"choir.example/internal/platform/shred"
 	"choir.example/privacy/seal"
 )
 

@@ -3,7 +3,7 @@ package nodetest
 import (
 	"testing"
 
-	"choir.example/internal/leaf/blob"
+	"choir.example/internal/canon/blob"
 	"choir.example/model"
 	"choir.example/model/data"
 )

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"choir.example/internal/leaf/blob"
-	"choir.example/internal/leaf/pause"
+	"choir.example/internal/canon/blob"
+	"choir.example/internal/pause"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"

@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"choir.example/internal/leaf/pause"
+	"choir.example/internal/pause"
 	"choir.example/node/inference"
 	"choir.example/node/store"
 )

@@ -7,7 +7,7 @@ import (
 	"errors"
 	"fmt"
 
-	"choir.example/internal/leaf/canon"
+	"choir.example/internal/canon"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/dp"
 )

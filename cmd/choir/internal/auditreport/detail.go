@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/leaf/plaintext"
-	"choir.example/internal/oversight"
+	"choir.example/internal/format/plaintext"
+	"choir.example/internal/present/oversight"
 )
 
 // mostBytes is the size of the largest page.

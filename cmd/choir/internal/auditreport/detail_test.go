@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"choir.example/cmd/choir/internal/longlog"
-	"choir.example/internal/oversight"
+	"choir.example/internal/present/oversight"
 	"choir.example/privacy/audit"
 )
 

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"choir.example/internal/oversight"
+	"choir.example/internal/present/oversight"
 	"choir.example/privacy/audit"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/oversight"
+	"choir.example/internal/present/oversight"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/dp"
 )

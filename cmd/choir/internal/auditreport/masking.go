@@ -5,7 +5,7 @@ import (
 	"math/bits"
 	"slices"
 
-	"choir.example/internal/wire/groups"
+	"choir.example/internal/present/groups"
 	"choir.example/privacy/audit"
 )
 

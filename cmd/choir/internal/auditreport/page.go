@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/leaf/plot"
-	"choir.example/internal/oversight"
+	"choir.example/internal/plot"
+	"choir.example/internal/present/oversight"
 )
 
 //go:embed page.html

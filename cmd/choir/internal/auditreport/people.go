@@ -1,7 +1,7 @@
 package auditreport
 
 import (
-	"choir.example/internal/oversight"
+	"choir.example/internal/present/oversight"
 	"choir.example/privacy/audit"
 )
 

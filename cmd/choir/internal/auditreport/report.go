@@ -14,8 +14,8 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/protect"
-	"choir.example/internal/oversight"
-	"choir.example/internal/seam/mechanism"
+	"choir.example/internal/mechanism"
+	"choir.example/internal/present/oversight"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/dp"
 	"choir.example/privacy/seal"

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/oversight"
+	"choir.example/internal/present/oversight"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/dp"
 )

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/leaf/seeds"
+	"choir.example/internal/canon/seeds"
 	"choir.example/model"
 )
 

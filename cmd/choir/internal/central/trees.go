@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/seam/family"
+	"choir.example/internal/family"
 	"choir.example/model"
 )
 

@@ -11,7 +11,7 @@ import (
 	"os"
 	"strings"
 
-	"choir.example/internal/leaf/nearest"
+	"choir.example/internal/setting/nearest"
 	"choir.example/privacy/seal"
 )
 

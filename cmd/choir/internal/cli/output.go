@@ -13,7 +13,7 @@ import (
 	"time"
 	"unicode"
 
-	"choir.example/internal/leaf/plaintext"
+	"choir.example/internal/format/plaintext"
 
 	"golang.org/x/term"
 )

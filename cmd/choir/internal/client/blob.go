@@ -7,8 +7,8 @@ import (
 	"io"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/leaf/blob"
-	"choir.example/internal/wire/rpc"
+	"choir.example/internal/canon/blob"
+	"choir.example/internal/rpc"
 	choirv1 "choir.example/proto/choir/v1"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"

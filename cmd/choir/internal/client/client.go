@@ -20,8 +20,8 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/leaf/tunnel"
-	"choir.example/internal/wire/rpc"
+	"choir.example/internal/rpc"
+	"choir.example/internal/rpc/tunnel"
 	choirv1 "choir.example/proto/choir/v1"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"

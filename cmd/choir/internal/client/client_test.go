@@ -16,9 +16,9 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/clock"
-	"choir.example/internal/leaf/freeport"
-	"choir.example/internal/leaf/slow"
-	"choir.example/internal/leaf/stopwatch"
+	"choir.example/internal/testutil/freeport"
+	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/stopwatch"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 

@@ -15,8 +15,8 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/clock"
 	"choir.example/cmd/choir/internal/yamlfile"
-	"choir.example/internal/leaf/osfile"
-	"choir.example/internal/wire/rpc"
+	"choir.example/internal/platform/osfile"
+	"choir.example/internal/rpc"
 	"choir.example/privacy/seal"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/wire/rpc"
+	"choir.example/internal/rpc"
 	"choir.example/privacy/seal"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"

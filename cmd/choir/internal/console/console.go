@@ -20,7 +20,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
-	"choir.example/internal/leaf/tunnel"
+	"choir.example/internal/rpc/tunnel"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/clock"
-	"choir.example/internal/wire/rpc"
+	"choir.example/internal/rpc"
 	"choir.example/privacy/seal"
 	"google.golang.org/grpc/codes"
 )

@@ -12,7 +12,7 @@ import (
 	"runtime/debug"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/leaf/setting"
+	"choir.example/internal/setting"
 	"choir.example/privacy/seal"
 )
 

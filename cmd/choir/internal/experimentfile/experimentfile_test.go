@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"choir.example/cmd/choir/internal/yamlfile"
-	"choir.example/internal/leaf/setting"
+	"choir.example/internal/setting"
 	"choir.example/simulate"
 )
 

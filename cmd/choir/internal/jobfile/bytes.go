@@ -7,7 +7,7 @@ import (
 	"choir.example/internal/job/defaults"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/traffic"
-	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/protocol"
 )
 
 // BytesNote says what a training round costs each node, and suggests the adaptive codec where it

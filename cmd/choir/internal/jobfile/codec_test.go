@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/protocol"
 )
 
 // A job with the codec needs protocol 3, and does not give the codec up for older nodes.

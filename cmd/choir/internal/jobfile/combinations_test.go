@@ -13,8 +13,8 @@ import (
 	"testing"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/leaf/slow"
-	"choir.example/internal/seam/parts"
+	"choir.example/internal/capability"
+	"choir.example/internal/testutil/slow"
 )
 
 var rewriteTable = flag.Bool("rewrite", false, "write docs/reference/combinations.md")
@@ -137,7 +137,7 @@ func together(a, b string) string {
 }
 
 // refusal reads a job as choir job submit does. Any other error than a refusal fails the test.
-func refusal(t *testing.T, dir, lines string) (r *parts.Refusal) {
+func refusal(t *testing.T, dir, lines string) (r *capability.Refusal) {
 	path := filepath.Join(dir, "job.yaml")
 	schema := "schema.yaml"
 	if strings.Contains(lines, trees) {

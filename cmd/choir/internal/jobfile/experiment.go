@@ -14,7 +14,7 @@ import (
 	"choir.example/cmd/choir/internal/experimentfile"
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/fedavg"
-	"choir.example/internal/leaf/setting"
+	"choir.example/internal/setting"
 	"choir.example/simulate"
 )
 

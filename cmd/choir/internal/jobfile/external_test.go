@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/leaf/protocol"
-	"choir.example/internal/leaf/python"
+	"choir.example/internal/protocol"
+	"choir.example/internal/testutil/python"
 	"choir.example/model"
 )
 

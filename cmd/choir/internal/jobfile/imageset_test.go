@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/leaf/imagefile"
+	"choir.example/internal/imagefile"
 	"choir.example/model/data"
 )
 

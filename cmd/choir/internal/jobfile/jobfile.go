@@ -15,11 +15,11 @@ import (
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/capability"
+	"choir.example/internal/family"
 	"choir.example/internal/job/defaults"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/leaf/setting"
-	"choir.example/internal/seam/family"
-	"choir.example/internal/seam/parts"
+	"choir.example/internal/setting"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -202,7 +202,7 @@ func Read(path string, given Overrides, talk io.Writer) (*Submission, error) {
 			"give the job a name: letters, digits, ., _ and -")
 	}
 	if j.Schema == "" &&
-		(parts.Check(j.family(), jobspec.WithoutSchema) != nil || j.Validation+j.Public != "") {
+		(capability.Check(j.family(), jobspec.WithoutSchema) != nil || j.Validation+j.Public != "") {
 		return nil, cli.WithHint(fmt.Errorf("%s: schema is missing", path),
 			"name the file that describes the columns, such as schema: shop.yaml, or --schema shop.yaml")
 	}
@@ -249,7 +249,7 @@ func (j *File) submission(
 	return s, j.readSets(path, s.schema, s.SubmitJobRequest)
 }
 
-func (j *File) family() parts.Part { return family.Part(j.Family(j.Architecture)) }
+func (j *File) family() capability.Part { return family.Part(j.Family(j.Architecture)) }
 
 func (j *File) spec() (*choirv1.JobSpec, error) {
 	for _, n := range []struct{ key, name string }{{"name", j.Name}, {"model", j.Model}} {

@@ -13,8 +13,8 @@ import (
 	"slices"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/seam/family"
-	"choir.example/internal/seam/parts"
+	"choir.example/internal/capability"
+	"choir.example/internal/family"
 	"choir.example/model"
 	modelcompress "choir.example/model/compress"
 	"choir.example/model/data"
@@ -81,7 +81,7 @@ func WarnOfOverlap(talk io.Writer, s *data.Schema, public, validation []data.Row
 
 // HasWeights reports whether a model can be quantised and pruned.
 func HasWeights(m *model.Model) bool {
-	return family.Part(m.Network.Family()).Has(parts.Compression)
+	return family.Part(m.Network.Family()).Has(capability.Compression)
 }
 
 // readPublic adds the rows that the student of a push learns from, after the validation rows.

@@ -6,8 +6,8 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/job/defaults"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/leaf/protocol"
-	"choir.example/internal/seam/mechanism"
+	"choir.example/internal/mechanism"
+	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

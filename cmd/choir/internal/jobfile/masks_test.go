@@ -9,7 +9,7 @@ import (
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/protocol"
 	"choir.example/model"
 )
 

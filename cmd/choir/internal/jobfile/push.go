@@ -9,8 +9,8 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/coordinator/state"
-	"choir.example/internal/leaf/protocol"
-	"choir.example/internal/seam/mechanism"
+	"choir.example/internal/mechanism"
+	"choir.example/internal/protocol"
 	"choir.example/model"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"

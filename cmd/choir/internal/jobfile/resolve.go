@@ -15,9 +15,9 @@ import (
 	"choir.example/internal/job/defaults"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/stopping"
-	"choir.example/internal/leaf/protocol"
-	"choir.example/internal/leaf/setting"
-	"choir.example/internal/seam/mechanism"
+	"choir.example/internal/mechanism"
+	"choir.example/internal/protocol"
+	"choir.example/internal/setting"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )

@@ -12,7 +12,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/job/defaults"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/protocol"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
 )

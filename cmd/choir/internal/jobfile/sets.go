@@ -13,9 +13,9 @@ import (
 	"choir.example/cmd/choir/internal/experimentfile"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/cmd/choir/internal/yamlfile"
+	"choir.example/internal/errkind"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/leaf/kind"
-	"choir.example/internal/leaf/setting"
+	"choir.example/internal/setting"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -23,7 +23,7 @@ import (
 var errTooLarge = errors.New("the file is too large")
 
 func tooLarge(path string, limit int64) error {
-	return kind.Of(fmt.Errorf("%s has more than %d bytes", path, limit), errTooLarge)
+	return errkind.Of(fmt.Errorf("%s has more than %d bytes", path, limit), errTooLarge)
 }
 
 // readSmall reads a file that a job names, of at most limit bytes.

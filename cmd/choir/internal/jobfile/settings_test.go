@@ -9,7 +9,7 @@ import (
 
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/protocol"
 )
 
 func readSettings(t *testing.T, text string) (j File, err error) {

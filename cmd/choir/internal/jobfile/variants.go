@@ -6,7 +6,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/leaf/setting"
+	"choir.example/internal/setting"
 	"choir.example/model"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"

@@ -10,8 +10,8 @@ import (
 	"choir.example/internal/job/defaults"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/protect"
-	"choir.example/internal/leaf/setting"
-	"choir.example/internal/seam/mechanism"
+	"choir.example/internal/mechanism"
+	"choir.example/internal/setting"
 )
 
 // windowDays returns the key window in days, 0 if there is none.

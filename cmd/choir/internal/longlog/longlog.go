@@ -14,7 +14,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/protect"
-	"choir.example/internal/leaf/protocol"
+	"choir.example/internal/protocol"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/dp"
 	"choir.example/privacy/seal"

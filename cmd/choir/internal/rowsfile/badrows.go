@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/leaf/osfile"
+	"choir.example/internal/platform/osfile"
 	"choir.example/model/data"
 	"choir.example/simulate/report"
 )

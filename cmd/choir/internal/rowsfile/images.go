@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/leaf/imagefile"
+	"choir.example/internal/imagefile"
 	"choir.example/model/data"
 )
 

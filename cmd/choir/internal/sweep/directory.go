@@ -14,8 +14,8 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/yamlfile"
-	"choir.example/internal/leaf/lockdir"
-	"choir.example/internal/leaf/osfile"
+	"choir.example/internal/platform/lockdir"
+	"choir.example/internal/platform/osfile"
 	"choir.example/privacy/seal"
 	"choir.example/simulate"
 	"choir.example/simulate/report"

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/leaf/lockdir"
+	"choir.example/internal/platform/lockdir"
 	"choir.example/simulate"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/yamlfile"
-	"choir.example/internal/leaf/plot"
+	"choir.example/internal/plot"
 	"choir.example/simulate"
 	"choir.example/simulate/partition"
 	"choir.example/simulate/report"

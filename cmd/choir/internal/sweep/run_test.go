@@ -3,7 +3,7 @@ package sweep
 import (
 	"testing"
 
-	"choir.example/internal/leaf/slow"
+	"choir.example/internal/testutil/slow"
 	"choir.example/simulate"
 	"choir.example/simulate/dataset"
 )

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"choir.example/internal/oversight"
-	"choir.example/internal/seam/mechanism"
+	"choir.example/internal/mechanism"
+	"choir.example/internal/present/oversight"
 	"choir.example/privacy/audit"
 )
 

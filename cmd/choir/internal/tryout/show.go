@@ -8,7 +8,7 @@ import (
 	"math"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/leaf/plot"
+	"choir.example/internal/plot"
 	"choir.example/model/task"
 	"choir.example/simulate"
 )

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"choir.example/internal/leaf/setting"
+	"choir.example/internal/setting"
 	"go.yaml.in/yaml/v4"
 )
 

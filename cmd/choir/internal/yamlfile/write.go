@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"choir.example/internal/seam/mechanism"
+	"choir.example/internal/mechanism"
 
 	"go.yaml.in/yaml/v4"
 )

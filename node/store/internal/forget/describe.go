@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"time"
 
-	"choir.example/internal/leaf/imagefile"
+	"choir.example/internal/imagefile"
 	"choir.example/model/data"
 )
 

@@ -9,7 +9,7 @@ import (
 	"maps"
 	"slices"
 
-	"choir.example/internal/leaf/canon"
+	"choir.example/internal/canon"
 )
 
 // State says what a tombstone blocks.

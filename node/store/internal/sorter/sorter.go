@@ -13,7 +13,7 @@ import (
 	"os"
 	"slices"
 
-	"choir.example/internal/leaf/osfile"
+	"choir.example/internal/platform/osfile"
 )
 
 // Record is sorted by its first two words. Records that are equal in these have no fixed order.

@@ -1,0 +1,43 @@
+// Package head writes and reads what every payload has after its version, with or without masks.
+// docs/internals/wire.md has the format.
+package head
+
+import (
+	"math"
+
+	"choir.example/internal/canon"
+)
+
+// Header has the fields of fedavg.Header, so each converts to the other.
+type Header struct {
+	Cluster, Job string
+	Round        uint64
+	Attempt      uint32
+	Node         string
+	Plan, Model  [32]byte
+}
+
+// Write writes a header and an update's weight.
+func Write(w *canon.Writer, h Header, weight int64) {
+	w.String(h.Cluster)
+	w.String(h.Job)
+	w.Uint(h.Round)
+	w.Uint(uint64(h.Attempt))
+	w.String(h.Node)
+	w.Fixed(h.Plan[:])
+	w.Fixed(h.Model[:])
+	w.Int(weight)
+}
+
+// Read reads what Write wrote.
+func Read(r *canon.Reader) (h Header, weight int64) {
+	h.Cluster, h.Job, h.Round = r.String(), r.String(), r.Uint()
+	attempt := r.Uint()
+	if attempt > math.MaxUint32 {
+		r.Fail("attempt %d does not fit 32 bits", attempt)
+	}
+	h.Attempt, h.Node = uint32(attempt), r.String()
+	copy(h.Plan[:], r.Fixed(32))
+	copy(h.Model[:], r.Fixed(32))
+	return h, r.Int()
+}

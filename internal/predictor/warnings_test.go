@@ -1,0 +1,18 @@
+package predictor
+
+import (
+	"strings"
+	"testing"
+)
+
+// A schema with many columns does not make warnings endless.
+func TestWarningsAreBounded(t *testing.T) {
+	var odd Warnings
+	for i := range maxWarnings + 2 {
+		odd.Add(strings.Repeat("x", i+1), 0, "it is new", "taken as missing")
+	}
+	if lines := strings.Split(odd.String(), "\n"); len(lines) != maxWarnings+1 ||
+		lines[maxWarnings] != "2 more inputs have such values" {
+		t.Errorf("%d lines, the last is %q", len(lines), lines[len(lines)-1])
+	}
+}

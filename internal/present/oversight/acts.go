@@ -1,0 +1,172 @@
+package oversight
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"choir.example/internal/format/plaintext"
+	"choir.example/privacy/audit"
+)
+
+// Act is something that a person did.
+type Act struct {
+	Record int `json:"record"`
+	// in UTC, such as 2026-03-31. Before protocol 3 it is the log's last date, so the act may be later
+	Day  string `json:"day,omitempty"`
+	Time string `json:"time,omitempty"` // RFC 3339, to the second; absent before protocol 3
+	By   string `json:"by,omitempty"`   // such as "operator ada"; often absent before protocol 3
+	Text string `json:"text"`
+}
+
+// Acts lists what people did, oldest first.
+func Acts(records []audit.Record) []Act {
+	acts, day, holders := []Act{}, "", map[[32]byte]string{}
+	var before audit.Record
+	for i, record := range records {
+		person, _ := before.(*audit.Acted)
+		a := Act{Record: i, Day: day}
+		switch r := record.(type) {
+		case *audit.Dated:
+			day = stamp(r.TimeMS)[:len(time.DateOnly)]
+		case *audit.Acted:
+			holders[r.Certificate] = Person(r)
+		case *audit.Restored:
+			a.By, a.Time = "the holder of the root key", stamp(r.TimeMS)
+		}
+		if person != nil {
+			a.By, a.Time = Person(person), stamp(person.TimeMS)
+		}
+		if a.Time != "" {
+			a.Day = a.Time[:len(time.DateOnly)]
+		}
+		if a.Time != "" || audit.IsAct(before, record) {
+			var after audit.Record
+			if i+1 < len(records) {
+				after = records[i+1]
+			}
+			a.Text = plaintext.Line(describe(record, after, holders))
+			if a.By == "" {
+				a.By = plaintext.Line(olderPerson(record, after))
+			}
+			acts = append(acts, a)
+		}
+		before = record
+	}
+	return acts
+}
+
+// Person names who acted, such as "operator ada".
+func Person(r *audit.Acted) string { return r.Role + " " + r.Name }
+
+func stamp(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
+
+// olderPerson returns the person of an act from before protocol 3, if its records have one.
+func olderPerson(record, after audit.Record) string {
+	switch r := record.(type) {
+	case *audit.Decision:
+		return "officer " + r.Officer
+	case *audit.RolledOut:
+		return "operator " + r.By
+	}
+	if terms, ok := after.(*audit.JobTerms); ok {
+		return "operator " + terms.By
+	}
+	return ""
+}
+
+// describe words an act. holders has the people who acted before, by their certificates.
+func describe(record, after audit.Record, holders map[[32]byte]string) string {
+	switch r := record.(type) {
+	case *audit.TokenCreated:
+		return fmt.Sprintf("created token %s for a %s", r.ID, r.Role)
+	case *audit.TokenRevoked:
+		return "revoked token " + r.ID
+	case *audit.NodeRevoked:
+		return "revoked node " + r.Node
+	case *audit.PersonRevoked:
+		who := cmp.Or(holders[r.Fingerprint], "a person")
+		if h, ok := after.(*audit.Holder); ok {
+			who = h.Role + " " + h.Name
+		}
+		return fmt.Sprintf("revoked %s (certificate %x)", who, r.Fingerprint[:8])
+	case *audit.OfficerAdmitted:
+		return fmt.Sprintf("admitted officer %s (key %x)", r.Name, r.Key[:8])
+	case *audit.CoordinatorApproved:
+		return "approved coordinator " + r.Coordinator.Name
+	case *audit.CoordinatorRemoved:
+		return "removed coordinator " + r.Name
+	case *audit.CoordinatorRenewed:
+		return "renewed coordinator " + r.Name
+	case *audit.RootRotated:
+		return "rotated the root"
+	case *audit.Restored:
+		return "restored the federation from a backup"
+	case *audit.JobSubmitted:
+		return "submitted job " + r.Job
+	case *audit.JobControlled:
+		return describeControl(r)
+	case *audit.ReleaseDeleted:
+		return fmt.Sprintf("deleted release %d of model %s", r.Version, r.Model)
+	case *audit.RolledOut:
+		return describeRollout(r)
+	case *audit.Decision:
+		return describeDecision(r)
+	case *audit.Order:
+		return describeOrder(r)
+	}
+	return record.Kind().String()
+}
+
+func describeControl(r *audit.JobControlled) string {
+	switch r.Action {
+	case "continue":
+		return fmt.Sprintf("continued job %s; extra rounds: %d", r.Job, r.Rounds)
+	case "keep":
+		return fmt.Sprintf("changed how many models job %s keeps", r.Job)
+	case "stop":
+		return "stopped job " + r.Job
+	}
+	return r.Action + "d job " + r.Job // pause, resume, delete
+}
+
+func describeRollout(r *audit.RolledOut) string {
+	switch {
+	case r.From > 0:
+		return fmt.Sprintf("rolled model %s back to release %d, as release %d for %d %% of the nodes",
+			r.Model, r.From, r.Version, r.Percent)
+	case r.Forced:
+		return fmt.Sprintf("promoted release %d of model %s by force", r.Version, r.Model)
+	}
+	return fmt.Sprintf("promoted release %d of model %s", r.Version, r.Model)
+}
+
+func describeDecision(d *audit.Decision) (text string) {
+	switch d.Action {
+	case audit.DecidePolicy:
+		text = "set the policy to " + d.Policy()
+	case audit.DecideHalt:
+		text = "halted job " + d.Job
+	default:
+		text = "approved job " + d.Job
+	}
+	if d.Limits.Until != 0 {
+		text += " until " + d.Limits.LastDay()
+	}
+	if d.Reason != "" {
+		text += ": " + d.Reason
+	}
+	return text
+}
+
+// Within reports whether the act may be of the days from and to, both included. Either may be empty.
+func (a Act) Within(from, to string) bool {
+	return a.Day == "" || from <= a.Day && (to == "" || a.Day <= to)
+}
+
+func describeOrder(o *audit.Order) string {
+	if o.Action == audit.OrderRecall {
+		return fmt.Sprintf("recalled release %d of model %s (order %d)", o.Version, o.Model, o.Number)
+	}
+	return fmt.Sprintf("ordered an erasure (order %d)", o.Number)
+}

@@ -1,0 +1,176 @@
+package oversight
+
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"choir.example/internal/format/plaintext"
+	"choir.example/internal/mechanism"
+	"choir.example/internal/metrics/reported"
+	"choir.example/privacy/audit"
+)
+
+// Line is one of the terms in words. Its text is one line that reads from left to right.
+type Line struct{ Name, Text string }
+
+const unrecorded = "not recorded: the job is older than protocol 3"
+
+// Lines words the terms.
+func (t *Terms) Lines() []Line {
+	scoped := func(text string) string {
+		if !t.Complete {
+			return unrecorded
+		}
+		return text
+	}
+	lines := []Line{
+		{"Purpose", cmp.Or(t.Purpose, "none stated")},
+		{"Columns", scoped(t.columns())},
+		{"Label", scoped(cmp.Or(t.Label, "that of the examples") + ", for model " + t.Model)},
+		{"Nodes", t.nodes()},
+		{"Rounds", t.rounds()},
+		{"Recurrence", scoped(t.recurrence())},
+		{"Protection", t.protection()},
+		{"End date", t.end()},
+	}
+	if t.Trainer != "" {
+		lines = append(lines, Line{"Trainer", t.trainer()})
+	}
+	if t.Start != "" {
+		lines = append(lines, Line{"First model", t.Start})
+	}
+	for i := range lines {
+		lines[i].Text = plaintext.Line(lines[i].Text)
+	}
+	return lines
+}
+
+// String lays the lines out for a terminal.
+func (t *Terms) String() string {
+	var b strings.Builder
+	for _, l := range t.Lines() {
+		fmt.Fprintf(&b, "  %-12s %s\n", l.Name+":", l.Text)
+	}
+	return b.String()
+}
+
+func (t *Terms) columns() string {
+	if t.Table == "" {
+		return "none: the job reads examples without a schema"
+	}
+	text := join(t.Columns, ", ")
+	if t.MoreColumns > 0 {
+		text += fmt.Sprintf(" and %d more, whose names do not fit into the log", t.MoreColumns)
+	}
+	return text + " (table " + t.Table + ")"
+}
+
+// join lists names. It quotes those that could pass for several.
+func join(names []string, separator string) string {
+	var all []string
+	for _, name := range names {
+		if strings.ContainsAny(name, ` ,;"`) {
+			name = strconv.Quote(name)
+		}
+		all = append(all, name)
+	}
+	return strings.Join(all, separator)
+}
+
+func (t *Terms) nodes() string {
+	switch {
+	case t.record == nil:
+		return unrecorded
+	case !t.Complete:
+		return fmt.Sprintf("minimum cohort %d; where and goal are %s", t.MinimumCohort, unrecorded)
+	}
+	which, goal := "all", "all of them"
+	if len(t.Where) > 0 {
+		var all []string
+		for _, c := range t.Where {
+			all = append(all, c.Label+" is "+join(c.Values, " or "))
+		}
+		which = "those whose " + strings.Join(all, " and whose ")
+	}
+	if t.Goal > 0 {
+		goal = fmt.Sprint(t.Goal)
+	}
+	return fmt.Sprintf("%s; goal in each round: %s; minimum cohort %d", which, goal, t.MinimumCohort)
+}
+
+func (t *Terms) rounds() string {
+	text := fmt.Sprint("at most ", t.Rounds+t.Added)
+	if t.record == nil {
+		text = unrecorded
+	}
+	if t.Added > 0 {
+		text += fmt.Sprintf(", with %d that operators added", t.Added)
+	}
+	if t.EveryRounds > 0 {
+		text += ", and more each time it recurs"
+	}
+	return text
+}
+
+func (t *Terms) recurrence() string {
+	if t.EveryRounds == 0 {
+		return "none: the job runs once"
+	}
+	every := (time.Duration(t.EverySeconds) * time.Second).String()
+	every = strings.Replace(strings.Replace(every, "m0s", "m", 1), "h0m", "h", 1)
+	return fmt.Sprintf("every %s; rounds each time: at most %d", every, t.EveryRounds)
+}
+
+func (t *Terms) protection() string {
+	text := mechanism.Of(t.privacy).Promise(t.privacy)
+	if t.Epsilon > 0 {
+		text = "differential privacy, " + text
+	}
+	if t.EpsilonAlone > 0 {
+		text += fmt.Sprintf(" and epsilon %.2f otherwise", t.EpsilonAlone)
+	}
+	if t.WindowDays > 0 {
+		text += fmt.Sprintf(", over all runs; each run reads a window of %dd", t.WindowDays)
+	}
+	return text + "; " + audit.Masks{HideAmong: t.HideAmong, Colluders: t.Colluders}.String()
+}
+
+func (t *Terms) trainer() string {
+	text := "gets the settings " + t.Trainer
+	if t.Trainer == "{}" {
+		text = "gets no settings"
+	}
+	if t.HideAmong > 0 {
+		return text + "; its own metrics stay on the nodes, because masks would not hide one that a " +
+			"single node reports"
+	}
+	return fmt.Sprintf("%s; may send up to %d metrics of its own choice with each update", text,
+		reported.MostInUpdate)
+}
+
+func (t *Terms) end() string {
+	switch {
+	case !t.approved:
+		return "none; an officer's approval may set one"
+	case t.Unlimited:
+		return "none; the approval has no limits, and covers rounds that operators add"
+	case t.Until == "":
+		return "none"
+	}
+	return t.Until + " (UTC) is the last day"
+}
+
+// startText says where a job's first model comes from.
+func startText(r *audit.StartModel, p mechanism.Privacy) string {
+	text := fmt.Sprintf("release %d of %s", r.Version, r.Model)
+	if r.Model == "" {
+		text = "a file of operator " + r.By
+	}
+	if note := mechanism.Of(p).Start; note != "" {
+		text += "; " + note
+	}
+	return text
+}

@@ -1,0 +1,33 @@
+package rollout
+
+import (
+	"fmt"
+	"testing"
+
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// Nodes that only verified a release never count among those that serve it, and free reasons do not
+// make a group for each node.
+func TestGroups(t *testing.T) {
+	var nodes []*choirv1.NodeStatus
+	for i := range 100 {
+		u := &choirv1.Uptake{Model: "m", Version: 2, Due: 2, State: Current, VerifiedOnly: i < 2}
+		if i >= 10 {
+			u.Version, u.State, u.Reason = 1, Blocked, fmt.Sprint(i)
+		}
+		nodes = append(nodes, &choirv1.NodeStatus{Name: fmt.Sprint(i), Present: i > 0,
+			Uptake: []*choirv1.Uptake{u, {Model: "other"}}})
+	}
+	groups := Groups(nodes, "m")
+	if len(groups) != 3+mostReasons {
+		t.Fatalf("%d groups", len(groups))
+	}
+	for i, want := range []string{"2, 0 away: 2, 3, 4, 5, 6 and 3 more", "2 (verified), 1 away: 0, 1",
+		"1, 0 away: 30, 31, 32, 33, 34 and 65 more"} {
+		g := groups[i]
+		if got := fmt.Sprintf("%s, %d away: %s", Release(g.Uptake), g.Away, Names(g)); got != want {
+			t.Errorf("%q, want %q", got, want)
+		}
+	}
+}

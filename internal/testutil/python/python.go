@@ -1,0 +1,110 @@
+// Package python runs trainers for tests.
+package python
+
+import (
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// chosen is the variable that names the only Python to use. .ci/python sets it.
+const chosen = "CHOIR_PYTHON"
+
+// With returns a Python that has some packages, named with commas, or skips the test. It prefers
+// the system's, for which Debian installs packages.
+func With(t testing.TB, names string) string {
+	t.Helper()
+	const has = "import importlib.util as u, sys; " +
+		"sys.exit(not all(map(u.find_spec, sys.argv[1].split(','))))"
+	pythons := []string{"/usr/bin/python3", "python3"}
+	if only := os.Getenv(chosen); only != "" {
+		pythons = []string{only}
+	}
+	for _, python := range pythons {
+		if exec.Command(python, "-c", has, names).Run() == nil {
+			return python
+		}
+	}
+	t.Skipf("there is no python3 with %s here; .ci/python makes one", names)
+	return ""
+}
+
+// ForGraphs returns the packages with which PyTorch saves an ONNX graph. Debian's needs no other.
+func ForGraphs() string {
+	if os.Getenv(chosen) != "" {
+		return "torch,onnx"
+	}
+	return "torch"
+}
+
+// Example returns a file of examples/trainer.
+func Example(t testing.TB, name string) string {
+	t.Helper()
+	return read(t, filepath.Join(checkout(t), "examples", "trainer", name))
+}
+
+func checkout(t testing.TB) string {
+	t.Helper()
+	for depth := range 8 {
+		up := strings.Repeat("../", depth+1)
+		if _, err := os.Stat(filepath.Join(up, "examples", "trainer")); err == nil {
+			return up
+		}
+	}
+	t.Fatal("there is no examples/trainer above the test")
+	return ""
+}
+
+func read(t testing.TB, path string) string {
+	t.Helper()
+	body, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(body)
+}
+
+// Trainer puts a script that needs some packages into dir as train.py, beside choir.py, and lets it
+// save start.safetensors. It returns the script's command and that file.
+func Trainer(t testing.TB, dir, needs, script string) (command []string, start string) {
+	t.Helper()
+	files := map[string]string{"train.py": script, "choir.py": Example(t, "choir.py")}
+	return saved(t, dir, needs, files)
+}
+
+// Packaged is Trainer with the wheel's package in place of the single file, and with further
+// arguments for --save.
+func Packaged(
+	t testing.TB, dir, needs, script string, args ...string,
+) (command []string, start string) {
+	t.Helper()
+	files := map[string]string{"train.py": script}
+	modules, _ := filepath.Glob(filepath.Join(checkout(t), "python", "choir", "*.py"))
+	for _, path := range modules {
+		files[filepath.Join("choir", filepath.Base(path))] = read(t, path)
+	}
+	return saved(t, dir, needs, files, args...)
+}
+
+func saved(
+	t testing.TB, dir, needs string, files map[string]string, args ...string,
+) (command []string, start string) {
+	t.Helper()
+	command = []string{With(t, needs), filepath.Join(dir, "train.py")}
+	for name, text := range files {
+		path := filepath.Join(dir, name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755),
+			os.WriteFile(path, []byte(text), 0o644)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	start = filepath.Join(dir, "start.safetensors")
+	save := exec.Command(command[0], append([]string{command[1], "--save", start}, args...)...)
+	if out, err := save.CombinedOutput(); err != nil {
+		t.Fatalf("save the model: %v\n%s", err, out)
+	}
+	return command, start
+}

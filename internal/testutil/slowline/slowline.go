@@ -1,0 +1,177 @@
+// Package slowline gives tests a shop's line: slow, late, and sometimes cut. It needs no socket of its
+// own, so it works in virtual time and in a relay between real processes.
+package slowline
+
+import (
+	"context"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"choir.example/internal/pause"
+	"choir.example/internal/rpc"
+	"google.golang.org/grpc/test/bufconn"
+)
+
+// packet is how many bytes arrive at once.
+const packet = 1400
+
+// Shape says how good a line is. The zero value is a perfect line.
+type Shape struct {
+	Up, Down  int // kbit/s; 0: no limit
+	RoundTrip time.Duration
+}
+
+// Traffic is what a line has carried.
+type Traffic struct{ Up, Down, Connections int }
+
+// Line is one machine's line, which all its connections share. The zero value is ready.
+type Line struct {
+	mu        sync.Mutex // guards the fields below
+	shape     Shape
+	traffic   Traffic
+	free      [2]time.Time // when each direction has sent what it began
+	down      time.Time    // end of an outage
+	forgotten atomic.Int64 // counts the calls of Forget
+	cuts      map[net.Conn]context.CancelFunc
+}
+
+// Set changes the shape, also for open connections, and starts the count of traffic anew.
+func (l *Line) Set(s Shape) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.shape, l.traffic = s, Traffic{}
+}
+
+// Traffic returns what the line has carried since Set.
+func (l *Line) Traffic() Traffic {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.traffic
+}
+
+// Cut breaks all connections, drops their bytes under way, and refuses new ones for some time.
+func (l *Line) Cut(outage time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.down = time.Now().Add(outage)
+	for _, cut := range l.cuts {
+		cut()
+	}
+}
+
+// Forget drops all later bytes of the open connections, like a router that has restarted.
+func (l *Line) Forget() { l.forgotten.Add(1) }
+
+// Carry relays between the machine's end of a connection and the far one. It closes both, and returns,
+// when either has ended or the line is cut. The first bytes wait a round trip, for TCP's handshake.
+func (l *Line) Carry(near, far net.Conn) {
+	ctx, cut := context.WithCancel(context.Background())
+	l.mu.Lock()
+	if l.cuts == nil {
+		l.cuts = map[net.Conn]context.CancelFunc{}
+	}
+	l.cuts[near] = cut
+	l.traffic.Connections++
+	if time.Now().Before(l.down) {
+		cut()
+	}
+	handshake := l.shape.RoundTrip
+	l.mu.Unlock()
+	var wg sync.WaitGroup
+	pause.For(ctx, handshake)
+	if ctx.Err() == nil {
+		for way, ends := range [][2]net.Conn{{near, far}, {far, near}} {
+			flying := make(chan flight, 1024)
+			wg.Go(func() { l.send(ctx, way, ends[0], flying) })
+			wg.Go(func() { land(ctx, flying, ends[1]); cut() })
+		}
+	}
+	<-ctx.Done()
+	_, _ = near.Close(), far.Close()
+	wg.Wait()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	delete(l.cuts, near)
+}
+
+// flight is a packet under way.
+type flight struct {
+	data  []byte
+	lands time.Time
+}
+
+func (l *Line) send(ctx context.Context, way int, from net.Conn, flying chan<- flight) {
+	defer close(flying)
+	for known := l.forgotten.Load(); ; {
+		data := make([]byte, packet)
+		n, err := from.Read(data)
+		if err != nil {
+			return
+		}
+		if l.forgotten.Load() != known {
+			continue
+		}
+		sent, delay := l.reserve(way, n)
+		if wait := time.Until(sent); wait > 0 && pause.For(ctx, wait) != nil {
+			return
+		}
+		select {
+		case flying <- flight{data[:n], sent.Add(delay)}:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// reserve returns when a packet has left, and how long it travels then.
+func (l *Line) reserve(way, bytes int) (sent time.Time, delay time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	rate, count := l.shape.Up, &l.traffic.Up
+	if way == 1 {
+		rate, count = l.shape.Down, &l.traffic.Down
+	}
+	*count += bytes
+	if now := time.Now(); l.free[way].Before(now) {
+		l.free[way] = now
+	}
+	l.free[way] = l.free[way].Add(Time(bytes, rate))
+	return l.free[way], l.shape.RoundTrip / 2
+}
+
+func land(ctx context.Context, flying <-chan flight, to net.Conn) {
+	for f := range flying {
+		if wait := time.Until(f.lands); wait > 0 && pause.For(ctx, wait) != nil {
+			return
+		}
+		if _, err := to.Write(f.data); err != nil {
+			return
+		}
+	}
+}
+
+// Time returns how long some bytes take at a rate in kbit/s; 0 without a limit.
+func Time(bytes, rate int) time.Duration {
+	if rate == 0 {
+		return 0
+	}
+	return time.Duration(bytes) * 8 * time.Millisecond / time.Duration(rate)
+}
+
+// Over returns a dialer whose connections go over the line.
+func (l *Line) Over(dial rpc.Dialer) rpc.Dialer {
+	return func(ctx context.Context, address string) (net.Conn, error) {
+		far, err := dial(ctx, address)
+		if err != nil {
+			return nil, err
+		}
+		kernel := bufconn.Listen(64 << 10) // a socket's buffer
+		go func() {
+			near, _ := kernel.Accept()
+			l.Carry(near, far)
+		}()
+		return kernel.Dial()
+	}
+}

@@ -1,0 +1,126 @@
+package coltype
+
+import (
+	"net/netip"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+// Phones is what Personal calls phone numbers. Bar codes can have the same form.
+const Phones = "phone numbers"
+
+const streetWords = `street|st|road|rd|avenue|ave|av|lane|ln|drive|dr|boulevard|blvd|way|` +
+	`court|ct|place|pl|square|terrace|highway|hwy|parkway|close|crescent|apt|suite|box|` +
+	`rue|chemin|calle|avenida|rua|via|viale|piazza|ul|ул`
+
+// forms are the personal values that their form gives away. All have a digit, an @ or a *.
+var forms = []struct {
+	what string
+	form *regexp.Regexp
+}{
+	{"e-mail addresses", regexp.MustCompile(`[\pL\d*]@[\pL\d]`)},
+	{"bank accounts", regexp.MustCompile(`(?i)\b[A-Z]{2}\d\d ?[A-Z\d]{4} ?\d{4}( ?[A-Z\d]){3,22}\b`)},
+	{"card numbers", regexp.MustCompile(`\b\d{4}([ -]\d{4,6}){2,3}\b|[*•xX]{4}[ -]?\d{4}\b`)},
+	{Phones, regexp.MustCompile(`\+\d([ ()./-]{0,2}\d){7,}|\(\d{2,5}\) ?\d{3,5}[ -]?\d{3,}|` +
+		`\b\d{3}[ .-]\d{3,4}[.-]\d{4}\b|^0[1-9]([ /-]?\d){7,11}$|\b1[3-9]\d(\d{4}|\*{4})\d{4}\b`)},
+	{"IP addresses", regexp.MustCompile(
+		`(?i)\b\d{1,3}(\.\d{1,3}){3}\b|\b[\da-f]{2}([:-][\da-f]{2}){5}\b`)},
+	{"street addresses", regexp.MustCompile(`(?i)\d[a-z]?,? ([\pL\d.']+ ){0,4}(` + streetWords +
+		`)([ .,]|$)|^(` + streetWords + `)\.? \pL.* \d|` +
+		`(stra(ß|ss)e|str\.?|weg|platz|gasse|allee|ring|damm|straat|laan|gatan|vej) ?\d|` +
+		`[路街道巷弄村].{0,8}\d+ ?[号號栋幢室]|\d+(号楼|单元|丁目)`)},
+	{"names", regexp.MustCompile(`^[\pL\d]{1,3}\*{2,}[\pL\d]{0,3}$|^@\pL`)}, // j***n, @anna
+}
+
+// Personal says what kind of personal value a text is or contains, in the plural. It returns an
+// empty text for others. Names are a matter of Named.
+func Personal(text string) string {
+	if strings.Count(text, ":") > 1 {
+		if _, err := netip.ParseAddr(text); err == nil {
+			return "IP addresses"
+		}
+	}
+	if !strings.ContainsAny(text, "0123456789@*") {
+		return ""
+	}
+	for _, f := range forms {
+		if f.form.MatchString(text) {
+			return f.what
+		}
+	}
+	return ""
+}
+
+// band matches a range of small or round numbers, such as 18-25 or $10,000 to $19,999.
+var band = regexp.MustCompile(`^\D{0,2}(\d{1,3}|[\d,.]+00[01])\D? ?([-–~]|to) ?` +
+	`\D?(\d{1,3}|[\d,.]+(00|99))\D{0,8}$`)
+
+// Opaque reports whether a text looks like a key that a program made, such as C10482 or ch_3NxT9b.
+func Opaque(text string) bool {
+	if band.MatchString(text) {
+		return false
+	}
+	digits, turns, before := 0, 0, false
+	for _, r := range text {
+		is := unicode.IsDigit(r)
+		if is {
+			digits++
+		}
+		if is != before {
+			turns++
+		}
+		before = is
+	}
+	if strings.Contains(text, " ") {
+		return digits >= 7
+	}
+	return digits >= 4 && len(text) > 4 || len(text) >= 8 && turns >= 4 ||
+		len(text) >= 16 && digits > 0 && strings.ToLower(text) != text
+}
+
+// Prefix returns what the letters before the digits of an id suggest, as in cust-17 or i204.
+func Prefix(id string) Header {
+	at := strings.IndexFunc(id, unicode.IsDigit)
+	if at < 0 {
+		return Header{}
+	}
+	switch prefix := strings.ToLower(strings.Trim(id[:at], "-_# ")); prefix {
+	case "u":
+		return Header{Person: true}
+	case "i":
+		return Header{Item: true}
+	default:
+		return Of(prefix)
+	}
+}
+
+// Named reports whether a text has the form of a person's name and a common name in it.
+func Named(text string) bool {
+	if first, _ := utf8.DecodeRuneInString(text); unicode.In(first, unicode.Han, unicode.Hangul) {
+		last, _ := utf8.DecodeLastRuneInString(text)
+		n := utf8.RuneCountInString(strings.ReplaceAll(text, " ", ""))
+		return n >= 2 && n <= 4 && strings.ContainsRune(easternFamilies, first) &&
+			!strings.ContainsRune(easternThings, last)
+	}
+	words := strings.FieldsFunc(strings.ToLower(text),
+		func(r rune) bool { return !unicode.IsLetter(r) })
+	return len(words) <= 5 && slices.ContainsFunc(words, func(w string) bool {
+		return in(givenNames, w) || in(familyNames, w) || len(words) > 1 && w == words[0] && in(titles, w)
+	})
+}
+
+// nameForm matches two to four capitalised words or initials, and particles between them.
+var nameForm = regexp.MustCompile(`^\p{Lu}[\pL\pM'’.-]*,?` +
+	`( (\p{Ll}{1,3} ){0,2}\p{Lu}[\pL\pM'’.-]*){1,3}$`)
+
+// LikeName reports whether a text has the form of a full name. So have many places and products.
+func LikeName(text string) bool { return nameForm.MatchString(text) }
+
+// FullName reports whether a text has that form and begins with a common given name.
+func FullName(text string) bool {
+	first, _, _ := strings.Cut(text, " ")
+	return in(givenNames, strings.ToLower(first)) && LikeName(text)
+}
