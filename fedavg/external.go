@@ -15,14 +15,14 @@ import (
 type Trainer interface {
 	// Train trains the model. It then calls take with all trained parameters, part after part. They
 	// are finite, and take does not keep them.
-	Train(ctx context.Context, l Lesson,
+	Train(ctx context.Context, l LocalConfig,
 		take func(at int, params []float32)) (steps, examples int, err error)
 	// Loss is the mean loss of the model on the training examples. It is called before Train.
 	Loss(ctx context.Context) (float64, error)
 }
 
-// Lesson says how a Trainer trains. To each gradient it adds Mu·(parameters − start) + Shift.
-type Lesson struct {
+// LocalConfig says how a Trainer trains. To each gradient it adds Mu·(parameters − start) + Shift.
+type LocalConfig struct {
 	Epochs int
 	Batch  int // 0: all examples
 	Rate   float64
@@ -97,21 +97,21 @@ func (c *foreign) train(
 	ctx context.Context, cfg model.TrainConfig,
 ) (done model.Training, err error) {
 	l := &c.local
-	lesson := Lesson{Epochs: cfg.Epochs, Batch: c.a.Batch, Rate: cfg.Rate, Seed: cfg.Seed}
+	local := LocalConfig{Epochs: cfg.Epochs, Batch: c.a.Batch, Rate: cfg.Rate, Seed: cfg.Seed}
 	if cfg.Optimiser.Kind == "gd" {
-		lesson.Batch = 0
+		local.Batch = 0
 	}
 	if cfg.Adjust != nil {
 		if l.correction == nil {
 			return done, errors.New("the strategy adjusts gradients in a way that no trainer can be told")
 		}
-		lesson.Mu = l.correction.mu
+		local.Mu = l.correction.mu
 		if l.correction.shifted {
-			lesson.Shift = make([]float32, len(l.Global))
-			cfg.Adjust(0, l.Global, lesson.Shift)
+			local.Shift = make([]float32, len(l.Global))
+			cfg.Adjust(0, l.Global, local.Shift)
 		}
 	}
-	done.Steps, l.Examples, err = l.work.Trainer.Train(ctx, lesson, func(at int, trained []float32) {
+	done.Steps, l.Examples, err = l.work.Trainer.Train(ctx, local, func(at int, trained []float32) {
 		part := l.Params[at:][:len(trained)]
 		if c.inPlace {
 			kernel.Axpby(part, 1, trained, -1)

@@ -17,8 +17,8 @@ import (
 // FitTo sets Running if the settings would distort the model's running statistics. Other settings
 // stay as they are, so that older nodes can follow them.
 func (s *Settings) FitTo(e *model.External) error {
-	running, name, grid := e.Running(), s.Strategy.Name, s.Compression.Usual()
-	usual := Compression{}.Usual()
+	running, name, grid := e.Running(), s.Strategy.Name, s.Compression.WithDefaults()
+	usual := Compression{}.WithDefaults()
 	averages := cmp.Or(s.Strategy.ServerRate, 1) == 1 &&
 		slices.Contains([]string{"", "fedavg", "fedsgd", "fedprox", "scaffold", "fedasync"}, name)
 	const cure = `, or add "*.running_*" to architecture.personal`

@@ -18,7 +18,7 @@ type arriving struct {
 
 func (arriving) Loss(context.Context) (float64, error) { return 1, nil }
 
-func (a arriving) Train(_ context.Context, _ Lesson, take func(int, []float32)) (int, int, error) {
+func (a arriving) Train(_ context.Context, _ LocalConfig, take func(int, []float32)) (int, int, error) {
 	take(0, a.params[:2])
 	take(2, a.params[2:])
 	return a.examples, a.examples, nil

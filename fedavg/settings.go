@@ -59,16 +59,16 @@ type LocalSettings struct {
 	Negatives int `json:"negatives,omitempty" yaml:"negatives"`
 }
 
-// Usual returns s with usual values in place of missing ones.
-func (s LocalSettings) Usual() LocalSettings {
+// WithDefaults returns s with default values in place of missing ones.
+func (s LocalSettings) WithDefaults() LocalSettings {
 	s.Epochs, s.Batch, s.LearningRate = cmp.Or(s.Epochs, 1), cmp.Or(s.Batch, 32),
 		cmp.Or(s.LearningRate, 0.1)
 	return s
 }
 
-// UsualFor fills in the architecture's usual optimiser and learning rate. It returns s unchanged if
+// WithDefaultsFor fills in the architecture's default optimiser and learning rate. It returns s unchanged if
 // s names another optimiser, or if the strategy needs plain SGD on the nodes.
-func (s LocalSettings) UsualFor(a model.Architecture, strategy string) LocalSettings {
+func (s LocalSettings) WithDefaultsFor(a model.Architecture, strategy string) LocalSettings {
 	kind, rate := a.UsualOptimiser()
 	plain := slices.Contains([]string{"fedsgd", "fednova", "scaffold"}, strategy)
 	if s.LearningRate == 0 && (s.Optimiser.Kind == kind || s.Optimiser.Kind == "" && !plain) {
@@ -80,7 +80,7 @@ func (s LocalSettings) UsualFor(a model.Architecture, strategy string) LocalSett
 // check returns an error that names the first number out of range. Files write 0 for the usual
 // value.
 func (s LocalSettings) check() error {
-	switch s = s.Usual(); {
+	switch s = s.WithDefaults(); {
 	case s.Epochs < 1:
 		return setting.Errorf("epochs", " is %d, want at least 1", s.Epochs)
 	case !(s.LearningRate > 0) || math.IsInf(s.LearningRate, 0):
@@ -106,8 +106,8 @@ type Compression struct {
 	Sparse bool `json:"sparse,omitempty" yaml:"sparse"`
 }
 
-// Usual returns c with usual values in place of missing ones.
-func (c Compression) Usual() Compression {
+// WithDefaults returns c with default values in place of missing ones.
+func (c Compression) WithDefaults() Compression {
 	if c.Codec == "" {
 		c.Range, c.Bits = cmp.Or(c.Range, 4), cmp.Or(c.Bits, 24)
 	}
@@ -156,7 +156,7 @@ func (s *Settings) Algorithm(input []int, outputs int, ids ...int) (*Algorithm, 
 	if err := setting.CheckFree("settings", s.ForTrainer); err != nil {
 		return nil, err
 	}
-	local := s.Local.Usual()
+	local := s.Local.WithDefaults()
 	a := &Algorithm{
 		Batch: local.Batch, Stochastic: s.Compression.Rounding == "stochastic",
 		Adaptive:  s.Compression.Codec == CodecAdaptive,

@@ -12,16 +12,16 @@ import (
 // The default optimiser of each architecture suits every strategy.
 func TestUsualOptimiserSuitsEveryStrategy(t *testing.T) {
 	text := model.Architecture{Name: "text"}
-	if s := (LocalSettings{}).UsualFor(text, "fedavg"); s.Optimiser.Kind != "adam" ||
+	if s := (LocalSettings{}).WithDefaultsFor(text, "fedavg"); s.Optimiser.Kind != "adam" ||
 		s.LearningRate != .01 {
 		t.Errorf("text learns with %+v", s)
 	}
-	if s := (LocalSettings{LearningRate: .3}).UsualFor(text, ""); s.Optimiser.Kind != "" ||
+	if s := (LocalSettings{LearningRate: .3}).WithDefaultsFor(text, ""); s.Optimiser.Kind != "" ||
 		s.LearningRate != .3 {
 		t.Errorf("a rate that was given became %+v", s)
 	}
 	for _, name := range Strategies() {
-		s := Settings{Architecture: text, Local: LocalSettings{}.UsualFor(text, name),
+		s := Settings{Architecture: text, Local: LocalSettings{}.WithDefaultsFor(text, name),
 			Strategy: StrategySettings{Name: name}}
 		_, err := s.Algorithm([]int{8}, 3, 100)
 		if about := (*setting.Error)(nil); errors.As(err, &about) &&

@@ -144,7 +144,7 @@ func (w *trainer) checkImports(job *choirv1.JobSpec, schema *data.Schema) error 
 	if jobspec.Declare(job).Privacy.Window > 0 && !table.Schema().Keyed() {
 		return unusable(examples.ErrNoKey)
 	}
-	return unusable(table.CheckUndealt())
+	return unusable(table.CheckStableSplit())
 }
 
 // unusable turns an error of the store into a refusal.
@@ -152,7 +152,7 @@ func unusable(err error) error {
 	switch {
 	case err == nil:
 		return nil
-	case errors.Is(err, store.ErrDealt):
+	case errors.Is(err, store.ErrUnstableSplit):
 		return &unfitError{err.Error(), "one of its imports cannot be used in a private job"}
 	case errors.Is(err, examples.ErrNoKey):
 		return &unfitError{err.Error(), "its table has no key, which a job with a window needs"}

@@ -90,7 +90,7 @@ func TestOneRowMore(t *testing.T) {
 	const seeds = 30
 	less, more := newPrivateTrainer(t, 300, 1), newPrivateTrainer(t, 301, 1)
 	schema, p := nodetest.Schema(t), less.settings.Privacy
-	rows, err := less.store.UndealtRows(schema)
+	rows, err := less.store.PrivateRows(schema)
 	less.ok(err)
 	job, err := less.check(less.round(1, 0))
 	less.ok(err)
@@ -343,7 +343,7 @@ func TestPrivateRowsAreNotDealt(t *testing.T) {
 		b.ok(err)
 	}
 	deal(100, store.Shares{Train: 80, Validation: 20})
-	if rows, err := b.store.UndealtRows(nodetest.Schema(t)); len(rows) != 400 {
+	if rows, err := b.store.PrivateRows(nodetest.Schema(t)); len(rows) != 400 {
 		t.Errorf("%d rows, %v; want 400", len(rows), err)
 	}
 	deal(101, store.Shares{Train: 80, Held: 20})

@@ -46,7 +46,7 @@ type trainer struct {
 	policy        Policy
 	ledger        *ledger
 	now           func() time.Time // the node's time; nil: the machine's
-	chance        protect.Chance
+	chance        protect.RandSource
 	programs      programs
 	runner        runner // has the model of the present task; may be nil
 	ownSlot       Place

@@ -167,7 +167,7 @@ func (c *trainCommand) training() central.Training {
 	if c.Rate != nil {
 		said.LearningRate = *c.Rate
 	}
-	said = said.UsualFor(model.Architecture{Name: c.Model}, "").Usual()
+	said = said.WithDefaultsFor(model.Architecture{Name: c.Model}, "").WithDefaults()
 	return central.Training{
 		Epochs: c.Epochs, Batch: c.Batch, Rate: said.LearningRate, Clip: c.Clip, Seed: c.Seed,
 		Optimiser: model.Optimiser{Kind: cmp.Or(said.Optimiser.Kind, "sgd"), Decay: c.Decay},

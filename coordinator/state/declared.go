@@ -11,8 +11,8 @@ import (
 // nodesEvaluate reports whether an evaluation round measures the job's variants.
 func nodesEvaluate(spec *choirv1.JobSpec) bool { return jobspec.Declare(spec).NodesEvaluate }
 
-// MeasuresMadeUp reports whether the job's gates compare its variants on synthetic rows.
-func MeasuresMadeUp(spec *choirv1.JobSpec) bool { return jobspec.Declare(spec).Synthetic }
+// UsesSyntheticRows reports whether the job's gates compare its variants on synthetic rows.
+func UsesSyntheticRows(spec *choirv1.JobSpec) bool { return jobspec.Declare(spec).Synthetic }
 
 // Mechanism names a job's noise in the charges of its rounds.
 func Mechanism(spec *choirv1.JobSpec) string { return jobspec.Declare(spec).Protection.Noise }

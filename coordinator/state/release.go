@@ -88,7 +88,7 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 		}
 	}
 	rel := Release{Model: spec.Model, Version: t.nextRelease(spec.Model), Job: j.Name, Round: c.Round,
-		Index: t.index, Protocol: spec.Protocol, MadeUp: MeasuresMadeUp(spec)}
+		Index: t.index, Protocol: spec.Protocol, MadeUp: UsesSyntheticRows(spec)}
 	if label := task.LabelKind(spec.Schema); label != data.Boolean {
 		rel.Label = label
 	}

@@ -191,7 +191,7 @@ func trainingOf(spec *choirv1.JobSpec) []fact {
 	}
 	local, compression := s.Local, s.Compression
 	if len(spec.Algorithm) > 0 {
-		local, compression = local.Usual(), compression.Usual()
+		local, compression = local.WithDefaults(), compression.WithDefaults()
 	}
 	grid := fact{"Range of a change", fmt.Sprintf("±%g", compression.Range)}
 	if compression.Codec != "" {

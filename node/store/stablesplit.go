@@ -8,45 +8,46 @@ import (
 	"choir.example/model/data"
 )
 
-// ErrDealt says that an import's training rows cannot be told without its file's digest.
-var ErrDealt = errors.New("which of its rows are held back depends on all others; " +
+// ErrUnstableSplit says that an import was split by its file's digest, so that one row more would
+// change the part of every other row.
+var ErrUnstableSplit = errors.New("which of its rows are held back depends on all others; " +
 	"for a private job, delete it and import each part from a file of its own, with --part, " +
 	"or give the schema a key")
 
-// CheckUndealt returns ErrDealt if UndealtRows would.
-func (s *Store) CheckUndealt() error { return s.state.Load().checkUndealt() }
+// CheckStableSplit returns ErrUnstableSplit if PrivateRows would.
+func (s *Store) CheckStableSplit() error { return s.state.Load().checkStableSplit() }
 
-// CheckUndealt returns ErrDealt if a private job cannot tell its rows.
-func (sn *Snapshot) CheckUndealt() error { return sn.state.checkUndealt() }
+// CheckStableSplit returns ErrUnstableSplit if a private job cannot use the table.
+func (sn *Snapshot) CheckStableSplit() error { return sn.state.checkStableSplit() }
 
-func (st *state) checkUndealt() error {
+func (st *state) checkStableSplit() error {
 	for _, r := range st.imports {
 		if r.Shares.Train > 0 && r.Shares.Held > 0 && !r.ByKey {
-			return fmt.Errorf("import %s: %w", r.File, ErrDealt)
+			return fmt.Errorf("import %s: %w", r.File, ErrUnstableSplit)
 		}
 	}
 	return nil
 }
 
-// Undealt reports whether a private job trains on block i, with all its rows but held ones.
-func (sn *Snapshot) Undealt(i int) bool {
+// TrainsPrivately reports whether a private job trains on block i. It leaves out held rows.
+func (sn *Snapshot) TrainsPrivately(i int) bool {
 	return sn.state.byID(sn.state.inOrder()[i].owner).Shares.Train > 0
 }
 
-// UndealtRows returns the rows that a private job trains on, in terms of a schema. Shares deal rows
-// by the digest of their file, so one row more would deal all others anew. An import with training
+// PrivateRows returns the rows that a private job trains on, in terms of a schema. Rows are split
+// by the digest of their file, so one row more would split all others anew. An import with training
 // rows therefore counts whole, with its validation rows. Only keys can hold some of its rows back.
-func (s *Store) UndealtRows(schema *data.Schema) ([]data.Row, error) {
+func (s *Store) PrivateRows(schema *data.Schema) ([]data.Row, error) {
 	sn := s.snapshot(true)
 	defer sn.Close()
 	terms, err := sn.terms(schema)
 	if err != nil {
 		return nil, err
 	}
-	if err := sn.CheckUndealt(); err != nil {
+	if err := sn.CheckStableSplit(); err != nil {
 		return nil, err
 	}
-	rows, err := sn.copyRows(sn.Undealt, func(m *Meta) bool { return m.Part != Held })
+	rows, err := sn.copyRows(sn.TrainsPrivately, func(m *Meta) bool { return m.Part != Held })
 	if terms != nil {
 		var invalid []int
 		convert(rows, terms, schema, func(i int) { invalid = append(invalid, i) })

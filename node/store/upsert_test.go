@@ -331,7 +331,7 @@ func TestGatheredHistoriesAreNoChange(t *testing.T) {
 func TestPrivateJobsTakeRowsThatKeysDeal(t *testing.T) {
 	s := ordersStore(t, orderKey)
 	got := importOrders(t, s, ordersFrom(0, 300), Source{Shares: Shares{70, 20, 10}}).Import
-	rows, err := s.UndealtRows(ordersSchema())
+	rows, err := s.PrivateRows(ordersSchema())
 	if err != nil || got.Held == 0 || len(rows) != got.Train+got.Validation {
 		t.Errorf("%d rows of %+v: %v", len(rows), got, err)
 	}

@@ -169,8 +169,8 @@ func (l *Lineage) Trainings(r *Released) (all []Training) {
 	return all
 }
 
-// Lesson is the last round of a job from which a release has learnt from some node.
-type Lesson struct {
+// Contribution names the last round of a job in which a node's update entered a release.
+type Contribution struct {
 	Round uint64
 	Day   dp.Day // on which it closed
 }
@@ -178,12 +178,12 @@ type Lesson struct {
 // Learnt is a release that has learnt from some node.
 type Learnt struct {
 	*Released
-	Jobs map[string]Lesson // releases may share it
+	Jobs map[string]Contribution // releases may share it
 }
 
 // LearntFrom returns the releases that have learnt from a node, also through other releases.
 func (l *Lineage) LearntFrom(node string) (all []Learnt) {
-	known := map[*ancestor]map[string]Lesson{nil: nil}
+	known := map[*ancestor]map[string]Contribution{nil: nil}
 	for _, r := range l.Releases {
 		var line []*ancestor // that are not known yet, newest first
 		a := l.released[releaseKey{r.Model, r.Version}]
@@ -194,9 +194,9 @@ func (l *Lineage) LearntFrom(node string) (all []Learnt) {
 		for _, a := range slices.Backward(line) {
 			if slices.Contains(a.nodes, node) {
 				before := jobs
-				jobs = make(map[string]Lesson, len(before)+1)
+				jobs = make(map[string]Contribution, len(before)+1)
 				maps.Copy(jobs, before)
-				jobs[a.job] = Lesson{a.round, a.day}
+				jobs[a.job] = Contribution{a.round, a.day}
 			}
 			known[a] = jobs
 		}

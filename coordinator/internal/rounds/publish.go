@@ -79,7 +79,7 @@ func (rs *Rounds) publish(ctx context.Context, term uint64, job, spent string) e
 	if spec.EveryMs > 0 || j.Limits.Until != 0 {
 		cmd.TimeMs = rs.Config.Now().UnixMilli()
 	}
-	if len(spec.Validation) > 0 || state.MeasuresMadeUp(spec) {
+	if len(spec.Validation) > 0 || state.UsesSyntheticRows(spec) {
 		if err := rs.evaluatePublic(ctx, j, spec, cmd); err != nil {
 			return err
 		}
@@ -146,7 +146,7 @@ func (rs *Rounds) evaluatePublic(
 func (rs *Rounds) measurer(
 	ctx context.Context, j *state.Job, spec *choirv1.JobSpec,
 ) (func(*model.Model) (model.Evaluation, error), error) {
-	if state.MeasuresMadeUp(spec) {
+	if state.UsesSyntheticRows(spec) {
 		float, err := rs.LoadModel(ctx, j.Model)
 		if err != nil {
 			return nil, err

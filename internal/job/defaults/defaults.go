@@ -58,10 +58,10 @@ func For(schema *data.Schema, named fedavg.Settings) Job {
 	return j
 }
 
-// usualFor is model.UsualFor under a protection. Group norm has no gradients of single examples for
+// usualFor is model.WithDefaultsFor under a protection. Group norm has no gradients of single examples for
 // its own parameters, so for DP-SGD the network of an image column keeps them as they begin.
 func usualFor(schema *data.Schema, p fedavg.Privacy) model.Architecture {
-	a := model.UsualFor(schema)
+	a := model.WithDefaultsFor(schema)
 	if mechanism.Of(p).Part.Needs&capability.ExampleGradients != 0 &&
 		slices.ContainsFunc(schema.Columns, isImage) {
 		a.Frozen = []string{"groupnorm*"}
@@ -76,7 +76,7 @@ func isImage(c data.Column) bool { return c.Kind == data.Image }
 func WithOptimiser(s fedavg.Settings) fedavg.Settings {
 	switch {
 	case mechanism.Of(s.Privacy).Part.Has(capability.OwnSteps):
-		s.Local = s.Local.UsualFor(s.Architecture, s.Strategy.Name)
+		s.Local = s.Local.WithDefaultsFor(s.Architecture, s.Strategy.Name)
 	case reflect.DeepEqual(s.Architecture, model.Architecture{}), // not chosen yet
 		!reflect.ValueOf(s.Strategy).IsZero(), s.Local.LearningRate != 0:
 	case needsAdam(s.Architecture):

@@ -16,18 +16,18 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// Chance gives one node a source for each purpose and round. The zero value draws from crypto/rand.
+// RandSource gives one node a source for each purpose and round. The zero value draws from crypto/rand.
 // Whoever knows the batches or the noise knows much more than epsilon allows, so neither may follow
 // from a job's seed.
-type Chance struct {
+type RandSource struct {
 	node string // empty unless seeded
 	seed uint64
 }
 
-// Seeded returns a node's chance in an experiment or a test. It protects nothing.
-func Seeded(seed uint64, node string) Chance { return Chance{node, seed} }
+// Seeded returns a node's source in an experiment or a test. It protects nothing.
+func Seeded(seed uint64, node string) RandSource { return RandSource{node, seed} }
 
-func (c Chance) source(purpose string, round uint64) *dp.Source {
+func (c RandSource) source(purpose string, round uint64) *dp.Source {
 	if c.node == "" {
 		return dp.Secret()
 	}
@@ -47,8 +47,8 @@ type Entry struct {
 }
 
 // Enter noises a node's number of units, and its statistics if there are any.
-func Enter(p fedavg.Privacy, units int, sums *data.Bounded, chance Chance) Entry {
-	source, count := chance.source("entry", 0), []int64{int64(units)}
+func Enter(p fedavg.Privacy, units int, sums *data.Bounded, random RandSource) Entry {
+	source, count := random.source("entry", 0), []int64{int64(units)}
 	source.AddGaussian(count, mechanism.CountNoise)
 	e := Entry{Units: count[0]}
 	if p.Window > 0 {
@@ -69,10 +69,10 @@ func Enter(p fedavg.Privacy, units int, sums *data.Bounded, chance Chance) Entry
 }
 
 // EnterRows is Enter for rows of a schema.
-func EnterRows(p fedavg.Privacy, s *data.Schema, rows []data.Row, chance Chance) Entry {
+func EnterRows(p fedavg.Privacy, s *data.Schema, rows []data.Row, random RandSource) Entry {
 	sums := NewSums(p, s)
 	sums.Add(rows)
-	return sums.Enter(chance)
+	return sums.Enter(random)
 }
 
 // Sums adds up what EnterRows noises, for rows that come a part at a time.
@@ -100,14 +100,14 @@ func (s *Sums) Add(rows []data.Row) {
 }
 
 // Enter noises the sums.
-func (s *Sums) Enter(chance Chance) Entry { return Enter(s.privacy, s.units, s.bounded, chance) }
+func (s *Sums) Enter(random RandSource) Entry { return Enter(s.privacy, s.units, s.bounded, random) }
 
 // SampleUsers is Poisson sampling of users who are too many to be numbered. Each call of the result
 // begins a step, and returns who is in it. A user is in it if AES of the user's id, under a secret
 // key of that step, is below the rate. So the draws are as independent as those of Entry.Train,
 // which come from a cipher, too.
-func SampleUsers(p fedavg.Privacy, round uint64, chance Chance) func() func(user uint64) bool {
-	source, threshold := chance.source("users", round), uint64(min(p.SampleRate, 1)*0x1p63)
+func SampleUsers(p fedavg.Privacy, round uint64, random RandSource) func() func(user uint64) bool {
+	source, threshold := random.source("users", round), uint64(min(p.SampleRate, 1)*0x1p63)
 	return func() func(uint64) bool {
 		key, block := make([]byte, 32), make([]byte, aes.BlockSize)
 		for _, bit := range source.Poisson(8*len(key), .5, nil) {
@@ -154,15 +154,15 @@ const (
 // Privacy", Algorithm 1). Unlike there the noise is a discrete Gaussian, which floating-point
 // numbers cannot betray (Canonne, Kamath and Steinke 2020), and the divisor is noised, too. users
 // is nil if each row is a unit. The algorithm must have been checked.
-func (e Entry) Train(w *fedavg.Work, a *fedavg.Algorithm, users [][]int32, chance Chance) {
+func (e Entry) Train(w *fedavg.Work, a *fedavg.Algorithm, users [][]int32, random RandSource) {
 	p, noiseOf := a.Privacy, wholeNoise
 	if mechanism.SharesNoise(p) {
 		noiseOf = shareOfNoise
 	}
-	noise, steps := noiseOf(p, a.Size(), chance.source("noise", w.Round))
+	noise, steps := noiseOf(p, a.Size(), random.source("noise", w.Round))
 	// rounding moves two sums apart by up to one step in each coordinate
 	rounding := math.Sqrt(float64(a.Size())) / steps
-	batches := chance.source("batches", w.Round)
+	batches := random.source("batches", w.Round)
 	var drawn []int32
 	w.Examples = int(min(e.Units, math.MaxInt32))
 	w.Private = &model.Private{
@@ -190,3 +190,6 @@ func wholeNoise(p fedavg.Privacy, parameters int, source *dp.Source) (func([]flo
 		}
 	}, clipSteps
 }
+
+// Chance is the name under which a public field of package node declares a RandSource.
+type Chance = RandSource

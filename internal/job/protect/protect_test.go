@@ -126,7 +126,7 @@ func BenchmarkWholeStep(b *testing.B) {
 			client, err := fedavg.NewClient(a)
 			w := fedavg.Work{Global: a.Network.Initial(1), X: set.X, Y: set.Y}
 			if s.Privacy.Protects() {
-				Entry{Units: 1000}.Train(&w, a, nil, Chance{})
+				Entry{Units: 1000}.Train(&w, a, nil, RandSource{})
 			}
 			for err == nil && b.Loop() {
 				_, err = client.Update(b.Context(), w)

@@ -35,9 +35,9 @@ func PlacesIn(w dp.Window) Places {
 }
 
 // Count noises the number of units in the window of a round.
-func Count(p fedavg.Privacy, units int, round uint64, chance Chance) Entry {
+func Count(p fedavg.Privacy, units int, round uint64, random RandSource) Entry {
 	count := []int64{int64(units)}
-	chance.source("count", round).AddGaussian(count, int64(math.Ceil(p.CountNoise)))
+	random.source("count", round).AddGaussian(count, int64(math.Ceil(p.CountNoise)))
 	return Entry{Units: max(count[0], fewestUnits(p))}
 }
 

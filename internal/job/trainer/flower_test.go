@@ -133,7 +133,7 @@ func flowerRound(
 	if e, err := s.Evaluate(t.Context()); err != nil || e.Correct != 3 || e.MeanLoss() != .5 {
 		t.Fatalf("%+v, %v", e, err)
 	}
-	_, examples, err := s.Train(t.Context(), fedavg.Lesson{Epochs: 1, Mu: mu},
+	_, examples, err := s.Train(t.Context(), fedavg.LocalConfig{Epochs: 1, Mu: mu},
 		func(_ int, part []float32) { params = append(params, part...) })
 	if err != nil || examples != 4 {
 		t.Fatalf("%d examples, %v", examples, err)
@@ -161,7 +161,7 @@ class Estimator:
 eval(os.environ.get("SERVE", "choir.serve(Client(), start=[[1., 2]] if '--save' in os.sys.argv else None)"))`
 	command, start := python.Trainer(t, t.TempDir(), "numpy", script)
 	p, m := opened(t, Config{Command: command}, model.Architecture{Model: start})
-	_, got, err := trained(t.Context(), p, m, "", fedavg.Lesson{Epochs: 1})
+	_, got, err := trained(t.Context(), p, m, "", fedavg.LocalConfig{Epochs: 1})
 	if err != nil || !slices.Equal(got, []float32{2, 3}) {
 		t.Errorf("%v, %v", got, err)
 	}

@@ -175,7 +175,7 @@ func (s *Session) examples(seed uint64) *stream {
 
 // Train implements fedavg.Trainer. Afterwards the session holds the trained model.
 func (s *Session) Train(
-	ctx context.Context, l fedavg.Lesson, take func(at int, params []float32),
+	ctx context.Context, l fedavg.LocalConfig, take func(at int, params []float32),
 ) (steps, examples int, err error) {
 	q := s.request("train", s.examples(l.Seed).rows)
 	q.Seed, q.Epochs, q.Batch = uint32(l.Seed), l.Epochs, cmp.Or(l.Batch, q.Rows, math.MaxInt32)

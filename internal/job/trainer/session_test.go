@@ -40,7 +40,7 @@ func opened(t *testing.T, cfg Config, a model.Architecture) (*Program, *model.Mo
 
 // trained trains on three rows, and returns the session and the parameters.
 func trained(
-	ctx context.Context, p *Program, m *model.Model, job string, l fedavg.Lesson,
+	ctx context.Context, p *Program, m *model.Model, job string, l fedavg.LocalConfig,
 ) (s *Session, params []float32, err error) {
 	if s, err = p.Open(m, Who{"n1", job, 7}); err != nil {
 		return nil, nil, err
@@ -96,18 +96,18 @@ func TestTrainerFaults(t *testing.T) {
 				"task.corrected = False":        "did not apply the strategy's correction",
 				"rows._wire.send({'steps':''})": "want a line of JSON",
 			} {
-				lesson := fedavg.Lesson{Epochs: 1, Batch: 2}
-				if _, got, err := trained(t.Context(), p, m, sound, lesson); !slices.Equal(got,
+				local := fedavg.LocalConfig{Epochs: 1, Batch: 2}
+				if _, got, err := trained(t.Context(), p, m, sound, local); !slices.Equal(got,
 					[]float32{8, 2}) {
 					t.Fatalf("before %s: %v, %v", fault, got, err)
 				}
-				lesson.Mu = 1
+				local.Mu = 1
 				patience := time.Minute
 				if strings.Contains(want, "deadline") {
 					patience = 2 * time.Second
 				}
 				ctx, cancel := context.WithTimeout(t.Context(), patience)
-				_, _, err := trained(ctx, p, m, "task.corrected = True; "+fault, lesson)
+				_, _, err := trained(ctx, p, m, "task.corrected = True; "+fault, local)
 				cancel()
 				last := "about to   fail"
 				if err != nil && strings.Contains(err.Error(), `File "`) {
@@ -160,7 +160,7 @@ func TestTrainerOfPyTorch(t *testing.T) {
 	// 1.
 	m.Params[0] += 1e-4 // less than bf16 holds
 	s, got, err := trained(t.Context(), p, m, "",
-		fedavg.Lesson{Epochs: 1, Batch: 2, Rate: .25, Mu: 1, Shift: []float32{0, 1}})
+		fedavg.LocalConfig{Epochs: 1, Batch: 2, Rate: .25, Mu: 1, Shift: []float32{0, 1}})
 	if err != nil || math.Abs(float64(got[0])-(9./16+1e-4)) > 1e-6 || got[1] != 1./8 {
 		t.Fatalf("%v, %v", got, err)
 	}
@@ -176,7 +176,7 @@ func TestTrainerOfPyTorch(t *testing.T) {
 		}
 	}
 	for range 2 {
-		_, _, err = trained(t.Context(), p, m, "model.base.data += 1", fedavg.Lesson{Epochs: 1})
+		_, _, err = trained(t.Context(), p, m, "model.base.data += 1", fedavg.LocalConfig{Epochs: 1})
 	}
 	if err == nil || !strings.Contains(err.Error(), "frozen tensor base is not that of the job") {
 		t.Errorf("with another base: %v", err)

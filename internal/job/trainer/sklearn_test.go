@@ -55,7 +55,7 @@ func TestTrainerOfScikitLearn(t *testing.T) {
 				s, err := p.Open(m, Who{Round: round + 1})
 				s.X, s.Y = x, y
 				if err == nil {
-					_, _, err = s.Train(t.Context(), fedavg.Lesson{Epochs: 3, Batch: 20},
+					_, _, err = s.Train(t.Context(), fedavg.LocalConfig{Epochs: 3, Batch: 20},
 						func(at int, part []float32) { copy(m.Params[at:], part) })
 				}
 				if err != nil {
@@ -107,7 +107,7 @@ func TestEstimatorsThatDoNotFitNameTheCure(t *testing.T) {
 	command, start := python.Packaged(t, t.TempDir(), "sklearn",
 		estimators+"eval(os.environ.get('ESTIMATOR', 'SGDClassifier()')))", "--features", "5")
 	p, m := opened(t, Config{Command: command}, model.Architecture{Model: start})
-	_, _, err := trained(t.Context(), p, m, "", fedavg.Lesson{Epochs: 1})
+	_, _, err := trained(t.Context(), p, m, "", fedavg.LocalConfig{Epochs: 1})
 	if err == nil || !strings.Contains(err.Error(), "save it again with --features 2 --classes 2") {
 		t.Error(err)
 	}

@@ -56,7 +56,7 @@ func TestTiedTensorsAndFrozenStatisticsStay(t *testing.T) {
 	for _, form := range []string{"", ".once", ".silent"} {
 		_, m := opened(t, Config{}, model.Architecture{Model: start + form,
 			Personal: []string{"2.*"}, Frozen: []string{"0.*"}})
-		_, sent, err := trained(t.Context(), p, m, "", fedavg.Lesson{Epochs: 1})
+		_, sent, err := trained(t.Context(), p, m, "", fedavg.LocalConfig{Epochs: 1})
 		if form == ".silent" {
 			wantError(t, err, "1.weight is tied to the personal tensor 2.weight")
 		} else if err != nil || len(sent) != 2 {
@@ -82,7 +82,7 @@ func TestCopiesAndOtherTensorsAreRefused(t *testing.T) {
 		p, m := opened(t, Config{Command: command},
 			model.Architecture{Model: start, Personal: []string{"v"}})
 		_, sent, err := trained(t.Context(), p, m, `model["v"][0] = model["w"][0] = 5`,
-			fedavg.Lesson{Epochs: 1})
+			fedavg.LocalConfig{Epochs: 1})
 		wantError(t, err, want)
 		if sent != nil {
 			t.Errorf("sent %v", sent)
@@ -111,7 +111,7 @@ func TestStartOutlastsARequest(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "go"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	_, _, err := trained(t.Context(), p, m, "", fedavg.Lesson{Epochs: 1})
+	_, _, err := trained(t.Context(), p, m, "", fedavg.LocalConfig{Epochs: 1})
 	if err != nil || p.process != first {
 		t.Errorf("%v, or another process answered", err)
 	}

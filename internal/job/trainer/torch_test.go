@@ -116,7 +116,7 @@ func TestDropLast(t *testing.T) {
 		}
 		s.X, s.Y = make([]float32, 6), make([]float32, 3)
 		var got []float32
-		steps, _, err := s.Train(t.Context(), fedavg.Lesson{Epochs: 2, Batch: batch},
+		steps, _, err := s.Train(t.Context(), fedavg.LocalConfig{Epochs: 2, Batch: batch},
 			func(_ int, part []float32) { got = append(got, part...) })
 		if err != nil || !slices.Equal(got, want) || steps != 2*int(want[0]) {
 			t.Errorf("batches of %d: %v in %d steps, want %v: %v", batch, got, steps, want, err)
@@ -154,10 +154,10 @@ func TestTrainerOfPeft(t *testing.T) {
 	dir := t.TempDir()
 	command, start := python.Trainer(t, dir, "peft", lora)
 	p, _ := opened(t, Config{Command: command}, model.Architecture{Model: start})
-	lesson := fedavg.Lesson{Epochs: 1, Rate: .1, Mu: 1}
+	local := fedavg.LocalConfig{Epochs: 1, Rate: .1, Mu: 1}
 	trainFrom := func(name string) {
 		m := startOf(t, model.Architecture{Model: filepath.Join(dir, name)})
-		if _, got, err := trained(t.Context(), p, m, "", lesson); err != nil || slices.Equal(got, m.Params) {
+		if _, got, err := trained(t.Context(), p, m, "", local); err != nil || slices.Equal(got, m.Params) {
 			t.Errorf("from %s: nothing was trained: %v", name, err)
 		}
 	}
@@ -166,7 +166,7 @@ func TestTrainerOfPeft(t *testing.T) {
 	m := startOf(t, model.Architecture{Model: start})
 	first := predicted(t, p, m, 1, 2)
 	var err error
-	if _, m.Params, err = trained(t.Context(), p, m, "", lesson); err != nil || len(m.Params) != 4+100+51 {
+	if _, m.Params, err = trained(t.Context(), p, m, "", local); err != nil || len(m.Params) != 4+100+51 {
 		t.Fatalf("%d parameters, %v", len(m.Params), err)
 	}
 	file, err := m.Export()
@@ -197,7 +197,7 @@ choir.serve(net)`)
 	p, m := opened(t, Config{Command: command}, model.Architecture{Model: start})
 	m.Params[2] = 1e-6 // at 0 the loss has no gradient in Keras' formula
 	// The errors are 1/2, -1/2 and -1/2, so the gradients are -7/6, -8/6 and -1/6.
-	_, got, err := trained(t.Context(), p, m, "", fedavg.Lesson{Epochs: 1})
+	_, got, err := trained(t.Context(), p, m, "", fedavg.LocalConfig{Epochs: 1})
 	if err != nil || !near(got, []float32{7. / 12, 8. / 12, 1. / 12}) {
 		t.Fatalf("%v, %v", got, err)
 	}

@@ -19,10 +19,10 @@ func (s *Schema) Covers(older *Schema) bool {
 	next := 0 // the first of the schema's own columns without a counterpart
 	for i := range older.Columns {
 		old, k := &older.Columns[i], 0
-		if old.beside() { // it may stand anywhere
+		if old.isIdentifier() { // it may stand anywhere
 			k = s.column(old.Name)
 		} else {
-			for s.Columns[next].beside() {
+			for s.Columns[next].isIdentifier() {
 				next++
 			}
 			k, next = next, next+1
@@ -109,7 +109,7 @@ func (s *Schema) After(older *Schema) *Schema {
 		grown.Columns = append(grown.Columns, c)
 	}
 	for _, c := range s.Columns {
-		if c.beside() && older.column(c.Name) < 0 {
+		if c.isIdentifier() && older.column(c.Name) < 0 {
 			c.Required = false
 			grown.Columns = append(grown.Columns, c)
 		}

@@ -19,9 +19,9 @@ const (
 	keyBits   = 52
 )
 
-// beside reports whether the column only says which row it is, or whose. A schema can gain such
+// isIdentifier reports whether the column only says which row it is, or whose. A schema can gain such
 // columns.
-func (c *Column) beside() bool { return c.Kind == Key || c.Owner }
+func (c *Column) isIdentifier() bool { return c.Kind == Key || c.Owner }
 
 // completeIdentity fills in the kind of a key or an owner that has none.
 func (c *Column) completeIdentity() {

@@ -66,7 +66,7 @@ func (s *Schema) imageColumn() *Column {
 // ownColumns counts the columns without those that are only keys or owners.
 func (s *Schema) ownColumns() (n int) {
 	for i := range s.Columns {
-		if !s.Columns[i].beside() {
+		if !s.Columns[i].isIdentifier() {
 			n++
 		}
 	}
@@ -114,7 +114,7 @@ func (s *Schema) checkImage() error {
 	}
 	for i := range s.Columns {
 		c := &s.Columns[i]
-		if c.Name != s.Label && !c.beside() && (c.Kind != Numeric || c.LongTail) {
+		if c.Name != s.Label && !c.isIdentifier() && (c.Kind != Numeric || c.LongTail) {
 			return fmt.Errorf("column %s is no pixel; with image, all columns but the label are numeric",
 				c.Name)
 		}

@@ -480,7 +480,7 @@ func (s *Schema) FeatureColumns() []Column {
 }
 
 // Feature reports whether models read the column, if it is not the label.
-func (c *Column) Feature() bool { return c.Kind != Time && !c.beside() }
+func (c *Column) Feature() bool { return c.Kind != Time && !c.isIdentifier() }
 
 // width is the number of the column's standard features.
 func (c *Column) width() int {

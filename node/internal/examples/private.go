@@ -25,10 +25,10 @@ func (r *Reader) MostOfUser() int {
 	return int(min(max(r.room/8*7/each, 1), 1<<30))
 }
 
-// Private returns the rows of a private job that are of some days. The error wraps store.ErrDealt
+// Private returns the rows of a private job that are of some days. The error wraps store.ErrUnstableSplit
 // if an import does not suit it, or is ErrNoKey.
 func (r *Reader) Private(p fedavg.Privacy, days protect.Places) (_ *Private, err error) {
-	if err := r.snapshot.CheckUndealt(); err != nil {
+	if err := r.snapshot.CheckStableSplit(); err != nil {
 		return nil, err
 	}
 	var s *rows
@@ -65,7 +65,7 @@ func eachUsers(o *owners, do func([]data.Row)) error {
 }
 
 // Enter returns the node's noised count and statistics.
-func (p *Private) Enter(chance protect.Chance) (protect.Entry, error) {
+func (p *Private) Enter(chance protect.RandSource) (protect.Entry, error) {
 	sums, err := protect.NewSums(p.privacy, p.schema), error(nil)
 	if p.privacy.User != "" {
 		err = eachUsers(p.users(1), sums.Add)
@@ -79,7 +79,7 @@ func (p *Private) Enter(chance protect.Chance) (protect.Entry, error) {
 }
 
 // Count returns the noised number of units for a round of a job with a window.
-func (p *Private) Count(round uint64, chance protect.Chance) (_ protect.Entry, err error) {
+func (p *Private) Count(round uint64, chance protect.RandSource) (_ protect.Entry, err error) {
 	units := p.n
 	if user := p.privacy.User; user != "" {
 		units = 0
@@ -91,7 +91,7 @@ func (p *Private) Count(round uint64, chance protect.Chance) (_ protect.Entry, e
 // Train makes the work that of DP-SGD on these rows.
 func (p *Private) Train(
 	e protect.Entry, a *fedavg.Algorithm, stats *data.Statistics, work *fedavg.Work,
-	chance protect.Chance,
+	chance protect.RandSource,
 ) error {
 	user := p.privacy.User
 	if p.n <= p.most {

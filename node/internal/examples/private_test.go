@@ -22,7 +22,7 @@ func privateLesson(t *testing.T, table *store.Store, user string) (*lesson, prot
 	check(t, err)
 	l := lessonOf(t, table, fedavg.Settings{Privacy: p,
 		Architecture: model.Architecture{Name: model.WideDeepName, Hidden: []int{4}}})
-	rows, err := table.UndealtRows(l.Schema)
+	rows, err := table.PrivateRows(l.Schema)
 	check(t, err)
 	return l, protect.EnterRows(p, l.Schema, rows, chance)
 }
@@ -122,7 +122,7 @@ func TestLargeUserIsCutSilently(t *testing.T) {
 			got[rows[user[0]][0]] = len(user)
 		}
 	}))
-	all, err := table.UndealtRows(table.Schema())
+	all, err := table.PrivateRows(table.Schema())
 	check(t, err)
 	for _, row := range all {
 		want[row[0]] = min(want[row[0]]+1, r.MostOfUser())

@@ -36,7 +36,7 @@ func (r *Reader) rowsOf(part store.Part, most int) (*rows, error) {
 			}
 		case part != "":
 			s.counts[i] = int32(r.snapshot.CountIn(i, part))
-		case r.snapshot.Undealt(i):
+		case r.snapshot.TrainsPrivately(i):
 			s.counts[i] = int32(r.snapshot.CountIn(i, store.Train) +
 				r.snapshot.CountIn(i, store.Validation))
 		}
@@ -52,7 +52,7 @@ func (r *Reader) rowsOf(part store.Part, most int) (*rows, error) {
 // read calls each for the rows of a block that it needs: its own, and those from which histories
 // are gathered. A row is valid during the call.
 func (s *rows) read(block int, each func(row data.Row, mine bool)) error {
-	if s.part == "" && !s.snapshot.Undealt(block) {
+	if s.part == "" && !s.snapshot.TrainsPrivately(block) {
 		return nil
 	}
 	if s.days != nil && s.days.counted && s.counts[block] == 0 {

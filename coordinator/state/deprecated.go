@@ -1,0 +1,8 @@
+package state
+
+import choirv1 "choir.example/proto/choir/v1"
+
+// MeasuresMadeUp is an earlier name.
+//
+// Deprecated: Use [UsesSyntheticRows].
+func MeasuresMadeUp(spec *choirv1.JobSpec) bool { return UsesSyntheticRows(spec) }
