@@ -11,6 +11,7 @@ import (
 	"choir.example/cmd/choir/internal/auditreport"
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
+	"choir.example/internal/format"
 )
 
 // auditReport is `choir audit report`.
@@ -60,8 +61,8 @@ func (c *auditReport) Run(ctx context.Context, t *cli.Terminal) error {
 		fmt.Fprintf(t.Out, "%s verifies as of %s, by the %s\n", c.Bundle, r.AsOf, r.AsOfBasis)
 	}
 	_, err = fmt.Fprintf(t.Out, "%s: %s, %s, %s\n",
-		path, cli.Count(len(r.Jobs), "job"), cli.Count(len(r.Nodes), "node"),
-		cli.Count(len(r.Incidents), "incident"))
+		path, format.Count(len(r.Jobs), "job"), format.Count(len(r.Nodes), "node"),
+		format.Count(len(r.Incidents), "incident"))
 	return err
 }
 

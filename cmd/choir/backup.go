@@ -21,6 +21,7 @@ import (
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/coordinator"
 	"choir.example/coordinator/state"
+	"choir.example/internal/format"
 	"choir.example/internal/platform/osfile"
 	"choir.example/node"
 	"choir.example/privacy/seal"
@@ -72,7 +73,7 @@ func (c *backupFlags) write(t *cli.Terminal, o cli.OutputFlag, backup func(io.Wr
 		return fmt.Errorf("write backup: %w", err)
 	}
 	return o.Tell(t, t.Out, map[string]any{"file": c.File, "bytes": out.n}, "%s: %s", c.File,
-		cli.ByteSize(out.n))
+		format.Bytes(out.n))
 }
 
 // readBack checks that a file has the SHA-256 of what was written to it.

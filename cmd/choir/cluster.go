@@ -16,6 +16,7 @@ import (
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/clock"
 	"choir.example/coordinator"
+	"choir.example/internal/format"
 	"choir.example/internal/protocol"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -80,7 +81,7 @@ func (c *clusterStatus) Run(ctx context.Context, t *cli.Terminal) error {
 			cli.Timestamp(r.ExpiresMs), r.Version, r.Protocol, r.Trouble, r.DiskBytes})
 		onDisk := "" // unknown for older coordinators
 		if r.DiskBytes > 0 {
-			onDisk = cli.ByteSize(r.DiskBytes)
+			onDisk = format.Bytes(r.DiskBytes)
 		}
 		tab.Add(r.Name, r.Address, r.State, r.Applied, onDisk, cli.Timestamp(r.ExpiresMs),
 			formatProtocol(r.Protocol), r.Version)

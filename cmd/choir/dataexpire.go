@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/format"
 	"choir.example/node/store"
 )
 
@@ -53,7 +54,7 @@ func printHidden(w io.Writer, all []store.Expiry) {
 	for _, e := range all {
 		if e.Why != "" {
 			fmt.Fprintf(w, "table %s hides %s from before %s: %s\n", e.Table,
-				cli.Count(e.Hidden, "expired row"), e.Before.Format(time.RFC3339), e.Why)
+				format.Count(e.Hidden, "expired row"), e.Before.Format(time.RFC3339), e.Why)
 		}
 	}
 }

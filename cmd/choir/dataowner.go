@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/format"
 	"choir.example/node"
 	"choir.example/node/store"
 )
@@ -108,7 +109,7 @@ func (c *dataShow) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.JSON() {
 		return o.Err()
 	}
-	fmt.Fprintf(t.Out, "node %s holds %s of this owner\n", name, cli.Count(o.Count(), "row"))
+	fmt.Fprintf(t.Out, "node %s holds %s of this owner\n", name, format.Count(o.Count(), "row"))
 	for _, table := range o.Tables {
 		err = errors.Join(err, printOwned(t.Out, "table", table))
 	}
@@ -144,7 +145,7 @@ func printOwned(w io.Writer, what string, rows store.OwnedRows) error {
 	if rows.Count == 0 {
 		return nil
 	}
-	fmt.Fprintf(w, "\n%s %s: %s", what, rows.Name, cli.Count(rows.Count, "row"))
+	fmt.Fprintf(w, "\n%s %s: %s", what, rows.Name, format.Count(rows.Count, "row"))
 	if len(rows.Hashed) > 0 {
 		fmt.Fprintf(w, "; stored only as hashes: %s", strings.Join(rows.Hashed, ", "))
 	}
@@ -193,7 +194,7 @@ func printLimits(w io.Writer, o *store.Owned) {
 	for _, table := range o.Tables {
 		if table.Ownerless > 0 {
 			fmt.Fprintf(w, "table %s has %s without an owner, such as those from before it had the "+
-				"column; they cannot be found\n", table.Name, cli.Count(table.Ownerless, "row"))
+				"column; they cannot be found\n", table.Name, format.Count(table.Ownerless, "row"))
 		}
 	}
 	if o.Tombstone != nil {
@@ -238,14 +239,14 @@ func (c *dataErase) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	if !c.JSON() {
 		verb := map[bool]string{true: "erased", false: "would erase"}[c.Yes]
-		fmt.Fprintf(t.Out, "node %s %s %s\n", name, verb, cli.Count(o.Count(), "row"))
+		fmt.Fprintf(t.Out, "node %s %s %s\n", name, verb, format.Count(o.Count(), "row"))
 		for _, table := range o.Tables {
 			fmt.Fprintf(t.Out, "table %s, by %s: %s\n", table.Name, strings.Join(table.Owners, " and "),
-				cli.Count(table.Count, "row"))
+				format.Count(table.Count, "row"))
 		}
 		for _, model := range o.Predictions {
 			fmt.Fprintf(t.Out, "model %s: %s\n", model.Name,
-				cli.Count(model.Count, "remembered prediction"))
+				format.Count(model.Count, "remembered prediction"))
 		}
 		printLimits(t.Out, o)
 	}

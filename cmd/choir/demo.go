@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/format"
 	"choir.example/internal/platform/osfile"
 	"choir.example/privacy/secagg"
 	"choir.example/simulate/demo"
@@ -175,8 +176,8 @@ func (c *demoCommand) directories() (dir, report string, cleanup func(made bool)
 
 // printDemo prints the result for people.
 func printDemo(w io.Writer, r *demo.DemoResult, keep string) error {
-	fmt.Fprintf(w, "%s, %s, %s, seed %d: %.1f s\n", cli.Count(r.Coordinators, "coordinator"),
-		cli.Count(r.Nodes, "node"), cli.Count(int(r.Rounds), "round"), r.Seed, r.Seconds)
+	fmt.Fprintf(w, "%s, %s, %s, seed %d: %.1f s\n", format.Count(r.Coordinators, "coordinator"),
+		format.Count(r.Nodes, "node"), format.Count(r.Rounds, "round"), r.Seed, r.Seconds)
 	if r.About != nil && r.About.Smaller != "" {
 		fmt.Fprintf(w, "to end soon, the demo has %s\n", r.About.Smaller)
 	}

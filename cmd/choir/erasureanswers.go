@@ -11,6 +11,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
+	"choir.example/internal/format"
 	"choir.example/internal/pause"
 	"choir.example/internal/present/oversight"
 	"choir.example/privacy/audit"
@@ -72,6 +73,6 @@ func (c *privacyErase) tellAnswers(
 	return c.Tell(t, t.Out,
 		map[string]any{"order": o.Number, "nodes": o.Nodes, "done": done, "outstanding": open},
 		"order %d: %d of %s signed \"done\": %s\noutstanding: %s", o.Number, len(done),
-		cli.Count(len(o.Nodes), "node"), cmp.Or(oversight.Some(done, namedNodes), "none"),
+		format.Count(len(o.Nodes), "node"), cmp.Or(oversight.Some(done, namedNodes), "none"),
 		cmp.Or(oversight.Some(texts, namedNodes), "none"))
 }

@@ -14,6 +14,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/internal/canon/blob"
+	"choir.example/internal/format"
 	"choir.example/internal/present/oversight"
 	"choir.example/internal/rpc/ownerid"
 	"choir.example/node"
@@ -87,7 +88,7 @@ func (c *privacyErase) Run(ctx context.Context, t *cli.Terminal) error {
 	return c.Tell(t, t.Out, map[string]any{"order": order.Number, "nodes": order.Nodes},
 		"order %d tells %s to erase this customer: %s\nnote its number, because the log does not "+
 			"have the id; choir privacy erasures lists who is outstanding", order.Number,
-		cli.Count(len(order.Nodes), "node"), oversight.Some(order.Nodes, namedNodes))
+		format.Count(len(order.Nodes), "node"), oversight.Some(order.Nodes, namedNodes))
 }
 
 // secret returns the id as it travels to the nodes.
@@ -311,6 +312,6 @@ func printErasures(w io.Writer, pending []node.Erasure) {
 	}
 	if len(texts) > 0 {
 		fmt.Fprintf(w, "hides rows for %s, and will destroy them: %s; choir node erasures shows or "+
-			"cancels them\n", cli.Count(len(texts), "ordered erasure"), oversight.Some(texts, namedNodes))
+			"cancels them\n", format.Count(len(texts), "ordered erasure"), oversight.Some(texts, namedNodes))
 	}
 }

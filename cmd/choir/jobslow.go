@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/format"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -48,7 +48,7 @@ func (n slowNode) String() string {
 		text += " for job " + n.Job
 	}
 	if n.Total > 0 {
-		text += fmt.Sprintf(", %s of %s (%d %%)", cli.ByteSize(n.Done), cli.ByteSize(n.Total),
+		text += fmt.Sprintf(", %s of %s (%d %%)", format.Bytes(n.Done), format.Bytes(n.Total),
 			100*n.Done/n.Total)
 	}
 	if n.Stalled >= 20 { // reports come some seconds apart
@@ -66,7 +66,7 @@ func (v *jobView) slowText() (lines []string) {
 		lines = append(lines, "waits for "+n.String())
 	}
 	if more := int(v.SlowNodes) - len(lines); more > 0 {
-		lines = append(lines, "waits for "+cli.Count(more, "more node"))
+		lines = append(lines, "waits for "+format.Count(more, "more node"))
 	}
 	return lines
 }

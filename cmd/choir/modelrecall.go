@@ -11,6 +11,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
+	"choir.example/internal/format"
 	"choir.example/internal/pause"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
@@ -248,5 +249,5 @@ func (v *recallView) print(w io.Writer) {
 		}
 	}
 	fmt.Fprintf(w, "%d of %s confirmed; outstanding: %s\n", int(v.Nodes)-len(names),
-		cli.Count(int(v.Nodes), "node"), cmp.Or(strings.Join(names, ", "), "none"))
+		format.Count(v.Nodes, "node"), cmp.Or(strings.Join(names, ", "), "none"))
 }

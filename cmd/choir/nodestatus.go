@@ -13,6 +13,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/clock"
 	"choir.example/cmd/choir/internal/daemon"
+	"choir.example/internal/format"
 	"choir.example/internal/mechanism"
 	"choir.example/node"
 )
@@ -191,7 +192,7 @@ func printNode(t *cli.Terminal, s *node.Status) error {
 func printMasks(out io.Writer, s *node.Status) {
 	if m := s.Masks; m != nil {
 		fmt.Fprintf(out, "sends only masked updates (hide_among %d, colluders %d), and pins %s\n",
-			m.HideAmong, m.Colluders, cli.Count(m.Peers, "peer"))
+			m.HideAmong, m.Colluders, format.Count(m.Peers, "peer"))
 		if m.Trouble != "" {
 			fmt.Fprintln(out, "can take part in no job:", m.Trouble)
 		}
@@ -243,7 +244,7 @@ func printWorth(t *cli.Terminal, all []node.Worth) {
 // printSpent says what private jobs have cost, and what that figure does not cover.
 func printSpent(t *cli.Terminal, p *node.Spent) {
 	fmt.Fprintf(t.Out, "has spent epsilon %.2f at delta %v in %s", p.Epsilon, p.Delta,
-		cli.Count(p.Jobs, "private job"))
+		format.Count(p.Jobs, "private job"))
 	if p.HonestPeers > 0 {
 		fmt.Fprintf(t.Out, ", and %.2f if its pinned peers are honest", p.HonestPeers)
 	}
@@ -254,11 +255,11 @@ func printSpent(t *cli.Terminal, p *node.Spent) {
 		}
 	}
 	if p.Unprotected > 0 {
-		fmt.Fprintf(t.Out, "; this does not cover %s without protection", cli.Count(p.Unprotected, "job"))
+		fmt.Fprintf(t.Out, "; this does not cover %s without protection", format.Count(p.Unprotected, "job"))
 	}
 	if p.OtherUnit > 0 {
 		fmt.Fprintf(t.Out, "; this is no bound for one %s, because %s protected another or an unknown unit",
-			cmp.Or(p.Policy.User, "row"), cli.Count(p.OtherUnit, "job"))
+			cmp.Or(p.Policy.User, "row"), format.Count(p.OtherUnit, "job"))
 	}
 	fmt.Fprintln(t.Out)
 	if d := p.Days; d != nil {

@@ -16,6 +16,7 @@ import (
 	"choir.example/cmd/choir/internal/experimentfile"
 	"choir.example/cmd/choir/internal/sweep"
 	"choir.example/fedavg"
+	"choir.example/internal/format"
 	"choir.example/model"
 	"choir.example/simulate"
 	"choir.example/simulate/report"
@@ -169,7 +170,7 @@ func rateOf(x *simulate.Experiment, err error) string {
 // printResult prints the result for people.
 func printResult(w io.Writer, o *sweep.Run, r *simulate.Result) error {
 	fmt.Fprintf(w, "%s: %s in %.1f s, %.4f s a round; seed %d, fidelity %s\n\n", r.Name,
-		cli.Count(r.Rounds, "round"), r.Seconds, r.SecondsPerRound, r.Seed, r.Fidelity)
+		format.Count(r.Rounds, "round"), r.Seconds, r.SecondsPerRound, r.Seed, r.Fidelity)
 	all := report.New([]report.Run{o.ReportRun(r)})
 	table := roundsTable(r.Series)
 	if all.OnlyLoss() {
@@ -259,7 +260,7 @@ func printNotes(w io.Writer, r *simulate.Result) {
 	}
 	if p := r.Personal; p != nil {
 		fmt.Fprintf(w, "\non the examples of %s: accuracy %.4f (deviation %.4f, worst %.4f) with the global model, %.4f (%.4f, %.4f) with their personal models\n",
-			cli.Count(p.Nodes, "node"), p.Global.Mean, p.Global.Deviation, p.Global.Worst, p.Own.Mean,
+			format.Count(p.Nodes, "node"), p.Global.Mean, p.Global.Deviation, p.Global.Worst, p.Own.Mean,
 			p.Own.Deviation, p.Own.Worst)
 	}
 	if sure, ok := r.Figures["surest_80"]; ok {
@@ -283,7 +284,7 @@ func printNotes(w io.Writer, r *simulate.Result) {
 	}
 	if r.Saturated > 0 {
 		fmt.Fprintf(w, "\ncompression.range is too small: %s of the updates were cut; set a larger range\n",
-			cli.Count(int(r.Saturated), "coordinate"))
+			format.Count(r.Saturated, "coordinate"))
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/experimentfile"
 	"choir.example/cmd/choir/internal/sweep"
+	"choir.example/internal/format"
 	"choir.example/simulate"
 	"choir.example/simulate/report"
 )
@@ -78,7 +79,7 @@ func (c *simulateSweep) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	printFailed(t.Err, s.Failed[refused:])
 	if refused > 0 && len(left) > 0 {
-		fmt.Fprintf(t.Err, "left out because of the errors above: %s\n", cli.Count(refused, "cell"))
+		fmt.Fprintf(t.Err, "left out because of the errors above: %s\n", format.Count(refused, "cell"))
 	}
 	if len(s.Failed) > 0 {
 		return cli.ErrSilent

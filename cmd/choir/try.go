@@ -13,6 +13,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/cmd/choir/internal/tryout"
+	"choir.example/internal/format"
 	"choir.example/model/data"
 )
 
@@ -147,7 +148,7 @@ func (c *tryCommand) compare(
 			meter, last = cli.NewMeter(t.Err, model), model
 		}
 		meter.Count(int64(done), int64(runs),
-			"trainings; the federation has done "+cli.Count(round, "round"))
+			"trainings; the federation has done "+format.Count(round, "round"))
 	}
 	r, err := tryout.Run(ctx, cfg)
 	meter.Finish()

@@ -5,6 +5,7 @@ import (
 	"io"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/format"
 	"choir.example/internal/present/rollout"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -69,6 +70,6 @@ func warnStillServed(w io.Writer, r *choirv1.Release) {
 	}
 	if nodes > 0 {
 		fmt.Fprintf(w, "warning: release %d stays on %s\nhint: choir model rollback %s --to VERSION "+
-			"replaces it\n", r.Version, cli.Count(nodes, "node"), r.Model)
+			"replaces it\n", r.Version, format.Count(nodes, "node"), r.Model)
 	}
 }

@@ -270,7 +270,7 @@ func TestYoungJob(t *testing.T) {
 
 func TestReleasePages(t *testing.T) {
 	want(t, page(t, site(t), "/releases"), "1 published version", `href="/releases/shop/1"`,
-		"20.0 KiB", `state withheld`)
+		"20.5 kB", `state withheld`)
 	want(t, page(t, site(t), "/releases/shop/1"), "published", "withheld", "AUC 1 against 2", "0.9123",
 		state.Digest{0xab}.String())
 }
@@ -488,7 +488,6 @@ func TestWords(t *testing.T) {
 	for got, want := range map[string]string{
 		num(0): "0", num(999): "999", num(1000): "1\u202f000", num(-1234567): "-1\u202f234\u202f567",
 		num(2.5): "2.5", num(1234.04): "1\u202f234",
-		size(9_999): "9\u202f999 B", size(10_000): "9.8 KiB", size(11 << 20): "11.0 MiB",
 		span(30_000): "30 s", span(1500): "1.5 s", span(60_000): "1 minute",
 		span(7_200_000): "120 minutes",
 		span(1 << 63):   "9\u202f223\u202f372\u202f036\u202f854\u202f775\u202f808 ms",

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"choir.example/internal/format"
 	"choir.example/internal/present/oversight"
 	"choir.example/internal/present/rollout"
 	"choir.example/privacy/seal"
@@ -19,7 +20,7 @@ import (
 // words are the functions that templates use to format values.
 var words = template.FuncMap{
 	"num":    num,
-	"size":   size,
+	"size":   format.Bytes[uint64],
 	"short":  func(digest fmt.Stringer) string { return digest.String()[:12] },
 	"labels": labels,
 	"kind":   kind,
@@ -46,10 +47,7 @@ func num(v any) string {
 	if i := strings.IndexByte(s, '.'); i >= 0 {
 		whole, rest = s[:i], s[i:]
 	}
-	for i := len(whole) - 3; i > 0 && whole[i-1] != '-'; i -= 3 {
-		whole = whole[:i] + "\u202f" + whole[i:]
-	}
-	return whole + rest
+	return format.Thousands(whole, "\u202f") + rest
 }
 
 // minute formats Unix milliseconds in UTC; 0 is unknown.
@@ -60,23 +58,9 @@ func minute(ms int64) string {
 	return time.UnixMilli(ms).UTC().Format("2006-01-02 15:04")
 }
 
-// size formats a number of bytes.
-func size(n uint64) string {
-	switch {
-	case n < 10_000:
-		return num(n) + " B"
-	case n < 10<<20:
-		return fmt.Sprintf("%.1f KiB", float64(n)/1024)
-	}
-	return fmt.Sprintf("%.1f MiB", float64(n)/(1<<20))
-}
-
 // plural formats a number with its noun.
 func plural(n any, one, many string) string {
-	if s := num(n); s != "1" {
-		return s + " " + many
-	}
-	return "1 " + one
+	return format.Plural(num(n), one, many)
 }
 
 // labels formats labels as name=value, sorted by name.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/format"
 	"choir.example/internal/plot"
 )
 
@@ -19,8 +20,8 @@ var page = template.Must(template.New("report").Funcs(template.FuncMap{
 	"pct":   func(x float64) string { return fmt.Sprintf("%.2f\u00a0%%", 100*x) },
 	"shown": func(f Figure) string { return strings.ReplaceAll(f.String(), " ", "\u00a0") },
 	"us":    latencyText,
-	"num":   func(n any) string { return grouped(fmt.Sprint(n)) },
-	"count": func(n any, noun string) string { return counted(fmt.Sprint(n), noun) },
+	"num":   grouped,
+	"count": func(n any, noun string) string { return format.Plural(grouped(n), noun, noun+"s") },
 	"short": func(digest string) string { return digest[:min(12, len(digest))] + "…" },
 }).Parse(pageText))
 
@@ -60,14 +61,14 @@ func WriteReport(w io.Writer, r *DemoResult) error {
 	var x, sent []float64
 	for _, p := range r.Sent {
 		x, sent = append(x, float64(p.Round)),
-			append(sent, float64(p.Bytes)/1024/float64(max(p.Updates, 1)))
+			append(sent, float64(p.Bytes)/1000/float64(max(p.Updates, 1)))
 	}
 	err := page.Execute(w, map[string]any{
 		"R": r, "F": r.Failover, "About": r.about(), "Style": template.CSS(plot.Style),
 		"Untrained": untrained, "Smallest": smallest(r.Released),
 		"Request": laidOut(r.Request), "Answer": laidOut(r.Answer),
 		"Charts": charts, "Said": r.Said(),
-		"Bytes": draw(plot.Chart{Title: "KiB sent by each node, including TLS", XLabel: "round",
+		"Bytes": draw(plot.Chart{Title: "kB sent by each node, including TLS", XLabel: "round",
 			Lines: []plot.Line{{X: x, Y: sent}}}, killed),
 	})
 	if err != nil {
@@ -132,21 +133,8 @@ func latencyText(us float64) string {
 	return fmt.Sprintf("%.1f\u00a0µs", us)
 }
 
-// grouped puts commas between the thousands of a decimal number.
-func grouped(digits string) string {
-	for i := len(digits) - 3; i > 0 && digits[i-1] != '-'; i -= 3 {
-		digits = digits[:i] + "," + digits[i:]
-	}
-	return digits
-}
-
-// counted formats a number with its noun.
-func counted(n, noun string) string {
-	if n == "1" {
-		return "1 " + noun
-	}
-	return grouped(n) + " " + noun + "s"
-}
+// grouped puts commas between the thousands of a whole number.
+func grouped(n any) string { return format.Thousands(fmt.Sprint(n), ",") }
 
 // laidOut breaks JSON into lines at its two outer levels, so that each input of a prediction has
 // its own line.

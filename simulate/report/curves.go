@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 
+	"choir.example/internal/format"
 	"choir.example/internal/plot"
 	"choir.example/simulate"
 )
@@ -163,21 +164,8 @@ func (p panel) traffic() (unit float64, word string, known bool) {
 		}
 		total = max(total, s.bytesUntil([]float64{float64(len(s.Runs[0].Points))}, 1)[0])
 	}
-	unit, word = unitOf(total)
+	unit, word = format.ByteUnit(total / 10) // so that the axis counts to ten or more
 	return unit, word, true
-}
-
-// unitOf returns the largest unit of which a total has more than ten.
-func unitOf(total float64) (unit float64, word string) {
-	for _, u := range []struct {
-		unit float64
-		word string
-	}{{1e9, "GB"}, {1e6, "MB"}, {1e3, "kB"}} {
-		if total > 10*u.unit {
-			return u.unit, u.word
-		}
-	}
-	return 1, "bytes"
 }
 
 // bytesUntil returns how much all nodes had sent and received after each round, as the mean over

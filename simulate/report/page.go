@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"choir.example/internal/format"
 	"choir.example/internal/plot"
 )
 
@@ -42,11 +43,7 @@ func bytesText(n float64) string {
 	if math.IsNaN(n) {
 		return "–"
 	}
-	unit, word := unitOf(n * 10.001)
-	if unit == 1 {
-		return fmt.Sprintf("%.0f\u00a0%s", n, word)
-	}
-	return fmt.Sprintf("%.3g\u00a0%s", n/unit, word)
+	return strings.Replace(format.Bytes(int64(math.Round(n))), " ", "\u00a0", 1)
 }
 
 func (s *Setup) seconds() (sum float64) {

@@ -83,14 +83,6 @@ func (t *Table) Print(w io.Writer, none string) error {
 	return tw.Flush()
 }
 
-// Count formats a number with its noun, such as 1 round or 2 rounds.
-func Count(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
-}
-
 // Timestamp formats Unix milliseconds as RFC 3339. 0 gives an empty text.
 func Timestamp(ms int64) string {
 	if ms == 0 {
@@ -106,17 +98,6 @@ func Pairs(m map[string]string) string {
 		out = append(out, k+"="+m[k])
 	}
 	return strings.Join(out, ",")
-}
-
-// ByteSize formats a number of bytes.
-func ByteSize(n uint64) string {
-	switch {
-	case n >= 10<<20:
-		return fmt.Sprintf("%d MiB", n>>20)
-	case n >= 10<<10:
-		return fmt.Sprintf("%d KiB", n>>10)
-	}
-	return fmt.Sprintf("%d B", n)
 }
 
 // ShellWord quotes a text for a command that a person may copy, if a shell would change it.

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/schollz/progressbar/v3"
+
+	"choir.example/internal/format"
 )
 
 // Meter shows the progress of a task that takes more than two seconds: with a bar on a terminal,
@@ -50,9 +52,9 @@ func (m *Meter) Bytes(done, total uint64) {
 	case IsTerminal(m.w):
 		m.draw(done, total, progressbar.OptionShowBytes(true))
 	case total > 0:
-		fmt.Fprintf(m.w, "%s: %s of %s\n", m.what, ByteSize(done), ByteSize(total))
+		fmt.Fprintf(m.w, "%s: %s of %s\n", m.what, format.Bytes(done), format.Bytes(total))
 	default:
-		fmt.Fprintf(m.w, "%s: %s\n", m.what, ByteSize(done))
+		fmt.Fprintf(m.w, "%s: %s\n", m.what, format.Bytes(done))
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/quality"
+	"choir.example/internal/format"
 )
 
 // report is what choir model compress shows. The first variant is the teacher.
@@ -39,7 +40,7 @@ func (r *report) print(w io.Writer) error {
 	for i, v := range r.Variants {
 		size, latency, gate := "", "", ""
 		if v.Bytes > 0 {
-			size, latency = cli.ByteSize(uint64(v.Bytes)), fmt.Sprintf("%.1f µs", v.Latency*1e6)
+			size, latency = format.Bytes(v.Bytes), fmt.Sprintf("%.1f µs", v.Latency*1e6)
 		}
 		if i > 0 {
 			gate = v.verdict()
@@ -52,7 +53,7 @@ func (r *report) print(w io.Writer) error {
 		return err
 	}
 	_, err := fmt.Fprintf(w, "\ncompared on %s; no student has learnt from them\n",
-		cli.Count(r.Rows, "row"))
+		format.Count(r.Rows, "row"))
 	return err
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"choir.example/fedavg"
+	"choir.example/internal/format"
 	"choir.example/internal/job/defaults"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/traffic"
@@ -18,18 +19,18 @@ func (s *Submission) BytesNote() string {
 		return ""
 	}
 	c := traffic.Of(j)
-	note := fmt.Sprintf("a round costs each node about %s down and %s up", size(c.Down), size(c.Up))
+	note := fmt.Sprintf("a round costs each node about %s down and %s up", format.Bytes(c.Down), format.Bytes(c.Up))
 	if c.AtMost {
-		note = fmt.Sprintf("a round costs each node about %s down, and up to %s up", size(c.Down),
-			size(c.Up))
+		note = fmt.Sprintf("a round costs each node about %s down, and up to %s up", format.Bytes(c.Down),
+			format.Bytes(c.Up))
 	}
 	if c.First > c.Down {
-		note += fmt.Sprintf(", after a first download of %s", size(c.First))
+		note += fmt.Sprintf(", after a first download of %s", format.Bytes(c.First))
 	}
 	if coded, ok := s.withCodec(); ok && traffic.WantsCodec(j) {
 		c = traffic.Of(coded)
 		note += fmt.Sprintf("; with compression: {codec: adaptive} it would be %s and at most %s",
-			size(c.Down), size(c.Up))
+			format.Bytes(c.Down), format.Bytes(c.Up))
 	}
 	return note
 }
@@ -51,11 +52,4 @@ func (s *Submission) withCodec() (_ jobspec.Job, ok bool) {
 	}
 	j, err := jobspec.Parse(spec, nil)
 	return j, err == nil
-}
-
-func size(bytes int64) string {
-	if bytes < 1e6 {
-		return fmt.Sprintf("%d kB", (bytes+500)/1000)
-	}
-	return fmt.Sprintf("%.1f MB", float64(bytes)/1e6)
 }

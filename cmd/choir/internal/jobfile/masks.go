@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"choir.example/fedavg"
+	"choir.example/internal/format"
 	"choir.example/internal/job/defaults"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/mechanism"
@@ -68,7 +69,7 @@ func (s *Submission) costOfMasks() string {
 	}
 	round := j.Round(choirv1.RoundKind_ROUND_KIND_TRAIN, 1, 0)
 	masked := round.UsualBytes()
-	sent := "masks make each node send about " + size(masked) + " a round"
+	sent := "masks make each node send about " + format.Bytes(masked) + " a round"
 	switch plain := j.UpdateBytes(); {
 	case masked < largeUpdate:
 		return ""
@@ -77,7 +78,7 @@ func (s *Submission) costOfMasks() string {
 	case j.Counts(1) || j.Schema != nil && len(j.Schema.Tables()) > 0:
 		return sent + ", however few rows it has: masked updates cannot leave out their zeros"
 	case 2*masked > 3*plain:
-		return fmt.Sprintf("%s, in place of %s", sent, size(plain))
+		return fmt.Sprintf("%s, in place of %s", sent, format.Bytes(plain))
 	}
 	return ""
 }

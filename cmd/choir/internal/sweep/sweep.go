@@ -12,6 +12,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/experimentfile"
+	"choir.example/internal/format"
 	"choir.example/simulate"
 	"choir.example/simulate/dataset"
 	"choir.example/simulate/report"
@@ -164,5 +165,5 @@ func (s *Sweep) addRounds(rounds, saved int) {
 	defer s.mu.Unlock()
 	s.finishedRounds, s.savedRounds = s.finishedRounds+rounds, s.savedRounds+saved
 	s.Meter.Rounds(s.savedRounds+1, s.finishedRounds, s.rounds,
-		fmt.Sprintf("%d of %s", s.finishedCells, cli.Count(s.Total, "cell")))
+		fmt.Sprintf("%d of %s", s.finishedCells, format.Count(s.Total, "cell")))
 }

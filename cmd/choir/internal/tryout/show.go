@@ -8,6 +8,7 @@ import (
 	"math"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/format"
 	"choir.example/internal/plot"
 	"choir.example/model/task"
 	"choir.example/simulate"
@@ -20,7 +21,7 @@ func (r *Result) Setting() string {
 		dealt = "dealt by " + r.NodesBy
 	}
 	return fmt.Sprintf("%s: %d rows for training, %d for validation and %d for testing, %s to %s",
-		r.Label, r.Rows.Train, r.Rows.Validation, r.Rows.Test, dealt, cli.Count(r.Nodes, "node"))
+		r.Label, r.Rows.Train, r.Rows.Validation, r.Rows.Test, dealt, format.Count(r.Nodes, "node"))
 }
 
 // Title names the metric, and says which way is better.

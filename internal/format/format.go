@@ -1,0 +1,58 @@
+// Package format writes sizes and counts for people. Commands, the console and reports all use it,
+// so one size reads the same everywhere.
+package format
+
+import (
+	"fmt"
+	"strconv"
+)
+
+// Integer is any type in which choir counts bytes or things.
+type Integer interface {
+	~int | ~int32 | ~int64 | ~uint | ~uint32 | ~uint64
+}
+
+// Bytes writes a size with three digits and a decimal unit: 512 B, 1.50 kB, 36.2 kB, 480 MB.
+func Bytes[N Integer](n N) string {
+	unit, symbol := ByteUnit(float64(n))
+	value, decimals := float64(n)/unit, 0
+	switch {
+	case unit == 1:
+	case value < 9.995:
+		decimals = 2
+	case value < 99.95:
+		decimals = 1
+	}
+	return strconv.FormatFloat(value, 'f', decimals, 64) + " " + symbol
+}
+
+// ByteUnit returns the unit in which Bytes writes a size, such as 1000 and "kB".
+func ByteUnit(bytes float64) (unit float64, symbol string) {
+	unit, symbol = 1, "B"
+	for _, larger := range []string{"kB", "MB", "GB", "TB"} {
+		if bytes < 999.5*unit { // anything more would be rounded to four digits
+			break
+		}
+		unit, symbol = 1000*unit, larger
+	}
+	return unit, symbol
+}
+
+// Count writes a number with a noun whose plural ends in s: 1 node, 3 nodes.
+func Count[N Integer](n N, noun string) string { return Plural(fmt.Sprint(n), noun, noun+"s") }
+
+// Plural puts the right form of a noun after a number that is already written out.
+func Plural(number, one, many string) string {
+	if number == "1" {
+		return number + " " + one
+	}
+	return number + " " + many
+}
+
+// Thousands puts a separator between the thousands of a whole number.
+func Thousands(digits, separator string) string {
+	for i := len(digits) - 3; i > 0 && digits[i-1] != '-'; i -= 3 {
+		digits = digits[:i] + separator + digits[i:]
+	}
+	return digits
+}
