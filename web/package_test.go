@@ -118,5 +118,8 @@ func TestModule(t *testing.T) {
 	must(rand.NewChaCha8([32]byte{}).Read(noise.Pix))
 	check(t, png.Encode(file, noise))
 	check(t, os.WriteFile(filepath.Join(dir, "noise.png"), file.Bytes(), 0o600))
-	t.Logf("%s", run(t, dir, "", "node", "--expose-gc", "module.mjs"))
+	// While V8 optimizes a function on another thread, it keeps the function's variables alive. In
+	// wasm_exec.js these hold the instance, so the test of free would depend on that thread's speed.
+	out := run(t, dir, "", "node", "--expose-gc", "--no-concurrent-recompilation", "module.mjs")
+	t.Logf("%s", out)
 }
