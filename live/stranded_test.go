@@ -22,6 +22,9 @@ func stranded(t *testing.T) (*site, *shopLine) {
 	}
 	s := newSite(t)
 	s.binary = old
+	if s.protocol("version") >= 3 {
+		t.Skip("nodes of this version follow the chain of rosters, so it strands none")
+	}
 	line := s.foundBehindLine()
 	logs := func(node, text string, times int) {
 		eventually(t, time.Minute, node+" logs "+text, func() error {
