@@ -1,0 +1,42 @@
+// Package detector tests Go's race detector in virtual time. The stage "race" runs it first.
+package detector
+
+import (
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// Goroutines of one bubble fire timers at the same moment: a receive runs a timer that is due.
+// With more than one processor, this crashes an unmended detector (go.dev/issue/78156).
+func TestTimersFireAtOnce(t *testing.T) {
+	for range 20 {
+		synctest.Test(t, func(*testing.T) {
+			var group sync.WaitGroup
+			for range 16 {
+				group.Go(func() {
+					for range 1000 {
+						<-time.After(0)
+					}
+				})
+			}
+			group.Wait()
+		})
+	}
+}
+
+// Two goroutines write one variable after their timers fire. The detector must report it.
+func TestPlantedRace(t *testing.T) {
+	synctest.Test(t, func(*testing.T) {
+		var group sync.WaitGroup
+		shared := 0
+		for range 2 {
+			group.Go(func() {
+				<-time.After(time.Second)
+				shared++
+			})
+		}
+		group.Wait()
+	})
+}

@@ -1,0 +1,3 @@
+module detector
+
+go 1.26.0

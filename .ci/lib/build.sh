@@ -1,0 +1,59 @@
+# Builds what several stages use. Stages call these functions through once.
+
+# The released commits. Every later version opens what they stored and offers what they offered.
+earlier=(9dce6c9 eccf927 60732f94)
+
+choir=$work/choir
+
+# lazy_gc COMMAND... lets compilers and linters spend memory to save time.
+lazy_gc() { GOGC=300 GOMEMLIMIT=3GiB "$@"; }
+
+build_choir() { go build -ldflags '-s -w' -o "$choir" ./cmd/choir; }
+
+# for_target OS ARCH COMMAND... runs the go command for another system.
+for_target() { GOOS=$1 GOARCH=$2 GOARM=6 "${@:3}"; }
+
+# build_target OS ARCH builds $work/choir-OS-ARCH.
+build_target() {
+  for_target "$1" "$2" lazy_gc go build -buildvcs=auto -ldflags '-s -w' -o "$work/choir-$1-$2" \
+    ./cmd/choir
+}
+
+have_commit() {
+  git cat-file -e "$1^{commit}" 2>/dev/null && return
+  echo "the history lacks commit $1: git fetch --unshallow"
+  return 1
+}
+
+# build_earlier COMMIT builds $work/choir-COMMIT.
+build_earlier() {
+  have_commit "$1" && mkdir "$work/$1" && git archive "$1" | tar x -C "$work/$1" &&
+    lazy_gc go -C "$work/$1" build -ldflags '-s -w' -o "$work/choir-$1" ./cmd/choir
+}
+
+# build_library builds $work/library/libchoir.so.
+build_library() {
+  need gcc && CGO_ENABLED=1 lazy_gc go build -buildmode=c-shared -ldflags '-s -w' \
+    -o "$work/library/libchoir.so" ./cmd/libchoir
+}
+
+# build_release NAME makes the files of a release in $work/NAME.
+build_release() { lazy_gc go -C tools run ./release --out "$work/$1"; }
+
+# run_demo SEED leaves the demo's files in $work/demo-SEED, and its report in $work/demo-SEED.json.
+run_demo() {
+  once build_choir &&
+    "$choir" demo -o json --seed "$1" --keep "$work/demo-$1" >"$work/demo-$1.json"
+}
+
+# precompile builds what the foreground of the whole check needs later, in that order. It checks
+# nothing: the stage that needs a build reports its failure.
+precompile() {
+  local commit
+  for commit in "${earlier[@]}"; do once build_earlier "$commit"; done
+  once build_target linux arm
+  once build_target linux arm64
+  once build_library
+  lazy_gc with_race build ./coordinator/... ./node/...
+  once build_release release
+}

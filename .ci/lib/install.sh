@@ -1,0 +1,59 @@
+# Installs the programs that stages need, where they are missing.
+
+# need PROGRAM... installs what is missing of the programs that install_program knows.
+need() {
+  local program
+  for program; do once install_program "$program" || return 1; done
+}
+
+install_program() {
+  case $1 in
+  gcc) have gcc || apt_install gcc libc6-dev ;;
+  browser) have chromium || have google-chrome || apt_install chromium ;;
+  systemd) have systemd-analyze || apt_install systemd ;;
+  buildah | curl | openssl | python3) have "$1" || apt_install "$1" ;;
+  npm) have npm node || apt_install nodejs npm ;;
+  pytorch) have_pytorch || apt_install python3-numpy python3-torch ;;
+  qemu) have qemu-aarch64 qemu-arm || apt_install qemu-user ;;
+  llvm) have llvm-mc || apt_install llvm ;;
+  cortex-m)
+    have arm-none-eabi-gcc qemu-system-arm || apt_install gcc-arm-none-eabi qemu-system-arm
+    ;;
+  promtool) have promtool || unpack_promtool ;;
+  linters) install_linters ;;
+  *) echo "no rule installs $1" && return 1 ;;
+  esac
+}
+
+have() {
+  local program
+  for program; do command -v "$program" || return 1; done
+}
+
+have_pytorch() { /usr/bin/python3 -c 'import numpy, torch' || python3 -c 'import numpy, torch'; }
+
+# apt_install PACKAGE... waits if another stage is installing.
+apt_install() {
+  once apt-get update && DEBIAN_FRONTEND=noninteractive \
+    apt-get -o DPkg::Lock::Timeout=1800 install -y --no-install-recommends "$@"
+}
+
+# unpack_promtool only unpacks the package, because installing it would start a server.
+unpack_promtool() {
+  once apt-get update && cd "$work" && apt-get download prometheus &&
+    dpkg -x prometheus_*.deb prometheus
+}
+
+# install_linters puts the pinned ruff and mypy into $work/linters: from conda-forge where there is
+# micromamba, otherwise from PyPI.
+install_linters() {
+  local ruff=0.16.9 mypy=1.20.0 dir=$work/linters
+  [[ $(ruff --version) = "ruff $ruff" && $(mypy --version) = "mypy $mypy "* ]] 2>/dev/null && return
+  have micromamba &&
+    micromamba create -q -y -p "$dir" --override-channels -c conda-forge ruff=$ruff mypy=$mypy &&
+    return
+  need python3 || return 1
+  python3 -m venv --clear "$dir" ||
+    { apt_install python3-venv && /usr/bin/python3 -m venv --clear "$dir"; } || return 1
+  "$dir/bin/pip" install -q "ruff==$ruff" "mypy==$mypy"
+}

@@ -1,0 +1,44 @@
+# Runs steps and records their results. $work is a directory that all stages of one run share.
+
+# step TITLE COMMAND... prints how long the command took, and what it printed if it failed.
+step() {
+  local title=$1 start=$SECONDS log report
+  log=$(mktemp)
+  if ("${@:2}") >"$log" 2>&1; then
+    printf 'ok    %4ds  %s: %s\n' $((SECONDS - start)) "$stage" "$title"
+    return 0
+  fi
+  # What tests say may stand far above the end.
+  report=$(
+    grep -aE '^ *(--- FAIL|[a-z_0-9]+_test\.go:[0-9]+: )' "$log" | cut -c1-500 | head -n 40
+    tail -n 120 "$log"
+  )
+  printf 'FAIL  %4ds  %s: %s\n%s\n' $((SECONDS - start)) "$stage" "$title" "$report"
+  echo "$stage: $title" >>"$work/failed"
+}
+
+# skip TITLE REASON says that this machine cannot run a step.
+skip() { printf 'SKIP         %s: %s: %s\n' "$stage" "$1" "$2"; }
+
+# fail TEXT records a failure outside of a step.
+fail() {
+  printf 'FAIL         %s\n' "$1"
+  echo "$1" >>"$work/failed"
+}
+
+# once COMMAND... runs a command at most once in a run. Other callers wait for it, and get the same
+# output and exit code.
+once() {
+  local key="$*" dir
+  dir=$work/once-${key//[^A-Za-z0-9]/-}
+  if mkdir "$dir" 2>/dev/null; then
+    ("$@") >"$dir/log" 2>&1
+    echo $? >"$dir/code"
+  fi
+  until [ -s "$dir/code" ]; do
+    [ -d "$dir" ] || return 1
+    sleep 1
+  done
+  cat "$dir/log"
+  return "$(cat "$dir/code")"
+}
