@@ -264,7 +264,7 @@ func (c *dataRestore) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		return err
 	}
 	shown := cli.NewMeter(t.Err, "restoring "+filepath.Base(c.File))
-	_, err = h.table(c.Table).Restore(ctx, &watchedFile{file: file, shown: shown, size: uint64(size)},
+	_, err = h.table(c.Table).Restore(ctx, watchFile(file, size, shown),
 		unlock, size)
 	shown.Finish()
 	if err != nil {
@@ -317,7 +317,7 @@ Example: choir cluster restore shop.backup --identity key.txt --config c1.yaml -
 }
 
 // Run makes the directory.
-func (c *clusterRestore) Run(t *cli.Terminal) error {
+func (c *clusterRestore) Run(t *cli.Terminal, version cli.Version) error {
 	conf, err := readCoordinator(c.Config)
 	if err != nil {
 		return err
@@ -337,13 +337,14 @@ func (c *clusterRestore) Run(t *cli.Terminal) error {
 		return err
 	}
 	shown := cli.NewMeter(t.Err, "restoring "+filepath.Base(c.File))
-	plain, err := seal.OpenStream(&watchedFile{file: file, shown: shown, size: uint64(size)}, unlock)
+	plain, err := seal.OpenStream(watchFile(file, size, shown), unlock)
 	if err != nil {
 		return restoreHint(err)
 	}
 	cfg := conf.config()
 	deps := coordinator.Deps{Log: log, Now: clock.Now, Rand: rand.Reader,
-		Keys: daemon.NewKeyring(t, conf.UnsealKeys).Open, Version: version}
+		Keys:    daemon.NewKeyring(t, conf.UnsealKeys).Open,
+		Version: string(version)}
 	r, err := coordinator.Restore(cfg, deps, root, plain, c.Number)
 	shown.Finish()
 	if err != nil {
@@ -372,7 +373,7 @@ func (c *clusterRestore) context(cfg coordinator.Config, root *seal.Root) error 
 		return err
 	}
 	if _, err := os.Lstat(filepath.Join(dir, "context.yaml")); errors.Is(err, os.ErrNotExist) {
-		return (&coordinatorRun{Operator: c.Operator}).firstOperator(dir, cfg, root, clock.Now())
+		return createContext(dir, c.Operator, cfg.Cluster, cfg.Address, root, clock.Now())
 	}
 	f, err := client.Open(dir)
 	if err != nil || f.Cluster != cfg.Cluster || slices.Contains(f.Addresses, cfg.Address) {

@@ -120,7 +120,7 @@ func (c *clusterVerifyBackup) Run(t *cli.Terminal) error {
 	defer file.Close()
 	shown := cli.NewMeter(t.Err, "verifying "+filepath.Base(c.File))
 	var b *coordinator.BackupSummary
-	plain, err := seal.OpenStream(&watchedFile{file: file, shown: shown, size: uint64(size)}, unlock)
+	plain, err := seal.OpenStream(watchFile(file, size, shown), unlock)
 	if err == nil {
 		b, err = coordinator.VerifyBackup(plain)
 	}

@@ -172,7 +172,12 @@ func sharesMakeAll(t *testing.T, out string, shares int, command func(i int) *ex
 		t.Errorf("share 0, run again, runs cells again: %v\n%s", err, said)
 	}
 	report, err := exec.Command("choir", "simulate", "report", out, "-o", "json").Output()
-	var found struct{ Setups []setupFound }
+	var found struct {
+		Setups []struct {
+			Setup string
+			Seeds []uint64
+		}
+	}
 	if err := cmp.Or(err, json.Unmarshal(report, &found)); err != nil {
 		t.Fatalf("%v\n%s", err, report)
 	}

@@ -141,7 +141,7 @@ func (f coordinatorFile) config() coordinator.Config {
 }
 
 // Run runs the coordinator until it is told to stop.
-func (c *coordinatorRun) Run(ctx context.Context, t *cli.Terminal) error {
+func (c *coordinatorRun) Run(ctx context.Context, t *cli.Terminal, version cli.Version) error {
 	if len(c.Officers) > 0 && !c.Bootstrap {
 		return cli.Usage("--officer-request goes with --bootstrap",
 			"to add an officer later, use choir credential create officer --request FILE")
@@ -156,7 +156,8 @@ func (c *coordinatorRun) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	log = log.With("coordinator", file.Name)
 	cfg, deps := file.config(), coordinator.Deps{Log: log, Dial: daemon.DialTCP, Now: clock.Now,
-		Rand: rand.Reader, Keys: daemon.NewKeyring(t, file.UnsealKeys).Open, Version: version}
+		Rand: rand.Reader, Keys: daemon.NewKeyring(t, file.UnsealKeys).Open,
+		Version: string(version)}
 	if !coordinator.Furnished(cfg.Dir) && (c.Bootstrap || c.Join != "") {
 		// Listen before anything is written or sent that fixes the address.
 		if deps.Listener, err = net.Listen("tcp", cmp.Or(cfg.Listen, cfg.Address)); err != nil {
@@ -166,10 +167,10 @@ func (c *coordinatorRun) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	switch {
 	case c.Bootstrap:
-		err = c.bootstrap(t, cfg, deps)
+		err = c.FoundFederation(t, cfg, deps)
 		debug.FreeOSMemory() // gives back 256 MiB of scrypt
 	case c.Join != "":
-		err = c.join(ctx, cfg, deps)
+		err = c.JoinFederation(ctx, cfg, deps)
 	}
 	if err != nil {
 		return c.explain(file, err)
@@ -180,7 +181,7 @@ func (c *coordinatorRun) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	daemon.ReloadOnHangup(ctx, log, level, file,
 		func() (any, error) { return readCoordinator(c.Config) })
-	log.Info("coordinator starts", "address", file.Address, "version", version)
+	log.Info("coordinator starts", "address", file.Address, "version", string(version))
 	if err := replica.Run(ctx); err != nil {
 		return c.explain(file, err)
 	}
@@ -201,9 +202,9 @@ func (c *coordinatorRun) explain(file coordinatorFile, err error) error {
 	return daemon.StartError(daemon.InFile(c.Config, file, err))
 }
 
-// join asks to join and waits for the approval. It does nothing if the coordinator has joined
+// JoinFederation asks to join and waits for the approval. It does nothing if the coordinator has joined
 // before.
-func (c *coordinatorRun) join(
+func (c *coordinatorRun) JoinFederation(
 	ctx context.Context, cfg coordinator.Config, deps coordinator.Deps,
 ) error {
 	if coordinator.Furnished(cfg.Dir) {
@@ -223,9 +224,9 @@ func (c *coordinatorRun) join(
 	return nil
 }
 
-// bootstrap makes the root key, the first operator's context and the coordinator's directory. After
+// FoundFederation makes the root key, the first operator's context and the coordinator's directory. After
 // a crash in between, the same command completes the rest.
-func (c *coordinatorRun) bootstrap(
+func (c *coordinatorRun) FoundFederation(
 	t *cli.Terminal, cfg coordinator.Config, deps coordinator.Deps,
 ) error {
 	if coordinator.Furnished(cfg.Dir) {
@@ -313,19 +314,18 @@ func (c *coordinatorRun) root(
 	if err := seal.WriteRootKey(c.RootKey, root, pass, t.Work); err != nil {
 		return nil, err
 	}
-	return root, c.firstOperator(dir, cfg, root, at)
+	return root, createContext(dir, c.Operator, cfg.Cluster, cfg.Address, root, at)
 }
 
-// firstOperator writes the context.
-func (c *coordinatorRun) firstOperator(
-	dir string, cfg coordinator.Config, root *seal.Root, at time.Time,
-) error {
+// createContext writes the context of a federation's first operator. The operator's name may be
+// empty.
+func createContext(dir, operator, cluster, address string, root *seal.Root, at time.Time) error {
 	key, err := seal.NewKey(rand.Reader)
 	if err != nil {
 		return err
 	}
-	chain, err := root.Certify(seal.RoleOperator, c.operator(), key.Public().(ed25519.PublicKey), at,
-		client.PersonLife)
+	chain, err := root.Certify(seal.RoleOperator, operatorName(operator),
+		key.Public().(ed25519.PublicKey), at, client.PersonLife)
 	if err != nil {
 		return err
 	}
@@ -336,15 +336,15 @@ func (c *coordinatorRun) firstOperator(
 		&seal.Credential{Chain: chain, Key: key}); err != nil {
 		return err
 	}
-	return client.Save(dir, client.ContextFile{Cluster: cfg.Cluster, Root: root.Fingerprint(),
-		Addresses: []string{cfg.Address}}, seal.LineageFrom(root.Certificate()))
+	return client.Save(dir, client.ContextFile{Cluster: cluster, Root: root.Fingerprint(),
+		Addresses: []string{address}}, seal.LineageFrom(root.Certificate()))
 }
 
-// operator returns the first operator's name. The default is the user name without characters that
-// certificates do not allow.
-func (c *coordinatorRun) operator() string {
-	if c.Operator != "" {
-		return c.Operator
+// operatorName returns the given name, or else the user name without characters that certificates
+// do not allow.
+func operatorName(given string) string {
+	if given != "" {
+		return given
 	}
 	if u, err := user.Current(); err == nil {
 		name := strings.Map(func(r rune) rune {

@@ -179,7 +179,7 @@ func (c *dataImport) load(
 		}
 	}
 	shown := cli.NewMeter(t.Err, "importing "+src.Name)
-	watched := &watchedFile{file: file, shown: shown, size: uint64(src.Size)}
+	watched := watchFile(file, src.Size, shown)
 	var got node.Imported
 	if c.Labels == "" {
 		got, err = h.Import(ctx, watched, src)
@@ -297,6 +297,12 @@ type watchedFile struct {
 	shown *cli.Meter
 	size  uint64
 	done  uint64
+}
+
+// watchFile returns a reader that shows on a meter how much of the file was read. The size of a
+// pipe is 0.
+func watchFile(file io.ReadSeeker, size int64, shown *cli.Meter) io.ReadSeeker {
+	return &watchedFile{file: file, shown: shown, size: uint64(size)}
 }
 
 func (w *watchedFile) Read(b []byte) (int, error) {

@@ -149,7 +149,9 @@ func (l *life) settle() {
 // which it has.
 func (l *life) listJobs() (busy bool) {
 	var list struct{ Jobs []lifeJobState }
-	l.read(&list, (&jobList{l.flags()}).Run)
+	c := new(commandLine).Job.List
+	c.listFlags = l.flags()
+	l.read(&list, c.Run)
 	old := l.states
 	l.states = map[string]lifeJobState{}
 	for _, j := range list.Jobs {
@@ -170,7 +172,9 @@ func (l *life) listJobs() (busy bool) {
 // listReleases learns of new and promoted releases. Each needs its approval.
 func (l *life) listReleases() {
 	var list struct{ Releases []lifeRelease }
-	l.read(&list, (&modelList{l.flags()}).Run)
+	c := new(commandLine).Model.List
+	c.listFlags = l.flags()
+	l.read(&list, c.Run)
 	if len(list.Releases) < len(l.releases) {
 		l.failf(rulePrinted, "%d of %d releases are left", len(list.Releases), len(l.releases))
 	}
@@ -255,8 +259,15 @@ func (l *life) serving(s *lifeShop) node.ModelInUse {
 
 // checkServing compares what nodes serve with cluster nodes, and that with the releases.
 func (l *life) checkServing() {
-	var list struct{ Nodes []nodeRow }
-	l.read(&list, (&clusterNodes{l.flags()}).Run)
+	var list struct {
+		Nodes []struct {
+			Name, State, Trouble string
+			Releases             []uptakeView
+		}
+	}
+	c := new(commandLine).Cluster.Nodes
+	c.listFlags = l.flags()
+	l.read(&list, c.Run)
 	newest, first := l.last(lifeRelease.isLive), 0
 	stable := l.last(func(r lifeRelease) bool { return r.isLive() && r.Canary == nil })
 	// nodes get nothing from before a recalled release, except by a rollback
@@ -408,16 +419,25 @@ func (l *life) checkRows(s *lifeShop) {
 }
 
 func (l *life) exportLog() (path string) {
-	f := l.flags()
-	l.read(new(any), (&auditExport{f.ContextFlag, f.OutputFlag, l.path("bundle"), true}).Run)
+	f, c := l.flags(), new(commandLine).Audit.Export
+	c.ContextFlag, c.OutputFlag, c.File, c.Force = f.ContextFlag, f.OutputFlag, l.path("bundle"), true
+	l.read(new(any), c.Run)
 	return l.path("bundle")
 }
 
 func (l *life) checkLog() {
-	var said strings.Builder
-	verify := &verifyCommand{Bundle: l.exportLog(), Root: l.root}
-	if err := verify.Run(&cli.Terminal{Out: &said, Err: &said}); err != nil {
-		l.failf(ruleVerifies, "%s%v", &said, err)
+	bundle := l.exportLog()
+	if said, err := l.verify(bundle, "table"); err != nil {
+		l.failf(ruleVerifies, "%s%v", said, err)
 	}
-	l.checkSpending(verify.Bundle)
+	l.checkSpending(bundle)
+}
+
+// verify runs choir audit verify without the parser, like read, and returns what it prints.
+func (l *life) verify(bundle, output string, since ...string) (string, error) {
+	c := new(commandLine).Audit.Verify
+	c.Bundle, c.Root, c.Output, c.Since = bundle, l.root, output, since
+	var said strings.Builder
+	err := c.Run(&cli.Terminal{Out: &said, Err: &said})
+	return said.String(), err
 }

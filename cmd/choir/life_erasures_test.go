@@ -73,8 +73,13 @@ func (l *life) pending(s *lifeShop) []node.Erasure {
 
 // outstanding returns the nodes that have not done an order, as in "n1: n2:cancelled".
 func (l *life) outstanding(order uint64) string {
-	var all []erasureStatus
-	l.read(&all, (&privacyErasures{listFlags: l.flags()}).Run)
+	var all []struct {
+		Order       uint64
+		Outstanding []struct{ Node, Outcome string }
+	}
+	c := new(commandLine).Privacy.Erasures
+	c.listFlags = l.flags()
+	l.read(&all, c.Run)
 	var texts []string
 	for _, e := range all {
 		for _, n := range e.Outstanding {
@@ -168,9 +173,7 @@ func TestErasureAcrossTheFleet(t *testing.T) {
 		l.addLetters(off, true, anna, "bo")
 		stopLeader := l.stopCoordinator
 		for _, address := range []string{"127.0.0.1:2", "127.0.0.1:3"} {
-			c := &coordinatorRun{Join: l.token("coordinator")}
-			l.configureCoordinator(address)
-			l.startCoordinator(c.join)
+			l.joinCoordinator(address)
 			l.choir("cluster approve c%d %s", l.coordinators, lifeRoot)
 			time.Sleep(10 * time.Second)
 		}

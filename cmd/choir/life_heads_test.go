@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"os"
@@ -11,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/testutil/slow"
 	"choir.example/node"
 	"choir.example/privacy/audit"
@@ -51,14 +49,11 @@ func (l *life) expectHistory(older string) {
 
 // since returns the verdicts of the last exported bundle against an older file.
 func (l *life) since(older string) (verdicts []string) {
-	var out bytes.Buffer
-	verify := &verifyCommand{Bundle: l.path("bundle"), Root: l.root, Since: []string{l.path(older)},
-		Output: "json"}
-	err := verify.Run(&cli.Terminal{Out: &out})
+	out, err := l.verify(l.path("bundle"), "json", l.path(older))
 	var r struct{ Since []audit.Comparison }
-	if json.Unmarshal(out.Bytes(), &r) != nil || len(r.Since) == 0 ||
+	if json.Unmarshal([]byte(out), &r) != nil || len(r.Since) == 0 ||
 		(err == nil) == slices.ContainsFunc(r.Since, func(c audit.Comparison) bool { return !c.OK() }) {
-		l.failf(ruleOneHistory, "since %s: %s%v", older, &out, err)
+		l.failf(ruleOneHistory, "since %s: %s%v", older, out, err)
 	}
 	for _, c := range r.Since {
 		verdicts = append(verdicts, c.Verdict)

@@ -77,7 +77,18 @@ func (l *life) trainJob(name string, seed int, keys string) {
 
 // recalled runs the command and sums up what it says.
 func (l *life) recalled(version uint64, flags string) string {
-	r := recallResult{recallView: &recallView{}}
+	var r struct {
+		Serves      uint64
+		Outstanding []struct {
+			Name    string
+			Revoked bool
+		}
+		Descendants []struct {
+			Version       uint64
+			ParentVersion uint64 `json:"parent_version"`
+			Recalled      bool
+		}
+	}
 	l.must(json.Unmarshal([]byte(l.choir("model recall m --version %d --reason why --yes -o json %s",
 		version, flags)), &r))
 	var descendants []string

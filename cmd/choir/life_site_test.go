@@ -194,12 +194,7 @@ const lifeRoot = "--root-key ./root.key --passphrase-file ./pass"
 // foundCluster makes a federation of a coordinator and an officer.
 func (l *life) foundCluster() {
 	l.write("pass", "many voices, one song\n")
-	l.configureCoordinator("127.0.0.1:1")
-	l.startCoordinator(func(_ context.Context, cfg coordinator.Config, deps coordinator.Deps) error {
-		c := &coordinatorRun{Operator: "ops"}
-		c.Context, c.RootKey, c.Passphrase = l.path("ops"), l.path("root.key"), l.path("pass")
-		return c.bootstrap(&cli.Terminal{Err: io.Discard, Work: 1}, cfg, deps)
-	})
+	l.bootstrapCoordinator()
 	f, err := client.Open(l.path("ops"))
 	l.must(err)
 	l.root = f.Root
@@ -228,6 +223,32 @@ func (l *life) found() {
 func (l *life) configureCoordinator(address string) {
 	l.coordinators, l.address = l.coordinators+1, address
 	l.write("c.yaml", "name: c%[1]d\ndir: c%[1]d\ncluster: shop\naddress: %s\n", l.coordinators, address)
+}
+
+// bootstrapCoordinator is choir coordinator --bootstrap.
+func (l *life) bootstrapCoordinator() {
+	c := new(commandLine).Coordinator.Run
+	c.Operator, c.Context = "ops", l.path("ops")
+	c.RootKey, c.Passphrase = l.path("root.key"), l.path("pass")
+	l.configureCoordinator("127.0.0.1:1")
+	l.startCoordinator(func(_ context.Context, cfg coordinator.Config, deps coordinator.Deps) error {
+		return c.FoundFederation(&cli.Terminal{Err: io.Discard, Work: 1}, cfg, deps)
+	})
+}
+
+// joinCoordinator is choir coordinator --join. The new coordinator waits for its approval.
+func (l *life) joinCoordinator(address string) {
+	c := new(commandLine).Coordinator.Run
+	c.Join = l.token("coordinator")
+	l.configureCoordinator(address)
+	l.startCoordinator(c.JoinFederation)
+}
+
+// enrol is the first step of choir node --join-file.
+func (l *life) enrol(cfg node.Config, deps node.Deps) {
+	c := new(commandLine).Node.Run
+	c.Join, c.Context = l.token("node"), l.path("ops")
+	l.must(c.Enrol(l.t.Context(), cfg, deps))
 }
 
 // startCoordinator is choir coordinator on the network in memory. furnish may be nil.
@@ -270,9 +291,8 @@ func (l *life) switchOn(s *lifeShop) {
 	deps := node.Deps{Log: l.log(s.name), Dial: s.line.Over(l.network.Dialer(s.name)), Now: time.Now,
 		Rand: cryptorand.Reader, Listener: s.port}
 	if s.knows != l.address {
-		c := &nodeRun{Join: l.token("node")}
-		c.Context, s.knows = l.path("ops"), l.address
-		l.must(c.enrol(l.t.Context(), cfg, deps))
+		s.knows = l.address
+		l.enrol(cfg, deps)
 		s.fingerprint = cmp.Or(s.fingerprint, l.choir("node fingerprint --config ./%s.yaml", s.name))
 	}
 	n, err := node.New(cfg, deps)

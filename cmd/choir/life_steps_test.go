@@ -357,9 +357,7 @@ func (l *life) replaceCoordinator() bool {
 	if address == l.address {
 		address = "127.0.0.1:2"
 	}
-	c := &coordinatorRun{Join: l.token("coordinator")}
-	l.configureCoordinator(address)
-	l.startCoordinator(c.join)
+	l.joinCoordinator(address)
 	l.choir("cluster approve c%d %s", l.coordinators, lifeRoot)
 	time.Sleep(10 * time.Second)
 	l.choir("cluster status")

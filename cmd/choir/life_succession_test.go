@@ -17,10 +17,8 @@ func (l *life) succeedOldTill() bool {
 	}
 	file, err := readNode(l.write("old.yaml", "name: %[1]s\ndir: %[1]s\npolicy: {epsilon: 3}\n", old))
 	l.must(err)
-	c := &nodeRun{Join: l.token("node")}
-	c.Context = l.path("ops")
-	l.must(c.enrol(l.t.Context(), file.config(), node.Deps{Log: l.log(old), Dial: l.network.Dialer(old),
-		Now: time.Now, Rand: cryptorand.Reader}))
+	l.enrol(file.config(), node.Deps{Log: l.log(old), Dial: l.network.Dialer(old),
+		Now: time.Now, Rand: cryptorand.Reader})
 	l.write("till.yaml", "{name: till, unit: sale, label: y, columns: [{name: x, kind: numeric, max: 1},\n"+
 		"  {name: y, kind: boolean, required: true}]}\n")
 	l.choir("data import --config ./old.yaml --schema ./till.yaml %s", l.write("till.csv", "x,y\n1,true\n"))

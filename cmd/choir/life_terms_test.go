@@ -16,7 +16,6 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/internal/present/oversight"
 	"choir.example/internal/testutil/slow"
@@ -45,9 +44,9 @@ func (l *life) outgrown(job string) {
 // checkActs checks that every act in the log has its person and time.
 func (l *life) checkActs() []oversight.Act {
 	var log struct{ Acts []oversight.Act }
-	f := l.flags()
-	l.read(&log, (&auditActs{logSource: logSource{ContextFlag: f.ContextFlag},
-		OutputFlag: f.OutputFlag}).Run)
+	f, c := l.flags(), new(commandLine).Audit.Log
+	c.ContextFlag, c.OutputFlag = f.ContextFlag, f.OutputFlag
+	l.read(&log, c.Run)
 	for _, a := range log.Acts {
 		if a.By == "" || a.Time == "" {
 			l.failf(ruleVerifies, "an act lacks its person or time: %+v", a)
@@ -213,9 +212,9 @@ func TestActsHaveTheirPersonAndPeriod(t *testing.T) {
 		l.must(err)
 		const key = "officer's key"
 		verify := func() string {
-			var said strings.Builder
-			l.must((&verifyCommand{Bundle: l.exportLog(), Root: l.root}).Run(&cli.Terminal{Out: &said}))
-			return said.String()
+			said, err := l.verify(l.exportLog(), "table")
+			l.must(err)
+			return said
 		}
 		l.says(verify(), key)
 		l.skip(2)

@@ -108,7 +108,7 @@ func run(ctx context.Context, args []string, t *cli.Terminal) int {
 		return exitUsage
 	}
 	k.BindTo(ctx, (*context.Context)(nil))
-	return printError(t.Err, k.Run(t))
+	return printError(t.Err, k.Run(t, cli.Version(version)))
 }
 
 // joinNegative turns `--nodes -1` into `--nodes=-1`. No flag is a digit, so the parser would not

@@ -13,7 +13,13 @@ func TestDescribeEveryArchitecture(t *testing.T) {
 	slow.Test(t)
 	for _, name := range model.Architectures() {
 		out, errs, code := choir(t, "model", "describe", name, "-o", "json")
-		var d description
+		var d struct {
+			Loss              string
+			Layers            []model.LayerInfo
+			Parameters, Bytes int
+			FLOPs             int64
+			Int8Bytes         int `json:"int8_bytes"`
+		}
 		if err := json.Unmarshal([]byte(out), &d); code != exitOK || err != nil {
 			t.Fatalf("%s: exit code %d, %v: %s", name, code, err, errs)
 		}

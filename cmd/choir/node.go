@@ -220,7 +220,7 @@ func readReplies(path string) (replies map[string]string, err error) {
 }
 
 // Run runs the node until it is told to stop.
-func (c *nodeRun) Run(ctx context.Context, t *cli.Terminal) (err error) {
+func (c *nodeRun) Run(ctx context.Context, t *cli.Terminal, version cli.Version) (err error) {
 	file, err := readNode(c.Config)
 	if err != nil {
 		return err
@@ -239,11 +239,12 @@ func (c *nodeRun) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	}
 	cfg, deps := file.config(),
 		node.Deps{Replies: replies, Trainer: file.Trainer, Log: log, Dial: daemon.DialOut, Now: clock.Now,
-			Rand: rand.Reader, Keys: daemon.NewKeyring(t, file.UnsealKeys).Open, Version: version,
+			Rand: rand.Reader, Keys: daemon.NewKeyring(t, file.UnsealKeys).Open,
+			Version:    string(version),
 			KeepTables: file.KeepTables}
 	defer file.limitMemory()()
 	if c.Join != "" {
-		if err := c.enrol(ctx, cfg, deps); err != nil {
+		if err := c.Enrol(ctx, cfg, deps); err != nil {
 			return daemon.StartError(daemon.InFile(c.Config, file, err))
 		}
 	}
@@ -256,7 +257,7 @@ func (c *nodeRun) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	}
 	defer func() { err = errors.Join(err, n.Close()) }()
 	daemon.ReloadOnHangup(ctx, log, level, file, func() (any, error) { return readNode(c.Config) })
-	log.Info("node starts", "predictions", n.Address(), "version", version)
+	log.Info("node starts", "predictions", n.Address(), "version", string(version))
 	if err := n.Run(ctx); err != nil {
 		return err
 	}
@@ -264,7 +265,7 @@ func (c *nodeRun) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	return nil
 }
 
-// notEnrolled adds a hint. If --join-file was given, the error is that its file is missing: enrol
+// notEnrolled adds a hint. If --join-file was given, the error is that its file is missing: Enrol
 // ignores that for enrolled nodes.
 func (c *nodeRun) notEnrolled(err error) error {
 	if _, missing := daemon.ReadToken(c.Join); c.Join != "" && missing != nil {
@@ -273,8 +274,8 @@ func (c *nodeRun) notEnrolled(err error) error {
 	return cli.WithHint(err, "enrol it with a token: choir node --join-file TOKEN-FILE --config FILE")
 }
 
-// enrol enrols the node. It does nothing if the node is enrolled and the token's file is gone.
-func (c *nodeRun) enrol(ctx context.Context, cfg node.Config, deps node.Deps) error {
+// Enrol enrols the node. It does nothing if the node is enrolled and the token's file is gone.
+func (c *nodeRun) Enrol(ctx context.Context, cfg node.Config, deps node.Deps) error {
 	token, err := daemon.ReadToken(c.Join)
 	if err != nil {
 		if _, gone := os.Stat(filepath.Join(cfg.Dir, "identity")); gone == nil &&
@@ -286,7 +287,7 @@ func (c *nodeRun) enrol(ctx context.Context, cfg node.Config, deps node.Deps) er
 	if err := node.Enrol(ctx, cfg, deps, token); err != nil {
 		return daemon.EnrolError(err)
 	}
-	return c.remember()
+	return rememberConfig(c.ContextFlag, c.Config)
 }
 
 // nodeContext is node.yaml in a context. It names the configuration of this machine's node.
@@ -294,10 +295,11 @@ type nodeContext struct {
 	Config string `yaml:"config"`
 }
 
-// remember writes node.yaml, unless it exists.
-func (c *nodeRun) remember() error {
+// rememberConfig writes the path of a node's configuration into the context, unless the context
+// names one already.
+func rememberConfig(c client.ContextFlag, config string) error {
 	dir, err := c.Dir()
-	if err != nil || c.Config == "" {
+	if err != nil || config == "" {
 		return err
 	}
 	path := filepath.Join(dir, "node.yaml")
@@ -308,7 +310,7 @@ func (c *nodeRun) remember() error {
 		return fmt.Errorf("write context: %w", err)
 	}
 	return seal.WriteFile(path,
-		fmt.Appendf(nil, "# Where this machine's node is configured. Written by choir node --join-file.\nconfig: %q\n", c.Config))
+		fmt.Appendf(nil, "# Where this machine's node is configured. Written by choir node --join-file.\nconfig: %q\n", config))
 }
 
 // nodeFlag is the flag --config, which finds the node of this machine.

@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -14,7 +13,6 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/coordinator"
 	"choir.example/node"
 	"choir.example/privacy/seal"
 )
@@ -35,12 +33,7 @@ func moveShop(t *testing.T, policy string, story func(m *removal, n1 *lifeShop))
 			m.write("pass", "many voices, one song\n")
 			m.write("visits.yaml", "{name: visits, unit: visit, label: y, columns: [{name: id, key: true},\n"+
 				"  {name: x, kind: numeric, max: 10}, {name: y, kind: boolean, required: true}]}\n")
-			m.configureCoordinator("127.0.0.1:1")
-			m.startCoordinator(func(_ context.Context, cfg coordinator.Config, deps coordinator.Deps) error {
-				c := &coordinatorRun{Operator: "ops"}
-				c.Context, c.RootKey, c.Passphrase = m.path("ops"), m.path("root.key"), m.path("pass")
-				return c.bootstrap(&cli.Terminal{Err: io.Discard, Work: 1}, cfg, deps)
-			})
+			m.bootstrapCoordinator()
 			n1 := m.machine("n1")
 			m.fill(n1)
 			story(m, n1)

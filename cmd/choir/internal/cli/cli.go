@@ -23,6 +23,9 @@ type Terminal struct {
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 }
 
+// Version is the version of this program. A command's Run gets it by naming it as a parameter.
+type Version string
+
 // UsageError is wrong usage that the command line parser cannot notice. It ends with exit code 2.
 type UsageError struct {
 	Text string
